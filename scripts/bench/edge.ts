@@ -22,7 +22,7 @@ const needed = [
 const loads = {
   wake: measureWaking,
   "wake-beside": measureWakingBesideOthers,
-  follow: measureFollowing,
+  autoscale: measureFollowing,
   updates: measureUpdates,
   "power-loss": measurePowerLoss,
 };

@@ -11,8 +11,8 @@ import { type BenchOptions, type Case, toCase } from "./report.ts";
 type Ports = { readonly plain: number; readonly tls: number };
 
 export const leavings: Readonly<Record<string, keyof Ports>> = {
-  leaving: "plain",
-  "leaving-tls": "tls",
+  disconnect: "plain",
+  "disconnect-tls": "tls",
 };
 
 type LeavingRig = BenchOptions & {

@@ -12,9 +12,9 @@ type Load = (crowd: Crowd, options: BenchOptions) => Promise<readonly Case[]>;
 
 const loads: Readonly<Record<string, Load>> = { change, cpu, hour };
 
-/** The `live` benchmark: the cost of the watch stream on a real daemon with simulated nodes. */
+/** The `watch` benchmark: the cost of the watch stream on a real daemon with simulated nodes. */
 export const liveBench: Bench = {
-  name: "live",
+  name: "watch",
   summary: "the watch stream of a real daemon with 100 simulated nodes and 5,000 tasks",
   loads: Object.keys(loads),
   defaults: { rounds: 3, seconds: 10 },
@@ -146,7 +146,7 @@ async function hour(crowd: Crowd, { signal, say }: BenchOptions) {
   const heldMb: number[] = [];
   for (let minute = 1; minute <= 60; minute += 1) {
     await using _visitor = await Page.open(crowd, signal, page.last.get()?.index);
-    await crowd.ask("hasten", 60);
+    await crowd.ask("fastForward", 60);
     if (minute % 10 !== 0) continue;
     const mb = (await crowd.ask("heldBytes")) / 1e6;
     heldMb.push(mb);

@@ -49,18 +49,18 @@ export async function measureCrowd(rig: NamesRig): Promise<readonly Case[]> {
     const { leader } = await apiOf(rig).call("status", { signal: rig.signal });
     const addedMb = ((residentMib(proxy) - emptyMib) * 2 ** 20) / 1e6;
     const [a, b, c] = [on, off, addedMb].map((value) => value.toFixed(2));
-    rig.say(`crowd, round ${round}: ${a} % with discovery, ${b} % without; ${c} MB more in the proxy`);
+    rig.say(`scale, round ${round}: ${a} % with discovery, ${b} % without; ${c} MB more in the proxy`);
     // A leader has extra work that would distort the comparison.
     if (leader === "m1") rounds.push({ on, off, addedMb });
-    else rig.say(`crowd, round ${round} does not count: ${leader ?? "no node"} leads, not m1`);
+    else rig.say(`scale, round ${round} does not count: ${leader ?? "no node"} leads, not m1`);
   }
   if (rounds.length === 0) throw new UnableToRun("This host is too busy to keep m1 the leader.");
-  rig.say(`crowd: discovery adds ${meanText(rounds.map(({ on, off }) => on - off))} % of a core`);
+  rig.say(`scale: discovery adds ${meanText(rounds.map(({ on, off }) => on - off))} % of a core`);
   const common = { better: "less", bar: 1 } as const;
   return [
     toCase({
       ...common,
-      name: "crowd: memory added to the proxy",
+      name: "scale: memory added to the proxy",
       unit: "MB",
       ours: rounds.map(({ addedMb }) => addedMb),
       peer: rounds.map(() => limitMb),
@@ -68,7 +68,7 @@ export async function measureCrowd(rig: NamesRig): Promise<readonly Case[]> {
     }),
     toCase({
       ...common,
-      name: "crowd: an idle daemon",
+      name: "scale: an idle daemon",
       unit: "% of a core",
       ours: rounds.map(({ on }) => on),
       peer: rounds.map(({ off }) => off + noisePercent),
@@ -91,7 +91,7 @@ function apiOf({ machines }: NamesRig): ApiClient {
 }
 
 async function deploy(rig: NamesRig): Promise<void> {
-  const file = join(rig.directory, "crowd.yaml");
+  const file = join(rig.directory, "scale.yaml");
   for (let project = 0; project < projects; project++) {
     const machine = [2, 3][project] ?? 1;
     const services = Object.fromEntries(
@@ -101,7 +101,7 @@ async function deploy(rig: NamesRig): Promise<void> {
     await runOn(rig, 1, rig.skein, "up", "--detach", "-f", file);
     // Starting all projects at once would starve the voters on a small host.
     await untilRunning(rig, (project + 1) * servicesEach);
-    rig.say(`crowd, project ${project + 1} of ${projects} runs`);
+    rig.say(`scale, project ${project + 1} of ${projects} runs`);
   }
 }
 

@@ -20,7 +20,7 @@ export type NamesRig = BenchOptions & {
 export function buildLoad(directory: string): string {
   mkdirSync(join(directory, "image"));
   const program = join(directory, "image", "load");
-  const source = join(import.meta.dirname, "names-load.c");
+  const source = join(import.meta.dirname, "discovery-load.c");
   const args = ["-O2", "-static", "-Wl,-z,stack-size=1048576", "-o", program, source];
   const { status, stderr } = spawnSync("musl-gcc", args, { encoding: "utf8" });
   if (status !== 0) throw new UnableToRun(`${source} does not compile: ${stderr}`);

@@ -1,4 +1,4 @@
-// The `names` benchmark: service discovery and connections between services.
+// The `discovery` benchmark: service discovery and connections between services.
 
 import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -22,11 +22,11 @@ const needed = [
 /** Each part gets its own test hosts. */
 const parts = [
   { loads: Object.keys(trafficLoads), count: 2, measure: measureTraffic },
-  { loads: ["crowd"], count: 3, measure: measureCrowd },
+  { loads: ["scale"], count: 3, measure: measureCrowd },
 ];
 
 export const namesBench: Bench = {
-  name: "names",
+  name: "discovery",
   summary: "service connections, compared with a haproxy pair with mutual TLS and with plain routing",
   loads: parts.flatMap(({ loads }) => loads),
   defaults: { rounds: 5, seconds: 2 },

@@ -43,7 +43,7 @@ export class PlayedWatch implements ApiTransport {
     this.#seconds += 1;
     const [old, oldest] = [this.#tasks.shift(), this.#events.shift()];
     if (old === undefined || oldest === undefined) throw new Error("The snapshot is empty.");
-    const id = `played-${this.#seconds}`;
+    const id = `simulated-${this.#seconds}`;
     const task = this.#seconds % 10 === 0 ? { ...old, id } : { ...old, restarts: old.restarts + 1 };
     const about = { object: `task/${old.namespace}/${old.name}`, reason: "Restarted", message: id };
     const event = { ...oldest, ...about, id, time: new Date().toISOString() };
@@ -66,7 +66,7 @@ export class PlayedWatch implements ApiTransport {
   }
 
   #tell(part: Partial<WatchDocument>): void {
-    const document = { kind: "changes", index: "played", time: new Date().toISOString(), ...part };
+    const document = { kind: "changes", index: "simulated", time: new Date().toISOString(), ...part };
     this.#stream.write(`${JSON.stringify(document)}\n`);
   }
 }

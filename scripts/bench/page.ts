@@ -1,4 +1,4 @@
-// The `page` benchmark: the dashboard's load time, CPU and memory in a browser.
+// The `dashboard` benchmark: the dashboard's load time, CPU and memory in a browser.
 
 import { once } from "node:events";
 import { mkdtempDisposable } from "node:fs/promises";
@@ -31,11 +31,11 @@ type Watched = {
 
 const viewport = { width: 1_440, height: 900 };
 
-const ofTheCrowd = { crowd: firstOfCrowd, change, alone, replaced, hour };
+const ofTheCrowd = { "first-large": firstOfCrowd, change, "single-change": alone, replaced, hour };
 
 /** Runs the dashboard in Debian's chromium through `skein ui --web`. */
 export const pageBench: Bench = {
-  name: "page",
+  name: "dashboard",
   summary: "the dashboard in a browser: its first view, and its cost with 5,000 tasks",
   loads: ["first", ...Object.keys(ofTheCrowd)],
   // The metrics interval, so that every measurement includes one metrics refresh.
@@ -49,7 +49,7 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   const cases = options.loads.includes("first") ? [...(await first(options))] : [];
   const loads = Object.entries(ofTheCrowd).filter(([name]) => options.loads.includes(name));
   if (loads.length === 0) return cases;
-  await using directory = await mkdtempDisposable(join(tmpdir(), "skein-page-"));
+  await using directory = await mkdtempDisposable(join(tmpdir(), "skein-dashboard-"));
   await using crowd = await Crowd.start({ directory: directory.path, address: "127.0.223.1" });
   await using relay = startRelay(crowd.socketPath);
   const watched = { crowd, relay, agedAtMs: performance.now() + 120_000 };
@@ -91,7 +91,7 @@ async function coldViews(relay: Relay, rounds: number, between?: () => Promise<u
 }
 
 async function first({ rounds }: BenchOptions): Promise<readonly Case[]> {
-  await using directory = await mkdtempDisposable(join(tmpdir(), "skein-page-"));
+  await using directory = await mkdtempDisposable(join(tmpdir(), "skein-dashboard-"));
   const size = { machines: 5, tasks: 100, services: 20 };
   await using crowd = await Crowd.start({
     directory: directory.path,

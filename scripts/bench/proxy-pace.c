@@ -1,10 +1,10 @@
 /*
- * Requests at a fixed rate over kept connections to 127.0.0.1, for `npm run bench -- proxy`.
+ * An open-loop HTTP load generator for `npm run bench -- proxy`, with keep-alive to 127.0.0.1.
  *
  *   pace PORT REQUEST BODY_BYTES PER_SECOND SECONDS
  *
- * Prints the median and the 99th percentile in milliseconds. A request's time counts from when it was
- * due, also where no connection was free: wrk and h2load wait for a server that stalls, and hide it.
+ * Prints p50 and p99 in milliseconds. Latency counts from when a request was due, even if no
+ * connection was free. This avoids the coordinated omission of wrk and h2load.
  */
 #define _GNU_SOURCE
 #include <arpa/inet.h>
@@ -22,7 +22,7 @@ enum { CONNECTIONS = 64, PATIENCE_SECONDS = 10 };
 struct connection {
   int fd;
   long request;
-  /* Of the answer; 0 before its head. */
+  /* Response bytes still to read; 0 until its head has arrived. */
   long left;
 };
 
@@ -41,14 +41,14 @@ static void ask(struct connection *c, const char *request) {
   if (write(c->fd, request, strlen(request)) < 0) err(1, "write");
 }
 
-/* Whether the answer is complete. */
+/* Whether the response is complete. */
 static int receive(struct connection *c, long body_bytes) {
   static char bytes[65536];
   long count = read(c->fd, bytes, sizeof bytes);
   if (count <= 0) errx(1, "a connection has ended");
   if (c->left == 0) {
     char *blank = memmem(bytes, count, "\r\n\r\n", 4);
-    if (!blank || memcmp(bytes, "HTTP/1.1 200", 12)) errx(1, "an answer is no 200");
+    if (!blank || memcmp(bytes, "HTTP/1.1 200", 12)) errx(1, "an response is no 200");
     c->left = blank + 4 - bytes + body_bytes;
   }
   return (c->left -= count) == 0;
@@ -59,7 +59,7 @@ int main(int argc, char **argv) {
   struct sockaddr_in to = {AF_INET, htons(atoi(argv[1])), {htonl(INADDR_LOOPBACK)}};
   const char *request = argv[2];
   double rate = atof(argv[4]);
-  long body_bytes = atol(argv[3]), total = rate * atof(argv[5]), sent = 0, answered = 0;
+  long body_bytes = atol(argv[3]), total = rate * atof(argv[5]), sent = 0, responseed = 0;
   double *took = calloc(total, sizeof *took);
   if (!took) err(1, "calloc");
 
@@ -74,7 +74,7 @@ int main(int argc, char **argv) {
     idle[idle_count++] = c;
   }
 
-  for (double start = now(); answered < total;) {
+  for (double start = now(); responseed < total;) {
     for (long due = (now() - start) * rate; sent <= due && sent < total && idle_count > 0;) {
       struct connection *c = idle[--idle_count];
       c->request = sent++;
@@ -82,12 +82,12 @@ int main(int argc, char **argv) {
     }
     int may_send = sent < total && idle_count > 0;
     struct timespec pause = {may_send ? 0 : PATIENCE_SECONDS, 50000};
-    if (!ppoll(&(struct pollfd){epoll, POLLIN}, 1, &pause, NULL) && !may_send) errx(1, "no answer");
+    if (!ppoll(&(struct pollfd){epoll, POLLIN}, 1, &pause, NULL) && !may_send) errx(1, "no response");
     struct epoll_event events[CONNECTIONS];
     for (int i = 0, ready = epoll_wait(epoll, events, CONNECTIONS, 0); i < ready; i++) {
       struct connection *c = events[i].data.ptr;
       if (!receive(c, body_bytes)) continue;
-      took[answered++] = now() - start - c->request / rate;
+      took[responseed++] = now() - start - c->request / rate;
       idle[idle_count++] = c;
     }
   }

@@ -31,7 +31,7 @@ const daemon = await startDaemon({
       SKEIN_ISSUER: "local",
     },
   ),
-  version: "crowd",
+  version: "simulated",
   mainPath: join(root, "src/main.mjs"),
   openRuntime: async (_, { nodeId, clusterId }) => {
     const machine = new MemoryMachine({ clock: systemClock });
@@ -56,7 +56,7 @@ inspector.connect();
 let timers: readonly NodeJS.Timeout[] = [];
 
 const orders = {
-  gather: () => players.gather(size, address),
+  populate: () => players.populate(size, address),
   /** Starts periodic reports, and this many container restarts per second. */
   pace: async (restartsPerSecond: number) => {
     for (const timer of timers) clearInterval(timer);
@@ -69,7 +69,7 @@ const orders = {
   /**
    * Simulates ten seconds at a time: all nodes report, ten containers restart, a task is replaced.
    */
-  hasten: async (seconds: number) => {
+  fastForward: async (seconds: number) => {
     for (let second = 0; second < seconds; second += 10) {
       players.together(() => {
         for (let i = 0; i < size.machines; i += 1) players.reportNext();

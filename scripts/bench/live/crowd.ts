@@ -51,7 +51,7 @@ export class Crowd implements AsyncDisposable {
       new Crowd(options.directory, options.address, options.size ?? fullSize),
     );
     await crowd.#answer(0);
-    await crowd.ask("gather");
+    await crowd.ask("populate");
     await crowd.ask("pace", 0);
     starting.move();
     return crowd;

@@ -67,10 +67,10 @@ export class PlayedMachine {
     this.#reports += 1;
     return encodeReport({
       nodeId: this.id,
-      skeinVersion: "played",
+      skeinVersion: "simulated",
       rules: knownRules,
       runtime: "docker",
-      runtimeVersion: "played",
+      runtimeVersion: "simulated",
       platform: { os: "linux", arch: "amd64" },
       capacity: { cpuMillis: 16_000, memoryBytes: 64 * GiB },
       usage: {

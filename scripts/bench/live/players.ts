@@ -73,11 +73,11 @@ export class Players implements Gossip {
   async [Symbol.asyncDispose](): Promise<void> {}
 
   /** Resolves when all nodes are members and all tasks are placed. */
-  async gather({ machines, tasks, services }: CrowdSize, host: string): Promise<void> {
+  async populate({ machines, tasks, services }: CrowdSize, host: string): Promise<void> {
     const { state } = this.#store;
     await whenCell(state, ({ nodes }) => nodes.size > 0, { signal });
     const nowMs = Date.now();
-    const token = { id: "crowd", role: "node", secretHash: "0".repeat(64) } as const;
+    const token = { id: "simulated", role: "node", secretHash: "0".repeat(64) } as const;
     await this.#submit({
       kind: "put_token",
       token: { ...token, createdAtMs: nowMs, expiresAtMs: nowMs + 3_600_000 },
@@ -90,7 +90,7 @@ export class Players implements Gossip {
       this.#admit(id);
       this.#hear(id, machine.report(state.get()));
       // Nothing listens on this address.
-      const place = { address: `${host}:${20_000 + i}`, labels: { played: "yes" } };
+      const place = { address: `${host}:${20_000 + i}`, labels: { simulated: "yes" } };
       const node = { id, name, ...place, eligibility: "active", admittedAtMs: nowMs } as const;
       await this.#submit({ kind: "admit_node", node, tokenId: token.id, nowMs });
     });
@@ -180,7 +180,7 @@ function specsOf(count: number, replicas: number) {
     environment: { DATABASE_URL: "postgres://db/shop" },
     deploy: {
       replicas,
-      placement: { constraints: ["node.labels.played == yes"] },
+      placement: { constraints: ["node.labels.simulated == yes"] },
       resources: { reservations: { cpus: "0.1", memory: "64M" } },
     },
   };
@@ -189,7 +189,7 @@ function specsOf(count: number, replicas: number) {
   return [...groups].flatMap(([group, own]) => {
     const services = Object.fromEntries(own.map((i) => [`service${i}`, service]));
     const text = JSON.stringify({ name: `team${group}`, services });
-    const parsed = parseManifest({ files: [{ name: "crowd", text }], environment: {} });
+    const parsed = parseManifest({ files: [{ name: "simulated", text }], environment: {} });
     if (parsed.kind === "invalid") throw new Error(JSON.stringify(parsed.problems));
     return parsed.manifest.services;
   });

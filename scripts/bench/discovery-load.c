@@ -1,14 +1,14 @@
 /*
- * Both ends of the load of `npm run bench -- names`: native, so that they are not what is measured.
+ * Client and server for `npm run bench -- discovery`. They are native so that their cost is small.
  *
  *   load serve PORT THREADS
  *   load connect|exchange|stream PORT THREADS HOST SECONDS
  *
- * A request is 64 octets, and begins with the first letter of its kind:
- *   connect   it is sent back, and the server closes the connection
- *   exchange  it is sent back
- *   stream    the server sends until the client leaves
- * A client prints one line of JSON. Any failure ends it with status 1.
+ * A request is 64 bytes, and starts with the first letter of its kind:
+ *   connect   the server echoes it and closes the connection
+ *   exchange  the server echoes it
+ *   stream    the server sends until the client disconnects
+ * A client prints one line of JSON. It exits with status 1 on any failure.
  */
 #include <err.h>
 #include <netdb.h>
@@ -28,7 +28,7 @@ static struct addrinfo *address;
 static int listener;
 static char request[REQUEST];
 static double deadline;
-/* Connections, exchanges or octets. */
+/* Connections, exchanges or bytes. */
 static atomic_long count;
 static atomic_long sampled;
 static float samples[SAMPLES_MAX];
