@@ -46,7 +46,7 @@ export async function parseAndRun(program: Command, typed: readonly string[]): P
   if (meant?.kind === "hint") {
     const { offer } = meant;
     const fitted = offer && (await (await import("./compat/offer.ts")).fittedOffer(program, offer));
-    throw new CommanderError(exitCode.usage, "skein.habit", `skein: ${fitted ?? meant.text}`);
+    throw new CommanderError(exitCode.usage, "skein.alias", `skein: ${fitted ?? meant.text}`);
   }
   // If no alias matches, parsing again reproduces the original error.
   const line = meant?.argv ?? argv;

@@ -37,7 +37,7 @@ t.test("a deleted directory has no manifest, not even Skein's own", async (t) =>
   for (const meanwhile of ["true", remade]) {
     const { status, stdout, stderr } = fromGoneDirectory(t, "config --services", meanwhile);
     t.strictSame([status, stdout], [2, ""]);
-    t.match(stderr, /This directory does not exist any more/);
+    t.match(stderr, /The current directory no longer exists/);
   }
 });
 

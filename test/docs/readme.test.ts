@@ -21,7 +21,7 @@ t.test(
     t.match(
       steps,
       /skein up -f compose\.yaml\n[^\n]*curl http/,
-      "told once, then asked for the page",
+      "one deployment, then one request",
     );
   },
 );

@@ -66,7 +66,7 @@ export const kinds = {
     },
     isThere: ({ isAsleep }) => isAsleep === true,
   },
-  companion: { name: "side", services: pod, isThere: runs },
+  sidecar: { name: "side", services: pod, isThere: runs },
   task: { name: "web.2", services: web, isThere: runs },
   "task of a job": { name: "migrate.1", services: { migrate: job }, isThere: hasRun },
   "unknown name": { name: "nobody", services: web, isThere: runs },

@@ -87,7 +87,7 @@ async function type(operator: Operator, trial: Trial, situation: Situation): Pro
   const folder = join(operator.stage.directory, trial.folder);
   const outcome = await operator.stage.type(line, { folder, on, answer, isEndless });
   const isGood = outcome.status === status && (shows?.test(outcome.output) ?? true);
-  const failure = new Error(`\`${line}\` ends with ${outcome.status}:\n${outcome.output}`);
+  const failure = new Error(`\`${line}\` exits with ${outcome.status}:\n${outcome.output}`);
   for (const step of after) {
     await (typeof step === "string" ? operator.must(step) : step(operator, line)).catch((error) => {
       throw isGood ? error : failure;

@@ -3,8 +3,8 @@ import { inPage, inSource, type Printed } from "./find.ts";
 const hints = [
   ["See: skein history {name}", /several namespaces/],
   ["See: skein logs --last 5 {key}", /--last/],
-  ["See: skein why", /ends with 2/],
-  ["See: skein events --since lately", /"lately" is no time/],
+  ["See: skein why", /exits with 2/],
+  ["See: skein events --since lately", /invalid time "lately"/],
   ["Start it with: skein job run {namespace}/{name}", /job/],
 ] as const;
 
@@ -40,7 +40,7 @@ function typed([line, near]: (typeof typos)[number], index: number): [Printed, R
   return [
     { text: `skein ${line}`, file, line: 1, isInSentence: false, manifests: [] },
     // `exec` reserves the usual exit codes for its command.
-    new RegExp(`ends with ${line.startsWith("exec") ? 125 : 6}:\\nskein: .*\\n${offer}$`),
+    new RegExp(`exits with ${line.startsWith("exec") ? 125 : 6}:\\nskein: .*\\n${offer}$`),
   ];
 }
 

@@ -95,7 +95,7 @@ const ofQuorum: readonly Situation[] = [
     ...quorum,
     before: [steps.loseQuorum],
     answer: "recover",
-    shows: /works again/,
+    shows: /has a quorum again/,
   },
 ];
 

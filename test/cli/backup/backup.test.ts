@@ -84,7 +84,7 @@ async function takenIn(
 t.test("backup saves services, quotas and the voter count, and restore applies them", async (t) => {
   const directory = t.testdir();
   const said = await takenIn(directory, { services, quotas, maxVoters: 3 });
-  t.match(said, "2 services, 1 quota, and the number of voters as of entry 7");
+  t.match(said, "2 services, 1 quota, and the number of voters as of log index 7");
   t.equal(statSync(join(directory, "all.json")).mode & 0o777, 0o600);
 
   const { session, changed, printed } = clusterWith(directory, {
@@ -99,7 +99,7 @@ t.test("backup saves services, quotas and the voter count, and restore applies t
     { path: /team/, body: quotas.team },
     { body: { maxVoters: 3 } },
   ]);
-  t.match(printed.join(""), "quota of namespace team set\nat most 3 are to vote\n");
+  t.match(printed.join(""), "quota of namespace team set\nmaximum number of voters set to 3\n");
 });
 
 const oneOffs = [
@@ -109,7 +109,7 @@ const oneOffs = [
 
 t.test("backup omits runs that wait for a client or are removed at their end", async (t) => {
   const directory = t.testdir();
-  t.match(await takenIn(directory, { services: [...oneOffs, ...services] }), /^2 services as of/);
+  t.match(await takenIn(directory, { services: [...oneOffs, ...services] }), /^Saved 2 services as of/);
   const text = readFileSync(join(directory, "all.json"), "utf8");
   t.strictSame(JSON.parse(text).services, services);
 });
@@ -170,10 +170,10 @@ t.test("restore accepts a backup of an earlier format", async (t) => {
 
 t.test("restore reports an empty backup", async (t) => {
   const directory = t.testdir();
-  t.match(await takenIn(directory, { services: [] }), "0 services as of entry 7");
+  t.match(await takenIn(directory, { services: [] }), "0 services as of log index 7");
   const { session, changed, printed } = clusterWith(directory, {});
   await restore(session, "all.json", { detach: true });
-  t.strictSame(printed, ["all.json holds no services.\n"]);
+  t.strictSame(printed, ["all.json contains no services.\n"]);
   t.strictSame(changed(), []);
 });
 
@@ -186,7 +186,7 @@ t.test("restore does not replace a different quota", async (t) => {
   });
   await t.rejects(restore(session, "all.json", { detach: true }), {
     code: "conflict",
-    message: /Namespace team has another quota here/,
+    message: /Namespace team already has a different quota/,
   });
   t.strictSame(changed(), []);
 });
@@ -216,12 +216,12 @@ t.test("restore rejects an invalid file with its name and the reason", async (t)
   for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
   mkdirSync(join(directory, "directory.json"));
   const reasons: Readonly<Record<string, RegExp>> = {
-    "truncated.json": /cut off or damaged/,
+    "truncated.json": /truncated, damaged/,
     "empty.json": /it is empty/,
-    "other.json": /it is no backup/,
-    "list.json": /it is no backup/,
-    "text.json": /no backup at all/,
-    "newer.json": /newer version of Skein \(format 4; this one reads up to 3\)/,
+    "other.json": /it is not a backup/,
+    "list.json": /it is not a backup/,
+    "text.json": /or not a backup file/,
+    "newer.json": /newer version of Skein \(format 4; this version reads up to 3\)/,
     "directory.json": /it is a directory/,
     "missing.json": /it does not exist/,
   };
@@ -241,7 +241,7 @@ t.test("restore detects a single corrupted character", async (t) => {
     if (/\s/.test(character)) continue; // Whitespace is insignificant.
     const damaged = `${whole.slice(0, position)}${character === "a" ? "b" : "a"}${whole.slice(position + 1)}`;
     writeFileSync(join(directory, "damaged.json"), damaged);
-    t.match(await refusal(t, directory, "damaged.json"), /damaged|no backup/, String(position));
+    t.match(await refusal(t, directory, "damaged.json"), /damaged|not a backup/, String(position));
   }
 });
 
@@ -274,7 +274,7 @@ t.test("backup follows a symbolic link, even a dangling one", async (t) => {
     t.match(readFileSync(join(directory, "kept", name), "utf8"), "skeinBackup");
   }
   symlinkSync("round", join(directory, "round"));
-  await t.rejects(takenIn(directory, { services }, "round"), { message: /round in circles/ });
+  await t.rejects(takenIn(directory, { services }, "round"), { message: /too many levels of symbolic links/ });
 });
 
 t.test("backup to stdout prints nothing else there", async (t) => {
@@ -283,7 +283,7 @@ t.test("backup to stdout prints nothing else there", async (t) => {
     const { session, printed, noted } = clusterWith(t.testdir(), answers);
     await backup(session, name);
     matchWhole(t, JSON.parse(printed.join("")), { services: [{ name: "web" }, { name: "db" }] });
-    matchWhole(t, noted, [/^2 services as of entry 7 are in this backup/]);
+    matchWhole(t, noted, [/^Saved 2 services as of log index 7 in this backup/]);
   }
 });
 

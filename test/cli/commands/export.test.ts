@@ -78,6 +78,6 @@ t.test("the client rejects a request over the daemon's size limit", async (t) =>
   const { signal } = to;
   await t.rejects(to.client.call("applyServices", { body, signal }), {
     code: "too_large",
-    message: /takes at most 4194304\. Split it/,
+    message: /the limit is 4194304\. Split it/,
   });
 });

@@ -80,7 +80,7 @@ t.test("logs prefixes lines with the task name if there are several tasks", asyn
 t.test("logs reports an unreachable node once, on stderr", async (t) => {
   const missing = { ...entry, node: "n3", stream: "missing", text: "timed out" } as const;
   const entries = [missing, entry, missing];
-  const noted = "not answering, so what its tasks printed is missing: n3\n";
+  const noted = "logs are missing from an unreachable node: n3\n";
   const table = await printedBy(["db"], {}, { entries });
   t.match(table, { printed: "db.1 (n1) | ready\n", noted });
   const json = await printedBy(["db"], {}, { entries, output: "json" });
@@ -117,7 +117,7 @@ t.test("logs searches on the daemon, or locally if the daemon is too old", async
   const entries = [entry, { ...entry, text: "other" }, { ...entry, time: "1971-01-01T00:00:00Z" }];
   t.match(await printedBy(["db"], search, { entries }), {
     printed: /^db.1 \(n1\) \| ready\n$/,
-    noted: /^the daemon that was asked is too old to search[^\n]*\n$/,
+    noted: /^this daemon is too old to search[^\n]*\n$/,
   });
   await t.rejects(printedBy([], { grep: "x".repeat(257) }), /256 characters at most, not 257/);
   await t.rejects(printedBy([], { follow: true, until: "1980-01-01T00:00:00Z" }), /-f cannot end/);

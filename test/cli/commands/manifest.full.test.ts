@@ -56,7 +56,7 @@ t.test("skein config", async (t) => {
     });
     const { status, stderr } = await skein(directory, ["config"]);
     t.equal(status, 2);
-    t.match(stderr, /^notice: \.env:1:1: the variable behind this `\$` is not set/m);
+    t.match(stderr, /^notice: \.env:1:1: the variable after this `\$` is not set/m);
     t.match(stderr, /^notice: compose\.yaml:1:\d+: the variable `DATA` is not set/m);
     t.match(stderr, /has an empty source/);
   });
@@ -115,7 +115,7 @@ t.test("skein config", async (t) => {
       "ps",
     ]);
     t.equal(status, 9);
-    t.match(stderr, /No daemon answers at .*none.sock/);
+    t.match(stderr, /Cannot reach the daemon at .*none.sock/);
   });
 
   t.test("down ignores unsupported keys", async (t) => {
@@ -352,9 +352,9 @@ t.test("skein lint", async (t) => {
   t.equal(plain.status, 0);
   t.match(
     plain.stdout,
-    /^compose\.yaml:3:12: the image `web` is whatever was pushed last; name a version/m,
+    /^compose\.yaml:3:12: the image `web` is not pinned to a version; add a version tag/m,
   );
-  t.match(plain.stdout, /^compose\.yaml:2:3: the service `web` takes requests as soon as it runs/m);
+  t.match(plain.stdout, /^compose\.yaml:2:3: the service `web` receives requests as soon as it starts/m);
   const strict = await skein(directory, ["lint", "--all", "--strict", "--json"]);
   t.equal(strict.status, 1);
   t.equal(JSON.parse(strict.stdout).length, plain.stdout.trim().split("\n").length);

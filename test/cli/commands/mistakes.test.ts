@@ -87,17 +87,17 @@ const harms: Record<
   rm: ["shop/web", (session, flags) => remove(session, ["web"], flags)],
   down: ["shop/web, with 2 running tasks", (session, flags) => down(session, flags)],
   "ns rm": ["shop/web", (session, flags) => removeNamespace(session, "shop", flags)],
-  "node rm": ["machine n1", (session, flags) => removeNodes(session, ["n1"], flags)],
+  "node rm": ["node n1", (session, flags) => removeNodes(session, ["n1"], flags)],
   "volume rm": [
     "shop_data on n1",
     (session, flags) => removeVolumes(session, ["shop_data"], flags),
   ],
   "volume copy": [
-    "v holds on n2",
+    "content of volume v on n2",
     (session, flags) => copyVolume(session, "v", { to: "n2", replace: true, ...flags }),
   ],
   "volume import": [
-    "v holds now",
+    "current content of volume v",
     (session, flags) => importVolume(session, "v", "../../data.tar", { replace: true, ...flags }),
   ],
   "secret rm": [
@@ -184,7 +184,7 @@ t.test("rollback asks before going further back after an automatic rollback", as
   const undone = { listServices: [serviceView({ rollout: "rolled_back" })], serviceHistory: [] };
   const script = sessionWith({}, undone);
   await rollBack(script, "web", { unlessUndone: true });
-  t.match(script.notes.join(""), "rolled back already. Nothing is changed.");
+  t.match(script.notes.join(""), "already rolled back. Nothing is changed.");
   await t.rejects(rollBack(sessionWith({ ask: no }, undone), "web", {}), { code: "interrupted" });
   await t.rejects(rollBack(script, "web", {}), { message: "changed" }, "a script proceeds");
   await t.rejects(rollBack(script, "web", { unlessUndone: true, to: "1" }), { message: "changed" });
@@ -268,7 +268,7 @@ t.test("node rm warns that only one of two remaining nodes votes", async (t) => 
     await removeNodes(session, ["n3"], {});
     return session.notes.join("");
   };
-  t.match(await told(2), "only one votes");
+  t.match(await told(2), "only one of the two remaining nodes is a voter");
   t.equal(await told(3), "");
 });
 
@@ -284,7 +284,7 @@ t.test("an unchanged file gets a warning about its paused rollout", async (t) =>
 t.test("a command in a subfolder points to the project's folder", async (t) => {
   const folder = t.testdir({ "compose.yaml": "services: {}", conf: { deep: {} } });
   const session = sessionWith({ workingDirectory: join(folder, "conf/deep") });
-  t.match(await plan(session, {}).catch(messageOf), `For the project in ${folder}, go there.`);
+  t.match(await plan(session, {}).catch(messageOf), `For the project in ${folder}, change to that folder.`);
 });
 
 t.test("an undeployed project is pointed to the namespace that its folder was deployed to", async (t) => {
@@ -336,7 +336,7 @@ t.test("a stuck drain suggests no node if volumes cannot be listed", async (t) =
   const drained = nodeDetail(heldByVolume);
   t.match(
     await wayOut(sessionWith({}, { listVolumes: undefined }), drained),
-    /is\. See: skein volume ls\n$/,
+    /its volume\. See: skein volume ls\n$/,
   );
 });
 
@@ -363,11 +363,11 @@ t.test("ps and up -d point out services that are not running", async (t) => {
   const changes = [{ action: "create", namespace: "shop", name: "web", details: [] }];
   const detached = sessionWith({}, { applyServices: { changes, others: [], notices: [] } });
   await up(detached, { detach: true, registryAuth: false });
-  t.match(detached.notes.at(-1), "may not run yet");
+  t.match(detached.notes.at(-1), "may not be running yet");
 });
 
 t.test("a confirmation with a word needs that word, and rejects a script", async (t) => {
-  const question = { question: "Go on?", word: "recover", refusal: "Add --yes." };
+  const question = { question: "Continue?", word: "recover", refusal: "Add --yes." };
   await t.rejects(confirm(sessionWith({}), question), { code: "usage" });
   await t.rejects(confirm(sessionWith({ ask: async () => "y" }), question), {
     code: "interrupted",

@@ -81,7 +81,7 @@ const calls: readonly (readonly [string, Case, string | null, RegExp])[] = [
   ["db:80", { sight: seen("accepted") }, null, /web reaches db:80\nweb.1 on n1\n.*shop_default/],
   ["DB", {}, null, /should reach DB.*80\/tcp on n2.*Not tried: no root/s],
   ["db.1:53/udp", { sight: seen("sent") }, null, /shop\/db.1 is 198.18.1.3.*not refused/s],
-  ["db:80", { web: { status: null } }, null, /Not tried: no container of it runs/],
+  ["db:80", { web: { status: null } }, null, /Not tried: it has no running container/],
   ["db:80", { db: closed, sight: seen("answered") }, null, /all the same.*not enforced/s],
   ["dbb:80", {}, "unknown_name", /Did you mean "db"/],
   ["db.7", {}, "unknown_name", /Did you mean "db.1"/],
@@ -96,7 +96,7 @@ const calls: readonly (readonly [string, Case, string | null, RegExp])[] = [
     "pay.example:443",
     { web: internal, sight: { names: namesOff } },
     "not_known",
-    /n1 does not enforce that/,
+    /n1 does not enforce this/,
   ],
   ["db:51820/udp", {}, "not_listening", /expose: \["51820\/udp"\]/],
   ["pay:443", { web: external }, "not_known", /not known whether.*stands for pay.example/s],
@@ -119,7 +119,7 @@ const calls: readonly (readonly [string, Case, string | null, RegExp])[] = [
   ["db:80", { n2: { status: "failed" } }, "silent_node", /from n2/],
   ["db:80", { sight: { ...seen("no_resolver"), blocked: { rule: "ufw" } } }, "firewall", /n1: ufw/],
   ["db:80", { sight: { ...seen("no_resolver"), blocked: {} } }, "no_resolver", /proxy's log/],
-  ["db:80", { sight: seen("reset") }, "failed", /yet it fails.*was reset/s],
+  ["db:80", { sight: seen("reset") }, "failed", /but it fails.*was reset/s],
 ];
 
 t.test("why --to names what blocks a connection, and then exits with 1", async (t) => {
@@ -156,10 +156,10 @@ t.test("inspect shows a service's DNS names, callers and slots", async (t) => {
   };
   const { text } = await run({ db }, (session) => inspect(session, "db"));
   t.match(text, /^names +db, db.shop, db.shop.svc.cluster.local, pg$/m);
-  t.match(text, /^callers +no other service \(by x-network.allow\)\nmay call +shop\/web$/m);
+  t.match(text, /^callers +no other service \(by x-network.allow\)\nmay reach +shop\/web$/m);
   t.match(text, /^db.1 +198.18.1.3 +n2 +running +80\/tcp,53\/udp\ndb.2 +198.18.1.4 +- +no task/m);
   const one = await run({ db: withoutNames }, (session) => inspect(session, "db.1"));
-  t.match(one.text, /finds no names.*^address +198.18.1.3\nnames +db.1, db-1,/ms);
+  t.match(one.text, /no service discovery.*^address +198.18.1.3\nnames +db.1, db-1,/ms);
 });
 
 t.test("ps qualifies the tasks of services with the same name", async (t) => {

@@ -24,12 +24,12 @@ async function printedOn({ isVoter }: { readonly isVoter: boolean }) {
 
 t.test("recover on a non-voter warns of the lost key and does not suggest a join", async (t) => {
   const [before, after] = await printedOn({ isVoter: false });
-  t.match(before, "no machine can join");
+  t.match(before, "no node can join");
   t.notMatch(after, "join");
 });
 
 t.test("recover on a voter suggests joining more nodes", async (t) => {
   const [before, after] = await printedOn({ isVoter: true });
   t.notMatch(before, "key");
-  t.match(after, "join other machines");
+  t.match(after, "join more nodes");
 });

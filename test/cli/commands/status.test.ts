@@ -24,7 +24,7 @@ async function shown(overrides: object, rows: readonly object[] = []): Promise<s
 
 t.test("status does not warn about a short-lived node certificate", async (t) => {
   const text = await shown({ certificateExpiresAt: new Date(2 * 86_400_000).toISOString() });
-  t.match(text, /^certificate +ends in 2 days$/m);
+  t.match(text, /^certificate +expires in 2 days$/m);
   t.notMatch(text, "warning");
 });
 
@@ -42,26 +42,26 @@ t.test("status prints each alert once, with the daemon's text", async (t) => {
   const item: Attention = {
     ...{ id: "1", severity: "broken", reason: "no_place", tasks: 1 },
     ...{ object: "service/shop/big", namespace: "shop", since: new Date(-180_000).toISOString() },
-    cause: "Its task has no place.",
-    remedy: "Add a machine.",
+    cause: "Its task is pending.",
+    remedy: "Add a node.",
     actions: [{ kind: "why", label: "Why", command: "skein why shop/big", target: "shop/big" }],
   };
   const [facts, ...rest] = (await shown({ ...older, attention: [item] })).split("\n\n");
   t.match(facts, "shop/web 0/1", "a service without an alert is listed above");
   t.notMatch(facts, /shop\/big|Port 80/);
   t.strictSame(rest, [
-    "1 thing needs you:",
+    "1 alert:",
     `broken      shop/big, for 3m
-            Its task has no place.
-            Add a machine.
+            Its task is pending.
+            Add a node.
             Why: skein why shop/big
 `,
   ]);
-  t.match(await shown({ attention: [] }), /\n\nNothing needs you\.\n$/);
+  t.match(await shown({ attention: [] }), /\n\nNo alerts\.\n$/);
   const { quorum } = statusWith({ hasQuorum: false });
   const tasks = { ...statusWith({ hasQuorum: true }).tasks, running: 0, desired: 10 };
   for (const open of [{ quorum }, { tasks }])
-    t.match(await shown({ attention: [], ...open }), /\n\nSomething is still missing\..*\n$/);
+    t.match(await shown({ attention: [], ...open }), /\n\nThe cluster has not converged yet\..*\n$/);
 });
 
 t.test("status counts replicas without a task, like the dashboard", async (t) => {
@@ -77,7 +77,7 @@ t.test("status reports failing requests like the dashboard", async (t) => {
   }));
   const text = await shown({ services: 2, attention: [] }, rows);
   t.strictSame(text.match(/^failing.*/gm), ["failing     shop/web: 9% of requests fail"]);
-  t.match(text, /\n\nRequests fail, .*: skein logs shop\/web\n$/);
+  t.match(text, /\n\nRequests are failing, .*: skein logs shop\/web\n$/);
 });
 
 t.test("status shows an older daemon's warnings, and no alert summary", async (t) => {

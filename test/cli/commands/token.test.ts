@@ -56,24 +56,24 @@ t.test("on a terminal, token create prints a single-use token and the join comma
   t.strictSame(said.asked, { role: "node", ttlMs, uses: 1 });
   t.match(
     said.stderr,
-    /good for 1 machine.*\n {2}sudo npx -y \.\/skein-1\.2\.3\.tgz install --join a:1 --token skein1_x\n.*\n {2}SKEIN_TOKEN=/,
+    /valid for 1 node.*\n {2}sudo npx -y \.\/skein-1\.2\.3\.tgz install --join a:1 --token skein1_x\n.*\n {2}SKEIN_TOKEN=/,
   );
   t.strictSame((await create({ uses: "3" }, { isTerminal: true })).asked, {
     ...{ role: "node", ttlMs, uses: 3 },
   });
   const any = await create({ uses: "any" }, { isTerminal: true });
   t.strictSame(any.asked, { role: "node", ttlMs });
-  t.match(any.stderr, /good for any number of machines/);
+  t.match(any.stderr, /valid for any number of nodes/);
 });
 
 t.test("-n on a join token causes a warning", async (t) => {
   const { stderr } = await create({ namespaces: ["shop"] }, { isTerminal: false });
-  t.match(stderr, /^warning: this token lets machines join .* use --role deploy\n$/);
+  t.match(stderr, /^warning: a join token applies to the whole cluster.* use --role deploy\n$/);
 });
 
 t.test("--uses must be a whole number, and applies only to join tokens", async (t) => {
   const admin = create({ role: "admin", uses: "1" }, { isTerminal: false });
-  await t.rejects(admin, { code: "usage", message: /--uses counts machines.*short --ttl/ });
+  await t.rejects(admin, { code: "usage", message: /--uses limits how many nodes.*short --ttl/ });
   t.strictSame((await create({ role: "admin" }, { isTerminal: true })).asked, {
     ...{ role: "admin", ttlMs },
   });

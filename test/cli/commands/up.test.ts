@@ -69,13 +69,13 @@ const nginx = { node: "n2", port: 80, isHttp: true, message: "Port 80 is taken."
 
 t.test("up warns about a published port that one node cannot open", async (t) => {
   const { out, warnings } = await saidBy(t, ["8072:80"], [taken, nginx]);
-  t.match(out, /^web: port 8072 of every node but n2$/m);
+  t.match(out, /^web: port 8072 of every node except n2$/m);
   t.strictSame(warnings, ["warning: n2: Port 8072 is taken.\n"]);
 });
 
 t.test("up warns if another program has a node's ingress port", async (t) => {
   const { out, warnings } = await saidBy(t, ["http://a.example"], [taken, nginx]);
-  t.match(out, /^web: http:\/\/a\.example, not by way of n2$/m);
+  t.match(out, /^web: http:\/\/a\.example, except through n2$/m);
   t.strictSame(warnings, ["warning: n2: Port 80 is taken.\n"]);
 });
 
@@ -93,7 +93,7 @@ t.test("a port range takes one line, and is affected only by its own protocol an
   ]);
   t.match(
     out,
-    "web: ports 8070-8079 of every node\nweb: UDP ports 8070-8079 of every node but n2\n",
+    "web: ports 8070-8079 of every node\nweb: UDP ports 8070-8079 of every node except n2\n",
   );
 });
 
@@ -108,5 +108,5 @@ t.test("up names a node that could not start a service that runs elsewhere", asy
     }),
   );
   const { warnings } = await saidBy(t, [], [], events);
-  t.strictSame(warnings, [`warning: n2 could not start web, others run it: ${why}\n`]);
+  t.strictSame(warnings, [`warning: n2 could not start web, which runs on other nodes: ${why}\n`]);
 });

@@ -38,15 +38,15 @@ t.test("why explains that a scheduled job is due later or suspended", async (t) 
   const schedule = { ...timing, isSuspended: false };
   t.match(
     await explained({ schedule, nextDueAt: "1970-01-01T00:05:00Z" }),
-    /^It is due next at \d\d:\d\d:00, in 5m\.$/m,
+    /^The next run is at \d\d:\d\d:00, in 5m\.$/m,
   );
   const suspended = { schedule: { ...timing, isSuspended: true }, nextDueAt: null };
   t.match(await explained(suspended), /is suspended\. .*: skein cron resume shop\/nightly$/m);
-  t.notMatch(await explained({ schedule: null, nextDueAt: null }), /due|suspended/);
+  t.notMatch(await explained({ schedule: null, nextDueAt: null }), /next run|suspended/);
 });
 
 t.test("why --at rejects a time in the future", async (t) => {
   const session = quietSession({} as Session["client"]);
-  const refused = { code: "usage", message: /2030-01-01T00:00:00Z" is still to come/ };
+  const refused = { code: "usage", message: /2030-01-01T00:00:00Z" is in the future/ };
   await t.rejects(whyThen(session, "web", "2030-01-01T00:00:00Z"), refused);
 });

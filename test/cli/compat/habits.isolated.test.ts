@@ -206,7 +206,7 @@ t.test("an approximate alias is suggested with the user's arguments, and not run
     "login -u me -p hush registry.test": "registry login -u me --password-stdin registry.test",
   };
   for (const [typed, ours] of Object.entries(cases)) {
-    t.equal(String(await outcome(typed)).split("The nearest here: skein ")[1], ours, typed);
+    t.equal(String(await outcome(typed)).split("Closest equivalent: skein ")[1], ours, typed);
   }
 });
 
@@ -286,9 +286,9 @@ t.test("without a Compose file, the suggestion asks for one", async (t) => {
   process.env["COMPOSE_FILE"] = "";
   t.teardown(() => void Object.assign(process.env, { COMPOSE_FILE }));
   t.chdir(t.testdir());
-  t.match(await outcome("service update --image web:2 st_web"), /here: skein up -f FILE$/);
-  t.match(await outcome("delete pods --all"), /here: skein restart -n NAMESPACE$/);
-  t.match(await outcome("job validate"), /here: skein config -q -f FILE$/);
+  t.match(await outcome("service update --image web:2 st_web"), /equivalent: skein up -f FILE$/);
+  t.match(await outcome("delete pods --all"), /equivalent: skein restart -n NAMESPACE$/);
+  t.match(await outcome("job validate"), /equivalent: skein config -q -f FILE$/);
 });
 
 t.test("a suggestion for another project's service names that project", async (t) => {
@@ -303,21 +303,21 @@ t.test("a suggestion for another project's service names that project", async (t
     "set image deploy/api api=web:2",
     "expose deploy api",
   ])
-    t.match(await outcome(line), /is of st, .*\n.*here: skein up -f FILE -n st$/);
-  t.match(await outcome("service update --env-add A=1 shop_web"), /here: skein up$/);
-  t.match(await outcome("service create --name new api"), /here: skein up$/);
-  t.match(await outcome("-n st edit deploy api"), /here: skein -n st up -f FILE$/);
-  t.match(await outcome("expose deploy api -n st"), /here: skein up -n st -f FILE$/);
-  t.match(await outcome("compose -p st up --watch"), /here: skein -p st up --build -f FILE$/);
-  t.match(await outcome("job run -namespace=st x.nomad"), /here: skein up \S+ st -f FILE$/);
-  t.match(await outcome("stop -t 1 api"), /api is of st, not of this .*\n.*here: skein stop api$/);
-  t.match(await outcome("set env deploy/web A=1 -n shop"), /here: skein up -n shop$/);
+    t.match(await outcome(line), /belongs to st, .*\n.*equivalent: skein up -f FILE -n st$/);
+  t.match(await outcome("service update --env-add A=1 shop_web"), /equivalent: skein up$/);
+  t.match(await outcome("service create --name new api"), /equivalent: skein up$/);
+  t.match(await outcome("-n st edit deploy api"), /equivalent: skein -n st up -f FILE$/);
+  t.match(await outcome("expose deploy api -n st"), /equivalent: skein up -n st -f FILE$/);
+  t.match(await outcome("compose -p st up --watch"), /equivalent: skein -p st up --build -f FILE$/);
+  t.match(await outcome("job run -namespace=st x.nomad"), /equivalent: skein up \S+ st -f FILE$/);
+  t.match(await outcome("stop -t 1 api"), /api belongs to st, not to this .*\n.*equivalent: skein stop api$/);
+  t.match(await outcome("set env deploy/web A=1 -n shop"), /equivalent: skein up -n shop$/);
 });
 
 t.test("a suggestion is quoted so that a shell reads the original words", async (t) => {
   const words = ["it's", "$HOME; NAME", ">", ""];
   const meant = translate(program, ["compose", "run", "-P", "web", ...words]);
-  const offer = meant?.kind === "hint" ? meant.text.split("here: skein ")[1] : "";
+  const offer = meant?.kind === "hint" ? meant.text.split("equivalent: skein ")[1] : "";
   const read = execFileSync("sh", ["-c", `printf '%s\\n' ${offer}`], {
     encoding: "utf8",
     cwd: t.testdir(),
@@ -345,14 +345,14 @@ t.test("a flag that limits a command's effect is never dropped", async (t) => {
     "compose --dry-run down -v",
   ]) {
     const said = await outcome(line);
-    t.ok(typeof said === "string" && !said.includes("nearest"), line);
+    t.ok(typeof said === "string" && !said.includes("Closest equivalent"), line);
   }
 });
 
 t.test("a typo gets a spelling hint, and a partial alias lists its forms", async (t) => {
   t.match(await outcome("statsu"), /Did you mean status/);
   t.match(await outcome("up --biuld"), /Did you mean --build/);
-  t.match(await outcome("volume rm -f --nod n1 data"), /does not take --nod /);
+  t.match(await outcome("volume rm -f --nod n1 data"), /does not support this use of --nod\./);
   t.match(await outcome("node lss"), /Did you mean ls/);
   t.match(await outcome("firewall allow 9100"), /firewall has status, enable/);
   t.match(await outcome("stack ps"), /forms:\n {2}stack ps STACK$/);
@@ -366,7 +366,7 @@ t.test(
       lines.filter((line) => line.length > 80),
       [],
     );
-    t.match(program.helpInformation(), /\.\n\nEvery day:\n {2}up /);
+    t.match(program.helpInformation(), /\.\n\nCommon commands:\n {2}up /);
     t.notMatch(program.helpInformation(), "Others:");
   },
 );

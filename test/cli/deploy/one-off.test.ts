@@ -55,7 +55,7 @@ t.test("run warns about unset variables and access to the host", async (t) => {
   t.equal(notes.length, 3);
   t.match(notes[2], /^notice: .*docker\.sock/);
   t.equal(notes[0], "The variable NONE is not set here, so the command does not get it.\n");
-  t.match(notes[1], /^notice: the service `one` has power over its machine: .*docker\.sock/);
+  t.match(notes[1], /^notice: the service `one` has privileged access to its host: .*docker\.sock/);
 });
 
 t.test("run's flags map to manifest keys", async (t) => {
@@ -99,7 +99,7 @@ t.test("--restart selects the mode, and invalid flags are rejected", async (t) =
   const refused: readonly (readonly [RunOptions, RegExp])[] = [
     [{ detach: true, restart: "sometimes" }, /--restart takes no/],
     [{ restart: "always" }, /needs -d/],
-    [{ detach: true, rm: true, restart: "always" }, /opposite/],
+    [{ detach: true, rm: true, restart: "always" }, /--rm conflicts/],
     [{ detach: true, restart: "on-failure:x" }, /number of retries, not "x"/],
     [{ env: ["=1"] }, /-e takes NAME=VALUE/],
     [{ publish: ["99999:1"] }, /99999/],

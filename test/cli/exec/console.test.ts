@@ -30,6 +30,6 @@ t.test("unreadable input ends the exec session with the cause", async (t) => {
     stdin: true,
   };
   await t.rejects(runConsole(client, request, { terminal, tty: false, signal }), {
-    message: /^The input cannot be read \(EISDIR/,
+    message: /^Cannot read the input \(EISDIR/,
   });
 });

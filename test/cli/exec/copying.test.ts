@@ -118,9 +118,9 @@ t.test("no archive changes anything outside its destination", async (t) => {
   const out = { name: "a/out", type: "symlink", linkname: "../../outside" } as const;
   const toKept = { ...out, linkname: "../../outside/kept" };
   const cases: Record<string, readonly [readonly Entry[], RegExp | undefined]> = {
-    "a name with ..": [[{ name: "a/../../outside/kept" }], /leads out/],
-    "a name outside the requested root": [[{ name: "kept" }], /leads out/],
-    "an absolute name": [[{ name: "/kept" }], /leads out/],
+    "a name with ..": [[{ name: "a/../../outside/kept" }], /points outside/],
+    "a name outside the requested root": [[{ name: "kept" }], /points outside/],
+    "an absolute name": [[{ name: "/kept" }], /points outside/],
     "a file behind a link": [[out, { name: "a/out/kept" }], /is a file or a link/],
     "a folder over a link": [[out, { name: "a/out", type: "directory", mode: 0o707 }], /or a link/],
     "a link over a folder": [[{ name: "a/out", type: "directory" }, out], /is a folder/],
@@ -128,10 +128,10 @@ t.test("no archive changes anything outside its destination", async (t) => {
       [{ ...out, name: "a", linkname: "../outside" }, { name: "a/kept" }],
       /or a link/,
     ],
-    "a hard link with ..": [[{ ...toKept, type: "link" }], /leads out/],
+    "a hard link with ..": [[{ ...toKept, type: "link" }], /points outside/],
     "a hard link behind a link": [
       [out, { name: "a/b", type: "link", linkname: "a/out/kept" }],
-      /leads out/,
+      /points outside/,
     ],
     "a file over a link": [[toKept, { name: "a/out", mode: 0o707 }], undefined],
   };
@@ -164,7 +164,7 @@ t.test("ports and addresses are parsed as in kubectl", async (t) => {
     [80, 8080, 0, 0],
   );
   for (const text of ["", "http", "80:", "1:0", "65536:1", "53/udp", "1:2:3"]) {
-    t.throws(() => portPairOf(text), /is no pair of TCP ports/, text);
+    t.throws(() => portPairOf(text), /is not a pair of TCP ports/, text);
   }
   t.strictSame(
     addressesOf("localhost,::").map(({ host }) => host),

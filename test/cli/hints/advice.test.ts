@@ -68,7 +68,7 @@ t.test("start replaces exited tasks, and leaves running ones alone", async (t) =
   t.match(await started("completed"), /"stop".*"start"/);
   t.match(await started("failed"), /"stop".*"start"/);
   t.notMatch(await started("running"), '"stop"');
-  t.match(await started("completed", "running"), /web.1 ended.*skein restart shop\/web\n.*"start"/);
+  t.match(await started("completed", "running"), /web.1 exited.*skein restart shop\/web\n.*"start"/);
 });
 
 t.test("stop, rm and scale warn about an unreachable node", async (t) => {
@@ -85,8 +85,8 @@ t.test("stop, rm and scale warn about an unreachable node", async (t) => {
       await command(session);
       return session.told.join("");
     };
-    t.match(await run({ listNodes, listTasks: [lost] }), /m3 does not answer.*shop\/web.1.*back/);
-    t.match(await run({ listNodes }), /m3 does not answer. Any tasks that it had may still run/);
+    t.match(await run({ listNodes, listTasks: [lost] }), /m3 is not responding.*shop\/web.1.*returns/);
+    t.match(await run({ listNodes }), /m3 is not responding. Any tasks that it had may still run/);
     t.notMatch(await run({}), "warning");
   }
 });
@@ -162,12 +162,12 @@ t.test("a drain blocked by a volume suggests the copy command", async (t) => {
     return drainNode(sessionWith(answers, { now }), "n1", {});
   };
   const copy = { name: "shop_data", node: "m3", services: [] };
-  await t.rejects(drainBeside(), /\n {2}shop\/web\.1 stays until its successor serves/);
+  await t.rejects(drainBeside(), /\n {2}shop\/web\.1 stays until its replacement is ready/);
   await t.rejects(drainBeside(), /skein volume copy shop_data --to m3 --from n1\n/);
   await t.rejects(drainBeside({ ...copy, status: "left" }), /--to m3 --from n1 --replace\n/);
   await t.rejects(
     drainBeside({ ...copy, status: "kept" }),
-    /let one join.*export shop_data .*--node n1\n/,
+    /so add one.*export shop_data .*--node n1\n/,
     "another replica's data",
   );
 });
@@ -334,7 +334,7 @@ t.test("outside a project, run points out a service named like the image", async
     await noteServiceAsImage(session, "web");
     return session.told.join("");
   };
-  t.match(await run("nginx:1"), "not for the service shop/web");
+  t.match(await run("nginx:1"), "not as the service shop/web");
   t.notMatch(await run("web:1"), "notice");
 });
 

@@ -57,7 +57,7 @@ t.test("settings round-trip through the environment file, or are rejected", asyn
     SKEIN_DATA_DIR: join(process.cwd(), "d"),
   });
   t.throws(() => variablesOf(options, { name: "a\nB=c" }, {}), /--name: .* one line/);
-  t.throws(() => variablesOf(options, { label: ["a=b,c=d"] }, {}), /has a comma/);
+  t.throws(() => variablesOf(options, { label: ["a=b,c=d"] }, {}), /contains a comma/);
 });
 
 function setupOf(t: Test, unit: string, dropIns: Record<string, string> = {}) {
@@ -107,8 +107,8 @@ t.test("taking over a hand-written unit keeps its settings and other directives"
 
 t.test("a unit whose behaviour would change is not taken over", async (t) => {
   t.throws(() => setupOf(t, unitWith("\nUser=ann")), /runs as ann/);
-  t.throws(() => setupOf(t, unitWith(" $FLAGS")), /what \$FLAGS stands for/);
-  t.throws(() => setupOf(t, unitWith(" --fast")), /--fast is no flag/);
+  t.throws(() => setupOf(t, unitWith(" $FLAGS")), /only systemd can expand \$FLAGS/);
+  t.throws(() => setupOf(t, unitWith(" --fast")), /--fast is not a flag/);
   t.throws(() => setupOf(t, "ExecStart=/bin/sh start.sh"), /does not begin with/);
 });
 
@@ -138,7 +138,7 @@ t.test("the program is copied once, and a failure restores the previous state", 
   await takeSteps(session, await steps());
   await removeUnusedCopies(at);
   t.strictSame([existsSync(first), existsSync(at.command)], [false, true]);
-  await t.rejects(copying(root, "", { ...at, command: join(root, "unit") }), /would be lost/);
+  await t.rejects(copying(root, "", { ...at, command: join(root, "unit") }), /would be overwritten/);
 });
 
 /** Replaces a system program with a shell script for the duration of the test. */

@@ -30,7 +30,7 @@ t.test("recover is not suggested while a quorum of voters is alive", async (t) =
   const told = (votersAlive: number) =>
     withoutQuorum({ hasQuorum: false, voters: 3, maxVoters: 3, votersAlive });
   t.match(told(1), /^1 of 3 voters, no quorum; .* skein recover$/);
-  t.match(told(2), /^2 of 3 voters, but no leader is heard/);
+  t.match(told(2), /^2 of 3 voters, but no leader;/);
   t.notMatch(told(3), /recover/);
 });
 

@@ -97,7 +97,7 @@ t.test("exec and run warn about piped input without -i", async (t) => {
     await once(child, "close");
     return stderr;
   };
-  const told = /^What is piped in here does not reach the command\. To pass it on, add -i\.$/m;
+  const told = /^Piped input does not reach the command\. To pass it on, add -i\.$/m;
   t.match(await stderrWith("dump", "exec", "db", "import"), told);
   t.match(await stderrWith("dump", "run", "db", "import"), told);
   t.notMatch(await stderrWith("dump", "exec", "-i", "db", "import"), told);

@@ -49,7 +49,7 @@ async function notesOf(t: Test, others: readonly string[], text = file) {
 
 t.test("orphaned services are listed with the command that removes them", async (t) => {
   t.strictSame(await notesOf(t, ["shop/old", "shop/nightly"]), [
-    'warning: not in the file, and still in namespace "shop": old, nightly. If nobody needs them: skein rm shop/old shop/nightly\n',
+    'warning: not in the file, and still in namespace "shop": old, nightly. If they are no longer needed: skein rm shop/old shop/nightly\n',
   ]);
 });
 

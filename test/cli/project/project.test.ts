@@ -104,7 +104,7 @@ t.test("a service in the folder's file is not looked up in other projects", asyn
   const notes: string[] = [];
   const script = { ...at("staging"), ask: undefined, note: (text: string) => notes.push(text) };
   t.match(await findService(script, "db"), { namespace: "blog" }, "except in scripts");
-  t.match(notes.join(""), "this is blog/db, not that of this folder's project staging");
+  t.match(notes.join(""), "using blog/db, because this folder's project staging");
   t.equal(await objectInProject(script, "db.1"), "db.1");
 });
 

@@ -36,6 +36,6 @@ t.test("up waits for a certificate, and reports only the first few failures", as
   t.strictSame(shown?.endpoints, [":81->80/tcp", "https://a.test"]);
   t.strictSame(notes.slice(4), [
     "warning: the certificate of 4.test: Cause. Remedy.\n",
-    "warning: the like for 2 more names. See: skein route ls\n",
+    "warning: similar problems for 2 more names. See: skein route ls\n",
   ]);
 });

@@ -263,7 +263,7 @@ t.test("the reason for a long wait is printed periodically", async (t) => {
   const [, first, second, ...others] = notes;
   t.match(
     first,
-    /s {2}web\.1 on n2: starting, its health check or its port does not answer yet\n$/,
+    /s {2}web\.1 on n2: starting, waiting for its health check or port\n$/,
   );
   t.equal(second?.slice(9), first?.slice(9), "it is repeated");
   t.equal(others.length, 1, "it is throttled");
@@ -327,14 +327,14 @@ t.test("a service that depends on a failed job is not awaited", async (t) => {
 
 t.test("waiting fails if the service is removed meanwhile", async (t) => {
   const session = sessionWith({ [views]: [[service()], [], []] });
-  const failed = { code: "conflict", message: /web was removed meanwhile/ };
+  const failed = { code: "conflict", message: /web was removed by another command/ };
   await t.rejects(followRollout(session, web, update), failed);
 });
 
 t.test("an update fails if the service is stopped meanwhile", async (t) => {
   const spec = serviceSpec({ isStopped: true });
   const stopped = service({ desired: 0, running: 0, updated: 0, spec });
-  const failed = { code: "conflict", message: /web was stopped meanwhile/ };
+  const failed = { code: "conflict", message: /web was stopped by another command/ };
   const session = sessionWith({ [views]: [[service()], [stopped], [stopped]] });
   await t.rejects(followRollout(session, web, update), failed);
   const still = sessionWith({ [views]: [[stopped], [stopped], [stopped]] });
@@ -349,7 +349,7 @@ t.test("waiting fails if the service never appears", async (t) => {
 t.test("a superseded update is a conflict", async (t) => {
   const done = service({ revision: 3, running: 1, updated: 1 });
   const seen = sessionWith({ [views]: [[service()], [done], [done]] });
-  const overtaken = { code: "conflict", message: /revision 3 now, and this was about revision 2/ };
+  const overtaken = { code: "conflict", message: /now at revision 3, and this command was waiting for revision 2/ };
   await t.rejects(followRollout(seen, web, update), overtaken);
 
   const change: Change = {
@@ -377,12 +377,12 @@ t.test("a concurrent change of the replica count is a conflict", async (t) => {
   const following = (...seen: readonly ServiceView[]) =>
     followRollout(sessionWith({ [views]: seen.map((each) => [each]) }), web, scaled);
 
-  const others = /web was scaled to 1 meanwhile, by another command/;
+  const others = /web was scaled to 1 by another command/;
   await t.rejects(following(of(1, 10), of(1, 10), of(1, 10)), {
     code: "conflict",
     message: others,
   });
-  const stopped = { code: "conflict", message: /web was stopped meanwhile/ };
+  const stopped = { code: "conflict", message: /web was stopped by another command/ };
   await t.rejects(following(of(4, 9), halted, halted), stopped);
   const seen = await following(of(1, 8), of(4, 9), of(4, 9), of(4, 9));
   matchWhole(t, seen, [{ running: 4 }], "an earlier version is not a concurrent change");
@@ -515,7 +515,7 @@ t.test("a restart backoff is reported as a failure, not as a lack of capacity", 
     "shop/web.1 is pending: n1: the data of volume a is on n2.",
   );
   await t.rejects(followRollout(sessionWith({ ...failing, [why]: [held] }), web, update), {
-    message: /when the machine with its data takes it/,
+    message: /when the node with its data can run it/,
   });
 });
 
@@ -553,7 +553,7 @@ t.test("waiting fails without a quorum, and does not blame old failures", async 
       "/v1/status": [lost],
     };
     const followed = followRollout(sessionWith(answers), web, update);
-    const message = /^The cluster cannot decide now: 1 of 3 voters, no quorum/;
+    const message = /^The cluster has no quorum: 1 of 3 voters, no quorum/;
     await t.rejects(followed, { code: "no_quorum", message }, `${running} of 1 run`);
   }
 });

@@ -52,14 +52,14 @@ t.test("a first deployment is watched for the monitor period", async (t) => {
   const { seconds, notes, error } = await follow(always(up), () => running);
   t.equal(error, undefined);
   t.equal(seconds, monitorMs / 1_000);
-  t.match(notes, /web: started; watching for 5 s whether it stays up …$/m);
+  t.match(notes, /web: started; monitoring for 5 s …$/m);
 });
 
 t.test("a completed task is not watched", async (t) => {
   const over = { ...down, desired: 0, completed: 1 };
   const { notes, error } = await follow(always(over), () => ({ ...running, status: "completed" }));
   t.equal(error, undefined);
-  t.notMatch(notes, "watching");
+  t.notMatch(notes, "monitoring");
 });
 
 t.test("a crash within the monitor period restarts the period", async (t) => {
@@ -73,7 +73,7 @@ t.test("a crash between polls is detected by the restart count", async (t) => {
   const tasksAt = (second: number) => ({ ...running, restarts: second >= 2 ? 1 : 0 });
   const { seconds, notes, error } = await follow(always(up), tasksAt);
   t.equal(error, undefined);
-  t.match(notes, /web\.1 on n1 had to be started again$/m);
+  t.match(notes, /web\.1 on n1 was restarted$/m);
   t.ok(seconds >= (2 * monitorMs) / 1_000);
 });
 
@@ -100,7 +100,7 @@ t.test("an unchanged service is watched only if it has not yet proved stable", a
 });
 
 t.test("starting a service with an anonymous volume prints a warning", async (t) => {
-  const said = /web: has a volume without a name/;
+  const said = /web: has an anonymous volume/;
   t.match((await follow(always(up), () => ({ ...running, hasUnnamedVolumes: true }))).notes, said);
   t.notMatch((await follow(always(up), () => running)).notes, said);
 });

@@ -31,7 +31,7 @@ t.test("the token for a remote node comes from a file or the environment", async
   t.throws(() => connect({ host: "n1" }, {}), { code: "usage", message: /--token-file/ });
   t.throws(() => connect({ host: "n1", tokenFile: join(directory, "none") }, {}), {
     code: "usage",
-    message: /cannot be read/,
+    message: /Cannot read the token file/,
   });
   t.ok(connect({ host: "/run/socket" }, {}), "the local socket needs none");
 });

@@ -61,7 +61,7 @@ t.test("[M6] flags override variables, which override the current context", asyn
       JSON.stringify([flags, variables]),
     );
   }
-  t.throws(() => chosenContext({ host: "n1", context: "lab" }, environment), /Give one of them/);
+  t.throws(() => chosenContext({ host: "n1", context: "lab" }, environment), /Give only one of them/);
   t.throws(() => chosenContext({}, { SKEIN_HOST: "n1", SKEIN_CONTEXT: "lab" }), /Unset one/);
   t.throws(
     () => chosenContext({ context: "constructor" }, environment),
@@ -81,9 +81,9 @@ t.test(
     const before = readFileSync(file, "utf8");
     const joining = { ...session, environment: { ...environment, SKEIN_TOKEN: tokenOf("node") } };
     t.throws(() => addContext(session, "prod", ["n1"], {}), /--replace/);
-    t.throws(() => addContext(session, "local", ["n1"], {}), /cannot be called/);
-    t.throws(() => addContext(session, "new", ["n1:port"], {}), /is no address/);
-    t.throws(() => addContext(joining, "new", ["n1"], {}), /only lets machines join/);
+    t.throws(() => addContext(session, "local", ["n1"], {}), /Invalid context name/);
+    t.throws(() => addContext(session, "new", ["n1:port"], {}), /Invalid address/);
+    t.throws(() => addContext(joining, "new", ["n1"], {}), /is a join token/);
     t.throws(() => removeContexts(session, ["lab", "typo"]), /no context "typo"/);
     t.equal(readFileSync(file, "utf8"), before);
     t.notOk(existsSync(`${file}.lock`));
@@ -106,9 +106,9 @@ t.test(
     for (const [text, why] of [
       [
         good.replace('"token": "', '"token": '),
-        /json cannot be read: it is not JSON\. Mend or remove it\.$/,
+        /json: it is not JSON\. Fix or remove the file\.$/,
       ],
-      [good.replace('"version": 1', '"version": 2'), /not of version 1/],
+      [good.replace('"version": 1', '"version": 2'), /version is not 1/],
       [good.replace('"hosts"', '"host"'), /"prod" needs a list/],
     ] as const) {
       writeFileSync(file, text);

@@ -28,7 +28,7 @@ const nothingYet = { events: [], unreachable: [], isCut: false };
 /** Creates a session whose daemon opens a stream and then stops, is killed or continues. */
 async function sessionWith(
   t: Test,
-  end: "stops" | "is killed" | "goes on",
+  end: "stops" | "is killed" | "continues",
 ): Promise<{ readonly session: Session; readonly socketPath: string }> {
   // The test directory's path is too long for a socket.
   const directory = mkdtempSync(join(tmpdir(), "skein-cli-"));
@@ -37,7 +37,7 @@ async function sessionWith(
     if (/^\/v1\/services(?:\?|$)/.test(url)) response.end(JSON.stringify([serviceView()]));
     else if (url.includes("/actions")) response.end(JSON.stringify({ index: 1, changes: [] }));
     else if (end === "stops") response.end();
-    else if (end === "goes on") {
+    else if (end === "continues") {
       response.write(`${JSON.stringify(url.startsWith("/v1/logs") ? entry : nothingYet)}\n`);
     } else response.write("\n", () => response.destroy());
   });
@@ -66,24 +66,24 @@ t.test("a stream from a killed daemon fails with the daemon's address", async (t
   };
   for (const [command, work] of Object.entries(followed)) {
     const failure = await failureOf(work);
-    t.match(failure, { message: `The daemon at ${socketPath} went away` }, command);
+    t.match(failure, { message: `Lost the connection to the daemon at ${socketPath}` }, command);
     t.equal(exitCodeOf(failure), 9, command);
   }
-  t.match(await failureOf(followed.up), { message: /was accepted and goes on.*another node/ });
+  t.match(await failureOf(followed.up), { message: /was accepted and continues.*another node/ });
 });
 
 t.test("a stream from a stopping daemon fails instead of ending normally", async (t) => {
   const { session } = await sessionWith(t, "stops");
   const rollout = followRollout(session, new Set(["web"]), { namespace: "shop", isUpdate: true });
-  const stopping = { code: "unreachable", message: /is stopping.*another node/ };
+  const stopping = { code: "unreachable", message: /is shutting down.*another node/ };
   await t.rejects(rollout, stopping);
-  const asked = { code: "unreachable", message: /is stopping/ };
+  const asked = { code: "unreachable", message: /is shutting down/ };
   await t.rejects(events(session, [], { follow: true }), asked);
   await t.rejects(logs(session, [], { follow: true }), asked);
 });
 
 t.test("Ctrl-C ends a followed stream silently with 130", async (t) => {
-  const { socketPath } = await sessionWith(t, "goes on");
+  const { socketPath } = await sessionWith(t, "continues");
   for (const command of ["logs", "events"]) {
     const child = spawn(process.execPath, [main, command, "-f", "--host", socketPath]);
     let said = "";
@@ -98,7 +98,7 @@ t.test("Ctrl-C ends a followed stream silently with 130", async (t) => {
 });
 
 t.test("Ctrl-C ends the wait for a change, and reports that the change continues", async (t) => {
-  const { socketPath } = await sessionWith(t, "goes on");
+  const { socketPath } = await sessionWith(t, "continues");
   const child = spawn(process.execPath, [main, "restart", "shop/web", "--host", socketPath]);
   let said = "";
   child.stderr.on("data", (text) => {
@@ -108,5 +108,5 @@ t.test("Ctrl-C ends the wait for a change, and reports that the change continues
   await once(child.stdout, "data");
   child.kill("SIGINT");
   t.strictSame(await once(child, "close"), [130, null]);
-  t.match(said, /^skein: Detached\. What was accepted goes on\. See: skein .*ls$/m);
+  t.match(said, /^skein: Detached\. The accepted change continues\. See: skein .*ls$/m);
 });

@@ -21,7 +21,7 @@ t.test("every command rejects an invalid namespace and quotes it", async (t) => 
     for (const namespace of ["Staging", "a/b", "_a", "", "a".repeat(64)]) {
       t.match(
         await failureOf(...command, "-n", namespace),
-        { code: "usage", message: `"${namespace}" cannot be a namespace` },
+        { code: "usage", message: `Invalid namespace name "${namespace}"` },
         `${command.join(" ")} -n ${namespace}`,
       );
     }
@@ -34,7 +34,7 @@ t.test("namespaces from the environment are validated too", async (t) => {
   const session = { workingDirectory: t.testdir(file), namespace: undefined } as Session;
   const optionsWith = (name: string) =>
     manifestOptions({ ...session, environment: { COMPOSE_PROJECT_NAME: name } }, {});
-  await t.rejects(optionsWith("My Shop"), { code: "usage", message: '"My Shop" cannot be' });
+  await t.rejects(optionsWith("My Shop"), { code: "usage", message: 'namespace name "My Shop"' });
   t.match(await optionsWith("shop"), { projectName: "shop" });
   t.notOk("projectName" in (await optionsWith("")), "an empty variable counts as unset");
   const before = process.env["SKEIN_NAMESPACE"];
@@ -43,7 +43,7 @@ t.test("namespaces from the environment are validated too", async (t) => {
     else process.env["SKEIN_NAMESPACE"] = before;
   });
   process.env["SKEIN_NAMESPACE"] = "Staging";
-  t.match(await failureOf("ls"), { code: "usage", message: '"Staging" cannot be' });
+  t.match(await failureOf("ls"), { code: "usage", message: 'namespace name "Staging"' });
   process.env["SKEIN_NAMESPACE"] = "";
   t.match(await failureOf("ls"), { code: "unreachable" });
 });

@@ -59,7 +59,7 @@ t.test("a failed ssh connection reports its cause", async (t) => {
   for (const [script, message] of [
     ["echo Permission denied >&2; exit 255", /ssh:\/\/ann@node.*Permission denied$/],
     ["exit 127", /Skein 0\.3 or newer/],
-    [runLocally, /No daemon answers at .*ENOENT/],
+    [runLocally, /Cannot reach the daemon at .*ENOENT/],
   ] as const)
     await t.rejects(setUp(t, script).get("/"), { code: "unreachable", message });
 });

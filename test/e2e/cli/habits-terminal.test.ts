@@ -20,7 +20,7 @@ t.test("on a terminal, exec works with the process runtime, which has no TTY", a
     capture("python3", [terminal, "[]", skein, "--host", node.socketPath, "exec", ...args]);
 
   t.match(await exec("web", "echo", "hello"), { status: 0, stdout: /^hello/ });
-  t.match(await exec("-t", "web", "ls"), { status: 125, stdout: /leave -t out/ });
+  t.match(await exec("-t", "web", "ls"), { status: 125, stdout: /Omit -t/ });
   await node.skein("down", "-f", file);
 
   await t.test("registry login prompts if Docker has no login", async (t) => {

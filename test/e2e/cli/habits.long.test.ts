@@ -44,7 +44,7 @@ t.test(
       return stdout;
     };
     const byHint = async (line: string) =>
-      printed((await typed(line)).stderr.split("The nearest here: ")[1] ?? "false");
+      printed((await typed(line)).stderr.split("Closest equivalent: ")[1] ?? "false");
 
     await printed("skein compose up -d --wait --scale web=2 web");
     t.equal(await printed("skein ps -aq web db"), "kinds/web.1\nkinds/web.2\nkinds/db.1\n");

@@ -12,7 +12,7 @@ const timeout = 600_000;
 t.setTimeout(timeout);
 
 const only = new RegExp(
-  process.env["SKEIN_KINDS"] ?? (isLong ? "" : "^(job|companion|stopped|task)$"),
+  process.env["SKEIN_KINDS"] ?? (isLong ? "" : "^(job|sidecar|stopped|task)$"),
 );
 const crossings = (Object.keys(kinds) as Crossing["kind"][])
   .filter((kind) => only.test(kind))
@@ -28,7 +28,7 @@ const expected: Readonly<Record<string, string | undefined>> = {
   "job that runs": "skein rm shop/slow",
   "scheduled job": "skein cron suspend shop/backup",
   asleep: "skein --here stop web",
-  companion: "skein --here logs -f side",
+  sidecar: "skein --here logs -f side",
   task: "skein stop shop/web",
   "task of a job": "skein job run shop/migrate",
   "unknown name": "skein ls",

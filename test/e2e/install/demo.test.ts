@@ -31,7 +31,7 @@ function leftInNetwork(): readonly string[] {
 }
 
 const mayHaveNames = spawnSync("unshare", ["--mount", "nft", "list", "tables"]).status === 0;
-const calledByName = mayHaveNames ? /web-\d:8080 \(on n[13]\): version 1/ : /calls another by name/;
+const calledByName = mayHaveNames ? /web-\d:8080 \(on n[13]\): version 1/ : /connects to web by name/;
 
 /** Runs the demo to its end. Dependencies are already installed. */
 async function runDemo(env: Readonly<Record<string, string>>, ...flags: readonly string[]) {
@@ -54,7 +54,7 @@ t.test(
     t.equal(status, 0, output);
     t.match(output, /replicas are plain processes/);
     t.match(output, calledByName);
-    const [, lookAround = "false"] = /Look around with:\n(.*)\nEnd it/s.exec(output) ?? [];
+    const [, lookAround = "false"] = /Explore it with:\n(.*)\nStop it/s.exec(output) ?? [];
     t.match(spawnSync("sh", ["-ec", lookAround], { cwd: root, encoding: "utf8" }), {
       status: 0,
       stdout: /web\.1/,
@@ -82,7 +82,7 @@ function pressCtrlC({ pid }: ChildProcess): void {
 
 const moments = [
   { line: "2. Start a daemon", env: withoutEngine },
-  { line: "4. Ask every node", env: hasEngine ? {} : withoutEngine },
+  { line: "4. Send requests", env: hasEngine ? {} : withoutEngine },
 ];
 for (const { line, env } of moments) {
   t.test(`Ctrl-C at "${line}" stops everything that the demo started`, async (t) => {

@@ -180,17 +180,17 @@ t.test(
       joining(await a.must("skein token create --ttl 1s; sleep 1")),
       "ann",
     );
-    t.match(late, { status: 1, stderr: /taken back.*expired/s });
+    t.match(late, { status: 1, stderr: /rolled back.*expired/s });
     t.strictSame(await tracesOn(b, clean), ["/var/lib/skein", "npx"]);
 
     const token = await a.must("skein token create --uses 1");
     await b.must("mkdir -p /srv/skein/proxy.log");
     const halfway = await b.shell(`${joining(token)} --data-dir /srv/skein`, "ann");
-    t.match(halfway, { status: 1, stderr: /taken back.*has joined by now/s });
+    t.match(halfway, { status: 1, stderr: /rolled back.*has already joined/s });
     await b.must("rmdir /srv/skein/proxy.log");
     t.match(
       await b.must(`${joining(token)} --data-dir /srv/skein; ${page}`, "ann"),
-      /cluster of 2 machines.*\nhello$/s,
+      /cluster of 2 nodes.*\nhello$/s,
       "its published ports work immediately",
     );
     const places = `/etc /run/skein /srv/skein /proc/$(${daemonId})/{environ,cmdline}`;
@@ -222,7 +222,7 @@ t.test(
     await b.eventually("docker volume ls -q | grep kept");
     t.match(await b.must("sudo skein uninstall --yes", "ann"), "--data-dir /srv/skein");
     const purge = `${npx} uninstall --purge --yes`;
-    t.match(await b.shell(purge, "ann"), { stderr: /holds no node/ }, "left by the failed join");
+    t.match(await b.shell(purge, "ann"), { stderr: /has no node data/ }, "left by the failed join");
     t.match(await b.shell(purge, "ann"), {
       status: 2,
       stderr: /Nothing was deleted.*--data-dir/,
@@ -235,7 +235,7 @@ t.test(
 t.test("install takes over a hand-configured host while it runs", { ...options }, async (t) => {
   const a = await cleanMachines(t)("a");
   await a.must("npm install -g /home/ann/skein.tgz; systemctl stop docker.socket docker");
-  t.match(await a.shell("skein install"), { status: 2, stderr: /Docker does not answer/ });
+  t.match(await a.shell("skein install"), { status: 2, stderr: /Docker is not responding/ });
   const without = (path: string) => `unshare -m sh -c 'mount ${path}; skein install'`;
   t.match(await a.shell(without("--bind /dev/null /usr/bin/docker")), {
     status: 2,
@@ -243,7 +243,7 @@ t.test("install takes over a hand-configured host while it runs", { ...options }
   });
   t.match(await a.shell(without("-t tmpfs none /run")), {
     status: 2,
-    stderr: /not started by systemd/,
+    stderr: /does not run systemd/,
   });
   t.match(await a.shell(without("--bind /dev/null /usr/lib/*/libatomic.so.1")), {
     status: 2,
@@ -264,7 +264,7 @@ t.test("install takes over a hand-configured host while it runs", { ...options }
   await a.eventually("pgrep -f '/usr/local/lib/skein/.* prox[y] --socket'");
 
   const bad = await a.shell("skein install --listen 192.0.2.1:7946");
-  t.match(bad, { status: 1, stderr: /started as before/ });
+  t.match(bad, { status: 1, stderr: /previous daemon was restarted/ });
   await a.eventually("skein ls");
   t.equal(await a.eventually(page), "hello");
 
@@ -322,7 +322,7 @@ t.test("the systemd commands in docs and messages work as printed", { ...options
   });
   await a.must("sudo systemctl start skein", "ann");
   await a.eventually("skein ls");
-  t.match(await a.must("sudo journalctl -u skein", "ann"), "cluster entered");
+  t.match(await a.must("sudo journalctl -u skein", "ann"), "cluster membership established");
   await a.must(
     `${upShop}; skein ca --pem > skein-ca.crt
     sudo cp skein-ca.crt /usr/local/share/ca-certificates/ && sudo update-ca-certificates`,
@@ -354,17 +354,17 @@ t.test(
     );
     t.match(
       await machine.must(typing("y", "skein upgrade ./good.tgz --watch 1s"), "ann"),
-      /In cluster .*Go on\?.*all machines run/s,
+      /In cluster .*Continue\?.*all nodes run/s,
     );
     await t.rejects(machine.must("skein upgrade ./bad.tgz", "ann"), /is back on 9\.0\.0/);
     t.equal(await machine.must(daemonId), before, "systemd saw no exit");
-    t.match(await machine.must("skein events --reason UpgradeFailed"), /a is back on 9\.0\.0/);
+    t.match(await machine.must("skein events --reason UpgradeFailed"), /a reverted to 9\.0\.0/);
     await machine.reboot();
     await machine.must("timeout 60 sh -c 'until skein node ls | grep -F 9.0.0+; do sleep 1; done'");
     for (const user of ["ann", undefined])
       t.match(await machine.must("skein -V", user), /^9\.0\.0\+/);
     t.match(await machine.must("sudo skein install --label zone=a", "ann"), "Skein 9.0.0+");
-    t.match(await machine.must("skein upgrade --rollback --yes --watch 1s", "ann"), "took back 1");
+    t.match(await machine.must("skein upgrade --rollback --yes --watch 1s", "ann"), "rolled back 1");
     for (const user of ["ann", undefined])
       t.match(await machine.must("skein -V", user), new RegExp(`^${ownVersion}`));
     await machine.must(typing("a", "sudo skein uninstall --purge"), "ann");
