@@ -80,9 +80,9 @@ t.test("alternative spellings of references between services compile to the same
 });
 
 t.test("features that need Compose itself are rejected with the reason", async (t) => {
-  t.match(problemsOf(webFile("develop: {watch: [a]}")).join(), "stays beside the sources");
+  t.match(problemsOf(webFile("develop: {watch: [a]}")).join(), "keeps running next to the sources");
   t.match(problemsOf(webFile("models: [a]")).join(), "Model Runner");
-  t.match(problemsOf(webFile("provider: {type: a}")).join(), "plugin of Compose");
+  t.match(problemsOf(webFile("provider: {type: a}")).join(), "Compose plugin");
 });
 
 t.test("zero replicas disable a job, even one that others wait for", async (t) => {
@@ -100,7 +100,7 @@ t.test("zero replicas disable a job, even one that others wait for", async (t) =
     t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
   }
   const sidecar = `${webFile("")}  side: {image: a, network_mode: "service:web", scale: 0}`;
-  t.match(valid(sidecar).notices.join(), "switches off the whole pod `web`");
+  t.match(valid(sidecar).notices.join(), "disables the whole pod `web`");
 });
 
 t.test("the guide lists every key that is refused", async (t) => {

@@ -43,7 +43,7 @@ t.test("Harmless keys are accepted with a notice, without allowIgnored", async (
     ["annotations: {a: b}", "`annotations` has no effect"],
     [
       "volumes: ['/a:/b:z']",
-      "the mount option `z` or `Z` has no effect; where SELinux is on, label the directory on the nodes, with `chcon`",
+      "the mount option `z` or `Z` has no effect; if SELinux is enabled, label the directory on the nodes with `chcon`",
     ],
     [
       "deploy: {restart_policy: {condition: always}}",

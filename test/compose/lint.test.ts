@@ -21,9 +21,9 @@ const cases: readonly (readonly [name: string, lines: string, expected: RegExp])
   [
     "an untagged image",
     "image: a/web",
-    /^c\.yaml:\d+:\d+: the image `a\/web` is whatever was pushed last/,
+    /^c\.yaml:\d+:\d+: the image `a\/web` is not pinned to a version/,
   ],
-  ["the tag latest", "image: r:5000/web:latest", /whatever was pushed last/],
+  ["the tag latest", "image: r:5000/web:latest", /not pinned to a version/],
   ["no health check", "ports: ['80:80']", /^c\.yaml:2:3: .* unless its image has a health check/],
   [
     "[G5] a very short health check interval",
@@ -33,12 +33,12 @@ const cases: readonly (readonly [name: string, lines: string, expected: RegExp])
   [
     "a health check timeout above its interval",
     "healthcheck: {test: a, interval: 5s}",
-    /may take longer than the time between two/,
+    /timeout is longer than its interval/,
   ],
   [
     "privileged host access",
     "volumes: [/etc:/host]",
-    /^c\.yaml:7:14: the service `web` has power over its machine: `\/etc`; ./,
+    /^c\.yaml:7:14: the service `web` has privileged access to its host: `\/etc`; ./,
   ],
   ["a secret", "environment: {DB_PASSWORD: hello}", /`DB_PASSWORD` looks like a secret/],
   ["a variable without a value", "environment: {A: $NONE}", /`NONE` is not set/],
@@ -75,7 +75,7 @@ t.test("Warnings and advice", async (t) => {
       { withAdvice: true },
     );
     const found = linted.kind === "valid" ? linted.warnings.map(({ message }) => message) : [];
-    for (const words of [/all memory/, /nothing is kept free/, /one replica/, /goes on although/]) {
+    for (const words of [/no memory limit/, /reserves no resources/, /one replica/, /continues even if/]) {
       t.ok(
         found.some((message) => words.test(message)),
         String(words),
@@ -163,9 +163,9 @@ t.test("A routing hint neither drops basic auth silently nor shows its credentia
   const guarded = `${router}, traefik.http.routers.r.middlewares: m`;
   const users =
     'traefik.http.middlewares.m.basicauth.users: "ann:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ="';
-  matchWhole(t, warnings(`labels: {${guarded}}`), [/; `skein convert` tells/]);
+  matchWhole(t, warnings(`labels: {${guarded}}`), [/; `skein convert` explains/]);
   matchWhole(t, warnings(`labels: {${guarded}, ${users}}`), [/; `skein convert` writes/]);
   matchWhole(t, warnings("labels: {caddy: a.test, caddy.basicauth.ann: x}"), [
-    /which leaves out `caddy.basicauth`$/,
+    /which omits `caddy.basicauth`$/,
   ]);
 });

@@ -12,7 +12,7 @@ t.test(
     const rule = "traefik.http.routers.web.rule: 'Host(`a.example`)'";
     const hint = '; write `x-ingress: ["a.example:PORT"]`, or see `skein convert`';
     const what =
-      "Skein routes nothing to `web` by its label `traefik.http.routers.web.rule` without the top-level line `x-ingress-from: traefik`";
+      "Skein does not route to `web` by its label `traefik.http.routers.web.rule` without the top-level line `x-ingress-from: traefik`";
     t.strictSame(noticesOf(`deploy: {labels: {traefik.enable: true, ${rule}}}`), [
       `4:13: ${what}${hint}`,
     ]);
@@ -33,16 +33,16 @@ t.test("Privileged host access is reported in one notice", async (t) => {
     ["device_cgroup_rules: ['a *:* rwm']", "the devices `a *:* rwm`"],
     ["volumes: ['/var/run/docker.sock:/d.sock:ro']", "`/var/run/docker.sock`"],
     ["volumes: ['/:/host']", "`/`"],
-    ["volumes: ['/:/host:ro']", "`/` (to read)"],
+    ["volumes: ['/:/host:ro']", "`/` (read-only)"],
     ["volumes: ['/etc/:/host']", "`/etc/`"],
     ["volumes: ['/var/lib/skein/raft:/a']", "`/var/lib/skein/raft`"],
-    ["volumes: ['/home/a/.local/share/skein:/a:ro']", "`/home/a/.local/share/skein` (to read)"],
+    ["volumes: ['/home/a/.local/share/skein:/a:ro']", "`/home/a/.local/share/skein` (read-only)"],
     ["volumes: ['/srv/skein.sock:/a']", "`/srv/skein.sock`"],
     ["volumes: ['/srv/../etc:/a']", "`/srv/../etc`"],
-    ["volumes: ['/home/a/.ssh:/a:ro']", "`/home/a/.ssh` (to read)"],
+    ["volumes: ['/home/a/.ssh:/a:ro']", "`/home/a/.ssh` (read-only)"],
     ["volumes: ['/run/containerd:/a']", "`/run/containerd`"],
-    ["volumes: ['/var/lib/docker/containers:/a:ro']", "`/var/lib/docker/containers` (to read)"],
-    ["volumes: ['/root/.docker/config.json:/a:ro']", "`/root/.docker/config.json` (to read)"],
+    ["volumes: ['/var/lib/docker/containers:/a:ro']", "`/var/lib/docker/containers` (read-only)"],
+    ["volumes: ['/root/.docker/config.json:/a:ro']", "`/root/.docker/config.json` (read-only)"],
     ["volumes: ['/usr/local/bin:/a']", "`/usr/local/bin`"],
     ["volumes: ['/etc/cron.d:/a']", "`/etc/cron.d`"],
     ["privileged: true\npid: host\nvolumes: ['/:/h']", "`privileged`, `pid: host`, and `/`"],
@@ -50,7 +50,7 @@ t.test("Privileged host access is reported in one notice", async (t) => {
   for (const [lines, expected] of cases) {
     const notices = noticesOf(lines).filter((each) => !each.includes("sees only"));
     t.equal(notices.length, 1, lines);
-    t.equal(/has power over its machine: (.*); give that/.exec(notices[0] ?? "")?.[1], expected);
+    t.equal(/has privileged access to its host: (.*); grant this/.exec(notices[0] ?? "")?.[1], expected);
   }
   const harmless =
     "cap_add: [NET_ADMIN]\ndevices: [/dev/ttyUSB0]\nvolumes: ['/srv:/a', '/proc:/b:ro', '/etc/localtime:/c:ro', '/etc/passwd:/d:ro']";
@@ -60,15 +60,15 @@ t.test("Privileged host access is reported in one notice", async (t) => {
 t.test("A Unicode space in place of a normal one is reported by name", async (t) => {
   const { problemsOf } = await import("./parse.ts");
   const space = "\u00a0";
-  const hint = "; type a space in its place";
+  const hint = "; replace it with a normal space";
   t.strictSame(problemsOf(`services:\n  web:\n    image:${space}a:1\n`), [
-    `c.yaml:3:5: after the colon of \`image\` stands a no-break space (U+00A0), which is no space to YAML${hint}`,
+    `c.yaml:3:5: there is a no-break space (U+00A0) after the colon of \`image\`, which YAML does not treat as a space${hint}`,
   ]);
   t.strictSame(problemsOf(`name:${space}shop\nservices: {web: {image: 'a:1'}}`), [
-    `c.yaml:1:1: after the colon of \`name\` stands a no-break space (U+00A0), which is no space to YAML${hint}`,
+    `c.yaml:1:1: there is a no-break space (U+00A0) after the colon of \`name\`, which YAML does not treat as a space${hint}`,
   ]);
   t.strictSame(problemsOf("```yaml\nservices: {web: {image: 'a:1'}}\n```"), [
-    "c.yaml:1:1: a line of Markdown is not YAML; remove the line, and the one behind the text",
+    "c.yaml:1:1: a Markdown code fence is not valid YAML; remove the opening and closing fence",
   ]);
   const meant = `command: a${space}b\nlabels: {a: '${space}'}\nenvironment:\n  A: |\n    ${space}b`;
   t.strictSame(noticesOf(meant), []);

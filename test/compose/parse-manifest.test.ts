@@ -388,7 +388,7 @@ t.test("A node.role constraint matches every node, with a notice", async (t) => 
     const { services, notices } = valid(text);
     t.strictSame(services[0]?.placement.constraints, []);
     t.strictSame(notices, [
-      `c.yaml:4:40: \`node.role == ${role}\` holds on every machine, because all are equal; to choose machines, label them and write \`node.labels.NAME == value\``,
+      `c.yaml:4:40: \`node.role == ${role}\` matches every node, because Skein has no node roles; to choose machines, label them and write \`node.labels.NAME == value\``,
     ]);
   }
 });
@@ -411,8 +411,8 @@ t.test("A wildcard address in a port is the same as none", async (t) => {
 t.test("An extension that export would drop produces a notice", async (t) => {
   const lines = "deploy: {x-y: 1, placement: {x-z: 1}}\nports: [{target: 80, x-a: 1}]";
   t.strictSame(valid(webFile(lines)).notices, [
-    "c.yaml:4:34: `deploy.placement.x-z` has no effect, and `skein config` and `skein export` leave it out",
-    "c.yaml:5:26: `ports.x-a` has no effect, and `skein config` and `skein export` leave it out",
+    "c.yaml:4:34: `deploy.placement.x-z` has no effect, and `skein config` and `skein export` omit it",
+    "c.yaml:5:26: `ports.x-a` has no effect, and `skein config` and `skein export` omit it",
   ]);
 });
 
@@ -483,7 +483,7 @@ services:
   t.test("problems name the file they are in", async (t) => {
     const wrong = [...files, { name: "wrong.yaml", text: "services: {web: {scale: x}}" }];
     t.strictSame(problemsOf("", { files: wrong }), [
-      'wrong.yaml:1:25: `scale` must be a whole number from 0 to 10000, not the text "x"',
+      'wrong.yaml:1:25: `scale` must be a whole number from 0 to 10000, not the string "x"',
     ]);
   });
 
@@ -497,6 +497,6 @@ services:
   });
 
   t.test("no file at all is a problem", async (t) => {
-    t.strictSame(problemsOf("", { files: [] }), ["compose.yaml:1:1: there is no file to read"]);
+    t.strictSame(problemsOf("", { files: [] }), ["compose.yaml:1:1: no Compose file was given"]);
   });
 });

@@ -17,7 +17,7 @@ const cases: readonly {
     name: "a mount with an empty source is rejected instead of becoming anonymous",
     lines: 'volumes: ["$DATA:/data"]',
     expected: [
-      "c.yaml:4:15: the mount `:/data` has an empty source; name one, or write only the path for a volume without a name",
+      "c.yaml:4:15: the mount `:/data` has an empty source; add a source, or write only the path for an anonymous volume",
     ],
   },
   {
@@ -53,9 +53,9 @@ const cases: readonly {
     name: "several problems are reported at once, in the order of the file",
     lines: "deploy:\n  replicas: three\n  labels: 3\ninit: maybe",
     expected: [
-      'c.yaml:5:17: `deploy.replicas` must be a whole number from 0 to 10000, not the text "three"',
+      'c.yaml:5:17: `deploy.replicas` must be a whole number from 0 to 10000, not the string "three"',
       "c.yaml:6:15: `deploy.labels` must be a map, or a list of `KEY=value`, not a number",
-      'c.yaml:7:11: `init` must be true or false, not the text "maybe"',
+      'c.yaml:7:11: `init` must be true or false, not the string "maybe"',
     ],
   },
   {
@@ -78,23 +78,23 @@ const cases: readonly {
     lines:
       "x-update: {strategy: blue-green, canary: 2}\nports: [{target: 80, published: 80, mode: host}]",
     expected: [
-      "c.yaml:4:26: `blue-green` runs the old and the new tasks beside each other, and this service stops the old ones first; take `order: stop-first`, named volumes, `network_mode: host` and fixed ports in mode `host` away, or the strategy",
-      "c.yaml:4:46: `x-update.canary` means nothing with `strategy: blue-green`; remove `canary`",
+      "c.yaml:4:26: `blue-green` runs old and new tasks side by side, but this service stops the old ones first; remove `order: stop-first`, named volumes, `network_mode: host` and fixed ports in mode `host`, or use another strategy",
+      "c.yaml:4:46: `x-update.canary` does not apply to `strategy: blue-green`; remove `canary`",
     ],
   },
   {
     name: "canary must be a count or a percentage",
     lines: "x-update: {strategy: canary, canary: 120%, keep: 1m}",
     expected: [
-      'c.yaml:4:42: `x-update.canary` must be a number of tasks such as `2`, or a share such as `10%`, not the text "120%"',
-      "c.yaml:4:54: `x-update.keep` means nothing with `strategy: canary`; remove `keep`",
+      'c.yaml:4:42: `x-update.canary` must be a number of tasks such as `2`, or a percentage such as `10%`, not the string "120%"',
+      "c.yaml:4:54: `x-update.keep` does not apply to `strategy: canary`; remove `keep`",
     ],
   },
   {
     name: "fencing requires a delay that covers the stop time",
     lines: "x-failover: {fence: true}\nstop_grace_period: 25s",
     expected: [
-      "c.yaml:4:17: a fenced service needs `x-failover.after` of at least 45s: what a stop may take by `stop_grace_period`, and 20s in which its node may find out that it is cut off; write `after: 45s` or more",
+      "c.yaml:4:17: a fenced service needs `x-failover.after` of at least 45s: the time to stop under `stop_grace_period`, plus 20s for its node to detect a partition; write `after: 45s` or more",
     ],
   },
   {
@@ -102,23 +102,23 @@ const cases: readonly {
     lines:
       "x-failover: {after: 29s, fence: true, reconnect: keep-original}\ndeploy: {update_config: {order: start-first}}",
     expected: [
-      "c.yaml:4:25: a fenced service needs `x-failover.after` of at least 30s: what a stop may take by `stop_grace_period`, and 20s in which its node may find out that it is cut off; write `after: 30s` or more",
-      "c.yaml:4:54: a fenced task is stopped where its node is cut off: there is no original to keep; remove `reconnect` or `fence`",
-      "c.yaml:5:13: a fenced service never has two tasks in one place, not even in an update; write `order: stop-first`",
+      "c.yaml:4:25: a fenced service needs `x-failover.after` of at least 30s: the time to stop under `stop_grace_period`, plus 20s for its node to detect a partition; write `after: 30s` or more",
+      "c.yaml:4:54: a fenced task is stopped when its node is partitioned, so there is no original to keep; remove `reconnect` or `fence`",
+      "c.yaml:5:13: a fenced service cannot run two tasks in one slot, even during an update; write `order: stop-first`",
     ],
   },
   {
     name: "a global service rejects x-failover",
     lines: "x-failover: {after: 1m}\ndeploy: {mode: global}",
     expected: [
-      "c.yaml:4:17: a task that belongs to its node is not replaced on another one; remove `x-failover`",
+      "c.yaml:4:17: the tasks of a global service or job do not fail over to another node; remove `x-failover`",
     ],
   },
   {
     name: "a job rejects x-update",
     lines: "x-update: {strategy: canary}\ndeploy: {mode: global-job}",
     expected: [
-      "c.yaml:4:15: a job has no roll-out: each run is of the newest revision; remove `x-update`",
+      "c.yaml:4:15: a job has no rollout: each run uses the latest revision; remove `x-update`",
     ],
   },
   {
@@ -133,7 +133,7 @@ const cases: readonly {
   {
     name: "a missing value is reported at its key",
     lines: "user:",
-    expected: ["c.yaml:4:5: `user` must be text, not empty"],
+    expected: ["c.yaml:4:5: `user` must be a string, not empty"],
   },
   {
     name: "a duration without a unit",
@@ -146,7 +146,7 @@ const cases: readonly {
     name: "an interval below zero",
     lines: "healthcheck: {test: a, interval: -1s}",
     expected: [
-      'c.yaml:4:38: `healthcheck.interval` must be a duration longer than zero, such as `1m30s`, not the text "-1s"',
+      'c.yaml:4:38: `healthcheck.interval` must be a duration longer than zero, such as `1m30s`, not the string "-1s"',
     ],
   },
   {
@@ -167,71 +167,71 @@ const cases: readonly {
     name: "a misspelt choice",
     lines: "deploy: {update_config: {order: start-frist}}",
     expected: [
-      'c.yaml:4:37: `deploy.update_config.order` must be `start-first` or `stop-first`, not the text "start-frist"; did you mean `start-first`?',
+      'c.yaml:4:37: `deploy.update_config.order` must be `start-first` or `stop-first`, not the string "start-frist"; did you mean `start-first`?',
     ],
   },
   {
     name: "an unknown pull policy",
     lines: "pull_policy: every_day",
     expected: [
-      'c.yaml:4:18: `pull_policy` must be `missing`, `always`, `never`, `build`, `daily`, `weekly` or a time such as `every_12h`, not the text "every_day"',
+      'c.yaml:4:18: `pull_policy` must be `missing`, `always`, `never`, `build`, `daily`, `weekly` or an interval such as `every_12h`, not the string "every_day"',
     ],
   },
   {
     name: "an unsupported key is reported with an alternative",
     lines: "provider: {type: a}",
     expected: [
-      "c.yaml:4:5: `provider` is not supported yet; that is a plugin of Compose on one machine, which the cluster can neither start nor watch: run it yourself, and name its address in `x-external`",
+      "c.yaml:4:5: `provider` is not supported yet; the cluster cannot start or monitor such a Compose plugin: run it yourself, and put its address in `x-external`",
     ],
   },
   {
     name: "an unknown node role",
     lines: 'deploy: {placement: {constraints: ["node.role != manager", "node.role == leader"]}}',
     expected: [
-      "c.yaml:4:64: `node.role == leader` names no role: there are `manager` and `worker`",
+      "c.yaml:4:64: `node.role == leader` has an unknown role: use `manager` or `worker`",
     ],
   },
   {
     name: "invalid ports",
     lines: 'ports: ["abc", "80:", "70000", "80:80:80", "80/icmp", 8.5]',
     expected: [
-      "c.yaml:4:13: `abc` is not a port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
-      "c.yaml:4:20: `80:` is not a port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
-      "c.yaml:4:27: `70000` is not a port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
-      "c.yaml:4:36: `80:80:80` is not a port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
+      "c.yaml:4:13: `abc` is not a valid port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
+      "c.yaml:4:20: `80:` is not a valid port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
+      "c.yaml:4:27: `70000` is not a valid port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
+      "c.yaml:4:36: `80:80:80` is not a valid port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
       "c.yaml:4:48: `80/icmp` has no valid protocol; after the `/` stands `tcp` or `udp`",
-      "c.yaml:4:59: `8.5` is not a port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
+      "c.yaml:4:59: `8.5` is not a valid port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
     ],
   },
   {
     name: "port ranges of different lengths",
     lines: 'ports: ["8000-8001:80-82"]',
     expected: [
-      "c.yaml:4:13: the range 8000-8001 is not as long as that of the container's ports; both sides of a port range must be equally long",
+      "c.yaml:4:13: the published range 8000-8001 differs in length from the container's range; both sides of a port range must be equally long",
     ],
   },
   {
     name: "a referenced file without file access",
     lines: "security_opt: [seccomp=unconfined, 'seccomp:./profile.json']",
     expected: [
-      "c.yaml:4:40: `./profile.json` cannot be read here; files can only be read by the command line",
+      "c.yaml:4:40: `./profile.json` cannot be read here; only the CLI can read files",
     ],
   },
   {
     name: "variables written as in a map",
     lines: 'environment: ["A: 1", "B = 2"]',
     expected: [
-      "c.yaml:4:19: `A: …` is not a variable that a process can have; write `KEY=value`, without spaces",
-      "c.yaml:4:27: `…` is not a variable that a process can have; write `KEY=value`, without spaces",
+      "c.yaml:4:19: `A: …` is not a valid environment variable name; write `KEY=value`, without spaces",
+      "c.yaml:4:27: `…` is not a valid environment variable name; write `KEY=value`, without spaces",
     ],
   },
   {
     name: "an invalid address is rejected instead of publishing on all addresses",
     lines: 'ports: ["127.0.0.256:80:80", "localhost:80:80", {target: 80, host_ip: lo}]',
     expected: [
-      "c.yaml:4:13: `127.0.0.256:80:80` begins with no IP address; write one such as `127.0.0.1` or `[::1]`, or none for all",
-      "c.yaml:4:34: `localhost:80:80` begins with no IP address; write one such as `127.0.0.1` or `[::1]`, or none for all",
-      'c.yaml:4:75: `ports.host_ip` must be an IP address, not the text "lo"; write one such as `127.0.0.1` or `[::1]`, or none for all',
+      "c.yaml:4:13: `127.0.0.256:80:80` does not start with a valid IP address; write one such as `127.0.0.1` or `[::1]`, or omit it for all addresses",
+      "c.yaml:4:34: `localhost:80:80` does not start with a valid IP address; write one such as `127.0.0.1` or `[::1]`, or omit it for all addresses",
+      'c.yaml:4:75: `ports.host_ip` must be an IP address, not the string "lo"; write one such as `127.0.0.1` or `[::1]`, or omit it for all addresses',
     ],
   },
   {
@@ -240,7 +240,7 @@ const cases: readonly {
       "ports:\n  - published: 80\n  - {target: 80, mode: ingress}\n  - {target: 80, published: x}\n  - {target: 80, protocl: tcp}",
     expected: [
       "c.yaml:5:9: the port has no `target`; name the container's port",
-      'c.yaml:7:33: `ports.published` must be a port from 1 to 65535, or 0 for a free one, not the text "x"',
+      'c.yaml:7:33: `ports.published` must be a port from 1 to 65535, or 0 for a free one, not the string "x"',
       "c.yaml:8:22: unknown key `protocl` in `ports`; did you mean `protocol`?",
     ],
   },
@@ -248,21 +248,21 @@ const cases: readonly {
     name: "more ports than a service may have",
     lines: 'ports: ["1000-30000:1000-30000"]',
     expected: [
-      "c.yaml:4:12: the ranges of `ports` name 29001 ports; at most 20000 are allowed; give it `network_mode: host`, and it has all ports of its machine",
+      "c.yaml:4:12: the ranges of `ports` name 29001 ports; at most 20000 are allowed; use `network_mode: host`, which gives it all ports of its host",
     ],
   },
   {
     name: "one published port for two ports of the container",
     lines: 'ports: ["80:8080", "80:9090"]',
-    expected: ["c.yaml:4:24: the port 80/tcp is taken already by `web`, at c.yaml:4"],
+    expected: ["c.yaml:4:24: the port 80/tcp is already used by `web`, at c.yaml:4"],
   },
   {
     name: "invalid constraints",
     lines: 'deploy: {placement: {constraints: ["node.rack==manager", "node.hostnme == a", "a"]}}',
     expected: [
-      "c.yaml:4:40: `node.rack` is not something to choose nodes by; use `node.id`, `node.hostname`, `node.platform.os`, `node.platform.arch` or `node.labels.NAME`",
-      "c.yaml:4:62: `node.hostnme` is not something to choose nodes by; did you mean `node.hostname`?",
-      "c.yaml:4:83: `a` is not a constraint; write `key == value` or `key != value`",
+      "c.yaml:4:40: `node.rack` is not a supported node attribute; use `node.id`, `node.hostname`, `node.platform.os`, `node.platform.arch` or `node.labels.NAME`",
+      "c.yaml:4:62: `node.hostnme` is not a supported node attribute; did you mean `node.hostname`?",
+      "c.yaml:4:83: `a` is not a valid constraint; write `key == value` or `key != value`",
     ],
   },
   {
@@ -270,14 +270,14 @@ const cases: readonly {
     lines: "scale: 2\nmem_limit: 8m\ndeploy: {replicas: 3, resources: {limits: {memory: 9m}}}",
     expected: [
       "c.yaml:4:12: `scale` is 2 and `deploy.replicas` is 3; keep one of them",
-      "c.yaml:5:16: `mem_limit` and `deploy.resources` do not say the same; keep one of them",
+      "c.yaml:5:16: `mem_limit` conflicts with `deploy.resources`; keep one of them",
     ],
   },
   {
     name: "a global service with a number of replicas",
     lines: "deploy: {mode: global, replicas: 3}",
     expected: [
-      "c.yaml:4:20: a service in mode `global` runs once on every node and has no number of replicas; remove `replicas`, or `mode: global`",
+      "c.yaml:4:20: a service in mode `global` runs once on every node and cannot have a replica count; remove `replicas`, or `mode: global`",
     ],
   },
   {
@@ -291,7 +291,7 @@ const cases: readonly {
     name: "an unknown restart policy",
     lines: "restart: allways",
     expected: [
-      'c.yaml:4:14: `restart` must be `no`, `always`, `on-failure`, `on-failure:ATTEMPTS` or `unless-stopped`, not the text "allways"; did you mean `always`?',
+      'c.yaml:4:14: `restart` must be `no`, `always`, `on-failure`, `on-failure:ATTEMPTS` or `unless-stopped`, not the string "allways"; did you mean `always`?',
     ],
   },
   {
@@ -305,32 +305,32 @@ const cases: readonly {
     name: "x-keep-unhealthy on an image's health check",
     lines: "healthcheck: {interval: 5s, x-keep-unhealthy: true}",
     expected: [
-      "c.yaml:4:51: `x-keep-unhealthy` has no effect on the check of an image; write a `test` beside it, or leave it out",
+      "c.yaml:4:51: `x-keep-unhealthy` has no effect on an image's built-in health check; add a `test`, or remove this key",
     ],
   },
   {
     name: "two health checks, one of them invalid",
     lines: "healthcheck: {test: a}\nx-healthcheck: {http: healthz}",
     expected: [
-      "c.yaml:5:20: `healthcheck` and `x-healthcheck` cannot both be there; keep the one that tells best whether the service works",
-      'c.yaml:5:27: `x-healthcheck.http` must be a port and a path such as `:8080/healthz`, not the text "healthz"',
+      "c.yaml:5:20: `healthcheck` and `x-healthcheck` cannot both be set; keep the one that best shows whether the service works",
+      'c.yaml:5:27: `x-healthcheck.http` must be a port and a path such as `:8080/healthz`, not the string "healthz"',
     ],
   },
   {
     name: "a health check without a valid command",
     lines: 'healthcheck: {test: ["curl", "localhost"]}',
     expected: [
-      'c.yaml:4:25: `healthcheck.test` does not say what to run; write a line for the shell, `["CMD", program, argument…]`, `["CMD-SHELL", line]` or `["NONE"]`',
+      'c.yaml:4:25: `healthcheck.test` has no valid command; write a shell command, `["CMD", program, argument…]`, `["CMD-SHELL", line]` or `["NONE"]`',
     ],
   },
   {
     name: "invalid ingress rules",
     lines: 'x-ingress: ["a_b.example.com:80", "a.example.com", {path: /x}, "a.example.com/x y:80"]',
     expected: [
-      "c.yaml:4:17: `a_b.example.com` is not a host name; write a name such as `shop.example.com:8080`",
-      "c.yaml:4:39: the ingress rule for `a.example.com` names no port, and the service has no port; write `a.example.com:PORT`",
+      "c.yaml:4:17: `a_b.example.com` is not a valid host name; write a name such as `shop.example.com:8080`",
+      "c.yaml:4:39: the ingress rule for `a.example.com` needs a port, because the service has no port; write `a.example.com:PORT`",
       "c.yaml:4:56: the ingress rule has no `host`; name the host to route",
-      "c.yaml:4:68: `/x y` is not a path; a path starts with `/` and has no spaces, `?` or `#`",
+      "c.yaml:4:68: `/x y` is not a valid path; a path starts with `/` and has no spaces, `?` or `#`",
     ],
   },
   {
@@ -345,9 +345,9 @@ const cases: readonly {
     lines: 'volumes: ["data:/data", "~ab:/x", "/a:/b:Z", "/a:/d:or", "/a:b"]',
     expected: [
       "c.yaml:4:15: the volume `data` is not declared; add `data:` under the top-level `volumes:`",
-      "c.yaml:4:29: the source `~ab` is in another user's home; write `~/`, or name a directory of the nodes, by its absolute path",
-      "c.yaml:4:50: there is no mount option `or`; write for example `ro`, or leave it out",
-      "c.yaml:4:62: the mount point `b` is not an absolute path; it is a path in the container and starts with `/`",
+      "c.yaml:4:29: the source `~ab` is in another user's home; write `~/`, or use the absolute path of a directory on the nodes",
+      "c.yaml:4:50: unknown mount option `or`; write for example `ro`, or remove it",
+      "c.yaml:4:62: the mount point `b` is not an absolute path; write a container path that starts with `/`",
     ],
   },
   {
@@ -355,27 +355,27 @@ const cases: readonly {
     lines:
       'environment: {a=b: 1}\nlabels: [skein.x=1]\ncommand: a "b\nimage2: x\nhostname: a b\nstop_signal: stop!\ncap_add: [no way]',
     expected: [
-      "c.yaml:4:19: `a= …` is not a variable that a process can have",
-      "c.yaml:5:14: the label `skein.x` is taken; labels that start with `skein.` are Skein's own",
-      "c.yaml:6:14: `command` has a quote that is not closed",
+      "c.yaml:4:19: `a= …` is not a valid environment variable name",
+      "c.yaml:5:14: the label `skein.x` is reserved; use a name that does not start with `skein.`",
+      "c.yaml:6:14: `command` has an unclosed quote",
       "c.yaml:7:5: unknown key `image2` in service `web`; did you mean `image`?",
-      'c.yaml:8:15: `hostname` must be a host name of at most 63 letters, digits, `-`, `_` and `.`, not the text "a b"',
-      'c.yaml:9:18: `stop_signal` must be a signal such as `SIGTERM`, not the text "stop!"',
+      'c.yaml:8:15: `hostname` must be a host name of at most 63 letters, digits, `-`, `_` and `.`, not the string "a b"',
+      'c.yaml:9:18: `stop_signal` must be a signal such as `SIGTERM`, not the string "stop!"',
       "c.yaml:10:15: `no way` is not a capability; write a name such as `NET_ADMIN`, or `ALL`",
     ],
   },
   {
     name: "a string where a map of conditions is expected",
     lines: "depends_on: {db: healthy}",
-    expected: ['c.yaml:4:22: `depends_on.db` holds the text "healthy" where a map is expected'],
+    expected: ['c.yaml:4:22: `depends_on.db` contains the string "healthy" where a map is expected'],
   },
   {
     name: "pairs written as a list of maps",
     lines: "environment:\n  - A=1\n  - B: 2\n  - [C]\nlabels:\n  - a: b",
     expected: [
-      "c.yaml:6:9: `environment` holds a map where `KEY=value` is expected; write `B=…`",
-      "c.yaml:7:9: `environment` holds a list where `KEY=value` is expected",
-      "c.yaml:9:9: `labels` holds a map where `KEY=value` is expected; write `a=…`",
+      "c.yaml:6:9: `environment` contains a map where `KEY=value` is expected; write `B=…`",
+      "c.yaml:7:9: `environment` contains a list where `KEY=value` is expected",
+      "c.yaml:9:9: `labels` contains a map where `KEY=value` is expected; write `a=…`",
     ],
   },
   {
@@ -384,17 +384,17 @@ const cases: readonly {
     expected: [
       "c.yaml:4:14: `volumes` must be a list of `[SOURCE:]TARGET[:ro]` or maps, not a map",
       "c.yaml:5:12: `ports` must be a list of `[PUBLISHED:]TARGET[/PROTOCOL]` or maps, not a map",
-      "c.yaml:6:14: `cap_add` must be a list of texts, not a map",
-      "c.yaml:7:5: `dns` must be a list of texts, not empty",
+      "c.yaml:6:14: `cap_add` must be a list of strings, not a map",
+      "c.yaml:7:5: `dns` must be a list of strings, not empty",
     ],
   },
   {
     name: "a list item that is not a string",
     lines: "cap_add: [{a: 1}]\nports: [[80]]\ncommand: [a, [b]]",
     expected: [
-      "c.yaml:4:15: `cap_add` holds a map where text is expected",
-      "c.yaml:5:13: `ports` holds a list where text is expected",
-      "c.yaml:6:18: `command` holds a list where text is expected",
+      "c.yaml:4:15: `cap_add` contains a map where a string is expected",
+      "c.yaml:5:13: `ports` contains a list where a string is expected",
+      "c.yaml:6:18: `command` contains a list where a string is expected",
     ],
   },
 ];
@@ -427,7 +427,7 @@ const files: readonly {
   {
     name: "a list",
     text: "- a",
-    expected: ["c.yaml:1:1: a manifest is a map of keys such as `services:`"],
+    expected: ["c.yaml:1:1: a manifest must be a map with keys such as `services:`"],
   },
   {
     name: "a service without an image",
@@ -441,26 +441,26 @@ const files: readonly {
     name: "invalid image names",
     text: "services: {a: {image: Web}, b: {image: 'a b'}, c: {image: ''}}",
     expected: [
-      'c.yaml:1:23: `image` must be the name of an image such as `example/web:1.2`, not the text "Web"; write `web`: the name of an image is in lower case, only its tag may differ',
-      'c.yaml:1:40: `image` must be the name of an image such as `example/web:1.2`, not the text "a b"',
-      "c.yaml:1:59: `image` must be text, not an empty text",
+      'c.yaml:1:23: `image` must be the name of an image such as `example/web:1.2`, not the string "Web"; write `web`: image names must be lower case, except for the tag',
+      'c.yaml:1:40: `image` must be the name of an image such as `example/web:1.2`, not the string "a b"',
+      "c.yaml:1:59: `image` must be a string, not an empty string",
     ],
   },
   {
     name: "invalid service names",
     text: `services: {_web: {image: a}, -: {image: a}, ${"a".repeat(64)}: {image: a}, a/b: {image: a}}`,
     expected: [
-      "c.yaml:1:12: `_web` cannot be the name of a service: names are at most 63 letters, digits, `.`, `_` and `-`, of which the first is a letter or digit; write `web`",
-      "c.yaml:1:30: `-` cannot be the name of a service: names are at most 63 letters, digits, `.`, `_` and `-`, of which the first is a letter or digit",
-      `c.yaml:1:45: \`${"a".repeat(59)}…\` cannot be the name of a service: names are at most 63 letters, digits, \`.\`, \`_\` and \`-\`, of which the first is a letter or digit; write \`${"a".repeat(63)}\``,
-      "c.yaml:1:123: `a/b` cannot be the name of a service: names are at most 63 letters, digits, `.`, `_` and `-`, of which the first is a letter or digit; write `a-b`",
+      "c.yaml:1:12: `_web` is not a valid service name: a name must have at most 63 letters, digits, `.`, `_` and `-`, and start with a letter or digit; write `web`",
+      "c.yaml:1:30: `-` is not a valid service name: a name must have at most 63 letters, digits, `.`, `_` and `-`, and start with a letter or digit",
+      `c.yaml:1:45: \`${"a".repeat(59)}…\` is not a valid service name: a name must have at most 63 letters, digits, \`.\`, \`_\` and \`-\`, and start with a letter or digit; write \`${"a".repeat(63)}\``,
+      "c.yaml:1:123: `a/b` is not a valid service name: a name must have at most 63 letters, digits, `.`, `_` and `-`, and start with a letter or digit; write `a-b`",
     ],
   },
   {
     name: "an invalid project name",
     text: "name: '+++'\nservices: {a: {image: a}}",
     expected: [
-      'c.yaml:1:7: `name` must be at most 63 lower-case letters, digits, `-` and `_`, not the text "+++"',
+      'c.yaml:1:7: `name` must be at most 63 lower-case letters, digits, `-` and `_`, not the string "+++"',
     ],
   },
   {
@@ -470,20 +470,20 @@ const files: readonly {
   api: {image: a, ports: ["8080:81", "53:53/tcp"], x-ingress: ["A.example.com:81"]}
   own: {image: a, ports: [{target: 1, published: 8080, mode: host}]}`,
     expected: [
-      "c.yaml:3:27: the port 8080/tcp is taken already by `web`, at c.yaml:2",
-      "c.yaml:3:64: the route a.example.com/ is taken already by `web`, at c.yaml:2",
-      "c.yaml:4:27: the port 8080/tcp is taken already by `web`, at c.yaml:2",
+      "c.yaml:3:27: the port 8080/tcp is already used by `web`, at c.yaml:2",
+      "c.yaml:3:64: the route a.example.com/ is already used by `web`, at c.yaml:2",
+      "c.yaml:4:27: the port 8080/tcp is already used by `web`, at c.yaml:2",
     ],
   },
   {
     name: "a duplicate key",
     text: "services:\n  web:\n    image: a\n    image: b\n",
-    expected: ["c.yaml:4:5: the key `image` stands here twice; the first time in line 3"],
+    expected: ["c.yaml:4:5: duplicate key `image`, first defined on line 3"],
   },
   {
     name: "a tab",
     text: "services:\n\tweb:\n",
-    expected: ["c.yaml:2:1: a tab cannot indent YAML; use spaces"],
+    expected: ["c.yaml:2:1: YAML cannot be indented with tabs; use spaces"],
   },
   {
     name: "an unclosed quote is reported at its start",
@@ -499,53 +499,53 @@ const files: readonly {
     name: "an unquoted value that contains a colon and a space",
     text: "services:\n  web:\n    command: echo it's: so # yes\n",
     expected: [
-      "c.yaml:3:14: a text with `: ` in it needs quotes; put it into single quotes, and write each of its own twice",
+      "c.yaml:3:14: a value that contains `: ` needs quotes; put it in single quotes, and double any single quote inside it",
     ],
   },
   {
     name: "a line that is indented too far",
     text: "services:\n  web:\n    image: a # why\n     # not\n     init: true\n",
     expected: [
-      "c.yaml:5:6: `init: …` is not indented like the lines before it; indent what belongs together alike",
+      "c.yaml:5:6: `init: …` is not indented like the lines before it; indent sibling entries equally",
     ],
   },
   {
     name: "an item that is not indented like those before it",
     text: "services:\n  web:\n    image: a\n    ports:\n      - 80\n     - 81\n",
     expected: [
-      "c.yaml:6:6: `- …` is not indented like the lines before it; indent what belongs together alike",
+      "c.yaml:6:6: `- …` is not indented like the lines before it; indent sibling entries equally",
     ],
   },
   {
     name: "an item among keys",
     text: "services:\n  web:\n    image: a\n    environment:\n      A: 1\n      - B=2\n",
     expected: [
-      "c.yaml:6:7: `- B= …` is not indented like the lines before it; indent what belongs together alike",
+      "c.yaml:6:7: `- B= …` is not indented like the lines before it; indent sibling entries equally",
     ],
   },
   {
     name: "a quoted value whose continuation is not indented enough",
     text: "services:\n  web:\n    command: 'a\n    b'\n    image: a\n",
     expected: [
-      "c.yaml:3:14: the quote is not closed; the line in which it goes on must be indented further than its key",
+      "c.yaml:3:14: the quote is not closed; indent its continuation line further than its key",
     ],
   },
   {
     name: "a line that is not indented far enough",
     text: "services:\n  web:\n    image: a\n   init: true\n",
     expected: [
-      "c.yaml:4:4: `init: …` is not indented like the lines before it; indent what belongs together alike",
+      "c.yaml:4:4: `init: …` is not indented like the lines before it; indent sibling entries equally",
     ],
   },
   {
     name: "a key without a space after its colon",
     text: "services:\n  web:\n    image:a\n    init: true\n",
-    expected: ["c.yaml:3:5: `image: …` is not a key and its value; write a space behind the colon"],
+    expected: ["c.yaml:3:5: `image: …` is not a key-value pair; add a space after the colon"],
   },
   {
     name: "a key without its colon",
     text: "services:\n  web:\n    image: a\n    ports\n      - 80\n",
-    expected: ["c.yaml:4:5: `ports` is not a key and its value; write `ports:`"],
+    expected: ["c.yaml:4:5: `ports` is not a key-value pair; write `ports:`"],
   },
   {
     name: "another syntax error is reported within the file",
@@ -557,13 +557,13 @@ const files: readonly {
   {
     name: "several documents",
     text: "services: {}\n---\nservices: {}\n",
-    expected: ["c.yaml:2:1: the file holds several YAML documents; split it into several files"],
+    expected: ["c.yaml:2:1: the file contains several YAML documents; split it into several files"],
   },
   {
     name: "tags",
     text: "services: !resett null\nname: !!binary aa\n",
     expected: [
-      "c.yaml:1:11: this tag is not supported; put a text that begins with `!` into quotes",
+      "c.yaml:1:11: this tag is not supported; quote a value that starts with `!`",
       "c.yaml:2:7: the tag `!!binary` is not supported",
     ],
   },
@@ -571,7 +571,7 @@ const files: readonly {
     name: "an undefined alias, a recursive alias, and a merge of a scalar",
     text: "services:\n  a: {image: *b}\n  c: &c {image: a, x-c: *c}\n  d: {<<: 3, image: a}",
     expected: [
-      "c.yaml:2:14: no anchor of this name stands before it; put a text that begins with `*` into quotes",
+      "c.yaml:2:14: this alias has no preceding anchor; quote a value that starts with `*`",
       "c.yaml:3:25: the anchor `&c` contains itself",
       "c.yaml:4:7: `<<` must be followed by a map or a list of maps",
     ],
@@ -620,7 +620,7 @@ t.test(
       ["user: $NUL", "c.yaml:4:11: `a\\0`"],
     ] as const) {
       const problems = problemsOf(webFile(lines), { environment: { NUL: "a\0" } });
-      const expected = `${place} holds a NUL byte, which no process can be given; remove it`;
+      const expected = `${place} contains a NUL byte, which cannot be passed to a process; remove it`;
       t.strictSame(problems, [expected], JSON.stringify(lines));
     }
   },
@@ -638,7 +638,7 @@ t.test("Bounds", async (t) => {
       return `x-l${level + 1}: &l${level + 1} [${aliases}]`;
     });
     t.strictSame(problemsOf(["x-l0: &l0 [a]", ...levels].join("\n")), [
-      "c.yaml:6:11: this holds more than 100000 values once its aliases are followed",
+      "c.yaml:6:11: this contains more than 100000 values with its aliases expanded",
     ]);
   });
 
@@ -646,13 +646,13 @@ t.test("Bounds", async (t) => {
     const keys = Array.from({ length: 2_000 }, (_, index) => `k${index}: 1`).join(", ");
     const merges = Array.from({ length: 100 }, (_, index) => `x-m${index}: {<<: *m}`).join("\n");
     const [problem] = problemsOf(`x-m: &m {${keys}}\n${merges}`);
-    t.match(problem, /holds more than 100000 values once its aliases are followed/);
+    t.match(problem, /contains more than 100000 values with its aliases expanded/);
   });
 
   t.test("interpolation is limited", async (t) => {
     const text = webFile(`user: "${"$BIG".repeat(1_000)}"`);
     t.strictSame(problemsOf(text, { environment: { BIG: "x".repeat(10_000) } }), [
-      "c.yaml:4:428: the text with its variables is longer than 1 MiB",
+      "c.yaml:4:428: the value is longer than 1 MiB after interpolation",
     ]);
   });
 
@@ -707,7 +707,7 @@ t.test("Bounds", async (t) => {
     });
     t.strictSame(problemsOf("", given(100)), []);
     t.strictSame(problemsOf("", given(101)), [
-      "100.yaml:1:1: the manifest is made of more than 100 files",
+      "100.yaml:1:1: the manifest consists of more than 100 files",
     ]);
   });
 });

@@ -3,7 +3,7 @@
 export type StartOrder =
   | { readonly kind: "ordered"; readonly items: readonly string[] }
   /** Each item depends on the next, and the last on the first. */
-  | { readonly kind: "circle"; readonly items: readonly string[] };
+  | { readonly kind: "cycle"; readonly items: readonly string[] };
 
 /** Keeps the order of `items`, except that each comes after its dependencies. */
 export function startOrder(
@@ -31,7 +31,7 @@ export function startOrder(
   };
   for (const item of items) {
     const circle = visit(item);
-    if (circle !== undefined) return { kind: "circle", items: circle };
+    if (circle !== undefined) return { kind: "cycle", items: circle };
   }
   return { kind: "ordered", items: [...ordered] };
 }

@@ -53,7 +53,7 @@ t.test("failover does not resend a write whose response was lost", async (t) => 
   const { client, changes } = await machines(t, [loses, answers]);
   await t.rejects(client.call("scaleService", scaling), {
     code: "unreachable",
-    message: /may have been taken/,
+    message: /may have been applied/,
   });
   t.strictSame(changes, [0]);
 });
@@ -74,7 +74,7 @@ t.test("failover lists each host's error if none responds", async (t) => {
   await t.rejects(client.call("scaleService", scaling), {
     code: "unreachable",
     message:
-      /^None of the hosts.*\n {2}No daemon answers at \S+\/0 .*\n {2}\S+\/1 did not answer in 0.05 s/,
+      /^Cannot use any of the hosts.*\n {2}Cannot reach the daemon at \S+\/0 .*\n {2}\S+\/1 did not respond within 0.05 s/,
   });
   t.strictSame(changes, []);
 });

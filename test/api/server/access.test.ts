@@ -99,7 +99,7 @@ t.test("revoking a token ends its requests, streams and exec sessions with the r
 t.test("on shutdown, open requests receive the reason before the server closes", async (t) => {
   const started = await start(t);
   const { question, stream, console, close } = await openAll(started);
-  const reason = { code: "unreachable", message: "This machine was removed." } as const;
+  const reason = { code: "unreachable", message: "This node was removed." } as const;
   started.ending.abort(new ApiError(reason.code, reason.message));
   const closed = started.server[Symbol.asyncDispose]();
   await t.rejects(question, reason);

@@ -92,7 +92,7 @@ const someEvents: EventsView = {
       namespace: "shop",
       service: "web",
       node: "n1",
-      message: "Fills a free place.",
+      message: "Fills an empty slot.",
       revision: 1,
       index: 7,
       isAgreed: true,
@@ -242,7 +242,7 @@ t.test("redeploying the restored spec clears the rolled-back state", async (t) =
       body: {},
       signal,
     }),
-    /the earlier revisions of shop\/web have failed, never ran, or are the same as what runs/,
+    /the earlier revisions of shop\/web failed, never ran, or equal the current one/,
   );
 });
 
@@ -286,7 +286,7 @@ t.test(
     t.strictSame(left(), ["shop/api", "shop2/web"]);
     await t.rejects(client.call("removeServices", { query, body: { services: several }, signal }), {
       code: "not_found",
-      message: /None of these services is there/,
+      message: /None of these services is deployed/,
     });
     await put();
     await client.call("removeService", { params: one, query, signal });
@@ -311,7 +311,7 @@ t.test("[L3] a quota can be set, listed, enforced and removed", async (t) => {
   const web = { namespace: "shop", name: "web" };
   await t.rejects(
     client.call("scaleService", { params: web, query, body: { replicas: 5 }, signal }),
-    { code: "quota_exceeded", message: /quota of namespace shop is 4 tasks; it has 3.*5 tasks/ },
+    { code: "quota_exceeded", message: /namespace shop: the limit is 4 tasks, .* from 3.*5 tasks/ },
   );
   t.strictSame(await client.call("listNamespaces", { signal }), [
     { namespace: "shop", services: 1, tasks: 3, cpuMillis: 0, memoryBytes: 0, quota },
@@ -372,14 +372,14 @@ t.test("every route rejects an invalid namespace or service name", async (t) => 
       get: client.call("getService", { params, signal }),
     };
     const rule =
-      "its name is at most 63 lower-case letters, digits, .*, and begins with a letter or a digit";
-    const message = new RegExp(`^"${namespace}" cannot be a namespace: ${rule}$`);
+      "use at most 63 lower-case letters, digits, .*, starting with a letter or digit";
+    const message = new RegExp(`^Invalid namespace name "${namespace}": ${rule}$`);
     for (const [name, call] of Object.entries(calls)) {
       await t.rejects(call, { code: "invalid", message }, `${name} ${namespace}`);
     }
   }
   const misnamed = { params: { namespace: "shop", name: "we b" }, signal };
-  await t.rejects(client.call("why", misnamed), { message: /"we b" cannot be a service/ });
+  await t.rejects(client.call("why", misnamed), { message: /Invalid service name "we b"/ });
   t.equal(state.get(), before);
 });
 
@@ -414,10 +414,10 @@ t.test("the API rejects a NUL byte in fields that are passed to a container", as
   const { client, state } = await startApi(t);
   const event = { scale: [], kill: [], addNodes: [] };
   const cases: readonly (readonly [Parameters<typeof template>[0], RegExp])[] = [
-    [{ command: ["sleep", "\0"] }, /template\.command\.1: holds a NUL byte/],
-    [{ user: "a\0" }, /template\.user: holds a NUL byte/],
-    [{ environment: { A: "\0" } }, /template\.environment\.A: holds a NUL byte/],
-    [{ labels: { "a\0": "b" } }, /template\.labels\["a\\+0"\]: holds a NUL byte/],
+    [{ command: ["sleep", "\0"] }, /template\.command\.1: contains a NUL byte/],
+    [{ user: "a\0" }, /template\.user: contains a NUL byte/],
+    [{ environment: { A: "\0" } }, /template\.environment\.A: contains a NUL byte/],
+    [{ labels: { "a\0": "b" } }, /template\.labels\["a\\+0"\]: contains a NUL byte/],
   ];
   for (const [part, place] of cases) {
     const services = [serviceSpec({ template: template(part) })];
@@ -441,7 +441,7 @@ t.test("publishing the cluster port or another service's port is rejected", asyn
     });
   const tried = (port: number) =>
     client.call("applyServices", { body: { services: [published(port)], dryRun: true }, signal });
-  await t.rejects(tried(7946), { code: "port_taken", message: /the cluster's own port of n1/ });
+  await t.rejects(tried(7946), { code: "port_taken", message: /the cluster port of n1/ });
   await t.resolves(tried(80), "the HTTP port can be shared");
   t.equal(state.get().services.size, 0);
   const body = { services: [published(8080)], dryRun: false };
@@ -662,7 +662,7 @@ t.test("a watch whose connection breaks fails as unreachable", async (t) => {
   const watch = async () => {
     for await (const view of client.stream("watchServices", { signal })) views.push(view);
   };
-  await t.rejects(watch(), { code: "unreachable", message: /connection.*broke/ });
+  await t.rejects(watch(), { code: "unreachable", message: /Lost the connection/ });
   t.strictSame(views, [[]], "earlier documents are yielded first");
 });
 
@@ -833,7 +833,7 @@ t.test(
         fits: true,
         message: "0 of this service, 0 tasks in all, 2 CPUs and 1 GiB unreserved",
       },
-      { node: "n2", fits: false, message: "the node has not been heard from yet" },
+      { node: "n2", fits: false, message: "the node has not been seen yet" },
     ]);
     matchWhole(t, why.pending, [
       { slot: 2, wouldHelp: "freeing 1 CPU on n1, or adding a node that fits" },

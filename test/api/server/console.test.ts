@@ -106,10 +106,10 @@ t.test("invalid upgrades and frames are rejected without affecting later session
   t.match(await answerTo(upgrade("/v1/status", "skein-console/1")), /^HTTP\/1\.1 404 /);
   const good = upgrade("/v1/console", "skein-console/1");
   const huge = await answerTo(good, Uint8Array.of(0xff, 0xff, 0xff, 0xff, 1));
-  t.match(huge, /announces a frame of 4294967295 bytes/);
+  t.match(huge, /announced a frame of 4294967295 bytes/);
   const early = Uint8Array.of(0, 0, 0, 1, 0x05);
-  t.match(await answerTo(good, early), /signal's name/);
-  t.match(await answerTo(good, Uint8Array.of(0, 0, 0, 1, 0x11)), /begins with a request/);
+  t.match(await answerTo(good, early), /invalid signal name/);
+  t.match(await answerTo(good, Uint8Array.of(0, 0, 0, 1, 0x11)), /must start with a request/);
   const link = await openLink();
   await link.send({ kind: "request", request }, { signal });
   await link.send({ kind: "input_end" }, { signal });

@@ -77,9 +77,9 @@ t.test("a deploy token cannot deploy anything with host access, in any namespace
     ["logging: {driver: syslog}", "`logging.driver`"],
     ["post_start: [{command: id, privileged: true}]", "`post_start.privileged`"],
     ["pre_stop: [{command: id, privileged: true}]", "`pre_stop.privileged`"],
-    ["volumes: ['/var/run/docker.sock:/s:ro']", "the machine's /var/run/docker.sock"],
-    ["volumes: ['/etc/localtime:/etc/localtime']", "the machine's /etc/localtime"],
-    ["volumes: ['data:/d']", "the machine's /etc", bound],
+    ["volumes: ['/var/run/docker.sock:/s:ro']", "the host path /var/run/docker.sock"],
+    ["volumes: ['/etc/localtime:/etc/localtime']", "the host path /etc/localtime"],
+    ["volumes: ['data:/d']", "the host path /etc", bound],
     [
       "volumes: ['data:/d']",
       "`driver`",
@@ -91,7 +91,7 @@ t.test("a deploy token cannot deploy anything with host access, in any namespace
       "volumes: {data: {x-export: {cron: '0 3 * * *', directory: /etc}}}",
     ],
     ["volumes: ['data:/d']", "the volume skein-files-0", "volumes: {data: {name: skein-files-0}}"],
-    ["ports: [{target: 1, published: 443, mode: host}]", "port 443 for itself alone"],
+    ["ports: [{target: 1, published: 443, mode: host}]", "exclusive use of port 443"],
     ["}, side: {image: side, network_mode: 'service:web', privileged: true", "`privileged`"],
   ];
   for (const grant of [ofShop, { role: "deploy" } as const]) {
@@ -175,10 +175,10 @@ t.test(
         "networks: [b]",
         "networks: {b: {external: true, name: blog_default}}",
       ],
-      [/another one has the host name/, "x-ingress: ['blog.example/admin:80']"],
-      [/another one has the host name/, "x-ingress: ['www.blog.example:80']"],
-      [/another one has the host name/, "x-ingress: ['*.example:80']"],
-      [/push others aside/, "x-priority: 5"],
+      [/another namespace owns the host name/, "x-ingress: ['blog.example/admin:80']"],
+      [/another namespace owns the host name/, "x-ingress: ['www.blog.example:80']"],
+      [/another namespace owns the host name/, "x-ingress: ['*.example:80']"],
+      [/preempt other services/, "x-priority: 5"],
     ];
     for (const [said, service, top] of cases) {
       t.match(await submit(specOf("shop", service, top)), said, `${service} ${top ?? ""}`);
@@ -218,7 +218,7 @@ t.test(
     ];
     const { guard, verdict } = guardOf(before);
     t.equal(await verdict("scaleService", { params }), "");
-    t.throws(() => guard.checkEntry(taskId("t1")), { code: "forbidden", message: /may enter/ });
+    t.throws(() => guard.checkEntry(taskId("t1")), { code: "forbidden", message: /may exec into/ });
     t.match(await verdict("putValue", { params: secret }), /may change what shop\/web reads/);
 
     const tamed = guardOf([...before, put(plain)]);
@@ -248,8 +248,8 @@ t.test(
       (author, at) => ({ number: at + 1, author }) as IntentView,
     );
     const { verdict } = guardOf([quota], ofShop, intents);
-    t.match(await verdict("removeNamespace", { params }), /its quota would go/);
-    t.match(await verdict("applyIntent", { params: { number: 1 } }), /somebody else's/);
+    t.match(await verdict("removeNamespace", { params }), /also removes its quota/);
+    t.match(await verdict("applyIntent", { params: { number: 1 } }), /another user submitted it/);
     t.equal(await verdict("applyIntent", { params: { number: 2 } }), "");
   },
 );

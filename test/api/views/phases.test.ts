@@ -205,7 +205,7 @@ t.test("status shows a task that is waiting to restart", async (t) => {
   const of = facts({ phase: "preparing", restarts: 1, message: "It exited." }, "alive");
   t.equal(
     statusView(of).unsettled[0]?.reasons[0],
-    "web.1 on n1 is to be started again: It exited.",
+    "web.1 on n1 is waiting to restart: It exited.",
   );
 });
 
@@ -237,7 +237,7 @@ t.test(
       return statusView({ ...of, state, nowMs }).unsettled.flatMap(({ reasons }) => reasons);
     };
     t.strictSame(reasonsAt(500, {}), ["web.1 on n1: It exited."]);
-    t.match(reasonsAt(500, { exitCode: 0 })[1], 'write: restart: "no"');
+    t.match(reasonsAt(500, { exitCode: 0 })[1], 'set: restart: "no"');
     t.strictSame(reasonsAt(60_000, {}), []);
     t.strictSame(reasonsAt(500, { interruptions: 2 }), [], "reboots do not count");
   },

@@ -78,9 +78,9 @@ t.test("an invalid build is rejected", async (t) => {
   for (const [lines, problem] of [
     ["build: {dockerfile: a, dockerfile_inline: b}", "has both"],
     ["build: {secrets: [none]}", "no value for the secret `none`"],
-    ["build: {additional_contexts: [a=service:db]}", "`service:db` names no service"],
-    ["build: {additional_contexts: [a=service:web]}", "need each other's images"],
-    ["build: {tags: [--push]}", "cannot be the name of an image"],
+    ["build: {additional_contexts: [a=service:db]}", "`service:db` does not refer to a service"],
+    ["build: {additional_contexts: [a=service:web]}", "depend on each other's images"],
+    ["build: {tags: [--push]}", "is not a valid image tag"],
     ["platform: linux/arm64\nbuild: {platforms: [linux/amd64]}", "one of `build.platforms`"],
   ] as const) {
     t.match(problemsOf(webFile(lines)).join(), problem);

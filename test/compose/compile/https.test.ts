@@ -32,6 +32,6 @@ t.test("the default TLS mode is not stored, and uncloud's /https enables the red
 t.test("keys that contradict each other are refused", async (t) => {
   matchWhole(t, problemsOf(withRule("certificate: chian")), [/did you mean `chain`/]);
   matchWhole(t, problemsOf(withRule("key: key")), [/no `certificate`/]);
-  matchWhole(t, problemsOf(withRule("certificate: chain, tls: local")), [/does not go with/]);
-  matchWhole(t, problemsOf(withRule("https_redirect: true, tls: off")), [/does not go with/]);
+  matchWhole(t, problemsOf(withRule("certificate: chain, tls: local")), [/cannot be combined with/]);
+  matchWhole(t, problemsOf(withRule("https_redirect: true, tls: off")), [/cannot be combined with/]);
 });

@@ -78,16 +78,16 @@ const wrong: readonly (readonly [string, RegExp])[] = [
   ["x-schedule: {cron: '@daily', suspended: true}", /unknown key `suspended`.*`suspend`/s],
   [
     "<<: {deploy: {mode: replicated}, x-schedule: '@daily'}",
-    /a service with `x-schedule` is a job, and not `replicated`/,
+    /a service with `x-schedule` is a job, so its mode cannot be `replicated`/,
   ],
   [
     "deploy: {mode: replicated-job, restart_policy: {condition: any}}",
-    /a job that has succeeded is not started again/,
+    /a job cannot be restarted after it has succeeded/,
   ],
-  ["<<: {restart: always, deploy: {mode: global-job}}", /a job that has succeeded/],
+  ["<<: {restart: always, deploy: {mode: global-job}}", /a job cannot be restarted/],
   ["x-job: {parallelism: 2}", /`x-job` is for jobs only/],
   ["deploy: {mode: global-job, replicas: 2}", /mode `global-job` runs once on every node/],
-  ["deploy: {mode: replicated-job, replicas: 5000}", /from 1 to 1000 times, not 5000/],
+  ["deploy: {mode: replicated-job, replicas: 5000}", /from 1 to 1000 completions, not 5000/],
 ];
 
 t.test("invalid job settings are rejected with their position", async (t) => {

@@ -200,38 +200,38 @@ t.test("`depends_on` defines the start order", async (t) => {
       },
       {
         services: "web: {image: w, depends_on: [^web]}",
-        problem: "these wait for each other: `web` -> `web`; take one of them out",
+        problem: "dependency cycle: `web` -> `web`; remove one of the dependencies",
       },
       {
         services:
           "a: {image: w, depends_on: [^b]}\n b: {image: w, depends_on: [c]}\n c: {image: w, depends_on: [a]}",
-        problem: "these wait for each other: `a` -> `b` -> `c` -> `a`; take one of them out",
+        problem: "dependency cycle: `a` -> `b` -> `c` -> `a`; remove one of the dependencies",
       },
       {
         services:
           "a: {image: w, depends_on: {^b: {condition: service_healthy}}}\n b: {image: w, healthcheck: {disable: true}}",
         problem:
-          "the health check of `b` is switched off, so it never becomes healthy; switch it on, or wait for `service_started`",
+          "the health check of `b` is disabled, so it never becomes healthy; enable it, or wait for `service_started`",
       },
       {
         services: `a: {image: w, depends_on: {^b: ${completed}}}\n b: {image: w, deploy: {mode: global}}`,
         problem:
-          "`b` runs all the time, so it never completes; write `deploy: {mode: replicated-job}` at it",
+          "`b` is a long-running service, so it never completes; give it `deploy: {mode: replicated-job}`",
       },
       {
         services: "a: {image: w, depends_on: [^b]}\n b: {image: w, profiles: [debug]}",
         problem:
-          "the service `b` is left out, because its profile is not asked for; ask for it with `--profile`, or write `required: false`",
+          "the service `b` belongs to an inactive profile; activate it with `--profile`, or write `required: false`",
       },
       {
         services: "a: {image: w, depends_on: {b: {condition: ^ready}}}\n b: {image: w}",
         problem:
-          '`depends_on.b.condition` must be `service_started`, `service_healthy` or `service_completed_successfully`, not the text "ready"',
+          '`depends_on.b.condition` must be `service_started`, `service_healthy` or `service_completed_successfully`, not the string "ready"',
       },
       {
         services: "a: {image: w, depends_on: ^b}\n b: {image: w}",
         problem:
-          '`depends_on` must be a list of names, or a map from names to maps, not the text "b"',
+          '`depends_on` must be a list of names, or a map from names to maps, not the string "b"',
       },
     ];
     for (const each of cases) check(t, each);
@@ -252,23 +252,23 @@ t.test("An invalid pod is rejected with its position", async (t) => {
     {
       services:
         "a: {image: w, network_mode: ^'service:b'}\n b: {image: w, network_mode: 'service:a'}",
-      problem: "these wait for each other: `a` -> `b` -> `a`; take one of them out",
+      problem: "dependency cycle: `a` -> `b` -> `a`; remove one of the dependencies",
     },
     {
       services: "a: {image: w}\n b: {image: w, network_mode: 'service:a', hostname: ^x}",
-      problem: "`hostname` cannot be set here, because the network is that of `a`; set it there",
+      problem: "`hostname` cannot be set here, because the container uses the network of `a`; set it there",
     },
     {
       services:
         "a: {image: w, deploy: {replicas: 2}}\n b: {image: w, network_mode: 'service:a', deploy: {^replicas: 3}}",
       problem:
-        "`deploy.replicas` is said of the whole pod, whose other such keys stand at `a`; move it there",
+        "`deploy.replicas` applies to the whole pod, whose other pod-level keys are set on `a`; move it there",
     },
     {
       services:
         "a: {image: w}\n b: {image: w, network_mode: 'service:a', restart: ^'on-failure:3'}",
       problem:
-        "the pod of `a` is started again as a whole, so a container has no attempts of its own; write `on-failure`",
+        "the pod of `a` restarts as a whole, so a container cannot have its own attempt limit; write `on-failure`",
     },
     {
       services: "a: {image: w, volumes_from: [^other]}",
@@ -286,26 +286,26 @@ t.test("An invalid pod is rejected with its position", async (t) => {
     {
       services: "a: {image: w, x-pod: ^'A B'}",
       problem:
-        "`A B` cannot be the name of a pod; names are at most 63 letters, digits, `.`, `_` and `-`, of which the first is a letter or digit",
+        "`A B` cannot be the name of a pod; a name must have at most 63 letters, digits, `.`, `_` and `-`, and start with a letter or digit",
     },
     {
       services: "a: {image: w, x-pod: p}\n b: {image: w, x-pod: ^q, network_mode: 'service:a'}",
       problem:
-        "`q` is one pod with `p`; name it the same, or take one of them off the other's network",
+        "`q` and `p` name the same pod; use one name, or stop sharing the network between them",
     },
     {
       services: `a: {image: w, x-pod: p, depends_on: {b: ${completed}}}\n b: {image: w, x-pod: p, ports: ^['80']}`,
-      problem: "`b` runs to its end before the others of its pod, so `ports` means nothing",
+      problem: "`b` is an init container, so `ports` does not apply",
     },
     {
       services: `a: {image: w, x-pod: p, depends_on: {b: ${completed}}}\n b: {image: w, x-pod: p, restart: ^always}`,
       problem:
-        "`b` runs to its end before the others of its pod, so it cannot be started again always; write `on-failure`",
+        "`b` is an init container, so it cannot restart after it succeeds; write `on-failure`",
     },
     {
       services: `a: {image: w, x-pod: p}\n b: {image: w, x-pod: p, network_mode: ^'service:a'}\n c: {image: w, x-pod: p, depends_on: {b: ${completed}}}`,
       problem:
-        "`b` runs to its end before the others of its pod, so it cannot be on the network of one of them; write `x-pod: NAME` at all of them",
+        "`b` is an init container, so it cannot use the network of another container in its pod; set `x-pod: NAME` on all of them",
     },
   ];
   for (const each of cases) check(t, each);

@@ -36,14 +36,14 @@ t.test("ranges are expanded up to a thousand ports, and kept as ranges beyond th
 
 t.test("a port conflicts with a wildcard binding and with a range that contains it", async (t) => {
   const problem = (ports: string) => problemsOf(webFile(`ports: [${ports}]`)).join();
-  t.match(problem('"80:1", "127.0.0.1:80:2"'), "port 127.0.0.1:80/tcp is taken");
-  t.match(problem('"3000:1", "1000-3000:1000-3000"'), "port 1000-3000/tcp is taken");
+  t.match(problem('"80:1", "127.0.0.1:80:2"'), "port 127.0.0.1:80/tcp is already used");
+  t.match(problem('"3000:1", "1000-3000:1000-3000"'), "port 1000-3000/tcp is already used");
   t.equal(problem('"3001:1", "3000:1/udp", "1000-3000:1000-3000"'), "");
 });
 
 t.test("a server that may trust private addresses gets a notice about client addresses", async (t) => {
   const told = (port: string) => valid(webFile(`ports: [${port}]`)).notices.join();
-  t.match(told('"2525:25"'), /mail server .* serves anybody.*mode: host/);
+  t.match(told('"2525:25"'), /mail server .* serves everyone.*mode: host/);
   t.match(told("{target: 8080, published: 80, mode: host}"), /X-Forwarded-For/);
   for (const port of ['"127.0.0.1:25:25"', "{target: 25, published: 25, mode: host}", '"80:80"']) {
     t.equal(told(port), "", port);

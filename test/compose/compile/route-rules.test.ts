@@ -12,7 +12,7 @@ t.test("non-ASCII hosts and paths are stored as browsers send them", async (t) =
   t.strictSame(web('x-ingress: ["*.Bücher.example/süß:80"]').ingress, [
     { host: "*.xn--bcher-kva.example", path: "/s%C3%BC%C3%9F", port: 80 },
   ]);
-  matchWhole(t, problemsOf(webFile('x-ingress: ["ü@a.test:80"]')), [/is not a host name/]);
+  matchWhole(t, problemsOf(webFile('x-ingress: ["ü@a.test:80"]')), [/is not a valid host name/]);
 });
 
 t.test("invalid middleware options are rejected", async (t) => {
@@ -22,11 +22,11 @@ t.test("invalid middleware options are rejected", async (t) => {
     ["redirect: b.test", /a URL or a path/],
     ["redirect: {permanent: true}", /redirect.to/],
     ['request_headers: {A: "b\\r\\nC: d"}', /one line/],
-    ["response_headers: {Content-Length: 1}", /by the proxy alone/],
+    ["response_headers: {Content-Length: 1}", /managed by the proxy/],
     ["rate_limit: 100", /100\/s/],
-    ["basic_auth: []", /names nobody/],
+    ["basic_auth: []", /has no users/],
     ['basic_auth: ["ann:hunter2"]', /^(?!.*hunter2).*htpasswd/s],
-    ['path: "/admin/*", rate_limit: 1/s', /`\*` in `\/admin\/\*` is no wildcard.*write `\/admin`/],
+    ['path: "/admin/*", rate_limit: 1/s', /`\*` in `\/admin\/\*` is not a wildcard.*write `\/admin`/],
     ["hsts: 1y", /max_age/],
     ["trusted_proxies: [nginx]", /`nginx` .* is not an address/],
   ];
@@ -39,10 +39,10 @@ t.test("invalid middleware options are rejected", async (t) => {
 
 t.test("rules that behave differently in other proxies get a notice", async (t) => {
   const cases: readonly (readonly [string, ...RegExp[]])[] = [
-    ['path: "/*"', /no wildcard.*write `\/`/],
+    ['path: "/*"', /not a wildcard.*write `\/`/],
     ['redirect: "https://a.test"', /redirects to itself.*https_redirect/],
     ["path: /docs, redirect: /docs/", /redirects to itself/],
-    ['redirect: "https://b.test{uri}"', /`\{uri\}` in `redirect` is sent as it stands/],
+    ['redirect: "https://b.test{uri}"', /`\{uri\}` in `redirect` is sent literally/],
     ["request_headers: {X-Real-IP: $$remote_addr}", /`\$remote_addr` in `request_headers`/],
     ['redirect: "https://a.test:8443"'],
     ['redirect: "https://a.test", tls: off'],

@@ -43,13 +43,13 @@ t.test("an invalid template reports its line and cause, and expansion is bounded
   const cases = {
     "a\n{{.Task.Slot": /line 2 .* not closed/,
     "{{if 1}}\n{{1}}": /line 1 .* `if` has no `end`/,
-    "{{end}}": /belongs to nothing/,
+    "{{end}}": /unexpected `end`/,
     "{{}}": /a value is missing/,
     "\n\n{{.Node.Name}}": /line 3 .* no field `Name` \(only ID, Hostname, Platform\)/,
     "{{.constructor}}": /no field/,
     "{{toString 1}}": /no function `toString`/,
     "{{.Service.Labels.x}}": /`deploy.labels` has no `x`/,
-    "{{eq .Task.Slot 1}}": /a slot is text/,
+    "{{eq .Task.Slot 1}}": /a slot is a string/,
     [`{{${"(".repeat(50_000)}}}`]: /nested/,
     [`{{$a := "a"}}${"{{$a = print $a $a}}".repeat(40)}`]: /16 MiB/,
     ["{{range $.Service.Labels}}".repeat(30) + "{{end}}".repeat(30)]: /steps/,
@@ -85,15 +85,15 @@ t.test("templates of other programs are left unchanged", async (t) => {
   t.strictSame(filledIn(web(lines).template, () => facts).environment, environment);
   t.match(
     valid(webFile(lines)).notices.join("\n"),
-    /^.*`MIXED` as it stands.*no field `Status`.*$/,
+    /^.*`MIXED` is passed to the container unchanged.*no field `Status`.*$/,
   );
 });
 
 t.test("an invalid template in a host name or mount is rejected", async (t) => {
   const refusal = (lines: string) => problemsOf(webFile(lines)).join("\n");
-  t.match(refusal("hostname: '{{.Node.HostName}}'"), /4:15: `hostname` cannot .* `HostName`/);
-  t.match(refusal("hostname: '{{.Node.ID}}{{.Node.ID}}{{.Node.ID}}'"), /at most 63.*filled in/);
-  t.match(refusal("volumes: ['/{{.Service.Labels.x}}:/a']"), /`volumes` cannot be filled in/);
+  t.match(refusal("hostname: '{{.Node.HostName}}'"), /4:15: cannot expand the template in `hostname`: .* `HostName`/);
+  t.match(refusal("hostname: '{{.Node.ID}}{{.Node.ID}}{{.Node.ID}}'"), /at most 63.*it expands to/);
+  t.match(refusal("volumes: ['/{{.Service.Labels.x}}:/a']"), /cannot expand the template in `volumes`/);
 });
 
 t.test(

@@ -41,9 +41,9 @@ t.test("An invalid config or secret reference is rejected with a hint", async (t
     ["secrets: [{target: a}]", "`secrets.source` must be"],
     ["secrets: [{source: db, mode: 0999}]", "permissions such as"],
     ["secrets: [{source: db, uid: www}]", "a whole number"],
-    ["secrets: [db, {source: tls, target: db}]", "something else at `/run/secrets/db`"],
-    ["configs: [motd]\ntmpfs: /motd", "something else at `/motd`"],
-    ["secrets: [odd]", "cannot be called `a/b`"],
+    ["secrets: [db, {source: tls, target: db}]", "`/run/secrets/db` is already in use"],
+    ["configs: [motd]\ntmpfs: /motd", "`/motd` is already in use"],
+    ["secrets: [odd]", "cannot be named `a/b`"],
   ] as const) {
     t.match(problemsOf(file(lines)).join(), words);
   }

@@ -56,6 +56,6 @@ t.test("a source that cannot share its volumes is reported", async (t) => {
   const using = (keys: string) =>
     file(`a: {image: i, ${keys}}`, "b: {image: i, volumes_from: [a]}");
   matchWhole(t, valid(using("scale: 0")).notices, [/gets only its named volumes/]);
-  matchWhole(t, problemsOf(using("profiles: [x]")), [/`a` is left out/]);
-  matchWhole(t, problemsOf(using("volumes_from: [b]")), [/wait for each other/]);
+  matchWhole(t, problemsOf(using("profiles: [x]")), [/`a` belongs to an inactive profile/]);
+  matchWhole(t, problemsOf(using("volumes_from: [b]")), [/dependency cycle/]);
 });

@@ -61,7 +61,7 @@ t.test(
 t.test("a volume that binds a directory is treated as a bind mount", async (t) => {
   const bound = (device: string) => `{driver_opts: {type: none, o: bind, device: ${device}}}`;
   t.strictSame(serviceOf(bound("./files")), serviceOf("{}", "'./files:/data'"));
-  matchWhole(t, valid(file(bound("/etc"))).notices, [/has power over its machine: `\/etc`/]);
+  matchWhole(t, valid(file(bound("/etc"))).notices, [/has privileged access to its host: `\/etc`/]);
 });
 
 t.test("invalid volume and mount options are rejected", async (t) => {
@@ -74,7 +74,7 @@ t.test("invalid volume and mount options are rejected", async (t) => {
       "without `..`",
     ],
     [file("{}", "{type: image, target: /a}"), "has no `source`"],
-    [file("{}", "'data:/a:readonly'"), "no mount option `readonly`"],
+    [file("{}", "'data:/a:readonly'"), "unknown mount option `readonly`"],
     [webFile("tmpfs: /a:owner=1"), "has no option `owner=1`"],
   ] as const) {
     matchWhole(t, problemsOf(text), [problem]);
@@ -84,7 +84,7 @@ t.test("invalid volume and mount options are rejected", async (t) => {
 t.test("mount mistakes that Compose ignores get a notice", async (t) => {
   t.strictSame(serviceOf("{}", "/a:/a:roz"), serviceOf("{}", "/a:/a:ro"));
   const { notices, services } = valid(file("{}", "'/a:/a:rwz', '/b:/a/'"));
-  matchWhole(t, notices, ["no mount option `rwz`", "takes the place of the mount at `/a`"]);
+  matchWhole(t, notices, ["unknown mount option `rwz`", "replaces the mount at `/a`"]);
   t.strictSame(
     services[0]?.template.mounts.map(({ source }) => source),
     ["/b"],
@@ -114,7 +114,7 @@ t.test("the SELinux notice applies only to host paths", async (t) => {
     valid(file("{}", mount), { environment: { PWD: "/here" } }).notices;
   for (const mount of ["./a:/a:z", long("./a")]) t.strictSame(notices(mount), []);
   for (const mount of ["/a:/a:z", long("/a")]) matchWhole(t, notices(mount), [/`chcon`$/]);
-  matchWhole(t, notices("$PWD/a:/a:z"), [/unless it is delivered$/]);
+  matchWhole(t, notices("$PWD/a:/a:z"), [/unless it is synced$/]);
 });
 
 t.test(

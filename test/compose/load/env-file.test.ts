@@ -120,28 +120,28 @@ AFTER=$SET
   t.test("a NUL byte is rejected at its position", async (t) => {
     const readFile = () => 'A=1\nB="x\n  \0"';
     t.strictSame(problemsOf(webFile("env_file: a.env"), { readFile }), [
-      "a.env:3:3: the file holds a NUL byte, which no process can be given; save it as text in UTF-8",
+      "a.env:3:3: the file contains a NUL byte, which cannot be passed to a process; save it as UTF-8 text",
     ]);
   });
 
   t.test("is rejected without file access", async (t) => {
     t.strictSame(problemsOf(webFile("env_file: a.env")), [
-      "c.yaml:4:15: `a.env` cannot be read here; files can only be read by the command line",
+      "c.yaml:4:15: `a.env` cannot be read here; only the CLI can read files",
     ]);
   });
 
   t.test("rejects text after a closing quote", async (t) => {
     const readFile = () => `A="x" B=2\nB='y'z\nC="\n"`;
     t.strictSame(problemsOf(webFile("env_file: a.env"), { readFile }), [
-      "a.env:1:1: something stands behind the closing quote; put it into the quotes, or on a line of its own",
-      "a.env:2:1: something stands behind the closing quote; put it into the quotes, or on a line of its own",
+      "a.env:1:1: unexpected text after the closing quote; move it inside the quotes, or to its own line",
+      "a.env:2:1: unexpected text after the closing quote; move it inside the quotes, or to its own line",
     ]);
   });
 
   t.test("reports the line of each error", async (t) => {
     const readFile = () => 'A=1\nnot a line\nB=${\nC="open\n';
     t.strictSame(problemsOf(webFile("env_file: a.env"), { readFile }), [
-      "a.env:2:1: this is not a `KEY=value` line; put a value of several lines into quotes",
+      "a.env:2:1: this is not a `KEY=value` line; put quotes around a multi-line value",
       "a.env:3:1: `${` is not followed by the name of a variable",
       "a.env:4:1: the quote is not closed",
     ]);
@@ -154,7 +154,7 @@ t.test("environment", async (t) => {
     const { services, notices } = valid(webFile(lines), { environment: { A: "1" } });
     t.strictSame(services[0]?.template.environment, { A: "1", C: "" });
     t.strictSame(notices, [
-      "c.yaml:4:24: the variable `B` is not set where the file is read, so the container does not get it",
+      "c.yaml:4:24: the variable `B` is not set in your environment, so the container does not get it",
     ]);
   });
 
@@ -178,8 +178,8 @@ t.test("environment", async (t) => {
     const { services, notices } = valid(webFile(lines));
     t.strictSame(services[0]?.template.environment, { A: "x ", B: "one\n\n" });
     t.strictSame(notices, [
-      "c.yaml:5:19: the variable `GONE` is not set; an empty text stands for it",
-      "c.yaml:8:9: the variable `GONE` is not set; an empty text stands for it",
+      "c.yaml:5:19: the variable `GONE` is not set and defaults to an empty string",
+      "c.yaml:8:9: the variable `GONE` is not set and defaults to an empty string",
     ]);
   });
 });

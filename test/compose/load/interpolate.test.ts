@@ -64,8 +64,8 @@ t.test("interpolate", async (t) => {
   const failing: readonly (readonly [text: string, message: string, dollar: number])[] = [
     ["${}", "`${` is not followed by the name of a variable", 0],
     ["${SET", "`${` is not closed with `}`", 0],
-    ["${SET:x}", "the name behind `${` is followed by `:`", 0],
-    ["$SET ${SET^^}", "the name behind `${` is followed by `^`", 1],
+    ["${SET:x}", "the name after `${` is followed by `:`", 0],
+    ["$SET ${SET^^}", "the name after `${` is followed by `^`", 1],
     ["${SET:-${OTHER}", "`${` is not closed with `}`", 0],
     ["${SET:-{}", "`${` is not closed with `}`", 0],
     ["${NONE:?}", "the variable `NONE` must have a value", 0],

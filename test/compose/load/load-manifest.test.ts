@@ -199,9 +199,9 @@ t.test("extends", async (t) => {
   const wrong: readonly (readonly [text: string, problem: RegExp])[] = [
     [
       "{a: {extends: b}, b: {extends: c}, c: {extends: a}}",
-      /^c\.yaml:1:\d+: services extend each other in a circle: c\.yaml: a -> c\.yaml: b -> c\.yaml: c -> c\.yaml: a$/,
+      /^c\.yaml:1:\d+: services extend each other in a cycle: c\.yaml: a -> c\.yaml: b -> c\.yaml: c -> c\.yaml: a$/,
     ],
-    ["{a: {image: a, extends: a}}", /in a circle/],
+    ["{a: {image: a, extends: a}}", /in a cycle/],
     [
       "{abc: {image: a}, b: {extends: abd}}",
       /^c\.yaml:1:\d+: there is no service `abd` in c\.yaml to extend; did you mean `abc`\?$/,
@@ -222,7 +222,7 @@ t.test("extends", async (t) => {
     ],
     [
       "{b: {extends: {file: 'https://x/y.yaml', service: a}}}",
-      /is not a file, and is not supported yet/,
+      /the remote resource .* is not supported yet/,
     ],
   ];
   for (const [services, problem] of wrong) {
@@ -249,7 +249,7 @@ t.test("extends", async (t) => {
   t.test("rejects a cycle across two files", async (t) => {
     const there = "services: {a: {extends: {file: c.yaml, service: b}}}";
     const here = "services: {b: {image: b, extends: {file: d.yaml, service: a}}}";
-    matchWhole(t, problemsOf(here, reading({ "d.yaml": there, "c.yaml": here })), [/in a circle/]);
+    matchWhole(t, problemsOf(here, reading({ "d.yaml": there, "c.yaml": here })), [/in a cycle/]);
   });
 
   t.test("limits the total number of inherited values", async (t) => {
@@ -310,19 +310,19 @@ t.test("include", async (t) => {
     const both = servicesOf("", files, several(`include: [infra/compose.yaml]\n${web}`, over));
     t.equal(both.get("db")?.template.image, "mine:1");
     matchWhole(t, problemsOf(`include: [infra/compose.yaml]\n${over}`, reading(files)), [
-      /^c\.yaml:2:12: `services\.db` is defined here and, differently, in the included infra\/compose\.yaml:2/,
+      /^c\.yaml:2:12: `services\.db` conflicts with its definition in the included infra\/compose\.yaml:2/,
     ]);
   });
 
   t.test("rejects cycles, missing files and entries without a path", async (t) => {
     matchWhole(t, problemsOf(`include: [circle.yaml]\n${web}`, reading(files)), [
-      /^circle2\.yaml:1:11: files include each other in a circle: `circle\.yaml` includes `circle2\.yaml` includes `circle\.yaml`$/,
+      /^circle2\.yaml:1:11: files include each other in a cycle: `circle\.yaml` includes `circle2\.yaml` includes `circle\.yaml`$/,
     ]);
     matchWhole(t, problemsOf(`include: [none.yaml]\n${web}`, reading(files)), [
       /^c\.yaml:1:11: the file `none\.yaml` does not exist$/,
     ]);
     matchWhole(t, problemsOf(`include: ""\n${web}`, reading({ ...files, "": "" })), [
-      /^c\.yaml:1:10: the name of a file is empty$/,
+      /^c\.yaml:1:10: the file name is empty$/,
     ]);
     matchWhole(t, problemsOf(`include: [{project_directory: a}]\n${web}`, reading(files)), [
       /has no `path`/,
@@ -335,7 +335,7 @@ t.test("include", async (t) => {
       Array.from({ length: 150 }, (_, n) => [`f${n}.yaml`, `services: {s${n}: {image: a}}`]),
     );
     const text = `include: [${Object.keys(many).join(", ")}]`;
-    matchWhole(t, problemsOf(text, reading(many)), [/the manifest is made of more than 100 files/]);
+    matchWhole(t, problemsOf(text, reading(many)), [/the manifest consists of more than 100 files/]);
   });
 });
 
@@ -362,13 +362,13 @@ t.test("Profiles", async (t) => {
       /unknown key `imag`/,
     ]);
     matchWhole(t, problemsOf("services: {w: {image: a}, d: {image: a, profiles: ['a b']}}"), [
-      /`a b` cannot be the name of a profile/,
+      /`a b` is not a valid profile name/,
     ]);
   });
 
   t.test("a manifest with no active service is rejected", async (t) => {
     matchWhole(t, problemsOf("services: {d: {image: a, profiles: [d]}}"), [
-      /every service belongs to a profile/,
+      /every service belongs to an inactive profile/,
     ]);
   });
 });
@@ -383,7 +383,7 @@ t.test("label_file and raw env files are read", async (t) => {
   matchWhole(
     t,
     problemsOf("services: {web: {image: a, label_file: l}}", reading({ l: "skein.x=1" })),
-    [/is taken/],
+    [/is reserved/],
   );
 });
 

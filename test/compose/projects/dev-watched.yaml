@@ -1,4 +1,4 @@
-# refused: stays beside the sources
+# refused: keeps running next to the sources
 services:
   site:
     build: .

@@ -1,4 +1,4 @@
-# refused: addresses of the machine's LAN
+# refused: addresses on the host's LAN
 services:
   printer:
     image: example/printer:1

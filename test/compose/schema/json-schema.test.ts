@@ -108,7 +108,7 @@ function problems(text: string): readonly string[] {
 
 /** Matches structural problems. Only the parser detects the others. */
 const structural =
-  /unknown key|is not supported yet$|is not supported yet; |must be (?:a whole number|a number|a duration|an amount|true or false|a map|a list|one|`)|has no `|manifest has no services|cannot be the name of a service|holds a (?:map|list) where/;
+  /unknown key|is not supported yet$|is not supported yet; |must be (?:a whole number|a number|a duration|an amount|true or false|a map|a list|one|`)|has no `|manifest has no services|is not a valid service name|contains a (?:map|list) where/;
 
 /** Matches problems in the syntax of a single string. */
 const withinText = /option|`x-ports: |`network_mode: /;

@@ -83,7 +83,7 @@ t.test("no converted route admits more than Traefik did", async (t) => {
     [[], /whole entry point/, "command: --entryPoints.web.http.middlewares=sso"],
     [[], /^$/, "command: --providers.docker.exposedByDefault=false"],
     [[], /^$/, "deploy: {labels: [traefik.enable=false]}"],
-    [[], /port is not known/, "ports: [81]"],
+    [[], /port is unknown/, "ports: [81]"],
     [[`${open} && ClientIP(\`10.0.0.0/8\`)`], /its rule/],
     [[`${open} && !PathPrefix(\`/admin\`)`], /its rule/],
     [[...guarded, "routers.b.rule=Host(`a.test`) && PathPrefix(`/admin`)"], /of the router `b`/],
@@ -162,7 +162,7 @@ t.test("basic auth keeps its variable, and protects at least the same paths", as
     [2, undefined],
   );
   t.notMatch(text, "apr1");
-  t.match(text, "# Not taken over: `realm` of the middleware `m`.");
+  t.match(text, "# Not converted: `realm` of the middleware `m`.");
   t.strictSame(beside("/admin").routes, ["a.test/admin:80"]);
 });
 

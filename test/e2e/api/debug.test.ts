@@ -149,7 +149,7 @@ t.test("debugging a cluster", { timeout: 300_000 }, async (t) => {
     for (const secret of [...Object.values(needle), ...ofTokens, ...keys]) {
       t.strictSame(filesHolding(unpacked, secret), [], secret.slice(0, 20));
     }
-    t.match(await typed("skein debug bundle a.tgz"), { status: 7, stderr: /exists already/ });
+    t.match(await typed("skein debug bundle a.tgz"), { status: 7, stderr: /already exists/ });
   });
 
   await t.test("a bundle reports an unreachable node and includes the others", async (t) => {

@@ -121,7 +121,7 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
     const then = await n2.skein("why", "crash.1", "--at", at);
     t.equal(then.status, 0, then.stderr);
     t.match(then.stdout, new RegExp(`^crash\\.1 +\\w+ on ${givenUpBy}, placed `, "m"));
-    t.match(then.stdout, /Placed +Fills a free place .*log index/);
+    t.match(then.stdout, /Placed +Fills an empty slot .*log index/);
     t.notMatch(then.stdout, /Moved/, "later events are excluded");
     t.equal((await n2.skein("why", "crash.1", "--at", "2001-01-01T00:00:00Z")).status, 6);
     t.equal((await n2.skein("why", "crash.1", "--at", "soon")).status, 2);
@@ -169,7 +169,7 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
     await n2.stop("SIGKILL");
     await waitFor("n2 to be unreachable", () => missing.includes("n2"));
     const { stderr } = await n1.skein("events", "--tail", "1");
-    t.match(stderr, /not answering, so what they saw is missing: n2/);
+    t.match(stderr, /events are missing from unreachable nodes: n2/);
     ending.abort();
     await following;
     t.equal(new Set(told.map(({ id }) => id)).size, told.length, "no duplicates");

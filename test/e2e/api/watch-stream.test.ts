@@ -46,7 +46,7 @@ t.test("a stalled reader is disconnected exactly at the timeout", async (t) => {
       .stream("watch", { query: { topics: "tasks,pods" }, signal })
       [Symbol.asyncIterator]()
       .next(),
-    { code: "invalid", message: /"tasks,pods" is no list of topics.*services, tasks/ },
+    { code: "invalid", message: /Invalid topics "tasks,pods".*services, tasks/ },
   );
   mock.timers.enable({ apis: ["setTimeout"] });
   using _timers = { [Symbol.dispose]: () => mock.timers.reset() };

@@ -410,7 +410,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
       const refused = write("dry.yaml", { name: shop, services: { dry: taken } });
       t.match(await deployer.type("up", "--dry-run", "-f", refused), {
         status: 8,
-        stderr: /another one has the host name/,
+        stderr: /another namespace owns the host name/,
       });
       t.strictSame(await tasksOf(shop, "dry"), []);
       const params = { namespace: shop, name: "dry" };

@@ -96,7 +96,7 @@ t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
     t.match(await type("cluster-info"), { stdout: /node +lone/ });
     const wrong = {
       status: 7,
-      stderr: /for the cluster prod \(x-context\).*\(lone\)\. Nothing was changed/,
+      stderr: /targets cluster prod \(x-context\).*\(lone\)\. Nothing was changed/,
     };
     const path = file("first-value");
     for (const words of [["up"], ["down"], ["restart", "web"]]) {
@@ -133,8 +133,8 @@ t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
         /^TIME.*\n\S+ +ci \(\w+\) +127\.0\.0\.1 +exec +task\/shop\/web\.1 +program \/bin\/echo\n$/,
       );
       const typo = await type("audit", "--action=exce", "web");
-      t.match(typo.stderr, /^none has that action; others have: exec, up$/m);
-      t.match((await type("audit", "--until=2d")).stderr, /^none until \d{4}-/m);
+      t.match(typo.stderr, /^no record has that action; recorded actions: exec, up$/m);
+      t.match((await type("audit", "--until=2d")).stderr, /^no records until \d{4}-/m);
       const [event] = await n1.json<EventView[]>("events", "--reason=ServiceUpdated");
       t.strictSame(event?.by, by);
     },

@@ -106,7 +106,7 @@ t.test("the firewall on three hosts", { skip, timeout }, async (t) => {
     await watch.until("the port is open again", 60_000, () => isOpen(3, 9000));
     machines.startDaemon(3);
     await cluster.untilWhole();
-    t.match(await machines.skein(3, "firewall", "confirm"), { stderr: /No rules wait/ });
+    t.match(await machines.skein(3, "firewall", "confirm"), { stderr: /No firewall rules are awaiting confirmation/ });
     await watch.until(
       "the table is gone",
       10_000,

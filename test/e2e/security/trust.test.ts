@@ -70,12 +70,12 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
     await sleep(1_100);
     const cases: readonly (readonly [string, Readonly<Record<string, string>>, number, RegExp])[] =
       [
-        ["no token", {}, 2, /a token is needed/],
+        ["no token", {}, 2, /requires a token/],
         ["nonsense", { SKEIN_TOKEN: "skein1_nonsense" }, 8, /cannot be read/],
         ["an altered token", { SKEIN_TOKEN: altered }, 8, /./],
         ["an expired token", { SKEIN_TOKEN: expired.token }, 8, /expired/],
         ["a revoked token", { SKEIN_TOKEN: revoked.token }, 8, /revoked/],
-        ["an API token", { SKEIN_TOKEN: admin.token }, 8, /for clients, not for machines/],
+        ["an API token", { SKEIN_TOKEN: admin.token }, 8, /an API token, not a join token/],
       ];
     for (const [name, environment, status, message] of cases) {
       const result = await refused(n2, environment);

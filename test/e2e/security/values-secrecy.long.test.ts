@@ -115,7 +115,7 @@ t.test(
       t.match(await runOn(2), "no changes", "it can still detect that the secret is unchanged");
       t.strictSame(await Promise.all(numbers.map(canOpen)), [true, true, true, false]);
       const backup = await machines.skein(4, "backup", "-", "--passphrase-file", at("phrase"));
-      t.match(backup.stderr, "Ask a voter");
+      t.match(backup.stderr, "Use a voter");
     });
 
     await t.test("a non-voter can decrypt the secret only while it runs such a task", async (t) => {

@@ -120,7 +120,7 @@ function inStartOrder(
   const isFirst = new Set<string>(setups);
   const written = members.map(({ name }) => name);
   const order = startOrder(written, before);
-  if (order.kind === "circle") {
+  if (order.kind === "cycle") {
     reportCircle(order.items, members, diagnostics);
     return members;
   }

@@ -33,7 +33,7 @@ const rollback: Command = {
 
 t.test("a token cannot roll back to a spec that it may not submit", async (t) => {
   const cases: readonly (readonly [RegExp, Partial<TaskTemplate>])[] = [
-    [/port 80 for itself/, { hostPorts: [port({ published: 80, mode: "host" })] }],
+    [/exclusive use of port 80/, { hostPorts: [port({ published: 80, mode: "host" })] }],
     [/address 198\.18\.1\.1/, { hostPorts: [port({ published: 81, address: "198.18.1.1" })] }],
     [/logging\.options\.path/, { engine: { logging: { options: { path: "/etc/x" } } } }],
     [
@@ -46,7 +46,7 @@ t.test("a token cannot roll back to a spec that it may not submit", async (t) =>
     ],
     [/the volume shop_a\{\{if/, { mounts: [volume('shop_a{{if eq .Task.Slot "2"}}_data{{end}}')] }],
     [/the volume shop_a\/\.\./, { mounts: [volume("shop_a/../blog_data")] }],
-    [/may stand for any image/, { image: "3f2a" }],
+    [/could match any image/, { image: "3f2a" }],
   ];
   for (const [reason, fields] of cases) {
     const rig = new Rig().admin(put(web(fields)), put(web()));
@@ -186,7 +186,7 @@ t.test(
 t.test("a borrower does not inherit from an owner that is down", async (t) => {
   const rig = new Rig().admin(put(site("blog")), put(site("shop", "/a")), down("blog"));
   t.equal(rig.commit(put({ ...site("shop", "/a"), labels: { a: "b" } })), "");
-  t.match(rig.commit(put(site("shop"))), /another one has the host name/);
+  t.match(rig.commit(put(site("shop"))), /another namespace owns the host name/);
   t.match(rig.commit(release(host)), /^forbidden/);
 });
 
