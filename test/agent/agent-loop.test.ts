@@ -180,10 +180,10 @@ t.test("before the node has caught up", async (t) => {
     await first[Symbol.asyncDispose]();
     const before = rig.running;
     rig.isSettled.set(false);
-    rig.probeResult = { kind: "failed", message: "no answer" };
+    rig.probeResult = { kind: "failed", message: "no response" };
     const agent = await rig.start();
     await rig.clock.advance(30_000);
-    t.match(only(agent.statuses.get()), { health: "unhealthy", message: "no answer", restarts: 0 });
+    t.match(only(agent.statuses.get()), { health: "unhealthy", message: "no response", restarts: 0 });
     rig.probeResult = { kind: "passed" };
     await rig.clock.advance(10_000);
     rig.isSettled.set(true);
@@ -503,7 +503,7 @@ t.test("a fenced-off task", async (t) => {
     await rig.clock.advance(60_000);
     t.equal(rig.running.length, 0, "it stays stopped");
     matchWhole(t, agent.statuses.get(), [
-      { phase: "preparing", restarts: 1, endpoints: [], message: /lost the majority/ },
+      { phase: "preparing", restarts: 1, endpoints: [], message: /lost contact with the quorum/ },
     ]);
     rig.fencedOff.set(new Set());
     await rig.clock.advance(1_000);
@@ -650,7 +650,7 @@ t.test("health", async (t) => {
     const { health, sinceMs } = only(agent.statuses.get());
     t.strictSame({ health, sinceMs }, { health: "healthy", sinceMs: rig.clock.now() });
     await rig.clock.advance(20_000);
-    await say("unhealthy", "no answer");
+    await say("unhealthy", "no response");
     await rig.clock.advance(1_000);
     t.match(only(agent.statuses.get()), { phase: "running", health: "none", restarts: 1 });
   });
@@ -661,9 +661,9 @@ t.test("health", async (t) => {
     });
     const agent = await rig.start();
     const [before] = rig.running;
-    rig.machine.setImageHealth(before?.id ?? "", { status: "unhealthy", message: "no answer" });
+    rig.machine.setImageHealth(before?.id ?? "", { status: "unhealthy", message: "no response" });
     await rig.clock.advance(60_000);
-    t.match(only(agent.statuses.get()), { health: "unhealthy", message: "no answer", restarts: 0 });
+    t.match(only(agent.statuses.get()), { health: "unhealthy", message: "no response", restarts: 0 });
     t.equal(rig.running[0]?.id, before?.id);
   });
 

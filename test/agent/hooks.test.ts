@@ -67,7 +67,7 @@ t.test("a hook that fails or times out fails its container", async (t) => {
   await using once = nodeWith({ postStart: hooks, restart: noRestart });
   const agent = await once.start();
   await once.clock.advance(602_000);
-  t.match(only(agent.statuses.get()), { phase: "failed", message: /longer than 600 s/ });
+  t.match(only(agent.statuses.get()), { phase: "failed", message: /Timed out after 600 s/ });
 });
 
 t.test("a hook killed by its container's exit does not count as a failure", async (t) => {

@@ -72,8 +72,8 @@ t.test("a failed pull is counted and retried with backoff", async (t) => {
 
 t.test("an unreachable engine does not count as an image failure", async (t) => {
   const { clock, images } = startUpdating(t, () =>
-    Promise.reject(new CodedError("engine_unreachable", "no answer")),
+    Promise.reject(new CodedError("engine_unreachable", "no response")),
   );
   await clock.advance(10_000);
-  matchWhole(t, images.get(), [{ isThere: false, failures: 0, message: "no answer" }]);
+  matchWhole(t, images.get(), [{ isThere: false, failures: 0, message: "no response" }]);
 });

@@ -91,7 +91,7 @@ t.test("a successful start clears a start error, but keeps an exit reason", asyn
 t.test("engine errors are retried silently at first, then count as failed starts", async (t) => {
   let isBroken = true;
   const startDelayMs = () => {
-    if (isBroken) throw new RuntimeError("engine_unreachable", "It has lost a part of itself.");
+    if (isBroken) throw new RuntimeError("engine_unreachable", "containerd is unavailable.");
     return 0;
   };
   await using rig = new Rig({ machine: { startDelayMs } });
@@ -99,7 +99,7 @@ t.test("engine errors are retried silently at first, then count as failed starts
   await rig.clock.advance(10_000);
   t.match(only(agent.statuses.get()), { restarts: 0, message: "" });
   await rig.clock.advance(20_000);
-  t.match(only(agent.statuses.get()), { startFailures: 1, message: /lost a part of itself/ });
+  t.match(only(agent.statuses.get()), { startFailures: 1, message: /containerd is unavailable/ });
   isBroken = false;
   await rig.clock.advance(10_000);
   t.match(only(agent.statuses.get()), { phase: "running", message: "" });

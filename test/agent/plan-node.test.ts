@@ -100,7 +100,7 @@ t.test("records a failure and plans nothing if the template is unknown", async (
       {
         failure: {
           reason: "start_failed",
-          message: "The template of this task is not known.",
+          message: "The task's template is missing from the cluster state.",
           details: {},
         },
       },

@@ -149,7 +149,7 @@ t.test("any container's volumes and pause apply to its own task only", async (t)
     holdsVolumes: true,
     state: { ...upSince(100), isPaused: true },
   });
-  const message = "paused by somebody, and left alone; it serves again after: docker unpause log";
+  const message = "paused by somebody outside Skein; to resume it, run: docker unpause log";
   const pause = { reason: "paused", message, details: { engineName: "log" } };
   t.strictSame(reportOf([up, paused, { ...up, taskId: t2 }]), [
     { ...running, health: "starting", holdsVolumes: true, isPaused: true, ...pause },

@@ -35,7 +35,7 @@ function start(data: string) {
   for (const stream of [daemon.stdout, daemon.stderr]) {
     stream.on("data", (chunk: Buffer) => {
       said += chunk.toString();
-      if (said.includes("A new cluster.")) isFounded.resolve(true);
+      if (said.includes("Created a new cluster.")) isFounded.resolve(true);
     });
   }
   const ended = once(daemon, "exit").finally(() => isFounded.resolve(false));

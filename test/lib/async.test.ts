@@ -39,7 +39,7 @@ t.test("a deadline aborts on time, with its duration in the message", async (t) 
   await clock.advance(99);
   t.equal(bounded.signal.aborted, false);
   await clock.advance(1);
-  t.equal(bounded.signal.reason.message, "It took longer than 0.1 s.");
+  t.equal(bounded.signal.reason.message, "Timed out after 0.1 s.");
 });
 
 t.test("a deadline aborts with its parent signal, even one that is already aborted", async (t) => {

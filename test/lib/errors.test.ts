@@ -21,7 +21,7 @@ t.test("messageOf explains a filesystem error, with its path and code", async (t
   );
   t.equal(
     of(() => mkdirSync(file)),
-    `${file}: something of that name is there already [EEXIST, mkdir]`,
+    `${file}: it already exists [EEXIST, mkdir]`,
   );
   t.equal(
     of(() => readFileSync(directory)),
@@ -29,7 +29,7 @@ t.test("messageOf explains a filesystem error, with its path and code", async (t
   );
   t.match(
     of(() => writeFileSync(join(file, "below"), "")),
-    /below: a part of its path is no directory \[ENOTDIR, open\]/,
+    /below: a component of its path is not a directory \[ENOTDIR, open\]/,
   );
   t.match(
     of(() => writeFileSync("/dev/full", "x")),

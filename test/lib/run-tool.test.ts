@@ -34,14 +34,14 @@ t.test("arguments and input are not interpreted by the shell", async (t) => {
 t.test("a shell that was killed is replaced", async (t) => {
   using _shells = keepToolShells();
   const first = await starter();
-  await t.rejects(runTool("sh", ["-c", "kill -KILL $PPID"]), { message: /its shell has ended/ });
+  await t.rejects(runTool("sh", ["-c", "kill -KILL $PPID"]), { message: /its shell has exited/ });
   t.not(await starter(), first);
 });
 
 t.test("a command is killed when it exceeds the time or output limit", async (t) => {
   for (const [command, timeoutMs, message] of [
-    ["sleep 600", 50, "it took more than 0.05 s"],
-    ["yes", 60_000, "it printed too much"],
+    ["sleep 600", 50, "it timed out after 0.05 s"],
+    ["yes", 60_000, "its output is too large"],
   ] as const) {
     using shell = new ToolShell(toolEnvironment());
     await t.rejects(shell.run(command, timeoutMs), { message });

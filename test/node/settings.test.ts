@@ -38,7 +38,7 @@ const wrong: readonly { readonly flags: DaemonFlags; readonly message: RegExp }[
   { flags: { label: ["zone"] }, message: /--label: "zone" is not NAME=VALUE/ },
   { flags: { timing: "moon" }, message: /timing/ },
   { flags: { runtime: "podman" }, message: /runtime/ },
-  { flags: { voters: "4" }, message: /voters: 1, 3, 5 or 7/ },
+  { flags: { voters: "4" }, message: /voters: must be 1, 3, 5 or 7/ },
   { flags: { httpPort: "many" }, message: /httpPort/ },
 ];
 
@@ -51,9 +51,9 @@ t.test("issuer settings are validated", async (t) => {
     issuer: "local",
     issuerResolver: "[::1]:53",
   });
-  t.throws(() => readSettings({ issuer: "http://issuer.test" }, {}), /--issuer: local, or/);
+  t.throws(() => readSettings({ issuer: "http://issuer.test" }, {}), /--issuer: must be local, or/);
   t.throws(() => readSettings({ issuerResolver: "10.0.0.1:0" }, {}), /--issuer-resolver/);
-  t.throws(() => readSettings({ dnsHook: "hook" }, {}), /whole path/);
+  t.throws(() => readSettings({ dnsHook: "hook" }, {}), /absolute path/);
 });
 
 t.test("HTTPS defaults to 443 only if HTTP is on 80, and can be set explicitly", async (t) => {
@@ -62,7 +62,7 @@ t.test("HTTPS defaults to 443 only if HTTP is on 80, and can be set explicitly",
     t.equal(read(flags).httpsPort, undefined);
   t.equal(read({ httpsPort: "443" }).isHttpsPortDefault, undefined);
   t.equal(read({ httpPort: "8080" }, { SKEIN_HTTPS_PORT: "8443" }).httpsPort, 8443);
-  t.throws(() => read({ httpsPort: "80" }), /80 is that of --http-port/);
+  t.throws(() => read({ httpsPort: "80" }), /80 is already used by --http-port/);
   t.throws(() => read({ httpsPort: "no" }), /from 1 to 65535, or off/);
 });
 

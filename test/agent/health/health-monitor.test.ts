@@ -70,7 +70,7 @@ t.test("a changed host applies from the next probe", async (t) => {
 t.test("a check of an unexposed port fails with a hint", async (t) => {
   const { clock, monitor } = monitorOf(checked({ kind: "tcp", port: 81 }));
   await clock.advance(0);
-  t.equal(monitor.of("a")?.message, "Port 81 is not exposed. Name it in the service's file.");
+  t.equal(monitor.of("a")?.message, 'Health check port 81 is not exposed. Add it to "expose" in the Compose file.');
 });
 
 t.test("a failed command's message has its output, truncated to 500 characters", async (t) => {
@@ -94,7 +94,7 @@ t.test("a probe fails at its timeout", async (t) => {
   await clock.advance(499);
   t.strictSame(monitor.of("a"), health("starting"));
   await clock.advance(1);
-  t.equal(monitor.of("a")?.message, "It took longer than 0.5 s.");
+  t.equal(monitor.of("a")?.message, "Timed out after 0.5 s.");
 });
 
 t.test("a cancelled probe does not count as a failure", async (t) => {

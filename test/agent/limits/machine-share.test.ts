@@ -39,7 +39,7 @@ t.test("no two containers are given the same named resource", async (t) => {
   await rig.clock.advance(100);
   t.strictSame(given("GPU"), ["a,b", "c,d"]);
   t.strictSame(given("LICENSE"), ["3", "3"]);
-  t.match(statuses.get()[2]?.message, "It needs 2 gpu");
+  t.match(statuses.get()[2]?.message, "The task needs 2 gpu");
   rig.setTasks(replica(2), replica(3));
   await rig.clock.advance(2_000);
   t.strictSame(given("GPU"), ["c,d", "a,b"]);

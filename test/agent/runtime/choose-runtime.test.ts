@@ -31,7 +31,7 @@ t.test("auto does not fall back to processes for an engine that", async (t) => {
     const chosen = await chooseRuntime("auto", wanted);
     await using _runtime = chosen.runtime;
     t.equal(chosen.kind, "docker");
-    t.match(chosen.reason, /cannot be used now.*--runtime process/);
+    t.match(chosen.reason, /installed but unavailable.*--runtime process/);
   };
 
   await t.test("is not running", async (t) => {
@@ -101,7 +101,7 @@ t.test(
     const chosen = await chooseRuntime("auto", options);
     await using _runtime = chosen.runtime;
     t.equal(chosen.kind, "docker");
-    t.match(chosen.reason, /answers \(\d/);
+    t.match(chosen.reason, /Found a container engine \(\d/);
   },
 );
 

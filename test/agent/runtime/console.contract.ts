@@ -131,8 +131,8 @@ export async function consoleContract(
     const request = execRequest(["sh", "-c", scripts.silent]);
     await using console = await runtime.openExec(id, request, { signal: abandon.signal });
     const reading = outputOf(console);
-    abandon.abort(new Error("no longer wanted"));
-    await t.rejects(reading, { message: "no longer wanted" });
+    abandon.abort(new Error("cancelled by the test"));
+    await t.rejects(reading, { message: "cancelled by the test" });
   });
 
   await t.test("rejects a stopped or missing container", async (t) => {

@@ -310,13 +310,13 @@ export async function containerRuntimeContract(
         .map(({ state }) => state.kind);
     const mayStart = async () => {
       t.notOk((await states()).includes("running"));
-      throw new Error("given up");
+      throw new Error("start denied");
     };
-    await t.rejects(runtime.run(request, { mayStart, signal }), /given up/);
+    await t.rejects(runtime.run(request, { mayStart, signal }), /start denied/);
     t.strictSame(await states(), []);
     const id = await runtime.run(request, { mayStart: async () => undefined, signal });
     t.equal(await exitCodeOf(id), 7);
-    await t.rejects(runtime.run(again(request, id, 1), { mayStart, signal }), /given up/);
+    await t.rejects(runtime.run(again(request, id, 1), { mayStart, signal }), /start denied/);
     const lines = await collect(runtime.logs(id, { follow: false, signal: soon() }));
     t.strictSame(
       lines.map(({ text }) => text),
@@ -373,7 +373,7 @@ export async function containerRuntimeContract(
     const before = (await runtime.list({ signal })).length;
     const abandon = new AbortController();
     const starting = runtime.run(shell("graceful"), { signal: abandon.signal });
-    abandon.abort(new Error("no longer wanted"));
+    abandon.abort(new Error("cancelled by the test"));
     const id = await starting.catch(() => undefined);
     if (id !== undefined) await runtime.remove(id, { signal }); // The start won the race.
     t.equal((await runtime.list({ signal })).length, before);

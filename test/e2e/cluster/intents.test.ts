@@ -106,7 +106,7 @@ t.test("two of three daemons are lost", { skip, timeout: 380_000 }, async (t) =>
   await t.test("changes are queued, with exit code 5 and an explanation", async (t) => {
     const up = await survivor.skein("up", "-f", file("api", 2));
     t.equal(up.status, 5);
-    t.match(up.stderr, `Queued: no quorum. "up ${namespace}/api" is kept on n1 with the number 1`);
+    t.match(up.stderr, `Queued: no quorum. "up ${namespace}/api" is stored on n1 as change 1`);
     const scale = await survivor.skein("scale", "web=2", "-n", namespace);
     t.equal(scale.status, 5, scale.stderr);
     const refused = await survivor.skein("rm", "--no-queue", `${namespace}/web`);

@@ -102,7 +102,7 @@ t.test("test hosts, each with its own engine", { skip, timeout: 120_000 }, async
     await machines.kill(2);
     await ended;
     t.notOk(await canReach(2));
-    t.throws(() => machines.exec(2, ["true"]), /machine 2 is off/);
+    t.throws(() => machines.exec(2, ["true"]), /host 2 is off/);
 
     await machines.start(2);
     const files = machines.exec(2, ["cat", "/var/lib/skein/file", "/run/file"]);

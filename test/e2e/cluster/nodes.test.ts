@@ -169,7 +169,7 @@ services:
 
     const stuck = await skein(1, "node", "drain", "m3");
     t.equal(stuck.status, 3, "no other node is eligible");
-    t.match(stuck.stderr, /runs on\. It moves.*constraint node\.labels\.disk == ssd/s);
+    t.match(stuck.stderr, /keep running\. It moves.*constraint node\.labels\.disk == ssd/s);
     t.equal((await skein(1, "node", "resume", "m3")).status, 0);
     t.equal((await skein(2, "down", "-f", steered)).status, 0);
   });
@@ -264,7 +264,7 @@ services:
     t.equal(status, 1);
     const problems = problemsOf(view);
     t.equal(problems.length, 1, problems.join("; "));
-    t.match(problems[0], /No node gets an answer from m3/);
+    t.match(problems[0], /No node can reach m3/);
     t.ok(view.links.some(({ from, to, isUp }) => from === "m2" && to === "m3" && !isUp));
     t.equal((await doctorOf(3)).status, 1);
     t.match(
@@ -308,7 +308,7 @@ services:
       const others = webs(await running(1)).filter(({ node }) => node !== "m2");
       return others.length === replicas;
     });
-    t.match((await skein(1, "status")).stdout, /container engine of m2 does not answer/);
+    t.match((await skein(1, "status")).stdout, /container engine of m2 is not responding/);
     signalEngine("CONT");
     await all.until("its old containers are removed", 60_000, async () => {
       return all.allContainers().length === (await tasksOf(1)).length;

@@ -51,7 +51,7 @@ services:
     t.equal(up.status, 0, up.stderr);
     const backup = await machines.skein(3, "backup", backupFile);
     t.equal(backup.status, 0, backup.stderr);
-    t.match(backup.stdout, /1 services? as of entry \d+/);
+    t.match(backup.stdout, /1 services? as of log index \d+/);
     const refused = await machines.skein(2, "recover", "--yes");
     t.equal(refused.status, 7, "recovery is refused while there is a leader");
     t.match(refused.stderr, /nothing to recover/);
@@ -79,7 +79,7 @@ services:
     const unconfirmed = await machines.skein(2, "recover");
     t.equal(unconfirmed.status, 2, "it cannot confirm without a terminal");
     t.match(unconfirmed.stdout, /goes +m1, m3/);
-    t.match(unconfirmed.stdout, /May be lost: .* after entry \d+/);
+    t.match(unconfirmed.stdout, /May be lost: .* after log index \d+/);
     const recovered = await machines.skein(2, "recover", "--yes");
     t.equal(recovered.status, 0, recovered.stderr);
     matchWhole(t, await watch.nodes(2), [{ name: "m2", role: "leader", status: "ready" }]);
@@ -101,7 +101,7 @@ services:
     });
     t.strictSame(await Promise.all(ended), [8, 8], "both exit as not admitted");
     for (const number of [1, 3]) {
-      t.match(machines.daemonLog(number), /removed from its cluster, says m2.*--join/);
+      t.match(machines.daemonLog(number), /removed from its cluster, according to m2.*--join/);
       t.strictSame(watch.containers([number]).get(number), [], "its containers are removed");
     }
     t.equal((await watch.nodes(2)).length, 1);

@@ -99,7 +99,7 @@ t.test("exec on the real engine", { skip, timeout: 240_000 }, async (t) => {
       t.ok([126, 127].includes(missing.status), `${missing.status}`);
       t.match(missing.stdout + missing.stderr, /no-such-command/);
       t.equal((await node.skein("exec", "far")).status, 2);
-      t.match(await node.skein("exec", "-it", "far", "sh"), { status: 2, stderr: /no terminal/ });
+      t.match(await node.skein("exec", "-it", "far", "sh"), { status: 2, stderr: /not a terminal/ });
     },
   );
 
@@ -177,7 +177,7 @@ t.test("exec on the real engine", { skip, timeout: 240_000 }, async (t) => {
     t.match(Buffer.concat(await stderr).toString(), /The connection to node n2 was lost/);
     t.match(await node.skein("exec", "far", "true"), {
       status: 125,
-      stderr: /node n2|No task of far runs/,
+      stderr: /node n2|far has no running task/,
     });
     await other.start(undefined);
     await one.until("exec works again", 30_000, async () => {

@@ -87,7 +87,7 @@ t.test("one-off runs of a Compose service", { skip, timeout }, async (t) => {
       const before = await printed("skein ps --json web");
       const flags = "-T --no-deps -w /data -u 7 --entrypoint 'sh -c'";
       const line = `skein compose run ${flags} web 'cat row /run/secrets/pin; busybox id -u'`;
-      t.match(await typed(line), { stdout: "row\n12347\n", stderr: /taken as it is deployed/ });
+      t.match(await typed(line), { stdout: "row\n12347\n", stderr: /using the deployed .* differs from the local one/ });
       t.equal(await printed("skein ps --json web"), before);
       t.match(await printed("script -qec 'skein compose run side busybox tty' /dev/null"), "/pts/");
     },
@@ -142,7 +142,7 @@ t.test("one-off runs of a Compose service", { skip, timeout }, async (t) => {
       t.match(await check(1), { status: 0, stdout: "checked\n" });
       t.notMatch((await check(1)).stderr, /warning/);
       const { stderr } = await check(2);
-      t.match(stderr, /ci\/api is used as it is deployed, which is not what this folder has/);
+      t.match(stderr, /ci\/api is used as deployed, which differs from this folder/);
       t.notMatch(stderr, /ci\/migrate is used/);
       await printed("skein rollout status ci/api");
       await printed("V=2 skein up -d -f ci.yaml api");
@@ -152,7 +152,7 @@ t.test("one-off runs of a Compose service", { skip, timeout }, async (t) => {
       await printed("V=2 skein up -f ci.yaml migrate");
       t.match(
         (await typed("skein logs ci/migrate 2>&1")).stdout,
-        /run 3 of migrate, the newest, has.*migrating\n-- ci\/migrate.1, run 2 --\n.*run 3 --\n.*migrating\n$/s,
+        /the newest run \(3\) of migrate succeeded.*migrating\n-- ci\/migrate.1, run 2 --\n.*run 3 --\n.*migrating\n$/s,
       );
       await printed("skein down -f ci.yaml");
     },
@@ -170,12 +170,12 @@ t.test("one-off runs of a Compose service", { skip, timeout }, async (t) => {
     const run = (variables: string) => typed(`${variables} skein once -f ci.yaml check`);
     t.match(await run("BAD=1"), {
       ...refused,
-      stderr: /back\/api has failed, and was rolled back/,
+      stderr: /back\/api failed and was rolled back/,
     });
     t.equal(await printed("BAD=1 skein once --no-deps -f ci.yaml check"), "checked\n");
     t.match(await run(""), { status: 0, stdout: "checked\n" }, "the file matches the running revision");
     await typed("BAD=1 ACTION=pause skein up -f ci.yaml api");
-    t.match(await run("BAD=1 ACTION=pause"), { ...refused, stderr: /has failed, and is paused/ });
+    t.match(await run("BAD=1 ACTION=pause"), { ...refused, stderr: /failed and is paused/ });
     await printed("skein down -f ci.yaml");
   });
 
@@ -185,7 +185,7 @@ t.test("one-off runs of a Compose service", { skip, timeout }, async (t) => {
       check: { ...service, ...shell("sleep 6; exit 9"), depends_on: ["api"] },
     };
     writeFileSync(join(folder, "ci.yaml"), JSON.stringify({ name: "ill", services: both }));
-    const stderr = /it depends on ill\/api, which is not well: .*boom/;
+    const stderr = /it depends on ill\/api, which is failing: .*boom/;
     t.match(await typed("skein once -f ci.yaml check"), { status: 9, stderr });
     await printed("skein down -f ci.yaml");
   });
@@ -228,6 +228,6 @@ t.test(
     const check = () => operator.must("skein once -T --build check true 2>&1");
     t.notMatch(await check(), /warning/);
     writeFileSync(join(folder, "Dockerfile"), "FROM example/web:1\nENV BUILT=again\n");
-    t.match(await check(), /shop\/web is used as it is deployed/);
+    t.match(await check(), /shop\/web is used as deployed/);
   },
 );

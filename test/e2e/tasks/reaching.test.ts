@@ -109,15 +109,15 @@ t.test("cp and port-forward", { skip, timeout: 400_000 }, async (t) => {
 
   await t.test("an impossible copy fails with its reason", async (t) => {
     const refusals = {
-      "web:/nothing .": [6, /nothing at web\.1:\/nothing/],
+      "web:/nothing .": [6, /No such file or folder: web\.1:\/nothing/],
       "site web:/no/folder": [6, /no folder web\.1:\/no\n/],
       "site web:/www/index.html": [7, /is a file, and the folder site cannot/],
       "site web:/www/index.html/a": [1, /not a directory/],
-      "site web:/dev/shm": [2, /\/dev is in the container's memory/],
-      "pod:/scratch/a .": [2, /\/scratch is in the container's memory/],
+      "site web:/dev/shm": [2, /\/dev is an in-memory filesystem/],
+      "pod:/scratch/a .": [2, /\/scratch is an in-memory filesystem/],
       "site pod:/": [1, /read-only/],
-      "plain:/etc/hosts .": [2, /plain process without files of its own/],
-      "web:/a bare:/a": [2, /has to be a path in a task/],
+      "plain:/etc/hosts .": [2, /plain process, which uses the file system of its host/],
+      "web:/a bare:/a": [2, /must be a path in a task/],
     };
     for (const [words, [status, stderr]] of Object.entries(refusals)) {
       t.match(await typed(`skein cp ${words}`), { status, stderr }, words);
@@ -171,7 +171,7 @@ t.test("cp and port-forward", { skip, timeout: 400_000 }, async (t) => {
       );
       t.match(await stop(), {
         status: 130,
-        noted: /Nothing listens on port 9 of web\.1\.\n(?:.*\n)*going on with web\.\d on n1\n/,
+        noted: /Nothing listens on port 9 of web\.1\.\n(?:.*\n)*switched to web\.\d on n1\n/,
       });
     },
   );

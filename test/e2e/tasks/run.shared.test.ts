@@ -40,7 +40,7 @@ t.test("run on the real engine", { skip, timeout: 240_000 }, async (t) => {
       t.equal(inside.stdout, "inside\n");
       t.match(await run("-d", "--name", "redis-dashboard", testImage, "true"), {
         status: 7,
-        stderr: /There is a service kinds\/redis-dashboard already/,
+        stderr: /Service kinds\/redis-dashboard already exists/,
       });
       t.equal((await node.skein("rm", "redis-dashboard")).status, 0);
     },

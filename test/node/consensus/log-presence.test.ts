@@ -17,7 +17,7 @@ t.test("a node that has lost its log refuses to start", async (t) => {
   status.set({ commitIndex: 3 });
   t.throws(() => refuseLostLog(directory, lost), {
     code: "corrupt_log",
-    message: /is gone.*--name/,
+    message: /is missing.*--name/,
   });
 
   const held = new MemoryLogStorage();

@@ -61,9 +61,9 @@ function recoveryOf(given: Case) {
 
 t.test("recovery is refused while a quorum responds", async (t) => {
   const there: Case = { voters: "abc", self: "a", answers: { b: 9 } };
-  t.match(await recoveryOf(there).refusal(), /^2 of 3 voters answer, so they elect a leader/);
+  t.match(await recoveryOf(there).refusal(), /^2 of 3 voters respond, which is a quorum/);
   t.equal(await recoveryOf({ ...there, answers: { d: 9 } }).refusal(), null);
-  t.match(await recoveryOf({ ...there, leader: "b" }).refusal(), /works: m-b leads/);
+  t.match(await recoveryOf({ ...there, leader: "b" }).refusal(), /has a leader \(m-b\)/);
 });
 
 t.test("recovery is allowed if the outgoing voters of a joint configuration have no quorum", async (t) => {
@@ -71,12 +71,12 @@ t.test("recovery is allowed if the outgoing voters of a joint configuration have
   const change: Case = { voters: "abd", votersOutgoing: "abc", self: "a", answers: { d: 9 } };
   t.equal(await recoveryOf(change).refusal(), null, "the new voters alone are no quorum");
   const both = { ...change, answers: { b: 9, d: 9 } };
-  t.match(await recoveryOf(both).refusal(), /voters answer, so they elect a leader/);
+  t.match(await recoveryOf(both).refusal(), /voters respond, which is a quorum/);
 });
 
 t.test("recovery must run on the node with the most recent log", async (t) => {
   const ahead: Case = { voters: "abcde", self: "a", answers: { b: 12 } };
-  t.match(await recoveryOf(ahead).refusal(), /^m-b holds more of the log than this node/);
+  t.match(await recoveryOf(ahead).refusal(), /^m-b has a more recent Raft log than this node/);
   const { recovery, recovered, signal } = recoveryOf({ ...ahead, own: 13 });
   const lost = ["c", "d", "e"];
   await t.rejects(recovery.recover(["c", "d"], { signal }), { code: "conflict" });

@@ -56,7 +56,7 @@ t.test("removes write access for other users, and rejects a shared directory", a
     t.equal(modeOf(directory), after);
   }
   const shared = made("shared", 0o1777);
-  t.match(ownDirectory(shared), /shared is everybody's.*choose a directory/);
+  t.match(ownDirectory(shared), /shared is shared by all users.*choose a directory/);
   t.equal(modeOf(shared), 0o1777, "a shared directory is not changed");
 });
 
@@ -67,7 +67,7 @@ t.test("rejects a directory that another user owns or has written to", asRoot, a
   const open = made("open", 0o777);
   writeFileSync(join(open, "identity.key"), "");
   chownSync(join(open, "identity.key"), 1_234, 1_234);
-  t.match(ownDirectory(open), /open has identity\.key in it, which is not the daemon's/);
+  t.match(ownDirectory(open), /open contains identity\.key, which belongs to another user/);
 });
 
 t.test("fails rather than hangs on a directory under /proc", async (t) => {

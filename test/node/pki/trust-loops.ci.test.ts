@@ -164,7 +164,7 @@ async function startCertificates(aheadMs = 0, own: Partial<Credentials> = {}) {
     },
     save: (renewed) => saved.push(renewed),
     configureProxy: async (latest) => {
-      if (!proxy.isThere) throw new Error("The proxy process is being started.");
+      if (!proxy.isThere) throw new Error("The proxy process is starting. Try again shortly.");
       inProxy.push(latest);
     },
     clock,

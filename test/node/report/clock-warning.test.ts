@@ -4,8 +4,8 @@ import { clockWarnings } from "../../../src/node/report/clock-warning.ts";
 
 t.test("the warning gives the size and direction of the skew", async (t) => {
   t.strictSame(clockWarnings(29_000), []);
-  t.match(clockWarnings(8 * 3_600_000)[0]?.message, /8 h ahead of that of the others.*NTP/);
-  t.match(clockWarnings(-95_000)[0]?.message, /95 s behind that/);
+  t.match(clockWarnings(8 * 3_600_000)[0]?.message, /8 h ahead of the other nodes.*NTP/);
+  t.match(clockWarnings(-95_000)[0]?.message, /95 s behind the other nodes/);
 });
 
 t.test("formatDuration uses the largest unit that fits twice", async (t) => {

@@ -6,5 +6,5 @@ t.test("the warning gives the write's duration and the election timeout", async 
   const options = { timing: raftTimings.lan, directory: "/var/lib/skein/raft" };
   t.strictSame(diskWarnings({ slowWriteMs: undefined }, options), []);
   const [warning] = diskWarnings({ slowWriteMs: 450 }, options);
-  t.match(warning?.message, /\/var\/lib\/skein\/raft took 450 ms.* after 1\.2 s/);
+  t.match(warning?.message, /\/var\/lib\/skein\/raft took 450 ms.* timeout is 1\.2 s/);
 });

@@ -28,7 +28,7 @@ t.test("inspecting the HTTP agent does not print the in-flight requests", async 
   });
   const { signal } = new AbortController();
   const calls = Array.from({ length: waiting }, () =>
-    engine.call("It cannot be asked", () => engine.docker.info(), { signal }),
+    engine.call("Cannot get the info", () => engine.docker.info(), { signal }),
   );
   await allWait;
 

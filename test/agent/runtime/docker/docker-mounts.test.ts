@@ -81,9 +81,9 @@ t.test("sends exactly the mount settings that worked in the recording", async (t
 
 t.test("a failed mount is explained without leaking its password", async (t) => {
   for (const [name, words] of Object.entries({
-    "NFS without a server": "a file server does not answer",
-    "NFS without the export": "the `device` of a volume does not exist",
-    "CIFS with a wrong password": "a file server refuses this machine, or the login",
+    "NFS without a server": "the file server is not responding",
+    "NFS without the export": "a volume's `device` does not exist",
+    "CIFS with a wrong password": "the file server rejects this node or the credentials",
     "subpath that is missing": "cannot access path /var/lib/docker/volumes/plain/_data/none",
   })) {
     const { outcome } = await replay(t, name);
@@ -101,7 +101,7 @@ t.test(
       image: "28 (API 1.48)",
     })) {
       const { sent, outcome } = await replay(t, name, oldVersion);
-      t.match(outcome, `needs Docker ${needed}; this machine has 20.10.24`);
+      t.match(outcome, `needs Docker ${needed}; this node has 20.10.24`);
       t.strictSame(sent, []);
     }
   },

@@ -154,7 +154,7 @@ t.test(
       await using again = await runtime.attach(request.taskId, { signal });
       await again.signal?.("SIGUSR1");
       t.same((await outputOf(again)).outcome, { kind: "exited", exitCode: 4 });
-      await t.rejects(runtime.attach(request.taskId, { signal }), { message: /has ended/ });
+      await t.rejects(runtime.attach(request.taskId, { signal }), { message: /has exited/ });
       await remove(id);
     });
 
@@ -173,12 +173,12 @@ t.test(
       const request = attached("true");
       const leave = new AbortController();
       const joining = runtime.attach(request.taskId, { signal: leave.signal });
-      leave.abort(new Error("no longer wanted"));
-      await t.rejects(joining, { message: "no longer wanted" });
+      leave.abort(new Error("cancelled by the test"));
+      await t.rejects(joining, { message: "cancelled by the test" });
       const abandon = new AbortController();
       const starting = runtime.run(request, { signal: abandon.signal });
-      setTimeout(() => abandon.abort(new Error("nobody came")), 500);
-      await t.rejects(starting, { message: "nobody came" });
+      setTimeout(() => abandon.abort(new Error("no client")), 500);
+      await t.rejects(starting, { message: "no client" });
       t.notOk((await runtime.list({ signal })).some(({ taskId }) => taskId === request.taskId));
     });
   },
@@ -409,12 +409,12 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
       const port = typeof address === "object" && address !== null ? address.port : 0;
       const abandon = new AbortController();
       const pulling = runtime.ensureImage(`127.0.0.1:${port}/slow:1`, { signal: abandon.signal });
-      const failed = t.rejects(pulling, /no longer/);
+      const failed = t.rejects(pulling, /cancelled by the test/);
       await new Promise((resolve) => silent.once("connection", resolve));
       await runtime.ensureImage(testImage, { signal });
       const id = await runtime.run(containerRequest(taskTemplate(idle)), { signal });
       t.ok(id, "another container started meanwhile");
-      abandon.abort(new Error("no longer wanted"));
+      abandon.abort(new Error("cancelled by the test"));
       await failed;
     },
   );
@@ -439,8 +439,8 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
     const pulling = client.ensureImage("slow", { signal: abandon.signal });
     await new Promise((resolve) => engine.once("request", () => engine.once("request", resolve)));
     await systemClock.sleep(50, { signal }); // Let the first line arrive.
-    abandon.abort(new Error("no longer wanted"));
-    await t.rejects(pulling, /no longer/);
+    abandon.abort(new Error("cancelled by the test"));
+    await t.rejects(pulling, /cancelled by the test/);
   });
 
   await t.test("a cancelled exec is killed", async (t) => {

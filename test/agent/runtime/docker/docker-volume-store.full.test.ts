@@ -37,7 +37,7 @@ t.test("a volume's files survive a round trip through an archive", { skip }, asy
   await t.rejects(buffer(store.read(a, { path: "no", ...wanted })), { code: "not_found" });
   await t.rejects(
     store.write(b, Readable.from([archive.subarray(0, -1024)]), wanted),
-    /breaks off/,
+    /is truncated/,
   );
   // A helper container, as left by an engine restart during a read.
   await docker(

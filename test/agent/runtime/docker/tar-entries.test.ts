@@ -41,10 +41,10 @@ t.test("ustar, GNU and pax archives stay readable after their entries are prefix
 t.test("rejects truncated and corrupt archives, and paths that escape the volume", async (t) => {
   const archive = tar();
   for (let end = 0; end <= archive.length - 1_024; end += 256) {
-    await t.rejects(buffer(whole(inParts(archive.subarray(0, end)))), /breaks off/);
+    await t.rejects(buffer(whole(inParts(archive.subarray(0, end)))), /is truncated/);
   }
-  await t.rejects(buffer(whole(inParts(archive.fill(1, 520, 521)))), /damaged at byte 512/);
-  await t.rejects(buffer(movedInto("in", inParts(tar("-P", "--transform=s,^,../,")))), /leads out/);
+  await t.rejects(buffer(whole(inParts(archive.fill(1, 520, 521)))), /corrupt at byte 512/);
+  await t.rejects(buffer(movedInto("in", inParts(tar("-P", "--transform=s,^,../,")))), /points outside/);
 });
 
 t.test("the fingerprint changes with the owner, mode or name", async (t) => {

@@ -85,7 +85,7 @@ t.test("process exec sessions", { skip, timeout: 90_000 }, async (t) => {
     { signal },
   );
   const terminal = execRequest(["sh"], { tty: true });
-  await t.rejects(runtime.openExec(id, terminal, { signal }), { message: /no terminals/ });
+  await t.rejects(runtime.openExec(id, terminal, { signal }), { message: /does not support TTYs/ });
   const other = execRequest(["sh"], { user: "nobody-on-this-host" });
   await t.rejects(runtime.openExec(id, other, { signal }), { message: /not as nobody/ });
   await runtime.remove(id, { signal });
@@ -167,7 +167,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
       await chmod(join(image, "server.sh"), 0o755);
       const id = await run({ image, command: ["./server.sh"], workingDirectory: "." });
       t.same(await outputOf(id), [image]);
-      await t.rejects(run({ image }), { code: "invalid_request", message: /run or start/ });
+      await t.rejects(run({ image }), { code: "invalid_request", message: /"run" or "start"/ });
     },
   );
 
@@ -194,7 +194,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     for (const image of ["nginx:1.27", "library/nginx", "./app", "/no/such/folder", ""]) {
       await t.rejects(runtime.ensureImage(image, { signal }), {
         code: "image_not_found",
-        message: /neither a folder nor a program/,
+        message: /neither a directory nor an executable/,
       });
     }
     await runtime.ensureImage("/bin/sh", { signal });
@@ -320,7 +320,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
       t.equal(orphan?.state.kind, "running", "the program keeps running");
       process.kill(program, "SIGKILL");
       const container = await whenContainer(runtime, id, isExited, signal);
-      t.match(container?.state, { exitCode: 255, error: /not known/ });
+      t.match(container?.state, { exitCode: 255, error: /is unknown/ });
     },
   );
 

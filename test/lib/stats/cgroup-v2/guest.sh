@@ -1,5 +1,5 @@
 #!/bin/sh -e
-# Runs in the machine of record.sh. It prints what the machine is, looks at containers, and events.
+# Runs in the VM of record.sh. Prints the VM's versions, container snapshots and engine events.
 driver=$1
 
 engine() {
@@ -18,7 +18,7 @@ start() {
 
 signal() { engine "containers/$id/kill?signal=$1" -XPOST; }
 
-look() {
+snapshot() {
   engine "containers/$id/json" > /inspection
   pid=$(jq .State.Pid /inspection)
   group=$(find /sys/fs/cgroup -maxdepth 2 -name "*$id*")
@@ -35,7 +35,7 @@ look() {
 end() {
   signal "$1"
   engine "containers/$id/wait" -XPOST >&2
-  look
+  snapshot
 }
 
 printf 'version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri"]\n' > /etc/containerd/config.toml
@@ -51,21 +51,21 @@ for tool in sh sleep tail; do ln -s busybox /box/bin/$tool; done
 tar -C /box -c . | engine "images/create?fromSrc=-&repo=box" -XPOST -T- >&2
 
 start hog "trap 'exec tail /dev/zero' USR1; sleep 600 & wait"
-look
+snapshot
 end USR1
 
 start parent "trap 'for i in 1 2 3; do tail /dev/zero; done; > /done' USR1; sleep 600 & wait; wait"
-look
+snapshot
 signal USR1
 until [ -e "/proc/$pid/root/done" ]; do sleep 1; done
-look
+snapshot
 sleep 8
 end KILL
 
 start busy "while :; do :; done" 250000000
-look
+snapshot
 sleep 10
-look
+snapshot
 end KILL
 
 engine "events?since=1&until=$(($(date +%s) + 1))" |

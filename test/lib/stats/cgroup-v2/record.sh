@@ -1,8 +1,8 @@
 #!/bin/sh -e
-# Makes DRIVER.jsonl: boots Debian 13 with its kernel, systemd and Docker in QEMU, without a
-# network, and keeps what guest.sh prints there. As root on Debian, with qemu-system-x86:
+# Records DRIVER.jsonl: boots Debian 13 with its kernel, systemd and Docker in QEMU, without a
+# network, and saves the output of guest.sh. Run as root on Debian, with qemu-system-x86:
 #   test/lib/stats/cgroup-v2/record.sh SCRATCH_FOLDER systemd|cgroupfs
-# Now and then runc itself is too much for the 16 MiB of a container: try again.
+# runc itself sometimes exceeds a container's 16 MiB limit. If so, run it again.
 here=$(dirname "$(realpath "$0")")
 driver=${2:?name a cgroup driver of Docker}
 cd "${1:?name a scratch folder}"
