@@ -1,5 +1,5 @@
-# Three daemons on one machine, as containers, using this machine's Docker engine: a cluster
-# to look at, not a cluster to rely on. Make the image first:
+# A demo cluster, not for production: three containerized daemons that share this host's Docker
+# engine. Build the image first:
 #
 #   deploy/build-image            (or: deploy/build-image --base my/base:1)
 #   docker compose up -d
@@ -7,7 +7,7 @@
 #   docker compose exec n2 skein up -f /opt/skein/deploy/hello.yaml
 #
 # Each daemon touches only containers that carry its own node's label. Configs and secrets
-# lie in /dev/shm, which the engine has to see as the daemons do.
+# are in /dev/shm, which the engine and the daemons must share.
 version: "3.8"
 
 x-node: &node
@@ -40,7 +40,7 @@ services:
 
 networks:
   skein:
-    # The daemons name it to the engine, so that tasks are reachable from their containers.
+    # The daemons attach tasks to this network by name, so that they can reach them.
     name: skein
 
 volumes:

@@ -1,4 +1,4 @@
-# For docker-compose.yml: three copies of a small web server from the image that is there anyway.
+# For docker-compose.yml: three replicas of a demo web server from the daemon's own image.
 name: hello
 services:
   web:
