@@ -79,7 +79,7 @@ const survivors = sample
   .sort((a, b) => a.file.localeCompare(b.file) || a.start - b.start);
 for (const mutant of survivors) {
   const { file, line, original, replacement } = mutant;
-  const note = verdicts.get(mutant) === "unreached" ? "  (not covered)" : "";
+  const note = verdicts.get(mutant) === "uncovered" ? "  (not covered)" : "";
   console.log(`${file}:${line}  ${inShort(original)}  ->  ${inShort(replacement)}${note}`);
 }
 const noticed = sample.length - survivors.length;

@@ -1,9 +1,9 @@
-// The demo's service: says which replica answers, and in which version.
-// At /web or /web-2 it calls that name, and passes the answer on.
+// The demo's service: responds with its version and replica.
+// At /web or /web-2 it forwards the request to the service or task of that name.
 const http = require("node:http");
 
 const version = process.env.VERSION ?? "?";
-// A container has a host name of its own; a plain process has a port of its own.
+// A container is identified by its host name, and a plain process by its port.
 const port = process.env.PORT;
 const replica = port === undefined ? require("node:os").hostname() : `port ${port}`;
 const server = http.createServer((request, response) => {
@@ -13,9 +13,9 @@ const server = http.createServer((request, response) => {
     return;
   }
   http
-    .get(`http://${name}:8080/`, { agent: false }, (answer) => answer.pipe(response))
+    .get(`http://${name}:8080/`, { agent: false }, (upstream) => upstream.pipe(response))
     .on("error", (error) => response.writeHead(502).end(error.message));
 });
 server.listen(Number(port ?? 8080), () => console.log(`version ${version} listens`));
-// A polite service ends what it has begun, then goes.
+// Graceful shutdown: finish the requests in flight, then exit.
 process.on("SIGTERM", () => server.close(() => process.exit(0)));

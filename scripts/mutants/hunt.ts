@@ -7,7 +7,7 @@ import { measureReach, type Reach } from "./reach.ts";
 import type { Mutant } from "./sample.ts";
 import { type Outcome, runTrial } from "./trial.ts";
 
-export type Verdict = Outcome | "unreached";
+export type Verdict = Outcome | "uncovered";
 
 /** A file is slow if it takes this many times as long as the fastest, which is mostly startup. */
 const slowFactor = 2.5;
@@ -27,7 +27,7 @@ export async function hunt(
   await inParallel(files, async (file) => void tests.push(await measureReach(file, mutants)));
   tests.sort((a, b) => a.tookMs - b.tookMs);
   const slowMs = slowFactor * (tests[0]?.tookMs ?? 0);
-  const verdicts = new Map<Mutant, Verdict>(mutants.map((mutant) => [mutant, "unreached"]));
+  const verdicts = new Map<Mutant, Verdict>(mutants.map((mutant) => [mutant, "uncovered"]));
 
   async function judge(group: readonly Mutant[], by: readonly Reach[]): Promise<void> {
     const outcome = await tryOn(group, by);

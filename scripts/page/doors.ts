@@ -38,7 +38,7 @@ export async function shootDoors(
   await page.goto(`https://${node.address}:7946/`);
   await take("sign-in", "Sign in to Skein");
   await page.keyboard.type("skein1\n");
-  await take("sign-in-refused", "This is not a whole token");
+  await take("sign-in-refused", "The token is incomplete");
 
   const address = await stack.use(startRelay(node.socketPath)).address();
   await page.goto(new URL(address).origin);

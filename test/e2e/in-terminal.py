@@ -1,6 +1,6 @@
-"""Runs a command in a terminal and plays a person: steps are JSON in argv[1], the command follows.
+"""Runs a command in a pty with scripted input: the steps are JSON in argv[1], the command follows.
 
-Each step waits until the output since the step before fits "after" (a regular expression), then
+Each step waits until the output since the previous step matches "after" (a regular expression), then
 sets the terminal's size ("resize": [columns, rows]) or types ("keys"). Prints all the output, and
 exits with the command's status.
 """
@@ -24,7 +24,7 @@ while True:
     readable, _, _ = select.select([fd], [], [], max(0, deadline - time.monotonic()))
     if not readable:
         os.kill(child, signal.SIGKILL)
-        print(f"\nnothing more came before: {steps[:1]} after {seen!r}", file=sys.stderr)
+        print(f"\ntimed out waiting for {steps[:1]} after {seen!r}", file=sys.stderr)
         break
     try:
         chunk = os.read(fd, 65536)
@@ -33,7 +33,7 @@ while True:
     if not chunk:
         break
     seen += chunk.decode("utf8", "replace")
-    # Shells draw their line anew, and ask their terminal where the cursor is.
+    # Strip escape sequences: shells redraw their line and query the cursor position.
     seen = re.sub("\x1b\\[[0-9;]*[A-Za-z]", "", seen)
     while steps and re.search(steps[0]["after"], seen):
         step = steps.pop(0)

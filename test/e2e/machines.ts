@@ -384,7 +384,7 @@ export class Machines implements AsyncDisposable {
     ip("-n", namespace, "route", "add", "default", "via", neighbour.address);
     const log = openSync(join(home, "boot.log"), "a");
     const isolate = ["--mount", "--uts", "--pid", "--fork", "--kill-child"];
-    const init = [join(here, "machine-boot.sh"), link, home];
+    const init = [join(here, "test-host-init.sh"), link, home];
     // The host dies with this process, even if that is killed and cannot clean up.
     const child = spawn(
       "setpriv",

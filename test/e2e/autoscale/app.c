@@ -1,4 +1,4 @@
-// A web server on port 80 that says since when it listens, in ms of the wall clock.
+// A web server on port 80 that responds with the wall-clock time, in ms, at which it began to listen.
 // `/work` costs a millisecond of CPU and half a second of waiting; `/wait` two seconds of waiting.
 #include <netinet/in.h>
 #include <pthread.h>

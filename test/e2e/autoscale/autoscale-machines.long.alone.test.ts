@@ -26,7 +26,7 @@ const app = (port: number, autoscale: object) => ({
   deploy,
 });
 
-const patient = { PROBE_IS_PATIENT: "1" };
+const patient = { PROBE_LONG_TIMEOUT: "1" };
 Object.assign(process.env, patient);
 
 async function start(t: Test) {
@@ -81,7 +81,7 @@ t.test(
       const { input, tally } = clients(0, `${port}/work`);
       input.write("2\n");
       await cluster.watch.until("the load is seen", 60_000, async () =>
-        /now +Over 5s: (?!0 )/.test(
+        /now +Average over 5s: (?!0 )/.test(
           (await cluster.machines.skein(2, "why", `load/${name}`)).stdout,
         ),
       );

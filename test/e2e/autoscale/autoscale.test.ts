@@ -44,7 +44,7 @@ t.test("autoscaling on the real engine", { skip, timeout: 600_000 }, async (t) =
 
   await t.test("a CPU-bound service scales up", { timeout: 600_000 }, async (t) => {
     await until("busy", ({ running }) => running === 2);
-    t.match(await told("ServiceScaled"), /^1 -> 2 replicas. Over 1s: .* \(0.005 CPUs for each/);
+    t.match(await told("ServiceScaled"), /^1 -> 2 replicas. Average over 1s: .* \(0.005 CPUs per replica/);
   });
 
   await t.test(
@@ -52,11 +52,11 @@ t.test("autoscaling on the real engine", { skip, timeout: 600_000 }, async (t) =
     { timeout: 600_000 },
     async (t) => {
       await until("web", ({ isAsleep, stopping }) => isAsleep && stopping === 0);
-      t.equal(await told("ServiceAsleep"), "1 -> 0 replicas. Nobody has used it for 1s.");
+      t.equal(await told("ServiceAsleep"), "1 -> 0 replicas. Idle for 1s.");
       t.match(await said("ls"), /2\/2 \(auto 1-2\).*0\/0 \(asleep\)/s);
       t.match(await said("status"), /services +2, 1 asleep\n/);
-      t.match(await said("why", "busy"), /rule +From 1 to 2 .*because +Over 1s.*now +Over 1s/s);
-      t.match(await said("plan", "--load", "web=70"), /4 replicas for 70 requests.*0 -> 4 tasks/s);
+      t.match(await said("why", "busy"), /rule +From 1 to 2 .*because +Average over 1s.*now +Average over 1s/s);
+      t.match(await said("plan", "--load", "web=70"), /4 replicas for 70 concurrent requests.*0 -> 4 tasks/s);
       t.match(await said("plan", "--load", "web=much"), "is not a load such as");
     },
   );
@@ -71,6 +71,6 @@ t.test("autoscaling on the real engine", { skip, timeout: 600_000 }, async (t) =
       answers.filter((each) => !/^200 \S+\n$/.test(each)),
       [],
     );
-    t.equal(await told("ServiceWoken"), "0 -> 1 replica. Somebody asked for it on n1.");
+    t.equal(await told("ServiceWoken"), "0 -> 1 replica. Woken by a request on n1.");
   });
 });

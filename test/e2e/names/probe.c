@@ -1,15 +1,15 @@
-// The one program of the test image: it asks its C library for names, calls, and answers calls.
+// The network probe of the test image: resolves names through libc, connects, and serves.
 //
 //   probe resolve NAME...             a line for each: its addresses, or why there are none
 //   probe reverse ADDRESS
 //   probe serve LABEL PORT...         TCP and UDP; $NAME is the port in that variable
 //   probe call tcp|udp HOST PORT TEXT
 //   probe hold tcp|udp HOST PORT      one socket, and an exchange for each line of its input
-//   probe repeat HOST PORT MS FILE    a look-up and a new connection at this interval, until SIGTERM;
+//   probe repeat HOST PORT MS FILE    a lookup and a new connection at this interval, until SIGTERM;
 //                                     with - for FILE, until its input ends
 //
 // Each exchange prints a line of JSON. Commands may follow each other with `then` between them.
-// With $PROBE_IS_PATIENT it waits for an answer as long as a service may take to wake.
+// $PROBE_LONG_TIMEOUT makes it wait as long as a service may take to wake from zero replicas.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <errno.h>
@@ -27,9 +27,9 @@
 #include <unistd.h>
 
 enum { LINE = 512 };
-static const struct timeval tcp_patience = {3, 0}, udp_patience = {1, 0}, long_patience = {30, 0};
+static const struct timeval tcp_timeout = {3, 0}, udp_timeout = {1, 0}, long_timeout = {30, 0};
 static const char *label;
-static atomic_int is_ending, under_way;
+static atomic_int is_stopping, in_flight;
 
 static int is(const char *a, const char *b) { return strcmp(a, b) == 0; }
 
@@ -39,7 +39,7 @@ static double now_ms(void) {
   return now.tv_sec * 1e3 + now.tv_nsec / 1e6;
 }
 
-// Signals are left to the main thread: in another they would interrupt a call.
+// Only the main thread handles signals. In a worker they would interrupt a system call.
 static void in_thread(void *(*work)(void *), void *with) {
   pthread_t thread;
   sigset_t all, before;
@@ -59,7 +59,7 @@ static const char *socket_error(void) {
   return errno == EAGAIN || errno == EINPROGRESS ? "timed out" : strerror(errno);
 }
 
-// For both families, as programs ask.
+// Queries both address families, as most programs do.
 static int look_up(const char *host, const char *port, int type, struct addrinfo **found) {
   return getaddrinfo(host, port, &(struct addrinfo){.ai_socktype = type}, found);
 }
@@ -86,8 +86,8 @@ static int reverse(const char *address) {
   return 0;
 }
 
-// To each message: who has heard what, and from whom. Datagrams are printed as well.
-static void *answer(void *socket) {
+// Echoes each message with the server's label and the peer's address. Also prints datagrams.
+static void *respond(void *socket) {
   int fd = (long)socket;
   const char *own = getenv("SKEIN_TASK_ADDRESS");
   struct sockaddr_in peer;
@@ -105,15 +105,15 @@ static void *answer(void *socket) {
   return NULL;
 }
 
-static void *take_connections(void *listener) {
+static void *accept_loop(void *listener) {
   for (;;) {
     long fd = accept((long)listener, NULL, NULL);
-    if (fd >= 0) in_thread(answer, (void *)fd);
+    if (fd >= 0) in_thread(respond, (void *)fd);
   }
   return NULL;
 }
 
-static void *bound(int type, const char *port) {
+static void *bind_port(int type, const char *port) {
   const char *address = getenv("SKEIN_ADDRESS");
   struct sockaddr_in at = {.sin_family = AF_INET,
                            .sin_port = htons(atoi(port[0] == '$' ? getenv(port + 1) : port)),
@@ -129,22 +129,22 @@ static void *bound(int type, const char *port) {
 
 static int serve(char **args) {
   for (label = *args++; *args; args++) {
-    in_thread(answer, bound(SOCK_DGRAM, *args));
-    in_thread(take_connections, bound(SOCK_STREAM, *args));
+    in_thread(respond, bind_port(SOCK_DGRAM, *args));
+    in_thread(accept_loop, bind_port(SOCK_STREAM, *args));
   }
   printf("listens since %.0f\n", now_ms());
-  while (!is_ending) pause();
+  while (!is_stopping) pause();
   return 0;
 }
 
-// Why it failed, or NULL.
+// Connects, and returns an error message or NULL.
 static const char *dial(const char *protocol, const char *host, const char *port, int *fd) {
   int type = is(protocol, "udp") ? SOCK_DGRAM : SOCK_STREAM;
-  const struct timeval *patience = type == SOCK_DGRAM ? &udp_patience : &tcp_patience;
-  if (getenv("PROBE_IS_PATIENT")) patience = &long_patience;
+  const struct timeval *timeout = type == SOCK_DGRAM ? &udp_timeout : &tcp_timeout;
+  if (getenv("PROBE_LONG_TIMEOUT")) timeout = &long_timeout;
   *fd = socket(AF_INET, type, 0);
-  setsockopt(*fd, SOL_SOCKET, SO_SNDTIMEO, patience, sizeof *patience);
-  setsockopt(*fd, SOL_SOCKET, SO_RCVTIMEO, patience, sizeof *patience);
+  setsockopt(*fd, SOL_SOCKET, SO_SNDTIMEO, timeout, sizeof *timeout);
+  setsockopt(*fd, SOL_SOCKET, SO_RCVTIMEO, timeout, sizeof *timeout);
   struct addrinfo *found;
   int code = look_up(host, port, type, &found);
   if (code != 0) return name_error(code);
@@ -153,7 +153,7 @@ static const char *dial(const char *protocol, const char *host, const char *port
   return error;
 }
 
-// Says the text, unless something has failed before, and prints how it went.
+// Sends the text unless `error` is set, and prints the result.
 static int exchange(int fd, const char *text, double from_ms, const char *error) {
   char reply[LINE] = "";
   if (!error) {
@@ -184,22 +184,22 @@ static int hold(char **args) {
 static void *call_once(void *target) {
   const char *own = getenv("SKEIN_TASK_ADDRESS");
   call("tcp", ((char **)target)[0], ((char **)target)[1], own ? own : "again");
-  under_way--;
+  in_flight--;
   return NULL;
 }
 
-// Each call begins on time, whether or not those before it are answered.
+// Open loop: each connection starts on time, even if earlier ones are still waiting.
 static int repeat(char **args) {
   struct pollfd input = {.fd = is(args[3], "-") ? STDIN_FILENO : -1, .events = POLLIN};
   if (input.fd < 0) dup2(open(args[3], O_WRONLY | O_CREAT | O_APPEND, 0644), STDOUT_FILENO);
-  for (double next_ms = now_ms(); !is_ending && !input.revents;) {
-    under_way++;
+  for (double next_ms = now_ms(); !is_stopping && !input.revents;) {
+    in_flight++;
     in_thread(call_once, args);
     next_ms += atof(args[2]);
     double wait_ms = next_ms - now_ms();
     poll(&input, 1, wait_ms > 0 ? wait_ms : 0);
   }
-  while (under_way > 0) usleep(1000);
+  while (in_flight > 0) usleep(1000);
   return 0;
 }
 
@@ -214,7 +214,7 @@ static int run(const char *command, char **args, int count) {
   exit(2);
 }
 
-static void end(int number) { is_ending = number; }
+static void end(int number) { is_stopping = number; }
 
 int main(int count, char **words) {
   setvbuf(stdout, NULL, _IOLBF, 0);

@@ -1,4 +1,4 @@
-// What `probe resolve NAME...` does, with Go's own resolver.
+// Like `probe resolve NAME...`, but with Go's own resolver.
 package main
 
 import (

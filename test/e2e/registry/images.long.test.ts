@@ -143,10 +143,10 @@ t.test("image distribution on three nodes", { skip, timeout: 900_000 }, async (t
       platforms: ["linux/s390x"],
     };
     t.match(await up(2, { build: foreign, image: "foreign", pull_policy: "build" }), {
-      stderr: "is for linux/s390x, which no machine",
+      stderr: "is for linux/s390x, but no node",
     });
     t.match(await up(2, { image: `${image}:none`, pull_policy: "never" }), {
-      stderr: "No machine has the image",
+      stderr: "No node has the image",
     });
   });
 

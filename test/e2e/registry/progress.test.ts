@@ -20,7 +20,7 @@ const reasons = [
   /gone:1 is not on this machine and cannot be pulled/,
   /1000 CPUs needed/,
   /exit code 3/,
-  /write: restart: "no"/,
+  /set: restart: "no"/,
 ];
 
 const reasonsInStatus = [
@@ -28,7 +28,7 @@ const reasonsInStatus = [
   /gone:1 cannot be pulled/,
   /reserves 1000 CPUs/,
   /exit code 3/,
-  /write restart: "no"/,
+  /set restart: "no"/,
 ];
 
 t.test(

@@ -92,7 +92,7 @@ t.test("every node pulls from a private registry", { skip, timeout: 600_000 }, a
   }
 
   await t.test("one up suffices, also for a non-voter", async (t) => {
-    t.match(up(4, 1), { status: 0, output: `Your login to ${registry} is kept` });
+    t.match(up(4, 1), { status: 0, output: `Your credentials for ${registry} are stored` });
     t.equal(watch.allContainers().length, 4);
     t.match((await watch.tasks(1))[0]?.image, "@sha256:");
     const log = readFileSync(at("registry.log"), "utf8");
@@ -106,7 +106,7 @@ t.test("every node pulls from a private registry", { skip, timeout: 600_000 }, a
   await t.test("new credentials restart nothing, and are removed with the services", async (t) => {
     const before = watch.allContainers();
     t.ok(dockerLogin("bob"));
-    t.match(up(2, 1, "--with-registry-auth"), { status: 0, output: "Your login" });
+    t.match(up(2, 1, "--with-registry-auth"), { status: 0, output: "Your credentials" });
     t.strictSame(watch.allContainers(), before);
     t.match(user(2, "skein registry ls").output, /5000 +shop +while used +shop\/web/);
     for (const line of ["export -n shop", "events", "inspect web --json", "down -n shop"])
@@ -122,7 +122,7 @@ t.test("every node pulls from a private registry", { skip, timeout: 600_000 }, a
     );
     t.match(user(4, `${login} -u ann --password-stdin`, "wrong"), {
       status: 1,
-      output: "refuses this login",
+      output: "rejected this login",
     });
     t.match(user(4, `${login} -u ann --password-stdin`, `${password}\n`), {
       status: 0,

@@ -116,7 +116,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
     t.match(up.stderr, /once: .*1 completed/);
     t.match((await node.skein("ls")).stdout, /once +replicated +0\/0 \(1 completed\)/);
     const { stdout } = await node.skein("status");
-    t.notMatch(stdout, /should be/);
+    t.notMatch(stdout, /not converged/);
     const triggered = await node.skein("cron", "trigger", "batch");
     t.equal(triggered.status, 2);
     t.match(triggered.stderr, /kinds\/batch has no schedule.*skein job run kinds\/batch/);

@@ -88,7 +88,7 @@ t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) =>
       const left = (await docker("volume", "ls", "-q")).split("\n").filter((id) => mounts.has(id));
       t.teardown(() => docker("volume", "rm", "-f", ...left));
       t.strictSame(new Set(left), mounts, "no data is lost");
-      t.match(removed.stderr, "volumes without a name stay on n1");
+      t.match(removed.stderr, "anonymous volumes are kept on n1");
       t.match(removed.stdout, `kept the data of volume kinds3_${volume} on n1`);
       await t.rejects(request({ host: address, port }), { code: "ECONNREFUSED" });
       await t.rejects(request(byName), /status 404/);

@@ -26,9 +26,9 @@ t.test("explaining and predicting scheduling decisions", { skip, timeout: 380_00
     const up = await one.up({ web: web("red") });
     t.equal(up.status, 0, up.stderr);
     const { stdout } = await node.skein("why", "web.1");
-    t.match(stdout, /^kinds\/web {2}revision 1 {2}\(state of log index \d+, leader n1\)$/m);
+    t.match(stdout, /^kinds\/web {2}revision 1 {2}\(state at log index \d+, leader n1\)$/m);
     t.match(stdout, /^web\.1 {2}Running on n1 for \d+s {2}\(revision 1, log index \d+\)$/m);
-    t.match(stdout, /^ {2}started {3}Fills a free place of the service\.$/m);
+    t.match(stdout, /^ {2}started {3}Fills an empty slot of the service\.$/m);
     t.match(
       stdout,
       /^ {2}there {5}n1 had 0 of this service staying, .* No other node could take it/m,
@@ -50,7 +50,7 @@ t.test("explaining and predicting scheduling decisions", { skip, timeout: 380_00
         stdout,
         /kinds\/large\.1 is pending:\n {2}n1 {2}no {3}1000 CPUs needed, [\d.]+ of \d+ free/,
       );
-      t.match(stdout, /Would be placed by: a machine with 1000 CPUs; the largest has \d+\./);
+      t.match(stdout, /Would be placed by: a node with 1000 CPUs; the largest has \d+\./);
     },
   );
 

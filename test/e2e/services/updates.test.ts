@@ -170,7 +170,7 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
         const { status, stderr } = await up;
         t.equal(status, 1, "up fails");
         t.match(stderr, /was rolled back: new tasks failed/);
-        t.match(stderr, /unhealthy|The health check fails.*status 404/, "up prints the cause");
+        t.match(stderr, /unhealthy|Health check failed.*status 404/, "up prints the cause");
       });
       t.strictSame(failures(samples), []);
       t.strictSame([...new Set(samples.map(versionOf))], ["2"], "the bad one got no request");

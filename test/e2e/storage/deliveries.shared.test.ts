@@ -72,7 +72,7 @@ await t.test(
 
     const first = await up("--sync", ".");
     t.match(first, { status: 0 });
-    t.match(first.stderr, /\.\/data \(missing here\): volume \w+_data-\w+, which starts empty/);
+    t.match(first.stderr, /\.\/data \(not found locally\): volume \w+_data-\w+, which starts empty/);
     t.equal(
       await inApp("echo $(/conf/link; stat -c '%a %u:%g' /conf/run; ls /conf; cat /css/*)"),
       "one 750 472:473 cache empty link run css",
@@ -122,6 +122,6 @@ await t.test(
     t.equal(await seen(), `one both:later old:1 ours:1 ${kept}`);
     t.match((await skein("events")).stdout, /FilesKept.*: both/);
     const restarted = await skein("restart", "-d", "app");
-    t.match(restarted.stderr, /keeps .*\.\/conf, .*\.\/site as submitted\. Only `up` brings/);
+    t.match(restarted.stderr, /keeps .*\.\/conf, .*\.\/site as deployed\. Only `up` syncs/);
   },
 );

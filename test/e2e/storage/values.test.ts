@@ -129,7 +129,7 @@ t.test("Configs and secrets on Docker", { skip, timeout: 240_000 }, async (t) =>
       "secret kinds_db. Give its passphrase",
     );
     const wrong = await node.skein("restore", ...backup.with(2, file));
-    t.match(wrong.stderr, "not the passphrase");
+    t.match(wrong.stderr, "Wrong passphrase");
     await skein("restore", ...backup);
     t.equal(await inside("web", "/opt/bin/show"), `kinds_web.1 test ${second}`);
     t.equal(await inside("worker", "cat /run/secrets/db"), first);

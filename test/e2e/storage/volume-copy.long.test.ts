@@ -88,7 +88,7 @@ t.test("volumes on three nodes", { skip, timeout: 900_000 }, async (t) => {
     machines.cut(3);
     const { status, stderr } = await copying;
     t.equal(status, 9, stderr);
-    t.match(stderr, "tasks start again on m2");
+    t.match(stderr, "tasks restart on m2");
     await runsOn("m2");
     machines.heal(3);
     await allReady();
@@ -100,7 +100,7 @@ t.test("volumes on three nodes", { skip, timeout: 900_000 }, async (t) => {
     await underWay();
     await machines.signalDaemon(3, "SIGKILL");
     const { stderr } = await copying;
-    t.match(stderr, /the cluster starts .*shop\/db/, stderr);
+    t.match(stderr, /the cluster restarts .*shop\/db/, stderr);
     await runsOn("m2");
     start(3);
     await allReady();

@@ -12,10 +12,10 @@ const options = { skip: notLong ?? machinesUnavailable() ?? false, timeout: 900_
 t.setTimeout(4 * options.timeout);
 
 const all = (version: string) => numbers.map(() => version);
-const tried = (stderr: string) => [...stderr.matchAll(/^(m\d): trying/gm)].map(([, name]) => name);
+const tried = (stderr: string) => [...stderr.matchAll(/^(m\d): verifying/gm)].map(([, name]) => name);
 const crashed = (version: string) =>
   new RegExp(
-    String.raw`has failed on (m\d): it ended with status 1 \(Error: planted\)\. \1 is back on ${version}`,
+    String.raw`failed on (m\d): it exited with status 1 \(Error: planted\)\. \1 is back on ${version}`,
   );
 
 async function untilOnly(fleet: Fleet, version: string): Promise<void> {
@@ -44,9 +44,9 @@ t.test("five nodes are upgraded and rolled back under load", { ...options }, asy
     await fleet.watch.until("one node is being verified", 120_000, async () =>
       (await fleet.versions()).includes("9.0.0,trial"),
     );
-    t.match(await fleet.upgrade(good), { status: 7, stderr: /Another upgrade is under way/ });
+    t.match(await fleet.upgrade(good), { status: 7, stderr: /Another upgrade is in progress/ });
     first.child.kill("SIGINT");
-    t.match(await first, { status: 130, stderr: /The same command goes on/ });
+    t.match(await first, { status: 130, stderr: /The same command resumes/ });
     const { status, stderr } = await fleet.upgrade(good);
     t.equal(status, 0, stderr);
     t.strictSame(await fleet.versions(), all("9.0.0"));
@@ -90,11 +90,11 @@ t.test(
       t.equal(tried(crash.stderr).length, 1);
       t.match(await fleet.upgrade(pack(built, "9.0.2", { fault: faults.hasNoProxy })), {
         status: 1,
-        stderr: /its proxy did not take over: it ended with status 3/,
+        stderr: /its proxy did not take over: it exited with status 3/,
       });
       t.match(await fleet.upgrade(pack(built, "9.0.4", { fault: faults.hangsLater })), {
         status: 1,
-        stderr: new RegExp(String.raw`it stopped answering\. m\d is back on ${ownVersion}`),
+        stderr: new RegExp(String.raw`it stopped responding\. m\d is back on ${ownVersion}`),
       });
       await leaveHanging("SIGINT");
       await fleet.untilWhole();
@@ -107,7 +107,7 @@ t.test(
     machines.startDaemon(victim);
     await fleet.untilWhole();
     t.strictSame(await fleet.versions(), all(ownVersion), "also after a power loss");
-    t.match(machines.daemonLog(victim), /went down during the trial/);
+    t.match(machines.daemonLog(victim), /went down during verification/);
   },
 );
 
@@ -141,7 +141,7 @@ t.test(
     );
     t.match(await fleet.upgrade("--rollback"), {
       status: 7,
-      stderr: /no way back to 0\.2\.0: it knows rules up to 2/,
+      stderr: /Cannot downgrade to 0\.2\.0: it supports cluster versions up to 2/,
     });
 
     await fleet.machines.kill(2);

@@ -141,9 +141,9 @@ t.test("a service that could not be woken, or would lose data, does not scale to
       [task()],
     );
   t.equal(read().whyAwake, undefined);
-  t.match(read({ holdsVolumes: true }).whyAwake, "volumes without a name");
+  t.match(read({ holdsVolumes: true }).whyAwake, "anonymous volumes");
   t.match(read({ network: { tcp: [], udp: [] } }).whyAwake, "listens on no port");
-  t.match(read({}, "left").whyAwake, "n1 could not wake it");
+  t.match(read({}, "left").whyAwake, "n1 is down and could not wake it");
   t.ok(read({ health: "starting" }).isUsed);
 });
 
@@ -163,20 +163,20 @@ t.test("simulateLoad predicts the leader's decision", async (t) => {
     replicas: 5,
   });
   t.match(suppose(0, 500), "does not scale by CPU");
-  t.match(suppose(5, 0, clusterWith(fixed)), "does not scale by itself");
+  t.match(suppose(5, 0, clusterWith(fixed)), "does not autoscale");
 });
 
 t.test("an invalid x-autoscale is rejected with a remedy", async (t) => {
   const onHost = "ports: [{target: 80, mode: host}]";
   for (const [lines = "", problem] of [
     ["{cpu: 50}", "has no `max`"],
-    ["{max: 3}", "what to scale by"],
+    ["{max: 3}", "no metric to scale by"],
     ["{min: 3, max: 2}", "at least `min`, 3"],
     ["{max: 2, cpu: 0.5}", "such as `50%`"],
     ["{max: 1, window: 20s, cooldown: 5s}", "at least `window`, 20s"],
     ["{min: 0, max: 1, hold: 2m}", "at most 55s"],
     ["{max: 1}\ndeploy: {mode: global}", "cannot be scaled"],
-    ["{min: 0, max: 1}\nnetwork_mode: host", "none could wake"],
+    ["{min: 0, max: 1}\nnetwork_mode: host", "cannot wake"],
     [`{max: 2, concurrency: 5}\n${onHost}`, "scale by `cpu`"],
   ]) {
     t.match(problemsOf(webFile(`x-autoscale: ${lines}`)), { length: 1, 0: problem }, lines);

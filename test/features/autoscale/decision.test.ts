@@ -37,7 +37,7 @@ const bugs = [
   ["a cooldown begins a window early", "scaler", "Peak({ atMs, ", "Peak({ atMs: fromMs, "],
   ["a surge waits for the mean", "scaler", "times: 2", "times: 99"],
   ["the rest of a surge waits for the mean", "scaler", "isRising || ", ""],
-  ["a spike is taken for a surge", "scaler", "ofWindow: 1 / 3", "ofWindow: 1 / 30"],
+  ["a spike is taken for a surge", "scaler", "windowFraction: 1 / 3", "windowFraction: 1 / 30"],
   ["there is no tolerance", "need", "tolerance = 1.1", "tolerance = 1"],
   ["a rollout is ignored", "reading", "return isOver", "return true"],
   ["a leader remembers its last term", "scaling-loop", "this.#watched.clear()", "undefined"],

@@ -53,7 +53,7 @@ t.test("measureNodeLoad reads CPU usage from cgroup v1 and v2", async (t) => {
 
 t.test("measureNodeLoad reports load that it cannot measure as missing", async (t) => {
   const node = nodeWith(() => ({}));
-  t.match((await measureNode(node, options))[web]?.missing, "control groups");
+  t.match((await measureNode(node, options))[web]?.missing, "cgroups");
   node.proxy.takeDemand = () => Promise.reject(new ProxyError("proxy_refused", "Not understood."));
-  t.match((await measureNode(node, options))[web]?.missing, "before the upgrade");
+  t.match((await measureNode(node, options))[web]?.missing, "since the upgrade");
 });

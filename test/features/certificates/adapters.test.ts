@@ -25,12 +25,12 @@ t.test("readKeyPair accepts PEM blocks in any order, and explains a rejection", 
   t.strictSame(read(whole), pair);
   t.strictSame(read(whole, "*.a.test"), pair);
   t.equal(read(whole, "a.test"), "the certificate is for DNS:*.a.test, not for a.test");
-  t.match(read(whole, "b.a.test", 91), /ended at 2030-04-01/);
-  t.match(read(whole, "b.a.test", -2), /begins at 2029-12-31/);
-  t.match(read(chainPem), /no private key/);
-  t.match(read(keyPem), /no certificate/);
-  t.match(read(chainPem + mint.newKey()), /not that of the certificate/);
-  t.match(read(chainPem.replace("MII", "AAA") + keyPem), /TLS refuses it/);
+  t.match(read(whole, "b.a.test", 91), /expired at 2030-04-01/);
+  t.match(read(whole, "b.a.test", -2), /not valid before 2029-12-31/);
+  t.match(read(chainPem), /no PEM private key/);
+  t.match(read(keyPem), /no PEM certificate/);
+  t.match(read(chainPem + mint.newKey()), /does not match the certificate/);
+  t.match(read(chainPem.replace("MII", "AAA") + keyPem), /TLS rejects it/);
 });
 
 t.test("probeChallenge distinguishes this cluster from another server", async (t) => {

@@ -122,8 +122,8 @@ t.test("an order requires a host name that points to the cluster, and uses an op
   t.equal(openWays(host, [at("ours")], true).at(-1), "dns-01");
   t.equal(openWays(host, [at("ours", "ours", "10.0.0.1")], true)[0], "dns-01");
   t.throws(() => ways(at("closed")), /ports 80 and 443 are closed/);
-  t.throws(() => ways(at("ours"), at("other", "other", "192.0.2.9")), /leads to 192\.0\.2\.9, /);
-  t.throws(() => openWays("*.a.test", [at("ours")], false), /has no hook/);
+  t.throws(() => ways(at("ours"), at("other", "other", "192.0.2.9")), /resolves to 192\.0\.2\.9, /);
+  t.throws(() => openWays("*.a.test", [at("ours")], false), /has no DNS hook/);
   t.throws(() => openWays("*.a.test", [], true), /no address/);
 });
 

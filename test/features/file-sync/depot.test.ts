@@ -157,7 +157,7 @@ t.test("neither a symlink nor .. escapes the volume", async (t) => {
   writeFileSync(name, "");
   symlinkSync(join(outside, "a"), join(writeFiles(path, { file: null }), "file"));
   await t.rejects(depot.locate({ volume, within: "sub/a" }, wanted), /"sub" .* is a link/);
-  await t.rejects(depot.locate({ volume, within: "../outside" }, wanted), /no path inside/);
+  await t.rejects(depot.locate({ volume, within: "../outside" }, wanted), /is outside volume/);
   t.throws(() => decodeListing(encodeListing([plainDirectory("../outside")])));
   const { conflicts } = await check({ "sub/a": "2", "sub/b": null, "sub/c": "2", file: "2" }, true);
   t.strictSame(conflicts, ["file", "sub/a", "sub/c"]);
@@ -179,7 +179,7 @@ t.test("an interrupted sync is completed by the next", async (t) => {
   const to = await pack({ a: "", b: "1" });
   await t.rejects(
     depot.deliver({ ...to, pieces: to.pieces.slice(0, 1) }, wanted),
-    /"b" are in none/,
+    /"b" is missing/,
   );
   await depot.deliver(to, wanted);
   t.strictSame(readFiles(path), { a: "", b: "1" });
@@ -190,7 +190,7 @@ t.test("a rollback undoes an interrupted update", async (t) => {
   const old = await pack({ changed: "1", removed: "1", theirs: "1" });
   await depot.deliver(old, wanted);
   const next = await pack({ added: "", changed: "", removed: null, theirs: "2" });
-  await t.rejects(depot.deliver({ ...next, pieces: next.pieces.slice(0, 1) }, wanted), /in none/);
+  await t.rejects(depot.deliver({ ...next, pieces: next.pieces.slice(0, 1) }, wanted), /is missing/);
   t.strictSame(readFiles(path), { added: "", changed: "", theirs: "1" });
   t.notOk(depot.isDelivered(old));
   writeFiles(path, { theirs: "own" });
@@ -214,7 +214,7 @@ t.test("a write during the fetch of the blobs is kept", async (t) => {
 t.test("an import after a failed first sync is not overwritten", async (t) => {
   const { path, depot, pack, wanted } = await setUp(t);
   const to = await pack({ a: "1" });
-  await t.rejects(depot.deliver({ ...to, pieces: to.pieces.slice(0, 1) }, wanted), /in none/);
+  await t.rejects(depot.deliver({ ...to, pieces: to.pieces.slice(0, 1) }, wanted), /is missing/);
   await depot.beforeFilling(volume, wanted);
   writeFiles(path, { a: "imported" });
   await depot.deliver(to, wanted);

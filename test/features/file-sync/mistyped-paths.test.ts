@@ -10,7 +10,7 @@ t.test("findMistypedPaths warns only about a missing source with a similarly nam
       sources.map((source) => ({ kind: "bind", source, target: "/x", readOnly: false })),
       project,
     ).join("|");
-  t.equal(told("./htlm"), "warning: ./htlm is mounted, and missing here. Did you mean ./html?");
+  t.equal(told("./htlm"), "warning: mount source ./htlm does not exist locally. Did you mean ./html?");
   t.match(told(`${project}/htlm`), `Did you mean ${project}/html?`);
   t.equal(told("./html", "./uploads", "./no/such"), "");
   t.equal(told("./data1", "./data2"), "", "a mounted sibling is not suggested");

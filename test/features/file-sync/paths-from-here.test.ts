@@ -47,7 +47,7 @@ t.test("a $PWD path that a service already uses on its node stays a host path", 
     running: [`${here}/data:/1`],
   });
   t.strictSame(sources, ["HERE/data", "HERE/data/sub", "./new"]);
-  t.match(notes, /data is mounted from each machine.*write `\.\/data`/);
+  t.match(notes, /data is mounted from each node.*write `\.\/data`/);
 });
 
 t.test("a path that a copy cannot replace stays a host path", async (t) => {

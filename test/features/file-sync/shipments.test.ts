@@ -127,7 +127,7 @@ t.test("hidden paths, .git and pipes are not uploaded", async (t) => {
   t.strictSame(up({ a }).paths, ["", "main", "node_modules", "var", "var/cache"]);
   t.strictSame(up({ a }).load?.leftOut, [".git", "pipe"]);
   t.ok(up({ a, b: [".:/app"] }).paths?.includes("node_modules/a/b"), "unless another container sees them");
-  t.throws(() => up({ a: ["./pipe:/p"] }), /\.\/pipe of a cannot be delivered: .*absolute path/);
+  t.throws(() => up({ a: ["./pipe:/p"] }), /Cannot sync \.\/pipe of a: .*absolute path/);
 });
 
 t.test("a checkout that lacks a path changes nothing", async (t) => {
@@ -154,7 +154,7 @@ t.test("many files are packed into few blobs, and a change replaces one pack and
 t.test("a path that cannot be synced is rejected with its name and a remedy", async (t) => {
   const { up, project } = projectOf(t, { "big/dump": "", "odd/a": "" });
   truncateSync(join(project, "big/dump"), maxDeliveryBytes + 1);
-  t.throws(() => up({ a: ["./big:/a"] }), /more than 100 MiB.*big\/dump.*skein volume import/s);
+  t.throws(() => up({ a: ["./big:/a"] }), /limit of 100 MiB.*big\/dump.*skein volume import/s);
   writeFileSync(Buffer.from(`${project}/odd/caf\xe9`, "latin1"), "");
   t.throws(() => up({ a: ["./odd:/a"] }), /odd\/caf. is not UTF-8; rename it/);
 });

@@ -60,9 +60,9 @@ LISTEN 0      511    0.0.0.0:3000 0.0.0.0:* users:(("node",pid=8,fd=4))`;
 
 t.test("parseFirewallExceptions rejects an invalid port or source", async (t) => {
   for (const word of ["0", "70000", "9-8", "80/sctp", "80 accept", ""])
-    t.throws(() => readExceptions({ allow: [word], trust: [] }), /is no port/, word);
+    t.throws(() => readExceptions({ allow: [word], trust: [] }), /is not a port/, word);
   for (const word of ["10.0.0.0/33", "10.0.0", 'a" drop', ""])
-    t.throws(() => readExceptions({ allow: [], trust: [word] }), /is no address/, word);
+    t.throws(() => readExceptions({ allow: [], trust: [word] }), /is not an address/, word);
 });
 
 t.test("only rules confirmed within a minute persist, also across a daemon restart", async (t) => {
@@ -85,7 +85,7 @@ t.test("only rules confirmed within a minute persist, also across a daemon resta
   await firewall.follow();
   t.match(scripts.at(-1), "timeout 15000ms", "a port change does not extend the confirmation period");
   nowMs = 60_000;
-  await t.rejects(firewall.confirm(), /No rules wait/);
+  await t.rejects(firewall.confirm(), /No firewall rules are awaiting/);
   await firewall.follow();
   t.notOk(existsSync(options.file));
   await firewall.try(allowing("91"));
@@ -131,6 +131,6 @@ t.test("the hook is asked to close every port that it may have opened, also afte
   t.strictSame(await tell(hook, [1, 2]), [[1, 2], []]);
   t.strictSame(await tell(hook, [1, 2]), [undefined, undefined], "no change, no call");
   t.strictSame(await tell(hook, [2, 3]), [[3], [1]]);
-  await t.rejects(tell(hook, [2, 4], "broken"), /hook fails \(3\): no quota/);
+  await t.rejects(tell(hook, [2, 4], "broken"), /hook failed \(3\): no quota/);
   t.strictSame(await tell(start(), [2]), [[2], [4, 3]]);
 });

@@ -76,7 +76,7 @@ async function machine(t: Test, rules = 3) {
     /** Reopens the ledger, as after a daemon restart. */
     clean: async (more: Partial<ImageParts> = {}) =>
       (
-        await cleanImages({ ...parts, ledger: openLedger(), ...more }, { which: "overdue", signal })
+        await cleanImages({ ...parts, ledger: openLedger(), ...more }, { which: "expired", signal })
       ).map(({ image }) => image),
     run: (image: string, more: object = {}) => {
       const specs = [serviceSpec({ template: template({ image, ...more }) })];
@@ -116,7 +116,7 @@ t.test("the pull policy determines when a tag is resolved again", async (t) => {
   world.latest = "";
   const warnings: string[] = [];
   t.equal(await pin({ policy: "always", running, warn: (text) => warnings.push(text) }), running);
-  t.match(warnings.join(), "No registry says");
+  t.match(warnings.join(), "Cannot resolve web:1");
 });
 
 t.test(
@@ -156,7 +156,7 @@ t.test(
     await t.rejects(bring(built("2")), /No machine that answers has this build/);
     await t.rejects(
       bring(built("1"), { platform: async () => "linux/arm64" }),
-      /is for linux\/amd64, and this machine is linux\/arm64/,
+      /is for linux\/amd64, but this node is linux\/arm64/,
     );
     run(served("3"), { pullPolicy: "never" });
     await t.rejects(bring(served("3")), { code: "image_not_found" });

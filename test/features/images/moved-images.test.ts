@@ -38,16 +38,16 @@ async function noticesOf({ runs, named, isMadeOf = false, hasTask = true }: Said
 
 t.test("redeploying an unchanged service reports that its tag points to another image", async (t) => {
   t.strictSame(await noticesOf({ runs: "app:latest", named: "app:latest" }), [
-    "On n1 the tag app:latest stands for another image than the one that shop/web runs. To run that one: skein restart shop/web",
+    "On n1, the tag app:latest points to a different image than shop/web runs. To run the new image: skein restart shop/web",
   ]);
   t.strictSame(await noticesOf({ runs: "/srv/app", named: "/srv/app" }), [
-    "On n1 /srv/app has changed since shop/web was started. To run it as it is now: skein restart shop/web",
+    "On n1, /srv/app has changed since shop/web was started. To run the new version: skein restart shop/web",
   ]);
   t.strictSame(await noticesOf({ runs: old, named: "hub/web:1" }), [
-    `On n1 the tag hub/web:1 stands for another image than the one that shop/web runs. To run that one, name it in the file: ${now}`,
+    `On n1, the tag hub/web:1 points to a different image than shop/web runs. To run the new image, use this reference in the Compose file: ${now}`,
   ]);
   t.strictSame(await noticesOf({ runs: old.replace("web", "api"), named: "hub/api:1" }), [
-    "On n1 the tag hub/api:1 stands for another image than the one that shop/web runs. To run that one, give it a tag of its own and name that in the file.",
+    "On n1, the tag hub/api:1 points to a different image than shop/web runs. To run the new image, give it a unique tag and use that in the Compose file.",
   ]);
 });
 

@@ -76,7 +76,7 @@ t.test("a registry's helper takes precedence over the default helper, and that o
     "shop@a.test": { username: "helped", password: "s" },
     "shop@b.test": { identitytoken: "t" },
   });
-  t.match(output, /^warning: no login to d\.test .*docker-credential-gone.* not installed\.\n$/);
+  t.match(output, /^warning: cannot send the credentials for d\.test .*docker-credential-gone.* not installed\.\n$/);
 });
 
 t.test("a broken file or helper is a warning that quotes neither", async (t) => {

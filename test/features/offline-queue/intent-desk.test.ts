@@ -82,7 +82,7 @@ t.test("a rejection that is caused by a queued change says so", async (t) => {
   t.match(await ask(node, { ...steer, action: "restart" }), {
     kind: "rejected",
     message:
-      /changes that wait.*would be refused \("shop\/web is stopped"\)\. See: skein queue ls$/,
+      /rejected after those already queued on this node \("shop\/web is stopped"\)\. See: skein queue ls$/,
   });
 });
 

@@ -25,11 +25,11 @@ t.test("each transition of a queued change records one event", async (t) => {
   watch.cancelling(3)();
   intents.set([]);
   t.strictSame(told, [
-    "IntentQueued: Queued change 2 (scale shop/web=5) waits here for a quorum.",
-    "IntentQueued: Queued change 3 (scale shop/web=5) waits here for a quorum.",
-    "IntentAgreed: Queued change 1 (scale shop/web=5) was agreed.",
-    "IntentRefused: Queued change 2 (scale shop/web=5) was not made: It has changed since.",
-    "IntentCancelled: Queued change 2 (scale shop/web=5) was taken back.",
-    "IntentAgreed: Queued change 3 (scale shop/web=5) was agreed.",
+    "IntentQueued: Queued change 2 (scale shop/web=5) is waiting for a quorum.",
+    "IntentQueued: Queued change 3 (scale shop/web=5) is waiting for a quorum.",
+    "IntentAgreed: Queued change 1 (scale shop/web=5) was committed.",
+    "IntentRefused: Queued change 2 (scale shop/web=5) was refused: It has changed since.",
+    "IntentCancelled: Queued change 2 (scale shop/web=5) was cancelled.",
+    "IntentAgreed: Queued change 3 (scale shop/web=5) was committed.",
   ]);
 });

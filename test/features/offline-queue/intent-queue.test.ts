@@ -99,7 +99,7 @@ t.test("a full disk rejects a change, and the queue stays usable", (t) => {
   const write = fs.writeFileSync;
   mock.method(fs, "writeFileSync", () => write("/dev/full", "x"), { times: 1 });
   syncBuiltinESMExports();
-  const message = `There is no room in ${dirname(on.file)} on this node. Free some space there.`;
+  const message = `No space left in ${dirname(on.file)} on this node. Free some space there.`;
   t.throws(() => queue.take(change("web:2")), { code: "disk_full", message });
   syncBuiltinESMExports();
   t.strictSame(on.fatal, []);
@@ -114,7 +114,7 @@ t.test("a full disk rejects a change, and the queue stays usable", (t) => {
 t.test("the queue is limited in count and size", (t) => {
   const many = new IntentQueue(noIntents, () => undefined);
   for (let n = 0; n < maxIntents; n += 1) many.take(change(`web:${n}`));
-  t.throws(() => many.take(change()), { code: "queue_full", message: /100 changes wait/ });
+  t.throws(() => many.take(change()), { code: "queue_full", message: /100 changes are already queued/ });
   const large = new IntentQueue(noIntents, () => undefined);
   const big = "x".repeat(900_000);
   for (let n = 0; n < 4; n += 1) large.take(change(`${n}${big}`));

@@ -17,10 +17,10 @@ function filled(kind: "config" | "secret", text: string | Uint8Array): string {
 
 t.test("a template embeds its container's files, and its errors leak no secret", async (t) => {
   t.equal(filled("config", '{{config "b"}}{{env "constructor"}} {{.Task.Slot}}'), "{{b}} 2");
-  t.throws(() => filled("config", '{{secret "b"}}'), /names none of this container's targets/);
-  t.throws(() => filled("config", Uint8Array.of(0xff)), /no text in UTF-8/);
+  t.throws(() => filled("config", '{{secret "b"}}'), /refers to none of this container's targets/);
+  t.throws(() => filled("config", Uint8Array.of(0xff)), /not valid UTF-8/);
   t.throws(() => filled("config", "\n{{hunter2}}"), /line 2.*hunter2/);
-  t.throws(() => filled("secret", "\n{{hunter2}}"), /filled in: there is a mistake in line 2\.$/);
+  t.throws(() => filled("secret", "\n{{hunter2}}"), /Cannot render secret a: syntax error in line 2\.$/);
 });
 
 t.test("the process runtime gets host paths in place of targets, or fails to start", async (t) => {
@@ -44,7 +44,7 @@ t.test(
       new MemoryFiles(into).write(taskId(task), "", [file]).get("/db") ?? "";
     t.throws(() => write("a", `${root}/absent/below`), /mount a tmpfs/);
     chmodSync(root, 0o755);
-    t.throws(() => write("a"), /is open to others/);
+    t.throws(() => write("a"), /other users can access/);
     chmodSync(root, 0o700);
     const [a, b] = [write("a"), write("b")];
     t.equal(write("a"), a);

@@ -71,12 +71,12 @@ t.test("an envelope round-trips any bytes, and opens only with its key and name"
 t.test("a voter grants a key only to a node whose task uses the secret", async (t) => {
   const start = members(t);
   const [voter, user, other] = [start("n1"), start("n2"), start("n3")];
-  await t.rejects(other.open(), { message: /No task of n3 uses it/ });
+  await t.rejects(other.open(), { message: /No task on n3 uses it/ });
   t.throws(() => other.desk.sealFor(keys.n3.publicKey, db, envelope), { code: "forbidden" });
   t.ok(await other.desk.holds(db, { envelope, plain }, wanted));
   t.notOk(await other.desk.holds(db, { envelope, plain: Buffer.from("hunter3") }, wanted));
   voter.state.set(agreed("stopped"));
-  await t.rejects(user.open(), { message: /No task of n2/ }, "the voter's own state decides");
+  await t.rejects(user.open(), { message: /No task on n2/ }, "the voter's own state decides");
   voter.state.set(agreed("running"));
   t.same(await user.open(), plain);
 });

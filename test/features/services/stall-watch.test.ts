@@ -56,7 +56,7 @@ t.test("failed tasks that are never restarted fail the rollout at once", async (
   const failed = [1, 2].map((slot) => taskView({ name: `web.${slot}`, slot, status: "failed" }));
   await t.rejects(
     watching(failed)(3, () => serviceView({ spec })),
-    { code: "failed", message: /do not start\. Its restart policy leaves them so\. See: skein ps/ },
+    { code: "failed", message: /do not start\. Its restart policy does not restart them\. See: skein ps/ },
   );
   const oneMayStillCome = watching(failed.slice(1));
   await oneMayStillCome(20, () => serviceView({ spec }));
@@ -75,7 +75,7 @@ t.test("a hook failure does not refer the user to the logs", async (t) => {
 t.test("a task that never becomes ready times out, but not within its start period", async (t) => {
   await t.rejects(
     watching([taskView()])(120, () => serviceView()),
-    { code: "timed_out", message: /come no further for 6\d s: 0 of 2 run/ },
+    { code: "timed_out", message: /no progress for 6\d s, 0 of 2 replicas updated/ },
   );
   const healthCheck = {
     test: { kind: "tcp", port: 80 },

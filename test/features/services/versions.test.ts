@@ -73,11 +73,11 @@ t.test("for a 0.1 daemon, the client drops service discovery settings and reject
   t.strictSame(await fittedToDaemon(sessionWith("0.1.0"), named), servicesOf(""));
   t.match(
     notes.join(""),
-    /^warning: .* runs Skein 0\.1\.0, so networks and names are left out.*\n$/,
+    /^warning: .* runs Skein 0\.1\.0, so networks and service discovery are ignored.*\n$/,
   );
   for (const each of beyondNames) {
     await t.rejects(fittedToDaemon(sessionWith("0.1.0"), each), {
-      message: /Upgrade all machines/,
+      message: /Upgrade all nodes/,
     });
   }
 });

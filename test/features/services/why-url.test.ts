@@ -27,13 +27,13 @@ t.test("explainUrl describes how a URL is routed, with a remedy", async (t) => {
     ["http://shop.test:81/old", true, /on port 80, not 81/],
     ["http://shop.test/old/..%2f", false, /400/],
     ["http://shop.test/closed", false, /maintenance/],
-    ["http://shop.test/", false, /It has: \/closed, \/old/],
+    ["http://shop.test/", false, /Its paths are: \/closed, \/old/],
     ["http://shpo.test/", false, /Did you mean shop.test/],
-    ["http://any.test:8080/", false, /publishes port 8080 and has no replica that is ready/],
+    ["http://any.test:8080/", false, /publishes port 8080 and has no ready replica/],
     ["http://localhost:8081/", false, /goes to default\/web, .* port 8081 on 127\.0\.0\.1/],
     ["http://10.0.0.1:8081/", false, /publishes port 8081 only on 127\.0\.0\.1/],
     ["https://shop.test/old", false, /--https-port/],
-    ["http://a.bücher.test/", false, /no replica .* skein why default\/web/],
+    ["http://a.bücher.test/", false, /no ready replica.* skein why default\/web/],
   ];
   for (const [url, wanted, explanation] of cases) {
     const { isServed, routes, notes } = explain(url);
@@ -64,6 +64,6 @@ t.test("a route's keys include its balancing, protocol and TLS settings", async 
 t.test("the balancing description includes the defaults", async (t) => {
   t.equal(
     explain("http://a.bücher.test/").routes[0]?.balancing,
-    "by cookie, then a kept connection stays, then the less loaded of two",
+    "by cookie, then per connection, then the less loaded of two",
   );
 });

@@ -52,6 +52,6 @@ t.test("without a terminal, upgrade prints the cluster and does not prompt", asy
 
 t.test("a rollback fails if a node cannot be rolled back", async (t) => {
   const { session, asked } = cluster("0.3.0", { ask: async () => "y" });
-  await t.rejects(upgrade(session, undefined, back), /no way back for b \(0\.3\.0\)/);
+  await t.rejects(upgrade(session, undefined, back), /Cannot roll back b \(0\.3\.0\)/);
   t.ok(asked.has("back"), "the other nodes are rolled back");
 });

@@ -81,7 +81,7 @@ t.test(
     t.strictSame(versions.staged(), names.slice(1));
     await desk.answer({ kind: "back", watchMs: 0 });
     t.equal(await launch(), join(versions.directory, "4+1a2b3c4d"));
-    await t.rejects(desk.answer({ kind: "back", watchMs: 0 }), /No upgrade is left/);
+    await t.rejects(desk.answer({ kind: "back", watchMs: 0 }), /no upgrade to roll back/);
     writeFileSync(join(installed, "package.json"), manifest("9"));
     t.equal(await launch(), installed);
   },
@@ -91,18 +91,18 @@ t.test("a crash, a hang and a power loss each revert to the previous version", a
   const { installed, versions, desk, clock, launch, offer } = machine(t);
   await offer("2", "exit 3");
   t.equal(await launch(), installed);
-  t.equal(desk.standing().failure, "it ended with status 3");
+  t.equal(desk.standing().failure, "it exited with status 3");
 
   await offer("3", "trap '' TERM; exec sleep 600");
   const launching = launch();
   const midway = versions.read();
   await clock.advance(40_000);
   t.equal(await launching, installed);
-  t.match(desk.standing().failure, /not back in the cluster after 30 s/);
+  t.match(desk.standing().failure, /did not rejoin the cluster within 30 s/);
 
   versions.write(midway);
   t.equal(await launch(), installed);
-  t.match(desk.standing().failure, /went down during the trial/);
+  t.match(desk.standing().failure, /went down during verification/);
 });
 
 t.test("a hang after startup fails verification in 20 s, however long the watch period", async (t) => {
@@ -115,7 +115,7 @@ t.test("a hang after startup fails verification in 20 s, however long the watch 
   await sleep(1).then(() => sleep(1));
   await clock.advance(27_000);
   t.equal(await launching, installed);
-  t.equal(desk.standing().failure, "it stopped answering");
+  t.equal(desk.standing().failure, "it stopped responding");
 });
 
 t.test("pruning keeps directories that no upgrade created", async (t) => {
@@ -147,7 +147,7 @@ t.test(
       for (const bit of [0o020, 0o002]) {
         chmodSync(path, mode | bit);
         await t.rejects(desk.answer({ kind: "switch", name: "2", round: 1, watchMs: 0 }), {
-          message: new RegExp(`others may write to ${RegExp.escape(path)},`),
+          message: new RegExp(`: ${RegExp.escape(path)} is writable by other users`),
         });
       }
       chmodSync(path, mode);
@@ -165,7 +165,7 @@ t.test("no daemon is launched from such a directory until its permissions are fi
   const start = () =>
     spawnSync(process.execPath, ["-e", code, installed], { env, encoding: "utf8" });
   chmodSync(versions.directory, 0o777);
-  t.match(start(), { status: 1, stdout: /^$/, stderr: /others may write/ }, "status 1 lets systemd retry");
+  t.match(start(), { status: 1, stdout: /^$/, stderr: /writable by other users/ }, "status 1 lets systemd retry");
   chmodSync(versions.directory, 0o700);
   chmodSync(data, 0o775);
   t.match(start(), { status: 0, stdout: "upgraded" }, "the launcher fixes the data directory's mode itself");
@@ -175,10 +175,10 @@ t.test("an unusable package leaves no files behind", async (t) => {
   const { versions, offer } = machine(t);
   await t.rejects(
     offer("2", "", { "bin/skein": "#!/bin/sh\necho boom >&2; exit 1" }),
-    /fails when asked for its version \(boom\)/,
+    /--version failed \(boom\)/,
   );
-  await t.rejects(offer("2", "", { "../beside": "" }), /leads out of it/);
-  await t.rejects(offer("2", "", { "package.json": "{}" }), /not that of Skein/);
+  await t.rejects(offer("2", "", { "../beside": "" }), /escapes the package/);
+  await t.rejects(offer("2", "", { "package.json": "{}" }), /not Skein's/);
   t.strictSame(readdirSync(versions.directory), []);
 });
 
@@ -187,7 +187,7 @@ t.test("the upgrade lock excludes others until it is released or expires", async
   const claim = (run: string) => desk.answer({ kind: "claim", run, by: run });
   await claim("ann");
   await desk.answer({ kind: "release", run: "bob" });
-  await t.rejects(claim("bob"), /under way, by ann/);
+  await t.rejects(claim("bob"), /in progress, started by ann/);
   await desk.answer({ kind: "release", run: "ann" });
   await claim("bob");
   utimesSync(join(versions.directory, "claim"), 0, 0);
@@ -242,5 +242,5 @@ t.test("a node does not roll back to a package that lacks the current cluster ve
   const { desk, launch, offer } = machine(t, () => 4);
   await offer("2", saysWell, { "package.json": manifest("2", 8) });
   await launch();
-  await t.rejects(desk.answer({ kind: "back", watchMs: 0 }), /rules up to 3.*by rules 4/);
+  await t.rejects(desk.answer({ kind: "back", watchMs: 0 }), /versions up to 3.*in version 4/);
 });

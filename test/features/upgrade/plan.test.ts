@@ -38,8 +38,8 @@ t.test("an interrupted upgrade can be resumed, or rolled back on the nodes that 
 });
 
 t.test("neither an upgrade nor a rollback targets a package that lacks the cluster version", async (t) => {
-  t.throws(() => planRollback([machine("a", { rulesInForce: 4 })]), /no way back to 1.*rules 4/);
-  t.throws(() => planUpgrade([machine("a")], version("9", 2)), /no way back to 9/);
+  t.throws(() => planRollback([machine("a", { rulesInForce: 4 })]), /Cannot downgrade to 1.*version 4/);
+  t.throws(() => planUpgrade([machine("a")], version("9", 2)), /Cannot downgrade to 9/);
 });
 
 t.test("followers are upgraded first, the leader last, and none while a node is not ready", async (t) => {

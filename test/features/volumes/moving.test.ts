@@ -188,7 +188,7 @@ t.test("a copy onto a volume of another container is refused before tasks stop",
   await moveFromCompose(rig);
   const before = rig.world.state;
   await t.rejects(operationsOn(rig).copy({ from: "b", to: "a", replace: true }), {
-    message: /^The container shop-web-1 on a has the volume data/,
+    message: /^The container shop-web-1 on a mounts the volume data/,
   });
   t.equal(rig.world.state.index, before.index);
 });

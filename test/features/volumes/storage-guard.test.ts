@@ -114,6 +114,6 @@ t.test(
         settle();
       }
     };
-    await t.rejects(copy(), /has begun to use logs too/);
+    await t.rejects(copy(), /has started using logs too/);
   },
 );

@@ -64,15 +64,15 @@ t.test(
       [],
       "no blob remains",
     );
-    await t.rejects(copy(rig, { to: "a" }), /a has .*export data .* --node a\n.*--replace/);
+    await t.rejects(copy(rig, { to: "a" }), /a already has .*export data .* --node a\n.*--replace/);
   },
 );
 
 t.test("a failed copy leaves the task on its node and records an event", async (t) => {
   const faults: Record<string, (rig: Rig, asker: AbortController) => void> = {
     "cannot be reached": ({ hub, b, c }) => hub.cut(b.id, c.id),
-    "The command was ended": (_, asker) => asker.abort(),
-    "b does not answer": ({ world, settle }) => {
+    "The command was interrupted": (_, asker) => asker.abort(),
+    "b is not responding": ({ world, settle }) => {
       world.setMember("b", "failed");
       settle();
     },
@@ -89,7 +89,7 @@ t.test("a failed copy leaves the task on its node and records an event", async (
     };
     await t.rejects(copy({ ...rig, signal: asker.signal }), new RegExp(words));
     t.strictSame(rig.world.perNode(), { a: 1 });
-    matchWhole(t, await rig.told(1), [/^VolumeWorkFailed: .*tasks start again on a/]);
+    matchWhole(t, await rig.told(1), [/^VolumeWorkFailed: .*tasks restart on a/]);
     t.equal(await removed, "data", "the partial copy is removed");
   }
 });
@@ -136,7 +136,7 @@ t.test("a restarted daemon releases its earlier lock", async (t) => {
   world.submit({ kind: "lock_volumes", lock });
   settle();
   t.strictSame(world.perNode(), {});
-  matchWhole(t, await told(1), ["c went away while data was being exported"]);
+  matchWhole(t, await told(1), ["c went down while data was being exported"]);
   t.strictSame(world.perNode(), { a: 1 });
 });
 
@@ -145,7 +145,7 @@ t.test(
   async (t) => {
     const rig = await volumeRig(t);
     const archive = await archiveOf("imported");
-    await t.rejects(importText(rig, archive.subarray(0, 1_024)), /breaks off/);
+    await t.rejects(importText(rig, archive.subarray(0, 1_024)), /is truncated/);
     t.match(String(rig.a.files.get("data")), "original");
     await t.resolves(start(rig));
     rig.a.hooks.onWrite = failsAfterTrial;
@@ -224,7 +224,7 @@ t.test("a volume with different options is rejected or reported", async (t) => {
   await start(rig, { source: "far", driver: driver("a") });
   await t.rejects(start(rig, { source: "far", driver: driver("b") }), /another password/);
   await start(rig, { source: "far" });
-  matchWhole(t, await rig.told(1), [/^VolumeUnexpected: .*as somebody has made it/]);
+  matchWhole(t, await rig.told(1), [/^VolumeUnexpected: .*created outside Skein/]);
 });
 
 t.test("a missing directory is created, unless another node may have it", async (t) => {
@@ -278,18 +278,18 @@ t.test("exports catch up on a missed time, rotate, and report failures", async (
   t.match(String(gunzipSync(readFileSync(join(directory, named(5))))), "original");
   a.files.set("data", (await archiveOf("cut")).subarray(0, 600));
   time.day = 6;
-  t.match((await told(2))[1], /^VolumeExportFailed: .*breaks off/);
+  t.match((await told(2))[1], /^VolumeExportFailed: .*is truncated/);
   t.strictSame(readdirSync(directory), [named(2), named(5), "notes"]);
   t.strictSame(world.perNode(), { a: 1 });
   matchWhole(t, a.warnings(), [
-    { message: /last export of the volume data has failed.*breaks off/ },
+    { message: /last export of the volume data has failed.*is truncated/ },
   ]);
 
   a.files.set("data", await archiveOf("repaired"));
   rmSync(directory, { recursive: true });
   time.day = 7;
   await told(3);
-  matchWhole(t, a.warnings(), [{ message: /There is no directory/ }]);
+  matchWhole(t, a.warnings(), [{ message: /The directory \S+ does not exist/ }]);
   mkdirSync(directory);
   time.day = 8;
   t.match((await told(4))[3], /^VolumeExported/);
@@ -328,7 +328,7 @@ t.test("an export waits for a job on its volume, and warns if that takes long", 
   await passTo(rig, 3);
   t.strictSame([await told(0), world.perNode()], [[], { a: 1 }]);
   rig.time.day = 3.1;
-  t.match((await told(1))[0], /^VolumeExportFailed: .*job shop\/cron is working/);
+  t.match((await told(1))[0], /^VolumeExportFailed: .*job shop\/cron is using/);
   const [{ id } = task()] = world.running(serviceKey("shop", "cron"));
   world.setStatus(id, { phase: "completed", exitCode: 0 });
   settle();
@@ -390,7 +390,7 @@ t.test("a stalled export is aborted, and its tasks restart", async (t) => {
     yield await new Promise<never>(() => undefined);
   };
   time.day = 3;
-  matchWhole(t, await told(1), [/^VolumeExportFailed: .*Nothing moved/]);
+  matchWhole(t, await told(1), [/^VolumeExportFailed: .*No progress/]);
   t.strictSame(world.perNode(), { a: 1 });
 });
 

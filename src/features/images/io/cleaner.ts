@@ -30,7 +30,7 @@ export async function listCopies(parts: ImageParts, wanted: Abortable): Promise<
  */
 export async function cleanImages(
   parts: ImageParts,
-  options: Abortable & { readonly which: "overdue" | "unused"; readonly isDryRun?: boolean },
+  options: Abortable & { readonly which: "expired" | "unused"; readonly isDryRun?: boolean },
 ): Promise<ImageCopy[]> {
   const { ledger, clock, logger } = parts;
   if (ledger.all().length === 0) return [];

@@ -71,7 +71,7 @@ function partsOf(context: NodeContext, registries: Registries): ImageParts {
 function startCleanup(parts: ImageParts): void {
   const { clock, logger, signal } = parts;
   startController({
-    reconcile: () => cleanImages(parts, { which: "overdue", signal }),
+    reconcile: () => cleanImages(parts, { which: "expired", signal }),
     delayMs: cleanDelayMs,
     resyncMs: cleanEveryMs,
     retryMaxMs: cleanEveryMs,

@@ -18,7 +18,7 @@ const loadTimeoutMs = 10_000;
  */
 export async function renewProxy(
   context: NodeContext,
-): Promise<"kept" | "succeeded" | "restarted"> {
+): Promise<"kept" | "handed_over" | "restarted"> {
   const { mainPath, paths, proxy, settings, signal } = context;
   using control = await ControlConnection.open(paths.proxySocket);
   const { pid, program, revision } = await control.request({ kind: "hello" }, { signal });
@@ -28,7 +28,7 @@ export async function renewProxy(
   if (program !== undefined) {
     await control.request({ kind: "handOver", command }, { signal });
     await replaced();
-    return "succeeded";
+    return "handed_over";
   }
   if (context.trial === undefined) return "kept";
   await refuseBroken(command, context);

@@ -1,6 +1,6 @@
 # A replica of the service `db`: the first is the primary, any other streams from it.
 set -eu
-# A look-up that fails must not make the first replica wait for itself.
+# A failed lookup must not make the first replica wait for itself.
 until first=$(/musl resolve db.1) && [ "${first#198.}" != "$first" ]; do sleep 1; done
 if [ "$first" = "$SKEIN_TASK_ADDRESS" ]; then
   initdb --no-sync --auth=reject --username=postgres

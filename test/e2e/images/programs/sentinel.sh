@@ -1,4 +1,4 @@
-# Left alone a Sentinel announces the address of its socket, which means nothing on other machines.
+# By default a Sentinel announces its socket's address, which other nodes cannot reach.
 cat >/tmp/sentinel.conf <<END
 sentinel announce-ip $SKEIN_TASK_ADDRESS
 sentinel resolve-hostnames yes
