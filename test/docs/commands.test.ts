@@ -38,7 +38,7 @@ function sectionsBelow(parent: Command, path: readonly string[]): readonly strin
 
 const text = `${[
   "# Commands",
-  "Generated from what `--help` prints. See also [exit statuses](exit-statuses.md). These flags may stand before a command's name, and most of them after it:",
+  "Generated from the `--help` output. See also [exit statuses](exit-statuses.md). These global flags go before the command name, and most also work after it:",
   ...tableOf(program.options),
   ...sectionsBelow(program, []),
 ].join("\n\n")}\n`;

@@ -108,7 +108,7 @@ t.test("the reader returns frames in order for any chunk size", async (t) => {
 t.test("the reader rejects a frame over 32 MiB by its length prefix", async (t) => {
   t.strictSame(new ControlFrameReader().push(Buffer.of(2, 0, 0, 0)), []);
   t.throws(() => new ControlFrameReader().push(Buffer.of(2, 0, 0, 1)), {
-    message: "A control frame of 33554433 bytes.",
+    message: "A control frame of 33554433 bytes exceeds the size limit.",
   });
 });
 

@@ -109,7 +109,7 @@ t.test("load balancing on three nodes", { skip, timeout }, async (t) => {
       );
     });
     const wasUnderWay = ({ method, body = "" }: Sample) =>
-      method === "POST" && body.includes("closed the connection before it answered");
+      method === "POST" && body.includes("closed the connection before responding");
     t.strictSame(
       failed(samples).filter((each) => !wasUnderWay(each)),
       [],

@@ -167,7 +167,7 @@ t.test("renewal under load survives an issuer outage, a closed port and a rate l
 
   await outside.call("fail", "away");
   await moveClock(4.1);
-  await warned(2, /shop\.test ends on .*: the issuer cannot be reached/);
+  await warned(2, /shop\.test expires on .*: the issuer cannot be reached/);
   const closing =
     "table ip t { chain c { type filter hook input priority 0; tcp dport 80 drop; }; }";
   for (const number of numbers) t.match(machines.exec(number, ["nft", closing]), { status: 0 });
@@ -179,10 +179,10 @@ t.test("renewal under load survives an issuer outage, a closed port and a rate l
 
   await outside.call("fail", "limit");
   await watch.skein(3, "certificate", "renew", "shop.test");
-  await warned(3, /a limit of the issuer is reached: too many orders/);
+  await warned(3, /the issuer's rate limit was reached: too many orders/);
   await outside.call("fail", "none");
   await moveClock(5.15);
-  t.match((await watch.skein(2, "certificate", "ls")).stdout, /Next try in 4\dm/);
+  t.match((await watch.skein(2, "certificate", "ls")).stdout, /Next attempt in 4\dm/);
   await moveClock(5.2);
   await served("shop.test", { not: second });
 

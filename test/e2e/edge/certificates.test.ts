@@ -108,7 +108,7 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
   await t.test("reports a host that does not resolve, and orders nothing for it", async (t) => {
     t.match(await problemOf("late.test"), { cause: /no address/, remedy: /A and AAAA/ });
     const { warnings } = await api.call("status", { signal });
-    t.match(warnings.join(), /late\.test has no certificate\. The name has no address/);
+    t.match(warnings.join(), /late\.test has no certificate\. The host name has no address/);
     t.match(await outside.call("seen"), { orders: 2 });
   });
 
@@ -122,10 +122,10 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
     };
     t.match(await store("shop_chain", next.chainPem), {
       status: 0,
-      stderr: /own.test is served with it only if .* fits the secret shop_key/,
+      stderr: /own.test is served with it only if .* matches the secret shop_key/,
     });
     t.match(await problemOf("own.test"), {
-      cause: /the key is not that of the certificate/,
+      cause: /the key does not match the certificate/,
       remedy: /skein secret set shop_chain FILE.*skein secret set shop_key FILE/,
     });
     t.equal((await served("own.test", trust)).serial, serial);
@@ -139,7 +139,7 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
     await outside.call("fail", "limit");
     await renew("shop.test");
     const problem = await problemOf("shop.test");
-    t.match(problem, { cause: /limit of the issuer is reached: too many orders/ });
+    t.match(problem, { cause: /issuer's rate limit was reached: too many orders/ });
     t.ok(Date.parse(problem?.retryAt ?? "") > Date.now() + 3_600_000);
     await t.rejects(renew("shop.test"), { code: "conflict" });
     t.match(await outside.call("seen"), { turnedAway: 1 });

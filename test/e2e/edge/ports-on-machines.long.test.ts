@@ -117,7 +117,7 @@ t.test("published ports on three nodes", { skip, timeout }, async (t) => {
     const said = await cluster.up("one", { services });
     t.match(said, "db: port 5432 on 127.0.0.1 of every node");
     t.match(said, `lan: UDP port 5432 on ${machines.address(2)} of m2`);
-    t.match(said, `no machine has the address ${later}`);
+    t.match(said, `no node has the address ${later}`);
     await cluster.untilAnswers(outside, at(3, 7001));
     t.ok((await cluster.on(3).call("127.0.0.1:7001")).error, "host mode binds only its address");
     await cluster.signalProxy(2, "KILL");
@@ -174,7 +174,7 @@ t.test("published ports on three nodes", { skip, timeout }, async (t) => {
     await cluster.up("web", { services: { ...services, gateway: onHost } });
     await answers(at(3, 80), "gateway");
     t.equal(await get(at(3, 80), "app.test"), "app");
-    t.match(await get(at(2, 80)), "Nothing is published here");
+    t.match(await get(at(2, 80)), "No route matches");
     t.strictSame((await cluster.tasks("web/gateway"))[0]?.ports, ["80->80/tcp"]);
     t.notMatch(await cluster.skein("status"), /127\.0\.0\.11|cannot be bound/);
   });

@@ -193,7 +193,7 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
         within(t, (await cluster.untilAnswers(web, "db:5432")) - since, 5_000, "recovery time");
         const { stdout } = await machines.skein(3, "doctor");
         t.equal(
-          /m3 has no rule that lets/.test(stdout),
+          /m3 has no masquerade rule/.test(stdout),
           what === "nft flush ruleset",
           "doctor reports a missing egress rule only after a flush",
           { stdout },

@@ -99,7 +99,7 @@ t.test("the trusted proxy flags are validated", async (t) => {
     { trustedProxies: ["::1", "private", "192.0.2.1"], proxyProtocolPorts: [80, 443] },
   );
   t.throws(() => readSettings({ trustedProxy: ["nginx"] }, {}), /"nginx" is not an address/);
-  t.throws(() => readSettings({ proxyProtocol: "80" }, {}), /with --trusted-proxy/);
+  t.throws(() => readSettings({ proxyProtocol: "80" }, {}), /requires --trusted-proxy/);
 });
 
 t.test("PROXY headers round-trip at any split, and invalid ones are rejected", async (t) => {

@@ -299,7 +299,7 @@ t.test("startProxy names the program that it cannot start", async (t) => {
   const given = await options(t);
   await t.rejects(startProxy({ ...given, command: ["/nonexistent/skein"] }), {
     code: "proxy_unreachable",
-    message: /cannot be started with \/nonexistent\/skein/,
+    message: /Cannot start the proxy with \/nonexistent\/skein/,
   });
 });
 

@@ -47,7 +47,7 @@ t.test("a hot restart drops no request, and a failed one leaves the old proxy se
   using control = await ControlConnection.open(socketPath);
   await t.rejects(
     control.request({ kind: "handOver", command: ["false"] }, { signal }),
-    /ended with status 1/,
+    /exited with status 1/,
   );
 
   const statuses = new Set<unknown>();

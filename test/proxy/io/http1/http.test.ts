@@ -333,8 +333,8 @@ t.test("requests are routed by host and path, and failures explain their cause",
   t.equal(await get("a.example"), "200 a");
   t.equal(await get("A.example:80", "/b/c?d"), "200 b");
   t.equal(await get("x.wild.example"), "200 b");
-  t.match(await get("nobody.example"), /^404 .*nothing is published here for nobody\.example/is);
-  t.match(await get("empty.example"), /^503 .*shop\/web has no replica that can take requests/s);
+  t.match(await get("nobody.example"), /^404 .*no route matches nobody\.example/is);
+  t.match(await get("empty.example"), /^503 .*shop\/web has no available replica/s);
   t.match(await get("dead.example"), /^502 .*No replica of shop\/web accepted a connection/s);
 });
 
@@ -416,7 +416,7 @@ t.test("an invalid upstream response becomes a 502", async (t) => {
     await rig.route({ publishedPorts: [published(port, [local("a", target)])] });
     const { status, body } = await ask(port);
     t.equal(status, 502, name);
-    t.match(body.toString(), /not valid HTTP/);
+    t.match(body.toString(), /invalid HTTP response/);
   }
 });
 

@@ -43,12 +43,12 @@ t.test("an ambiguous response becomes a 502, with its fault in the body and the 
   for (const [fault, answer] of Object.entries({
     "does not begin with HTTP": "SSH-2.0-OpenSSH_9\r\n",
     "status line": "HTTP/1.1 OK then\r\n\r\n",
-    "different values": `${ok}Content-Length: 1\r\nContent-Length: 2\r\n\r\n`,
-    "no number": `${ok}Content-Length: -1\r\n\r\n`,
+    "conflicting Content-Length": `${ok}Content-Length: 1\r\nContent-Length: 2\r\n\r\n`,
+    "not a number": `${ok}Content-Length: -1\r\n\r\n`,
     "both Content-Length and": chunked.replace(ok, `${ok}Content-Length: 1\r\n`),
-    "header 1 has no valid name": `${ok}secret\r\n\r\n`,
-    "Set-Cookie holds a control": `${ok}Set-Cookie: secret\0\r\n\r\n`,
-    "longer than 65536": `${ok}A: ${"a".repeat(70_000)}\r\n\r\n`,
+    "header 1 has an invalid name": `${ok}secret\r\n\r\n`,
+    "Set-Cookie header contains a control": `${ok}Set-Cookie: secret\0\r\n\r\n`,
+    "exceed 65536": `${ok}A: ${"a".repeat(70_000)}\r\n\r\n`,
     "a chunk of its body": `${chunked}zz\r\n`,
   })) {
     t.match(

@@ -111,7 +111,7 @@ t.test("a stalled body gives 408 if the client is slow, and 504 if the replica i
   await until(isStopped, "the client is still paused");
   sweepIn(301_000);
   await Promise.all([unasked.client.hears(" 504 "), unread.client.hears(" 504 ")]);
-  t.match(logged[0], { reason: "took nothing" });
+  t.match(logged[0], { reason: "did not read the request body" });
 });
 
 t.test("an unterminated head is rejected by size or by timeout", async (t) => {

@@ -241,7 +241,7 @@ t.test("a replica that is declared h2c but is not gives a descriptive 502", asyn
   );
   t.match(await askOver(session), {
     headers: { ":status": 502 },
-    body: /shop\/web.*does not speak HTTP\/2/,
+    body: /shop\/web.*does not support cleartext HTTP\/2/,
   });
 });
 

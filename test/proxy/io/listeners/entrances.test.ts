@@ -52,7 +52,7 @@ t.test("a service on the HTTP port gets the requests that match no ingress host"
   }
   await rig.route({ hostRoutes, narrowPorts: [{ ...published(port, [b]), address: "127.0.0.2" }] });
   t.equal(await get("127.0.0.2", port), "b");
-  t.match(await get("127.0.0.1", port), "Nothing is published here");
+  t.match(await get("127.0.0.1", port), "No route matches");
   t.strictSame(rig.engine.problems, []);
 });
 

@@ -153,7 +153,7 @@ t.test("an HTTPS port that another program held stays ceded until it is configur
   const httpsPort = await listen(other, "127.0.0.1", await freePort());
   const unasked = { httpsPort, httpsLeftPath: join(shortDirectory(t), "left") };
   const first = await startSecureRig(t, hostRoutes, unasked);
-  matchWhole(t, first.engine.problems, [{ message: /left to it.*--https-port/ }]);
+  matchWhole(t, first.engine.problems, [{ message: /no longer tries to bind it.*--https-port/ }]);
   await once(other.close(), "close");
   await first.route({ hostRoutes });
   await startSecureRig(t, hostRoutes, unasked);

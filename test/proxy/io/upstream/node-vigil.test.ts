@@ -121,5 +121,5 @@ t.test("when a node becomes unreachable, a GET is retried and a POST fails", asy
   await n1.route({ publishedPorts: [published(port, [far, local("b", sound.port)], "http")] });
   asked.calls[0]?.args[0].machineIsMute();
   t.equal(`${(await read).body}`, "b");
-  t.match(`${(await written).body}`, /^502.*has stopped answering/s);
+  t.match(`${(await written).body}`, /^502.*stopped responding/s);
 });
