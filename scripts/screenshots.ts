@@ -85,7 +85,7 @@ async function shoot(camera: Camera, { name, views }: Scene): Promise<void> {
     await camera.take(join(output, `${name}-${view}`));
     // Not with the mouse, which would then hover over a row of the next view.
     if (view === "shell")
-      await page.evaluate(`document.querySelector(".shell .act + .act")?.click()`);
+      await page.evaluate(`document.querySelector(".shell .button + .button")?.click()`);
     else if (keys.length > 0) await page.keyboard.press("Escape");
   }
 }

@@ -1,5 +1,5 @@
-# Alerts for a cluster that the job "skein" scrapes. Name this file under `rule_files`.
-# What the leader alone tells passes from one instance to another, hence `max by`.
+# Alerts for a cluster that the job "skein" scrapes. List this file under `rule_files`.
+# Metrics that only the leader exports move between instances, hence `max by`.
 groups:
   - name: skein-machines
     rules:
@@ -8,35 +8,35 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The cluster has no quorum. What runs goes on, but nothing is replaced or changed.
+          summary: The cluster has no quorum. Tasks keep running, but nothing is replaced or changed.
           description: Bring the missing voters back. See `skein status`.
       - alert: SkeinMachineDown
         expr: up{job="skein"} == 0
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not give its metrics."
-          description: If all machines fail at once, the token has ended. Else see `skein node ls`.
+          summary: "{{ $labels.instance }} cannot be scraped."
+          description: If all nodes fail at once, the token has expired or was revoked. Otherwise see `skein node ls`.
       - alert: SkeinMachineCutOff
         expr: skein_node_has_quorum == 0 and on (job) max by (job) (skein_node_has_quorum) == 1
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.node }} runs, but hears no leader."
+          summary: "{{ $labels.node }} is up, but cannot reach the leader."
           description: See `skein doctor`.
       - alert: SkeinVoterMissing
         expr: min by (job) (skein_cluster_voters - skein_cluster_voters_alive) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: A voter is missing, and no other machine has taken its place.
-          description: The cluster survives fewer losses than it should. See `skein node ls`.
+          summary: A voter is missing, and no other node has replaced it.
+          description: The cluster tolerates fewer failures than it should. See `skein node ls`.
       - alert: SkeinEngineDown
         expr: skein_node_engine_up == 0
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: The container engine of {{ $labels.node }} does not answer.
+          summary: The container engine on {{ $labels.node }} is not responding.
           description: Nothing can start or stop there. Start the engine.
       - alert: SkeinProxyDown
         expr: skein_node_proxy_up == 0
@@ -58,13 +58,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The disk of {{ $labels.node }} is {{ $value | humanizePercentage }} full.
-          description: A daemon whose log cannot be written ends. Free space there.
+          description: The daemon exits if it cannot write the Raft log. Free disk space.
       - alert: SkeinMembershipEnding
         expr: skein_node_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: The certificates of {{ $labels.node }} are not renewed, and end within two weeks.
+          summary: The certificates of {{ $labels.node }} were not renewed, and expire within two weeks.
           description: See `skein status`.
 
   - name: skein-services
@@ -76,7 +76,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: No task of {{ $labels.namespace }}/{{ $labels.service }} serves.
+          summary: No task of {{ $labels.namespace }}/{{ $labels.service }} is serving.
           description: See `skein why {{ $labels.namespace }}/{{ $labels.service }}`.
       - alert: SkeinServiceDegraded
         expr: |
@@ -85,7 +85,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: Fewer tasks of {{ $labels.namespace }}/{{ $labels.service }} serve than should.
+          summary: Fewer tasks of {{ $labels.namespace }}/{{ $labels.service }} are serving than desired.
           description: See `skein why {{ $labels.namespace }}/{{ $labels.service }}`.
       - alert: SkeinUpdateFailed
         expr: max by (job, namespace, service) (skein_service_update_failed) == 1
@@ -97,7 +97,7 @@ groups:
         expr: sum by (job, namespace, service, task) (increase(skein_task_restarts_total[15m])) >= 3
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.task }} ends again and again."
+          summary: "{{ $labels.namespace }}/{{ $labels.task }} keeps restarting."
           description: See `skein logs {{ $labels.namespace }}/{{ $labels.task }}`.
       - alert: SkeinTaskNearMemoryLimit
         expr: skein_task_memory_working_set_bytes / skein_task_memory_limit_bytes > 0.9
@@ -111,12 +111,12 @@ groups:
         for: 15m
         labels: { severity: info }
         annotations:
-          summary: Its CPU limit holds {{ $labels.namespace }}/{{ $labels.task }} back.
+          summary: "{{ $labels.namespace }}/{{ $labels.task }} is throttled by its CPU limit."
           description: Raise the limit, or add replicas.
 
   - name: skein-traffic
     rules:
-      # At least one failure in ten seconds: of three requests a night, one is no news.
+      # Requires a failure every ten seconds, so that a nearly idle service does not alert.
       - alert: SkeinRequestsFailing
         expr: |
           (
@@ -136,12 +136,12 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: One request in twenty for {{ $labels.namespace }}/{{ $labels.service }} waits more than 2.5 s.
+          summary: The p95 latency of {{ $labels.namespace }}/{{ $labels.service }} exceeds 2.5 s.
           description: See `skein top {{ $labels.namespace }}/{{ $labels.service }}`.
       - alert: SkeinCertificateEnding
         expr: max by (job, host) (skein_certificate_expiry_timestamp_seconds) - time() < 7 * 86400
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: The certificate of {{ $labels.host }} ends within a week.
+          summary: The certificate of {{ $labels.host }} expires within a week.
           description: See `skein certificate ls`.

@@ -7,26 +7,26 @@ export function reasonPage(): string {
   );
   return `# Events
 
-\`skein events\` and \`GET /v1/events\` tell of what happened. Each event has:
+\`skein events\` and \`GET /v1/events\` list the cluster's events. Each has these fields:
 
-| Field | Says |
+| Field | Meaning |
 |---|---|
-| \`time\` | when, by the clock of the machine that saw it or proposed the change |
-| \`type\` | \`Normal\`, or \`Warning\` where somebody should look |
-| \`reason\` | one of those below; newer daemons may have more |
+| \`time\` | By the clock of the node that observed it or proposed the change |
+| \`type\` | \`Normal\`, or \`Warning\` if it may need action |
+| \`reason\` | One of the reasons below. Later versions may add more |
 | \`object\` | \`task/NAMESPACE/NAME\`, \`service/NAMESPACE/NAME\`, \`volume/[NAMESPACE/]NAME\`, \`node/NAME\` or \`cluster\` |
-| \`node\` | the machine where it happened |
-| \`message\` | a sentence with names and numbers |
-| \`failure\`, \`pending\` | the [reason code and fields](reasons.md) of the failure or the wait that the message quotes |
-| \`revision\` | of the service |
-| \`index\` | the log index of the decision; of what a node saw, how far it had applied the log |
-| \`isAgreed\` | whether it is a decision of the cluster, which every node knows, or was seen by one node |
-| \`by\` | who has asked for it, where somebody did |
-| \`id\` | the same for the same happening, whichever node is asked |
+| \`node\` | The node where it happened |
+| \`message\` | Human-readable text, which may change |
+| \`failure\`, \`pending\` | The [reason code and fields](reasons.md) of the failure or the wait that the message quotes |
+| \`revision\` | The service's revision |
+| \`index\` | The Raft index of the change, or the observing node's applied index |
+| \`isAgreed\` | True for a committed change, which every node records. False for one node's observation |
+| \`by\` | The actor who requested the change, if any |
+| \`id\` | Identifies the event, whichever node is queried |
 
-\`GET /v1/events\` takes \`object\`, \`reason\` (several with commas), \`type\`, \`namespace\`, \`since\`, \`until\` and \`limit\`, and answers with \`events\` (the oldest first), \`unreachable\` (machines whose own observations are missing) and \`isCut\` (there are older ones). \`GET /v1/watch/events\` answers with the same, one document a line, for as long as the client listens. \`GET /v1/why-then?object=web.2&at=TIME\` tells what was decided up to a time.
+\`GET /v1/events\` takes \`object\`, \`reason\` (comma-separated), \`type\`, \`namespace\`, \`since\`, \`until\` and \`limit\`. It returns \`events\` (oldest first), \`unreachable\` (nodes whose observed events are missing) and \`isCut\` (older events were omitted). \`GET /v1/watch/events\` streams the same documents, one per line. \`GET /v1/why-then?object=web.2&at=TIME\` returns the state at a past time.
 
-| Reason | Type | Says |
+| Reason | Type | Meaning |
 |---|---|---|
 ${rows.join("")}`;
 }

@@ -52,9 +52,9 @@ export function App() {
       </main>
       {shell && <ShellPanel key={`${shell.task.id} ${shell.container}`} shell={shell} />}
       <Overlays />
-      <div role="status" class="said">
+      <div role="status" class="toast">
         {said && <p>{said}</p>}
-        <span class="unseen">{answer()}</span>
+        <span class="sr-only">{answer()}</span>
       </div>
     </>
   );
@@ -83,7 +83,7 @@ function useKeptCurrent(): void {
         lasting,
       );
     },
-    [JSON.stringify(wanted), live.link.kind === "cut_off"],
+    [JSON.stringify(wanted), live.link.kind === "disconnected"],
   );
   useWhileSeen(
     ({ clock, signal }) => clock.sleep(6_000, { signal }).then(() => update(page, { said: "" })),
@@ -173,8 +173,8 @@ function Top({ place }: { readonly place: Place }) {
 function Banner() {
   const { live, screen } = usePage();
   const { link, mirror, condition } = live;
-  useLive(() => [live.link.kind === "cut_off" && live.link.reason]);
-  if (link.kind === "cut_off") {
+  useLive(() => [live.link.kind === "disconnected" && live.link.reason]);
+  if (link.kind === "disconnected") {
     return (
       <div class="banner" role="alert">
         <Icon name="warning" />

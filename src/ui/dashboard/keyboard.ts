@@ -19,7 +19,7 @@ const names: Readonly<Record<string, string>> = {
 };
 
 export function onKey(page: Page, event: KeyboardEvent): void {
-  const { place, overlay, hasKeys } = page.screen.get();
+  const { place, overlay, hasShortcuts } = page.screen.get();
   const target = event.target as HTMLElement;
   const key = nameOf(event);
   if (overlay !== undefined || key === undefined || target.closest(".shell")) return;
@@ -30,7 +30,7 @@ export function onKey(page: Page, event: KeyboardEvent): void {
     (key === "space" && (row === undefined || !target.matches("a"))) ||
     (/^(home|end)$/.test(key) && target.matches(".log")) ||
     (/^(up|down)$/.test(key) && row === undefined && !isTyping);
-  const verb = (hasKeys || key.length > 1) && !isNative ? verbOf(key, place) : undefined;
+  const verb = (hasShortcuts || key.length > 1) && !isNative ? verbOf(key, place) : undefined;
   if (verb === undefined || browsersOwn.includes(key)) return;
   if (move(page, verb, row) || perform(page, verb, subjectOf(row) ?? place)) event.preventDefault();
 }
@@ -44,14 +44,14 @@ function nameOf(event: KeyboardEvent): string | undefined {
 }
 
 function subjectOf(row: Element | undefined): Subject | undefined {
-  const waiting = row?.getAttribute("data-waiting");
+  const waiting = row?.getAttribute("data-queued");
   if (waiting) return Number(waiting);
   const address = row?.querySelector("a")?.hash;
   return address === undefined ? undefined : placeOf(address);
 }
 
 function move(page: Page, verb: Verb, row: Element | undefined): boolean {
-  const log = document.querySelector(".whole .log");
+  const log = document.querySelector(".full-height .log");
   switch (verb) {
     case "down":
     case "up":
@@ -100,11 +100,11 @@ async function toEnd(isLast: boolean): Promise<void> {
 
 /** Clears filters and the selection first, and navigates back only if there are none. */
 function back(page: Page): void {
-  const { filter, isTroubleOnly, chosen, place } = page.screen.get();
+  const { filter, isProblemsOnly, chosen, place } = page.screen.get();
   const isTyping = document.activeElement?.id === "filter";
   if (isTyping) focusView();
-  if (isTyping || filter !== "" || isTroubleOnly || chosen.length > 0) {
-    update(page, { filter: "", isTroubleOnly: false, chosen: [] });
+  if (isTyping || filter !== "" || isProblemsOnly || chosen.length > 0) {
+    update(page, { filter: "", isProblemsOnly: false, chosen: [] });
   } else if (history.state === "inner") history.back();
   else if (place.kind !== "overview") page.go({ kind: "overview" });
 }

@@ -9,7 +9,7 @@ import { type Change, FigureIndex, type Live, type Place } from "../model/index.
 
 /** A modal dialog. */
 export type Overlay =
-  | { readonly kind: "question"; readonly change: Change }
+  | { readonly kind: "confirm"; readonly change: Change }
   | { readonly kind: "command"; readonly label: string; readonly command: string }
   | { readonly kind: "details"; readonly service: string }
   | { readonly kind: "goTo" }
@@ -21,7 +21,7 @@ export type Shell = { readonly task: LiveTask; readonly container?: string };
 export type Screen = {
   readonly place: Place;
   readonly filter: string;
-  readonly isTroubleOnly: boolean;
+  readonly isProblemsOnly: boolean;
   readonly order: "name" | "cpu" | "memory";
   /** Tasks selected for logs, as `shop/web/2`. */
   readonly chosen: readonly string[];
@@ -32,13 +32,13 @@ export type Screen = {
   readonly wraps: boolean;
   readonly hasTimes: boolean;
   /** Enables single-letter shortcuts, which interfere with voice input. */
-  readonly hasKeys: boolean;
+  readonly hasShortcuts: boolean;
 };
 
 /** The state that resets on navigation. */
 export const unchosen = {
   filter: "",
-  isTroubleOnly: false,
+  isProblemsOnly: false,
   order: "name",
   chosen: [],
   overlay: undefined,

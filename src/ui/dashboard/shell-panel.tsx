@@ -36,26 +36,26 @@ export function ShellPanel({ shell }: { readonly shell: Shell }) {
           Shell in {task.namespace}/{task.name}
           {container && `, ${container}`} <span class="quiet">on {task.node}</span>
         </h2>
-        <p role="status" class={end ? "warning" : "quiet roomy"}>
+        <p role="status" class={end ? "warning" : "quiet medium"}>
           {end || "Ctrl-] releases the keyboard"}
         </p>
         <label class="toggle">
           <input type="checkbox" onChange={(event) => isSpoken.set(event.currentTarget.checked)} />
           Screen reader
         </label>
-        <button type="button" class="act size" onClick={() => setLarge(!isLarge)}>
+        <button type="button" class="button size" onClick={() => setLarge(!isLarge)}>
           {isLarge ? "Smaller" : "Larger"}
         </button>
         <button
           type="button"
-          class="act"
+          class="button"
           ref={closer}
           onClick={() => update(page, { shell: undefined })}
         >
           Close
         </button>
       </div>
-      <div class="glass" ref={holder} />
+      <div class="shell-screen" ref={holder} />
     </section>
   );
 }

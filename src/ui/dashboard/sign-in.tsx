@@ -44,7 +44,7 @@ export function SignIn({ reason, signIn }: SignInProps) {
             ref={(input) => input?.focus()}
             onInput={(event) => setToken(event.currentTarget.value)}
           />
-          <button type="submit" class="act main">
+          <button type="submit" class="button main">
             Sign in
           </button>
           <p class="quiet">The token is not stored. To create one, run on a cluster node:</p>

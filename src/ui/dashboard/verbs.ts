@@ -108,14 +108,14 @@ export function toggled(all: readonly string[], one: string): readonly string[] 
 }
 
 function screenAfter(page: Page, verb: Verb, subject: Subject): Partial<Screen> | undefined {
-  const { isTroubleOnly, wraps, hasTimes, chosen } = page.screen.get();
+  const { isProblemsOnly, wraps, hasTimes, chosen } = page.screen.get();
   const ofService = typeof subject !== "number" && "service" in subject ? subject : undefined;
   const task = shellTask(page, subject);
   const change = changesOf(page, subject).find(({ kind }) => changeKinds[kind].verb === verb);
   const after: Partial<Record<Verb, Partial<Screen> | undefined>> = {
     goTo: { overlay: { kind: "goTo" } },
     help: { overlay: { kind: "keys" } },
-    trouble: { isTroubleOnly: !isTroubleOnly },
+    problems: { isProblemsOnly: !isProblemsOnly },
     byCpu: { order: "cpu" },
     byMemory: { order: "memory" },
     byName: { order: "name" },
@@ -126,5 +126,5 @@ function screenAfter(page: Page, verb: Verb, subject: Subject): Partial<Screen> 
     mark: ofService?.kind === "task" ? { chosen: toggled(chosen, logsOf(ofService)) } : undefined,
   };
   if (change === undefined) return after[verb];
-  return { overlay: { kind: "question", change: asRemedied(change, page.live.mirror) } };
+  return { overlay: { kind: "confirm", change: asRemedied(change, page.live.mirror) } };
 }

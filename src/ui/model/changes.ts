@@ -19,7 +19,7 @@ export type Change =
       readonly service: string;
     }
   | { readonly kind: "drain" | "resume_node" | "remove_node"; readonly node: string }
-  | { readonly kind: "cancel_waiting" | "apply_waiting"; readonly number: number };
+  | { readonly kind: "cancel_queued" | "apply_queued"; readonly number: number };
 
 export const mostReplicas = 10_000;
 
@@ -32,13 +32,13 @@ export const changeKinds: Readonly<
   restart: { label: "Restart", verb: "restart" },
   stop: { label: "Stop", verb: "stop" },
   start: { label: "Start", verb: "stop" },
-  resume_rollout: { label: "Resume", verb: "goOn" },
+  resume_rollout: { label: "Resume", verb: "resume" },
   remove: { label: "Remove", verb: "remove" },
   drain: { label: "Drain", verb: "restart" },
   resume_node: { label: "Resume", verb: "undo" },
   remove_node: { label: "Remove", verb: "remove" },
-  cancel_waiting: { label: "Discard", verb: "remove" },
-  apply_waiting: { label: "Apply", verb: "goOn" },
+  cancel_queued: { label: "Discard", verb: "remove" },
+  apply_queued: { label: "Apply", verb: "resume" },
 };
 
 /** Checks only the role, since a user sees only the namespaces of their token. */
@@ -77,8 +77,8 @@ export function changesOfMachine({ name: node, eligibility }: LiveNode): readonl
 }
 
 export function changesOfWaiting({ number, state }: LiveIntent): readonly Change[] {
-  const cancel: Change = { kind: "cancel_waiting", number };
-  return state === "refused" ? [{ kind: "apply_waiting", number }, cancel] : [cancel];
+  const cancel: Change = { kind: "cancel_queued", number };
+  return state === "refused" ? [{ kind: "apply_queued", number }, cancel] : [cancel];
 }
 
 /** Maps an alert action to a change or a route. With neither, the UI shows its command. */

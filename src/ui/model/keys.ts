@@ -6,7 +6,7 @@ type Binding = {
   /** The first is displayed. Characters are literal, and other keys are named, as `ctrl-d`. */
   readonly keys: readonly string[];
   readonly label: string;
-  readonly group: "move" | "look" | "views" | "logs" | "change";
+  readonly group: "move" | "inspect" | "views" | "logs" | "change";
   /** Set for keys that navigate. */
   readonly place?: Place;
 };
@@ -22,24 +22,24 @@ const table = {
   back: { keys: ["esc"], label: "back", group: "move" },
   goTo: { keys: [":"], label: "go to", group: "move" },
   filter: { keys: ["/"], label: "filter", group: "move" },
-  trouble: { keys: ["ctrl-z"], label: "problems only", group: "move" },
+  problems: { keys: ["ctrl-z"], label: "problems only", group: "move" },
   help: { keys: ["?"], label: "keys", group: "move" },
 
-  why: { keys: ["w"], label: "why", group: "look" },
-  logs: { keys: ["l", "L"], label: "logs", group: "look" },
-  shell: { keys: ["s", "S"], label: "shell", group: "look" },
-  details: { keys: ["d"], label: "details", group: "look" },
-  events: { keys: ["e"], label: "events", group: "look" },
-  history: { keys: ["h"], label: "history", group: "look" },
-  mark: { keys: ["space"], label: "select for logs", group: "look" },
-  byCpu: { keys: ["C"], label: "sort by CPU", group: "look" },
-  byMemory: { keys: ["M"], label: "sort by memory", group: "look" },
-  byName: { keys: ["N"], label: "sort by name", group: "look" },
+  why: { keys: ["w"], label: "why", group: "inspect" },
+  logs: { keys: ["l", "L"], label: "logs", group: "inspect" },
+  shell: { keys: ["s", "S"], label: "shell", group: "inspect" },
+  details: { keys: ["d"], label: "details", group: "inspect" },
+  events: { keys: ["e"], label: "events", group: "inspect" },
+  history: { keys: ["h"], label: "history", group: "inspect" },
+  mark: { keys: ["space"], label: "select for logs", group: "inspect" },
+  byCpu: { keys: ["C"], label: "sort by CPU", group: "inspect" },
+  byMemory: { keys: ["M"], label: "sort by memory", group: "inspect" },
+  byName: { keys: ["N"], label: "sort by name", group: "inspect" },
 
   overview: { keys: ["1"], label: "overview", group: "views", place: { kind: "overview" } },
   services: { keys: ["2"], label: "services", group: "views", place: { kind: "services" } },
   tasks: { keys: ["3"], label: "tasks", group: "views", place: { kind: "tasks" } },
-  machines: { keys: ["4"], label: "nodes", group: "views", place: { kind: "machines" } },
+  nodes: { keys: ["4"], label: "nodes", group: "views", place: { kind: "machines" } },
   allEvents: { keys: ["5"], label: "events", group: "views", place: { kind: "events" } },
   allLogs: { keys: ["6"], label: "logs", group: "views", place: { kind: "logs", objects: [] } },
 
@@ -49,7 +49,7 @@ const table = {
   scale: { keys: ["="], label: "scale", group: "change" },
   restart: { keys: ["r"], label: "restart; drain a node", group: "change" },
   undo: { keys: ["u"], label: "roll back; resume a node", group: "change" },
-  goOn: { keys: ["c"], label: "resume a rollout", group: "change" },
+  resume: { keys: ["c"], label: "resume a rollout", group: "change" },
   stop: { keys: ["x"], label: "stop or start", group: "change" },
   remove: { keys: ["ctrl-d"], label: "remove", group: "change" },
 } as const satisfies Readonly<Record<string, Binding>>;

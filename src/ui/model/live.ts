@@ -17,7 +17,7 @@ export type Link =
   | { readonly kind: "connecting" }
   | { readonly kind: "live" }
   | {
-      readonly kind: "cut_off";
+      readonly kind: "disconnected";
       /** The time of the last document, if any. */
       readonly asOfMs: number | undefined;
       readonly reason: string;
@@ -26,7 +26,7 @@ export type Link =
     };
 
 /** The overall state, which a UI shows before any data. */
-export type Condition = "connecting" | "cut_off" | "no_quorum" | "empty" | "live";
+export type Condition = "connecting" | "disconnected" | "no_quorum" | "empty" | "live";
 
 /** Heartbeats come every ten seconds. The margin allows for a slow link. */
 export const silenceMs = 25_000;
@@ -65,7 +65,7 @@ export class Live {
       () => this.#listen(signal),
       (error) => {
         const [reason, code] = [messageOf(error), codeOf(error)];
-        this.link = { kind: "cut_off", asOfMs: this.#heardMs, reason, code };
+        this.link = { kind: "disconnected", asOfMs: this.#heardMs, reason, code };
         this.#changes.set(this.#changes.get() + 1);
       },
       { clock: this.#clock, signal },

@@ -74,6 +74,8 @@ export function crumbsOf(place: Place): readonly string[] {
       return ["services", place.service];
     case "task":
       return ["services", place.service, place.name];
+    case "machines":
+      return ["nodes"];
     case "machine":
       return ["nodes", place.name];
     case "events":

@@ -256,7 +256,7 @@ function aboutWaiting(
   const { change, message } =
     mirror.intents.all.find((each) => each.number === number) ?? gone(`queued change ${number}`);
   const params = { number };
-  if (kind === "cancel_waiting") {
+  if (kind === "cancel_queued") {
     return {
       title: `Discard "${change}"?`,
       effect: [plain("It will not be applied.")],

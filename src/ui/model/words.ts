@@ -19,7 +19,7 @@ export type Phrase = { readonly text: string; readonly tone: Tone };
  */
 export function titleOf({ condition, mirror, link }: Live, figures?: FigureIndex): Phrase {
   if (condition === "connecting") return { text: "Connecting", tone: "quiet" };
-  if (link.kind === "cut_off") {
+  if (link.kind === "disconnected") {
     return { text: link.asOfMs === undefined ? "No response" : "Disconnected", tone: "warning" };
   }
   const { length, 0: worst } = mirror.attention.all;
@@ -38,7 +38,7 @@ export function titleOf({ condition, mirror, link }: Live, figures?: FigureIndex
 export function linkText(live: Live): Phrase {
   const { link, mirror, condition } = live;
   if (link.kind === "connecting") return { text: "connecting", tone: "quiet" };
-  if (link.kind === "cut_off") {
+  if (link.kind === "disconnected") {
     const asOf = link.asOfMs === undefined ? "" : `as of ${clockText(link.asOfMs, live.now())}, `;
     return { text: `${asOf}reconnecting`, tone: "warning" };
   }
@@ -94,12 +94,12 @@ export function namesText(names: Iterable<string>): string {
 
 /** The status marks of tasks, with their legend text. */
 export const marks = {
-  runs: { text: "running", tone: "good" },
+  running: { text: "running", tone: "good" },
   older: { text: "older revision", tone: "good" },
-  starts: { text: "starting", tone: "good" },
-  fails: { text: "failing or unreachable", tone: "broken" },
-  unplaced: { text: "pending", tone: "broken" },
-  rests: { text: "idle or finished", tone: "quiet" },
+  starting: { text: "starting", tone: "good" },
+  failed: { text: "failing or unreachable", tone: "broken" },
+  pending: { text: "pending", tone: "broken" },
+  idle: { text: "idle or finished", tone: "quiet" },
 } as const satisfies Readonly<Record<string, Phrase>>;
 
 export type Mark = keyof typeof marks;
@@ -107,8 +107,8 @@ export type TaskState = Phrase & { readonly mark: Mark };
 
 export function taskState(task: LiveTask, service: LiveService | undefined): TaskState {
   const { status, health, desired } = task;
-  const fails = (text: string): TaskState => ({ mark: "fails", text, tone: "broken" });
-  const rests = (text: string): TaskState => ({ mark: "rests", text, tone: "quiet" });
+  const fails = (text: string): TaskState => ({ mark: "failed", text, tone: "broken" });
+  const rests = (text: string): TaskState => ({ mark: "idle", text, tone: "quiet" });
   if (status === "completed") return rests(task.run === null ? "completed" : "succeeded");
   if (isGivenUp(task)) return rests("lost");
   if (task.hasStopped) return rests("stopped");
@@ -119,20 +119,20 @@ export function taskState(task: LiveTask, service: LiveService | undefined): Tas
   if (health === "unhealthy") return fails(health);
   if (status !== "running" && task.restarts > 0) return fails("restarting");
   if (status !== "running" || health === "starting") {
-    return { mark: "starts", text: status === "running" ? "starting" : status, tone: "plain" };
+    return { mark: "starting", text: status === "running" ? "starting" : status, tone: "plain" };
   }
   if (task.isStandby) return rests("standby");
   // After a rollback, tasks with an earlier revision number can be up to date.
   const isOlder =
     service !== undefined && task.revision < service.revision && service.updated < service.running;
-  return { mark: isOlder ? "older" : "runs", text: "running", tone: "plain" };
+  return { mark: isOlder ? "older" : "running", text: "running", tone: "plain" };
 }
 
 /** Also considers alerts: a starting task with a `not_listening` alert is shown as failing. */
 export function shownState(task: LiveTask, mirror: Mirror): TaskState {
   const state = taskState(task, mirror.services.get(serviceOf(task)));
-  if (state.mark !== "starts" || !isNotListening(task, mirror)) return state;
-  return { mark: "fails", text: "not listening", tone: "broken" };
+  if (state.mark !== "starting" || !isNotListening(task, mirror)) return state;
+  return { mark: "failed", text: "not listening", tone: "broken" };
 }
 
 /** Beyond this, tasks are shown as a bar with counts. */
@@ -147,15 +147,15 @@ export function marksOf(service: LiveService, mirror: Mirror): readonly Mark[] {
       const isPast = run !== null && (status === "completed" || status === "failed");
       return desired === "running" && !isPast;
     })
-    .map((task) => (looping.has(task) ? "fails" : shownState(task, mirror).mark));
-  const all = [...shown, ...Array<Mark>(service.unplaced).fill("unplaced")];
-  return all.length === 0 ? ["rests"] : all;
+    .map((task) => (looping.has(task) ? "failed" : shownState(task, mirror).mark));
+  const all = [...shown, ...Array<Mark>(service.unplaced).fill("pending")];
+  return all.length === 0 ? ["idle"] : all;
 }
 
 /** Counts the running tasks that are not in a crash loop. */
 function steadyOf(service: LiveService, mirror: Mirror): number {
   const brief = loopingTasks(service, mirror).filter(
-    (task) => taskState(task, undefined).mark === "runs",
+    (task) => taskState(task, undefined).mark === "running",
   );
   return Math.max(0, service.running - brief.length);
 }
@@ -179,7 +179,7 @@ export function serviceState(
 
 /** No task is running, and at least one is failing. */
 function isDown(service: LiveService, mirror: Mirror): boolean {
-  return service.running === 0 && marksOf(service, mirror).includes("fails");
+  return service.running === 0 && marksOf(service, mirror).includes("failed");
 }
 
 /** Short labels by alert reason. A newer daemon may send other reasons. */
@@ -268,7 +268,7 @@ export function isServiceTroubled(
 
 export function isTaskTroubled(task: LiveTask): boolean {
   const { mark } = taskState(task, undefined);
-  return mark === "fails" || mark === "starts";
+  return mark === "failed" || mark === "starting";
 }
 
 /** Sorts tasks with problems first, and stopping tasks last. */

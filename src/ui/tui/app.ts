@@ -99,7 +99,7 @@ export class App {
         body = bodyOf(sheet, here, this.#window);
       }
     }
-    const isOld = live.link.kind === "cut_off" && live.link.asOfMs !== undefined;
+    const isOld = live.link.kind === "disconnected" && live.link.asOfMs !== undefined;
     const isReadOnly = this.#rights.isReadOnly || this.role === "viewer";
     return [
       titleLine(live, { namespace, isReadOnly, figures: here.feeds.knownFigures }, width),
@@ -135,7 +135,7 @@ export class App {
     const notice = clock.monotonic() < (this.#notice?.untilMs ?? 0) && this.#notice?.phrase;
     if (notice) return flowed([], span(typedHere(notice.text), notice.tone), width);
     const { link } = live;
-    const isBroken = link.kind === "cut_off" && link.asOfMs !== undefined;
+    const isBroken = link.kind === "disconnected" && link.asOfMs !== undefined;
     return isBroken ? flowed([], span(typedHere(link.reason), "warning"), width) : [];
   }
 

@@ -54,12 +54,12 @@ export function titleLine(
 
 /** Shows the breadcrumbs, the active filters and, if they fit, the view shortcuts. */
 export function placeLine(visit: Visit, count: Sheet["count"], width: number): Line {
-  const { stop, filter, isTroubleOnly, order, chosen } = visit;
+  const { stop, filter, isProblemsOnly, order, chosen } = visit;
   const crumbs = crumbsAt(stop);
   const states = [
     count && count.shown < count.all && quiet(`${count.shown} of ${count.all}`),
     filter !== "" && span(`/${filter}`, "warning"),
-    isTroubleOnly && span("problems only", "warning"),
+    isProblemsOnly && span("problems only", "warning"),
     order !== "byName" && quiet(order === "byCpu" ? "by CPU" : "by memory"),
     chosen.size > 0 && span(`${chosen.size} marked`),
     stop.kind === "logs" && (visit.pane.isFollowing ? quiet("following") : span("paused", "warning")),

@@ -5,12 +5,12 @@ import { type Line, quiet, type Span, span } from "./line.ts";
 
 /** Each state has its own shape, so that none depends on colour. */
 const shapes: Readonly<Record<Mark, string>> = {
-  runs: "■",
+  running: "■",
   older: "□",
-  starts: "◧",
-  fails: "✗",
-  unplaced: "◌",
-  rests: "·",
+  starting: "◧",
+  failed: "✗",
+  pending: "◌",
+  idle: "·",
 };
 
 const heights = "▁▂▃▄▅▆▇█";

@@ -6,7 +6,7 @@ export type Input =
   /** Only prompts accept it, so that an accidental paste cannot trigger commands. */
   | { readonly kind: "paste"; readonly text: string }
   /** The terminal has processed all output up to a status request. */
-  | { readonly kind: "receipt" };
+  | { readonly kind: "ack" };
 
 const named: Readonly<Record<string, string>> = {
   "\r": "enter",
@@ -75,7 +75,7 @@ export class KeyReader {
   #sequence(sequence: string): Input | undefined {
     if (this.#rest.startsWith(pasteStart)) this.#pasted = "";
     this.#rest = this.#rest.slice(1 + sequence.length);
-    if (sequence === "[0n") return { kind: "receipt" };
+    if (sequence === "[0n") return { kind: "ack" };
     const key = sequences[sequence.slice(1)];
     return key === undefined ? undefined : { kind: "key", key };
   }
@@ -95,7 +95,7 @@ const longestText = 200;
 
 /** Applies an input to a prompt's text, with the usual shell keys for erasing. */
 export function edited(text: string, input: Input): string {
-  if (input.kind === "receipt") return text;
+  if (input.kind === "ack") return text;
   if (input.kind === "paste") {
     return (text + input.text.replace(/\s+/g, " ").trim()).slice(0, longestText).toWellFormed();
   }

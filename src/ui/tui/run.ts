@@ -64,7 +64,7 @@ export async function runView(options: ViewOptions): Promise<void> {
   display.listen({
     onLost: redraw,
     onInput: (input) => {
-      if (input.kind === "receipt") return isBehind ? hurry() : undefined;
+      if (input.kind === "ack") return isBehind ? hurry() : undefined;
       if (input.kind === "key" && input.key === "ctrl-l") return redraw();
       if (wanted === undefined) app.press(input);
       hurry();

@@ -16,7 +16,7 @@ export class Visit {
   /** The objects marked for logs. */
   readonly chosen: Set<string> = new Set();
   filter = "";
-  isTroubleOnly = false;
+  isProblemsOnly = false;
   order: "byName" | "byCpu" | "byMemory" = "byName";
   readonly #widths = new Map<string, Map<string, number>>();
 
@@ -36,7 +36,7 @@ export class Visit {
   /** Handles the sort and "problems only" actions. Returns false for others. */
   arrange(verb: Verb): boolean {
     const hasFigures = this.stop.kind !== "events" && this.stop.kind !== "namespaces";
-    if (verb === "trouble") this.isTroubleOnly = !this.isTroubleOnly;
+    if (verb === "problems") this.isProblemsOnly = !this.isProblemsOnly;
     else if (hasFigures && (verb === "byCpu" || verb === "byMemory" || verb === "byName")) {
       this.order = verb;
     } else return false;
@@ -61,7 +61,7 @@ export class Visit {
     textOf: (item: T) => string,
     isTroubled: (item: T) => boolean = () => true,
   ): readonly T[] {
-    const troubled = this.isTroubleOnly ? items.filter(isTroubled) : items;
+    const troubled = this.isProblemsOnly ? items.filter(isTroubled) : items;
     const isSought = filterOf(this.filter);
     return this.filter === "" ? troubled : troubled.filter((item) => isSought(textOf(item)));
   }

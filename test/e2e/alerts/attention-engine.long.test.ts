@@ -52,7 +52,7 @@ t.test("alerts with a container engine", { skip, timeout: 900_000 }, async (t) =
     const item = await scene.tells(t, {
       object: "service/frozen/web",
       reason: "task_paused",
-      cause: /^Its task was paused by somebody on n1, and gets no requests\.$/,
+      cause: /^Its task was paused externally on n1, and gets no requests\.$/,
     });
     await scene.act(item, /Unpause on n1/);
     await scene.isOver(t, item);
@@ -66,7 +66,7 @@ t.test("alerts with a container engine", { skip, timeout: 900_000 }, async (t) =
     const item = await scene.tells(t, {
       object: "service/hungry/web",
       reason: "out_of_memory",
-      cause: /^Its task keeps being killed for using more memory than the limit of 16 MiB\.$/,
+      cause: /^Its task keeps being killed for exceeding the memory limit of 16 MiB\.$/,
       remedy: /^Raise deploy\.resources\.limits\.memory/,
     });
     await scene.up("hungry", { web: limited("128M") });
@@ -83,7 +83,7 @@ t.test("alerts with a container engine", { skip, timeout: 900_000 }, async (t) =
     const item = await scene.tells(t, {
       object: "service/taken/web",
       reason: "start_failed",
-      cause: new RegExp(`^Its task cannot start: the port ${port} of n1 is taken\\.$`),
+      cause: new RegExp(`^Its task cannot start: port ${port} is in use on n1\\.$`),
       remedy: /^Free it/,
     });
     other.close();
@@ -118,7 +118,7 @@ t.test("alerts with a container engine", { skip, timeout: 900_000 }, async (t) =
       object: "service/private/web",
       reason: "image_unavailable",
       cause: /^Its task cannot start: the image \S+\/web:1 cannot be pulled: .*credentials/,
-      remedy: /give the cluster a login/,
+      remedy: /add credentials/,
     });
     const command = item.actions.find(({ label }) => label === "Log in")?.command;
     // On a terminal, the command would prompt for these.
@@ -135,9 +135,9 @@ t.test("alerts with a container engine", { skip, timeout: 900_000 }, async (t) =
       object: "node/n1",
       reason: "node_warning",
       severity: "warning",
-      cause: /^The last export of the volume saved_data has failed; there is no directory /,
+      cause: /^The last export of the volume saved_data has failed; the directory \S+ does not exist/,
     });
-    await scene.examine(t, item, /^problem: n1: the last export .* There is no directory /m);
+    await scene.examine(t, item, /^problem: n1: the last export .* The directory \S+ does not exist/m);
     mkdirSync(exports);
     await scene.isOver(t, item);
     await scene.clear();
@@ -150,15 +150,15 @@ t.test("alerts with a container engine", { skip, timeout: 900_000 }, async (t) =
     const item = await scene.tells(t, {
       object: "node/n1",
       reason: "engine_silent",
-      cause: /^The container engine of n1 does not answer: nothing new is placed there/,
-      remedy: /^Start the engine on n1/,
+      cause: /^The container engine on n1 is not responding: no new tasks are scheduled there/,
+      remedy: /^Restart the container engine on n1/,
     });
     t.match(
       scene.shown.find(({ id }) => id === item.id),
-      { severity: "warning", cause: /if that lasts/, since: item.since },
+      { severity: "warning", cause: /if this continues/, since: item.since },
       "a warning comes before failover",
     );
-    await scene.examine(t, item, /^problem: The container engine of n1 does not answer/m);
+    await scene.examine(t, item, /^problem: The container engine on n1 is not responding/m);
     engine.mend();
     await scene.isOver(t, item);
   });

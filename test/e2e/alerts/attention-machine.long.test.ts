@@ -62,14 +62,14 @@ t.test("alerts on an installed host", { skip, timeout: 1_500_000 }, async (t) =>
   await t.test("a disk filled by images raises disk_full", async (t) => {
     await machine.must(fill);
     const item = await toldOf(machine, "disk_full");
-    t.match(item?.cause, /^The disk of a is 9\d % full/);
+    t.match(item?.cause, /^The disk of a is 9\d% full/);
     await mend(t, machine, item);
   });
 
   await t.test("stopping Docker raises engine_silent", async (t) => {
     await machine.must("systemctl stop docker.socket docker");
     const item = await toldOf(machine, "engine_silent");
-    t.match(item?.cause, /^The container engine of a does not answer/);
+    t.match(item?.cause, /^The container engine on a is not responding/);
     await mend(t, machine, item);
   });
 });
@@ -115,7 +115,7 @@ t.test("faults that heal automatically or are reported immediately", { skip, tim
     await a.must(`mkdir odd; cat >odd/compose.yaml <<'END'\n${copied}\nEND`);
     t.match(await a.shell("cd odd; skein up"), {
       status: 2,
-      stderr: /Markdown .* remove the line/s,
+      stderr: /Markdown .* remove the opening and closing fence/s,
     });
     await a.must("sed -i '1d;$d' odd/compose.yaml");
     t.match(await a.shell("cd odd; skein up"), { status: 2, stderr: /:3:\d+: .*no-break space/ });
@@ -162,7 +162,7 @@ t.test("faults that heal automatically or are reported immediately", { skip, tim
     await b.must(`mount --bind -o ro /var/lib/skein /var/lib/skein
       systemctl kill --kill-whom=main -s KILL skein`);
     const item = await toldOf(a, "node_lost");
-    t.match(item?.cause, /^The daemon of b has ended/);
+    t.match(item?.cause, /^The daemon on b has exited/);
     // By default, systemd gives up after five starts.
     await b.eventually("[ $(systemctl show --value -p NRestarts skein) -gt 6 ]");
     await b.must("umount -l /var/lib/skein");

@@ -90,7 +90,7 @@ t.test("alerts on three nodes", { timeout: 1_500_000 }, async (t) => {
       reason: "drain_blocked",
       severity: "warning",
       cause:
-        /^n2 does not empty, as 1 task of tied\/db has no other place: only n2 could take it\.$/,
+        /^The drain of n2 is blocked, because 1 task of tied\/db cannot be rescheduled: only n2 could run it\.$/,
     });
     await scene.act(item, /Resume/);
     await scene.isOver(t, item);
@@ -108,8 +108,8 @@ t.test("alerts on three nodes", { timeout: 1_500_000 }, async (t) => {
     const item = await scene.tells(t, {
       object: "node/n3",
       reason: "proxy_down",
-      cause: /^The proxy of n3 does not start, and its ports are closed; .*proxy\.log: it is a dir/,
-      remedy: /^Mend that on n3/,
+      cause: /^The proxy of n3 does not start, so its ports are closed; .*proxy\.log: it is a dir/,
+      remedy: /^Fix the cause on n3/,
     });
     rmSync(log, { recursive: true });
     await scene.isOver(t, item);
@@ -123,9 +123,9 @@ t.test("alerts on three nodes", { timeout: 1_500_000 }, async (t) => {
     const item = {
       object: "node/n3",
       reason: "proxy_down",
-      cause: /^The proxy of n3 hangs, and no port of it answers\.$/,
+      cause: /^The proxy of n3 hangs, and none of its ports respond\.$/,
     };
-    const remedy = { label: "Mend on n3", command: `sudo kill -9 ${pid}` };
+    const remedy = { label: "Fix on n3", command: `sudo kill -9 ${pid}` };
     t.match((await scene.tells(t, item)).actions[0], remedy);
     await n3.stop("SIGTERM");
     await n3.start(undefined);
@@ -143,7 +143,7 @@ t.test("alerts on three nodes", { timeout: 1_500_000 }, async (t) => {
     const item = await scene.tells(t, {
       object: "node/n3",
       reason: "node_lost",
-      cause: /n3 (?:has ended|does not answer)/,
+      cause: /n3 (?:has exited|is unreachable)/,
       askedOn: n2,
       hasOwnTime: true,
     });
@@ -151,7 +151,7 @@ t.test("alerts on three nodes", { timeout: 1_500_000 }, async (t) => {
     const missing = await scene.tells(t, {
       object: "service/alone/db",
       reason: "no_place",
-      cause: /^Its task has no place: only n3, which does not answer, could take it\.$/,
+      cause: /^Its task is pending: only n3, which is unreachable, could run it\.$/,
       remedy: /^Bring back n3/,
       askedOn: n2,
     });
@@ -167,7 +167,7 @@ t.test("alerts on three nodes", { timeout: 1_500_000 }, async (t) => {
     const item = await scene.tells(t, {
       object: "cluster",
       reason: "no_quorum",
-      cause: /^There is no quorum, as n2 and n3 do not answer and only 1 of 3 voters is left/,
+      cause: /^There is no quorum, because n2 and n3 are unreachable and only 1 of 3 voters is left/,
       remedy: /^Bring back n2 and n3/,
       askedOn: n1,
     });
@@ -193,10 +193,10 @@ t.test("alerts on three nodes", { timeout: 1_500_000 }, async (t) => {
       object: "node/n1",
       reason: "change_refused",
       severity: "warning",
-      cause: /^"scale alone\/db=5", queued on n1, was not made: /,
+      cause: /^"scale alone\/db=5", queued on n1, was rejected: /,
       askedOn: n1,
     });
-    await scene.act(item, /Drop it/);
+    await scene.act(item, /Discard/);
     await scene.isOver(t, item);
   });
 
@@ -212,8 +212,8 @@ t.test("alerts on three nodes", { timeout: 1_500_000 }, async (t) => {
       remedy: /^Stop that process/,
       askedOn: n2,
     });
-    await scene.examine(t, item, /^problem: n4 does not answer on a port/m);
-    t.match(item.actions[0], { label: "Find it on n4", command: "sudo ss -tulnp sport = :8080" });
+    await scene.examine(t, item, /^problem: n4 cannot serve a port/m);
+    t.match(item.actions[0], { label: "Find process on n4", command: "sudo ss -tulnp sport = :8080" });
     t.match(await scene.type("ss -tulnp sport = :8080"), `pid=${process.pid},`);
     other.close();
     await scene.isOver(t, item);
@@ -226,7 +226,7 @@ t.test("alerts on three nodes", { timeout: 1_500_000 }, async (t) => {
       object: "cluster",
       reason: "issuer_differs",
       severity: "warning",
-      cause: /^The cluster's issuer is local, not that of n4\.$/,
+      cause: /^The cluster's issuer is local, but a different one is configured on n4\.$/,
       remedy: /the same --issuer/,
       askedOn: n2,
       hasOwnTime: true,
@@ -296,7 +296,7 @@ t.test("alerts on three nodes", { timeout: 1_500_000 }, async (t) => {
     const item = await scene.tells(t, {
       object: "cluster",
       reason: "no_quorum",
-      cause: /^There is no quorum, as n2 and n3 do not answer/,
+      cause: /^There is no quorum, because n2 and n3 are unreachable/,
       remedy: /recover the cluster/,
       askedOn: n1,
     });
@@ -323,8 +323,8 @@ t.test("a full disk raises disk_full", { ...noMount, timeout: 300_000 }, async (
     object: "node/n1",
     reason: "disk_full",
     severity: "warning",
-    cause: /^The disk of n1 is 9\d % full/,
-    remedy: /^Free space on n1/,
+    cause: /^The disk of n1 is 9\d% full/,
+    remedy: /^Free disk space on n1/,
   });
   rmSync(join(disk, "filler"));
   await scene.isOver(t, item);

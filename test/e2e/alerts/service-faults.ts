@@ -30,7 +30,7 @@ export const serviceFaults: readonly Fault[] = [
       const item = await scene.tells(t, {
         object: "service/big/web",
         reason: "no_place",
-        cause: /^All 3 tasks have no place: each reserves 1000 CPUs, and the largest machine/,
+        cause: /^All 3 tasks are pending: each reserves 1000 CPUs, and the largest node/,
         remedy: /^Reserve less/,
       });
       t.equal(item.tasks, 3);
@@ -47,7 +47,7 @@ export const serviceFaults: readonly Fault[] = [
       const item = await scene.tells(t, {
         object: "service/many/web",
         reason: "no_place",
-        cause: /^2 of 5 tasks have no place: .* max_replicas_per_node/,
+        cause: /^2 of 5 tasks are pending: .* max_replicas_per_node/,
       });
       await scene.act(item, /^Scale to 3$/);
       await scene.isOver(t, item);
@@ -61,7 +61,7 @@ export const serviceFaults: readonly Fault[] = [
       const item = await scene.tells(t, {
         object: "service/label/db",
         reason: "no_place",
-        cause: /no machine meets the constraint node\.labels\.disk == ssd\.$/,
+        cause: /no node meets the constraint node\.labels\.disk == ssd\.$/,
         remedy: /the label disk=ssd/,
       });
       await scene.act(item, /^Label n\d$/);
@@ -76,7 +76,7 @@ export const serviceFaults: readonly Fault[] = [
       const item = await scene.tells(t, {
         object: "service/arch/web",
         reason: "no_place",
-        cause: /no machine meets the constraint node\.platform\.arch == s390x/,
+        cause: /no node meets the constraint node\.platform\.arch == s390x/,
         remedy: /^Change the constraints/,
       });
       await scene.up("arch", { web: on(`arch == ${machine()}`) });
@@ -92,7 +92,7 @@ export const serviceFaults: readonly Fault[] = [
       const item = await scene.tells(t, {
         object: "service/dies/web",
         reason: "crash_loop",
-        cause: /^Both tasks keep ending with exit code 3, after printing "no database"\.$/,
+        cause: /^Both tasks keep exiting with code 3, after printing "no database"\.$/,
       });
       await scene.up("dies", { web: deploying(deploy) });
       await scene.isOver(t, item);
@@ -105,8 +105,8 @@ export const serviceFaults: readonly Fault[] = [
       const item = await scene.tells(t, {
         object: "service/once/setup",
         reason: "crash_loop",
-        cause: /^Its task keeps ending with exit code 0\.$/,
-        remedy: /write restart: "no"/,
+        cause: /^Its task keeps exiting with code 0\.$/,
+        remedy: /set restart: "no"/,
       });
       await scene.up("once", { setup: program("true", { restart: "no" }) });
       await scene.isOver(t, item);
@@ -121,7 +121,7 @@ export const serviceFaults: readonly Fault[] = [
       const item = await scene.tells(t, {
         object: "service/failed/web",
         reason: "task_failed",
-        cause: /^Its task ended with exit code 4\.$/,
+        cause: /^Its task exited with code 4\.$/,
       });
       writeFileSync(flag, "");
       await scene.act(item, /Restart/);
@@ -135,7 +135,7 @@ export const serviceFaults: readonly Fault[] = [
       const item = await scene.tells(t, {
         object: "service/typo/web",
         reason: "image_unavailable",
-        cause: /^Its task cannot start on \S+: .*\/bin\/shh is neither a folder nor a program/,
+        cause: /^Its task cannot start on \S+: .*\/bin\/shh is neither a directory nor an executable/,
       });
       await scene.up("typo", { web: program(rests) });
       await scene.isOver(t, item);
@@ -203,7 +203,7 @@ export const serviceFaults: readonly Fault[] = [
         reason: "update_failed",
         severity: "warning",
         cause: /^The update to revision 2 is paused: (?:its|a) new task .* "bad flag"\.$/,
-        remedy: /^2 older tasks serve meanwhile/,
+        remedy: /^2 old tasks are still serving/,
       });
       await scene.act(item, /Roll back/);
       await scene.isOver(t, item);
@@ -219,9 +219,9 @@ export const serviceFaults: readonly Fault[] = [
         object: "service/back/web",
         reason: "update_rolled_back",
         severity: "warning",
-        cause: /^The update to revision 2 was rolled back: a new task ended .* "bad flag"\.$/,
+        cause: /^The update to revision 2 was rolled back: a new task exited .* "bad flag"\.$/,
       });
-      await scene.act(item, /What changed/);
+      await scene.act(item, /Show changes/);
       await scene.up("back", { web: program(rests, updating("rollback")) });
       await scene.isOver(t, item);
     },
@@ -242,16 +242,16 @@ export const serviceFaults: readonly Fault[] = [
       const told = { object: "service/twice/web", reason: "update_failed" };
       await scene.tells(t, {
         ...told,
-        cause: /^The update to revision 2 failed, and so did the roll-back to revision 1: its new/,
-        remedy: /^What ran before fails too/,
+        cause: /^The update to revision 2 failed, and so did the rollback to revision 1: its new/,
+        remedy: /^The previous revision fails too/,
       });
       rmSync(flag);
       const item = await scene.tells(t, {
         ...told,
         severity: "warning",
-        cause: /so did the roll-back to revision 1: a new task ended .* "no database"\.$/,
+        cause: /so did the rollback to revision 1: a new task exited .* "no database"\.$/,
       });
-      await scene.act(item, /Finish the roll-back/);
+      await scene.act(item, /Finish rollback/);
       await scene.isOver(t, item);
     },
   },
@@ -266,10 +266,10 @@ export const serviceFaults: readonly Fault[] = [
         object: "service/held/web",
         reason: "update_waits",
         severity: "warning",
-        cause: /^The restart was paused by hand\.$/,
+        cause: /^The restart was paused manually\.$/,
       });
       await scene.up("held", { web: deploying({ ...deploy, update_config: { monitor: "1s" } }) });
-      await scene.act(item, /Go on/);
+      await scene.act(item, /Resume/);
       await scene.isOver(t, item);
     },
   },
@@ -311,12 +311,12 @@ export const serviceFaults: readonly Fault[] = [
       const item = await scene.tells(t, {
         object: "service/job/migrate",
         reason: "job_failed",
-        cause: /^Run 1 of the job has failed: .* exit code 7, after printing "locked"\.$/,
+        cause: /^Run 1 of the job failed: .* exited with code 7, after printing "locked"\.$/,
       });
       const waiting = await scene.tells(t, {
         object: "service/job/web",
         reason: "dependency",
-        cause: /^It waits for migrate to complete/,
+        cause: /^It is waiting for migrate to complete/,
       });
       writeFileSync(flag, "");
       await scene.act(item, /Run again/);
@@ -336,7 +336,7 @@ export const serviceFaults: readonly Fault[] = [
       const item = await scene.tells(t, {
         object: "service/waits/web",
         reason: "dependency",
-        cause: /^It waits for db to run, and that is stopped\.$/,
+        cause: /^It is waiting for db to run, but that service is stopped\.$/,
       });
       await scene.act(item, /Start/);
       await scene.isOver(t, item);
@@ -363,7 +363,7 @@ export const serviceFaults: readonly Fault[] = [
       const item = await scene.tells(t, {
         object: "service/tls/web",
         reason: "certificate",
-        cause: /^own\.localhost has no certificate: .*the key is not that of the certificate/,
+        cause: /^own\.localhost has no certificate: .*the key does not match the certificate/,
         hasOwnTime: true,
       });
       await scene.act(item, /Certificates/);

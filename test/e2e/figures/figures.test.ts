@@ -83,7 +83,7 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
 
   await t.test("top fits a terminal, follows a resize, and exits cleanly on Ctrl-C", async (t) => {
     const steps = [
-      { after: "n2 .*\\n.*Ctrl-C ends", resize: [80, 4] },
+      { after: "n2 .*\\n.*Ctrl-C quits", resize: [80, 4] },
       { after: "and 1 more", keys: "\x03" },
     ];
     const driver = [join(import.meta.dirname, "../in-terminal.py"), JSON.stringify(steps)];

@@ -33,9 +33,9 @@ const web = {
 
 /** Tolerates other alerts, since the test host's disk may be slow or full. */
 async function allRun(tab: Tab): Promise<void> {
-  await tab.page.getByText("2 of 2 tasks run").waitFor();
-  await tab.page.locator(".needs li", { hasText: "shop/web" }).waitFor({ state: "detached" });
-  await tab.at((await tab.page.locator(".needs").count()) === 0 ? "All is well" : /you$|well$/);
+  await tab.page.getByText("2 of 2 tasks running").waitFor();
+  await tab.page.locator(".alerts li", { hasText: "shop/web" }).waitFor({ state: "detached" });
+  await tab.at((await tab.page.locator(".alerts").count()) === 0 ? "All healthy" : /alerts?$|healthy$/);
 }
 
 t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
@@ -69,7 +69,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
   const firstAddress = await relay.address();
   const tab = await Tab.open(browser, firstAddress);
   const { page } = tab;
-  const needs = page.getByRole("region", { name: "What needs you" });
+  const needs = page.getByRole("region", { name: "Alerts" });
   const lines = page.getByRole("log").getByRole("listitem");
   const go = async (typed: string) => {
     await tab.press(":");
@@ -79,7 +79,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
 
   await t.test("an empty cluster shows how to start, and loads in under 60 kB", { timeout }, async (t) => {
     await page.getByText("skein up", { exact: true }).waitFor();
-    await tab.at(/^(Nothing runs yet|\d things? needs? you)$/);
+    await tab.at(/^(No services yet|\d alerts?)$/);
     t.notMatch(page.url(), "ticket", "the ticket is removed from the URL");
     const files = await page.evaluate<readonly number[]>(
       `performance.getEntries().filter((it) => /\\/assets\\/|#/.test(it.name)).map((it) => it.encodedBodySize)`,
@@ -87,7 +87,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     const bytes = files.reduce((sum, size) => sum + size, 0);
     t.ok(files.length >= 2 && bytes > 30_000 && bytes < 60_000, `${bytes} bytes`);
     await using late = await Tab.open(browser, firstAddress);
-    await late.page.getByText("This address was used already").waitFor();
+    await late.page.getByText("This URL has already been used").waitFor();
   });
 
   await t.test("API requests start while the bundle is still loading", { timeout }, async (t) => {
@@ -109,7 +109,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     const skein = n1.skein.bind(n1);
     const taken = await skein("ui", "--web", "--port", port);
     t.match(taken, { status: 2, stdout: /^$/, stderr: `--port: ${port} is in use` });
-    t.match(await skein("ui", "--web", "--port", "65536"), { status: 2, stderr: /is no port/ });
+    t.match(await skein("ui", "--web", "--port", "65536"), { status: 2, stderr: /invalid port/ });
   });
 
   await t.test("[A8] a user finds out why a task is pending, and fixes it", { timeout }, async (t) => {
@@ -118,12 +118,12 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     await go("n2");
     await tab.at("n2");
     await tab.press("r");
-    t.match(await tab.agree("Drain"), /1 task would have no place.*skein node drain n2/s);
+    t.match(await tab.agree("Drain"), /1 task would be pending.*skein node drain n2/s);
     await n1.skein("restart", "shop/web", "-d");
     await n1.skein("scale", "shop/web=3", "-d");
 
     await tab.press("1");
-    const thing = needs.getByRole("listitem").filter({ hasText: /of 3 tasks ha(s|ve) no place/ });
+    const thing = needs.getByRole("listitem").filter({ hasText: /of 3 tasks (is|are) pending/ });
     await thing.waitFor();
     // The alert may change between the two reads while the restart continues.
     const { words } = await eventually(
@@ -137,8 +137,8 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     t.strictSame(await tab.barriers(), []);
 
     await tab.press("3");
-    await page.getByText(/^\d tasks?, \d without a place$/).waitFor();
-    await page.getByRole("link", { name: /shop\/web.*no place.*Why/ }).waitFor();
+    await page.getByText(/^\d tasks?, \d pending$/).waitFor();
+    await page.getByRole("link", { name: /shop\/web.*pending.*Why/ }).waitFor();
     t.strictSame(await tab.barriers(), []);
     await tab.press("1");
 
@@ -171,7 +171,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     t.match(await tab.agree("Roll back"), `skein rollback shop/web --to ${good}`);
     await needs.waitFor({ state: "detached" });
     t.equal(await page.locator("main:focus").count(), 1, "the focus moves to main when the button disappears");
-    await page.getByRole("img", { name: "runs: 2", exact: true }).waitFor();
+    await page.getByRole("img", { name: "running: 2", exact: true }).waitFor();
     t.strictSame((await service()).spec.template.environment, web.environment);
   });
 
@@ -227,7 +227,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
   /** Types into a shell in `web.2`, then enlarges it. */
   async function useShell(of: Tab): Promise<readonly number[]> {
     await visit(of.page, "#/");
-    await of.page.getByRole("img", { name: "runs: 2", exact: true }).waitFor();
+    await of.page.getByRole("img", { name: "running: 2", exact: true }).waitFor();
     await visit(of.page, "#/task/shop/web?name=web.2");
     await of.page.getByRole("button", { name: "Shell" }).click();
     const rows = of.page.locator(".xterm-rows > div");
@@ -266,7 +266,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
       .getByText("spoken-42")
       .waitFor({ state: "attached" });
     await page.keyboard.type("exit 3\n");
-    await page.getByText("The shell has ended with code 3.").waitFor();
+    await page.getByText("The shell exited with code 3.").waitFor();
     t.ok(await page.locator(".xterm").isVisible(), "the output stays visible after exit");
     await page.getByRole("button", { name: "Close" }).click();
   });
@@ -281,10 +281,10 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
       await own.page.reload();
       await visit(own.page, "#/task/shop/web?name=web.9");
       await own.press("s");
-      await own.page.getByText("No shell: web.9 is not known to run.").waitFor();
+      await own.page.getByText("Cannot open a shell: web.9 is not reported as running.").waitFor();
       await visit(own.page, "#/service/shop/web");
       await own.press("s");
-      await own.page.getByText("The connection was refused, or broke.").waitFor();
+      await own.page.getByText("The connection was refused or lost.").waitFor();
       t.notOk(await own.page.locator(".xterm").isVisible());
     },
   );
@@ -300,21 +300,21 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     await tab.press("j", "j", "Enter");
     await tab.at("n2");
     await tab.press("Escape");
-    await tab.at("Machines");
+    await tab.at("Nodes");
     t.equal(await page.locator("tr a:focus").innerText(), "n2");
   });
 
   await t.test("going back restores the overview's scroll position", { timeout }, async (t) => {
     await using own = await Tab.open(browser, await relay.address());
     await own.page.setViewportSize({ width: 390, height: 300 });
-    await own.page.locator(".room").waitFor();
+    await own.page.locator(".stable-height").waitFor();
     const link = own.page.locator(".brief .object").first();
     await link.focus();
     const before = await own.page.evaluate<number>("scrollY");
     await link.press("Enter");
-    await own.page.locator(".room").waitFor({ state: "detached" });
+    await own.page.locator(".stable-height").waitFor({ state: "detached" });
     await own.page.goBack();
-    await own.page.locator(".room").waitFor();
+    await own.page.locator(".stable-height").waitFor();
     const after = await own.page.evaluate<number>("scrollY");
     t.ok(before > 300 && Math.abs(after - before) < 60, `from ${before} to ${after}`);
   });
@@ -338,7 +338,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
 
   await t.test("screen readers can tell which events are warnings", { timeout }, async (t) => {
     await visit(page, "#/events");
-    await page.getByLabel("Only trouble").check();
+    await page.getByLabel("Problems only").check();
     await page.locator(".reason.warning").first().waitFor();
     const inside = await page.context().newCDPSession(page);
     const { nodes } = await inside.send("Accessibility.getFullAXTree");
@@ -382,7 +382,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     await page.keyboard.type("running web.2");
     await page.locator("table[aria-rowcount='2']").waitFor();
     await tab.press("ArrowDown", "Space");
-    await page.getByText("Logs of 1 chosen").waitFor();
+    await page.getByText("Logs of 1 selected").waitFor();
     await tab.press("l");
     await page.waitForURL(/#\/logs\/shop\/web\/2$/);
     await tab.at("Logs");
@@ -391,7 +391,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     await tab.press("2");
     await tab.at("Services");
     await tab.press("j", "Control+d");
-    await tab.dialog.getByLabel("To go on, type web").waitFor();
+    await tab.dialog.getByLabel("To confirm, type web").waitFor();
     t.ok(await tab.dialog.getByRole("button", { name: "Remove" }).isDisabled());
     await tab.press("Escape");
   });
@@ -428,7 +428,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
       sent.push(request.allHeaders().then((all) => JSON.stringify([request.url(), all])));
     });
     await own.signIn(token.slice(0, -9));
-    await own.page.getByText("This is not a whole token").waitFor();
+    await own.page.getByText("The token is incomplete").waitFor();
     t.strictSame(await own.barriers(), []);
     await own.signIn(` ${token} `);
     await allRun(own);
@@ -455,7 +455,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
       for (const view of ["service/shop/web", "history/shop/web", "machine/n2"]) {
         await visit(own.page, `#/${view}`);
         await own.press("=", "r", "u", "s", "Control+d", "?");
-        await own.page.getByRole("dialog", { name: "Keys" }).getByText("Close").click();
+        await own.page.getByRole("dialog", { name: "Shortcuts" }).getByText("Close").click();
         const buttons = await own.page.getByRole("main").locator("button, summary").allInnerTexts();
         t.notMatch(buttons.join(), /…|Shell|More|values/, view);
         t.equal(await own.page.locator(".shell").count(), 0);
@@ -472,8 +472,8 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
 
   await t.test("the dashboard reports a lost daemon, and reconnects", { timeout }, async (t) => {
     await n1.stop("SIGKILL");
-    await tab.at("Cut off");
-    t.match(await page.getByRole("alert").textContent(), /as of \d\d:\d\d:\d\d, trying again/);
+    await tab.at("Disconnected");
+    t.match(await page.getByRole("alert").textContent(), /as of \d\d:\d\d:\d\d, reconnecting/);
     t.strictSame(await tab.barriers(), []);
     await n1.start(undefined);
     await page.getByText("live from n1").waitFor();

@@ -31,7 +31,7 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
   await using tmux = await Tmux.start(directory, node.socketPath);
   const before = await tmux.modes();
   await tmux.press("skein ui", "Enter");
-  await tmux.shows("In a folder with a Compose file: skein up");
+  await tmux.shows("In a directory with a Compose file: skein up");
   // Prints sequences that would clear the screen and set the title.
   const good = web("printf 'I am %s 注文\\033c\\033]2;mine\\007\\n' $(hostname); exec sleep 1000");
 
@@ -40,13 +40,13 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
     async (t) => {
       await tmux.shows("n2 ready");
       await tmux.press(":n2", "Enter", "r");
-      await tmux.shows("The same: skein node drain n2");
+      await tmux.shows("Command: skein node drain n2");
       await tmux.press("y");
       await tmux.shows("Draining n2.");
       // Filter, since other tests share the engine and may cause alerts.
       await tmux.press("1", "/kinds/", "Enter");
       t.equal((await one.up(good, "-d")).status, 0);
-      await tmux.shows(/needs? you.*✗ kinds\/web +for/s);
+      await tmux.shows(/\d alerts?.*✗ kinds\/web +for/s);
       const all = (await node.get<Attention[]>("/v1/attention")) ?? [];
       const needs = all.filter(({ object }) => object === "service/kinds/web");
       const status = (await node.skein("status")).stdout.replace(/\s+/g, " ");
@@ -56,11 +56,11 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
         await tmux.shows(sentence);
       }
       await tmux.press("w");
-      await tmux.shows(/web\.1 and 1 more wait\n {2}n1 +no .*\n {2}n2 +no +.*drain/);
+      await tmux.shows(/web\.1 and 1 more are pending\n {2}n1 +no .*\n {2}n2 +no +.*drain/);
       await tmux.press(":no", "Enter", "G", "u");
-      await tmux.shows("Resume machine n2? kinds/web: 2 tasks start on n2.");
+      await tmux.shows("Resume node n2? kinds/web: 2 tasks start on n2.");
       await tmux.press("y");
-      t.match(await tmux.shows(/2 of 2 tasks run.*n2 +ready +2 /s), "live from n1");
+      t.match(await tmux.shows(/2 of 2 tasks running.*n2 +ready +2 /s), "live from n1");
       await tmux.press("1");
       await tmux.shows(/^ {2}kinds\/web +■■ 2/m);
     },
@@ -85,7 +85,7 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
     "[M3] [M7] a shell on another node is resized, and the UI resumes afterwards",
     async (t) => {
       await tmux.press(":web.2", "Enter", "S");
-      await tmux.shows(/A shell in kinds\/web\.2 on n2.*#\s*$/s);
+      await tmux.shows(/Shell in kinds\/web\.2 on n2.*#\s*$/s);
       await tmux.press("while sleep 0.1; do stty size; done", "Enter");
       await tmux.shows("24 80");
       await tmux.resize(132, 40);
@@ -107,7 +107,7 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
     await tmux.press("u");
     await tmux.shows("Roll kinds/web back from revision 3 to 2? command changed");
     await tmux.press("y");
-    t.match(await tmux.shows(/ 4 .*roll-back {2}current/), "2 of 2 tasks run");
+    t.match(await tmux.shows(/ 4 .*rollback {2}current/), "2 of 2 tasks running");
     await tmux.press("1");
     await tmux.shows(/^ {2}kinds\/web +■■ 2/m);
   });
@@ -140,7 +140,7 @@ t.test("the terminal is restored however the process ends", { skip: whyNoTmux, t
   const ends = { "C-c": 0, SIGTERM: 143, SIGHUP: 129, SIGUSR2: 1, SIGKILL: 137 };
   for (const [end, status] of Object.entries(ends)) {
     await tmux.press(`clear; sh view; echo $? >${end}.status`, "Enter");
-    await tmux.shows(/No answer.*No daemon answers/s);
+    await tmux.shows(/No response.*Cannot reach the daemon/s);
     t.not(await tmux.modes(), before);
     if (end === "C-c") await tmux.press(end);
     else process.kill(Number(readFileSync(join(directory, "pid"), "utf8")), end);
@@ -154,5 +154,5 @@ t.test("the terminal is restored however the process ends", { skip: whyNoTmux, t
 });
 
 t.test("without a terminal, skein ui suggests skein status", async (t) => {
-  t.match(await capture(skein, ["ui"]), { status: 2, stderr: /no terminal here.*skein status\n$/ });
+  t.match(await capture(skein, ["ui"]), { status: 2, stderr: /needs a terminal.*skein status\n$/ });
 });

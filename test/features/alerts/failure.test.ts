@@ -34,7 +34,7 @@ t.test("a task's failure message becomes a cause and a remedy", async (t) => {
     [
       ended({ lastOutput: 'Cannot read "a". Giving up.' }, "cache"),
       "crash_loop",
-      'keep ending with exit code 1 in the container cache, after printing "Cannot read "a". Giving up."',
+      'keep exiting with code 1 in container cache, after printing "Cannot read "a". Giving up."',
     ],
     [
       "The container was stopped: Its post_start hook 1 (a) failed: no",
@@ -45,9 +45,9 @@ t.test("a task's failure message becomes a cause and a remedy", async (t) => {
       "The container web cannot be started: mkdir /var/lib/docker/x: no space left on device",
       "start_failed",
       "cannot start: mkdir /var/lib/docker/x: no space left on device",
-      "Free space on n2.",
+      "Free disk space on n2.",
     ],
-    [ended({ exitCode: 137 }), "crash_loop", "keep being killed from outside"],
+    [ended({ exitCode: 137 }), "crash_loop", "keep being killed externally"],
     [
       ended({ exitCode: 137, isOomKilled: true }),
       "out_of_memory",
@@ -57,14 +57,14 @@ t.test("a task's failure message becomes a cause and a remedy", async (t) => {
       notFound("registry.test/web:1", "unauthorized", undefined).message,
       "image_unavailable",
       "cannot start: the image registry.test/web:1 cannot be pulled: unauthorized",
-      "Correct the image's name, or, if it is private, give the cluster a login for its registry.",
+      "Correct the image name or, if the image is private, add credentials for its registry.",
       "skein registry login registry.test",
     ],
     [
       notFound("registry.test/web:1", "dial tcp: connection refused", undefined).message,
       "image_unavailable",
       "cannot start: the image registry.test/web:1 cannot be pulled: dial tcp: connection refused",
-      "Let the machines reach its registry, or correct the image's name and deploy again.",
+      "Make the registry reachable from the nodes, or correct the image name and redeploy.",
     ],
     [
       "The container is unhealthy: GET /up answered with status 500.",
@@ -79,14 +79,14 @@ t.test("a task's failure message becomes a cause and a remedy", async (t) => {
     [
       "The port 53 of this machine is taken, so the container shop-dns-1 cannot start: free it, or publish another.",
       "start_failed",
-      "cannot start: the port 53 of n2 is taken",
+      "cannot start: port 53 is in use on n2",
       "Free it, or publish another.",
     ],
     [
       'The container c cannot be started: failed to create shim task: OCI runtime create failed: exec: "serve": executable file not found in $PATH: unknown',
       "start_failed",
       'cannot start: exec: "serve": executable file not found in $PATH',
-      "Correct command or entrypoint in the service's file, or the image, and deploy again: the first item has to be a program that can be run.",
+      "Correct command or entrypoint in the Compose file or the image, and redeploy: the first item must be an executable.",
     ],
     [
       `The process runtime has no container images, and web:1@sha256:${"a".repeat(64)} is neither a folder nor a program of this machine: give a path.`,
@@ -112,7 +112,7 @@ t.test("a task's failure message becomes a cause and a remedy", async (t) => {
     [
       ended({ lastOutput: "No GPU in this machine" }),
       "crash_loop",
-      'keep ending with exit code 1, after printing "No GPU in this machine"',
+      'keep exiting with code 1, after printing "No GPU in this machine"',
     ],
     [
       "The command unshare is missing: install util-linux.",
@@ -164,6 +164,6 @@ t.test("a command is redacted for viewers even in a truncated message", async (t
 t.test("the error for a missing program omits its arguments", async (t) => {
   const slipped = { ...template(), image: "/usr/bin", command: ["serve --password hunter2"] };
   await t.rejects(resolveArgv(slipped, {}), {
-    message: "The command serve … is not an executable file of this machine.",
+    message: "The command serve … is not an executable file on this node.",
   });
 });

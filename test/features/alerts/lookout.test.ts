@@ -61,21 +61,21 @@ t.test("pending tasks raise one alert, with the decisive cause", async (t) => {
   const cases: readonly (readonly [Partial<ServiceSpec>, ...string[]])[] = [
     [
       { ...replicas(5), ...reserving({ cpuMillis: 2_500 }) },
-      "2 of 5 tasks have no place: each reserves 2.5 CPUs, and the most that is free is 1.5 CPUs on n1.",
-      "Free 1 CPU on n1, reserve less in deploy.resources.reservations, or add a machine.",
+      "2 of 5 tasks are pending: each reserves 2.5 CPUs, and the most available is 1.5 CPUs on n1.",
+      "Free 1 CPU on n1, reserve less in deploy.resources.reservations, or add a node.",
       "skein why shop/web",
       "skein scale shop/web=3",
     ],
     [
       reserving({ memoryBytes: 16 * GiB }),
-      "All 3 tasks have no place: each reserves 16 GiB of memory, and the largest machine that is open to them has 8 GiB.",
-      "Reserve less in deploy.resources.reservations, or add a larger machine.",
+      "All 3 tasks are pending: each reserves 16 GiB of memory, and the largest node eligible for them has 8 GiB.",
+      "Reserve less in deploy.resources.reservations, or add a larger node.",
       "skein why shop/web",
     ],
     [
       { ...replicas(1), ...only("n9") },
-      "Its task has no place: no machine meets the constraint node.hostname == n9.",
-      "Change the constraints in the service's file and deploy again, or add a machine that meets them.",
+      "Its task is pending: no node meets the constraint node.hostname == n9.",
+      "Change the constraints in the Compose file and redeploy, or add a node that meets them.",
       "skein why shop/web",
     ],
   ];
@@ -113,8 +113,8 @@ t.test("node_lost is raised before no_place for the tasks pinned to that node", 
   t.strictSame(
     looking.concerns().map(({ cause }) => cause),
     [
-      "n3 does not answer, and 1 task of it is not replaced yet.",
-      "Its task has no place: only n3, which does not answer, could take it.",
+      "n3 is unreachable, and 1 task on it is not replaced yet.",
+      "Its task is pending: only n3, which is unreachable, could run it.",
     ],
   );
   t.equal(looking.concerns()[0]?.sinceMs, lostAtMs);
@@ -136,7 +136,7 @@ t.test("drain_blocked belongs to the node, and dates from the drain request", as
   const askedAtMs = world.now;
   t.strictSame(looking.run(30_000), ["node/n2:drain_blocked:shop/web"]);
   const [concern] = looking.concerns();
-  t.match(concern, { namespace: "shop", severity: "warning", cause: /most that is free is 1 CPU/ });
+  t.match(concern, { namespace: "shop", severity: "warning", cause: /most available is 1 CPU/ });
   t.ok(Math.abs((concern?.sinceMs ?? 0) - askedAtMs) <= 250);
 });
 
@@ -154,7 +154,7 @@ t.test("one crash raises no alert; a crash loop raises one continuously until it
   }
   t.strictSame([...shown], ["service/shop/web:crash_loop"]);
   t.match(looking.concerns()[0], {
-    cause: '1 of 3 tasks keeps ending with exit code 3, after printing "No db. Bye".',
+    cause: '1 of 3 tasks keeps exiting with code 3, after printing "No db. Bye".',
     sinceMs: beganAtMs,
   });
   t.equal(new Lookout().look(looking.circumstances).concerns[0]?.sinceMs, beganAtMs, "anywhere");
@@ -195,7 +195,7 @@ t.test("a single OOM kill is a warning for ten minutes", async (t) => {
   set({ restarts: 1, message });
   t.match(looking.concerns()[0], {
     severity: "warning",
-    cause: "1 of 3 tasks was killed for using more memory than the limit of 1 GiB.",
+    cause: "1 of 3 tasks was killed for exceeding the memory limit of 1 GiB.",
   });
   world.pass(600_000);
   t.strictSame(looking.words(), []);
@@ -236,7 +236,7 @@ t.test("an update whose image cannot be prefetched raises an alert", async (t) =
   t.strictSame(looking.words(), [
     [
       "The update to revision 2 cannot start on n1: the image web:2 cannot be pulled: manifest unknown.",
-      "Correct the image's name and deploy again.",
+      "Correct the image name and redeploy.",
       "skein why shop/web",
       "skein rollback shop/web",
     ],
@@ -263,7 +263,7 @@ t.test("a lost quorum raises one alert for all voters, and an election none", as
   looking.own = { log, leaderlessSinceMs: world.now };
   t.strictSame(looking.run(9_000), [""]);
   looking.run(1_000);
-  t.match(looking.concerns()[0]?.cause, /^No leader is heard, though 3 of 3 voters answer/);
+  t.match(looking.concerns()[0]?.cause, /^There is no leader, although 3 of 3 voters respond/);
   looking.own = { log, leaderlessSinceMs: world.now };
   for (const name of ["n2", "n3"]) world.setMember(name, "failed");
   t.strictSame(
@@ -271,17 +271,17 @@ t.test("a lost quorum raises one alert for all voters, and an election none", as
     ["cluster:no_quorum"],
   );
   const offered = () => looking.concerns()[0]?.actions.map(({ label }) => label);
-  t.strictSame(offered(), ["Examine", "Recover"]);
+  t.strictSame(offered(), ["Diagnose", "Recover"]);
   for (const name of ["n2", "n3"]) world.setMember(name, "failed", { isGone: true });
-  t.strictSame(offered(), ["Examine", "Start on n2", "Recover"], "only as many starts as the quorum needs");
+  t.strictSame(offered(), ["Diagnose", "Start on n2", "Recover"], "only as many starts as the quorum needs");
   world.setMember("n2", "alive");
-  t.match(looking.concerns()[0], { cause: /^2 of 3 voters answer again/, remedy: /few seconds/ });
+  t.match(looking.concerns()[0], { cause: /^2 of 3 voters respond again/, remedy: /few seconds/ });
   looking.run(10_000);
-  t.match(looking.concerns()[0], { cause: /^No leader is heard/, remedy: /^Examine the links/ });
+  t.match(looking.concerns()[0], { cause: /^There is no leader/, remedy: /^Check the network/ });
   looking.own = { log, nowMs: world.now - 3_600_000, leaderlessSinceMs: world.now - 3_700_000 };
-  t.match(looking.concerns()[0]?.cause, /^No leader is heard/, "also after the clock was set back");
+  t.match(looking.concerns()[0]?.cause, /^There is no leader/, "also after the clock was set back");
   looking.own = { ...looking.own, warnings: linkWarnings(world.state, [nodeId("n2")]) };
-  t.match(looking.concerns()[0], { cause: /^n1 has a broken link/, remedy: /another machine/ });
+  t.match(looking.concerns()[0], { cause: /^n1 has a broken link/, remedy: /a node other than n1/ });
 });
 
 t.test("node_lost gets a new start time if the node returned between evaluations", async (t) => {
@@ -317,7 +317,7 @@ t.test("a rolled-back restart is not blamed on a change", async (t) => {
   world.submit({ kind: "steer_service", service: web, action: "restart", nowMs: world.now });
   world.run(30_000);
   matchWhole(t, looking.concerns(), [
-    { cause: /^The restart was rolled back/, remedy: /^Mend what keeps/ },
+    { cause: /^The restart was rolled back/, remedy: /^Fix what prevents/ },
   ]);
 });
 
@@ -352,13 +352,13 @@ t.test("no_quorum names services that are fenced or only on unreachable nodes", 
   };
   t.match(
     causeWith({ ...replicas(1), ...only("n3") }),
-    /have to wait, and shop\/web has no task on a machine that answers\.$/,
+    /are blocked, and shop\/web has no task on a reachable node\.$/,
   );
   t.match(
     causeWith({ ...replicas(3), failover: { afterMs: 40_000, isFenced: true } }),
-    /have to wait, and shop\/web is fenced and stops here\.$/,
+    /are blocked, and shop\/web is fenced and stops here\.$/,
   );
-  for (const count of [0, 3]) t.match(causeWith(replicas(count)), /changes have to wait\.$/);
+  for (const count of [0, 3]) t.match(causeWith(replicas(count)), /changes are blocked\.$/);
 });
 
 t.test("a lost leader raises node_lost during the election", async (t) => {
@@ -390,7 +390,7 @@ t.test(
       id: first?.id,
       sinceMs: first?.sinceMs,
       cause: /^The clock of n2 is 3 h ahead/,
-      remedy: "Set it by NTP.",
+      remedy: "Synchronize it with NTP.",
     });
     looking.own = { self: nodeId("n2"), warnings: clockWarnings(3 * 3_600_000) };
     t.strictSame(looking.concerns(), [later], "the node itself reports the same alert");

@@ -77,19 +77,19 @@ t.test("a rollback that also fails is reported as such, and can be resumed", asy
   deploy({ ...replicas(1), update, ...version("web:1") }, 60_000);
   isBroken = true;
   deploy({ ...replicas(1), update, ...version("web:2") }, 30_000);
-  const failed = "The update to revision 2 failed, and so did the roll-back to revision 1";
+  const failed = "The update to revision 2 failed, and so did the rollback to revision 1";
   t.strictSame(looking.words(), [
     [
       `${failed}: its new task cannot start: exited with code 1.`,
-      "What ran before fails too: look for a cause outside the service, such as its data or what it calls.",
+      "The previous revision fails too: look for a cause outside the service, such as its data or its dependencies.",
       "skein why shop/web",
     ],
   ]);
   isBroken = false;
   looking.run(120_000);
   const [concern] = looking.concerns();
-  t.match(concern, { severity: "warning", cause: failed, remedy: /^No task fails now: finish/ });
-  t.match(concern?.actions.at(-1), { kind: "resume_rollout", label: "Finish the roll-back" });
+  t.match(concern, { severity: "warning", cause: failed, remedy: /^No task is failing now: finish/ });
+  t.match(concern?.actions.at(-1), { kind: "resume_rollout", label: "Finish rollback" });
   world.submit({ kind: "steer_rollout", service: web, action: "resume", nowMs: world.now });
   t.strictSame(looking.run(10_000), [""]);
 });
@@ -136,8 +136,8 @@ t.test("causes use the singular for one task and the plural for several", async 
       causeOf({ ...replicas(1), ...version("web:1", { cpuMillis: 9_000 }) }),
     ],
     [
-      "Both tasks have no place: only n3, which is drained, could take them.",
-      "Its task has no place: it reserves 9 CPUs, and the largest machine that is open to it has 4 CPUs.",
+      "Both tasks are pending: only n3, which is drained, could run them.",
+      "Its task is pending: it reserves 9 CPUs, and the largest node eligible for it has 4 CPUs.",
     ],
   );
 });
@@ -152,7 +152,7 @@ t.test("node_copied clears ten minutes after the copy last started", async (t) =
   t.strictSame(looking.words(), [
     [
       "A copy of n2's data directory was started in the last ten minutes: /var/lib/skein on spare; it refused to run.",
-      "Delete the copy; that machine can join with a directory of its own.",
+      "Delete the copy, then join that host with an empty data directory.",
       "skein doctor",
     ],
   ]);
@@ -174,8 +174,8 @@ t.test("issuer_differs clears when all daemons have the same issuer", async (t) 
   t.strictSame(alertsFor("https://ca.test/directory"), [
     [
       "cluster:issuer_differs",
-      "The cluster's issuer is local, not that of n2.",
-      "Give all daemons the same --issuer.",
+      "The cluster's issuer is local, but a different one is configured on n2.",
+      "Start all daemons with the same --issuer.",
     ],
   ]);
   t.strictSame(alertsFor("local"), []);

@@ -100,7 +100,7 @@ t.test(
   async (t) => {
     const { n3, setStatus } = await cluster(t);
     setStatus("n1", "failed");
-    await t.rejects(n3.gaps.fill(), /may be with n1/);
+    await t.rejects(n3.gaps.fill(), /unreachable nodes: n1/);
     t.strictSame(await viewOf(n3.journal), { isWhole: false, indexes: indexes(21, 60) });
     setStatus("n1", "alive");
     await n3.gaps.fill();

@@ -66,7 +66,7 @@ t.test("[O2] every accepted change is recorded with its diff, without secret val
     ),
     [
       "up service/shop/web: new; image web:1; replicas 3",
-      'up service/shop/web: cap add [] -> ["NET_ADMIN"]; environment PLAIN added; command added; revision 1 -> 2; reaches out by `cap_add: NET_ADMIN`',
+      'up service/shop/web: cap add [] -> ["NET_ADMIN"]; environment PLAIN added; command added; revision 1 -> 2; privileged by `cap_add: NET_ADMIN`',
       "scale service/shop/web: replicas 3 -> 1",
       "stop service/shop/web: stopped added: true",
       "set secret/shop_key: version 1",

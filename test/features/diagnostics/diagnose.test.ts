@@ -65,7 +65,7 @@ const cases: readonly {
   {
     title: "a link that is broken in one direction names both ends and the port",
     nodes: [healthy("n1"), withLink("n2", "n3", { ...noAnswer, port: "timed_out" }), healthy("n3")],
-    findings: [["problem", /n2 does not reach n3: n3:7946 does not answer/, /firewall of n3/]],
+    findings: [["problem", /n2 cannot reach n3: the connection to n3:7946 timed out/, /firewall of n3/]],
   },
   {
     title: "a node that is down gets one finding, not one per peer",
@@ -74,7 +74,7 @@ const cases: readonly {
       withLink("n2", "n3", { ...noAnswer, port: "timed_out" }),
       silent("n3"),
     ],
-    findings: [["problem", /No node gets an answer from n3\./, /check that n3 is on/]],
+    findings: [["problem", /No node can reach n3\./, /check that n3 is up/]],
   },
   {
     title: "an open port without a response points to the daemon",
@@ -83,17 +83,17 @@ const cases: readonly {
       withLink("n2", "n3", { ...noAnswer, port: "open" }),
       silent("n3"),
     ],
-    findings: [["problem", /No node gets an answer from n3's daemon/, /daemon's log on n3/]],
+    findings: [["problem", /No node can reach n3's daemon/, /daemon's log on n3/]],
   },
   {
     title: "a node that only the local node cannot reach points to their link",
     nodes: [withLink("n1", "n3", { ...noAnswer, port: "timed_out" }), healthy("n2"), silent("n3")],
-    findings: [["problem", /n1 gets no answer from n3, while n2 does/, /between n1 and n3/]],
+    findings: [["problem", /n1 cannot reach n3, but n2 can/, /between n1 and n3/]],
   },
   {
     title: "an outbound-only node is a warning, not a problem",
     nodes: [withLink("n1", "n3", { port: "timed_out" }), healthy("n2"), healthy("n3")],
-    findings: [["warning", /n1 cannot open a connection to n3/, /can only dial out/]],
+    findings: [["warning", /n1 cannot open a connection to n3/, /can only make outbound/]],
   },
   {
     title: "a proxy timeout is not blamed on the clocks",
@@ -105,7 +105,7 @@ const cases: readonly {
       healthy("n2"),
       healthy("n3"),
     ],
-    findings: [["problem", /do not get to tasks on n3: No answer/, /^The proxy on n3 hangs/]],
+    findings: [["problem", /proxied from n1 to tasks on n3: No answer/, /^The proxy on n3 is hung/]],
   },
   {
     title: "data path failures are grouped by target and cause",
@@ -117,10 +117,10 @@ const cases: readonly {
     findings: [
       [
         "problem",
-        /reach n1, n2 do not get to tasks on n3: certificate has expired/,
-        /compare the clocks/,
+        /proxied from n1, n2 to tasks on n3: certificate has expired/,
+        /Compare the nodes' clocks/,
       ],
-      ["problem", /reach n3 do not get to tasks on n1: The connection was closed/, /clocks/],
+      ["problem", /proxied from n3 to tasks on n1: The connection was closed/, /clocks/],
     ],
   },
   {
@@ -131,9 +131,9 @@ const cases: readonly {
       healthy("n3", { diskSyncMs: null }),
     ],
     findings: [
-      ["problem", /engine of n1 does not answer: connect ENOENT/, /Start the engine/],
-      ["problem", /disk of n2 is 98 % full/, /Free space/],
-      ["problem", /data directory of n3 cannot be written/, /read-only/],
+      ["problem", /engine on n1 is not responding: connect ENOENT/, /Start the engine/],
+      ["problem", /disk of n2 is 98% full/, /Free space/],
+      ["problem", /data directory of n3 is not writable/, /read-only/],
     ],
   },
   {
@@ -145,7 +145,7 @@ const cases: readonly {
     ],
     findings: [
       ["warning", /disk of n1 takes 450 ms/, /faster/],
-      ["warning", /n2 does not forward packets/, /ip_forward=1/],
+      ["warning", /IP forwarding is disabled on n2/, /ip_forward=1/],
     ],
   },
   {
@@ -155,7 +155,7 @@ const cases: readonly {
       healthy("n2", { portProblems: ["Port 8080 is taken by another process."] }),
       healthy("n3"),
     ],
-    findings: [["problem", /n2 does not answer on a port: Port 8080 is taken/, /tried again/]],
+    findings: [["problem", /n2 cannot serve a port: Port 8080 is taken/, /retries every second/]],
   },
   {
     title: "a node's own warnings are passed on",
@@ -182,7 +182,7 @@ const cases: readonly {
   {
     title: "mixed versions are a warning",
     nodes: [healthy("n1"), healthy("n2", { version: "0.2.0" }), healthy("n3")],
-    findings: [["warning", /0\.1\.0 \(n1, n3\); 0\.2\.0 \(n2\)/, /one by one/]],
+    findings: [["warning", /0\.1\.0 \(n1, n3\); 0\.2\.0 \(n2\)/, /rolling upgrade/]],
   },
 ];
 
@@ -210,7 +210,7 @@ t.test(
       diagnose([healthy("n1", { engine, leftovers })], nodeId("n1")).findings;
     t.strictSame(said("docker 28", []), []);
     const [finding] = said("docker 28", ["shop-db-1-abc234", "shop-web-1-abc567"]);
-    t.match(finding?.message, /n1 was set up anew, and 2 containers .*: shop-db-1-abc234 shop-web/);
+    t.match(finding?.message, /n1 was reinitialized, and still runs 2 containers .*: shop-db-1-abc234 shop-web/);
     t.match(finding?.remedy, /on n1: docker stop shop-db-1-abc234 shop-web-1-abc567$/);
     t.match(said("process 6", ["4711"])[0]?.remedy, /on n1: kill 4711$/);
   },

@@ -27,10 +27,10 @@ t.test("containers without service discovery get a notice only if they need it",
     return (await namelessNotices(inquiry, "shop")).join("|");
   };
   const both = { web: withoutNames, db: withoutNames };
-  t.match(await told({ ...both, db: {} }, namesOn), /next replaced.*skein restart shop\/web$/);
+  t.match(await told({ ...both, db: {} }, namesOn), /until they are replaced.*skein restart shop\/web$/);
   t.match(
     await told(both, namesOff),
-    /off on n1, n2: ip is.*iproute2.*restart shop\/db shop\/web$/s,
+    /disabled on n1, n2: ip is.*iproute2.*restart shop\/db shop\/web$/s,
   );
   t.equal(await told(both, { ...namesOff, isChosen: true }), "");
   t.equal(await told({ web: withoutNames }, namesOn), "");
@@ -82,7 +82,7 @@ t.test(
         .map(({ message }) => message)
         .join("|");
     t.equal(warned({}), "");
-    t.match(warned({ names: namesOff }), /shop\/web .* not enforced .* are off/);
+    t.match(warned({ names: namesOff }), /shop\/web .* not enforced .* is disabled/);
     t.match(
       warned({ names: { way: "route", problems: ["taken"] } }),
       /^taken\|.*without a firewall/,

@@ -23,7 +23,7 @@ t.test("why explains a paused rollout", async (t) => {
     return whyView(facts as unknown as Facts, web, 0).rollout;
   };
   t.equal(answer(running), "");
-  t.match(answer(applyAll([pause], running)), /paused by hand.*skein rollout resume shop\/web$/);
+  t.match(answer(applyAll([pause], running)), /paused manually.*skein rollout resume shop\/web$/);
 });
 
 t.test("why reports the remaining update delay", async (t) => {
@@ -35,7 +35,7 @@ t.test("why reports the remaining update delay", async (t) => {
     const facts = { state, observations, log: {}, pending: new Map() };
     return whyView(facts as unknown as Facts, web, sceneNow);
   };
-  t.equal(answer(18_000).rollout, "the update waits out its delay; the next task follows in 42 s");
+  t.equal(answer(18_000).rollout, "the rollout is waiting for its update delay; the next task follows in 42 s");
   t.match(answer(46_000, 3_600_000).rollout, /follows in 59 min$/);
   t.strictSame(answer(18_000).pending, []);
   t.equal(answer(60_000).rollout, "");
@@ -55,7 +55,7 @@ t.test(
     matchWhole(t, without("n2"), { services: [{ before: 3, after: 3 }], undecided: "" });
     const { services, undecided } = without("n2", "n3");
     matchWhole(t, services, [{ before: 3, after: 1, moves: [{ to: null }, { to: null }] }]);
-    t.match(undecided, /^Only 1 of 3 voters would be left, too few to decide anything/);
+    t.match(undecided, /^Only 1 of 3 voters would be left, which is no quorum/);
   },
 );
 

@@ -41,7 +41,7 @@ function put(...specs: Parameters<typeof serviceSpec>[0][]): Command {
 
 const one = { mode: { kind: "replicated", replicas: 1 } } as const;
 const place = (id: string, node: string, more: Partial<Task> = {}) =>
-  task({ id: taskId(id), nodeId: nodeId(node), reason: "Fills a free place.", ...more });
+  task({ id: taskId(id), nodeId: nodeId(node), reason: "Fills a free slot.", ...more });
 
 t.test("node and token commands produce their events", async (t) => {
   const token = {
@@ -66,18 +66,18 @@ t.test("node and token commands produce their events", async (t) => {
       { kind: "recover", lost: [nodeId("n2")] },
     ]),
     [
-      "ClusterCreated cluster: Cluster c1 was made.",
+      "ClusterCreated cluster: Cluster c1 was created.",
       "NodeJoined node/n1: n1 joined at n1:7946.",
-      "TokenCreated cluster: Token t1 for role node was made.",
+      "TokenCreated cluster: Token t1 was created with role node.",
       "NodeJoined node/n2: n2 joined at n2:7946.",
       "NodeChanged node/n2: n2 at n2:7946 is now n2 at n2:1.",
       "NodeLabelled node/n2: Labels: disk is ssd.",
-      "NodeDraining node/n2: Its tasks move elsewhere.",
-      "NodeDrained node/n2: No task should run on it any more.",
-      "NodeResumed node/n2: It gets work again.",
+      "NodeDraining node/n2: Its tasks are moving to other nodes.",
+      "NodeDrained node/n2: No running tasks are assigned to it.",
+      "NodeResumed node/n2: It accepts tasks again.",
       "TokenRevoked cluster: Token t1 was revoked.",
-      "VoterLimitChanged cluster: At most 3 nodes vote.",
-      "NodeRemoved node/n2: n2 (n2:1) is no member any more. It was given up to recover the quorum.",
+      "VoterLimitChanged cluster: The voter limit is now 3.",
+      "NodeRemoved node/n2: n2 (n2:1) is no longer a member. It was removed to recover the quorum.",
     ],
   );
 });
@@ -131,7 +131,7 @@ t.test("a task's events give its placement reason, and its move after a node los
     clusterOf("n1", "n2"),
   );
   t.strictSame(lines.slice(1), [
-    "Placed task/shop/web.1: Fills a free place. n1 has 0 of this service.",
+    "Placed task/shop/web.1: Fills a free slot. n1 has 0 of this service.",
     "Stopping task/shop/web.1: Its node was lost.",
     "Moved task/shop/web.1: From n1 to n2. Replaces the task on n1, which was lost.",
     "Stopping task/shop/web.1: Scaled down to 0 replicas.",
@@ -211,11 +211,11 @@ t.test("pausing, resuming and promoting a rollout produce events", async (t) => 
   t.strictSame(
     lines.slice(3).map((line) => line.replace(" service/shop/web", "")),
     [
-      "RolloutHalted: Revision 2 goes no further. Let it go on with: skein rollout resume shop/web",
-      "RolloutResumed: Revision 2 goes on.",
-      "CanaryWaits: Revision 2 waits. Let it go on with: skein rollout resume shop/web",
-      "CanaryProven: The canary of revision 2 is over; the rest follows.",
-      "RolloutResumed: Revision 2 goes on.",
+      "RolloutHalted: The rollout of revision 2 was paused. Resume it with: skein rollout resume shop/web",
+      "RolloutResumed: The rollout of revision 2 was resumed.",
+      "CanaryWaits: Revision 2 is waiting after its canary. Resume it with: skein rollout resume shop/web",
+      "CanaryProven: The canary of revision 2 was promoted; the rollout continues.",
+      "RolloutResumed: The rollout of revision 2 was resumed.",
     ],
   );
 });
@@ -249,7 +249,7 @@ t.test("RolledOut is emitted when the last outdated task is deleted", async (t) 
   );
   t.strictSame(lines.slice(-2), [
     "Stopping task/shop/web.1: Replaced by revision 2.",
-    "RolledOut service/shop/web: All tasks (1) are as revision 2 says, and serve.",
+    "RolledOut service/shop/web: All tasks (1) are at revision 2 and serving.",
   ]);
 });
 
@@ -293,13 +293,13 @@ t.test("job runs and schedule changes produce events", async (t) => {
   t.strictSame(
     lines.slice(1).map((line) => line.replace(" service/shop/web", "")),
     [
-      "RunStarted: Run 1 began (it was due).",
+      "RunStarted: Run 1 started (on schedule).",
       "RunSkipped: Run 2: Run 1 was still going on.",
       "RunFailed: Run 1: exit code 4",
-      "ScheduleSuspended: Nothing is started for now.",
-      "ScheduleResumed: What was due meanwhile is left out.",
-      "RunStarted: Run 3 began (somebody asked for it).",
-      "RunSucceeded: Run 3: all is done.",
+      "ScheduleSuspended: No runs start until it is resumed.",
+      "ScheduleResumed: Runs that were due while it was suspended are skipped.",
+      "RunStarted: Run 3 started (manually).",
+      "RunSucceeded: Run 3: succeeded.",
     ],
   );
 });

@@ -18,7 +18,7 @@ const removed: ClusterEvent = {
   type: "Normal",
   reason: "ServiceRemoved",
   object: { kind: "service", namespace: "shop", name: "old" },
-  message: "Somebody removed it.",
+  message: "shop/old was removed.",
 };
 
 /** An event of the service `api` or its first task. */
@@ -65,7 +65,7 @@ const list = (wanted: Partial<EventSelection>) =>
   backend.events({ ...everything, ...wanted }, { signal });
 
 t.test("an unknown reason is rejected, listing the valid ones", async (t) => {
-  const refused = { code: "invalid", message: /"Foo" is no reason.*ServiceCreated, / };
+  const refused = { code: "invalid", message: /Unknown event reason "Foo".*ServiceCreated, / };
   await t.rejects(list({ reasons: ["RolledBack", "Foo"] }), refused);
   await t.rejects(list({ reasons: ["RoledBack"] }), /Did you mean RolledBack\?$/);
   t.throws(() => backend.followEvents({ ...everything, reasons: ["Foo"] }, { signal }), refused);
@@ -73,7 +73,7 @@ t.test("an unknown reason is rejected, listing the valid ones", async (t) => {
 });
 
 t.test("an unknown object is not_found, and a known one without events gives an empty list", async (t) => {
-  const unknown = { code: "not_found", message: /Nothing is known of "nope"/ };
+  const unknown = { code: "not_found", message: /No object or event matches "nope"/ };
   await t.rejects(list({ objects: ["nope"] }), unknown);
   await t.rejects(list({ objects: ["web", "nope"] }), unknown);
   for (const object of ["web", "shop/web", "n1", "node/n1", "cluster"]) {

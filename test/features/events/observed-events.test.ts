@@ -57,12 +57,12 @@ t.test(
         status({ restarts: 1, health: "healthy", message: unhealthy, sinceMs: 3_100 }),
       ),
       [
-        "Started: Container 0123456789ab runs.",
-        "Healthy: The health check passes.",
+        "Started: Container 0123456789ab is running.",
+        "Healthy: The health check passed.",
         "Unhealthy: The command ended with exit code 7. no disk",
         `Restarted: ${unhealthy}. Restart 1, at once.`,
-        "Started: Container 0123456789ab runs.",
-        "Healthy: The health check passes.",
+        "Started: Container 0123456789ab is running.",
+        "Healthy: The health check passed.",
       ],
     );
   },
@@ -79,9 +79,9 @@ t.test("[B6] Restarted has the exit code and backoff, and Failed the final cause
       status({ phase: "failed", restarts: 2, message, exitCode: 3, sinceMs: 8_000 }),
     ),
     [
-      "Started: Container 0123456789ab runs.",
+      "Started: Container 0123456789ab is running.",
       `Restarted: ${message} Restart 2, in 4 s.`,
-      "Started: Container 0123456789ab runs.",
+      "Started: Container 0123456789ab is running.",
       `Failed: ${message}`,
     ],
   );
@@ -96,8 +96,8 @@ t.test(
       t.notOk(started !== undefined && "placedAtMs" in started);
       return started?.message;
     };
-    t.match(from(startedAtMs - 1), /runs\. There was none of this task when the daemon started\.$/);
-    t.match(from(startedAtMs + 1), /runs\.$/);
+    t.match(from(startedAtMs - 1), /running\. The task had no container when the daemon started\.$/);
+    t.match(from(startedAtMs + 1), /running\.$/);
   },
 );
 
@@ -124,15 +124,15 @@ t.test("failed starts, completions and stops produce events", async (t) => {
     "a container that ran between two checks counts as started",
   );
   t.strictSame(told(status(), status({ phase: "completed", exitCode: 0 }), undefined), [
-    "Started: Container 0123456789ab runs.",
-    "Completed: It ended (exit code 0).",
+    "Started: Container 0123456789ab is running.",
+    "Completed: The task completed (exit code 0).",
   ]);
   t.strictSame(told(status(), status({ phase: "stopping" }), undefined), [
-    "Started: Container 0123456789ab runs.",
-    "Stopped: The container has ended.",
+    "Started: Container 0123456789ab is running.",
+    "Stopped: The container has stopped.",
   ]);
   t.strictSame(told(status({ phase: "stopping", startFailures: 2 }), undefined), [
-    "Stopped: The task has ended while its container had not started.",
+    "Stopped: The task stopped before its container started.",
   ]);
 });
 
@@ -142,8 +142,8 @@ t.test("an adopted container produces events only when it changes", async (t) =>
   const proven = { ...old, sinceMs: 2_000, health: "healthy" } as const;
   t.strictSame(told(status(old), status(proven)), [], "its first passing probe is no event");
   t.strictSame(told(status(old), status({ ...proven, restarts: 1 })).slice(1), [
-    "Started: Container 0123456789ab runs.",
-    "Healthy: The health check passes.",
+    "Started: Container 0123456789ab is running.",
+    "Healthy: The health check passed.",
   ]);
   t.strictSame(told(status({ phase: "completed", ...old })), []);
   t.strictSame(told(status(old), status({ ...old, health: "unhealthy", message: "no" })), [
@@ -192,8 +192,8 @@ t.test("a daemon restart during an upgrade is not described as a failure", async
       .map(({ message }) => message)
       .join("\n");
   };
-  t.match(told(true), /^n2 .*an upgrade restarts its daemon.*\nn2 answers again\.$/);
-  t.match(told(false), /^n2 .*it was given up.*\nn2 answers again\.$/);
+  t.match(told(true), /^n2 .*an upgrade restarts its daemon.*\nn2 is reachable again\.$/);
+  t.match(told(false), /^n2 .*was marked failed.*\nn2 is reachable again\.$/);
 });
 
 t.test("an admitted node is not reported down before its first contact", async (t) => {
@@ -214,7 +214,7 @@ t.test("voters emit identical leader and voter events, and each node its own quo
   const drafts = logStatusEvents(before, after, { self: n1, state });
   t.strictSame(
     drafts.map(({ reason, message }) => `${reason}: ${message}`),
-    ["LeaderChanged: n2 leads since term 4.", "VotersChanged: Voters are now n1, n2."],
+    ["LeaderChanged: n2 is the leader for term 4.", "VotersChanged: Voters are now n1, n2."],
   );
   t.strictSame(logStatusEvents(before, after, { self: n2, state }), drafts);
   t.strictSame(logStatusEvents(before, after, { self: n3, state }), []);
@@ -235,7 +235,7 @@ t.test("a pending task is reported once, even when the numbers in its reason cha
     {
       reason: "Pending",
       object: { name: "web.1" },
-      message: "n1: 0.5 needed (And 1 more of the service.)",
+      message: "n1: 0.5 needed (And 1 more of this service.)",
     },
   ]);
   t.strictSame(watch.changes([pending(1, "n1: 0.4 needed")]), []);

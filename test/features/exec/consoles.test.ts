@@ -262,7 +262,7 @@ t.test("invalid requests are rejected with a code and a message", async (t) => {
     await serving;
     return frame;
   };
-  t.match(await refusalOf(exec(task({}).id)), { code: "not_found", message: /no task/ });
+  t.match(await refusalOf(exec(task({}).id)), { code: "not_found", message: /Task \S+ not found/ });
   t.match(await refusalOf(exec(web.id, { container: "side" })), {
     code: "not_found",
     message: /Task web\.1 has no container "side", only "web"/,
@@ -270,11 +270,11 @@ t.test("invalid requests are rejected with a code and a message", async (t) => {
   const { client, done } = connect();
   const serving = done(exec(web.id, { container: "web" }));
   t.same(await client.next(), { kind: "ready" });
-  t.match(await refusalOf(exec(web.id)), { code: "busy", message: /Node n2 runs 1 command/ });
+  t.match(await refusalOf(exec(web.id)), { code: "busy", message: /Node n2 has reached its limit of 1 concurrent command/ });
   await client.close();
   await serving;
   machine.crash(container, 1);
-  t.match(await refusalOf(exec(web.id)), { code: "conflict", message: /no container that runs/ });
+  t.match(await refusalOf(exec(web.id)), { code: "conflict", message: /no running container/ });
   state.set({ ...state.get(), tasks: new Map([[web.id, { ...web, nodeId: nodeId("n3") }]]) });
   t.match(await refusalOf(exec(web.id)), { code: "unreachable" });
 });
@@ -366,7 +366,7 @@ t.test("cp and port-forward name a node that is too old for them", async (t) => 
   ] as const) {
     const { client, done } = connect();
     const serving = done({ ...wanted, taskId: web.id, stdin: false });
-    t.match(await client.next(), { kind: "error", message: /^Node n3 .* has to be upgraded/ });
+    t.match(await client.next(), { kind: "error", message: /^Node n3 .* needs an upgrade/ });
     await client.close();
     await serving;
   }

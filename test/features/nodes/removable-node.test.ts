@@ -92,13 +92,13 @@ function factsOf(given: Case): Facts {
 const running = { desired: "running", phase: "running" } as const;
 const cases: readonly Case[] = [
   { name: "allows a drained node without tasks", isDrained: true },
-  { name: "refuses an active node", refusal: /alive and takes work.*node drain n4/ },
+  { name: "refuses an active node", refusal: /alive and accepts tasks.*node drain n4/ },
   { name: "allows an active node with force", isForced: true },
   {
     name: "refuses a draining node with a task",
     isDrained: true,
     task: running,
-    refusal: /1 task to be moved/,
+    refusal: /1 task to move/,
   },
   {
     name: "refuses a draining node whose container is still stopping",
@@ -116,7 +116,7 @@ const cases: readonly Case[] = [
     name: "refuses a failed node with tasks to replace",
     failed: ["n4"],
     task: running,
-    refusal: /does not answer.*--force n4/,
+    refusal: /is unreachable.*--force n4/,
   },
   {
     name: "allows a failed node whose tasks were replaced",
@@ -127,7 +127,7 @@ const cases: readonly Case[] = [
     name: "refuses the serving node, even with force",
     node: "n1",
     isForced: true,
-    refusal: /n1 is the machine that you are asking.*on another one/,
+    refusal: /n1 is the node that serves this request.*on another one/,
   },
   { name: "allows one of three voters", node: "n3", isForced: true },
   { name: "allows a failed one of three voters", node: "n3", failed: ["n3"], isForced: true },
@@ -136,7 +136,7 @@ const cases: readonly Case[] = [
     node: "n3",
     failed: ["n2"],
     isForced: true,
-    refusal: /Without n3 only 1 of 3 voters would answer/,
+    refusal: /Without n3, only 1 of 3 voters would be reachable/,
   },
   {
     name: "refuses the only voter, even with force",
@@ -151,7 +151,7 @@ const cases: readonly Case[] = [
     nodes: ["n1"],
     voters: ["n1"],
     isForced: true,
-    refusal: /only machine.*: sudo skein uninstall --purge$/,
+    refusal: /only node.*: sudo skein uninstall --purge$/,
   },
 ];
 

@@ -31,7 +31,7 @@ t.test("a service's alerts include its closed ports", async (t) => {
 
 t.test("findings that differ only by node are merged", async (t) => {
   const findings = [
-    ...["n1", "n2", "n10"].map((name) => `Names are off on ${name}.`),
+    ...["n1", "n2", "n10"].map((name) => `Service discovery is disabled on ${name}.`),
     "The disk of n1 takes 80 ms.",
     "The disk of n2 takes 90 ms.",
     "n1 cannot reach n2.",
@@ -50,9 +50,9 @@ t.test("a task that awaits its port is starting, and failing once it has an aler
   const all = [waiting, task("web.2"), { ...waiting, service: "db" }];
   const marksWith = (...needs: Attention[]) =>
     all.map((each) => shownState(each, mirrorOf({ attention: put(...needs) })).mark);
-  t.strictSame(marksWith(), ["starts", "runs", "starts"]);
+  t.strictSame(marksWith(), ["starting", "running", "starting"]);
   const notListening = attention("service/shop/web", { reason: "not_listening" });
-  t.strictSame(marksWith(notListening), ["fails", "runs", "starts"]);
+  t.strictSame(marksWith(notListening), ["failed", "running", "starting"]);
 });
 
 t.test("scaling presets the count that the service's own alert suggests", async (t) => {

@@ -46,17 +46,17 @@ t.test("the title summarizes the current health, never a stale one", async (t) =
   const said = () => `${live.condition}: ${titleOf(live).text}`;
   t.equal(said(), "connecting: Connecting");
   await send(document("snapshot"));
-  t.equal(said(), "empty: Nothing runs yet");
+  t.equal(said(), "empty: No services yet");
   await send(document("changes", { services: put(service("web")) }));
-  t.equal(said(), "live: All is well");
+  t.equal(said(), "live: All healthy");
   await send(document("changes", { attention: put(attention("node/a"), attention("node/b")) }));
-  t.equal(said(), "live: 2 things need you");
+  t.equal(said(), "live: 2 alerts");
   const quorum = { ...cluster.quorum, hasQuorum: false };
   await send(document("changes", { cluster: { ...cluster, quorum } }));
   t.equal(live.condition, "no_quorum");
-  t.equal(linkText(live).text, "changes wait; what runs goes on");
+  t.equal(linkText(live).text, "changes blocked; tasks keep running");
   await send(new Error("reset"));
-  t.equal(said(), "cut_off: Cut off");
+  t.equal(said(), "disconnected: Disconnected");
   t.equal(live.mirror.services.all.length, 1, "the last rows are kept");
 });
 
@@ -81,7 +81,7 @@ t.test("a watch times out without heartbeats, and not with them", async (t) => {
   await clock.advance(24_999);
   t.equal(live.link.kind, "live");
   await clock.advance(1);
-  t.match(live.link, { kind: "cut_off", reason: "No sign of life for 25 seconds." });
+  t.match(live.link, { kind: "disconnected", reason: "No heartbeat for 25 seconds." });
   t.ok(opened[0]?.signal.aborted);
 });
 

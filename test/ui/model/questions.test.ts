@@ -62,7 +62,7 @@ t.test("a preview changes nothing, and confirming sends the previewed version", 
 });
 
 t.test("the effect lists task moves, and omits unrelated pending tasks", async (t) => {
-  const homeless = (of: string) => ({ service: of, cause: "unplaceable", wouldHelp: "a machine" });
+  const homeless = (of: string) => ({ service: of, cause: "unplaceable", wouldHelp: "a node" });
   const moves = ["n2", "n3", null].map((to) => ({ from: "n1", to }));
   const pending = [homeless("shop/web"), homeless("blog/db")];
   const { ask } = asking({
@@ -72,10 +72,10 @@ t.test("the effect lists task moves, and omits unrelated pending tasks", async (
   t.strictSame(
     effect.map(({ text }) => text),
     [
-      "shop/web: 1 task would have no place. Would be placed by: a machine.",
+      "shop/web: 1 task would be pending. Would be placed by: a node.",
       "shop/web: 1 task stops on n1.",
       "shop/web: 2 tasks move to n2, n3.",
-      "n1 gets no work until it is resumed.",
+      "n1 accepts no tasks until it is resumed.",
     ],
   );
 });
@@ -117,16 +117,16 @@ t.test("a preview warns of a queued change to the same service", async (t) => {
   );
   t.strictSame(
     effect.filter(({ tone }) => tone === "warning").map(({ text }) => text),
-    ['"scale shop/web=8" waits already, and is not counted in here.'],
+    ['"scale shop/web=8" is already queued, and is not included in this preview.'],
   );
 });
 
 t.test("an impossible change is rejected before the confirmation", async (t) => {
   const { ask } = asking({ serviceHistory: history });
-  await t.rejects(ask({ kind: "rollback", service: "shop/web", revision: 2 }), /runs already/);
+  await t.rejects(ask({ kind: "rollback", service: "shop/web", revision: 2 }), /already matches/);
   await t.rejects(ask({ kind: "rollback", service: "shop/web", revision: 9 }), /no revision 9/);
   await t.rejects(ask({ kind: "scale", service: "shop/web", replicas: 10_001 }), /0 to 10000/);
-  await t.rejects(ask({ kind: "stop", service: "shop/gone" }), /no service shop\/gone any more/);
+  await t.rejects(ask({ kind: "stop", service: "shop/gone" }), /service shop\/gone no longer exists/);
 });
 
 t.test("a queued change resolves, and a conflict rejects", async (t) => {

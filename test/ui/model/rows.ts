@@ -50,7 +50,7 @@ export function node(name: string, more: Partial<LiveNode> = {}): LiveNode {
 export function attention(object: string, more: Partial<Attention> = {}): Attention {
   return {
     ...{ id: object, object, severity: "broken", reason: "no_place", namespace: "shop", tasks: 1 },
-    ...{ since: ago(300), cause: "It is broken.", remedy: "Mend it.", actions: [] },
+    ...{ since: ago(300), cause: "It is broken.", remedy: "Fix it.", actions: [] },
     ...more,
   };
 }

@@ -38,36 +38,36 @@ t.test("metrics are formatted compactly, and missing values as a dash", async (t
 t.test("each task state has a mark and a label", async (t) => {
   const updating = service("web", { revision: 2, updated: 1 });
   const cases: readonly [Partial<LiveTask>, string][] = [
-    [{ revision: 2 }, "runs running"],
+    [{ revision: 2 }, "running running"],
     [{ revision: 1 }, "older running"],
-    [{ health: "starting" }, "starts starting"],
-    [{ status: "preparing" }, "starts preparing"],
-    [{ health: "unhealthy" }, "fails unhealthy"],
-    [{ status: "starting", restarts: 3 }, "fails restarting"],
-    [{ status: "unknown" }, "fails unknown"],
-    [{ health: "starting", isPaused: true }, "fails paused"],
-    [{ desired: "stopped" }, "rests draining"],
-    [{ desired: "stopped", status: "unknown" }, "rests given up"],
-    [{ status: "completed", run: 4 }, "rests succeeded"],
+    [{ health: "starting" }, "starting starting"],
+    [{ status: "preparing" }, "starting preparing"],
+    [{ health: "unhealthy" }, "failed unhealthy"],
+    [{ status: "starting", restarts: 3 }, "failed restarting"],
+    [{ status: "unknown" }, "failed unknown"],
+    [{ health: "starting", isPaused: true }, "failed paused"],
+    [{ desired: "stopped" }, "idle draining"],
+    [{ desired: "stopped", status: "unknown" }, "idle lost"],
+    [{ status: "completed", run: 4 }, "idle succeeded"],
   ];
   for (const [more, expected] of cases) {
     const { mark, text } = taskState(task("web.1", more), updating);
     t.equal(`${mark} ${text}`, expected);
   }
   const rolledBack = service("web", { revision: 3 });
-  t.equal(taskState(task("web.1"), rolledBack).mark, "runs", "a rollback makes the task current again");
+  t.equal(taskState(task("web.1"), rolledBack).mark, "running", "a rollback makes the task current again");
   const tasks = [task("web.1"), task("web.2", { desired: "stopped" })];
   t.strictSame(marksOf(service("web", { unplaced: 2 }), mirrorOf({ tasks: put(...tasks) })), [
-    "runs",
-    "unplaced",
-    "unplaced",
+    "running",
+    "pending",
+    "pending",
   ]);
 });
 
 t.test("a service's state is a count and a note", async (t) => {
   const cases: readonly [Partial<LiveService>, string][] = [
     [{}, "2|"],
-    [{ desired: 3, running: 1, updated: 1, unplaced: 2 }, "1 of 3|2 have no place"],
+    [{ desired: 3, running: 1, updated: 1, unplaced: 2 }, "1 of 3|2 pending"],
     [{ updated: 0, rollout: "paused", pauseCause: "failed" }, "2|update paused"],
     [{ running: 0, updated: 0 }, "0 of 2|2 not running"],
     [{ updated: 1 }, "2|updating, 1 of 2 new"],
@@ -88,9 +88,9 @@ t.test("tasks on unreachable nodes are not labelled as not running", async (t) =
     const { count, note } = serviceState(web, mirrorOf({ tasks: put(...tasks) }), 0);
     return `${count.tone}: ${note.text}`;
   };
-  t.equal(said("running", "unknown"), "warning: 1 not heard from");
-  t.equal(said("unknown", "unknown"), "broken: 2 not heard from");
-  t.equal(said("unknown", "preparing"), "broken: 1 not heard from, 1 not running");
+  t.equal(said("running", "unknown"), "warning: 1 unreachable");
+  t.equal(said("unknown", "unknown"), "broken: 2 unreachable");
+  t.equal(said("unknown", "preparing"), "broken: 1 unreachable, 1 not running");
   t.equal(said("failed", "failed"), "broken: 2 not running");
   t.equal(said("preparing", "preparing"), "warning: 2 not running");
 });
@@ -104,17 +104,17 @@ t.test("a service with an alert is shown as broken even while its tasks run", as
       tasks: put(task("web.1", { restarts: 1 }), task("web.2", { restarts: 6 })),
     });
   const looping = broken("crash_loop");
-  t.strictSame(marksOf(web, looping), ["runs", "fails"]);
+  t.strictSame(marksOf(web, looping), ["running", "failed"]);
   t.strictSame(serviceState(web, looping, 0), {
     count: { text: "1 of 2", tone: "broken" },
-    note: { text: "keeps ending", tone: "broken" },
+    note: { text: "crash loop", tone: "broken" },
   });
-  t.strictSame(totalsOf(looping)[0], { figure: "1 of 2", what: "tasks run" });
+  t.strictSame(totalsOf(looping)[0], { figure: "1 of 2", what: "tasks running" });
   t.match(serviceState(web, broken("certificate"), 0), {
     count: { text: /^2$/ },
-    note: { text: "needs you", tone: "broken" },
+    note: { text: "has an alert", tone: "broken" },
   });
-  t.equal(totalsOf(mirrorOf({}))[0]?.what, "machines answer", "the task total is omitted without tasks");
+  t.equal(totalsOf(mirrorOf({}))[0]?.what, "nodes ready", "the task total is omitted without tasks");
 });
 
 t.test(
@@ -131,7 +131,7 @@ t.test(
     });
     const ids = (tasks: readonly LiveTask[]) => tasks.map(({ id }) => id).join(" ");
     t.equal(ids(mirror.tasks.all), "id-api.1 id-web.2 id-web.3 id-web.1 lost");
-    t.equal(tasksText(mirror.tasks.all, 2), "4 tasks, 1 given up, 2 without a place");
+    t.equal(tasksText(mirror.tasks.all, 2), "4 tasks, 1 lost, 2 pending");
     t.equal(tasksText(mirror.tasksOf("shop/web"), 0), "3 tasks");
     t.equal(taskAt({ name: "api.1" }, mirror.tasksOf("shop/api"))?.id, "id-api.1");
     t.equal(ids(mirror.tasksOf("shop/web").toSorted(troubleFirst)), "id-web.3 id-web.2 id-web.1");

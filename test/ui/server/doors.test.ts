@@ -179,7 +179,7 @@ t.test("the relay accepts a ticket once, and only loopback host names", async (t
   const ticket = pass();
   const { session } = await signIn(ticket);
   const again = await ask("POST", "/session", { origin, authorization: `Bearer ${ticket}` });
-  t.match(again, { status: 401, text: /used already/ });
+  t.match(again, { status: 401, text: /already been used/ });
   for (const path of ["/", "/v1/tokens"]) {
     const host = origin.replace("http://127.0.0.1", "other.test");
     t.equal((await ask("GET", path, { ...session, host })).status, 403, path);
@@ -200,7 +200,7 @@ t.test(
     const { ask, signIn, echo, origin, pass } = await atRelay(t, { isReadOnly: true });
     const { session } = await signIn(pass());
     for (const path of ["/v1/tokens", "/v1/backup"]) {
-      t.match(await ask("GET", path, session), { status: 403, text: /is viewer/ });
+      t.match(await ask("GET", path, session), { status: 403, text: /role viewer/ });
     }
     t.match(await ask("DELETE", "/v1/tokens/a1", session), { status: 403, text: /--read-only/ });
     await t.rejects(echo({ ...session, origin }), /403/);

@@ -26,8 +26,8 @@ const shop = {
   attention: put(
     attention("service/shop/search", {
       cause:
-        "2 of 3 tasks have no place: each reserves 4 CPUs, and the most that is free is 1 CPU on n2.",
-      remedy: "Reserve less, or add a machine.",
+        "2 of 3 tasks are pending: each reserves 4 CPUs, and the most available is 1 CPU on n2.",
+      remedy: "Reserve less, or add a node.",
       actions: [
         why,
         {
@@ -88,9 +88,9 @@ t.test("the overview starts with the alerts", async (t) => {
 overview           1 overview  2 services  3 tasks  4 machines  5 events  6 logs
 
 ✗ shop/search  for 5m   w why   = scale to 1…
-  2 of 3 tasks have no place: each reserves 4 CPUs, and the most that is free is
+  2 of 3 tasks are pending: each reserves 4 CPUs, and the most available is
   1 CPU on n2.
-  Reserve less, or add a machine.
+  Reserve less, or add a node.
   Add one: skein token create
 
   SERVICE      TASKS       STATE            IMAGE     REQ/S   CPU  MEMORY
@@ -139,7 +139,7 @@ t.test("a service shows its history as sparklines, with its last change marked",
   viewer.daemon.answers["figureHistory"] = { from: ago(7_240), stepMs: 10_000, series };
   t.match(
     await viewer.type(":web\r"),
-    `The last 50s
+    `Last 50s
   requests/s     182  ▂▃▅██  max 80
   failures/s       -  ▁▁▁█▁  max 4
                          ↑ changed
@@ -154,7 +154,7 @@ t.test("failing requests show in the title and in the problems filter", async (t
   }));
   viewer.daemon.answers["listFigures"] = { rows, unreachable: [] };
   const frame = await viewer.tell("snapshot", { services: put(service("api"), service("web")) });
-  t.match(frame, /^prod {2}Requests fail {3}shop\/web: 9% of requests fail/);
+  t.match(frame, /^prod {2}Requests failing {3}shop\/web: 9% of requests fail/);
   const troubled = await viewer.type("\x1a");
   t.match(troubled, /shop\/web .* 9% of requests fail/);
   t.notMatch(troubled, "shop/api");
@@ -162,24 +162,24 @@ t.test("failing requests show in the title and in the problems filter", async (t
 
 t.test("unreachable logs are not shown as empty", async (t) => {
   const viewer = await before(t);
-  t.match(await viewer.type("6"), "No line so far.");
+  t.match(await viewer.type("6"), "No log lines yet.");
   viewer.daemon.send("logs", logged("", 1, { stream: "missing", node: "n2" }));
-  t.match(await viewer.look(), "is missing: n2");
-  t.notMatch(await viewer.look(), "No line");
+  t.match(await viewer.look(), "are missing: n2");
+  t.notMatch(await viewer.look(), "No log lines");
 });
 
 t.test("the title shows the connecting, unreachable and disconnected states", async (t) => {
   const viewer = new Viewer(t);
   t.match(await viewer.look(), /^skein {2}Connecting/);
   viewer.daemon.send("watch", new Error("No daemon answers."));
-  t.match(await viewer.look(), /^skein {2}No answer +trying again\n.*\n\nNo daemon answers\./);
+  t.match(await viewer.look(), /^skein {2}No response +reconnecting\n.*\n\nNo daemon answers\./);
   await viewer.clock.advance(250);
-  t.match(await viewer.tell("snapshot", {}), "In a folder with a Compose file: skein up");
+  t.match(await viewer.tell("snapshot", {}), "In a directory with a Compose file: skein up");
   await viewer.tell("snapshot", shop);
   viewer.daemon.send("watch", new Error("The connection was reset."));
   t.match(
     await viewer.look(),
-    /^prod {2}Cut off .*as of 12:00:00, trying again\n.*shop\/web.*was reset/s,
+    /^prod {2}Disconnected .*as of 12:00:00, reconnecting\n.*shop\/web.*was reset/s,
   );
 });
 
@@ -209,14 +209,14 @@ t.test(
     t.match(await viewer.type("/api.499 !4990\r"), "tasks  10 of 5004  /api.499 !4990");
     await viewer.type(`${esc}C`);
     t.match(viewer.selected, /^✗ shop\/web\.2/);
-    t.match(await viewer.type("N\x1a"), "tasks  2 of 5004  only trouble");
+    t.match(await viewer.type("N\x1a"), "tasks  2 of 5004  problems only");
   },
 );
 
 t.test("a change is submitted only by confirming a dialog that was drawn", async (t) => {
   const viewer = await before(t);
   viewer.daemon.answers["steerService"] = {};
-  t.match(await viewer.type(":web\rxy"), "Stop shop/web?\n  It ends 2 running tasks.");
+  t.match(await viewer.type(":web\rxy"), "Stop shop/web?\n  It stops 2 running tasks.");
   await viewer.type(`\r${esc}[200~y${esc}[201~`);
   t.strictSame(changes(viewer), [], "not typed ahead, not by enter, not pasted");
   t.match(await viewer.type("y"), "Stopping shop/web.");
@@ -226,7 +226,7 @@ t.test("a change is submitted only by confirming a dialog that was drawn", async
 t.test("removal requires the name, and on a task does not remove its service", async (t) => {
   const viewer = await before(t);
   viewer.daemon.answers["removeService"] = new ApiError("conflict", "shop/web was changed since.");
-  t.match(await viewer.type(":web\rj\x04"), "A task is not removed by itself.");
+  t.match(await viewer.type(":web\rj\x04"), "A single task cannot be removed.");
   t.match(await viewer.type("g\x04"), "Type web to confirm:");
   await viewer.type("y\r\x15we\r");
   t.strictSame(changes(viewer), []);
@@ -253,10 +253,10 @@ t.test("forbidden actions are hidden, and their keys explain why", async (t) => 
   for (const key of "=rxs\x04") t.match(await readOnly.type(key), "This view is read-only.");
   const viewer = await before(t);
   viewer.app.role = "viewer";
-  for (const key of "=s") t.match(await viewer.type(key), "the role viewer may not");
+  for (const key of "=s") t.match(await viewer.type(key), "The viewer role does not allow");
   t.strictSame([readOnly.shells, viewer.shells], [[], []]);
   viewer.app.role = "deploy";
-  t.match(await viewer.type("4r"), "the role deploy may not");
+  t.match(await viewer.type("4r"), "The deploy role does not allow");
   await viewer.type("3GS");
   t.strictSame(viewer.shells, [{ taskId: "id-web.2", title: "shop/web.2 on n2" }]);
 });
@@ -276,10 +276,10 @@ t.test(
     t.match(await viewer.look(), /following\n12:00:02 web\.1 n1 {2}line 2\n.*line 5\n/s);
     await viewer.type("k");
     daemon.send("logs", logged(`${"long ".repeat(9)}end`, 6));
-    t.match(await viewer.look(), /held\n.*line 1\n.*line 4\n\/ search/s);
+    t.match(await viewer.look(), /paused\n.*line 1\n.*line 4\n\/ search/s);
     t.match(await viewer.type("G"), /line 5\n.*long l\n {19}ong end\n/);
     t.match(await viewer.type("wt"), /\nweb\.1 n1 {2}(long ){9}end\n/);
-    t.match(await viewer.type("/LINE 3\r"), 'No line with "LINE 3" so far.');
+    t.match(await viewer.type("/LINE 3\r"), 'No lines with "LINE 3" yet.');
     const [first, second] = daemon.requests("logs");
     t.ok(first?.signal.aborted);
     t.match(second?.query, { match: "LINE 3" });

@@ -29,7 +29,7 @@ function running(whoami: unknown) {
     listener?.onInput({ kind: "key", key: "q" });
     await ended;
   };
-  return { daemon, clock, line, quit, receipt: () => listener?.onInput({ kind: "receipt" }) };
+  return { daemon, clock, line, quit, receipt: () => listener?.onInput({ kind: "ack" }) };
 }
 
 t.test("the first frame does not wait for the daemon, and quitting aborts all requests", async (t) => {
@@ -61,6 +61,6 @@ t.test("a slow link gets only the newest frame", async (t) => {
 t.test("a daemon without the watch API is reported as too old", async (t) => {
   const { clock, line, quit } = running(new ApiError("not_found", "There is no such route."));
   await clock.advance(100);
-  t.match(line.frames.join(""), "older than this view");
+  t.match(line.frames.join(""), "too old for the terminal UI");
   await quit();
 });

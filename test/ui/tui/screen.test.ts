@@ -52,7 +52,7 @@ t.test("a sparkline has gaps for null, and the lowest bar only for 0", async (t)
 
 t.test("keys decode the same however the input is split", async (t) => {
   const sent = "j\x1b[B\x1bOA\x1b[6~\x04\r注😀\x1b[<0;10;5M\x1b[200~x\ry\x1b[201~\x1b[0n\x1bq";
-  const expected = "j down up pagedown ctrl-d enter 注 😀 paste:x\ry receipt esc q";
+  const expected = "j down up pagedown ctrl-d enter 注 😀 paste:x\ry ack esc q";
   const signs = [...sent];
   for (const length of [1, 2, 3, 7, signs.length]) {
     const reader = new KeyReader();

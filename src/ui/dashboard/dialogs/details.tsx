@@ -20,9 +20,9 @@ export function Details({ service }: { readonly service: string }) {
   );
   return (
     <Dialog title={`Details of ${service}`} class="broad">
-      <div class="acts">
+      <div class="actions">
         {role !== "viewer" && (
-          <button type="button" class="act" onClick={() => setValues(!hasValues)}>
+          <button type="button" class="button" onClick={() => setValues(!hasValues)}>
             {hasValues ? "Hide values" : "Show values"}
           </button>
         )}

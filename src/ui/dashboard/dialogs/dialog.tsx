@@ -44,7 +44,7 @@ export function CloseButton({ label }: { readonly label?: string }) {
   return (
     <button
       type="button"
-      class="act"
+      class="button"
       autofocus={label === undefined}
       onClick={() => update(page, { overlay: undefined })}
     >

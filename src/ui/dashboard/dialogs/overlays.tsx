@@ -15,7 +15,7 @@ export function Overlays() {
   switch (overlay?.kind) {
     case undefined:
       return null;
-    case "question":
+    case "confirm":
       return <Ask change={overlay.change} />;
     case "details":
       return <Details service={overlay.service} />;
@@ -28,7 +28,7 @@ export function Overlays() {
         <Dialog title={overlay.label}>
           <p>Run this in a terminal:</p>
           <Command text={overlay.command} />
-          <div class="acts">
+          <div class="actions">
             <CloseButton />
           </div>
         </Dialog>
@@ -38,7 +38,7 @@ export function Overlays() {
 
 const groupTitles = {
   move: "Move",
-  look: "Inspect",
+  inspect: "Inspect",
   views: "Views",
   logs: "In logs",
   change: "Change (with confirmation)",
@@ -70,8 +70,8 @@ function Keys() {
           </section>
         ))}
       </div>
-      <div class="acts">
-        <Toggle label="Single-letter shortcuts" of="hasKeys" />
+      <div class="actions">
+        <Toggle label="Single-letter shortcuts" of="hasShortcuts" />
         <CloseButton />
       </div>
     </Dialog>

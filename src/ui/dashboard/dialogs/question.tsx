@@ -74,11 +74,11 @@ export function Ask({ change }: { readonly change: Change }) {
         <p role="alert" class="broken">
           {sending?.failure}
         </p>
-        <div class="acts">
+        <div class="actions">
           <CloseButton label="Cancel" />
           <button
             type="submit"
-            class={question?.nameToType ? "act main grave" : "act main"}
+            class={question?.nameToType ? "button main danger" : "button main"}
             disabled={!isReady}
           >
             {label}

@@ -17,5 +17,5 @@ export type HeadStart = {
 };
 
 declare global {
-  var skeinHeadStart: Promise<HeadStart>;
+  var skeinPreload: Promise<HeadStart>;
 }

@@ -24,9 +24,9 @@ const screen = new Cell<Screen>({
   shell: undefined,
   wraps: true,
   hasTimes: true,
-  hasKeys: localStorage.getItem("skein-keys") !== "off",
+  hasShortcuts: localStorage.getItem("skein-keys") !== "off",
 });
-screen.subscribe(() => localStorage.setItem("skein-keys", screen.get().hasKeys ? "on" : "off"));
+screen.subscribe(() => localStorage.setItem("skein-keys", screen.get().hasShortcuts ? "on" : "off"));
 
 history.replaceState(history.state ?? "first", "");
 addEventListener("hashchange", () => {
@@ -66,7 +66,7 @@ async function start(key: string, ahead?: HeadStart): Promise<void> {
     throw error;
   });
   const stop = live.changes.subscribe(() => {
-    if (live.link.kind !== "cut_off" || live.link.code !== "unauthorized") return;
+    if (live.link.kind !== "disconnected" || live.link.code !== "unauthorized") return;
     stop();
     unfollow();
     askToSignIn(sessionEnded).catch(showFailure);
@@ -136,14 +136,14 @@ function showFailure(error: unknown): void {
     <main class="sign-in">
       <h1>Cannot connect</h1>
       <p role="alert">{messageOf(error)}</p>
-      <button type="button" class="act" onClick={() => location.reload()}>
+      <button type="button" class="button" onClick={() => location.reload()}>
         Try again
       </button>
     </main>,
   );
 }
 
-skeinHeadStart
+skeinPreload
   .then((ahead) => (ahead.key === undefined ? askToSignIn(ahead.refusal) : start(ahead.key, ahead)))
   .catch((error) =>
     codeOf(error) === "unauthorized" ? askToSignIn(sessionEnded) : Promise.reject(error),

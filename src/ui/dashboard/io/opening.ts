@@ -45,4 +45,4 @@ function forLater<T>(answer: Promise<T>): Promise<T> {
   return answer;
 }
 
-globalThis.skeinHeadStart = open();
+globalThis.skeinPreload = open();

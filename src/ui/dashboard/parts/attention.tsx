@@ -25,25 +25,25 @@ export function Needs(props: {
   });
   if (all.length === 0) return null;
   return (
-    <section ref={box} class="needs" aria-label="Alerts">
+    <section ref={box} class="alerts" aria-label="Alerts">
       <ul>
         {all.slice(0, most).map(({ id, severity, object, since, cause, remedy, actions }, at) => (
           <li key={id} class={`is-${severity}`} data-row>
             <Icon name={severity} />
-            <div class="what">
+            <div class="alert-subject">
               <Link to={placeOfObject(object)}>
                 <Name of={objectName(object)} />
               </Link>
               <p class="quiet">
-                <span class="unseen">{severity} </span>for <Age since={since} />
+                <span class="sr-only">{severity} </span>for <Age since={since} />
               </p>
             </div>
-            <div class="words">
+            <div class="alert-text">
               <p class="cause">{cause}</p>
               <p class="remedy">{remedy}</p>
               {at === 0 && props.children}
             </div>
-            <div class="acts">
+            <div class="actions">
               {actions.map((action) => (
                 <ActionButton key={action.command} action={action} />
               ))}
@@ -68,7 +68,7 @@ function ActionButton({ action }: { readonly action: Action }) {
     const isHere = addressOf(place) === addressOf(page.screen.get().place);
     const isBarred = place.kind === "doctor" && !page.seesAll;
     return isHere || isBarred ? null : (
-      <Link to={place} class="act">
+      <Link to={place} class="button">
         {label}
       </Link>
     );
@@ -76,13 +76,13 @@ function ActionButton({ action }: { readonly action: Action }) {
   const isHis = page.role === "admin" || (page.role === "deploy" && target.includes("/"));
   if (!(change ? mayChange(page, change) : isHis)) return null;
   const overlay: Overlay = change
-    ? { kind: "question", change }
+    ? { kind: "confirm", change }
     : { kind: "command", label, command };
   return (
     <button
       type="button"
-      class="act"
-      disabled={change && page.live.condition === "cut_off"}
+      class="button"
+      disabled={change && page.live.condition === "disconnected"}
       onClick={() => update(page, { overlay })}
     >
       {label}…

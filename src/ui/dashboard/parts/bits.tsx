@@ -59,7 +59,7 @@ export function Name({ of }: { readonly of: string }) {
   const at = of.indexOf("/") + 1;
   return (
     <>
-      <span class="within">{of.slice(0, at)}</span>
+      <span class="namespace">{of.slice(0, at)}</span>
       {of.slice(at)}
     </>
   );
@@ -138,7 +138,7 @@ export function Command({ text }: { readonly text: string }) {
 
 export function Nothing({ children, isAsking }: Parent & { readonly isAsking?: boolean }) {
   return (
-    <p class="nothing" aria-busy={isAsking}>
+    <p class="placeholder" aria-busy={isAsking}>
       {isAsking ? "Loading…" : children}
     </p>
   );

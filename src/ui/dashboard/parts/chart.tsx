@@ -66,7 +66,7 @@ export function Chart(props: ChartProps) {
           />
           <path class="curve" d={runs.map(({ line }) => `M${line}h0`).join("")} />
           <path
-            class="curve lone"
+            class="curve point"
             d={runs.map(({ line, isLone }) => (isLone ? `M${line}h0` : "")).join("")}
           />
           {level && level.value > 0 && <path class="level" d={`M0 ${yOf(level.value)}H100`} />}
@@ -76,7 +76,7 @@ export function Chart(props: ChartProps) {
         {marked.map(({ x, label }, at) => (
           <span
             key={label}
-            class={`moment ${x > 60 ? "late" : ""} ${x < 25 ? "early" : ""}`}
+            class={`marker ${x > 60 ? "late" : ""} ${x < 25 ? "early" : ""}`}
             style={{ left: `${Math.min(x, 100)}%` }}
           >
             {marked.slice(0, at).every((newer) => newer.x - x > 30) && <span>{label}</span>}

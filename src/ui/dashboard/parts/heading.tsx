@@ -57,12 +57,12 @@ export function Actions({ of }: { readonly of: Place }) {
   const rare = changes.filter(({ kind }) => inMenu.includes(kind));
   const button = (change: Change) => <ChangeButton key={change.kind} change={change} />;
   return (
-    <div class="acts">
+    <div class="actions">
       {shellTask(page, of) && (
         <button
           type="button"
-          class="act"
-          disabled={page.live.condition === "cut_off"}
+          class="button"
+          disabled={page.live.condition === "disconnected"}
           onClick={() => perform(page, "shell", of)}
         >
           Shell <Key>s</Key>
@@ -71,7 +71,7 @@ export function Actions({ of }: { readonly of: Place }) {
       {changes.filter((change) => !rare.includes(change)).map(button)}
       {rare.length > 0 && (
         <details class="menu">
-          <summary class="act">More</summary>
+          <summary class="button">More</summary>
           <div>{rare.map(button)}</div>
         </details>
       )}
@@ -84,9 +84,9 @@ export function ChangeButton(props: { readonly change: Change; readonly label?: 
   const page = usePage();
   const { change } = props;
   const { label, verb } = changeKinds[change.kind];
-  const ask = () => update(page, { overlay: { kind: "question", change } });
+  const ask = () => update(page, { overlay: { kind: "confirm", change } });
   return (
-    <button type="button" class="act" disabled={page.live.condition === "cut_off"} onClick={ask}>
+    <button type="button" class="button" disabled={page.live.condition === "disconnected"} onClick={ask}>
       {props.label ?? label}… {props.label === undefined && <Key>{bindings[verb].keys[0]}</Key>}
     </button>
   );

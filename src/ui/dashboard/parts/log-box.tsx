@@ -91,10 +91,10 @@ export function LogBox(props: LogBoxProps) {
             </li>
           ))}
         </ol>
-        {all.length === 0 && <p class="nothing">{whyNone(props, lines, broken)}</p>}
+        {all.length === 0 && <p class="placeholder">{whyNone(props, lines, broken)}</p>}
       </div>
       {isHeld && (
-        <button type="button" class="act main follow" onClick={() => setHeld(undefined)}>
+        <button type="button" class="button main follow" onClick={() => setHeld(undefined)}>
           Follow{count > held.count && `: ${counted(count - held.count, "new line")}`}
         </button>
       )}

@@ -11,7 +11,7 @@ export function MachineTable({ nodes }: { readonly nodes: readonly LiveNode[] })
   const stateOf = (node: LiveNode) => machineState(node, live.mirror);
   const figuresOf = ({ name }: LiveNode) => figures.get().of(`node/${name}`);
   return (
-    <div class="machines">
+    <div class="nodes">
       <Table
         label="Nodes"
         rows={nodes}
@@ -19,11 +19,11 @@ export function MachineTable({ nodes }: { readonly nodes: readonly LiveNode[] })
         columns={[
           { title: "Name", class: "short", order: "name", cell: (node) => <Named node={node} /> },
           {
-            ...{ title: "State", class: "word roomy" },
+            ...{ title: "State", class: "word medium" },
             cell: (node) => <Said phrase={stateOf(node)} />,
           },
           { title: "Role", class: "short wide quiet", cell: ({ role }) => role },
-          { title: "Tasks", class: "figure few", cell: ({ tasks }) => tasks },
+          { title: "Tasks", class: "numeric few", cell: ({ tasks }) => tasks },
           {
             ...{ title: "CPU", class: "load", order: "cpu" },
             cell: (node) =>
@@ -39,7 +39,7 @@ export function MachineTable({ nodes }: { readonly nodes: readonly LiveNode[] })
                   <span class="narrow">
                     <Said phrase={stateOf(node)} />
                   </span>
-                  <span class="roomy">{unknown}</span>
+                  <span class="medium">{unknown}</span>
                 </>
               ),
           },

@@ -27,7 +27,7 @@ export function ServiceMarks({ service }: { readonly service: LiveService }) {
             ))
           : all.map((mark, at) => <i key={at} class={`mark ${mark}`} />)}
       </span>
-      {count.text && <b class={`tally ${count.tone}`}>{count.text}</b>}
+      {count.text && <b class={`task-count ${count.tone}`}>{count.text}</b>}
       {note.text && <Said phrase={note} />}
     </span>
   );

@@ -19,7 +19,7 @@ export function Room({ children }: { readonly children: ComponentChildren }) {
   }, [heightPx]);
   // Uses its natural height until measured, so that scroll restoration works.
   return (
-    <div {...(heightPx > 0 && { class: "room", style: { height: `${heightPx}px` } })}>
+    <div {...(heightPx > 0 && { class: "stable-height", style: { height: `${heightPx}px` } })}>
       <div ref={held}>{children}</div>
     </div>
   );

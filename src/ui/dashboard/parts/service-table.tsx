@@ -43,7 +43,7 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
             ),
           },
           {
-            ...{ title: "Tasks", class: "standing" },
+            ...{ title: "Tasks", class: "task-status" },
             cell: (service) => (
               <>
                 <ServiceMarks service={service} />
@@ -63,11 +63,11 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
             cell: ({ endpoints }) => endpoints.join(" ").replaceAll(/https?:\/\//g, ""),
           },
           {
-            ...{ title: "Req/s", class: "figure roomy" },
+            ...{ title: "Req/s", class: "numeric medium" },
             cell: (service) => rateText(figuresOf(service)?.requestsPerSecond),
           },
           {
-            ...{ title: "Failed", class: "figure roomy" },
+            ...{ title: "Failed", class: "numeric medium" },
             cell: (service) => (
               <span class={failing.has(service.id) ? "broken" : undefined}>
                 {failedText(figuresOf(service))}
@@ -75,12 +75,12 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
             ),
           },
           {
-            ...{ title: "p95", class: "figure widest" },
+            ...{ title: "p95", class: "numeric widest" },
             cell: (service) => latencyText(figuresOf(service)?.p95Ms),
           },
           ...usageColumns(figuresOf),
           {
-            ...{ title: "Updated", class: "figure roomy quiet" },
+            ...{ title: "Updated", class: "numeric medium quiet" },
             cell: ({ updatedAt }) => <Age since={updatedAt} />,
           },
         ]}

@@ -12,7 +12,7 @@ import { useWindow } from "./window.ts";
 export type Column<Row> = {
   readonly title: string;
   readonly cell: (row: Row) => ComponentChildren;
-  /** Sets width and alignment. `roomy` and `wide` columns are hidden on narrow screens. */
+  /** Sets width and alignment. `medium` and `wide` columns are hidden on narrow screens. */
   readonly class?: string;
   readonly order?: Screen["order"];
 };
@@ -33,7 +33,7 @@ export function Table<Row extends { readonly id: string }>(props: TableProps<Row
     leastPx: 33,
   });
   const { screen } = usePage();
-  const { filter, isTroubleOnly } = screen.get();
+  const { filter, isProblemsOnly } = screen.get();
   const drawn = useDrawn(
     shown,
     (row, at) => [row, first + at, screen.get(), ...(props.besideOf?.(row) ?? [])],
@@ -52,7 +52,7 @@ export function Table<Row extends { readonly id: string }>(props: TableProps<Row
     [screen.get().order, columns.map(({ title }) => title).join()],
   );
   if (rows.length === 0) {
-    return <Nothing>{filter || isTroubleOnly ? "No matches." : "None."}</Nothing>;
+    return <Nothing>{filter || isProblemsOnly ? "No matches." : "None."}</Nothing>;
   }
   return (
     <div class="table">
@@ -106,7 +106,7 @@ function Heading<Row>({ column }: { readonly column: Column<Row> }) {
 type FiguresOf<Row> = (row: Row) => Figures | undefined;
 
 export function usageColumns<Row>(figuresOf: FiguresOf<Row>): readonly Column<Row>[] {
-  const kind = "figure roomy";
+  const kind = "numeric medium";
   return [
     {
       title: "CPU",
@@ -124,7 +124,7 @@ export function usageColumns<Row>(figuresOf: FiguresOf<Row>): readonly Column<Ro
 /** Applies the user's filter and sort order. */
 export function narrowed<Row>(
   rows: readonly Row[],
-  { filter, isTroubleOnly, order }: Screen,
+  { filter, isProblemsOnly, order }: Screen,
   how: {
     readonly textOf: (row: Row) => string;
     readonly isTroubled: (row: Row) => boolean;
@@ -132,7 +132,7 @@ export function narrowed<Row>(
   },
 ): readonly Row[] {
   const matches = filterOf(filter);
-  const troubled = isTroubleOnly ? rows.filter(how.isTroubled) : rows;
+  const troubled = isProblemsOnly ? rows.filter(how.isTroubled) : rows;
   const left = filter === "" ? troubled : troubled.filter((row) => matches(how.textOf(row)));
   if (order === "name") return left;
   const figure = order === "cpu" ? "cpuMillis" : "memoryBytes";
@@ -171,7 +171,7 @@ export function Filter({
 
 export function Toggle(props: {
   readonly label: string;
-  readonly of: "isTroubleOnly" | "wraps" | "hasTimes" | "hasKeys";
+  readonly of: "isProblemsOnly" | "wraps" | "hasTimes" | "hasShortcuts";
 }) {
   const page = usePage();
   return (
@@ -190,7 +190,7 @@ export function ListTools({ children }: { readonly children?: ComponentChildren 
   return (
     <div class="tools">
       {children}
-      <Toggle label="Problems only" of="isTroubleOnly" />
+      <Toggle label="Problems only" of="isProblemsOnly" />
       <Filter label="Filter" />
     </div>
   );

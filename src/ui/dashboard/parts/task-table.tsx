@@ -39,7 +39,7 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
       rows={narrowed(tasks, screen.get(), how)}
       besideOf={(task) => [stateOf(task).mark, figuresOf(task)]}
       columns={[
-        { title: "For logs", class: "choice roomy", cell: (task) => <Choice task={task} /> },
+        { title: "For logs", class: "select medium", cell: (task) => <Choice task={task} /> },
         {
           ...{ title: "Name", class: of === "service" ? "word" : "name long", order: "name" },
           cell: (task) => (
@@ -54,9 +54,9 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
           ...{ title: "Node", class: "short" },
           cell: ({ node }) => <Link to={{ kind: "machine", name: node }}>{node}</Link>,
         },
-        { title: "Revision", class: "figure roomy", cell: ({ revision }) => revision },
+        { title: "Revision", class: "numeric medium", cell: ({ revision }) => revision },
         {
-          ...{ title: "Restarts", class: "figure roomy" },
+          ...{ title: "Restarts", class: "numeric medium" },
           cell: ({ restarts, status }) =>
             status === "unknown" ? (
               unknown
@@ -66,7 +66,7 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
         },
         ...usageColumns(figuresOf),
         {
-          ...{ title: "Age", class: "figure roomy quiet" },
+          ...{ title: "Age", class: "numeric medium quiet" },
           cell: ({ createdAt }) => <Age since={createdAt} />,
         },
         {
@@ -101,9 +101,9 @@ export function Unplaced({ services }: { readonly services: readonly LiveService
   return services
     .filter(({ id, unplaced }) => unplaced > 0 && matches(id))
     .map(({ id, unplaced }) => (
-      <p key={id} class="placeless" data-row>
+      <p key={id} class="pending-tasks" data-row>
         <Link to={{ kind: "why", service: id }}>
-          <i class="mark unplaced" />
+          <i class="mark pending" />
           <Name of={id} />: <span class="broken">{unplacedText(unplaced)}.</span> <u>Why</u>
         </Link>
       </p>
@@ -129,7 +129,7 @@ export function ChosenLogs() {
   const { chosen } = usePage().screen.get();
   if (chosen.length === 0) return null;
   return (
-    <Link to={{ kind: "logs", objects: chosen }} class="act main">
+    <Link to={{ kind: "logs", objects: chosen }} class="button main">
       Logs of {chosen.length} selected <Key>l</Key>
     </Link>
   );

@@ -12,7 +12,7 @@ export function Doctor() {
   return (
     <>
       <Heading above={[["Nodes", { kind: "machines" }]]} title="Doctor">
-        <button type="button" class="act" onClick={() => setRound(round + 1)}>
+        <button type="button" class="button" onClick={() => setRound(round + 1)}>
           Run again
         </button>
       </Heading>
@@ -27,7 +27,7 @@ function Examination() {
     <Answered answer={answer}>
       {(view) => (
         <div class="column">
-          <ul class="needs findings">
+          <ul class="alerts findings">
             {mergedFindings(
               view.findings,
               view.nodes.map(({ name }) => name),
@@ -75,15 +75,15 @@ function Examined({ nodes }: { readonly nodes: readonly DoctorNode[] }) {
           cell: ({ error, engine }) =>
             error === null && engine ? engine : <span class="broken">no response</span>,
         },
-        { title: "Version", class: "short roomy", cell: ({ version }) => version || unknown },
-        { title: "Discovery", class: "short roomy", cell: ({ names }) => names?.way ?? unknown },
-        { title: "Disk sync", class: "short figure", cell: (it) => latencyText(it.diskSyncMs) },
+        { title: "Version", class: "short medium", cell: ({ version }) => version || unknown },
+        { title: "Discovery", class: "short medium", cell: ({ names }) => names?.way ?? unknown },
+        { title: "Disk sync", class: "short numeric", cell: (it) => latencyText(it.diskSyncMs) },
         {
           title: "Disk free",
-          class: "short figure roomy",
+          class: "short numeric medium",
           cell: (it) => sizeText(it.diskFreeBytes),
         },
-        { title: "Clock offset", class: "short figure roomy", cell: (it) => ahead(it.clockAheadMs) },
+        { title: "Clock offset", class: "short numeric medium", cell: (it) => ahead(it.clockAheadMs) },
       ]}
     />
   );
@@ -113,7 +113,7 @@ function Links({ view: { nodes, links } }: { readonly view: DoctorView }) {
                 const link = byEnds.get(`${from} ${to}`);
                 return (
                   <td key={to} class={link?.isUp === false ? "broken" : undefined}>
-                    {link?.isUp === false ? "fails" : latencyText(link?.roundTripMs)}
+                    {link?.isUp === false ? "down" : latencyText(link?.roundTripMs)}
                   </td>
                 );
               })}

@@ -25,7 +25,7 @@ type Told = {
 export function Events({ object }: { readonly object: string | undefined }) {
   const screen = usePage().screen.get();
   const [minutes, setMinutes] = useState(0);
-  const told = useEvents(object ?? "", minutes, screen.isTroubleOnly);
+  const told = useEvents(object ?? "", minutes, screen.isProblemsOnly);
   const events = useMemo(() => {
     const how = { textOf: searched.event, isTroubled: () => true };
     return narrowed(told?.events ?? [], screen, how);
@@ -67,13 +67,13 @@ export function Events({ object }: { readonly object: string | undefined }) {
 }
 
 /** Follows events, newest first. Each connection starts with the stored events. */
-function useEvents(object: string, minutes: number, isTroubleOnly: boolean): Told | undefined {
+function useEvents(object: string, minutes: number, isProblemsOnly: boolean): Told | undefined {
   const { client, live } = usePage();
   const [told, setTold] = useState<Told>();
   useWhileSeen(
     (lasting) => {
       const since = minutes === 0 ? undefined : timeText(live.now() - minutes * 60_000);
-      const type = isTroubleOnly ? "Warning" : undefined;
+      const type = isProblemsOnly ? "Warning" : undefined;
       const query = { object, reason: "", since, type, limit: mostEvents } as const;
       const follow = async () => {
         let events: readonly EventView[] = [];
@@ -90,7 +90,7 @@ function useEvents(object: string, minutes: number, isTroubleOnly: boolean): Tol
         setTold((old) => ({ events: [], unreachable: [], ...old, broken: messageOf(error) }));
       return keepTrying(follow, onEnd, lasting);
     },
-    [minutes, isTroubleOnly],
+    [minutes, isProblemsOnly],
   );
   return told;
 }

@@ -31,7 +31,7 @@ export function History({ service }: { readonly service: LiveService }) {
   const [hasValues, setValues] = useState(false);
   const history = useHistory(service, hasValues);
   const toggle = !isViewer && (
-    <button type="button" class="act" onClick={() => setValues(!hasValues)}>
+    <button type="button" class="button" onClick={() => setValues(!hasValues)}>
       {hasValues ? "Hide values" : "Show values"}
     </button>
   );

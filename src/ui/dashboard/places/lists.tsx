@@ -105,23 +105,23 @@ export function Waiting() {
           No queued changes. A change made without a quorum waits here until there is one.
         </Nothing>
       ) : (
-        <ol class="needs">
+        <ol class="alerts">
           {intents.map(({ number, change, state, author, takenAt, message }) => (
-            <li key={number} data-row data-waiting={number}>
+            <li key={number} data-row data-queued={number}>
               <Icon name={state === "refused" ? "broken" : "warning"} />
-              <div class="what">
+              <div class="alert-subject">
                 <b>Change {number}</b>
                 <p class="quiet">
                   for <Age since={takenAt} />
                 </p>
               </div>
-              <div class="words">
+              <div class="alert-text">
                 <p>
                   <code>{change}</code> <span class="quiet">by {nameOf(author)}</span>
                 </p>
                 <p class="remedy">{message}</p>
               </div>
-              <div class="acts">
+              <div class="actions">
                 {changesOf(page, number).map((each) => (
                   <ChangeButton key={each.kind} change={each} />
                 ))}

@@ -25,7 +25,7 @@ export function Logs({ place }: { readonly place: LogsPlace }) {
       ? live.mirror.tasks.all.length
       : objects.reduce((sum, object) => sum + (live.mirror.tasksOf(object).length || 1), 0);
   return (
-    <div class="whole">
+    <div class="full-height">
       <Heading title="Logs" line={<Sources place={place} />}>
         <div class="tools">
           <Toggle label="Times" of="hasTimes" />
@@ -76,7 +76,7 @@ function Sources({ place: { objects, namespace } }: { readonly place: LogsPlace 
           class="chip"
           to={{ kind: "logs", objects: objects.filter((each) => each !== object) }}
         >
-          <span class="unseen">Remove </span>
+          <span class="sr-only">Remove </span>
           {object} <span aria-hidden="true">×</span>
         </Link>
       ))}

@@ -52,7 +52,7 @@ export function Machines() {
       >
         <ListTools>
           {seesAll && (
-            <Link to={{ kind: "doctor" }} class="act">
+            <Link to={{ kind: "doctor" }} class="button">
               Doctor
             </Link>
           )}

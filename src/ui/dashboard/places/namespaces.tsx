@@ -20,7 +20,7 @@ export function Namespaces() {
   const rows = namespaceRows(live.mirror);
   const summed = (title: string, name: keyof Figures, format: typeof rateText) =>
     ({
-      ...{ title, class: "figure roomy" },
+      ...{ title, class: "numeric medium" },
       cell: ({ services }) => {
         const known = services.flatMap(({ id }) => figures.get().of(`service/${id}`)?.[name] ?? []);
         return format(known.length === 0 ? undefined : known.reduce((sum, each) => sum + each));
@@ -37,7 +37,7 @@ export function Namespaces() {
             ...{ title: "Name", class: "name" },
             cell: ({ id }) => <Link to={{ kind: "services", namespace: id }}>{id}</Link>,
           },
-          { title: "Services", class: "short roomy", cell: ({ services }) => services.length },
+          { title: "Services", class: "short medium", cell: ({ services }) => services.length },
           {
             ...{ title: "Running", class: "short" },
             cell: ({ running, desired }) => (

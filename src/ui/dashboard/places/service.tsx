@@ -120,7 +120,7 @@ export function ServiceNow({ service }: { readonly service: LiveService }) {
           <Section
             title="Tasks"
             beside={
-              tasks.length > 12 || screen.get().isTroubleOnly ? (
+              tasks.length > 12 || screen.get().isProblemsOnly ? (
                 <ListTools>
                   <ChosenLogs />
                 </ListTools>

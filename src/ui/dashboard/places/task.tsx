@@ -70,7 +70,7 @@ export function Task({ place }: { readonly place: Extract<Place, { readonly kind
         <Actions of={place} />
       </Heading>
       {/* Also shown while a crash-looping task is briefly running. */}
-      {(state.mark === "fails" || task.restarts > 0) && (
+      {(state.mark === "failed" || task.restarts > 0) && (
         <Needs all={needsOf(service, mirror, [task])} />
       )}
       {/* Its metrics are stored on its node. */}
@@ -148,15 +148,15 @@ function Containers(props: {
         <span>
           {state.filter(Boolean).join(", ")} <code class="quiet">{shortImage(image)}</code>
         </span>
-        <span class="acts">
+        <span class="actions">
           {status === "running" && page.role !== "viewer" && (
-            <button type="button" class="act" aria-label={`Shell in ${name}`} onClick={openShell}>
+            <button type="button" class="button" aria-label={`Shell in ${name}`} onClick={openShell}>
               Shell
             </button>
           )}
           <button
             type="button"
-            class="act"
+            class="button"
             aria-label={`Logs of ${name}`}
             onClick={() => props.onLogs(name)}
           >

@@ -148,7 +148,7 @@ export class Tty implements Display {
 
   #tell(inputs: readonly Input[]): void {
     for (const input of inputs) {
-      if (input.kind === "receipt") {
+      if (input.kind === "ack") {
         this.#givesReceipts = true;
         this.#underWay = Math.max(0, this.#underWay - 1);
         if (this.#underWay === 0) this.#onReceipts?.();

@@ -26,7 +26,7 @@ export function sheetOf(scene: Scene, { link }: Pick<Live, "link">): Sheet {
   if (stop.kind === "keys") return keysSheet(scene);
   if (mirror.cluster === undefined) {
     return {
-      rows: link.kind === "cut_off" ? sentence(span(scene.typedHere(link.reason)), width) : [],
+      rows: link.kind === "disconnected" ? sentence(span(scene.typedHere(link.reason)), width) : [],
     };
   }
   switch (stop.kind) {

@@ -28,7 +28,7 @@ export function keysSheet({ width }: Scene): Sheet {
   ]);
   const columns = [
     [...group("Move", "move"), entry("q", "quit", 8), [], ...group("In logs", "logs")],
-    [...group("Inspect", "look"), [], ...group("Views", "views")],
+    [...group("Inspect", "inspect"), [], ...group("Views", "views")],
     [...group("Change (confirms first)", "change"), [], [bold("Tasks")], ...legend],
   ];
   if (width < columns.length * columnWidth)

@@ -30,7 +30,7 @@ export function overviewSheet(whole: Scene): Sheet {
   };
   const side = (scene: Scene) => {
     const machines = keptMachines(scene);
-    const isNarrowed = visit.filter !== "" || visit.isTroubleOnly;
+    const isNarrowed = visit.filter !== "" || visit.isProblemsOnly;
     const events = isNarrowed ? [] : mirror.events.all.slice(0, scene.width < whole.width ? 40 : 8);
     return [
       ...(machines.length === 0 ? [] : [gap, ...machineRows(machines, figures, scene)]),

@@ -69,7 +69,7 @@ function columnsOf(
   const placed = (text: (task: LiveTask) => string) => (entry: Entry) =>
     isTask(entry) ? [span(text(entry), entry.desired === "stopped" ? "quiet" : "plain")] : [];
   const name = (entry: Entry): Line => [
-    markOf(isTask(entry) ? stateOf(entry).mark : "unplaced"),
+    markOf(isTask(entry) ? stateOf(entry).mark : "pending"),
     kind === "service" ? blank(1) : quiet(` ${entry.namespace}/`),
     // The slot number is its own span, so that truncation keeps it.
     ...(isTask(entry) ? entry.name.split(/(?=\.)/) : [entry.name, ` (${entry.unplaced})`]).map(
