@@ -30,7 +30,7 @@ export class Host {
   watchdog: WatchdogClient;
   machine: Machine;
   daemon: Daemon | undefined;
-  state: "running" | "crashed" | "dark" = "crashed";
+  state: "running" | "crashed" | "powered_off" = "crashed";
   /** The time of the last fault of any kind. */
   disturbedAtMs = 0;
   /** The time of the last fault in its daemon or engine. */
@@ -77,7 +77,7 @@ export class Host {
     if (this.state === "running") return;
     const { note, queue } = this.#context;
     note(() => `${this.id} STARTS`);
-    if (this.state === "dark") {
+    if (this.state === "powered_off") {
       this.engine.reboot(this.#newMachine());
       this.proxy = this.#newProxy();
       this.watchdog = startSimWatchdog(this.engine);
@@ -107,7 +107,7 @@ export class Host {
     this.#context.links.leave(this.machine, losesPower);
     for (const end of this.#onEnd.splice(0)) end();
     this.daemon = undefined;
-    this.state = losesPower ? "dark" : "crashed";
+    this.state = losesPower ? "powered_off" : "crashed";
     if (losesPower) {
       this.engine.host.isUp = false;
       // Running containers die. The engine notices when it restarts.

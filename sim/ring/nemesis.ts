@@ -75,7 +75,7 @@ export class Nemesis {
     if (voters.length < 3) return undefined;
     const { hosts } = this.#ring;
     const gone =
-      hosts.find(({ state }) => state === "dark") ??
+      hosts.find(({ state }) => state === "powered_off") ??
       this.#one(hosts.filter((each) => each.state === "running"));
     gone?.crash({ losesPower: true });
     return gone;
@@ -113,7 +113,7 @@ export class Nemesis {
         break;
       case "engine_unreachable":
       case "engine_restart":
-      case "engine_trouble":
+      case "engine_errors":
       case "slow_engine":
         this.#troubleEngine(host, fault);
         break;
@@ -125,7 +125,7 @@ export class Nemesis {
         break;
       case "container_dies":
       case "container_vanishes":
-      case "container_sick":
+      case "container_unhealthy":
         this.#harm(host, fault);
         break;
     }
@@ -199,7 +199,7 @@ export class Nemesis {
 
   #troubleEngine(host: Host, fault: Fault): void {
     const { engine } = host;
-    if (host.state === "dark") return;
+    if (host.state === "powered_off") return;
     const ms = this.#random.next() * this.#swarm.maxTroubleMs;
     this.#note(() => `${host.id} has ${fault} for ${ms.toFixed(0)} ms`);
     host.hinder();
@@ -231,7 +231,7 @@ export class Nemesis {
     });
   }
 
-  #harm(host: Host, fault: "container_dies" | "container_vanishes" | "container_sick"): void {
+  #harm(host: Host, fault: "container_dies" | "container_vanishes" | "container_unhealthy"): void {
     const { engine } = host;
     const container = this.#one(engine.running());
     if (container === undefined) return;

@@ -20,13 +20,13 @@ export const faults = [
   "loss",
   "engine_unreachable",
   "engine_restart",
-  "engine_trouble",
+  "engine_errors",
   "slow_engine",
   "slow_disk",
   "slow_proxy",
   "container_dies",
   "container_vanishes",
-  "container_sick",
+  "container_unhealthy",
 ] as const;
 
 /** The actions of simulated users. */
@@ -41,7 +41,7 @@ export const acts = [
   "resume",
   "trigger",
   "suspend",
-  "again",
+  "redeploy",
 ] as const;
 
 export type Fault = (typeof faults)[number];

@@ -143,7 +143,7 @@ export class Users {
     switch (act) {
       case "update":
       case "bad_update":
-      case "again":
+      case "redeploy":
         return { kind: "put_services", specs: [this.#next(service, act)], nowMs };
       case "scale":
         return { kind: "scale_service", service: key, replicas: this.#specs.replicas(), nowMs };
@@ -160,8 +160,8 @@ export class Users {
     }
   }
 
-  #next({ spec }: Service, act: "update" | "bad_update" | "again"): ServiceSpec {
-    return act === "again" ? spec : this.#specs.updated(spec, { isBad: act === "bad_update" });
+  #next({ spec }: Service, act: "update" | "bad_update" | "redeploy"): ServiceSpec {
+    return act === "redeploy" ? spec : this.#specs.updated(spec, { isBad: act === "bad_update" });
   }
 
   #nowMs(): number {

@@ -50,7 +50,7 @@ t.test(`containers of ${release} get service discovery after an upgrade`, { skip
     (await cluster.skein("ls")).includes("198.18."),
   );
   const site = { ...probing("serve site 80", [1]), "x-ingress": ["site.localhost:80"] };
-  t.match(await cluster.up("site", { services: { site } }), /warning: .* serves no HTTPS/);
+  t.match(await cluster.up("site", { services: { site } }), /warning: .* does not serve HTTPS/);
   for (const number of numbers)
     await cluster.run(number, skein, "proxy", "--stop", "--socket", "/run/skein/proxy.sock");
   await watch.until("the proxies are new", 30_000, async () => {

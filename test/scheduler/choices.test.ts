@@ -212,7 +212,7 @@ for (const what of ["cpuMillis", "memoryBytes"] as const) {
       }
       t.strictSame(victimsOf({ b: holding(50), a: holding(50) }), {
         ids: "a",
-        pending: ["shop/web.1 waits for room on n1: until shop/low.2 (priority 0) has stopped."],
+        pending: ["shop/web.1 waits for room on n1: shop/low.2 (priority 0) must stop first."],
       });
       t.equal(victimsOf({ a: holding(100, { of: "peer" }) }).ids, "");
       t.equal(
@@ -236,7 +236,7 @@ for (const what of ["cpuMillis", "memoryBytes"] as const) {
       const tasks = { a: holding(50), b: holding(50, stopping), c: holding(50, gone) };
       t.strictSame(victimsOf(tasks), {
         ids: "",
-        pending: ["shop/web.1 waits for room on n1: until what stops there now has stopped."],
+        pending: ["shop/web.1 waits for room on n1: other tasks must stop first."],
       });
       t.equal(victimsOf(tasks, 2).ids, "a");
     });

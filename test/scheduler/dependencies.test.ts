@@ -55,8 +55,8 @@ t.test("a service starts once its dependency is", async (t) => {
     shop.run(60_000);
     t.equal(shop.tasks().length, 0);
     t.strictSame(why(shop), [
-      "shop/web.1 waits for db to be healthy (1 is starting).",
-      "shop/web.2 waits for db to be healthy (1 is starting).",
+      "shop/web.1 waits for db to be healthy (replica 1 is starting).",
+      "shop/web.2 waits for db to be healthy (replica 1 is starting).",
     ]);
     const { state, observations, now } = shop;
     const explained = explainService({ state, observations, now }, web);
@@ -116,7 +116,7 @@ t.test("a service starts once its dependency is", async (t) => {
     shop.put({ mode: two, ...on("started") });
     shop.run(5_000);
     t.equal(shop.tasks().length, 0);
-    t.match(why(shop)?.[0], /waits for db to run, and there is no such service/);
+    t.match(why(shop)?.[0], /waits for db to run, but that service does not exist/);
     shop.put({ mode: two, ...on("started", { isRequired: false }) });
     shop.run(10_000);
     t.equal(shop.serving().length, 2);
@@ -128,7 +128,7 @@ t.test("a service starts once its dependency is", async (t) => {
     shop.put({ mode: jobMode, template: template({ image: "work:1" }), ...on("healthy") });
     shop.run(10_000);
     t.equal(shop.tasks().length, 0);
-    t.strictSame(why(shop), ["shop/web.1 waits for db to be healthy (1 is starting)."]);
+    t.strictSame(why(shop), ["shop/web.1 waits for db to be healthy (replica 1 is starting)."]);
     heal(shop);
     shop.run(20_000);
     matchWhole(t, shop.state.services.get(web)?.runs, [{ state: "succeeded" }]);

@@ -73,7 +73,7 @@ t.test("a task and its successor both record the cause of the replacement", asyn
     [
       notOn("n1"),
       {},
-      "Replaces the task on n1, which does not meet the constraints any more.",
+      "Replaces the task on n1, which no longer meets the constraints.",
       "Its node does not meet the constraints any more; a new task on n2 replaces it.",
     ],
     [
@@ -91,7 +91,7 @@ t.test("a task and its successor both record the cause of the replacement", asyn
     t.strictSame(planOf(service, { a: {}, b }, { n1 }).reasons, [goes]);
   }
   t.strictSame(planOf({}, { a: { on: "removed" } }).reasons, [
-    "Fills a free place of the service.",
+    "Fills an empty slot of the service.",
   ]);
 });
 

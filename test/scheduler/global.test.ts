@@ -90,7 +90,7 @@ t.test(
       pending: [{ slot: 1, nodeName: "n1" }],
       nodes: [
         { nodeName: "n1", fits: false, message: "0.5 CPUs needed, 0.1 of 0.1 free" },
-        { nodeName: "n2", fits: false, message: "it has its one task already" },
+        { nodeName: "n2", fits: false, message: "it already runs its one task" },
       ],
     });
   },

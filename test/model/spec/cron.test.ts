@@ -108,10 +108,10 @@ t.test("parseCron rejects an invalid schedule and names the field", async (t) =>
   const wrong: readonly (readonly [string, RegExp])[] = [
     ["* * * *", /five fields .* not 4/],
     ["0 0 3 * * *", /five fields .* not 6/],
-    ["60 * * * *", /`60` is not a minute/],
-    ["* 24 * * *", /`24` is not a hour/],
+    ["60 * * * *", /`60` is not a valid minute/],
+    ["* 24 * * *", /`24` is not a valid hour/],
     ["* * 0 * *", /day of the month/],
-    ["* * * 13 *", /`13` is not a month/],
+    ["* * * 13 *", /`13` is not a valid month/],
     ["* * * * sunday", /day of the week/],
     ["5-1 * * * *", /minute/],
     ["*/0 * * * *", /minute/],
@@ -119,7 +119,7 @@ t.test("parseCron rejects an invalid schedule and names the field", async (t) =>
     ["@reboot", /five fields/],
     ["0 0 31 2 *", /never due/],
     ["0 0 31 apr,jun,sep *", /never due/],
-    ["1".repeat(500), /not that long/],
+    ["1".repeat(500), /at most 200 characters/],
   ];
   for (const [text, message] of wrong) {
     t.match(parseCron(text), { kind: "invalid", message }, text.slice(0, 20));

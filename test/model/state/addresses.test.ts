@@ -133,9 +133,9 @@ t.test(
     t.equal(ofSlot(full, 766), "10.9.3.255");
     t.match(
       verdict(full, scale(767)),
-      /^quota_exceeded: The range 10.9.0.0\/22 has too few addresses left for shop\/web/,
+      /^quota_exceeded: Address range 10.9.0.0\/22 has too few free addresses for shop\/web/,
     );
-    t.match(verdict(full, replicas(0, "more")), /left for shop\/more/);
+    t.match(verdict(full, replicas(0, "more")), /addresses for shop\/more/);
     t.strictSame(apply(full, 99, scale(767)).state, { ...full, index: 99 });
     t.equal(
       serviceAddress(applyAll([remove, put()], full), web),
@@ -163,11 +163,11 @@ t.test("an invalid range is rejected with a correction", async (t) => {
     "010.0.0.0/16",
     "fd00::/16",
   ]) {
-    t.match(rangeProblem(bad), /is no range of addresses.*from \/8 to \/22/, bad);
+    t.match(rangeProblem(bad), /is not a valid address range.*from \/8 to \/22/, bad);
   }
   for (const bad of ["0.1.0.0/16", "127.1.0.0/16", "224.0.0.0/16"])
-    t.match(rangeProblem(bad), /cannot call/);
-  t.match(rangeProblem("198.19.3.0/15"), /Write 198.18.0.0\/15$/);
+    t.match(rangeProblem(bad), /cannot connect to/);
+  t.match(rangeProblem("198.19.3.0/15"), /Use 198.18.0.0\/15$/);
   t.equal(addressNumber("255.0.1.2"), 0xff_00_01_02);
   const edges = ["10.8.255.255", "10.9.0.0", "10.9.3.255", "10.9.4.0", "db"];
   t.strictSame(

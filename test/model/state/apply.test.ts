@@ -163,7 +163,7 @@ t.test("nodes and tokens", async (t) => {
       name: "an unknown token",
       command: join("n2", { tokenId: "nope" }),
       code: "token_invalid",
-      message: /not known/,
+      message: /is unknown/,
     },
     {
       name: "an expired token",
@@ -195,7 +195,7 @@ t.test("nodes and tokens", async (t) => {
     t.ok(joined.nodes.has(nodeId("n2")));
     t.match(outcome(base, join("n2")), { kind: "accepted" });
     t.match(outcome(joined, join("n2")), { kind: "accepted" }, "the first response was lost");
-    t.match(outcome(joined, join("n3")), { code: "token_invalid", message: /used up/ });
+    t.match(outcome(joined, join("n3")), { code: "token_invalid", message: /no uses left/ });
   });
 
   t.test("a revoked token admits no more nodes, but existing members stay", async (t) => {
@@ -214,7 +214,7 @@ t.test("nodes and tokens", async (t) => {
     const remove: Command = { kind: "remove_node", nodeId: nodeId("n2") };
     t.match(outcome(used, { ...remove, onlyIfUnused: true }), {
       code: "conflict",
-      message: /n2 has got tasks/,
+      message: /n2: it has been assigned tasks/,
     });
     const removed = applyAll([remove], used);
     t.notOk(removed.nodes.has(nodeId("n2")));
@@ -268,7 +268,7 @@ t.test("onlyNew is rejected if a service exists", async (t) => {
   t.match(outcome(before, again), {
     kind: "rejected",
     code: "conflict",
-    message: /There is a service shop\/web already/,
+    message: /Service shop\/web already exists/,
   });
   const other = { ...again, specs: [serviceSpec({ name: "other" })] };
   t.match(outcome(before, other), { kind: "accepted" });
@@ -286,7 +286,7 @@ t.test("a plan removes a service with its tasks, and ignores a missing service",
 t.test("a second bootstrap is rejected", async (t) => {
   const found: Command = { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1") };
   t.strictSame(applyAll([found]), clusterOf("n1"));
-  t.equal(verdict(clusterOf("n1"), found), "conflict: This is cluster c1 already.");
+  t.equal(verdict(clusterOf("n1"), found), "conflict: Cluster c1 is already initialized.");
 });
 
 t.test("a rejoining node gets its new address and stays drained", async (t) => {
@@ -307,12 +307,12 @@ t.test("a rejoining node gets its new address and stays drained", async (t) => {
 t.test("commands on a missing node or service are rejected as not_found", async (t) => {
   const n9 = nodeId("n9");
   for (const [command, what] of [
-    [{ kind: "set_eligibility", nodeId: n9, eligibility: "drain" }, "node n9"],
-    [{ kind: "remove_node", nodeId: n9 }, "node n9"],
-    [{ kind: "scale_service", service: web, replicas: 1, nowMs: 9 }, "service shop/web"],
-    [{ kind: "remove_services", services: [web] }, "service shop/web"],
+    [{ kind: "set_eligibility", nodeId: n9, eligibility: "drain" }, "Node n9 not found. See: skein node ls"],
+    [{ kind: "remove_node", nodeId: n9 }, "Node n9 not found. See: skein node ls"],
+    [{ kind: "scale_service", service: web, replicas: 1, nowMs: 9 }, "Service shop/web not found. See: skein ls"],
+    [{ kind: "remove_services", services: [web] }, "Service shop/web not found. See: skein ls"],
   ] as const) {
-    t.equal(verdict(stateAfter(), command), `not_found: No ${what}.`, command.kind);
+    t.equal(verdict(stateAfter(), command), `not_found: ${what}`, command.kind);
   }
   t.equal(stateAfter({ kind: "recover", lost: [n9] }).removedNodes.size, 0);
 });
@@ -323,7 +323,7 @@ t.test("scaling a job or global service is rejected with the reason", async (t) 
   t.match(verdict(stateAfter(put({ mode })), scale), /^invalid: shop\/web is a job/);
   t.match(
     verdict(stateAfter(put({ mode: { kind: "global" } })), scale),
-    /^invalid: shop\/web runs once on every node/,
+    /^invalid: shop\/web cannot be scaled: it runs one task on every node/,
   );
 });
 

@@ -43,8 +43,8 @@ t.test("a token is valid only for its own role and until it expires", async (t) 
   t.strictSame([endOfAccess(admin, 9), refusalOf(node, 9, first)], [undefined, undefined]);
   t.match(endOfAccess(admin, 10)?.summary, /has expired/);
   t.match(refusalOf(node, 10, first), /has expired/);
-  t.match(endOfAccess(node, 9)?.summary, /only lets machines join/);
-  t.match(refusalOf(admin, 9, first), /for clients/);
+  t.match(endOfAccess(node, 9)?.summary, /is a join token/);
+  t.match(refusalOf(admin, 9, first), /is an API token/);
 });
 
 t.test("a token is kept for a week after it expires", async (t) => {

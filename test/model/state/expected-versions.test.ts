@@ -75,9 +75,9 @@ t.test("a conflict message says how the service changed", async (t) => {
   };
   t.equal(
     verdict(present, stop),
-    "conflict: shop/web was changed since: it is at revision 2 by entry 3 of the log. New: image web:1 -> web:2. Now: replicas 3.",
+    "conflict: shop/web was changed in the meantime: it is now at revision 2 (log index 3). Changes: image web:1 -> web:2. Now: replicas 3.",
   );
-  t.equal(verdict(absent, up("web:3", seen)), "conflict: shop/web was removed since.");
+  t.equal(verdict(absent, up("web:3", seen)), "conflict: shop/web was removed in the meantime.");
 });
 
 t.test("a service without an expected version must not exist", async (t) => {

@@ -72,7 +72,7 @@ t.test(
 );
 
 t.test("triggering during an active run is accepted only if the schedule allows overlap", async (t) => {
-  const refusal = "conflict: Run 1 of shop/web is still going on. See: skein ps";
+  const refusal = "conflict: Run 1 of shop/web is still active. See: skein ps";
   t.equal(verdict(stateAfter(job, trigger), trigger), refusal);
   t.equal(verdict(stateAfter(scheduled({ overlap: "replace" }), trigger), trigger), refusal);
   t.strictSame(webAfter(scheduled({ overlap: "allow" }), trigger, trigger).runs, [run(1), run(2)]);
@@ -80,9 +80,9 @@ t.test("triggering during an active run is accepted only if the schedule allows 
 
 t.test("trigger requires a job, and suspend requires a schedule", async (t) => {
   for (const command of [trigger, suspend(true, 9)]) {
-    t.equal(verdict(stateAfter(), command), "not_found: No service shop/web.");
+    t.equal(verdict(stateAfter(), command), "not_found: Service shop/web not found. See: skein ls");
   }
-  t.match(verdict(stateAfter(put()), trigger), /^invalid: .* is not a job/);
+  t.match(verdict(stateAfter(put()), trigger), /^invalid: .*, not a job/);
   t.match(verdict(stateAfter(job), suspend(true, 9)), /^invalid: .* has no schedule/);
 });
 
@@ -121,7 +121,7 @@ t.test("a proposer's slow clock does not make a past run due again", async (t) =
 });
 
 t.test("a run number or due time starts at most one run, whichever leader plans it", async (t) => {
-  const stale = "stale: A run of a job was started already.";
+  const stale = "stale: The job run has already been started.";
   const state = stateAfter(scheduled(), plan(start(1), start(3)));
   t.strictSame(
     [start(2), start(3), start(4), start(4, { dueAtMs: 5 }), start(4, { dueAtMs: 6 })].map(

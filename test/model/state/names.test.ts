@@ -31,10 +31,10 @@ const put = (spec: Parameters<typeof serviceSpec>[0]): Command => ({
 t.test("an invalid name is rejected before it reaches the log", async (t) => {
   const { store, proposed, log } = storeWithLog();
   const cases: readonly (readonly [Command, RegExp])[] = [
-    [put({ namespace: "prod/eu" }), /"prod\/eu" cannot be a namespace/],
-    [put({ namespace: "" }), /"" cannot be a namespace/],
-    [put({ name: "web/2" }), /"web\/2" cannot be a service/],
-    [{ kind: "set_quota", namespace: "ST AG", quota: { tasks: 1 } }, /"ST AG" cannot be/],
+    [put({ namespace: "prod/eu" }), /Invalid namespace name "prod\/eu"/],
+    [put({ namespace: "" }), /Invalid namespace name ""/],
+    [put({ name: "web/2" }), /Invalid service name "web\/2"/],
+    [{ kind: "set_quota", namespace: "ST AG", quota: { tasks: 1 } }, /Invalid namespace name "ST AG"/],
   ];
   for (const [command, message] of cases) {
     t.match(await store.submit(log, command, { signal }), { code: "invalid", message });
@@ -61,7 +61,7 @@ t.test("names are limited to 63 characters, and an error quotes at most 80", asy
       [...good, "-a", "a!", "a".repeat(64)].filter((name) => problemOf(name) === undefined),
       good,
     );
-    t.match(problemOf("a".repeat(81)), /^"a{80}" cannot be/);
+    t.match(problemOf("a".repeat(81)), /^Invalid \w+ name "a{80}": /);
   }
 });
 

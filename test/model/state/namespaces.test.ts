@@ -41,15 +41,15 @@ for (const [what, before, command, result] of [
     "more CPUs",
     [quota({ cpuMillis: 2_500 })],
     put(web),
-    /^quota_exceeded: The quota of namespace shop is 2\.5 CPUs; it has 0 CPUs, and would have 3 CPUs/,
+    /^quota_exceeded: Quota exceeded in namespace shop: the limit is 2\.5 CPUs, and usage would grow from 0 CPUs to 3 CPUs/,
   ],
   ["more memory", [quota({ memoryBytes: GiB })], put(web), /quota_exceeded: .*1024 MiB.*3072 MiB/],
-  ["more tasks", [quota({ tasks: 3 }), put(web)], scale(4), /is 3 tasks; it has 3.*have 4 tasks/],
+  ["more tasks", [quota({ tasks: 3 }), put(web)], scale(4), /is 3 tasks, and usage would grow from 3.*to 4 tasks/],
   [
     "more services",
     [quota({ services: 1 }), put(web)],
     put({ name: "db" }),
-    /is 1 service; it has 1.*have 2/,
+    /is 1 service, and usage would grow from 1.*to 2/,
   ],
   [
     "shrinking while still over the limit",
@@ -63,13 +63,13 @@ for (const [what, before, command, result] of [
     "a global service",
     [quota({ tasks: 2 })],
     put({ mode: { kind: "global" } }),
-    /would have 3 tasks/,
+    /to 3 tasks/,
   ],
   [
     "a service without a reservation",
     [quota({ memoryBytes: GiB })],
     put({}),
-    /^quota_exceeded: .*shop\/web has to say how much it needs: add `deploy\.resources\.reservations\.memory`/,
+    /^quota_exceeded: .*shop\/web must declare a reservation: add `deploy\.resources\.reservations\.memory`/,
   ],
   [
     "a limit counts if there is no reservation",
@@ -81,7 +81,7 @@ for (const [what, before, command, result] of [
     "a rollback to a larger revision",
     [put(web), put(reserving(500)), quota({ cpuMillis: 2_000 })],
     { kind: "roll_back_service", service: serviceKey("shop", "web"), nowMs },
-    /quota_exceeded: .*is 2 CPUs; it has 1\.5 CPUs, and would have 3 CPUs/,
+    /quota_exceeded: .*is 2 CPUs, and usage would grow from 1\.5 CPUs to 3 CPUs/,
   ],
   ["growing after the quota is removed", [quota({ tasks: 0 }), quota({})], put(web), "accepted"],
 ] as const satisfies readonly (readonly [string, readonly Command[], Command, string | RegExp])[]) {
@@ -123,7 +123,7 @@ t.test("removing a namespace conflicts if it has an unexpected service", async (
     namespace: "shop",
     expected: { "shop/web": [version] },
   };
-  t.match(verdict(state, seen), /^conflict: shop\/db was changed since/);
+  t.match(verdict(state, seen), /^conflict: shop\/db was changed in the meantime/);
 });
 
 t.test("a snapshot keeps quotas, and decodes without any", async (t) => {
@@ -174,7 +174,7 @@ t.test("a namespace over its quota may be updated, but not grow", async (t) => {
   t.equal(verdict(state, put(web)), "accepted");
   t.match(
     verdict(state, put({ namespace: "other" }, { name: "db" })),
-    /^quota_exceeded: .* shop is 1 task;/,
+    /^quota_exceeded: .* shop: the limit is 1 task,/,
   );
 });
 
@@ -183,7 +183,7 @@ t.test("at most 10,000 namespaces may have a quota", async (t) => {
   const full = applyAll([quota({ tasks: 1 })], { ...three, quotas });
   t.equal(full.quotas.size, 10_000);
   t.equal(verdict(full, quota({ tasks: 2 })), "accepted");
-  t.match(verdict(full, quota({ tasks: 1 }, "more")), /^invalid: 10000 namespaces/);
+  t.match(verdict(full, quota({ tasks: 1 }, "more")), /^invalid: .* at most 10000 namespaces/);
   t.equal(applyAll([quota({})], full).quotas.size, 9_999);
 });
 

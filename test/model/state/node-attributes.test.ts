@@ -49,6 +49,6 @@ t.test("the first unmet constraint is returned, and an unreported platform passe
   );
   t.equal(
     describeUnmet(zone, known),
-    "constraint node.labels.zone in a,b is not met (it has none)",
+    "constraint node.labels.zone in a,b is not met (it is not set)",
   );
 });

@@ -31,7 +31,7 @@ t.test(
     t.strictSame(stateAfter(first, first).services, stateAfter(first).services);
     t.match(
       verdict(stateAfter(first), up({ c: any, d: any })),
-      "shop/d finds no free port for 81-83",
+      "shop/d has no free port for 81-83",
     );
     t.match(verdict(stateAfter(first), up({ c: "82:80" })), "service shop/a has it");
   },

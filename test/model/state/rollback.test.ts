@@ -75,7 +75,7 @@ t.test("from cluster version 6, a rollback skips a job revision that never ran",
   const outcome = (rules: number) =>
     apply(applyAll([job("bad"), job("good")], { ...clusterOf("n1"), rules }), 9, rollBack())
       .outcome;
-  t.match(outcome(6), { kind: "rejected", message: /^Nothing is left to undo/ });
+  t.match(outcome(6), { kind: "rejected", message: /^Nothing to roll back to/ });
   t.match(outcome(5), { kind: "accepted" });
 });
 
@@ -136,7 +136,7 @@ t.test("a rollback can target any retained revision", async (t) => {
 
 t.test("a rollback without a valid target is rejected", async (t) => {
   const refusals: readonly (readonly [readonly Command[], Command, object])[] = [
-    [[], rollBack(), { code: "not_found", message: "No service shop/web." }],
+    [[], rollBack(), { code: "not_found", message: "Service shop/web not found. See: skein ls" }],
     [[put("web:1")], rollBack(), { code: "not_found", message: /no earlier revision/ }],
     [[put("web:1"), put("web:2")], rollBack(7), { code: "not_found", message: /no revision 7/ }],
     [[put("web:1"), put("web:2")], rollBack(2), { code: "conflict" }],

@@ -54,8 +54,8 @@ t.test("a user can pause and resume a rollout", async (t) => {
 });
 
 t.test("pausing a paused rollout or resuming a running one is rejected", async (t) => {
-  t.equal(verdict(stateAfter(), pause), "not_found: No service shop/web.");
-  t.match(verdict(stateAfter(...halfway(), pause), pause), /^conflict: .* is paused already/);
+  t.equal(verdict(stateAfter(), pause), "not_found: Service shop/web not found. See: skein ls");
+  t.match(verdict(stateAfter(...halfway(), pause), pause), /^conflict: .* is already paused/);
   t.match(verdict(stateAfter(...halfway()), resume), /^conflict: .* is not paused/);
   t.match(verdict(stateAfter(...halfway({ strategy: blueGreen })), resume), /is not paused/);
 });

@@ -40,7 +40,7 @@ t.test("a snapshot keeps the cluster version, and an older daemon refuses it", (
   t.same(decodeState(encodeState(raised)).state, raised);
   const newer = encodeState({ ...state, rules: knownRules + 1 });
   t.throws(() => decodeState(newer), {
-    message: /format 8, this daemon reads up to 7\. Upgrade it/,
+    message: /format 8, but this daemon reads only up to 7\. Upgrade it/,
   });
   t.end();
 });
@@ -49,7 +49,7 @@ t.test("a daemon stops before applying an unsupported cluster version", (t) => {
   const store = new ClusterStore();
   store.apply({ index: 1, data: encodeCommand({ ...bootstrap, rules: knownRules }) });
   const data = encodeCommand({ kind: "raise_rules", rules: knownRules + 1 });
-  t.throws(() => store.apply({ index: 2, data }), { message: /a newer version.*Upgrade it/ });
+  t.throws(() => store.apply({ index: 2, data }), { message: /cluster version 8.*Upgrade it/ });
   t.equal(store.state.get().index, 1);
   t.end();
 });
@@ -72,7 +72,7 @@ t.test("a gated feature is refused with the names of the nodes to upgrade", (t) 
   t.equal(upgradeNeeded(put(), { state, observations }), undefined, "an ungated command passes");
   t.equal(
     upgradeNeeded(put("shop.example.com"), { state, observations }),
-    "The host name that a health check asks for has to be known to every machine of the cluster. Upgrade first: n2 (0.1.0), n3 (not heard from).",
+    "The host name of an HTTP health check requires a newer version of Skein on every node. Upgrade first: n2 (0.1.0), n3 (version unknown).",
   );
   t.equal(
     upgradeNeeded(put("shop.example.com"), { state: { ...state, rules: 2 }, observations }),
@@ -89,7 +89,7 @@ t.test("a public-key token waits for the version raise, even if all nodes are up
   t.equal(upgradeNeeded({ kind: "put_token", token }, facts), undefined);
   t.match(
     upgradeNeeded({ kind: "put_token", token: { ...token, publicKey: "k" } }, facts),
-    /^A token whose secret is a key .* All have just been upgraded: try again\.$/,
+    /^A public-key token .* All nodes have just been upgraded: try again\.$/,
   );
 });
 

@@ -32,7 +32,7 @@ t.test("a changed spec after a restart is a normal update", (t) => {
 t.test("only a rollout in progress can be paused", (t) => {
   const pause: Command = { kind: "steer_rollout", service: web, action: "pause", nowMs: 9 };
   const running = applyAll([put, updateTasks({ create: [task()] })], clusterOf("n1"));
-  t.match(apply(running, 9, pause).outcome, { code: "conflict", message: /No roll-out/ });
+  t.match(apply(running, 9, pause).outcome, { code: "conflict", message: /No rollout/ });
   t.match(apply(applyAll([steer("restart")], running), 9, pause).outcome, { kind: "accepted" });
   t.end();
 });
@@ -56,9 +56,9 @@ t.test("an invalid action is rejected with the command to use instead", (t) => {
   });
   const putJob: Command = { kind: "put_services", specs: [job], nowMs: 5 };
   const cases = [
-    { before: [], action: "stop", message: /No service/ },
+    { before: [], action: "stop", message: /^Service .* not found/ },
     { before: [putJob], action: "restart", message: /is a job.*skein job run \S+$/ },
-    { before: [putJob], action: "stop", message: /is a job.*ends by itself.*skein rm \S+$/ },
+    { before: [putJob], action: "stop", message: /is a job.*runs to completion.*skein rm \S+$/ },
     { before: [put, steer("stop")], action: "restart", message: /is stopped.*skein start/ },
   ] as const;
   for (const { before, action, message } of cases) {

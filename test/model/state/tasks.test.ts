@@ -17,13 +17,13 @@ const create = (...tasks: readonly Partial<Task>[]) => updateTasks({ create: tas
 const stop = updateTasks({ stop: [{ id: t1, reason: "test" }] });
 const result = (outcome: "succeeded" | "failed") =>
   updateTasks({ results: [{ id: t1, result: { outcome, message: "", atMs: 9 } }] });
-const taken = "stale: Slot 1 of shop/web has a task already.";
+const taken = "stale: Slot 1 of shop/web already has a task.";
 
 t.test("a new task needs a unique id and an existing service, revision and node", async (t) => {
   const state = stateAfter(put(), create({}));
   t.strictSame([...state.tasks.values()], [task({ createdAtIndex: 3 })]);
   for (const [wrong, message] of [
-    [{ id: t1 }, "Task t1 exists already."],
+    [{ id: t1 }, "Task t1 already exists."],
     [{ service: serviceKey("shop", "db") }, "Service shop/db does not exist."],
     [{ nodeId: nodeId("n9") }, "Node n9 does not exist."],
     [{ revision: 2 }, "Revision 2 does not exist."],
@@ -34,7 +34,7 @@ t.test("a new task needs a unique id and an existing service, revision and node"
 
 t.test("a slot accepts a second task only if the first is being replaced or has ended", async (t) => {
   const drain: Command = { kind: "set_eligibility", nodeId: nodeId("n1"), eligibility: "drain" };
-  const completed = "stale: Slot 1 of shop/web has been completed already.";
+  const completed = "stale: Slot 1 of shop/web has already completed.";
   for (const [name, since, second, expected] of [
     ["it runs", [], {}, taken],
     ["another slot", [], { slot: 2 }, "accepted"],

@@ -67,7 +67,7 @@ t.test("no service can refer to a missing secret or version", async (t) => {
   const { state, outcome } = apply(stateAfter(set(1)), 9, use(2));
   t.match(outcome, { code: "not_found", message: "Version 2 of secret shop_db" });
   t.strictSame([state.services.size, state.index], [0, 9]);
-  t.match(verdict(stateAfter(set(1), use(1)), remove), "is used by shop/web");
+  t.match(verdict(stateAfter(set(1), use(1)), remove), "is in use by shop/web");
   t.match(verdict(stateAfter(set(1), use(1), put(), remove), back), /^not_found/);
   const specs = [userOf(1), userOf(3, "api")];
   const supposed = stateAfter(...supposedValues(stateAfter(), specs));

@@ -60,7 +60,7 @@ t.test("sizes are formatted in the largest unit that fits", async (t) => {
 t.test("each pending reason matches what the legacy parser derives from its message", async (t) => {
   const image = { image: "web:2", nodeName: "n1", message: "denied" };
   for (const [found, cause, text] of [
-    [explainUnplaceable(replica, []), "unplaceable", "is pending: the cluster has no node for it."],
+    [explainUnplaceable(replica, []), "unplaceable", "is pending: the cluster has no eligible node."],
     [
       explainWaitingForStop(replica, "n1"),
       "waiting_for_stop",
@@ -69,7 +69,7 @@ t.test("each pending reason matches what the legacy parser derives from its mess
     [
       explainMakingRoom(replica, { nodeName: "n1", victims: [] }),
       "waiting_for_stop",
-      "waits for room on n1: until what stops there now has stopped.",
+      "waits for room on n1: other tasks must stop first.",
     ],
     [
       explainAwaitedImage(replica, image),
@@ -147,14 +147,14 @@ t.test("if all nodes are too small, the remedy gives the size needed", async (t)
         ),
       ),
     );
-  t.equal(helpOf(4_000, 8), "a machine with 4 CPUs and 8 GiB of memory; none has both");
+  t.equal(helpOf(4_000, 8), "a node with 4 CPUs and 8 GiB of memory; none has both");
   t.equal(
     helpOf(5_000, 9),
-    "a machine with 5 CPUs and 9 GiB of memory; the largest has 4 and 8 GiB",
+    "a node with 5 CPUs and 9 GiB of memory; the largest has 4 and 8 GiB",
   );
   t.equal(
     helpOf(1_000, 9, { n3: draining }),
-    "a machine with 9 GiB of memory; the largest that is open to it has 8 GiB",
+    "a node with 9 GiB of memory; the largest eligible one has 8 GiB",
   );
 });
 
@@ -163,7 +163,7 @@ t.test("for a task pinned by its data, the remedy is about that node only", asyn
     whatWouldHelp([refusal("n1", "volume_elsewhere"), ...home]);
   const capacity = { cpuMillis: 1_000, memoryBytes: GiB };
   t.strictSame([helpOf(), helpOf(refusal("n2", "constraint"))], ["", ""]);
-  t.equal(helpOf(refusal("n2", "not_alive")), "the return of n2, which has the data");
+  t.equal(helpOf(refusal("n2", "not_alive")), "bringing back n2, which has the data");
   t.equal(helpOf(refusal("n2", "draining")), "resuming n2, which has the data");
   t.equal(
     helpOf(refusal("n2", "insufficient_cpu", { missing: { cpuMillis: 1_000 } })),
@@ -205,12 +205,12 @@ t.test("explainService says for each node whether one more task fits", async (t)
     n8: { ...suspect, sinceMs: now - 1_000 },
   } as const;
   t.strictSame(verdictsOf(new Scene(everywhere, { a: {}, b: { on: "n2" } }, nodes)), [
-    "no: it has its one task already",
-    "no: the node failed 2 s ago, and its tasks are replaced in 3 s",
+    "no: it already runs its one task",
+    "no: the node failed 2 s ago, and its tasks will be replaced in 3 s",
     "no: the node failed 5 s ago",
     "no: the node is suspect",
     "no: the node has not reported its capacity yet",
-    "yes: 0 of this service, 0 tasks in all, 4 CPUs and 8 GiB unreserved",
+    "yes: 0 of this service, 0 tasks in total, 4 CPUs and 8 GiB unreserved",
     "no: the node left 20 s ago",
     "no: the node has been suspect for 1 s",
   ]);
@@ -221,7 +221,7 @@ t.test("explainService says for each node whether one more task fits", async (t)
 t.test("a node that is still joining is not reported as failed", async (t) => {
   const scene = new Scene(everywhere, { a: {} });
   (scene.observations.members as Map<NodeId, Member>).delete(nodeId("n2"));
-  t.equal(verdictsOf(scene)?.[1], "no: the node has not been heard from yet");
+  t.equal(verdictsOf(scene)?.[1], "no: the node has not been seen yet");
 });
 
 t.test("one more task would follow the volume of the next slot", async (t) => {
@@ -263,7 +263,7 @@ t.test("a new task records why its node was chosen, and the runner-up", async (t
   const whyOf = (...sketches: Parameters<typeof planOf>) =>
     planOf(...sketches).command?.create[0]?.placement;
   const empty = (name: string, gib: number) =>
-    `${name} had 0 of this service staying, 0 tasks in all, 4 CPUs and ${gib} GiB unreserved`;
+    `${name} had 0 of this service staying, 0 tasks in total, 4 CPUs and ${gib} GiB unreserved`;
   const nodesOf = (...gibs: number[]) =>
     Object.fromEntries(gibs.map((gib, i) => [`n${i + 1}`, sized(4_000, gib * GiB)]));
   t.equal(
@@ -276,7 +276,7 @@ t.test("a new task records why its node was chosen, and the runner-up", async (t
   );
   t.equal(
     whyOf({ ...needing(500, GiB), replicas: 2 }, { a: {} }, { n2: draining }),
-    "n1 had 1 of this service staying, 1 task in all, 3.5 CPUs and 7 GiB unreserved. No other node could take it.",
+    "n1 had 1 of this service staying, 1 task in total, 3.5 CPUs and 7 GiB unreserved. No other node could take it.",
   );
-  t.equal(whyOf(everywhere), "Every node that meets the constraints runs one.");
+  t.equal(whyOf(everywhere), "Every node that meets the constraints runs one task.");
 });

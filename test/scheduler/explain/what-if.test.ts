@@ -61,7 +61,7 @@ t.test("what if a node dies: its tasks move, or wait with their reasons", async 
   const refusals = explanations.get(db)?.[0]?.nodes ?? [];
   const own = refusals.find(({ nodeId }) => nodeId === home);
   t.equal(own?.message, "the node has failed", "a simulated failure has no age");
-  t.equal(whatWouldHelp(refusals), `the return of ${home}, which has the data`);
+  t.equal(whatWouldHelp(refusals), `bringing back ${home}, which has the data`);
 });
 
 t.test("what if a node dies and the others are full: its tasks are lost", async (t) => {
@@ -130,9 +130,9 @@ t.test(
     t.ok([...rolled.state.tasks.values()].every((task) => task.revision === 2));
     const wrong = whatIf(
       { state: world.state, observations: world.observations, now: world.now },
-      { ...nothing, commands: [{ ...scale, service: serviceKey("shop", "nobody"), replicas: 1 }] },
+      { ...nothing, commands: [{ ...scale, service: serviceKey("shop", "missing"), replicas: 1 }] },
     );
-    t.match(wrong, { kind: "rejected", message: "No service shop/nobody." });
+    t.match(wrong, { kind: "rejected", message: "Service shop/missing not found. See: skein ls" });
   },
 );
 
@@ -157,7 +157,7 @@ t.test("why: lists each node's verdict and a remedy", async (t) => {
     whatWouldHelp(pending?.nodes ?? []),
     "freeing 0.4 CPUs on n1, or adding a node that fits",
   );
-  t.equal(explainService({ state, observations, now }, serviceKey("shop", "nobody")), undefined);
+  t.equal(explainService({ state, observations, now }, serviceKey("shop", "missing")), undefined);
 });
 
 t.test("why: suggests a larger node if freeing resources cannot help", async (t) => {
@@ -169,19 +169,19 @@ t.test("why: suggests a larger node if freeing resources cannot help", async (t)
     const explained = explainService({ state, observations, now }, web);
     return whatWouldHelp(explained?.pending[0]?.nodes ?? []);
   };
-  t.equal(advice({ cpuMillis: 64_000 }), "a machine with 64 CPUs; the largest has 2");
+  t.equal(advice({ cpuMillis: 64_000 }), "a node with 64 CPUs; the largest has 2");
   t.equal(
     advice({ cpuMillis: 1_000, memoryBytes: 8 * GiB }),
-    "a machine with 8 GiB of memory; the largest has 4 GiB",
+    "a node with 8 GiB of memory; the largest has 4 GiB",
   );
   t.equal(
     advice({ cpuMillis: 3_000, memoryBytes: 8 * GiB }),
-    "a machine with 3 CPUs and 8 GiB of memory; the largest has 2 and 4 GiB",
+    "a node with 3 CPUs and 8 GiB of memory; the largest has 2 and 4 GiB",
   );
   world.drain("n2");
   t.equal(
     advice({ cpuMillis: 64_000 }),
-    "a machine with 64 CPUs; the largest that is open to it has 2",
+    "a node with 64 CPUs; the largest eligible one has 2",
   );
 });
 
@@ -215,7 +215,7 @@ t.test(
     const [task] = world.running();
     t.equal(
       task?.placement,
-      "n1 had 0 of this service staying, 0 tasks in all, 4 CPUs and 8 GiB unreserved; next best: n2 had 0 of this service staying, 0 tasks in all, 4 CPUs and 8 GiB unreserved. 2 of 2 nodes could take it.",
+      "n1 had 0 of this service staying, 0 tasks in total, 4 CPUs and 8 GiB unreserved; next best: n2 had 0 of this service staying, 0 tasks in total, 4 CPUs and 8 GiB unreserved. 2 of 2 nodes could take it.",
     );
     t.equal(task?.createdAtIndex, 3);
   },

@@ -77,7 +77,7 @@ t.test(
     const { steps, reasons } = planOf(job(), { a: failure(1_000) });
     t.strictSame(
       [steps, reasons],
-      [["start web.1 r1 on n2"], ["Tries again in run 1: attempt 1 failed on n1."]],
+      [["start web.1 r1 on n2"], ["Retry in run 1: attempt 1 failed on n1."]],
     );
   },
 );
@@ -321,13 +321,13 @@ t.test("a dependent service", async (t) => {
   t.test("waits for one up-to-date task, and reports the first one's progress", async (t) => {
     t.equal(awaited("started", {}, starting, sick), undefined);
     t.equal(awaited("started", {}, { status: { phase: "completed" } }), undefined);
-    t.equal(awaited("started", {}, starting, { on: "n2" }), "db to run (1 is starting)");
+    t.equal(awaited("started", {}, starting, { on: "n2" }), "db to run (replica 1 is starting)");
     t.equal(
       awaited("healthy", {}, { on: "n2" }),
-      "db to be healthy (the machine of 1 does not answer)",
+      "db to be healthy (the node of replica 1 is unreachable)",
     );
-    t.equal(awaited("started", {}, { status: null }), "db to run (1 is pending)");
-    t.equal(awaited("healthy", {}, sick), "db to be healthy (1 is unhealthy)");
+    t.equal(awaited("started", {}, { status: null }), "db to run (replica 1 is pending)");
+    t.equal(awaited("healthy", {}, sick), "db to be healthy (replica 1 is unhealthy)");
     t.equal(
       awaited("started", { revision: 2 }, {}, { revision: 2, desired: "stopped" }),
       "db to run",
@@ -338,7 +338,7 @@ t.test("a dependent service", async (t) => {
     const { steps, pending } = planOf({ ...job({ runs: [] }), ...on("started") });
     t.strictSame(
       [steps, pending],
-      [[], ["shop/web.1 waits for db to run, and there is no such service."]],
+      [[], ["shop/web.1 waits for db to run, but that service does not exist."]],
     );
     t.strictSame(planOf({ ...job(), ...on("started") }).pending, []);
   });
@@ -347,7 +347,7 @@ t.test("a dependent service", async (t) => {
 t.test("switching between job and service reuses no task", async (t) => {
   t.strictSame(planOf({}, { a: working }).reasons, [
     "The service is no job any more.",
-    "Fills a free place of the service.",
+    "Fills an empty slot of the service.",
   ]);
   t.strictSame(planOf(job(), { a: {} }).reasons, [
     "The service became a job.",

@@ -87,7 +87,7 @@ t.test("[D6] a job that exits with 1 is retried with backoff, then fails", async
 
 t.test("[D6] a successful retry makes the run succeed", async (t) => {
   const world = new World(["n1", "n2"], {
-    behaviourOf: (_, { reason }) => (reason.startsWith("Tries again") ? "completes" : "fails"),
+    behaviourOf: (_, { reason }) => (reason.startsWith("Retry in run") ? "completes" : "fails"),
   });
   world.put({ mode: job(2), template: once });
   world.run(30_000);
@@ -206,7 +206,7 @@ t.test("a job can be triggered manually, but not while it runs", async (t) => {
   world.put({ mode: job(), template: once });
   world.run(1_000);
   const trigger = () => world.submit({ kind: "trigger_job", service: web, nowMs: world.now });
-  t.throws(trigger, /Run 1 of shop\/web is still going on/);
+  t.throws(trigger, /Run 1 of shop\/web is still active/);
   world.run(5_000);
   trigger();
   world.run(6_000);

@@ -50,12 +50,12 @@ t.test("tasks are placed on a node that has their devices, and share them", asyn
 
 t.test("the pending reason names the missing device", async (t) => {
   for (const [lines, info, words] of [
-    ["gpus: all", bare, "its engine reports no driver for GPUs"],
+    ["gpus: all", bare, "its engine reports no GPU driver"],
     ["gpus: [{count: 2}]", listing, "2 GPUs needed, it has 1"],
     ["gpus: [{device_ids: [1]}]", listing, "its engine reports no GPU 1"],
     [byName("0"), bare, "its engine reports no device nvidia.com/gpu=0"],
     ["devices: [/dev/null, a.test/b=1]", listing, "its engine reports no device a.test/b=1"],
-    [byName("0"), old, "its engine has no CDI, which needs Docker 25"],
+    [byName("0"), old, "its engine does not support CDI, which needs Docker 25"],
     [counting("ssd", 1), old, "its engine has no ssd"],
   ] as const) {
     t.match(planFor(lines, info).pending[0], `n2: ${words}`);
@@ -94,7 +94,7 @@ t.test("a device request takes all devices unless the manifest selects some", as
 
 t.test("an invalid device request is rejected in the manifest", async (t) => {
   for (const [lines, words] of [
-    ["gpus: some", "`some` is not an entry of `gpus`"],
+    ["gpus: some", "`some` is not a valid entry of `gpus`"],
     ["gpus: [{count: 1, device_ids: [a]}]", "cannot both be set"],
     ["gpus: [{count: many}]", "`gpus.count` must be `all`"],
     [reserving("devices: [{count: 1}]"), "capabilities` must be a list"],

@@ -43,7 +43,7 @@ t.test("a node with an unresponsive engine gets no tasks until it recovers", (t)
   world.silenceEngine("n2");
   world.put({ mode: replicas(2) });
   world.run(2_000);
-  t.match(pendingText(world), /n1, n2: its container engine does not answer/);
+  t.match(pendingText(world), /n1, n2: its container engine is not responding/);
   world.silenceEngine("n1", false);
   world.run(2_000);
   t.strictSame(world.perNode(), { n1: 1, n2: 1 });
