@@ -99,7 +99,7 @@ const ringWorlds = new BrokenWorlds<RingWorldModule>({
 });
 
 const ring: Simulation = {
-  name: "ring",
+  name: "cluster",
   summary: "whole nodes: Raft, gossip, scheduler, agents, routes",
   bugs: plantedRingBugs,
   prepare: (bug) => ringWorlds.load(bug),

@@ -62,7 +62,7 @@ export class Checker {
 
   /** On a healthy network, checks that all members detect a node's exit in time. */
   expectKnownEnd(node: SimNode): void {
-    if (this.#swarm.mood !== "calm") return;
+    if (this.#swarm.mood !== "benign") return;
     const { queue } = this.#cluster;
     const sinceMs = queue.now;
     queue.after(2 * failedWithinMs(this.#swarm), () => {
@@ -78,7 +78,7 @@ export class Checker {
 
   /** On a healthy network, checks that a record promptly reaches all members. */
   expectSpread(node: SimNode): void {
-    if (this.#swarm.mood !== "calm") return;
+    if (this.#swarm.mood !== "benign") return;
     const { queue } = this.#cluster;
     queue.after(100, () => {
       const sent = node.gossip?.records.get().get(node.id);
@@ -173,7 +173,7 @@ export class Checker {
   #checkBlamed(on: SimNode, of: NodeId, status: "failed" | "suspect"): void {
     const { queue, nodes } = this.#cluster;
     const accused = nodes.get(of);
-    if (this.#swarm.mood === "stormy" || accused?.state !== "running") return;
+    if (this.#swarm.mood === "chaos" || accused?.state !== "running") return;
     const isSettled = (node: SimNode) => queue.now - (node.machine?.startedAtMs ?? 0) > newcomerMs;
     if (!isSettled(on) || !isSettled(accused)) return;
     if (!this.#cluster.admitted.has(of) || !accused.admitted.get().has(on.id)) return;

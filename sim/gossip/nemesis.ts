@@ -131,7 +131,7 @@ export class Nemesis {
     const pauseMs = this.#random.next() * this.#swarm.maxPauseMs;
     // Outside chaos runs, pauses must not follow each other and add up to a long one.
     if (
-      this.#swarm.mood !== "stormy" &&
+      this.#swarm.mood !== "chaos" &&
       this.#cluster.running.some((node) => this.#isOrWasPaused(node))
     )
       return;
@@ -233,7 +233,7 @@ export class Nemesis {
       this.#start(node);
     } else if (kind === "leave" && victim !== undefined) {
       // Some members then miss the leave message and must detect the exit themselves.
-      if (this.#swarm.mood === "stormy" && this.#random.next() < 0.5) this.#partition();
+      if (this.#swarm.mood === "chaos" && this.#random.next() < 0.5) this.#partition();
       this.#note(() => `${victim.id} LEAVES`);
       this.#cluster.leave(victim);
       if (this.#random.next() < 0.5) return;

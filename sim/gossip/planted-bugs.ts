@@ -140,7 +140,7 @@ export const plantedGossipBugs: readonly PlantedGossipBug[] = [
     section: "SWIM §4.1",
     seeds: 150,
     file: detector,
-    find: 'if (answers.includes("answered")) return "answered";',
+    find: 'if (answers.includes("acked")) return "acked";',
     replace: "",
   },
   {

@@ -27,14 +27,14 @@ export const happenings = [
 export type Happening = (typeof happenings)[number];
 
 /**
- * - `calm`: nodes start and stop and wall clocks jump, but the network is healthy, pauses are short
- * and membership changes arrive promptly. A running node must never be marked failed, and every
- * exit must be detected in time.
+ * - `benign`: nodes start and stop and wall clocks jump, but the network is healthy, pauses are short
+ *   and membership changes arrive promptly. A running node must never be marked failed, and every
+ *   exit must be detected in time.
  * - `one_link`: one link may be cut at a time, or two with a common node. Others can still reach
- * that node, so no running node may even be suspected.
- * - `stormy`: any fault.
+ *   that node, so no running node may even be suspected.
+ * - `chaos`: any fault.
  */
-export type Mood = "calm" | "one_link" | "stormy";
+export type Mood = "benign" | "one_link" | "chaos";
 
 /** The faults and protocol settings of one run. */
 export type Swarm = {
@@ -77,8 +77,8 @@ export function drawSwarm(random: Random): Swarm {
   /** Many runs disable a fault entirely, so that it does not mask the others. */
   const fault = (share: number, rate: number) => (chance(share) ? rate : 0);
 
-  const mood = one<Mood>(["calm", "one_link", "stormy", "stormy", "stormy"]);
-  const isStormy = mood === "stormy";
+  const mood = one<Mood>(["benign", "one_link", "chaos", "chaos", "chaos"]);
+  const isStormy = mood === "chaos";
   const possible: readonly Happening[] = isStormy
     ? happenings
     : mood === "one_link"
@@ -130,6 +130,6 @@ function drawTiming(random: Random, mood: Mood): GossipTiming {
     values[randomBelow(random, values.length)] ?? values[0];
   const preset = one<GossipTiming>([gossipTimings.lan, gossipTimings.local]);
   // Without message loss, convergence does not depend on periodic syncs.
-  if (mood !== "stormy") return preset;
+  if (mood !== "chaos") return preset;
   return { ...preset, syncIntervalMs: one([3_000, 5_000, 10_000]) };
 }

@@ -175,7 +175,7 @@ export class Clients {
 
   #read(call: Call, machine: Machine, process: Process): void {
     const { checker, bug } = this.#context;
-    if (bug?.driver === "answers_from_own_state") {
+    if (bug?.driver === "reads_local_state") {
       this.#answerRead(call, machine, process);
       return;
     }

@@ -9,18 +9,18 @@ import { FarBackRaft, SingleChangeRaft, singleChangeRules, TimelessRaft } from "
 export type DriverMistake =
   | "acknowledges_before_sync"
   | "votes_before_sync"
-  | "asks_for_votes_before_sync"
+  | "requests_votes_before_sync"
   | "forgets_vote"
   | "forgets_term"
   | "writes_hard_state_first"
-  | "answers_when_appended"
+  | "acknowledges_when_appended"
   | "reads_before_applying"
   | "applies_retries"
   | "snapshots_without_proposals"
   | "snapshots_under_later_index"
   | "snapshots_newest_configuration"
   | "restores_older_snapshot"
-  | "answers_from_own_state";
+  | "reads_local_state";
 
 /** A classic bug, injected through a safety rule, the driver, the core or the disk. */
 export type PlantedBug = {
@@ -53,7 +53,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: "requests votes before its candidacy is durable",
     section: "paper figure 2",
     seeds: 500,
-    driver: "asks_for_votes_before_sync",
+    driver: "requests_votes_before_sync",
   },
   {
     name: "does not persist its vote",
@@ -237,13 +237,13 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: "serves a read from a node's local state",
     section: "dissertation §6.4",
     seeds: 500,
-    driver: "answers_from_own_state",
+    driver: "reads_local_state",
   },
   {
     name: "acknowledges a write when it is appended, not when it is committed",
     section: "paper §5.3",
     seeds: 500,
-    driver: "answers_when_appended",
+    driver: "acknowledges_when_appended",
   },
   {
     name: "applies a retried proposal again",

@@ -95,7 +95,7 @@ export class Process {
     const isApplied = this.proposals.indexOf(id) !== undefined;
     const result = this.raft.propose(isApplied ? [] : [encoded]);
     const isAppended = result.kind === "appended";
-    if (isAppended && !isApplied && this.#makes("answers_when_appended")) {
+    if (isAppended && !isApplied && this.#makes("acknowledges_when_appended")) {
       const waiting = this.#waiting.get(id);
       this.#waiting.delete(id);
       waiting?.(result.lastIndex);
@@ -187,7 +187,7 @@ export class Process {
         return kind === "append_accepted";
       case "votes_before_sync":
         return kind === "vote_response";
-      case "asks_for_votes_before_sync":
+      case "requests_votes_before_sync":
         return kind === "vote_request";
       default:
         return false;

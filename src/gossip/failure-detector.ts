@@ -263,11 +263,11 @@ export class FailureDetector {
     this.#reachByOthers(node, signal)
       .then((reach) => {
         if (signal.aborted) return;
-        if (reach !== "answered") watch.unreachedSinceMs = undefined;
+        if (reach !== "acked") watch.unreachedSinceMs = undefined;
         else if (watch.lastHeardMs <= startedAtMs) this.#noteUnreached(node, watch, startedAtMs);
-        if (reach === "answered") watch.lastHeardMs = this.#options.clock.monotonic();
+        if (reach === "acked") watch.lastHeardMs = this.#options.clock.monotonic();
         const hasSpoken = watch.lastHeardMs > startedAtMs;
-        const isUnreached = reach === "silent" || reach === "refused";
+        const isUnreached = reach === "unresponsive" || reach === "refused";
         // Members also refuse a new node that they do not know yet. A refusal therefore proves an
         // exit only if the member has accepted this node before.
         const isGone = reach === "refused" && watch.isRefused && watch.hasAnswered;
@@ -304,14 +304,14 @@ export class FailureDetector {
       .map(({ nodeId }) => nodeId)
       .sort();
     // Without helpers, the result of the direct ping decides.
-    if (candidates.length === 0) return this.#watches.get(node)?.isRefused ? "refused" : "silent";
+    if (candidates.length === 0) return this.#watches.get(node)?.isRefused ? "refused" : "unresponsive";
     const asked: NodeId[] = [];
     while (asked.length < helpers && candidates.length > 0) {
       asked.push(...candidates.splice(randomBelow(random, candidates.length), 1));
     }
     const answers = await Promise.all(asked.map((helper) => indirectPing(helper, node, signal)));
-    if (answers.includes("answered")) return "answered";
-    if (answers.includes("silent")) return "silent";
+    if (answers.includes("acked")) return "acked";
+    if (answers.includes("unresponsive")) return "unresponsive";
     return answers.includes("refused") ? "refused" : undefined;
   }
 }

@@ -28,9 +28,9 @@ export type ProberOptions = {
 
 /**
  * Result of an indirect probe. `refused` means that the host refused the connection, so the process
- * has exited. `silent` is a timeout or any other failure.
+ * has exited. `unresponsive` is a timeout or any other failure.
  */
-export type Reach = "answered" | "refused" | "silent";
+export type Reach = "acked" | "refused" | "unresponsive";
 
 /** Whether an attempt was actively refused instead of timing out. */
 export function isRefusal(error: unknown): boolean {
@@ -118,10 +118,10 @@ export class Prober {
     try {
       const body = encode({ target });
       await network.request(helper, indirectProtocol, body, { signal: bounded.signal });
-      return "answered";
+      return "acked";
     } catch (error) {
       if (!(error instanceof NetworkError) || error.code !== "refused") return undefined;
-      return error.remoteCode === "unreachable" ? "refused" : "silent";
+      return error.remoteCode === "unreachable" ? "refused" : "unresponsive";
     }
   }
 }

@@ -17,7 +17,7 @@ import type { RaftLimits, RaftTiming } from "./timing.ts";
  *
  * - `at_once`: in an empty append, at the cost of one round trip per member.
  * - `on_request`: immediately only to members with a waiting client. The others receive it with the
- * next message, or when `announceCommit()` is called.
+ *   next message, or when `announceCommit()` is called.
  */
 export type CommitAnnouncement = "at_once" | "on_request";
 

@@ -70,7 +70,7 @@ class Bench implements AsyncDisposable {
         this.asked.push([helper, node]);
         const reach = this.script.helper?.(helper, node);
         if (typeof reach !== "boolean") return Promise.resolve(reach);
-        return Promise.resolve(reach ? "answered" : "silent");
+        return Promise.resolve(reach ? "acked" : "unresponsive");
       },
       onSilent: (node, isGone) => {
         this.silent.push(node);
@@ -97,7 +97,7 @@ class Bench implements AsyncDisposable {
     if (node === target) this.targetPingedMs.push(this.clock.monotonic());
     if (this.script.answers?.(node) !== true) {
       const refusal = new NetworkError("unreachable", "nothing listens there");
-      return Promise.reject(this.script.isRefused === true ? refusal : new Error("no answer"));
+      return Promise.reject(this.script.isRefused === true ? refusal : new Error("no response"));
     }
     this.detector.heardFrom(node);
     return Promise.resolve();
@@ -224,7 +224,7 @@ t.test("a helper's late ack does not count as direct contact", async (t) => {
     {
       indirectPing: async (_, __, signal) => {
         await bench.clock.sleep(0.7 * timing.pingIntervalMs, { signal });
-        return "answered";
+        return "acked";
       },
     },
   );
@@ -363,7 +363,7 @@ t.test("a member has at most one ping in flight", async (t) => {
 
 for (const [name, isRefused, helper, wanted] of [
   ["all probes are refused", true, "refused", "gone"],
-  ["a helper's probe times out", true, false, "silent"],
+  ["a helper's probe times out", true, false, "unresponsive"],
   ["only the helpers are refused", false, "refused", "not yet"],
   ["a helper reaches it", true, true, "not yet"],
 ] as const) {
@@ -434,7 +434,7 @@ t.test("a flapping stream does not trigger a ping each time", async (t) => {
     await bench.clock.advance(1);
   }
   t.equal(bench.pinged.length - before, 1);
-  bench.detector.brokeOff(nodeId("stranger"));
+  bench.detector.brokeOff(nodeId("outsider"));
   t.equal(bench.pinged.length - before, 1, "an unwatched member is not pinged");
 });
 
@@ -587,7 +587,7 @@ for (const [name, happen, wanted] of [
     );
     await bench.clock.advance(4_000);
     await happen(bench);
-    word.resolve("silent");
+    word.resolve("unresponsive");
     await bench.clock.advance(0);
     t.strictSame(bench.silent, wanted);
   });

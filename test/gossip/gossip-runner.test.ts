@@ -55,7 +55,7 @@ t.test("a publish failure is logged and does not prevent leaving", async (t) => 
   network.publish = () => Promise.reject(new Error("no peers"));
   gossip.publish(Buffer.alloc(1));
   await gossip.leave();
-  t.strictSame(logged("not published"), [{ topic: "skein/state/1", error: "no peers" }]);
+  t.strictSame(logged("gossip publish failed"), [{ topic: "skein/state/1", error: "no peers" }]);
   t.equal(statusOf(self), "left");
 });
 
@@ -131,11 +131,11 @@ t.test(
 
 t.test("messages from an unadmitted peer are ignored", async (t) => {
   const { connect, statusOf, saved, held } = await amongPeers(t);
-  const stranger = connect("stranger");
+  const stranger = connect("outsider");
   await stranger.tell(claim("a", "left"));
   await stranger.exchange({ claims: [claim("a", "left")], records: [record("a")] });
   await stranger.ping({ incarnation: 1, about: claim(self, "failed", 5) });
-  t.strictSame([statusOf("a"), statusOf("stranger"), saved, held()], ["alive", undefined, [5], []]);
+  t.strictSame([statusOf("a"), statusOf("outsider"), saved, held()], ["alive", undefined, [5], []]);
 });
 
 t.test("removing a member drops its record, its suspicions and its stream", async (t) => {
@@ -185,7 +185,7 @@ t.test("a record is fetched when its owner announces a newer one", async (t) => 
 t.test("a member that relays forged records is logged once", async (t) => {
   const { a, b, logged, held } = await amongPeers(t);
   for (const peer of [a, a, b]) await peer.exchange({ records: [record("b", { by: "a" })] });
-  t.strictSame(logged("record refused"), [
+  t.strictSame(logged("record rejected"), [
     { from: "a", owner: "b" },
     { from: "b", owner: "b" },
   ]);
@@ -196,7 +196,7 @@ t.test("signatures are verified only for records that would be stored", async (t
   let checks = 0;
   const signer = simSigner(self, { onVerify: () => (checks += 1) });
   const { a, held, gossip } = await amongPeers(t, { signer });
-  const records = [record("a"), record("stranger"), record(self)];
+  const records = [record("a"), record("outsider"), record(self)];
   for (let times = 0; times < 2; times += 1) await a.exchange({ records });
   t.strictSame([checks, held(), gossip.warnings()], [1, ["a 1.1"], []]);
 });
@@ -293,7 +293,7 @@ t.test(
     for (const peer of [a, b]) peer.isSilent = true;
     await clock.advance(4_000);
     t.strictSame([dropped, a.published], [["a", "b"], []]);
-    await connect("stranger").ping({ incarnation: 1 });
+    await connect("outsider").ping({ incarnation: 1 });
     t.equal(statusOf("b"), "suspect");
     await a.ping({ incarnation: 1 });
     t.strictSame([statusOf("b"), b.singlePings.length], ["alive", 1]);

@@ -226,7 +226,7 @@ t.test("a member with extreme counters affects only itself", async (t) => {
 t.test("claims and records of unknown nodes are not stored", async (t) => {
   const stage = await set(10);
   const { world, honest } = stage;
-  const strangers = Array.from({ length: 5_000 }, (_, at) => nodeId(`stranger-${at}`));
+  const strangers = Array.from({ length: 5_000 }, (_, at) => nodeId(`outsider-${at}`));
   const claims = strangers.map((node): Claim => {
     return { nodeId: node, status: "alive", incarnation: 1 };
   });
@@ -308,7 +308,7 @@ const shapes: readonly unknown[] = [
   { incarnation: -5 },
   { incarnation: 1, about: { nodeId: "node-0", status: "failed", incarnation: Number.NaN } },
   { target: "" },
-  { target: "nobody" },
+  { target: "unknown" },
   { target: { toString: "node-0" } },
   { claims: [], digest: [] },
   { claims: [], digest: [{ owner: "node-0", epoch: 1 }], records: [] },

@@ -53,7 +53,7 @@ t.test(
   "an indirect ping distinguishes an ack, a refusal and an unreachable helper",
   async (t) => {
     const { prober, hub, signal } = stage(t);
-    t.equal(await prober.indirectPing(helper, target, signal), "answered");
+    t.equal(await prober.indirectPing(helper, target, signal), "acked");
     hub.cut(helper, target);
     t.equal(await prober.indirectPing(helper, target, signal), "refused");
     hub.cut(self, helper);
@@ -62,7 +62,7 @@ t.test(
 );
 
 for (const [slow, afterMs, wanted] of [
-  [target, timing.helperPingTimeoutMs, "silent"],
+  [target, timing.helperPingTimeoutMs, "unresponsive"],
   [helper, timing.indirectTimeoutMs, undefined],
 ] as const) {
   t.test(`an unresponsive ${slow} times out after ${afterMs} ms`, async (t) => {

@@ -35,7 +35,7 @@ t.test(
     t.equal(a.exchanges.length, 1);
     await clock.advance(1);
     t.equal(a.exchanges.length, 2);
-    t.strictSame(logged("no exchange"), [{ node: "a", error: "Node a did not answer in time." }]);
+    t.strictSame(logged("anti-entropy sync failed"), [{ node: "a", error: "Node a did not respond in time." }]);
   },
 );
 
@@ -46,7 +46,7 @@ t.test("a sync aborted by a stop is neither logged nor repeated", async (t) => {
   const requests = t.capture(network, "request", network.request);
   await stop();
   await clock.advance(0);
-  t.strictSame([requests().length, logged("no exchange")], [0, []]);
+  t.strictSame([requests().length, logged("anti-entropy sync failed")], [0, []]);
 });
 
 for (const [drawn, afterMs, wanted] of [
@@ -78,5 +78,5 @@ t.test("a node without connections attempts no sync", async (t) => {
   const { clock, a, b, logged } = await amongPeers(t, withoutPings);
   for (const { network } of [a, b]) await network[Symbol.asyncDispose]();
   await clock.advance(60_000);
-  t.strictSame(logged("no exchange"), []);
+  t.strictSame(logged("anti-entropy sync failed"), []);
 });

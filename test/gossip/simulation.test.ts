@@ -139,7 +139,7 @@ t.test("invalid messages from a member change no state and crash no node", async
     }),
     encode({
       kind: "claims",
-      claims: [{ nodeId: nodeId("stranger"), status: "alive", incarnation: 1 }],
+      claims: [{ nodeId: nodeId("outsider"), status: "alive", incarnation: 1 }],
     }),
     encode({ kind: "claims", claims: [{ nodeId: b, status: "failed", incarnation: -1 }] }),
     encode({ kind: "claims", claims: [{ nodeId: b, status: "failed", incarnation: Number.NaN }] }),
@@ -154,7 +154,7 @@ t.test("invalid messages from a member change no state and crash no node", async
     "mine",
     "the forged record is rejected",
   );
-  t.equal(world.view(nodeId("stranger"), a), undefined);
+  t.equal(world.view(nodeId("outsider"), a), undefined);
   t.ok(world.isTrueEverywhere());
   const { signal } = new AbortController();
   const asked = world.networkOf(c).request(a, "/skein/ping/1", Uint8Array.of(0xc1), { signal });

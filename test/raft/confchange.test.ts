@@ -138,8 +138,8 @@ for (const { name, current, target, step, left } of cases) {
 t.test("joint_safety, simple_safety, zero: invalid targets are rejected", async (t) => {
   t.match(problemOf(targetOf("")), /at least one voter/);
   t.match(problemOf(targetOf("+12")), /at least one voter/);
-  t.match(problemOf(targetOf("12+2")), /Node 2 is named twice/);
-  t.match(problemOf(targetOf("11")), /Node 1 is named twice/);
+  t.match(problemOf(targetOf("12+2")), /Node 2 is listed twice/);
+  t.match(problemOf(targetOf("11")), /Node 1 is listed twice/);
   const many = { voters: Array.from({ length: 1_001 }, (_, n) => nodeId(`n${n}`)), learners: [] };
   t.match(problemOf(many), /at most 1000/);
   t.equal(problemOf(targetOf("1+2")), undefined);

@@ -19,7 +19,7 @@ t.test("a configuration has up to a thousand members, learners included", async 
   t.equal(problemOf({ voters: [a], learners: thousand.slice(1) }), undefined);
   t.equal(
     problemOf({ voters: [a], learners: thousand }),
-    "A configuration has at most 1000 members, not 1001.",
+    "A configuration can have at most 1000 members, but this one has 1001.",
   );
   const full = {
     voters: thousand,
@@ -36,7 +36,7 @@ t.test("parseConfiguration accepts only four lists of valid ids", async (t) => {
   for (const list of ["a", [""], [1], ["x".repeat(129)], [...thousand, a]]) {
     t.throws(() => parseConfiguration([list, [], [], []]), malformed);
   }
-  t.throws(() => decodeConfiguration(Uint8Array.of(0x94)), { ...malformed, message: /unreadable/ });
+  t.throws(() => decodeConfiguration(Uint8Array.of(0x94)), { ...malformed, message: /Cannot decode/ });
 });
 
 t.test("allMembers is sorted and cached per configuration", async (t) => {

@@ -239,7 +239,7 @@ t.test(
     cluster.elect("a");
     const { term, lastIndex } = cluster.raft("b");
     const late = { kind: "heartbeat" as const, term, commitIndex: lastIndex + 1, readContext: 0 };
-    t.throws(() => cluster.step("b", "a", late), /data directory lost entries.*join anew/);
+    t.throws(() => cluster.step("b", "a", late), /data directory lost entries.*join again/);
   },
 );
 

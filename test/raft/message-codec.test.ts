@@ -105,8 +105,8 @@ t.test("a frame holds up to 4,096 messages", async (t) => {
 
 t.test("a decoding error names the problem and its location", async (t) => {
   const frame = encodeFrame([1, -1].map((term) => encodeMessage({ kind: "timeout_now", term })));
-  t.throws(() => decodeFrame(frame), /wrong message at 1\.term: Too small/);
-  t.throws(() => decodeFrame(new Uint8Array(4 * 2 ** 20).fill(0xdd)), /no msgpack/);
+  t.throws(() => decodeFrame(frame), /invalid message at 1\.term: Too small/);
+  t.throws(() => decodeFrame(new Uint8Array(4 * 2 ** 20).fill(0xdd)), /invalid msgpack/);
 });
 
 t.test("parseEntries accepts up to 65,536 tuples of kind, 48-bit index and term, and bytes", async (t) => {

@@ -39,12 +39,12 @@ t.test("entries spans durable and unstable entries, up to maxBytes but at least 
 t.test("operations that violate applied <= committed <= last fail an assertion", async (t) => {
   const { log, storage } = start();
   t.throws(() => new RaftLog(storage, { commitIndex: 4, appliedIndex: 0 }), /within the log/);
-  t.throws(() => new RaftLog(storage, { commitIndex: 1, appliedIndex: 2 }), /not committed/);
+  t.throws(() => new RaftLog(storage, { commitIndex: 1, appliedIndex: 2 }), /only committed entries/);
   t.throws(() => log.append([entry(1)]), /never superseded/);
   t.throws(() => log.append([entry(7)]), /without a gap/);
   t.throws(() => log.commitTo(6), /lost entries/);
   t.throws(() => log.restore(snapshotAt(1, 1)), /moves the log forward/);
-  t.throws(() => log.applied(1), /handed out/);
+  t.throws(() => log.applied(1), /returned by takeCommitted/);
   t.strictSame(
     [2, 2, 1].map((index) => log.commitTo(index)),
     [true, false, false],
@@ -104,7 +104,7 @@ t.test("MemoryLogStorage compacts up to its snapshot and checks both of its boun
     [storage.term(2), indexesOf(storage.entries({ from: 3, to: 9, maxBytes: 999 }))],
     [2, [3]],
   );
-  t.throws(() => storage.entries({ from: 2, to: 3, maxBytes: 999 }), /not compacted/);
+  t.throws(() => storage.entries({ from: 2, to: 3, maxBytes: 999 }), /never read/);
   t.throws(() => storage.saveNow({ entries: [entry(2)] }), /never rewritten/);
   t.throws(() => storage.saveNow({ entries: [entry(5)] }), /consecutive/);
 });

@@ -128,7 +128,7 @@ t.test("a leader ignores impossible responses and TimeoutNow", async (t) => {
   raft.step(d, { kind: "append_rejected", term: 2, rejectedIndex: 1, hint: lastEntry });
   raft.step(b, { kind: "timeout_now", term: 2 });
   t.strictSame([raft.takeReady(), raft.progress()], [undefined, before]);
-  t.throws(() => raft.step(b, { ...heartbeat, term: 2 }), /has one leader/);
+  t.throws(() => raft.step(b, { ...heartbeat, term: 2 }), /has only one leader/);
 });
 
 t.test("a stale heartbeat response does not revoke a read confirmation", async (t) => {

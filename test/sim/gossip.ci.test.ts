@@ -53,5 +53,5 @@ t.test("the gossip simulation detects its planted bugs", { skip: notFull ?? fals
 t.test("planting a bug fails if its text is not in the source", async (t) => {
   const url = new URL("../../sim/gossip/world.ts", import.meta.url);
   const edit = { file: "gossip/record-table.ts", find: "no such text", replace: "" };
-  await t.rejects(importWithEdit(url, edit, /gossip/), /0 times instead of once/);
+  await t.rejects(importWithEdit(url, edit, /gossip/), /0 matches instead of one/);
 });

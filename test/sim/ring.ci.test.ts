@@ -17,10 +17,10 @@ import { notFull, perTier } from "../tier.ts";
 const regressionSeeds = [72_012, 74_184, 74_347, 200_430, 200_495];
 /**
  * Fixed, because a random seed mostly finds bugs that predate the change under test. Search further
- * with `npm run sim -- ring --seeds N --from random`.
+ * with `npm run sim -- cluster --seeds N --from random`.
  */
 const usualSeeds = perTier({ gate: 4, full: 16 });
-/** Bugs that need more seeds are covered only by `npm run sim -- ring --planted`. */
+/** Bugs that need more seeds are covered only by `npm run sim -- cluster --planted`. */
 const maxSeedsHere = 20;
 
 t.test("the cluster's invariants hold in simulated runs, and all runs recover", async (t) => {
@@ -28,8 +28,8 @@ t.test("the cluster's invariants hold in simulated runs, and all runs recover", 
     ...regressionSeeds.map((seed) => [seed, 1] as const),
     [100, usualSeeds] as const,
   ]) {
-    const { failure, totals } = await runSeeds("ring", first, { count, threads: defaultThreads() });
-    const replay = `npm run sim -- ring --seed ${failure?.seed} --trace`;
+    const { failure, totals } = await runSeeds("cluster", first, { count, threads: defaultThreads() });
+    const replay = `npm run sim -- cluster --seed ${failure?.seed} --trace`;
     t.equal(failure?.why, undefined, `${count} seeds from ${first}; see a failure with: ${replay}`);
     if (count < usualSeeds) continue;
     const total = (name: string) => totals[name] ?? 0;
@@ -53,7 +53,7 @@ t.test("the cluster simulation detects its planted bugs", { skip: notFull ?? fal
   t.ok(plantedRingBugs.length >= 20 && bugs.length >= 8, `${bugs.length} here`);
   const searches: BugSearch[] = [];
   await findPlantedBugs(
-    { name: "ring", bugs },
+    { name: "cluster", bugs },
     { threads: defaultThreads(), onResult: (search) => searches.push(search) },
   );
   for (const { bug, failure } of searches) {

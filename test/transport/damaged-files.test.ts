@@ -24,9 +24,9 @@ const files: readonly {
   readonly load: (directory: string) => unknown;
   readonly remedy: RegExp;
 }[] = [
-  { name: "credentials.json", load: loadCredentials, remedy: /join anew under another name/ },
-  { name: "identity.key", load: loadOrCreateIdentity, remedy: /join anew under another name/ },
-  { name: "cluster-key.json", load: loadClusterKey, remedy: /it asks them for the key/ },
+  { name: "credentials.json", load: loadCredentials, remedy: /join again under a new name/ },
+  { name: "identity.key", load: loadOrCreateIdentity, remedy: /join again under a new name/ },
+  { name: "cluster-key.json", load: loadClusterKey, remedy: /fetches the key from them/ },
 ];
 
 for (const { name, load, remedy } of files) {
@@ -40,7 +40,7 @@ for (const { name, load, remedy } of files) {
       [0, "it is empty"],
     ] as const) {
       truncateSync(file, bytes);
-      const refusal = { code: "damaged_file", message: `${file} is damaged: ${why}.` };
+      const refusal = { code: "damaged_file", message: `${file} is corrupt: ${why}.` };
       await t.rejects(loaded(), refusal);
       await t.rejects(loaded(), { message: remedy });
     }
@@ -51,6 +51,6 @@ t.test("a member with a missing identity file does not generate a new identity",
   const directory = await memberDirectory(t);
   const file = join(directory, "identity.key");
   rmSync(file);
-  const refusal = { code: "damaged_file", message: `${file} is gone` };
+  const refusal = { code: "damaged_file", message: `${file} is missing` };
   await t.rejects(loadOrCreateIdentity(directory), refusal);
 });

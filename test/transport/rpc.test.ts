@@ -119,13 +119,13 @@ t.test(
     const protocol = unaryProtocol(numbers);
     const call = () => unaryClient(a, protocol)(n2, 1, options);
     const described = () => call().catch((error: unknown) => describeFailure(error, "n2"));
-    t.equal(await described(), "n2 is starting, or has to be upgraded.");
+    t.equal(await described(), "n2 is still starting, or needs an upgrade.");
     await t.rejects(dial(a), NotServedError);
     serveUnary(b, protocol, () => Promise.reject(new CodedError("forbidden", "No.")));
     await t.rejects(call(), { code: "refused", remoteCode: "forbidden" });
     t.equal(await described(), "No.");
     hub.cut(n1, n2);
-    t.equal(await described(), "n2 does not answer.");
+    t.equal(await described(), "n2 does not respond.");
   },
 );
 

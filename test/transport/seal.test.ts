@@ -18,12 +18,12 @@ t.test("unseal needs the right key, the right purpose and an unaltered message",
     const { publicKey, seed } = ed25519();
     const sealed = seal(publicKey, plain, "a");
     t.same(unseal(seed, sealed, "a"), plain);
-    t.throws(() => unseal(seed, sealed, "b"), { message: /cannot be opened/ });
-    t.throws(() => unseal(ed25519().seed, sealed, "a"), { message: /cannot be opened/ });
+    t.throws(() => unseal(seed, sealed, "b"), { message: /Cannot decrypt/ });
+    t.throws(() => unseal(ed25519().seed, sealed, "a"), { message: /Cannot decrypt/ });
     const altered = Buffer.from(sealed);
     const place = round * 20;
     altered[place] = (altered[place] ?? 0) ^ 1;
-    t.throws(() => unseal(seed, altered, "a"), { message: /cannot be opened/ }, `byte ${place}`);
+    t.throws(() => unseal(seed, altered, "a"), { message: /Cannot decrypt/ }, `byte ${place}`);
   }
 });
 
@@ -33,7 +33,7 @@ t.test("sealing is randomized, and truncated messages are rejected", async (t) =
   t.notSame(seal(publicKey, plain, "a"), seal(publicKey, plain, "a"));
   const sealed = seal(publicKey, plain, "a");
   for (let length = 0; length < sealed.length; length += 1) {
-    t.throws(() => unseal(seed, sealed.subarray(0, length), "a"), { message: /cannot be opened/ });
+    t.throws(() => unseal(seed, sealed.subarray(0, length), "a"), { message: /Cannot decrypt/ });
   }
   t.same(unseal(seed, seal(publicKey, new Uint8Array(), "a"), "a"), Buffer.alloc(0));
 });

@@ -434,7 +434,7 @@ t.test("an expired certificate admits only a node that the replicated state list
   other.know(seed);
   const ask = async () =>
     await other.network.request(seed.network.self, "/t/1", new Uint8Array(), { signal: soon() });
-  await t.rejects(ask(), { code: "refused", message: /has ended/ });
+  await t.rejects(ask(), { code: "refused", message: /has expired/ });
   seed.know(other);
   await ask();
 });
@@ -451,7 +451,7 @@ t.test("a non-voter forwards joins without being able to read their secret", asy
   const seeds = [`127.0.0.1:${network.listenPort}`];
   await t.rejects(joinWith(t, { seeds, token }), {
     code: "no_quorum",
-    message: /No voter answers/,
+    message: /No voter .* is reachable/,
   });
   voters.push(network.self, seed.network.self);
   const joined = await joinWith(t, { seeds, token });
@@ -472,7 +472,7 @@ t.test("a non-voter forwards joins without being able to read their secret", asy
   const asAnother = pack({ nodeId: network.self, sealed });
   await t.rejects(
     network.request(seed.network.self, "/skein/admit/1", asAnother, { signal: soon() }),
-    { message: /another machine's/ },
+    { message: /belongs to another node/ },
     "the forwarder cannot substitute itself",
   );
   t.equal(seed.admissions.length, 2);
@@ -511,10 +511,10 @@ t.test("the cluster key is shared only with voters and is validated on receipt",
     nowMs: Date.now(),
   });
   t.throws(() => decodeClusterKey(encodeClusterKey(foreign), credentials), {
-    message: /is none/,
+    message: /is invalid/,
   });
   const mixed = { clusterKeyPem, caKeyPem: foreign.caKeyPem };
   t.throws(() => decodeClusterKey(encodeClusterKey(mixed), credentials), {
-    message: /is none/,
+    message: /is invalid/,
   });
 });

@@ -61,7 +61,7 @@ export type FollowLoopOptions = {
 
 /** The reason why a subscription ended. */
 type Leaving =
-  | { readonly kind: "unwanted" | "resubscribe" | "better" }
+  | { readonly kind: "not_needed" | "resubscribe" | "rebalance" }
   | { readonly kind: "redirect"; readonly nodes: readonly NodeId[] }
   | { readonly kind: "failed"; readonly why: string; readonly pauseMs?: number };
 
@@ -143,7 +143,7 @@ export class FollowLoop {
   look(): void {
     const isWanted = this.#options.isWanted();
     if (isWanted && this.#attempt === undefined) this.#wakeup.wake();
-    if (!isWanted) this.#leave({ kind: "unwanted" });
+    if (!isWanted) this.#leave({ kind: "not_needed" });
   }
 
   tick(): void {
@@ -351,7 +351,7 @@ export class FollowLoop {
     const isFree = (node: NodeId) => this.#choice.isFree(node, clock.monotonic());
     if (better.includes(feeder) || !better.some(isFree)) return;
     this.#betterTicks = Math.min(2 * this.#betterTicks, maxBetterMs / timing.tickMs);
-    this.#leave({ kind: "better" });
+    this.#leave({ kind: "rebalance" });
   }
 
   /** Uses gossip to detect a source that responds normally but lags behind the cluster. */

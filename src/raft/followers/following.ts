@@ -21,12 +21,12 @@ export type CommittedBatch = FeedHead & {
 };
 
 /**
- * - `taken`: the log now holds all of it.
+ * - `accepted`: the log now holds all of it.
  * - `refused`: this node is leader or candidate, or the term is implausible.
  * - `gap`: the batch starts beyond the local commit index.
  * - `diverged`: two different entries are committed at the same index.
  */
-export type TakeResult = "taken" | "refused" | "gap" | "diverged";
+export type TakeResult = "accepted" | "refused" | "gap" | "diverged";
 
 export type CommittedRead =
   | { readonly kind: "entries"; readonly entries: readonly Entry[] }
@@ -62,7 +62,7 @@ export function takeCommitted(state: RaftState, batch: CommittedBatch): TakeResu
   const lastIndex = entries.at(-1)?.index ?? previous.index;
   log.commitTo(Math.min(batch.commitIndex, lastIndex));
   hearOf(state, batch.leader);
-  return "taken";
+  return "accepted";
 }
 
 /** Accepts a snapshot at a committed index from any node. */
@@ -73,18 +73,18 @@ export function takeSnapshot(
   const { log } = state;
   const { meta, data, term } = snapshot;
   if (state.role.kind === "leader" || state.role.kind === "candidate") return "refused";
-  if (meta.index <= log.commitIndex) return "taken";
+  if (meta.index <= log.commitIndex) return "accepted";
   if (!isWithinReach(state, term)) return "refused";
   meetTerm(state, term);
   if (log.matches(meta)) {
     log.commitTo(meta.index);
-    return "taken";
+    return "accepted";
   }
   if (state.role.kind !== "follower")
     becomeFollower(state, { term: state.term, leader: undefined });
   log.restore({ meta, data });
   state.configurations.reset(meta);
-  return "taken";
+  return "accepted";
 }
 
 /** Reads the committed entries that follow another node's last committed entry. */

@@ -6,21 +6,21 @@ import { wordBytes } from "./mask.ts";
 /*
  * On-disk format of the frames in a log segment. Numbers are little-endian.
  *
- *   frame  = magic u32 | body bytes u32 | sequence u48 | 0 u16 | header check u32 | check u32 | body | end
- *   body   = records
- *   record = type u8 | variant u8 | 0 u16 | data bytes u32 | index u48 | term u48 | check u32 | data
- *   end    = 8 to 15 zeros, up to a multiple of 8
+ *   frame   = magic u32 | body bytes u32 | sequence u48 | 0 u16 | header CRC u32 | CRC u32 | body | padding
+ *   body    = records
+ *   record  = type u8 | variant u8 | 0 u16 | data bytes u32 | index u48 | term u48 | CRC u32 | data
+ *   padding = 8 to 15 zeros, up to a multiple of 8
  *
- * A frame is what one save writes, in one write, and the next frame is written only when it is
- * durable. So a bad frame with a later one behind it is damage, and one with nothing behind it
- * is a torn write that nobody was told of when it lacks something (torn-write.ts). What is
- * written is masked (mask.ts); here all is as before the mask.
+ * Each save writes one frame in one write, and only after the previous frame is durable. An invalid
+ * frame followed by a later one is therefore corrupt. An invalid last frame is an unacknowledged
+ * torn write if part of it is missing (`mayBeTorn`). Frames are masked on disk (segment-mask.ts);
+ * this module handles unmasked bytes.
  *
- * The header check is seeded with the segment's nonce: neither a frame of the segment that the
- * file held before it was recycled, nor bytes in a user's data, pass for a later frame. The
- * check covers all else and is seeded with the previous frame's check.
+ * The header CRC is seeded with the segment's nonce, so neither user data nor a frame from before
+ * the file was recycled can pass for a later frame. The frame CRC covers all other bytes and is
+ * seeded with the previous frame's CRC.
  *
- * Format 1, of earlier versions, is read only: its frames have no end, and no mask.
+ * The older format 1 is read-only. Its frames have no padding and no mask.
  */
 export type SegmentFormat = 1 | 2;
 const magics = {

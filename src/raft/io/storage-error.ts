@@ -4,7 +4,7 @@ import { CodedError } from "../../lib/index.ts";
  * Error codes of the Raft log's storage.
  *
  * - `corrupt_log`: acknowledged data is corrupt or missing. Starting could violate Raft's safety,
- * so the node must rejoin as a new member.
+ *   so the node must rejoin as a new member.
  * - `directory_in_use`: another process has locked the directory.
  * - `storage_failed`: a read or write failed. It is never retried.
  * - `storage_closed`: the storage was already closed.

@@ -95,7 +95,7 @@ async function follow(t: Test, options: Partial<FollowLoopOptions> = {}) {
   await clock.advance(0);
   return {
     ...{ loop, raft, clock, stop, world, subscriptions, streams, logged, broken },
-    reasons: () => logged("feeder left").map(({ why }) => why),
+    reasons: () => logged("dropped replication source").map(({ why }) => why),
     feed: async (frame: FeedFrame) => {
       await streams.at(-1)?.send(encodeFeed(frame), patiently);
       await clock.advance(frame.kind === "snapshot" ? 1 : 0);
@@ -152,12 +152,12 @@ const failures: readonly (readonly [
 ])[] = [
   ["closes the stream", undefined, /closed the stream/],
   ["is behind", { kind: "behind" }, /behind this node/],
-  ["reports a diverged history", { kind: "diverged" }, /another history/],
-  ["sends a diverged history", { ...heartbeat, previous: { index: 1, term: 0 } }, /another history/],
-  ["leaves a gap", { ...heartbeat, previous: { index: 2, term: 1 }, commitIndex: 2 }, /left out/],
-  ["sends an implausible term", { ...heartbeat, term: 2 ** 40 }, /impossible term/],
-  ["offers a snapshot with an implausible term", { ...offer, term: 2 ** 40 }, /impossible term/],
-  ["offers an oversized snapshot", { ...offer, bytes: 2 ** 40 }, /has a snapshot of/],
+  ["reports a diverged history", { kind: "diverged" }, /has diverged/],
+  ["sends a diverged history", { ...heartbeat, previous: { index: 1, term: 0 } }, /has diverged/],
+  ["leaves a gap", { ...heartbeat, previous: { index: 2, term: 1 }, commitIndex: 2 }, /skipped entries/],
+  ["sends an implausible term", { ...heartbeat, term: 2 ** 40 }, /implausible term/],
+  ["offers a snapshot with an implausible term", { ...offer, term: 2 ** 40 }, /implausible term/],
+  ["offers an oversized snapshot", { ...offer, bytes: 2 ** 40 }, /is too large/],
   ["sends an unreadable snapshot", offer, /unreadable state/, { checkSnapshot: unreadable }],
 ];
 for (const [name, frame, why, options] of failures) {
@@ -169,7 +169,7 @@ for (const [name, frame, why, options] of failures) {
     await (frame === undefined ? streams[0]?.close() : feed(frame));
     await clock.advance(13);
     t.match(reasons().join(), why);
-    t.equal(logged("another history").length, Number(name.endsWith("history")));
+    t.equal(logged("has diverged").length, Number(name.endsWith("history")));
     t.equal(world.openStreams, 0);
     await clock.advance(2);
     t.strictSame([subscriptions, broken], [["a 1@1", "b 1@1"], []]);
@@ -212,14 +212,14 @@ t.test("an invariant violation while accepting data is reported as fatal", async
 
 t.test("a source has two election timeouts to respond", async (t) => {
   const { ticksUntilLeft, reasons } = await follow(t, { open: (_, options) => hang(options) });
-  t.strictSame([await ticksUntilLeft(), reasons()], [21, ["it is silent"]]);
+  t.strictSame([await ticksUntilLeft(), reasons()], [21, ["it stopped responding"]]);
 });
 
 t.test("a source times out shortly after three missed heartbeats", async (t) => {
   const { feed, ticksUntilLeft, reasons } = await follow(t);
   await ticksUntilLeft(5);
   await feed({ ...heartbeat, heartbeatMs: 250 });
-  t.strictSame([await ticksUntilLeft(), reasons()], [11, ["it is silent"]]);
+  t.strictSame([await ticksUntilLeft(), reasons()], [11, ["it stopped responding"]]);
 });
 
 t.test("a source that knows no leader is dropped after two election timeouts", async (t) => {
@@ -227,7 +227,7 @@ t.test("a source that knows no leader is dropped after two election timeouts", a
   await feed(heartbeat);
   t.equal(await ticksUntilLeft(), undefined);
   raft.disconnected(c);
-  t.strictSame([await ticksUntilLeft(), reasons()], [21, ["it hears no leader"]]);
+  t.strictSame([await ticksUntilLeft(), reasons()], [21, ["it knows no leader"]]);
 });
 
 t.test("the only source is retried with a backoff that resets on success", async (t) => {
@@ -264,7 +264,7 @@ t.test("the lag timer restarts once the previously known head is reached", async
   await ticksUntilLeft(10);
   knownHead.set(3);
   await feed({ ...heartbeat, entries: [entry(2)], commitIndex: 2 });
-  t.strictSame([await ticksUntilLeft(), reasons()], [22, ["it is behind the others"]]);
+  t.strictSame([await ticksUntilLeft(), reasons()], [22, ["it lags behind the cluster"]]);
 });
 
 t.test(

@@ -59,7 +59,7 @@ const cases: readonly {
     name: "an empty node accepts a log from its start",
     node: nodeWith([]),
     batch: batch({ entries: log }),
-    result: "taken",
+    result: "accepted",
     terms: "1 1 2",
     commitIndex: 3,
   },
@@ -67,7 +67,7 @@ const cases: readonly {
     name: "locally committed entries are skipped",
     node: nodeWith(log, { commitIndex: 2 }),
     batch: batch({ entries: [...log, entry(4, 3)] }),
-    result: "taken",
+    result: "accepted",
     terms: "1 1 2 3",
     commitIndex: 4,
   },
@@ -80,7 +80,7 @@ const cases: readonly {
       },
     ),
     batch: batch({ previous: { index: 2, term: 1 }, entries: [entry(3, 2)] }),
-    result: "taken",
+    result: "accepted",
     terms: "1 1 2",
     commitIndex: 3,
   },
@@ -88,7 +88,7 @@ const cases: readonly {
     name: "a matching uncommitted tail is kept, including its later entries",
     node: nodeWith([...log, entry(4, 3)], { commitIndex: 2 }),
     batch: batch({ previous: { index: 2, term: 1 }, entries: [entry(3, 2)] }),
-    result: "taken",
+    result: "accepted",
     terms: "1 1 2 3",
     commitIndex: 3,
   },
@@ -96,7 +96,7 @@ const cases: readonly {
     name: "nothing is committed beyond the received entries",
     node: nodeWith([...log, entry(4, 3)], { commitIndex: 2 }),
     batch: batch({ previous: { index: 2, term: 1 }, entries: [entry(3, 2)], commitIndex: 9 }),
-    result: "taken",
+    result: "accepted",
     terms: "1 1 2 3",
     commitIndex: 3,
   },
@@ -191,7 +191,7 @@ t.test("a member accepts entries but ignores leader hints", async (t) => {
   const node = nodeWith([configurationEntry(1, 1, ["a", "b", "self"])], { commitIndex: 1 });
   const previous = { index: 1, term: 1 };
   const leader = { node: a, ageTicks: 0 };
-  t.equal(node.takeCommitted(batch({ previous, entries: [entry(2, 2)], leader })), "taken");
+  t.equal(node.takeCommitted(batch({ previous, entries: [entry(2, 2)], leader })), "accepted");
   t.equal(node.commitIndex, 2);
   t.equal(node.leader, undefined);
   const removal = batch({
@@ -220,13 +220,13 @@ t.test("a newer snapshot is accepted, followed by the entries after it", async (
     meta: { index, term, configuration },
     data: Buffer.from("state"),
   });
-  t.equal(node.takeSnapshot(snapshot(3, 2)), "taken");
+  t.equal(node.takeSnapshot(snapshot(3, 2)), "accepted");
   t.equal(node.commitIndex, 3, "an old one changes nothing");
-  t.equal(node.takeSnapshot(snapshot(20, 5)), "taken");
+  t.equal(node.takeSnapshot(snapshot(20, 5)), "accepted");
   t.strictSame([node.commitIndex, node.term], [20, 6]);
   t.strictSame(node.configuration.voters, [a]);
   const next = batch({ term: 6, previous: { index: 20, term: 5 }, entries: [entry(21, 6)] });
-  t.equal(node.takeCommitted(next), "taken");
+  t.equal(node.takeCommitted(next), "accepted");
   t.equal(node.commitIndex, 21);
 });
 
@@ -270,7 +270,7 @@ const asVoter = () =>
 t.test("a snapshot whose entry is in the log only commits it", async (t) => {
   const node = asVoter();
   node.takeSnapshot({ ...snapshotAt(1, 1), term: 9 });
-  t.equal(node.takeSnapshot(snapshotAt(2, 1)), "taken");
+  t.equal(node.takeSnapshot(snapshotAt(2, 1)), "accepted");
   t.strictSame([textOf(node), node.commitIndex, node.term], ["1 1 1", 2, 3]);
 });
 
@@ -284,9 +284,9 @@ for (const [name, take] of Object.entries({
     for (let tick = 0; tick < 20; tick += 1) asking.tick();
     asking.takeCommitted(batch({}));
     t.strictSame([asking.role, asking.leaderHint], ["pre_candidate", undefined]);
-    t.strictSame([take(asking), asking.role, asking.leaderHint], ["taken", "follower", undefined]);
+    t.strictSame([take(asking), asking.role, asking.leaderHint], ["accepted", "follower", undefined]);
     following.step(a, { kind: "heartbeat", term: 3, commitIndex: 0, readContext: 0 });
-    t.strictSame([take(following), following.leader], ["taken", a]);
+    t.strictSame([take(following), following.leader], ["accepted", a]);
   });
 
   t.test(`neither a candidate nor a leader accepts ${name}`, async (t) => {

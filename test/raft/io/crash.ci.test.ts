@@ -145,7 +145,7 @@ t.test(
       else if (bit === bits[0]) {
         const { message } = error as Error;
         t.match(message, `${path} at offset ${headerStart}`);
-        t.match(message, "join anew");
+        t.match(message, "join the cluster again");
       }
     }
     t.strictSame(undetected, []);

@@ -161,7 +161,7 @@ t.test("compaction never goes past the snapshot", async (t) => {
   await storage.saveSnapshot(snapshotMeta(10), new Uint8Array(1));
   await storage.compact(20);
   t.equal(storage.firstIndex(), 11);
-  t.throws(() => storage.entries({ from: 10, to: 11, maxBytes: 1 }), /not compacted/);
+  t.throws(() => storage.entries({ from: 10, to: 11, maxBytes: 1 }), /never read/);
 });
 
 t.test("a leader's snapshot replaces a log that does not hold its entry", async (t) => {
@@ -299,7 +299,7 @@ t.test("a truncated segment is reported as corrupt, not as a torn write", async 
   const { size } = await stat(path);
   for (const cut of [size - 1, 500, 1, 0]) {
     await truncate(path, cut);
-    const message = `${name} at offset ${cut}: the file ends here`;
+    const message = `${name} at offset ${cut}: the file is truncated here`;
     await t.rejects(openSmall(directory), { code: "corrupt_log", message }, String(cut));
   }
 });

@@ -187,7 +187,7 @@ t.test("without a quorum, proposals and reads fail with no_quorum", async (t) =>
   const nodes = await startCluster(network, ["a", "b", "c"]);
   const leader = leaderAmong(nodes);
   for (const { id } of others(nodes, leader)) network.down.add(id);
-  const refusal = { code: "no_quorum", message: /gone for good.*: skein recover$/ };
+  const refusal = { code: "no_quorum", message: /permanently lost.*: skein recover$/ };
   await t.rejects(leader.runner.propose(bytesOf("lost?"), soon()), refusal);
   await whenStatus(leader, ({ hasQuorum }) => !hasQuorum);
   await t.rejects(leader.runner.barrier(soon()), { code: "no_quorum" });
@@ -394,7 +394,7 @@ t.test("every node immediately rejects a proposal id of invalid length", async (
   const nodes = await startCluster(new MemoryNetwork(), ["a", "b", "c"]);
   for (const { runner } of nodes) {
     for (const id of ["", "x".repeat(65), "é".repeat(33)]) {
-      const refusal = { code: "too_large", message: /has 1 to 64 bytes/ };
+      const refusal = { code: "too_large", message: /must have 1 to 64 bytes/ };
       await t.rejects(runner.propose(bytesOf("named"), { ...soon(), id }), refusal);
     }
     await runner.propose(bytesOf("named"), { ...soon(), id: "é".repeat(32) });

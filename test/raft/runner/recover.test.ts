@@ -84,7 +84,7 @@ t.test("survivors that recover at the same time do not mix their histories", asy
   t.not(one.runner.status.get().term, two.runner.status.get().term, "their terms differ");
   await winner.runner.propose(bytesOf("after"), soon());
   matchWhole(t, winner.runner.status.get(), { leader: winner.id, voters: [winner.id] });
-  t.match(`${await ended.promise}`, /another history of the cluster.* join anew/);
+  t.match(`${await ended.promise}`, /history has diverged.* join again/);
   await t.rejects(loser.runner.propose(bytesOf("x"), soon()), { code: "stopped" });
   await dispose(nodes);
 });
@@ -107,7 +107,7 @@ t.test("an append that conflicts with a committed entry is fatal", (t) => {
   return Promise.all(
     cases.map(async ({ name, ...each }) => {
       const raft = await own();
-      t.throws(() => raft.step(nodeId("b"), { ...append, ...each }), /another history/, name);
+      t.throws(() => raft.step(nodeId("b"), { ...append, ...each }), /history has diverged/, name);
     }),
   );
 });

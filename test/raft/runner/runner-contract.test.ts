@@ -240,7 +240,7 @@ t.test("an implausible term is logged once per sender", async (t) => {
   for (const from of [b, b, c]) await hear(heartbeat(term), from);
   await hear(heartbeat(term - 1), d);
   t.strictSame(
-    logged("impossible"),
+    logged("implausible"),
     [b, c].map((from) => ({ from, term, own: 2 })),
   );
 });
@@ -375,7 +375,7 @@ t.test("recovery resolves when its entry is applied, and is refused while there 
       .recover({ learners: [b], data: bytesOf("x") }, patiently)
       .then((index) => [index, [...machine.texts]]);
   t.strictSame(await outcomeOf(recover())(), [3, ["x"]]);
-  t.strictSame([status().term, logged("without a majority")], [3, [{ index: 3, learners: [b] }]]);
+  t.strictSame([status().term, logged("without a quorum")], [3, [{ index: 3, learners: [b] }]]);
   t.equal(await outcomeOf(recover())(), "has_quorum");
 });
 

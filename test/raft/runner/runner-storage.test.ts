@@ -54,9 +54,9 @@ t.test(
     }
     gate.resolve();
     await clock.advance(6_000);
-    t.strictSame(logged("hangs"), [{ target: b }, { target: b }]);
+    t.strictSame(logged("is hanging"), [{ target: b }, { target: b }]);
     t.strictSame(
-      [status().slowWriteMs, logged("come near")],
+      [status().slowWriteMs, logged("write latency")],
       [10_200, [{ tookMs: 10_200, electionMs: 1_000 }]],
     );
   },
@@ -69,7 +69,7 @@ t.test("a sole voter attempts no transfer and stops when its write fails", async
   await clock.advance(6_000);
   gate.reject(new Error("disk on fire"));
   await clock.advance(0);
-  t.strictSame([logged("hangs"), fatal], [[], ["disk on fire"]]);
+  t.strictSame([logged("is hanging"), fatal], [[], ["disk on fire"]]);
 });
 
 t.test(

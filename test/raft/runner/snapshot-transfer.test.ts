@@ -124,7 +124,7 @@ for (const [name, answer, error] of [
     const { clock, askedMs, outcomes, logged } = fetching(snapshotOf(70), () => answer);
     await clock.advance(20_000);
     t.strictSame(askedMs, [0, 50, 150, 350, 750, 1_550, 3_150, 5_150, 7_150, 9_150, 11_150]);
-    t.strictSame([outcomes, logged("not fetched").length], [[error], 1]);
+    t.strictSame([outcomes, logged("transfer failed").length], [[error], 1]);
   });
 }
 
@@ -149,7 +149,7 @@ t.test("a snapshot above 512 MiB is refused before anything is fetched", async (
   const { receiver, chunks, outcomes, logged, stop } = fetching(snapshotOf(70));
   for (const bytes of [2 ** 29, 2 ** 29 + 1])
     receiver.offer(a, { ...offerOf(snapshotOf(70)), bytes });
-  t.strictSame([chunks, outcomes, logged("too large").length], [[0, 0], ["too_large"], 1]);
+  t.strictSame([chunks, outcomes, logged("size limit").length], [[0, 0], ["too_large"], 1]);
   stop.abort();
 });
 

@@ -64,7 +64,7 @@ await t.test("corrupt data is never accepted as the blob", async (t) => {
   const { a, b, c, signal } = await threeMembers(t);
   const piece = await b.content.put([small], { signal });
   writeFileSync(b.fileOf(piece), "hallo");
-  await t.rejects(a.content.fetch(piece, { signal }), /b: .*damaged/);
+  await t.rejects(a.content.fetch(piece, { signal }), /b: .*corrupt/);
   t.notOk(b.content.has(piece.digest), "the holder removes its corrupt copy");
   writeFileSync(b.fileOf(await b.content.put([small], { signal })), "he");
   await t.rejects(a.content.fetch(piece, { signal }), { code: "not_found" });
