@@ -104,7 +104,7 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
     await n2.start({ seed, token: once.token });
     const second = await refused(n3, { SKEIN_TOKEN: once.token });
     t.equal(second.status, 8);
-    t.match(second.stderr, /used up/);
+    t.match(second.stderr, /no uses left/);
     t.match((await n1.skein("token", "ls")).stdout, new RegExp(`${once.id}.* used up`));
     await n3.start({ seed, token: (await token()).token });
     await until("three voters", 30_000, async () => (await votersOf(n1)) === 3);
