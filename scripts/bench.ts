@@ -55,8 +55,7 @@ async function main(): Promise<number> {
     const after = hostTicks();
     const stolen = after.stolen - before.stolen;
     const percent = Math.round((100 * stolen) / (stolen + after.busy - before.busy));
-    if (percent > 0)
-      options.say(`The hypervisor stole ${percent} % of the requested CPU time.`);
+    if (percent > 0) options.say(`The hypervisor stole ${percent} % of the requested CPU time.`);
     if (isJson) console.log(JSON.stringify({ bench: bench.name, cases }, undefined, 1));
     else console.log(asText(bench.name, cases));
     return cases.every(({ holds }) => holds) ? 0 : 1;

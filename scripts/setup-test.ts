@@ -23,7 +23,8 @@ async function apt(...args: readonly string[]): Promise<void> {
 }
 
 async function install(packages: readonly string[]): Promise<void> {
-  if (!isInstalled("apt-get")) throw new Error("apt-get was not found. Install the packages manually.");
+  if (!isInstalled("apt-get"))
+    throw new Error("apt-get was not found. Install the packages manually.");
   await apt("update");
   // Outlive apt, so that the policy files are removed after a Ctrl-C too.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);

@@ -126,9 +126,7 @@ async function replay({ name, bugs, run }: Simulation, seed: number): Promise<bo
     console.error(`\n${name}: seed ${seed} failed: ${messageOf(error)}`);
     console.error(error instanceof Error ? error.stack : "");
     const planted = bug === undefined ? "" : ` --bug "${bug.name}"`;
-    console.error(
-      `Print the full trace: npm run sim -- ${name} --seed ${seed}${planted} --trace`,
-    );
+    console.error(`Print the full trace: npm run sim -- ${name} --seed ${seed}${planted} --trace`);
     return false;
   }
 }

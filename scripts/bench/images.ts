@@ -159,7 +159,9 @@ async function until(
   const deadline = performance.now() + patienceMs;
   while (!(await test(api).catch(() => false))) {
     if (performance.now() > deadline)
-      throw new UnableToRun(`Timed out waiting until ${what}.\n${machines.daemonLog(2).slice(-2_000)}`);
+      throw new UnableToRun(
+        `Timed out waiting until ${what}.\n${machines.daemonLog(2).slice(-2_000)}`,
+      );
     await sleep(100, undefined, { signal });
   }
 }

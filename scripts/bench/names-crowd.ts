@@ -49,7 +49,9 @@ export async function measureCrowd(rig: NamesRig): Promise<readonly Case[]> {
     const { leader } = await apiOf(rig).call("status", { signal: rig.signal });
     const addedMb = ((residentMib(proxy) - emptyMib) * 2 ** 20) / 1e6;
     const [a, b, c] = [on, off, addedMb].map((value) => value.toFixed(2));
-    rig.say(`scale, round ${round}: ${a} % with discovery, ${b} % without; ${c} MB more in the proxy`);
+    rig.say(
+      `scale, round ${round}: ${a} % with discovery, ${b} % without; ${c} MB more in the proxy`,
+    );
     // A leader has extra work that would distort the comparison.
     if (leader === "m1") rounds.push({ on, off, addedMb });
     else rig.say(`scale, round ${round} does not count: ${leader ?? "no node"} leads, not m1`);

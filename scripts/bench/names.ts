@@ -27,7 +27,8 @@ const parts = [
 
 export const namesBench: Bench = {
   name: "discovery",
-  summary: "service connections, compared with a haproxy pair with mutual TLS and with plain routing",
+  summary:
+    "service connections, compared with a haproxy pair with mutual TLS and with plain routing",
   loads: parts.flatMap(({ loads }) => loads),
   defaults: { rounds: 5, seconds: 2 },
   run,

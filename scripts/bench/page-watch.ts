@@ -66,7 +66,12 @@ export class PlayedWatch implements ApiTransport {
   }
 
   #tell(part: Partial<WatchDocument>): void {
-    const document = { kind: "changes", index: "simulated", time: new Date().toISOString(), ...part };
+    const document = {
+      kind: "changes",
+      index: "simulated",
+      time: new Date().toISOString(),
+      ...part,
+    };
     this.#stream.write(`${JSON.stringify(document)}\n`);
   }
 }

@@ -32,7 +32,8 @@ const storePart = "store";
  */
 export const raftBench: Bench = {
   name: "raft",
-  summary: "three Raft members compared with three of etcd, durable, over HTTP; the log store alone",
+  summary:
+    "three Raft members compared with three of etcd, durable, over HTTP; the log store alone",
   loads: [storePart, ...Object.keys(clusterParts)],
   defaults: { rounds: 5, seconds: 2 },
   run: runRaftBench,

@@ -113,7 +113,8 @@ export function asText(bench: string, cases: readonly Case[]): string {
   );
   const missed = cases.filter(({ holds }) => !holds).length;
   const barred = cases.filter(({ bar }) => bar !== null).length;
-  const verdict = missed === 0 ? `all ${barred} targets met` : `${missed} of ${barred} targets missed`;
+  const verdict =
+    missed === 0 ? `all ${barred} targets met` : `${missed} of ${barred} targets missed`;
   return [...lines, "", `${bench}: ${verdict}. A ratio above 1 is better than the peer.`].join(
     "\n",
   );

@@ -87,7 +87,8 @@ async function runningTasks(name = "web"): Promise<readonly TaskView[]> {
 async function until(what: string, test: () => Promise<boolean>, limitMs = 60_000): Promise<void> {
   const deadline = Date.now() + limitMs;
   while (!(await test())) {
-    if (Date.now() > deadline) throw new Error(`timed out after ${limitMs / 1_000} s waiting for: ${what}`);
+    if (Date.now() > deadline)
+      throw new Error(`timed out after ${limitMs / 1_000} s waiting for: ${what}`);
     await sleep(100);
   }
 }
@@ -192,12 +193,15 @@ async function main(): Promise<void> {
   });
 
   writeCompose(imageOne, 3, imageTwo);
-  await step("Deploy a Compose file through n2: three replicas of web, and one of front", async () => {
-    const { status, stdout, stderr } = await second.skein("up", "-f", composeFile);
-    say(stderr + stdout);
-    if (status !== 0) throw new Error(`skein up exited with ${status}`);
-    say(`spread: ${spreadOf(await runningTasks())}`);
-  });
+  await step(
+    "Deploy a Compose file through n2: three replicas of web, and one of front",
+    async () => {
+      const { status, stdout, stderr } = await second.skein("up", "-f", composeFile);
+      say(stderr + stdout);
+      if (status !== 0) throw new Error(`skein up exited with ${status}`);
+      say(`spread: ${spreadOf(await runningTasks())}`);
+    },
+  );
 
   await step("Send requests to every node, by published port and by host name", async () => {
     for (const node of nodes) {

@@ -41,7 +41,9 @@ export async function hunt(
 
   const quick = tests.filter(({ tookMs }) => tookMs <= slowMs);
   if ((await tryOn([], quick)) !== "passed") {
-    throw new Error("The fast files fail in one process without any mutant, so every mutant would seem killed.");
+    throw new Error(
+      "The fast files fail in one process without any mutant, so every mutant would seem killed.",
+    );
   }
   onProgress(`${mutants.length} mutants, ${quick.length} fast files`);
   await inParallel(mutants, async (mutant) => {

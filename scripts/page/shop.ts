@@ -99,7 +99,8 @@ export class Shop implements AsyncDisposable {
     for (;;) {
       const all = await this.nodes[0].get<Attention[]>("/v1/attention");
       if (all !== undefined && test(all)) return;
-      if (signal.aborted) throw new Error(`Timed out waiting for alerts; current: ${JSON.stringify(all)}`);
+      if (signal.aborted)
+        throw new Error(`Timed out waiting for alerts; current: ${JSON.stringify(all)}`);
       await this.trade(0.5);
     }
   }

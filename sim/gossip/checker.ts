@@ -189,8 +189,10 @@ export class Checker {
       const status = members.get(of)?.status ?? "unknown";
       // A stopped node may be `left` or `failed`, but all members must agree.
       const first = running[0]?.gossip;
-      const expectedStatus = node?.state === "running" ? "alive" : (first?.members.get().get(of)?.status ?? "unknown");
-      if (status !== expectedStatus) return `${on.id} sees ${of} as ${status} instead of ${expectedStatus}`;
+      const expectedStatus =
+        node?.state === "running" ? "alive" : (first?.members.get().get(of)?.status ?? "unknown");
+      if (status !== expectedStatus)
+        return `${on.id} sees ${of} as ${status} instead of ${expectedStatus}`;
       // The last running node cannot rule out a partition, so it marks no peer failed.
       const isOver = status === "failed" || status === "left" || running.length === 1;
       if (node?.state !== "running" && !isOver) {

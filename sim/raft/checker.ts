@@ -48,7 +48,9 @@ export class Checker {
         if (index !== this.#committed.length + 1) throw new Violation(`commit gap at ${index}`);
         this.#committed.push({ term, seenInTerm: raft.term });
       } else if (known.term !== term) {
-        throw new Violation(`commit safety: entry ${index} on ${node} differs from the committed one`);
+        throw new Violation(
+          `commit safety: entry ${index} on ${node} differs from the committed one`,
+        );
       }
     }
     this.#commitIndexes.set(node, commitIndex);
@@ -119,7 +121,8 @@ export class Checker {
   }
 
   checkRestored(node: NodeId, index: number, digest: number): void {
-    if (index > this.#committed.length) throw new Violation(`${node} restored a snapshot at uncommitted index ${index}`);
+    if (index > this.#committed.length)
+      throw new Violation(`${node} restored a snapshot at uncommitted index ${index}`);
     this.#checkDigest(node, index, digest);
   }
 
@@ -149,7 +152,8 @@ export class Checker {
 
   /** Checks that a read covers everything committed anywhere before it started. */
   checkRead(node: NodeId, { index, began }: { readonly index: number; readonly began: number }) {
-    if (index < began) throw new Violation(`stale read: ${node} returned index ${index}, below ${began}`);
+    if (index < began)
+      throw new Violation(`stale read: ${node} returned index ${index}, below ${began}`);
   }
 
   /**
@@ -172,7 +176,9 @@ export class Checker {
       const entry = this.#written.get(writtenKey(term, index))?.entry;
       if (entry?.kind !== "configuration") continue;
       if (Buffer.compare(entry.data, encodeConfiguration(raft.configuration)) === 0) return;
-      throw new Violation(`the active configuration of ${node} differs from entry ${index} of its log`);
+      throw new Violation(
+        `the active configuration of ${node} differs from entry ${index} of its log`,
+      );
     }
   }
 

@@ -143,7 +143,9 @@ export class Nemesis {
       }
     }
     const name = (machines: readonly Machine[]) => machines.map(({ id }) => id).join(",");
-    trace.line(() => `CUT ${name(left)} ${isOneWay ? "receive nothing from" : "from"} ${name(right)}`);
+    trace.line(
+      () => `CUT ${name(left)} ${isOneWay ? "receive nothing from" : "from"} ${name(right)}`,
+    );
     this.#partitions += 1;
     const partition = this.#partitions;
     queue.after(5 + this.#context.below(swarm.maxPartition), () => {

@@ -207,7 +207,8 @@ class World {
     if (leader?.process === undefined || leaders.length > 1) return `${leaders.length} leaders`;
     const { raft } = leader.process;
     if (!raft.isConfigurationSettled) return "a membership change has not finished";
-    if (raft.termAt(raft.commitIndex) !== raft.term) return "the leader has not committed in its term";
+    if (raft.termAt(raft.commitIndex) !== raft.term)
+      return "the leader has not committed in its term";
     if (!this.#membership.isAsPlanned(leader)) return "the voters are not as planned";
     for (const { id, process } of healthy) {
       const applied = process?.raft.appliedIndex ?? 0;

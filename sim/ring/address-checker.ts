@@ -138,7 +138,8 @@ function isOwed(holder: string, { services, nodes }: ClusterState): boolean {
 
 function* lackingOrLeft(state: ClusterState, has: Holders): Iterable<string> {
   if ((state.rules ?? 1) < 3) {
-    if (state.addresses !== undefined) yield "addresses were allocated before all members support them";
+    if (state.addresses !== undefined)
+      yield "addresses were allocated before all members support them";
     return;
   }
   const used = new Set<number | undefined>();

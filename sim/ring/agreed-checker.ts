@@ -123,7 +123,9 @@ export class AgreedChecker {
       this.#fail(`${id} went from stopped back to running`);
     }
     if (task.result !== undefined && next.result?.outcome !== task.result.outcome) {
-      this.#fail(`the result of ${id} changed from ${task.result.outcome} to ${next.result?.outcome}`);
+      this.#fail(
+        `the result of ${id} changed from ${task.result.outcome} to ${next.result?.outcome}`,
+      );
     }
     if (task.nodeId !== next.nodeId || task.revision !== next.revision || task.slot !== next.slot) {
       this.#fail(`${id} was moved`);

@@ -123,7 +123,9 @@ export class Checker {
     }, 0);
     const { cpuMillis } = engine.memory.info;
     if (reserved <= cpuMillis || this.#ring.quietMs(host) < heardMs) return;
-    this.#ring.violated(`${host.id} has ${cpuMillis} millicores, but its containers reserve ${reserved}`);
+    this.#ring.violated(
+      `${host.id} has ${cpuMillis} millicores, but its containers reserve ${reserved}`,
+    );
   }
 
   /** A task's status must not regress within one epoch of its node. */

@@ -174,7 +174,8 @@ function wrongOf(end: End, key: ServiceKey, service: Service): string | undefine
     if (!end.isServing(task)) return `${task.id} of ${key} does not serve on ${task.nodeId}`;
     const only = mode.kind === "global" ? task.nodeId : undefined;
     const isOutdated = !isUpToDate(service, task.revision) && service.rollout !== "paused";
-    if (isOutdated && end.couldMend(task, template)) return `${task.id} of ${key} is outdated and failing`;
+    if (isOutdated && end.couldMend(task, template))
+      return `${task.id} of ${key} is outdated and failing`;
     const isDrained = end.state.nodes.get(task.nodeId)?.eligibility === "drain";
     // A stop-first update reuses its predecessor's capacity, unless too many slots are already
     // empty.

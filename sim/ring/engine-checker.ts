@@ -142,7 +142,8 @@ export class EngineChecker {
       .some((each) => taskOf(each) === id && restartsOf(each) > restartsOf(container));
     const isWell =
       template?.healthCheck === undefined || engine.wasHealthyFor(name, recoveredMs + waitedMs);
-    if (isWell && !hasBetter) this.#fail(`${host.id} ${how}s ${name}, which is healthy and should run`);
+    if (isWell && !hasBetter)
+      this.#fail(`${host.id} ${how}s ${name}, which is healthy and should run`);
   }
 
   /**

@@ -86,7 +86,9 @@ export class IntentChecker {
         (name) => this.#seen.has(name) && !this.#traceless.has(name) && this.#asked.get(name) === 1,
       );
       if (done !== undefined) {
-        this.#fail(`${id} shows ${done} as rejected, but it was applied: ${intent.refusal.message}`);
+        this.#fail(
+          `${id} shows ${done} as rejected, but it was applied: ${intent.refusal.message}`,
+        );
       }
     }
   }

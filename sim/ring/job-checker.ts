@@ -63,7 +63,9 @@ export class JobChecker {
         this.#fail(`${task.service} repeats a completion that succeeded`);
       }
       if (failed.length > mode.retries) {
-        this.#fail(`${task.service} retries ${failed.length} times, but the limit is ${mode.retries}`);
+        this.#fail(
+          `${task.service} retries ${failed.length} times, but the limit is ${mode.retries}`,
+        );
       }
       // A task on a lost node does not count: a replacement or another completion runs instead.
       const replaced = new Set([...others, task].map(({ replaces }) => replaces));
@@ -114,7 +116,8 @@ export class JobChecker {
       this.#fail(`${key} was run though it is suspended`);
     }
     if (state !== "skipped") this.runs += 1;
-    if (number < Math.max(...seen.runs.keys())) this.#fail(`run ${number} of ${key} started out of order`);
+    if (number < Math.max(...seen.runs.keys()))
+      this.#fail(`run ${number} of ${key} started out of order`);
     if (dueAtMs === undefined) return;
     if (seen.dueMs.has(dueAtMs)) this.#fail(`${key} was run twice for ${dueAtMs}`);
     if ([...seen.dueMs].some((other) => other > dueAtMs && !isFarAhead(other, run.startedAtMs))) {

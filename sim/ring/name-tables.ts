@@ -56,7 +56,8 @@ function* wrongTakers(
       yield `route to ${id}, which is not running`;
   }
   const reached = new Set(takers.map(({ id }) => id));
-  for (const { id } of serving) if (!reached.has(id)) yield `do not route to ${id}, which is serving`;
+  for (const { id } of serving)
+    if (!reached.has(id)) yield `do not route to ${id}, which is serving`;
 }
 
 function numberOf(address: string): number {

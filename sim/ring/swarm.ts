@@ -94,9 +94,7 @@ export function drawSwarm(random: Random): Swarm {
   const mayHappen = faults.filter((fault) => mood === "all" || fault.startsWith("container_"));
   const hasFences = chance(0.2);
   const hasPriorities = chance(0.25);
-  const drawnActs = acts.filter(
-    (act) => chance(0.6) || (mood !== "all" && act.endsWith("update")),
-  );
+  const drawnActs = acts.filter((act) => chance(0.6) || (mood !== "all" && act.endsWith("update")));
   return {
     nodes: drawNodes(random),
     services: 1 + randomBelow(random, 3),

@@ -68,7 +68,9 @@ export class Checker {
     if (known !== undefined) {
       if (known.index !== index || known.digest !== digest) {
         const was = `write ${known.value} at ${known.index}`;
-        this.#violated(`${node} applies write ${value} at ${index}, but another node applied ${was}`);
+        this.#violated(
+          `${node} applies write ${value} at ${index}, but another node applied ${was}`,
+        );
       }
       return;
     }
@@ -107,7 +109,8 @@ export class Checker {
     if (term < old.term || commitIndex < old.commitIndex || appliedIndex < old.appliedIndex) {
       this.#violated(`${node} went back, from ${told(old)} to ${told(status)}`);
     }
-    if (appliedIndex > commitIndex) this.#violated(`${node} applied uncommitted entries: ${told(status)}`);
+    if (appliedIndex > commitIndex)
+      this.#violated(`${node} applied uncommitted entries: ${told(status)}`);
   }
 
   /**

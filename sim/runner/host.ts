@@ -139,7 +139,8 @@ export class Host {
       // All calls that the shutdown rejects settle before the next event.
       this.#context.queue.after(0, () => {
         const [asked] = life.asked;
-        if (asked !== undefined) this.#context.violated(`${this.id} stopped without settling ${asked}`);
+        if (asked !== undefined)
+          this.#context.violated(`${this.id} stopped without settling ${asked}`);
       });
       machine.isUp = false;
       this.#context.links.leave(machine, false);

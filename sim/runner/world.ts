@@ -132,7 +132,8 @@ class World extends VirtualTime {
     await this.passUntil(this.queue.now + 2 * electionMsOf(this.#swarm.timing));
     this.#nemesis.change(target);
     const tookMs = await this.until(startMs, isDone, 20);
-    if (leadsAfter === undefined || tookMs === undefined) throw new Error("the cluster did not start");
+    if (leadsAfter === undefined || tookMs === undefined)
+      throw new Error("the cluster did not start");
   }
 
   /**

@@ -16,10 +16,7 @@ export function addDaemonCommand(program: Command, skein: Launched): void {
       "--data-dir <DIR>",
       "where state is kept (default: /var/lib/skein; without root ~/.local/share/skein)",
     )
-    .option(
-      "--listen <ADDR:PORT>",
-      "the cluster port (default: *:7946, all addresses)",
-    )
+    .option("--listen <ADDR:PORT>", "the cluster port (default: *:7946, all addresses)")
     .option("--advertise <ADDR:PORT>", "the address that other nodes connect to, when behind NAT")
     .option("--join <ADDR,…>", "members to join through")
     .option(

@@ -22,7 +22,11 @@ function checkHealth({ spec }: CompiledService, warn: Warn): void {
   const { healthCheck } = spec.template;
   if (healthCheck === undefined && isServing(spec)) {
     const what = `the service \`${spec.name}\` receives requests as soon as it starts, unless its image has a health check`;
-    warn("healthcheck", what, "add `healthcheck`, or `x-healthcheck` if the image has no tools to run one");
+    warn(
+      "healthcheck",
+      what,
+      "add `healthcheck`, or `x-healthcheck` if the image has no tools to run one",
+    );
   }
   if (healthCheck === undefined) return;
   const key = healthCheck.test.kind === "command" ? "healthcheck" : "x-healthcheck";

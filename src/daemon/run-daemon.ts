@@ -85,7 +85,10 @@ export async function runDaemon(settings: Settings, launched: Launched): Promise
     if (stopping.signal.aborted) return 0;
     // A startup error is printed for the user. A later one also belongs in the log.
     if (hasStarted) {
-      logger.error({ code: codeOf(error), error: messageOf(error) }, "daemon exiting after a fatal error");
+      logger.error(
+        { code: codeOf(error), error: messageOf(error) },
+        "daemon exiting after a fatal error",
+      );
     }
     throw hasStarted ? error : inWords(error, settings);
   } finally {

@@ -304,7 +304,8 @@ export class FailureDetector {
       .map(({ nodeId }) => nodeId)
       .sort();
     // Without helpers, the result of the direct ping decides.
-    if (candidates.length === 0) return this.#watches.get(node)?.isRefused ? "refused" : "unresponsive";
+    if (candidates.length === 0)
+      return this.#watches.get(node)?.isRefused ? "refused" : "unresponsive";
     const asked: NodeId[] = [];
     while (asked.length < helpers && candidates.length > 0) {
       asked.push(...candidates.splice(randomBelow(random, candidates.length), 1));

@@ -54,7 +54,8 @@ export class WatchStreams {
     else if (open !== undefined && (await open.ask(ping, signal))) return;
     // Only the connection may have failed. A new stream shows whether the member is unreachable.
     const isAnswered = await (await this.#open(node, signal)).ask(ping, signal);
-    if (!isAnswered) throw new NetworkError("timed_out", `The new ping stream to node ${node} also broke.`);
+    if (!isAnswered)
+      throw new NetworkError("timed_out", `The new ping stream to node ${node} also broke.`);
   }
 
   /** Whether a stream is open, so that the member's exit would be noticed immediately. */

@@ -2,7 +2,7 @@ import { z } from "zod";
 
 export const digestSchema = z
   .string()
-  .regex(/^sha256:[0-9a-f]{64}$/, "must be \"sha256:\" followed by 64 hexadecimal digits");
+  .regex(/^sha256:[0-9a-f]{64}$/, 'must be "sha256:" followed by 64 hexadecimal digits');
 
 /** A reference to a content-addressed blob. Its bytes can be verified whatever their source. */
 export const pieceSchema = z.object({ digest: digestSchema, size: z.int().nonnegative() });

@@ -30,7 +30,10 @@ export async function openNode(
   await refuseTwin(paths.data, { identity, signal });
   const entered = await enterCluster({ settings, identity, clock, random, logger, signal });
   const { credentials } = entered;
-  logger.info({ clusterId: credentials.clusterId, how: entered.kind }, "cluster membership established");
+  logger.info(
+    { clusterId: credentials.clusterId, how: entered.kind },
+    "cluster membership established",
+  );
   const store = new ClusterStore();
   return {
     ...options,

@@ -56,7 +56,10 @@ function endOfMembership({ removedBy, resources }: NodeContext): AbortSignal {
   const look = () => {
     if (removedBy.get() === undefined) return;
     over.abort(
-      new ApiError("unreachable", "This node was removed from its cluster. Connect to another node."),
+      new ApiError(
+        "unreachable",
+        "This node was removed from its cluster. Connect to another node.",
+      ),
     );
   };
   resources.defer(removedBy.subscribe(look));

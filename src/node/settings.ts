@@ -78,7 +78,9 @@ const settingsSchema = z.strictObject({
     const ms = parseDuration(text);
     if (ms !== undefined && ms >= 10_000) return ms;
     context.addIssue(
-      ms === undefined ? invalidDuration(place, text) : `${place}: must be at least 10s, not "${text}"`,
+      ms === undefined
+        ? invalidDuration(place, text)
+        : `${place}: must be at least 10s, not "${text}"`,
     );
     return z.NEVER;
   }),
@@ -96,7 +98,10 @@ const settingsSchema = z.strictObject({
     .string()
     .refine(isResolver, "--issuer-resolver: must be an IP address, or ADDRESS:PORT")
     .optional(),
-  dnsHook: z.string().startsWith("/", "--dns-hook: must be the absolute path of a program").optional(),
+  dnsHook: z
+    .string()
+    .startsWith("/", "--dns-hook: must be the absolute path of a program")
+    .optional(),
   /** The user and group that may use the local API socket, besides root. */
   operator: z.string().regex(accountPattern, "--operator: must be a user name").optional(),
   operatorGroup: z
@@ -210,7 +215,10 @@ function httpsSetting(
     return httpPort === 80 && !isTaken ? { httpsPort, isHttpsPortDefault: true } : {};
   if (!isTaken) return { httpsPort };
   const other = httpsPort === httpPort ? "--http-port" : "--listen";
-  throw new SettingsError("usage", `--https-port: ${given} is already used by ${other}. Choose another port`);
+  throw new SettingsError(
+    "usage",
+    `--https-port: ${given} is already used by ${other}. Choose another port`,
+  );
 }
 
 function optionalSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv) {
@@ -252,11 +260,17 @@ function proxiesInFront(
   const proxyProtocolPorts = splitList(ports).map((each) => {
     const port = readPort(each.trim());
     if (port !== undefined) return port;
-    throw new SettingsError("usage", `--proxy-protocol: "${each}" is not a port. Write a list such as 80,443`);
+    throw new SettingsError(
+      "usage",
+      `--proxy-protocol: "${each}" is not a port. Write a list such as 80,443`,
+    );
   });
   if (trustedProxies.length > 0) return { trustedProxies, proxyProtocolPorts };
   if (proxyProtocolPorts.length === 0) return {};
-  throw new SettingsError("usage", "--proxy-protocol: requires --trusted-proxy with the addresses that send the header");
+  throw new SettingsError(
+    "usage",
+    "--proxy-protocol: requires --trusted-proxy with the addresses that send the header",
+  );
 }
 
 function readWorkers(text: string): Pick<Settings, "proxyWorkers"> {

@@ -100,12 +100,18 @@ function matchWithCare<T>(rules: readonly Rule<T>[], target: string): Match<T> |
   if (rule === undefined) return undefined;
   const { value } = rule;
   for (const loose of looseReadings(path)) {
-    if (loose.includes("/../")) return { value, reading: { refusal: "The path contains a disguised `..` segment." } };
+    if (loose.includes("/../"))
+      return { value, reading: { refusal: "The path contains a disguised `..` segment." } };
     const passed = rules
       .slice(0, index)
       .find(({ guarded }) => guarded && loose.startsWith(guarded));
     if (passed === undefined) continue;
-    return { value, reading: { refusal: `The path is ambiguous: it may be read as ${passed.path}. Use that exact spelling.` } };
+    return {
+      value,
+      reading: {
+        refusal: `The path is ambiguous: it may be read as ${passed.path}. Use that exact spelling.`,
+      },
+    };
   }
   const prefix = withoutLastSlash(rule.path).split("/");
   const spelled = [...prefix, ...path.split("/").slice(prefix.length)].join("/");

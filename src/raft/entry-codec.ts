@@ -18,7 +18,10 @@ export function entryToWire({ kind, index, term, data }: Entry): readonly unknow
  */
 export function parseEntries(value: unknown): readonly Entry[] {
   if (!Array.isArray(value) || value.length > maxEntries) {
-    throw new RaftError("malformed_message", `Expected a list of at most ${maxEntries} entries from the peer.`);
+    throw new RaftError(
+      "malformed_message",
+      `Expected a list of at most ${maxEntries} entries from the peer.`,
+    );
   }
   return value.map(parseEntry);
 }

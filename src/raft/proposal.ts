@@ -86,7 +86,8 @@ export function decodeLeaderRequest(body: Uint8Array): LeaderRequest {
   const request = parse(requestSchema, body);
   const isReadable =
     request.kind !== "propose" || request.proposals.every((p) => decodeProposal(p) !== undefined);
-  if (!isReadable) throw new RaftError("malformed_message", "A peer forwarded a malformed proposal.");
+  if (!isReadable)
+    throw new RaftError("malformed_message", "A peer forwarded a malformed proposal.");
   return request;
 }
 

@@ -488,7 +488,10 @@ export class Raft {
     if (persist !== undefined) outbox.sendAfterPersist = [];
     // With no write in flight, everything that these messages promise is already durable.
     const release = isWriting ? [] : outbox.sendAfterPersist.splice(0);
-    assert(!release.some(({ to }) => to === state.self), "a node's vote for itself comes with a write");
+    assert(
+      !release.some(({ to }) => to === state.self),
+      "a node's vote for itself comes with a write",
+    );
     const ready: Ready = {
       persist,
       send: [...outbox.send, ...release],

@@ -63,7 +63,10 @@ function assertBounded(bytes: Uint8Array, maxValues: number): void {
     }
     open.push(shape.values);
     if (open.length > maxDepth) {
-      throw new NetworkError("too_large", `A peer's message is nested more than ${maxDepth} levels deep.`);
+      throw new NetworkError(
+        "too_large",
+        `A peer's message is nested more than ${maxDepth} levels deep.`,
+      );
     }
   }
 }

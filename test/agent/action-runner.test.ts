@@ -162,15 +162,18 @@ t.test("runs one action per task at a time and reports its activity", async (t) 
   t.strictSame(told, ["t1 started at 20"]);
 });
 
-t.test("concurrent starts share one pull, which survives the first one's cancellation", async (t) => {
-  const { clock, runner, perform, told } = runnerOf({ pull: 100 });
-  await perform(start(), 30);
-  await perform(start({ taskId: t2 }), 30);
-  runner.keep([task({ desired: "stopped" }), task({ id: t2 })]);
-  await clock.advance(40);
-  await perform(start(), 100);
-  t.strictSame(told, ["t1 ended at 60", "t2 started at 100", "t1 started at 200"]);
-});
+t.test(
+  "concurrent starts share one pull, which survives the first one's cancellation",
+  async (t) => {
+    const { clock, runner, perform, told } = runnerOf({ pull: 100 });
+    await perform(start(), 30);
+    await perform(start({ taskId: t2 }), 30);
+    runner.keep([task({ desired: "stopped" }), task({ id: t2 })]);
+    await clock.advance(40);
+    await perform(start(), 100);
+    t.strictSame(told, ["t1 ended at 60", "t2 started at 100", "t1 started at 200"]);
+  },
+);
 
 t.test("a stop is not cancelled when its task is removed, and waitForIdle awaits it", async (t) => {
   const { clock, runner, perform } = runnerOf({ stop: 100 });

@@ -183,7 +183,11 @@ t.test("before the node has caught up", async (t) => {
     rig.probeResult = { kind: "failed", message: "no response" };
     const agent = await rig.start();
     await rig.clock.advance(30_000);
-    t.match(only(agent.statuses.get()), { health: "unhealthy", message: "no response", restarts: 0 });
+    t.match(only(agent.statuses.get()), {
+      health: "unhealthy",
+      message: "no response",
+      restarts: 0,
+    });
     rig.probeResult = { kind: "passed" };
     await rig.clock.advance(10_000);
     rig.isSettled.set(true);
@@ -194,26 +198,29 @@ t.test("before the node has caught up", async (t) => {
 });
 
 t.test("container and engine failures", async (t) => {
-  t.test("a crashed container is restarted immediately, then with exponential backoff", async (t) => {
-    await using rig = new Rig();
-    const agent = await rig.start();
-    const pauses: number[] = [];
-    for (let crash = 0; crash < 4; crash += 1) {
-      rig.crash();
-      const crashedAt = rig.clock.now();
-      while (rig.running.length === 0) await rig.clock.advance(50);
-      pauses.push(rig.clock.now() - crashedAt);
-      t.match(only(agent.statuses.get()), { restarts: crash + 1, phase: "running" });
-    }
-    const [first = 0, ...others] = pauses;
-    t.ok(first <= 100);
-    t.strictSame(
-      others.map((ms) => Math.round(ms / 1_000)),
-      [1, 2, 4],
-    );
-    t.equal(rig.machine.containers.length, 1, "leftovers are removed");
-    t.match(only(agent.statuses.get()).message, /exit code 1/);
-  });
+  t.test(
+    "a crashed container is restarted immediately, then with exponential backoff",
+    async (t) => {
+      await using rig = new Rig();
+      const agent = await rig.start();
+      const pauses: number[] = [];
+      for (let crash = 0; crash < 4; crash += 1) {
+        rig.crash();
+        const crashedAt = rig.clock.now();
+        while (rig.running.length === 0) await rig.clock.advance(50);
+        pauses.push(rig.clock.now() - crashedAt);
+        t.match(only(agent.statuses.get()), { restarts: crash + 1, phase: "running" });
+      }
+      const [first = 0, ...others] = pauses;
+      t.ok(first <= 100);
+      t.strictSame(
+        others.map((ms) => Math.round(ms / 1_000)),
+        [1, 2, 4],
+      );
+      t.equal(rig.machine.containers.length, 1, "leftovers are removed");
+      t.match(only(agent.statuses.get()).message, /exit code 1/);
+    },
+  );
 
   t.test("the status keeps a crashed container's last output after the restart", async (t) => {
     await using rig = new Rig();
@@ -262,24 +269,31 @@ t.test("container and engine failures", async (t) => {
     rig.setTasks(task({ desired: "stopped", stoppedAtIndex: 9 }));
     await rig.clock.advance(100);
     t.equal(rig.machine.containers.length, 0);
-    t.equal(only(agent.statuses.get()).phase, "failed", "still reported, because the leader counts failures");
+    t.equal(
+      only(agent.statuses.get()).phase,
+      "failed",
+      "still reported, because the leader counts failures",
+    );
     rig.setTasks();
     await rig.clock.advance(100);
     t.strictSame(agent.statuses.get(), []);
   });
 
-  t.test("[B2] a container that is removed or killed externally restarts within a second", async (t) => {
-    await using rig = new Rig();
-    const agent = await rig.start();
-    for (let i = 0; i < 8; i += 1) {
-      await rig.clock.advance(1_500);
-      if (i % 2 === 0) rig.machine.remove(rig.running[0]?.id ?? "");
-      else rig.crash(137);
-      await rig.clock.advance(500);
-      t.equal(rig.running.length, 1);
-    }
-    t.match(only(agent.statuses.get()), { phase: "running", restarts: 8 });
-  });
+  t.test(
+    "[B2] a container that is removed or killed externally restarts within a second",
+    async (t) => {
+      await using rig = new Rig();
+      const agent = await rig.start();
+      for (let i = 0; i < 8; i += 1) {
+        await rig.clock.advance(1_500);
+        if (i % 2 === 0) rig.machine.remove(rig.running[0]?.id ?? "");
+        else rig.crash(137);
+        await rig.clock.advance(500);
+        t.equal(rig.running.length, 1);
+      }
+      t.match(only(agent.statuses.get()), { phase: "running", restarts: 8 });
+    },
+  );
 
   t.test("exit code 0 completes the task unless the policy always restarts", async (t) => {
     for (const condition of ["on-failure", "none"] as const) {
@@ -354,19 +368,22 @@ t.test("container and engine failures", async (t) => {
     t.match(only(agent.statuses.get()), { phase: "running", restarts: 0 });
   });
 
-  t.test("a start interrupted by an engine outage is retried without counting a restart", async (t) => {
-    await using rig = new Rig({ machine: { startDelayMs: 2_000 } });
-    const agent = await rig.start();
-    t.equal(only(agent.statuses.get()).phase, "starting");
-    const phases = new Set<string>();
-    agent.statuses.subscribe(() => phases.add(only(agent.statuses.get()).phase));
-    rig.machine.isReachable = false;
-    await rig.clock.advance(20_000);
-    rig.machine.isReachable = true;
-    await rig.clock.advance(20_000);
-    t.match(only(agent.statuses.get()), { phase: "running", restarts: 0, message: "" });
-    t.strictSame([...phases], ["running"], "the reported phase never regressed");
-  });
+  t.test(
+    "a start interrupted by an engine outage is retried without counting a restart",
+    async (t) => {
+      await using rig = new Rig({ machine: { startDelayMs: 2_000 } });
+      const agent = await rig.start();
+      t.equal(only(agent.statuses.get()).phase, "starting");
+      const phases = new Set<string>();
+      agent.statuses.subscribe(() => phases.add(only(agent.statuses.get()).phase));
+      rig.machine.isReachable = false;
+      await rig.clock.advance(20_000);
+      rig.machine.isReachable = true;
+      await rig.clock.advance(20_000);
+      t.match(only(agent.statuses.get()), { phase: "running", restarts: 0, message: "" });
+      t.strictSame([...phases], ["running"], "the reported phase never regressed");
+    },
+  );
 
   t.test("restarts and phase never regress", async (t) => {
     const order = ["preparing", "starting", "running", "stopping", "completed"];
@@ -583,30 +600,31 @@ t.test("health", async (t) => {
     });
     rig.probeResult = { kind: "passed" };
     await rig.clock.advance(1_500);
-    t.not(rig.running[0]?.id, before?.id, "the container is recreated, since its files may be the cause");
+    t.not(
+      rig.running[0]?.id,
+      before?.id,
+      "the container is recreated, since its files may be the cause",
+    );
     t.match(only(agent.statuses.get()), { phase: "running", health: "healthy", restarts: 1 });
   });
 
-  t.test(
-    "with keep-unhealthy, an unhealthy container keeps running and can recover",
-    async (t) => {
-      await using rig = new Rig({
-        template: { healthCheck: { ...healthCheck, keepUnhealthy: true } },
-      });
-      const agent = await rig.start();
-      await rig.clock.advance(3_000);
-      const [before] = rig.running;
-      rig.probeResult = { kind: "failed", message: "status 500" };
-      await rig.clock.advance(120_000);
-      matchWhole(t, agent.statuses.get(), [
-        { phase: "running", health: "unhealthy", restarts: 0, message: "status 500" },
-      ]);
-      t.equal(rig.running[0]?.id, before?.id, "the same container");
-      rig.probeResult = { kind: "passed" };
-      await rig.clock.advance(3_000);
-      matchWhole(t, agent.statuses.get(), [{ phase: "running", health: "healthy", restarts: 0 }]);
-    },
-  );
+  t.test("with keep-unhealthy, an unhealthy container keeps running and can recover", async (t) => {
+    await using rig = new Rig({
+      template: { healthCheck: { ...healthCheck, keepUnhealthy: true } },
+    });
+    const agent = await rig.start();
+    await rig.clock.advance(3_000);
+    const [before] = rig.running;
+    rig.probeResult = { kind: "failed", message: "status 500" };
+    await rig.clock.advance(120_000);
+    matchWhole(t, agent.statuses.get(), [
+      { phase: "running", health: "unhealthy", restarts: 0, message: "status 500" },
+    ]);
+    t.equal(rig.running[0]?.id, before?.id, "the same container");
+    rig.probeResult = { kind: "passed" };
+    await rig.clock.advance(3_000);
+    matchWhole(t, agent.statuses.get(), [{ phase: "running", health: "healthy", restarts: 0 }]);
+  });
 
   t.test("a paused container gets no traffic and is not restarted", async (t) => {
     await using rig = new Rig({ template: { healthCheck } });
@@ -663,7 +681,11 @@ t.test("health", async (t) => {
     const [before] = rig.running;
     rig.machine.setImageHealth(before?.id ?? "", { status: "unhealthy", message: "no response" });
     await rig.clock.advance(60_000);
-    t.match(only(agent.statuses.get()), { health: "unhealthy", message: "no response", restarts: 0 });
+    t.match(only(agent.statuses.get()), {
+      health: "unhealthy",
+      message: "no response",
+      restarts: 0,
+    });
     t.equal(rig.running[0]?.id, before?.id);
   });
 

@@ -65,21 +65,18 @@ t.test("an idle agent lists every 30 s and ignores the tasks of other nodes", as
   t.equal(counts.saves, before.saves + 1, "a change to a local task is persisted immediately");
 });
 
-t.test(
-  "a draining task is not probed, and is stopped at its drain timeout",
-  async (t) => {
-    const rig = new Rig({ template: { healthCheck } });
-    const { clock, counts } = await startCounted(t, rig);
-    await clock.advance(500);
-    rig.setTasks(task({ desired: "stopped" }));
-    await clock.advance(0);
-    const before = { ...counts };
-    await clock.advance(9_999);
-    t.strictSame(counts, before);
-    await clock.advance(1);
-    t.strictSame(rig.running, []);
-  },
-);
+t.test("a draining task is not probed, and is stopped at its drain timeout", async (t) => {
+  const rig = new Rig({ template: { healthCheck } });
+  const { clock, counts } = await startCounted(t, rig);
+  await clock.advance(500);
+  rig.setTasks(task({ desired: "stopped" }));
+  await clock.advance(0);
+  const before = { ...counts };
+  await clock.advance(9_999);
+  t.strictSame(counts, before);
+  await clock.advance(1);
+  t.strictSame(rig.running, []);
+});
 
 t.test("a disposed agent leaves no timers or subscriptions", async (t) => {
   const second = task({ id: taskId("t2"), slot: 2 });
@@ -132,48 +129,51 @@ t.test("detects the removal of a container that was never listed", async (t) => 
   );
 });
 
-t.test("an image is prefetched once, and the pull is cancelled when no longer needed", async (t) => {
-  const { state } = new Rig();
-  const clock = new WatchedClock();
-  const put = (image: string) => {
-    const spec = serviceSpec({
-      template: template({ image }),
-      update: { ...serviceSpec().update, order: "stop-first" },
+t.test(
+  "an image is prefetched once, and the pull is cancelled when no longer needed",
+  async (t) => {
+    const { state } = new Rig();
+    const clock = new WatchedClock();
+    const put = (image: string) => {
+      const spec = serviceSpec({
+        template: template({ image }),
+        update: { ...serviceSpec().update, order: "stop-first" },
+      });
+      state.set(applyAll([{ kind: "put_services", specs: [spec], nowMs: 0 }], state.get()));
+      return clock.advance(0);
+    };
+    const pulls: AbortSignal[] = [];
+    const ensureImage = (_: string, { signal }: { readonly signal: AbortSignal }) => {
+      pulls.push(signal);
+      return clock.sleep(60_000, { signal });
+    };
+    const statuses = new Cell<readonly TaskStatus[]>([]);
+    const ahead = startImagesAhead({
+      self,
+      state,
+      statuses,
+      clock,
+      logger: silentLogger,
+      runtime: { ensureImage },
     });
-    state.set(applyAll([{ kind: "put_services", specs: [spec], nowMs: 0 }], state.get()));
-    return clock.advance(0);
-  };
-  const pulls: AbortSignal[] = [];
-  const ensureImage = (_: string, { signal }: { readonly signal: AbortSignal }) => {
-    pulls.push(signal);
-    return clock.sleep(60_000, { signal });
-  };
-  const statuses = new Cell<readonly TaskStatus[]>([]);
-  const ahead = startImagesAhead({
-    self,
-    state,
-    statuses,
-    clock,
-    logger: silentLogger,
-    runtime: { ensureImage },
-  });
-  const told: string[] = [];
-  ahead.images.subscribe(() =>
-    told.push(
-      ahead.images
-        .get()
-        .map(({ image }) => image)
-        .join(),
-    ),
-  );
-  await put("web:2");
-  statuses.set([]);
-  await put("web:3");
-  t.strictSame(
-    pulls.map(({ aborted }) => aborted),
-    [true, false],
-  );
-  ahead[Symbol.dispose]();
-  await put("web:4");
-  t.strictSame([told, clock.sleepers], [["web:2", "web:3"], 0]);
-});
+    const told: string[] = [];
+    ahead.images.subscribe(() =>
+      told.push(
+        ahead.images
+          .get()
+          .map(({ image }) => image)
+          .join(),
+      ),
+    );
+    await put("web:2");
+    statuses.set([]);
+    await put("web:3");
+    t.strictSame(
+      pulls.map(({ aborted }) => aborted),
+      [true, false],
+    );
+    ahead[Symbol.dispose]();
+    await put("web:4");
+    t.strictSame([told, clock.sleepers], [["web:2", "web:3"], 0]);
+  },
+);

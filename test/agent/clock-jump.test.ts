@@ -20,5 +20,9 @@ t.test("setting the wall clock back does not extend a restart delay", async (t) 
   const dayMs = 86_400_000;
   t.strictSame(plan(10 * dayMs, 1_000).actions, [], "it is backing off");
   t.equal(plan(10 * dayMs, 1_000).nextWakeMs, 2_000);
-  t.equal(plan(9 * dayMs, 2_000).actions[0]?.kind, "start", "one second later, with the wall clock a day back");
+  t.equal(
+    plan(9 * dayMs, 2_000).actions[0]?.kind,
+    "start",
+    "one second later, with the wall clock a day back",
+  );
 });

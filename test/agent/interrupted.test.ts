@@ -47,17 +47,14 @@ t.test("a container interrupted by an engine restart or a reboot", async (t) => 
     t.match(only(second.statuses.get()), { phase: "running", restarts: 1 });
   });
 
-  t.test(
-    "fails without a restart if its service has no restart policy",
-    async (t) => {
-      await using rig = new Rig({ template: { restart: never } });
-      const agent = await rig.start();
-      rig.machine.reboot({ exitCode: 0 });
-      await rig.clock.advance(60_000);
-      t.equal(rig.running.length, 0);
-      t.match(only(agent.statuses.get()), { phase: "failed", restarts: 0, interruptions: 1 });
-    },
-  );
+  t.test("fails without a restart if its service has no restart policy", async (t) => {
+    await using rig = new Rig({ template: { restart: never } });
+    const agent = await rig.start();
+    rig.machine.reboot({ exitCode: 0 });
+    await rig.clock.advance(60_000);
+    t.equal(rig.running.length, 0);
+    t.match(only(agent.statuses.get()), { phase: "failed", restarts: 0, interruptions: 1 });
+  });
 
   t.test("is distinguished from a normal exit", async (t) => {
     await using rig = new Rig({ template: { restart: onFailure } });
@@ -105,17 +102,20 @@ t.test("engine errors are retried silently at first, then count as failed starts
   t.match(only(agent.statuses.get()), { phase: "running", message: "" });
 });
 
-t.test("the engine is reported up only after the exits during its outage are published", async (t) => {
-  await using rig = new Rig({ template: { restart: never }, tasks: [task({ run: 1 })] });
-  const agent = await rig.start();
-  const told: string[] = [];
-  agent.isEngineSilent.subscribe(() => {
-    told.push(`${agent.isEngineSilent.get()} ${only(agent.statuses.get()).restarts}`);
-  });
-  rig.machine.isReachable = false;
-  rig.machine.reboot();
-  await rig.clock.advance(60_000);
-  rig.machine.isReachable = true;
-  await rig.clock.advance(10_000);
-  t.strictSame(told, ["true 0", "false 1"]);
-});
+t.test(
+  "the engine is reported up only after the exits during its outage are published",
+  async (t) => {
+    await using rig = new Rig({ template: { restart: never }, tasks: [task({ run: 1 })] });
+    const agent = await rig.start();
+    const told: string[] = [];
+    agent.isEngineSilent.subscribe(() => {
+      told.push(`${agent.isEngineSilent.get()} ${only(agent.statuses.get()).restarts}`);
+    });
+    rig.machine.isReachable = false;
+    rig.machine.reboot();
+    await rig.clock.advance(60_000);
+    rig.machine.isReachable = true;
+    await rig.clock.advance(10_000);
+    t.strictSame(told, ["true 0", "false 1"]);
+  },
+);

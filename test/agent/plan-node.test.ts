@@ -165,20 +165,17 @@ t.test("a stopped task", async (t) => {
   });
 });
 
-t.test(
-  "a fenced-off task keeps its stopped containers while it is still desired",
-  async (t) => {
-    const isFencedOff = () => true;
-    const [up, down] = [container("up"), container("down", { state: exited(0), restarts: 2 })];
-    t.strictSame(planOf([up, down], { isFencedOff }).steps, ["stop up"]);
-    t.strictSame(planOf([down], { isFencedOff }).plan, {
-      actions: [],
-      records: new Map([[t1, record({}, { restarts: 2 })]]),
-    });
-    t.strictSame(planOf([up, down], { isFencedOff, tasks: stopped }).steps, ["remove up"]);
-    t.strictSame(planOf([down], { isFencedOff, tasks: stopped }).steps, ["remove down"]);
-  },
-);
+t.test("a fenced-off task keeps its stopped containers while it is still desired", async (t) => {
+  const isFencedOff = () => true;
+  const [up, down] = [container("up"), container("down", { state: exited(0), restarts: 2 })];
+  t.strictSame(planOf([up, down], { isFencedOff }).steps, ["stop up"]);
+  t.strictSame(planOf([down], { isFencedOff }).plan, {
+    actions: [],
+    records: new Map([[t1, record({}, { restarts: 2 })]]),
+  });
+  t.strictSame(planOf([up, down], { isFencedOff, tasks: stopped }).steps, ["remove up"]);
+  t.strictSame(planOf([down], { isFencedOff, tasks: stopped }).steps, ["remove down"]);
+});
 
 t.test("a task with a committed result has its containers stopped but kept", async (t) => {
   const tasks = [task({ result: { outcome: "failed", message: "", atMs: 0 } })];
@@ -186,16 +183,19 @@ t.test("a task with a committed result has its containers stopped but kept", asy
   t.strictSame(planOf([part("web", exited(1))], { tasks }).plan.actions, []);
 });
 
-t.test("the running containers of a final task are removed if it failed, and kept if it completed", async (t) => {
-  const stepsOf = (final: "failed" | "completed", tasks = [task()]) =>
-    planOf([container("a")], { tasks, known: record({ final, ended: new Set(["a"]) }) }).steps;
-  t.strictSame(stepsOf("failed"), ["remove a"]);
-  t.strictSame(stepsOf("completed"), ["stop a"]);
-  t.strictSame(stepsOf("failed", [task({ run: 1 })]), [], "a job's failure is committed first");
-  t.strictSame(stepsOf("completed", [task({ run: 1 })]), ["stop a"]);
-  const known = record({ final: "completed", ended: new Set(["a"]) });
-  t.strictSame(planOf([container("a", { state: exited(1) })], { known }).record, known);
-});
+t.test(
+  "the running containers of a final task are removed if it failed, and kept if it completed",
+  async (t) => {
+    const stepsOf = (final: "failed" | "completed", tasks = [task()]) =>
+      planOf([container("a")], { tasks, known: record({ final, ended: new Set(["a"]) }) }).steps;
+    t.strictSame(stepsOf("failed"), ["remove a"]);
+    t.strictSame(stepsOf("completed"), ["stop a"]);
+    t.strictSame(stepsOf("failed", [task({ run: 1 })]), [], "a job's failure is committed first");
+    t.strictSame(stepsOf("completed", [task({ run: 1 })]), ["stop a"]);
+    const known = record({ final: "completed", ended: new Set(["a"]) });
+    t.strictSame(planOf([container("a", { state: exited(1) })], { known }).record, known);
+  },
+);
 
 t.test("a restart reuses the most recent container and removes the others", async (t) => {
   const ended = [1, 2, 0].map((restarts) =>
@@ -224,40 +224,44 @@ t.test("adopts a container that starts on its own during the restart delay", asy
     "unless it was never seen stopped",
   );
   const templateOf = () => podOf({ a: {} });
-  t.strictSame(planOf([part("a")], { known, templateOf }).steps, [], "a sidecar does not end the delay");
+  t.strictSame(
+    planOf([part("a")], { known, templateOf }).steps,
+    [],
+    "a sidecar does not end the delay",
+  );
 });
 
-t.test(
-  "without a restart policy, only the service's own health check fails a task",
-  async (t) => {
-    const finalOf = (own: Parameters<typeof template>[0]) =>
-      planOf([container("a")], {
-        healthOf: () => health("unhealthy"),
-        templateOf: () => template({ restart: noRestart, ...own }),
-      }).record?.final;
-    t.equal(finalOf({ healthCheck }), "failed");
-    t.equal(finalOf({}), undefined);
-  },
-);
+t.test("without a restart policy, only the service's own health check fails a task", async (t) => {
+  const finalOf = (own: Parameters<typeof template>[0]) =>
+    planOf([container("a")], {
+      healthOf: () => health("unhealthy"),
+      templateOf: () => template({ restart: noRestart, ...own }),
+    }).record?.final;
+  t.equal(finalOf({ healthCheck }), "failed");
+  t.equal(finalOf({}), undefined);
+});
 
 t.test("a pod", async (t) => {
   const volumesFrom = ["setup", "web"].map((name) => ({ container: name, readOnly: true }));
   const templateOf = () => podOf({ setup: { role: "init" }, log: { volumesFrom }, last: {} });
 
-  t.test("pulls all images for its first container, and only its own for each later one", async (t) => {
-    const first = planOf([], { templateOf }).start;
-    t.strictSame(
-      [first?.images, first?.volumesFrom],
-      [["setup:1", "web:1", "log:1", "last:1"], []],
-    );
-    const later = planOf([part("web")], { templateOf }).start;
-    t.strictSame([later?.images, later?.networkOf], [["log:1"], "web"]);
-    t.strictSame(
-      later?.volumesFrom,
-      [{ containerId: "web", readOnly: true }],
-      "only from containers that still exist",
-    );
-  });
+  t.test(
+    "pulls all images for its first container, and only its own for each later one",
+    async (t) => {
+      const first = planOf([], { templateOf }).start;
+      t.strictSame(
+        [first?.images, first?.volumesFrom],
+        [["setup:1", "web:1", "log:1", "last:1"], []],
+      );
+      const later = planOf([part("web")], { templateOf }).start;
+      t.strictSame([later?.images, later?.networkOf], [["log:1"], "web"]);
+      t.strictSame(
+        later?.volumesFrom,
+        [{ containerId: "web", readOnly: true }],
+        "only from containers that still exist",
+      );
+    },
+  );
 
   t.test("takes its failure from the container that exited first", async (t) => {
     const messageOf = (...containers: Container[]) =>

@@ -20,12 +20,15 @@ const statusesOf = (...containers: Container[]) =>
   containerStatuses(pod, undefined, containers, () => undefined);
 const interrupted = exited(0, { isInterrupted: true });
 
-t.test("only a non-init container with a health check is starting before its first probe", async (t) => {
-  t.strictSame(
-    statusesOf(part("setup"), part("web"), part("log")).map((each) => each.health),
-    ["none", "none", "starting"],
-  );
-});
+t.test(
+  "only a non-init container with a health check is starting before its first probe",
+  async (t) => {
+    t.strictSame(
+      statusesOf(part("setup"), part("web"), part("log")).map((each) => each.health),
+      ["none", "none", "starting"],
+    );
+  },
+);
 
 t.test("a container has succeeded if it exited 0 without being interrupted", async (t) => {
   t.strictSame(
@@ -53,14 +56,17 @@ t.test("a pod has the worst health of its containers", async (t) => {
   );
 });
 
-t.test("an init container, or a sidecar that need not restart, is complete after exit code 0", async (t) => {
-  const once = template({ restart: noRestart });
-  t.equal(isDone({ role: "init", template: template() }, exited(0)), true);
-  t.equal(isDone({ role: "init", template: once }, interrupted), false);
-  t.equal(isDone({ role: "companion", template: once }, exited(0)), true);
-  t.equal(isDone({ role: "companion", template: template() }, exited(0)), false);
-  t.equal(isDone({ role: "main", template: once }, exited(0)), false);
-});
+t.test(
+  "an init container, or a sidecar that need not restart, is complete after exit code 0",
+  async (t) => {
+    const once = template({ restart: noRestart });
+    t.equal(isDone({ role: "init", template: template() }, exited(0)), true);
+    t.equal(isDone({ role: "init", template: once }, interrupted), false);
+    t.equal(isDone({ role: "companion", template: once }, exited(0)), true);
+    t.equal(isDone({ role: "companion", template: template() }, exited(0)), false);
+    t.equal(isDone({ role: "main", template: once }, exited(0)), false);
+  },
+);
 
 t.test("a container waits until its dependencies run and, if checked, are healthy", async (t) => {
   const next = {
@@ -85,24 +91,27 @@ t.test("a container waits until its dependencies run and, if checked, are health
   t.equal(may([ofImage, log], { log: "healthy", web: "starting" }), false);
 });
 
-t.test("a sidecar is probed on the endpoints of the main container of the same attempt", async (t) => {
-  const others = [
-    container("old", { name: "web", restarts: 1, endpoints: [endpoint(1)] }),
-    part("setup"),
-    part("unknown"),
-    part("log"),
-  ];
-  const target = { containerId: "log", spec: healthCheck, startedAtMs: 100, host: "localhost" };
-  const endpoints = [endpoint(80)];
-  t.strictSame(healthTargetsOf(pod, [...others, { ...part("web"), endpoints }]), [
-    { ...target, endpoints },
-  ]);
-  const ingress = [{ host: "a.example", path: "/", port: 80 }];
-  t.strictSame(healthTargetsOf(pod, others, { ports: [], ingress }), [
-    { ...target, endpoints: [] },
-  ]);
-  t.strictSame(healthTargetsOf(pod, [part("log", exited(1))]), []);
-});
+t.test(
+  "a sidecar is probed on the endpoints of the main container of the same attempt",
+  async (t) => {
+    const others = [
+      container("old", { name: "web", restarts: 1, endpoints: [endpoint(1)] }),
+      part("setup"),
+      part("unknown"),
+      part("log"),
+    ];
+    const target = { containerId: "log", spec: healthCheck, startedAtMs: 100, host: "localhost" };
+    const endpoints = [endpoint(80)];
+    t.strictSame(healthTargetsOf(pod, [...others, { ...part("web"), endpoints }]), [
+      { ...target, endpoints },
+    ]);
+    const ingress = [{ host: "a.example", path: "/", port: 80 }];
+    t.strictSame(healthTargetsOf(pod, others, { ports: [], ingress }), [
+      { ...target, endpoints: [] },
+    ]);
+    t.strictSame(healthTargetsOf(pod, [part("log", exited(1))]), []);
+  },
+);
 
 t.test(
   "without a health check, the main container's published and ingress TCP ports are probed",

@@ -129,34 +129,45 @@ t.test("the containers of a pod", async (t) => {
     ["an exited sidecar", other("sidecar")],
     ["an unhealthy sidecar", other("sidecar", isSick)],
   ] as const) {
-    t.test(`fail permanently with ${cause}, and are stopped once the result is committed`, async (t) => {
-      const restart = { condition: "none", delayMs: 0, windowMs: 0 } as const;
-      const program = (self: MemoryProcess) => self.onSignal(() => self.exit(0));
-      const exec = () => ({ exitCode: 1, output: "sick" });
-      const template = { ...pod(companion), restart };
-      await using rig = new Rig({ template, machine: { program, exec } });
-      const before = await rig.start();
-      if (companion.healthCheck === undefined) rig.machine.crash(idOf(rig, "sidecar"), 1);
-      await rig.clock.advance(120_000);
-      const { phase, message } = only(before.statuses.get());
-      t.equal(phase, "failed");
-      t.match(message, "sidecar");
-      await before[Symbol.asyncDispose]();
+    t.test(
+      `fail permanently with ${cause}, and are stopped once the result is committed`,
+      async (t) => {
+        const restart = { condition: "none", delayMs: 0, windowMs: 0 } as const;
+        const program = (self: MemoryProcess) => self.onSignal(() => self.exit(0));
+        const exec = () => ({ exitCode: 1, output: "sick" });
+        const template = { ...pod(companion), restart };
+        await using rig = new Rig({ template, machine: { program, exec } });
+        const before = await rig.start();
+        if (companion.healthCheck === undefined) rig.machine.crash(idOf(rig, "sidecar"), 1);
+        await rig.clock.advance(120_000);
+        const { phase, message } = only(before.statuses.get());
+        t.equal(phase, "failed");
+        t.match(message, "sidecar");
+        await before[Symbol.asyncDispose]();
 
-      const unaware = await rig.start();
-      await rig.clock.advance(60_000);
-      t.match(only(unaware.statuses.get()), { phase, message }, "a restarted daemon reports the same");
-      rig.setTasks(task({ result: { outcome: "failed", message, atMs: 0 } }));
-      await rig.clock.advance(60_000);
-      t.strictSame(names(rig), []);
-      t.equal(rig.machine.containers.length, 2, "they are kept for their logs");
-      await unaware[Symbol.asyncDispose]();
+        const unaware = await rig.start();
+        await rig.clock.advance(60_000);
+        t.match(
+          only(unaware.statuses.get()),
+          { phase, message },
+          "a restarted daemon reports the same",
+        );
+        rig.setTasks(task({ result: { outcome: "failed", message, atMs: 0 } }));
+        await rig.clock.advance(60_000);
+        t.strictSame(names(rig), []);
+        t.equal(rig.machine.containers.length, 2, "they are kept for their logs");
+        await unaware[Symbol.asyncDispose]();
 
-      const next = await rig.start();
-      await rig.clock.advance(60_000);
-      t.match(only(next.statuses.get()), { phase, message }, "regardless of the main container's exit code");
-      t.strictSame(names(rig), []);
-    });
+        const next = await rig.start();
+        await rig.clock.advance(60_000);
+        t.match(
+          only(next.statuses.get()),
+          { phase, message },
+          "regardless of the main container's exit code",
+        );
+        t.strictSame(names(rig), []);
+      },
+    );
   }
 
   for (const dying of ["web", "sidecar"]) {
@@ -333,10 +344,7 @@ t.test("a restarted daemon", async (t) => {
   });
 });
 
-t.test(
-  "a removed init container does not run again once a later container exists",
-  async (t) => {
-    const whole = template(pod(other("setup", { role: "init" }), other("side")));
-    t.equal(nextContainer(whole, new Map([["side", {} as Container]]))?.name, "web");
-  },
-);
+t.test("a removed init container does not run again once a later container exists", async (t) => {
+  const whole = template(pod(other("setup", { role: "init" }), other("side")));
+  t.equal(nextContainer(whole, new Map([["side", {} as Container]]))?.name, "web");
+});

@@ -133,15 +133,18 @@ t.test("applyProbeResult", async (t) => {
     t.equal(at(8_000).wasHealthyForMs, 0);
   });
 
-  t.test("counts only the failures after the start period, however slow the probes are", async (t) => {
-    let health = startingHealth;
-    const seen: string[] = [];
-    for (const now of [2_000, 4_000, 30_000, 60_000, 90_000]) {
-      health = nextHealth(spec, health, fail, { now, startedAtMs: 0 });
-      seen.push(health.health);
-    }
-    t.strictSame(seen, [...Array(4).fill("starting"), "unhealthy"]);
-  });
+  t.test(
+    "counts only the failures after the start period, however slow the probes are",
+    async (t) => {
+      let health = startingHealth;
+      const seen: string[] = [];
+      for (const now of [2_000, 4_000, 30_000, 60_000, 90_000]) {
+        health = nextHealth(spec, health, fail, { now, startedAtMs: 0 });
+        seen.push(health.health);
+      }
+      t.strictSame(seen, [...Array(4).fill("starting"), "unhealthy"]);
+    },
+  );
 
   t.test(
     "a healthy container becomes unhealthy after exactly `retries` consecutive failures",

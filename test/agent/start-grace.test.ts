@@ -42,12 +42,15 @@ for (const [source, template] of Object.entries({ file: { healthCheck }, image: 
     },
   );
 
-  t.test(`a container that never passes the ${source}'s check is restarted at the deadline`, async (t) => {
-    await using rig = new Rig({ template });
-    const status = await startFailing(rig);
-    await rig.clock.advance(deadlineMs - 1_000);
-    t.equal(status()?.restarts, 0);
-    await rig.clock.advance(35_000);
-    t.ok(status()?.restarts);
-  });
+  t.test(
+    `a container that never passes the ${source}'s check is restarted at the deadline`,
+    async (t) => {
+      await using rig = new Rig({ template });
+      const status = await startFailing(rig);
+      await rig.clock.advance(deadlineMs - 1_000);
+      t.equal(status()?.restarts, 0);
+      await rig.clock.advance(35_000);
+      t.ok(status()?.restarts);
+    },
+  );
 }

@@ -125,12 +125,15 @@ t.test("recordTermination", async (t) => {
     t.equal(after(up, { exitCode: 0 }).final, undefined);
   });
 
-  t.test("resets quick failures after a run of ten seconds or of the policy's window", async (t) => {
-    const before = record({}, { quickFailures: 5 });
-    t.equal(after(before, { workedForMs: 9_999 }).final, "failed");
-    t.equal(after(before, { workedForMs: 10_000 }).history.quickFailures, 0);
-    t.equal(after(before, { workedForMs: 2_000 }, { windowMs: 2_000 }).final, undefined);
-  });
+  t.test(
+    "resets quick failures after a run of ten seconds or of the policy's window",
+    async (t) => {
+      const before = record({}, { quickFailures: 5 });
+      t.equal(after(before, { workedForMs: 9_999 }).final, "failed");
+      t.equal(after(before, { workedForMs: 10_000 }).history.quickFailures, 0);
+      t.equal(after(before, { workedForMs: 2_000 }, { windowMs: 2_000 }).final, undefined);
+    },
+  );
 
   t.test("resets attempts only after an explicit window", async (t) => {
     const attemptsAfter = (workedForMs: number, windowMs: number) =>

@@ -94,7 +94,11 @@ for (const [name, [start = "", setUp]] of Object.entries(shells)) {
       await after("skein up -f comp\t--pull=al\t--sca\tw\t3 deb\t"),
       "skein up -f compose.yaml --pull=always --scale web=3 debug",
     );
-    t.equal(await after("skein logs c\t"), "skein logs c", "without a daemon, files are not offered instead");
+    t.equal(
+      await after("skein logs c\t"),
+      "skein logs c",
+      "without a daemon, files are not offered instead",
+    );
   });
 }
 

@@ -45,39 +45,42 @@ t.test("an alternative spelling compiles to the same spec, with at most one noti
   t.equal(valid(`name: My Shop\n${webFile("")}`).namespace, "myshop");
 });
 
-t.test("alternative spellings of references between services compile to the same specs", async (t) => {
-  const file = (lines: string, other: string, rest = "") =>
-    `${webFile(lines)}  other: {image: a, container_name: box, ${other}}\n${rest}`;
-  const awaits = "depends_on: {other: {condition: service_completed_successfully}}";
-  const ends = (mode: string) => `deploy: {mode: ${mode}, restart_policy: {condition: none}}`;
-  const guest = "network_mode: service:other";
-  const cases = [
-    [file("network_mode: container:box", ""), file(guest, "")],
-    [file(`${guest}\nscale: 2`, "scale: 2"), file(guest, "scale: 2")],
-    [
-      file("network_mode: edge", ""),
-      file("networks: [edge]", "", "networks: {edge: {external: true}}"),
-    ],
-    [file(awaits, ends("replicated")), file(awaits, ends("replicated-job"))],
-    [
-      file("volumes_from: ['container:box:ro']\nexpose: [80]", "restart: always"),
-      file("volumes_from: ['other:ro']\nexpose: [80]\nx-pod: web", "x-pod: web"),
-    ],
-    [
-      file("volumes: ['v:/v']", "", "volumes: {v: {external: {name: kept}}}"),
-      file("volumes: ['v:/v']", "", "volumes: {v: {external: true, name: kept}}"),
-    ],
-  ] as const;
-  for (const [written, plain] of cases) {
-    const manifest = valid(written);
-    t.strictSame(manifest.services, valid(plain).services);
-    t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
-  }
-  for (const other of ["command: 'true'", "restart: always, networks: [inner]"]) {
-    const text = file("volumes_from: [other]\nexpose: [80]", other, "networks: {inner: {}}");
-    t.equal(valid(text).services.length, 2, other);
-  }
-});
+t.test(
+  "alternative spellings of references between services compile to the same specs",
+  async (t) => {
+    const file = (lines: string, other: string, rest = "") =>
+      `${webFile(lines)}  other: {image: a, container_name: box, ${other}}\n${rest}`;
+    const awaits = "depends_on: {other: {condition: service_completed_successfully}}";
+    const ends = (mode: string) => `deploy: {mode: ${mode}, restart_policy: {condition: none}}`;
+    const guest = "network_mode: service:other";
+    const cases = [
+      [file("network_mode: container:box", ""), file(guest, "")],
+      [file(`${guest}\nscale: 2`, "scale: 2"), file(guest, "scale: 2")],
+      [
+        file("network_mode: edge", ""),
+        file("networks: [edge]", "", "networks: {edge: {external: true}}"),
+      ],
+      [file(awaits, ends("replicated")), file(awaits, ends("replicated-job"))],
+      [
+        file("volumes_from: ['container:box:ro']\nexpose: [80]", "restart: always"),
+        file("volumes_from: ['other:ro']\nexpose: [80]\nx-pod: web", "x-pod: web"),
+      ],
+      [
+        file("volumes: ['v:/v']", "", "volumes: {v: {external: {name: kept}}}"),
+        file("volumes: ['v:/v']", "", "volumes: {v: {external: true, name: kept}}"),
+      ],
+    ] as const;
+    for (const [written, plain] of cases) {
+      const manifest = valid(written);
+      t.strictSame(manifest.services, valid(plain).services);
+      t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
+    }
+    for (const other of ["command: 'true'", "restart: always, networks: [inner]"]) {
+      const text = file("volumes_from: [other]\nexpose: [80]", other, "networks: {inner: {}}");
+      t.equal(valid(text).services.length, 2, other);
+    }
+  },
+);
 
 t.test("features that need Compose itself are rejected with the reason", async (t) => {
   t.match(problemsOf(webFile("develop: {watch: [a]}")).join(), "keeps running next to the sources");

@@ -84,7 +84,8 @@ for (const name of files) {
     const refused = refusedByMatrix(body).map(({ key, place }) => `${place} ${key}`);
     // If a file cannot be loaded, the first error hides the rest.
     const isUnreadable = judged.values.length > 0 && judged.keys.length === 0;
-    if (!isUnreadable) t.strictSame([...judged.keys].sort(), refused.sort(), "matches the reference page");
+    if (!isUnreadable)
+      t.strictSame([...judged.keys].sort(), refused.sort(), "matches the reference page");
     if (judged.verdict === "refused") return;
     const options = { environment, readFile, directory: "corpus" };
     const { namespace, services, extensions } = valid(body, options);

@@ -71,23 +71,26 @@ t.test("Harmless keys are accepted with a notice, without allowIgnored", async (
   });
 });
 
-t.test("Unsupported keys that change a service are rejected unless allowIgnored is set", async (t) => {
-  const cases: readonly (readonly [lines: string, what: string])[] = [
-    ["use_api_socket: true", "`use_api_socket`"],
-    ["pid: service:db", "`pid: service:db`"],
-  ];
-  for (const [lines, what] of cases) {
-    t.test(lines, async (t) => {
-      const [problem = "", ...others] = problemsOf(file(lines));
-      t.match(problem, /^c\.yaml:4:\d+: .* is not supported yet/);
-      t.ok(problem.includes(what), problem);
-      t.strictSame(others, []);
-      const { notices } = valid(file(lines), lenient);
-      const notice = problem.replace("not supported yet", "not supported yet, and is ignored");
-      t.strictSame(notices, [notice]);
-    });
-  }
-});
+t.test(
+  "Unsupported keys that change a service are rejected unless allowIgnored is set",
+  async (t) => {
+    const cases: readonly (readonly [lines: string, what: string])[] = [
+      ["use_api_socket: true", "`use_api_socket`"],
+      ["pid: service:db", "`pid: service:db`"],
+    ];
+    for (const [lines, what] of cases) {
+      t.test(lines, async (t) => {
+        const [problem = "", ...others] = problemsOf(file(lines));
+        t.match(problem, /^c\.yaml:4:\d+: .* is not supported yet/);
+        t.ok(problem.includes(what), problem);
+        t.strictSame(others, []);
+        const { notices } = valid(file(lines), lenient);
+        const notice = problem.replace("not supported yet", "not supported yet, and is ignored");
+        t.strictSame(notices, [notice]);
+      });
+    }
+  },
+);
 
 t.test("An undeclared network is rejected", async (t) => {
   t.strictSame(problemsOf(file("networks: [default, frnt]")), [

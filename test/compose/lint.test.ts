@@ -75,7 +75,12 @@ t.test("Warnings and advice", async (t) => {
       { withAdvice: true },
     );
     const found = linted.kind === "valid" ? linted.warnings.map(({ message }) => message) : [];
-    for (const words of [/no memory limit/, /reserves no resources/, /one replica/, /continues even if/]) {
+    for (const words of [
+      /no memory limit/,
+      /reserves no resources/,
+      /one replica/,
+      /continues even if/,
+    ]) {
       t.ok(
         found.some((message) => words.test(message)),
         String(words),

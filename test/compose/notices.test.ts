@@ -6,22 +6,19 @@ function noticesOf(lines: string): readonly string[] {
   return notices.map((notice) => notice.replace(/^c\.yaml:/, ""));
 }
 
-t.test(
-  "Routing labels for other proxies produce one notice per service",
-  async (t) => {
-    const rule = "traefik.http.routers.web.rule: 'Host(`a.example`)'";
-    const hint = '; write `x-ingress: ["a.example:PORT"]`, or see `skein convert`';
-    const what =
-      "Skein does not route to `web` by its label `traefik.http.routers.web.rule` without the top-level line `x-ingress-from: traefik`";
-    t.strictSame(noticesOf(`deploy: {labels: {traefik.enable: true, ${rule}}}`), [
-      `4:13: ${what}${hint}`,
-    ]);
-    t.strictSame(noticesOf(`labels: {${rule}}`), [`4:13: ${what}${hint}`]);
-    t.equal(noticesOf("labels: {caddy: a.example}").length, 1);
-    t.strictSame(noticesOf(`labels: {${rule}}\nx-ingress: ['a.example:80']`), []);
-    t.strictSame(noticesOf("labels: {traefik.enable: false}"), []);
-  },
-);
+t.test("Routing labels for other proxies produce one notice per service", async (t) => {
+  const rule = "traefik.http.routers.web.rule: 'Host(`a.example`)'";
+  const hint = '; write `x-ingress: ["a.example:PORT"]`, or see `skein convert`';
+  const what =
+    "Skein does not route to `web` by its label `traefik.http.routers.web.rule` without the top-level line `x-ingress-from: traefik`";
+  t.strictSame(noticesOf(`deploy: {labels: {traefik.enable: true, ${rule}}}`), [
+    `4:13: ${what}${hint}`,
+  ]);
+  t.strictSame(noticesOf(`labels: {${rule}}`), [`4:13: ${what}${hint}`]);
+  t.equal(noticesOf("labels: {caddy: a.example}").length, 1);
+  t.strictSame(noticesOf(`labels: {${rule}}\nx-ingress: ['a.example:80']`), []);
+  t.strictSame(noticesOf("labels: {traefik.enable: false}"), []);
+});
 
 t.test("Privileged host access is reported in one notice", async (t) => {
   const cases: readonly (readonly [lines: string, expected: string])[] = [
@@ -50,7 +47,10 @@ t.test("Privileged host access is reported in one notice", async (t) => {
   for (const [lines, expected] of cases) {
     const notices = noticesOf(lines).filter((each) => !each.includes("sees only"));
     t.equal(notices.length, 1, lines);
-    t.equal(/has privileged access to its host: (.*); grant this/.exec(notices[0] ?? "")?.[1], expected);
+    t.equal(
+      /has privileged access to its host: (.*); grant this/.exec(notices[0] ?? "")?.[1],
+      expected,
+    );
   }
   const harmless =
     "cap_add: [NET_ADMIN]\ndevices: [/dev/ttyUSB0]\nvolumes: ['/srv:/a', '/proc:/b:ro', '/etc/localtime:/c:ro', '/etc/passwd:/d:ro']";

@@ -274,23 +274,20 @@ t.test("Restart policies", async (t) => {
   }
 });
 
-t.test(
-  "Updates default to start-first unless the task holds an exclusive resource",
-  async (t) => {
-    const cases: readonly (readonly [lines: string, order: string])[] = [
-      ["volumes: [/srv:/data]", "stop-first"],
-      ["volumes: [/data]", "start-first"],
-      ["ports: [80]", "start-first"],
-      ["volumes: [data:/data]", "stop-first"],
-      ["ports: [{target: 80, published: 80, mode: host}]", "stop-first"],
-      ["volumes: [data:/data]\ndeploy: {update_config: {order: start-first}}", "start-first"],
-    ];
-    for (const [lines, order] of cases) {
-      const text = `${webFile(lines)}volumes: {data: {}}`;
-      t.equal(valid(text).services[0]?.update.order, order, lines);
-    }
-  },
-);
+t.test("Updates default to start-first unless the task holds an exclusive resource", async (t) => {
+  const cases: readonly (readonly [lines: string, order: string])[] = [
+    ["volumes: [/srv:/data]", "stop-first"],
+    ["volumes: [/data]", "start-first"],
+    ["ports: [80]", "start-first"],
+    ["volumes: [data:/data]", "stop-first"],
+    ["ports: [{target: 80, published: 80, mode: host}]", "stop-first"],
+    ["volumes: [data:/data]\ndeploy: {update_config: {order: start-first}}", "start-first"],
+  ];
+  for (const [lines, order] of cases) {
+    const text = `${webFile(lines)}volumes: {data: {}}`;
+    t.equal(valid(text).services[0]?.update.order, order, lines);
+  }
+});
 
 t.test("Volumes are named after the namespace, unless they have a name of their own", async (t) => {
   const text = (volume: string) => `${webFile("volumes: [data:/data]")}volumes: {data: ${volume}}`;

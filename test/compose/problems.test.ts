@@ -187,9 +187,7 @@ const cases: readonly {
   {
     name: "an unknown node role",
     lines: 'deploy: {placement: {constraints: ["node.role != manager", "node.role == leader"]}}',
-    expected: [
-      "c.yaml:4:64: `node.role == leader` has an unknown role: use `manager` or `worker`",
-    ],
+    expected: ["c.yaml:4:64: `node.role == leader` has an unknown role: use `manager` or `worker`"],
   },
   {
     name: "invalid ports",
@@ -213,9 +211,7 @@ const cases: readonly {
   {
     name: "a referenced file without file access",
     lines: "security_opt: [seccomp=unconfined, 'seccomp:./profile.json']",
-    expected: [
-      "c.yaml:4:40: `./profile.json` cannot be read here; only the CLI can read files",
-    ],
+    expected: ["c.yaml:4:40: `./profile.json` cannot be read here; only the CLI can read files"],
   },
   {
     name: "variables written as in a map",
@@ -367,7 +363,9 @@ const cases: readonly {
   {
     name: "a string where a map of conditions is expected",
     lines: "depends_on: {db: healthy}",
-    expected: ['c.yaml:4:22: `depends_on.db` contains the string "healthy" where a map is expected'],
+    expected: [
+      'c.yaml:4:22: `depends_on.db` contains the string "healthy" where a map is expected',
+    ],
   },
   {
     name: "pairs written as a list of maps",
@@ -602,29 +600,26 @@ t.test("Problems of a file", async (t) => {
   });
 });
 
-t.test(
-  "A NUL byte in any key or value is rejected at its position",
-  async (t) => {
-    for (const [lines, place] of [
-      [String.raw`command: "sleep \0 1"`, "c.yaml:4:14: `sleep \\0 1`"],
-      [String.raw`entrypoint: [sh, "-\x00c"]`, "c.yaml:4:22: `-\\0c`"],
-      [String.raw`user: "a\0"`, "c.yaml:4:11: `a\\0`"],
-      [String.raw`working_dir: "/\0"`, "c.yaml:4:18: `/\\0`"],
-      [String.raw`hostname: "a\u0000b"`, "c.yaml:4:15: `a\\0b`"],
-      [String.raw`labels: {a: "\0"}`, "c.yaml:4:17: `\\0`"],
-      [String.raw`labels: {"a\0": b}`, "c.yaml:4:14: `a\\0`"],
-      [String.raw`environment: {A: "\0"}`, "c.yaml:4:22: `\\0`"],
-      [String.raw`environment: ["A=\0"]`, "c.yaml:4:19: `A=\\0`"],
-      [String.raw`environment: {"A\0": b}`, "c.yaml:4:19: `A\\0`"],
-      ["user: a\0b", "c.yaml:4:11: `a\\0b`"],
-      ["user: $NUL", "c.yaml:4:11: `a\\0`"],
-    ] as const) {
-      const problems = problemsOf(webFile(lines), { environment: { NUL: "a\0" } });
-      const expected = `${place} contains a NUL byte, which cannot be passed to a process; remove it`;
-      t.strictSame(problems, [expected], JSON.stringify(lines));
-    }
-  },
-);
+t.test("A NUL byte in any key or value is rejected at its position", async (t) => {
+  for (const [lines, place] of [
+    [String.raw`command: "sleep \0 1"`, "c.yaml:4:14: `sleep \\0 1`"],
+    [String.raw`entrypoint: [sh, "-\x00c"]`, "c.yaml:4:22: `-\\0c`"],
+    [String.raw`user: "a\0"`, "c.yaml:4:11: `a\\0`"],
+    [String.raw`working_dir: "/\0"`, "c.yaml:4:18: `/\\0`"],
+    [String.raw`hostname: "a\u0000b"`, "c.yaml:4:15: `a\\0b`"],
+    [String.raw`labels: {a: "\0"}`, "c.yaml:4:17: `\\0`"],
+    [String.raw`labels: {"a\0": b}`, "c.yaml:4:14: `a\\0`"],
+    [String.raw`environment: {A: "\0"}`, "c.yaml:4:22: `\\0`"],
+    [String.raw`environment: ["A=\0"]`, "c.yaml:4:19: `A=\\0`"],
+    [String.raw`environment: {"A\0": b}`, "c.yaml:4:19: `A\\0`"],
+    ["user: a\0b", "c.yaml:4:11: `a\\0b`"],
+    ["user: $NUL", "c.yaml:4:11: `a\\0`"],
+  ] as const) {
+    const problems = problemsOf(webFile(lines), { environment: { NUL: "a\0" } });
+    const expected = `${place} contains a NUL byte, which cannot be passed to a process; remove it`;
+    t.strictSame(problems, [expected], JSON.stringify(lines));
+  }
+});
 
 t.test("Bounds", async (t) => {
   t.test("a file larger than 1 MiB is not read", async (t) => {

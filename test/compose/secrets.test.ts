@@ -53,6 +53,9 @@ t.test("No syntax error quotes a value that may be secret", async (t) => {
 
 t.test("A password with a dollar sign is not quoted as a variable name", async (t) => {
   const said = saidOf(`services: {web: {image: a, environment: {A: 'pa$${secret}', B: $NONE}}}`);
-  t.match(said, /the variable after this `\$` is not set and .*; write `\$\$` for a literal dollar sign/);
+  t.match(
+    said,
+    /the variable after this `\$` is not set and .*; write `\$\$` for a literal dollar sign/,
+  );
   t.match(said, /the variable `NONE` is not set/);
 });

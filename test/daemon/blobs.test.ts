@@ -60,25 +60,25 @@ async function deployed(t: Test) {
   return { ...cluster, a, b, put };
 }
 
-t.test(
-  "garbage collection keeps the blobs of current and past revisions",
-  async (t) => {
-    const { a, b, put, submit, until, clock, status } = await deployed(t);
-    await put("never used");
-    status.set({ ...status.get(), hasQuorum: false });
-    await submit({ kind: "remove_services", services: [serviceKey("blog", "web")] });
-    await clock.advance(2 * unusedForMs);
-    t.ok(a.content.has(pieceOf(Buffer.from("never used")).digest), "nothing is deleted without a quorum");
-    status.set({ ...status.get(), hasQuorum: true });
-    for (const node of [a, b]) {
-      await until(() =>
-        ["never used", ...blobsOf("blog")].every((blob) => !existsSync(fileOf(node, blob))),
-      );
-      for (const blob of blobsOf("shop"))
-        t.equal(await text(node.content.read(pieceOf(Buffer.from(blob)).digest)), blob);
-    }
-  },
-);
+t.test("garbage collection keeps the blobs of current and past revisions", async (t) => {
+  const { a, b, put, submit, until, clock, status } = await deployed(t);
+  await put("never used");
+  status.set({ ...status.get(), hasQuorum: false });
+  await submit({ kind: "remove_services", services: [serviceKey("blog", "web")] });
+  await clock.advance(2 * unusedForMs);
+  t.ok(
+    a.content.has(pieceOf(Buffer.from("never used")).digest),
+    "nothing is deleted without a quorum",
+  );
+  status.set({ ...status.get(), hasQuorum: true });
+  for (const node of [a, b]) {
+    await until(() =>
+      ["never used", ...blobsOf("blog")].every((blob) => !existsSync(fileOf(node, blob))),
+    );
+    for (const blob of blobsOf("shop"))
+      t.equal(await text(node.content.read(pieceOf(Buffer.from(blob)).digest)), blob);
+  }
+});
 
 t.test("deleted blobs are fetched again, and raise a warning once no node has them", async (t) => {
   const { a, b, put, until, state } = await deployed(t);

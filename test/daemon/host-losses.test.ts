@@ -38,21 +38,18 @@ t.test("deleted keys are restored; a deleted socket or Raft log raises a warning
   t.notOk(readdirSync(data).includes("identity.key"), "no identity is restored without its log");
 });
 
-t.test(
-  "a lost part of the engine's network raises a warning until it is restored",
-  async (t) => {
-    const { open, clock, observations } = virtualCluster(t, "a");
-    const present = { bridge: true, "IP forwarding": false, "masquerade rule": true };
-    const warnings = watchEngineNetwork(await open("a"), async () => present);
-    const tasks = [taskStatus({ network: { address: "172.17.0.2", tcp: [], udp: [] } })];
-    observations.set({ ...observations.get(), reports: new Map([reportOf("a", { tasks })]) });
-    await clock.advance(70_000);
-    t.strictSame(warnings(), [], "a part that never existed raises none");
-    present["masquerade rule"] = false;
-    await clock.advance(70_000);
-    matchWhole(t, warnings(), [{ reason: "engine_network_broken", message: /masquerade rule/ }]);
-    present["masquerade rule"] = true;
-    await clock.advance(70_000);
-    t.strictSame(warnings(), []);
-  },
-);
+t.test("a lost part of the engine's network raises a warning until it is restored", async (t) => {
+  const { open, clock, observations } = virtualCluster(t, "a");
+  const present = { bridge: true, "IP forwarding": false, "masquerade rule": true };
+  const warnings = watchEngineNetwork(await open("a"), async () => present);
+  const tasks = [taskStatus({ network: { address: "172.17.0.2", tcp: [], udp: [] } })];
+  observations.set({ ...observations.get(), reports: new Map([reportOf("a", { tasks })]) });
+  await clock.advance(70_000);
+  t.strictSame(warnings(), [], "a part that never existed raises none");
+  present["masquerade rule"] = false;
+  await clock.advance(70_000);
+  matchWhole(t, warnings(), [{ reason: "engine_network_broken", message: /masquerade rule/ }]);
+  present["masquerade rule"] = true;
+  await clock.advance(70_000);
+  t.strictSame(warnings(), []);
+});

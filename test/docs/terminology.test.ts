@@ -19,7 +19,8 @@ const usesFrozenWord = (name: string) =>
 t.test("file names and exports use standard terms, not frozen spellings", async (t) => {
   const names = sources.flatMap(({ path, text }) => [
     path,
-    ...(text.match(/(?<=^export (?:async )?(?:function\*?|class|const|type|interface) )\w+/gm) ?? []),
+    ...(text.match(/(?<=^export (?:async )?(?:function\*?|class|const|type|interface) )\w+/gm) ??
+      []),
   ]);
   t.ok(names.includes("ClusterState"), "exports are found");
   t.ok(usesFrozenWord("noteDeeds"), "camel case is split");

@@ -422,9 +422,7 @@ export class Machines implements AsyncDisposable {
         if (this.exec(number, argv).status === 0) return;
       }
       if (Date.now() > deadline) {
-        throw new Error(
-          `the engine of host ${number} did not start; see ${this.#home(number)}`,
-        );
+        throw new Error(`the engine of host ${number} did not start; see ${this.#home(number)}`);
       }
       await sleep(100);
     }

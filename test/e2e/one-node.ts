@@ -51,7 +51,8 @@ export class OneNode implements AsyncDisposable {
   async until(what: string, limitMs: number, test: () => Promise<boolean>): Promise<void> {
     const deadline = performance.now() + limitMs;
     while (!(await test())) {
-      if (performance.now() > deadline) throw new Error(`timed out after ${limitMs} ms waiting for: ${what}`);
+      if (performance.now() > deadline)
+        throw new Error(`timed out after ${limitMs} ms waiting for: ${what}`);
       await sleep(100);
     }
   }

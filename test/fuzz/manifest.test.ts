@@ -253,53 +253,60 @@ t.test("parseManifest handles services made of random supported keys", async (t)
   t.ok(accepted > rounds / 20);
 });
 
-t.test("parseManifest rejects pathological input quickly", { skip: notFull ?? false }, async (t) => {
-  const levels = Array.from(
-    { length: 30 },
-    (_, n) => `l${n + 1}: &l${n + 1} [${`*l${n}, `.repeat(9)}*l${n}]`,
-  );
-  const laughs = [
-    "x-l:\n  l0: &l0 [a]",
-    ...levels.map((level) => `  ${level}`),
-    "services: {a: {image: a, command: *l30}}",
-  ].join("\n");
-  const merges = Array.from(
-    { length: 2_000 },
-    (_, n) => `x-m${n + 1}: &m${n + 1} {<<: *m${n}, k${n}: 1}`,
-  );
-  const chain = Array.from({ length: 5_000 }, (_, n) => `  s${n}: {image: a, extends: s${n + 1}}`);
-  const hostile: Readonly<Record<string, string>> = {
-    "10 MB of letters": "a".repeat(10_000_000),
-    "10 MB of services": `services:\n${"  a: {image: a}\n".repeat(625_000)}`,
-    "a billion laughs": laughs,
-    "merges of merges": `x-m0: &m0 {a: 1}\n${merges.join("\n")}\nservices: {a: {image: a}}`,
-    "a chain of extends": `services:\n${chain.join("\n")}\n  s5000: {image: a}`,
-    "a cycle of extends": `services:\n${chain.join("\n")}\n  s5000: {image: a, extends: s0}`,
-    "a cycle of includes": "include: [c.yaml]\nservices: {a: {image: a}}",
-    "ten cycles of includes": `include: [${Array.from({ length: 10 }, (_, n) => `c${n}.yaml`).join(", ")}]`,
-    "extends of itself in other files":
-      "services: {a: {extends: {file: c.yaml, service: b}}, b: {extends: {file: d.yaml, service: a}}}",
-    "deep lists": "[".repeat(50_000),
-    "deep maps": `a: ${"{b: ".repeat(50_000)}`,
-    "deep variables": `services: {a: {image: '${"${A:-".repeat(20_000)}'}}`,
-    "many variables": `services: {a: {image: '${"$A".repeat(200_000)}'}}`,
-    "a long key": `${"k".repeat(900_000)}: 1`,
-    "many unknown keys": `services: {a: {image: a, ${Array.from({ length: 20_000 }, (_, n) => `zz${n}: 1`).join(", ")}}}`,
-    "many equal keys": `services: {a: {${"image: a, ".repeat(50_000)}}}`,
-    "many open quotes": "a: '\n".repeat(100_000),
-    "many ports": `services: {a: {image: a, ports: [${"1-65535, ".repeat(10_000)}]}}`,
-    "many services": `services:\n${Array.from({ length: 40_000 }, (_, n) => `  s${n}: {image: a}\n`).join("")}`,
-  };
-  // Measure an ordinary file as the baseline, so that a slow host does not fail the test.
-  const usual = `services:\n${Array.from({ length: 900 }, (_, n) => `  s${n}: {image: 'a:1', environment: {A: b}, ports: ['${2_000 + n}:80']}\n`).join("")}`;
-  const start = performance.now();
-  check(usual, "baseline");
-  const usualMs = performance.now() - start;
-  for (const [name, text] of Object.entries(hostile)) {
-    const before = performance.now();
-    const { kind } = check(text, name);
-    const ratio = (performance.now() - before) / usualMs;
-    t.equal(kind, "invalid", name);
-    t.ok(ratio < 10, `${name} takes ${ratio.toFixed(2)} times as long as 900 ordinary services`);
-  }
-});
+t.test(
+  "parseManifest rejects pathological input quickly",
+  { skip: notFull ?? false },
+  async (t) => {
+    const levels = Array.from(
+      { length: 30 },
+      (_, n) => `l${n + 1}: &l${n + 1} [${`*l${n}, `.repeat(9)}*l${n}]`,
+    );
+    const laughs = [
+      "x-l:\n  l0: &l0 [a]",
+      ...levels.map((level) => `  ${level}`),
+      "services: {a: {image: a, command: *l30}}",
+    ].join("\n");
+    const merges = Array.from(
+      { length: 2_000 },
+      (_, n) => `x-m${n + 1}: &m${n + 1} {<<: *m${n}, k${n}: 1}`,
+    );
+    const chain = Array.from(
+      { length: 5_000 },
+      (_, n) => `  s${n}: {image: a, extends: s${n + 1}}`,
+    );
+    const hostile: Readonly<Record<string, string>> = {
+      "10 MB of letters": "a".repeat(10_000_000),
+      "10 MB of services": `services:\n${"  a: {image: a}\n".repeat(625_000)}`,
+      "a billion laughs": laughs,
+      "merges of merges": `x-m0: &m0 {a: 1}\n${merges.join("\n")}\nservices: {a: {image: a}}`,
+      "a chain of extends": `services:\n${chain.join("\n")}\n  s5000: {image: a}`,
+      "a cycle of extends": `services:\n${chain.join("\n")}\n  s5000: {image: a, extends: s0}`,
+      "a cycle of includes": "include: [c.yaml]\nservices: {a: {image: a}}",
+      "ten cycles of includes": `include: [${Array.from({ length: 10 }, (_, n) => `c${n}.yaml`).join(", ")}]`,
+      "extends of itself in other files":
+        "services: {a: {extends: {file: c.yaml, service: b}}, b: {extends: {file: d.yaml, service: a}}}",
+      "deep lists": "[".repeat(50_000),
+      "deep maps": `a: ${"{b: ".repeat(50_000)}`,
+      "deep variables": `services: {a: {image: '${"${A:-".repeat(20_000)}'}}`,
+      "many variables": `services: {a: {image: '${"$A".repeat(200_000)}'}}`,
+      "a long key": `${"k".repeat(900_000)}: 1`,
+      "many unknown keys": `services: {a: {image: a, ${Array.from({ length: 20_000 }, (_, n) => `zz${n}: 1`).join(", ")}}}`,
+      "many equal keys": `services: {a: {${"image: a, ".repeat(50_000)}}}`,
+      "many open quotes": "a: '\n".repeat(100_000),
+      "many ports": `services: {a: {image: a, ports: [${"1-65535, ".repeat(10_000)}]}}`,
+      "many services": `services:\n${Array.from({ length: 40_000 }, (_, n) => `  s${n}: {image: a}\n`).join("")}`,
+    };
+    // Measure an ordinary file as the baseline, so that a slow host does not fail the test.
+    const usual = `services:\n${Array.from({ length: 900 }, (_, n) => `  s${n}: {image: 'a:1', environment: {A: b}, ports: ['${2_000 + n}:80']}\n`).join("")}`;
+    const start = performance.now();
+    check(usual, "baseline");
+    const usualMs = performance.now() - start;
+    for (const [name, text] of Object.entries(hostile)) {
+      const before = performance.now();
+      const { kind } = check(text, name);
+      const ratio = (performance.now() - before) / usualMs;
+      t.equal(kind, "invalid", name);
+      t.ok(ratio < 10, `${name} takes ${ratio.toFixed(2)} times as long as 900 ordinary services`);
+    }
+  },
+);

@@ -247,18 +247,15 @@ t.test("an indirect probe uses three helpers, excluding the target and this node
   }
 });
 
-t.test(
-  "traffic from an unwatched member prevents isolation",
-  async (t) => {
-    const others = Object.keys(many).map(nodeId);
-    const watched = watchedBy(self, others);
-    const talks = (node: NodeId) => others.includes(node) && !watched.includes(node);
-    t.ok(others.some(talks));
-    await using bench = new Bench({ others: many, answers: () => false, talks });
-    await bench.clock.advance(6_000);
-    t.strictSame(bench.isolated, []);
-  },
-);
+t.test("traffic from an unwatched member prevents isolation", async (t) => {
+  const others = Object.keys(many).map(nodeId);
+  const watched = watchedBy(self, others);
+  const talks = (node: NodeId) => others.includes(node) && !watched.includes(node);
+  t.ok(others.some(talks));
+  await using bench = new Bench({ others: many, answers: () => false, talks });
+  await bench.clock.advance(6_000);
+  t.strictSame(bench.isolated, []);
+});
 
 t.test("any contact ends isolation", async (t) => {
   await using bench = new Bench({ others: few, answers: () => false, helper: () => undefined });
@@ -284,7 +281,10 @@ t.test("a suspect member is pinged despite other traffic", async (t) => {
   const others = { ...few, target: "suspect" } as const;
   await using bench = new Bench({ others, answers: () => true, talks: () => true });
   await bench.clock.advance(5_000);
-  t.ok(bench.pinged.filter((node) => node === target).length > 5, "only an ack clears the suspicion");
+  t.ok(
+    bench.pinged.filter((node) => node === target).length > 5,
+    "only an ack clears the suspicion",
+  );
 });
 
 t.test("a failed member is still pinged, but not probed indirectly", async (t) => {
@@ -399,16 +399,19 @@ t.test("a broken stream triggers an immediate ping and indirect probe", async (t
   t.strictSame(bench.gone, [target]);
 });
 
-t.test("a broken stream also triggers a probe of a member that recovered from a failure", async (t) => {
-  await using bench = new Bench({ others: { ...few, target: "failed" }, answers: () => true });
-  await bench.clock.advance(timing.pingIntervalMs);
-  bench.script = { others: few, answers: () => true, talks: (node) => node === target };
-  await bench.clock.advance(2 * timing.pingIntervalMs + 100);
-  bench.script = { others: few, answers: allButTarget, helper: () => "refused", isRefused: true };
-  bench.detector.brokeOff(target);
-  await bench.clock.advance(1);
-  t.strictSame(bench.gone, [target]);
-});
+t.test(
+  "a broken stream also triggers a probe of a member that recovered from a failure",
+  async (t) => {
+    await using bench = new Bench({ others: { ...few, target: "failed" }, answers: () => true });
+    await bench.clock.advance(timing.pingIntervalMs);
+    bench.script = { others: few, answers: () => true, talks: (node) => node === target };
+    await bench.clock.advance(2 * timing.pingIntervalMs + 100);
+    bench.script = { others: few, answers: allButTarget, helper: () => "refused", isRefused: true };
+    bench.detector.brokeOff(target);
+    await bench.clock.advance(1);
+    t.strictSame(bench.gone, [target]);
+  },
+);
 
 t.test(
   "a member with other traffic is pinged until its first ack, so that its exit is detected",
@@ -447,22 +450,19 @@ t.test("a refused connection proves an exit even after a local stall", async (t)
   t.ok(bench.gone.includes(target));
 });
 
-t.test(
-  "pings to a failed member back off exponentially until it responds",
-  async (t) => {
-    const others = { target: "failed" } as const;
-    const options = { timing: { ...timing, pingIntervalMs: 250 }, random: { next: () => 0.5 } };
-    await using bench = new Bench({ others, isRefused: true }, options);
-    await bench.clock.advance(13_500);
-    t.strictSame(bench.targetPingedMs.splice(0), [0, 250, 750, 1_500, 3_000, 6_000, 9_750, 13_500]);
-    bench.script = { others, answers: () => true };
-    await bench.clock.advance(3_750);
-    bench.script = { others };
-    await bench.clock.advance(1_000);
-    t.strictSame(bench.targetPingedMs, [17_250, 17_500, 17_750, 18_250]);
-    t.strictSame(bench.silent, [], "it is not suspected again");
-  },
-);
+t.test("pings to a failed member back off exponentially until it responds", async (t) => {
+  const others = { target: "failed" } as const;
+  const options = { timing: { ...timing, pingIntervalMs: 250 }, random: { next: () => 0.5 } };
+  await using bench = new Bench({ others, isRefused: true }, options);
+  await bench.clock.advance(13_500);
+  t.strictSame(bench.targetPingedMs.splice(0), [0, 250, 750, 1_500, 3_000, 6_000, 9_750, 13_500]);
+  bench.script = { others, answers: () => true };
+  await bench.clock.advance(3_750);
+  bench.script = { others };
+  await bench.clock.advance(1_000);
+  t.strictSame(bench.targetPingedMs, [17_250, 17_500, 17_750, 18_250]);
+  t.strictSame(bench.silent, [], "it is not suspected again");
+});
 
 t.test("a member that is not marked failed is pinged every round", async (t) => {
   await using bench = new Bench({ others: few, answers: allButTarget });
@@ -470,24 +470,21 @@ t.test("a member that is not marked failed is pinged every round", async (t) => 
   t.strictSame(bench.targetPingedMs, [0, 1_000, 2_000, 3_000, 4_000]);
 });
 
-t.test(
-  "the next member on the ring is watched while a watched one is failed",
-  async (t) => {
-    const all = Object.keys(many).map(nodeId);
-    const [failed = target] = watchedBy(self, all);
-    const watched = watchedBy(
-      self,
-      all.filter((node) => node !== failed),
-    );
-    const released: NodeId[] = [];
-    const script = { others: { ...many, [failed]: "failed" }, answers: () => true } as const;
-    await using bench = new Bench(script, { onReleased: (node) => released.push(node) });
-    t.strictSame(bench.pinged, [...watched, failed]);
-    bench.script = { ...script, others: many };
-    await bench.clock.advance(2_000);
-    t.strictSame(released, watched.slice(-1));
-  },
-);
+t.test("the next member on the ring is watched while a watched one is failed", async (t) => {
+  const all = Object.keys(many).map(nodeId);
+  const [failed = target] = watchedBy(self, all);
+  const watched = watchedBy(
+    self,
+    all.filter((node) => node !== failed),
+  );
+  const released: NodeId[] = [];
+  const script = { others: { ...many, [failed]: "failed" }, answers: () => true } as const;
+  await using bench = new Bench(script, { onReleased: (node) => released.push(node) });
+  t.strictSame(bench.pinged, [...watched, failed]);
+  bench.script = { ...script, others: many };
+  await bench.clock.advance(2_000);
+  t.strictSame(released, watched.slice(-1));
+});
 
 for (const [lateMs, wanted] of [
   [500, [false, false, false, false, false, false, false]],
@@ -527,14 +524,17 @@ for (const [name, heardMs, isOpen, frozenMs, pings] of [
   });
 }
 
-t.test("an isolated node also pings members with other traffic, since an ack ends isolation", async (t) => {
-  await using bench = new Bench({ others: few, answers: () => true });
-  bench.script = { others: few };
-  await bench.clock.advance(2_000);
-  bench.script = { others: few, answers: () => true, talks: () => true };
-  await bench.clock.advance(1_000);
-  t.strictSame(bench.isolated, [true, false]);
-});
+t.test(
+  "an isolated node also pings members with other traffic, since an ack ends isolation",
+  async (t) => {
+    await using bench = new Bench({ others: few, answers: () => true });
+    bench.script = { others: few };
+    await bench.clock.advance(2_000);
+    bench.script = { others: few, answers: () => true, talks: () => true };
+    await bench.clock.advance(1_000);
+    t.strictSame(bench.isolated, [true, false]);
+  },
+);
 
 t.test(
   "an indirect probe starts after silenceMs, and its success restarts that timer",

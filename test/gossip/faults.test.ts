@@ -95,7 +95,10 @@ t.test("a lost ack does not cause isolation while other traffic arrives", async 
     await world.clock.advance(120_000);
     t.ok(outOfReach <= 4, `seed ${seed}: ${outOfReach} times in two minutes`);
     const perNodeSecond = (world.sent - before) / 2 / 120;
-    t.ok(perNodeSecond < 6, `${perNodeSecond.toFixed(1)} messages per second and node with a dead member`);
+    t.ok(
+      perNodeSecond < 6,
+      `${perNodeSecond.toFixed(1)} messages per second and node with a dead member`,
+    );
   }
 });
 
@@ -119,7 +122,10 @@ t.test("a wall clock jump neither shortens nor extends a suspicion", async (t) =
 
   const sinceMs = () => world.gossip(first).members.get().get(victim)?.sinceMs;
   const before = sinceMs();
-  t.ok(Math.abs((before ?? 0) - world.clock.now() - hourMs) < 10_000, "sinceMs uses the wall clock");
+  t.ok(
+    Math.abs((before ?? 0) - world.clock.now() - hourMs) < 10_000,
+    "sinceMs uses the wall clock",
+  );
   world.wallClockErrorMs = 0;
   await world.clock.advance(2_000);
   t.equal(sinceMs(), before, "sinceMs does not change afterwards");

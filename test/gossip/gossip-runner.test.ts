@@ -14,13 +14,16 @@ const own = (version: number, bytes = 1) => ({
   record: record(self, { epoch: 5, version, bytes }),
 });
 
-t.test("a node starts with a higher incarnation, announces it, and syncs once with each member", async (t) => {
-  const { saved, atStart } = await amongPeers(t);
-  t.strictSame(saved, [5]);
-  t.strictSame(atStart.published, told(claim(self, "alive", 5)));
-  const claims = [claim(self, "alive", 5), claim("a", "suspect", 0), claim("b", "suspect", 0)];
-  t.strictSame(atStart.exchanges, [{ claims, digest: [], records: [] }]);
-});
+t.test(
+  "a node starts with a higher incarnation, announces it, and syncs once with each member",
+  async (t) => {
+    const { saved, atStart } = await amongPeers(t);
+    t.strictSame(saved, [5]);
+    t.strictSame(atStart.published, told(claim(self, "alive", 5)));
+    const claims = [claim(self, "alive", 5), claim("a", "suspect", 0), claim("b", "suspect", 0)];
+    t.strictSame(atStart.exchanges, [{ claims, digest: [], records: [] }]);
+  },
+);
 
 t.test("the first record change is sent immediately and later ones are coalesced", async (t) => {
   const { gossip, clock, a, held } = await amongPeers(t);
@@ -116,18 +119,15 @@ t.test("a failure relayed in a sync is applied, but a suspicion is not", async (
   t.equal(statusOf("b"), "failed");
 });
 
-t.test(
-  "a third party may raise a member's incarnation or epoch by at most 2^20",
-  async (t) => {
-    const { a, statusOf, held } = await amongPeers(t);
-    const say = (epoch: number) =>
-      a.exchange({ claims: [claim("b", "left", epoch)], records: [record("b", { epoch })] });
-    await say(2 ** 20 + 2);
-    t.strictSame([statusOf("b"), held()], ["alive", []]);
-    await say(2 ** 20 + 1);
-    t.strictSame([statusOf("b"), held()], ["left", ["b 1048577.1"]]);
-  },
-);
+t.test("a third party may raise a member's incarnation or epoch by at most 2^20", async (t) => {
+  const { a, statusOf, held } = await amongPeers(t);
+  const say = (epoch: number) =>
+    a.exchange({ claims: [claim("b", "left", epoch)], records: [record("b", { epoch })] });
+  await say(2 ** 20 + 2);
+  t.strictSame([statusOf("b"), held()], ["alive", []]);
+  await say(2 ** 20 + 1);
+  t.strictSame([statusOf("b"), held()], ["left", ["b 1048577.1"]]);
+});
 
 t.test("messages from an unadmitted peer are ignored", async (t) => {
   const { connect, statusOf, saved, held } = await amongPeers(t);
@@ -222,16 +222,21 @@ t.test("a node republishes its record above a plausible id that a peer holds", a
   t.strictSame(held(), ["self 7.4"]);
 });
 
-t.test("a duplicate node is detected from its records and causes a five-minute warning", async (t) => {
-  const { gossip, a, clock } = await amongPeers(t, { timing: { ...timing, pingIntervalMs: 1e6 } });
-  gossip.publish(Buffer.alloc(1));
-  await clock.advance(100);
-  await a.exchange({ records: [record("a"), record(self, { epoch: 6 })] });
-  await clock.advance(299_999);
-  t.equal(gossip.warnings().length, 1);
-  await clock.advance(1);
-  t.strictSame(gossip.warnings(), []);
-});
+t.test(
+  "a duplicate node is detected from its records and causes a five-minute warning",
+  async (t) => {
+    const { gossip, a, clock } = await amongPeers(t, {
+      timing: { ...timing, pingIntervalMs: 1e6 },
+    });
+    gossip.publish(Buffer.alloc(1));
+    await clock.advance(100);
+    await a.exchange({ records: [record("a"), record(self, { epoch: 6 })] });
+    await clock.advance(299_999);
+    t.equal(gossip.warnings().length, 1);
+    await clock.advance(1);
+    t.strictSame(gossip.warnings(), []);
+  },
+);
 
 t.test("a member whose process exits is suspected immediately and soon marked gone", async (t) => {
   const { a, b, admit, clock, dropped } = await amongPeers(t);
@@ -252,23 +257,20 @@ t.test("a member in contact with another component is pinged only once", async (
   t.strictSame([a.streamedPings.length, b.streamedPings.length], [1, 4]);
 });
 
-t.test(
-  "the connection to a failed member is dropped if a final ping fails",
-  async (t) => {
-    const { a, b, clock, dropped } = await amongPeers(t);
-    await a.tell(claim("b", "failed"));
-    t.strictSame(b.singlePings.splice(0), [{ incarnation: 5, about: claim("b", "failed") }]);
-    b.isSilent = true;
-    for (const life of [2, 3]) {
-      await a.tell(claim("b", "alive", life));
-      await a.tell(claim("b", "failed", life));
-    }
-    await clock.advance(timing.pingTimeoutMs - 1);
-    t.strictSame([b.singlePings.length, dropped], [1, []]);
-    await clock.advance(1);
-    t.strictSame(dropped, ["b"]);
-  },
-);
+t.test("the connection to a failed member is dropped if a final ping fails", async (t) => {
+  const { a, b, clock, dropped } = await amongPeers(t);
+  await a.tell(claim("b", "failed"));
+  t.strictSame(b.singlePings.splice(0), [{ incarnation: 5, about: claim("b", "failed") }]);
+  b.isSilent = true;
+  for (const life of [2, 3]) {
+    await a.tell(claim("b", "alive", life));
+    await a.tell(claim("b", "failed", life));
+  }
+  await clock.advance(timing.pingTimeoutMs - 1);
+  t.strictSame([b.singlePings.length, dropped], [1, []]);
+  await clock.advance(1);
+  t.strictSame(dropped, ["b"]);
+});
 
 type Stage = Awaited<ReturnType<typeof amongPeers>>;
 for (const [name, happen] of Object.entries({

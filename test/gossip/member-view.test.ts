@@ -32,7 +32,11 @@ t.test("an isolated node shows its peers as suspect since the isolation began", 
   );
   t.strictSame(shown(false), before);
   await clock.advance(80_000);
-  t.strictSame(shown(true), { ...before, old: "suspect 1000000" }, "each isolation has its own start time");
+  t.strictSame(
+    shown(true),
+    { ...before, old: "suspect 1000000" },
+    "each isolation has its own start time",
+  );
 });
 
 t.test("any change creates a new map, but only status changes are returned", async (t) => {

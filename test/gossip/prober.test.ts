@@ -49,17 +49,14 @@ t.test("a ping records contact on both sides and carries any claim to refute", a
   }
 });
 
-t.test(
-  "an indirect ping distinguishes an ack, a refusal and an unreachable helper",
-  async (t) => {
-    const { prober, hub, signal } = stage(t);
-    t.equal(await prober.indirectPing(helper, target, signal), "acked");
-    hub.cut(helper, target);
-    t.equal(await prober.indirectPing(helper, target, signal), "refused");
-    hub.cut(self, helper);
-    t.equal(await prober.indirectPing(helper, target, signal), undefined);
-  },
-);
+t.test("an indirect ping distinguishes an ack, a refusal and an unreachable helper", async (t) => {
+  const { prober, hub, signal } = stage(t);
+  t.equal(await prober.indirectPing(helper, target, signal), "acked");
+  hub.cut(helper, target);
+  t.equal(await prober.indirectPing(helper, target, signal), "refused");
+  hub.cut(self, helper);
+  t.equal(await prober.indirectPing(helper, target, signal), undefined);
+});
 
 for (const [slow, afterMs, wanted] of [
   [target, timing.helperPingTimeoutMs, "unresponsive"],

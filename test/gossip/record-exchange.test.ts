@@ -35,7 +35,9 @@ t.test(
     t.equal(a.exchanges.length, 1);
     await clock.advance(1);
     t.equal(a.exchanges.length, 2);
-    t.strictSame(logged("anti-entropy sync failed"), [{ node: "a", error: "Node a did not respond in time." }]);
+    t.strictSame(logged("anti-entropy sync failed"), [
+      { node: "a", error: "Node a did not respond in time." },
+    ]);
   },
 );
 

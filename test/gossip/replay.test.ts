@@ -15,7 +15,8 @@ t.test("replayed old messages change nothing", async (t) => {
   for (const seed of [1, 2, 3]) {
     const world = new GossipWorld(4, seed);
     const [observer, subject] = world.ids;
-    if (observer === undefined || subject === undefined) throw new Error("the world needs four nodes");
+    if (observer === undefined || subject === undefined)
+      throw new Error("the world needs four nodes");
     await world.startAll();
     const said: Said[] = [];
     for (const topic of topics) {

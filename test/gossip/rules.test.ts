@@ -94,13 +94,16 @@ for (const [known, said, wanted] of [
   [claim("left", 3), 3, claim("left", 3)],
   [claim("left", 3), 4, claim("suspect", 4)],
 ] as const) {
-  t.test(`a suspicion at incarnation ${said} is merged with ${known.status} at ${known.incarnation}`, (t) => {
-    const table = newTable();
-    table.hear(known, 0);
-    table.suspect(other, third, 1, { incarnation: said });
-    t.match(table.get(other), wanted);
-    t.end();
-  });
+  t.test(
+    `a suspicion at incarnation ${said} is merged with ${known.status} at ${known.incarnation}`,
+    (t) => {
+      const table = newTable();
+      table.hear(known, 0);
+      table.suspect(other, third, 1, { incarnation: said });
+      t.match(table.get(other), wanted);
+      t.end();
+    },
+  );
 }
 
 t.test("confirmations count for their own incarnation only", (t) => {
@@ -126,20 +129,23 @@ t.test("a suspicion without an accuser expires like an unconfirmed one", (t) => 
   t.end();
 });
 
-t.test("isPlausible limits incarnation jumps by third parties, but not by the member itself", (t) => {
-  const far = Number.MAX_SAFE_INTEGER;
-  for (const [from, incarnation, known, wanted] of [
-    [other, far, 0, true],
-    [third, far, 0, false],
-    [undefined, far, 0, false],
-    [third, 1_000, 0, true],
-    [third, 0, 1_000, true],
-    [third, far, far - 1, true],
-  ] as const) {
-    t.equal(isPlausible({ about: other, from, incarnation }, known), wanted);
-  }
-  t.end();
-});
+t.test(
+  "isPlausible limits incarnation jumps by third parties, but not by the member itself",
+  (t) => {
+    const far = Number.MAX_SAFE_INTEGER;
+    for (const [from, incarnation, known, wanted] of [
+      [other, far, 0, true],
+      [third, far, 0, false],
+      [undefined, far, 0, false],
+      [third, 1_000, 0, true],
+      [third, 0, 1_000, true],
+      [third, far, far - 1, true],
+    ] as const) {
+      t.equal(isPlausible({ about: other, from, incarnation }, known), wanted);
+    }
+    t.end();
+  },
+);
 
 t.test("only the winning claim about each member is selected", (t) => {
   const random = seededRandom(31);
@@ -247,7 +253,10 @@ for (const [name, timing] of Object.entries(gossipTimings)) {
     t.ok(timing.suspicionMinMs < timing.suspicionMaxMs, "confirmations shorten a suspicion");
     const refutedMs = timing.pingIntervalMs + timing.pingTimeoutMs;
     t.ok(timing.suspicionMinMs > refutedMs, "a suspect has time to refute");
-    t.ok(timing.syncIntervalMs > timing.suspicionMaxMs, "anti-entropy is slower than failure detection");
+    t.ok(
+      timing.syncIntervalMs > timing.suspicionMaxMs,
+      "anti-entropy is slower than failure detection",
+    );
     t.end();
   });
 }

@@ -21,8 +21,13 @@ for (const [count, seeds] of [
         const world = new GossipWorld(count, seed);
         await world.startAll();
         const [first, victim] = world.ids;
-        if (first === undefined || victim === undefined) throw new Error("the world has too few nodes");
-        t.not(await world.until(5_000, () => world.isTrueEverywhere()), undefined, "converged after startup");
+        if (first === undefined || victim === undefined)
+          throw new Error("the world has too few nodes");
+        t.not(
+          await world.until(5_000, () => world.isTrueEverywhere()),
+          undefined,
+          "converged after startup",
+        );
 
         world.gossip(victim).publish(Buffer.from("one"));
         const isEverywhere = (body: string) =>
@@ -40,7 +45,11 @@ for (const [count, seeds] of [
 
         const again = await world.start(victim);
         again.publish(Buffer.from("two"));
-        t.not(await world.until(3_000, () => world.isTrueEverywhere()), undefined, "alive after the restart");
+        t.not(
+          await world.until(3_000, () => world.isTrueEverywhere()),
+          undefined,
+          "alive after the restart",
+        );
         t.not(
           await world.until(1_000, () => isEverywhere("two")),
           undefined,
@@ -127,7 +136,8 @@ t.test("invalid messages from a member change no state and crash no node", async
   await world.startAll();
   await world.until(5_000, () => world.isTrueEverywhere());
   const [a, b, c] = world.ids;
-  if (a === undefined || b === undefined || c === undefined) throw new Error("the world needs three nodes");
+  if (a === undefined || b === undefined || c === undefined)
+    throw new Error("the world needs three nodes");
   world.gossip(b).publish(Buffer.from("mine"));
   await world.clock.advance(500);
   const signature = new Uint8Array(64);

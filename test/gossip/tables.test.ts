@@ -98,34 +98,31 @@ for (const [members, by, lastsMs] of [
   );
 }
 
-t.test(
-  "a suspicion is short if the process has exited, even if that is learned later",
-  (t) => {
-    for (const isLearnedLater of [false, true]) {
-      const { table } = tableOf();
-      for (const node of [other, nodeId("b"), nodeId("c")]) table.hear(claim("alive", 1, node), 0);
-      if (isLearnedLater) table.suspect(other, self, 1_000);
-      const told = table.suspect(other, self, 1_000, { isGone: true });
-      t.equal(told === undefined, isLearnedLater, "a suspicion is broadcast only once");
-      t.strictSame(table.expire(2_499, bounds), []);
-      const failed = table.expire(2_500, bounds);
-      matchWhole(t, failed, [{ status: "failed", isGone: true }]);
-      const elsewhere = tableOf().table;
-      for (const each of failed) elsewhere.hear(each, 0);
-      t.equal(elsewhere.get(other)?.isGone, true, "isGone propagates");
-      elsewhere.heardFrom(other, 2, 1);
-      t.equal(elsewhere.get(other)?.isGone, false, "it clears when the member returns");
-    }
+t.test("a suspicion is short if the process has exited, even if that is learned later", (t) => {
+  for (const isLearnedLater of [false, true]) {
     const { table } = tableOf();
     for (const node of [other, nodeId("b"), nodeId("c")]) table.hear(claim("alive", 1, node), 0);
-    table.suspect(other, self, 1_000, { isGone: true });
-    table.heardFrom(other, 2, 1_100);
-    table.suspect(other, self, 2_000);
-    t.strictSame(table.expire(9_999, bounds), [], "the next incarnation gets the full timeout");
-    t.notOk(table.expire(10_000, bounds)[0]?.isGone, "it is not marked gone");
-    t.end();
-  },
-);
+    if (isLearnedLater) table.suspect(other, self, 1_000);
+    const told = table.suspect(other, self, 1_000, { isGone: true });
+    t.equal(told === undefined, isLearnedLater, "a suspicion is broadcast only once");
+    t.strictSame(table.expire(2_499, bounds), []);
+    const failed = table.expire(2_500, bounds);
+    matchWhole(t, failed, [{ status: "failed", isGone: true }]);
+    const elsewhere = tableOf().table;
+    for (const each of failed) elsewhere.hear(each, 0);
+    t.equal(elsewhere.get(other)?.isGone, true, "isGone propagates");
+    elsewhere.heardFrom(other, 2, 1);
+    t.equal(elsewhere.get(other)?.isGone, false, "it clears when the member returns");
+  }
+  const { table } = tableOf();
+  for (const node of [other, nodeId("b"), nodeId("c")]) table.hear(claim("alive", 1, node), 0);
+  table.suspect(other, self, 1_000, { isGone: true });
+  table.heardFrom(other, 2, 1_100);
+  table.suspect(other, self, 2_000);
+  t.strictSame(table.expire(9_999, bounds), [], "the next incarnation gets the full timeout");
+  t.notOk(table.expire(10_000, bounds)[0]?.isGone, "it is not marked gone");
+  t.end();
+});
 
 t.test("claims and records of a removed member are ignored", (t) => {
   const { table } = tableOf();
@@ -192,7 +189,11 @@ t.test("a false claim about this node is refuted with a higher, persisted incarn
   t.strictSame(saved, [6, 10]);
   t.equal(table.hear(claim("alive", 12, self), 3), undefined);
   table.leave(4);
-  t.equal(table.hear(claim("suspect", 20, self), 5), undefined, "a node that has left does not refute");
+  t.equal(
+    table.hear(claim("suspect", 20, self), 5),
+    undefined,
+    "a node that has left does not refute",
+  );
   t.end();
 });
 

@@ -190,14 +190,11 @@ t.test("stopping ends an inbound stream, including one that replaced another", a
   await t.rejects(Array.fromAsync(second.frames()), { code: "unreachable" });
 });
 
-t.test(
-  "stopping reports no broken stream and closes streams that open later",
-  async (t) => {
-    const { ask, streams, stopping, broken } = stage(t);
-    await ask();
-    stopping.abort();
-    await new Promise(setImmediate);
-    await t.rejects(ask(new AbortController().signal), { code: "timed_out" });
-    t.strictSame([streams.isOpenTo(watched), broken], [false, []]);
-  },
-);
+t.test("stopping reports no broken stream and closes streams that open later", async (t) => {
+  const { ask, streams, stopping, broken } = stage(t);
+  await ask();
+  stopping.abort();
+  await new Promise(setImmediate);
+  await t.rejects(ask(new AbortController().signal), { code: "timed_out" });
+  t.strictSame([streams.isOpenTo(watched), broken], [false, []]);
+});

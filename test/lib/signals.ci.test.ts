@@ -18,25 +18,22 @@ async function answeredIn(file: string): Promise<readonly string[]> {
   }
 }
 
-t.test(
-  "the daemon and proxy survive reload signals, and open no debugger",
-  async (t) => {
-    const directory = shortDirectory(t);
-    const node = new DemoNode({ name: "n1", address: "127.0.99.3", directory, runtime: "process" });
-    t.teardown(() => node.remove());
-    await node.start(undefined);
-    const proxyLog = join(node.dataDirectory, "proxy.log");
-    const proxy = Number(
-      /"pid":(\d+).*"msg":"proxy started"/.exec(readFileSync(proxyLog, "utf8"))?.[1],
-    );
-    for (const signal of ["SIGUSR1", "SIGPIPE", ...habitual] as const) {
-      for (const pid of [node.pid ?? 0, proxy]) process.kill(pid, signal);
-    }
-    for (const log of [`${node.dataDirectory}.log`, proxyLog]) {
-      t.strictSame(await answeredIn(log), [...habitual]);
-      t.notMatch(readFileSync(log, "utf8"), /Debugger/);
-    }
-    t.ok(await node.get("/v1/status"));
-    t.doesNotThrow(() => process.kill(proxy, 0), "the proxy runs");
-  },
-);
+t.test("the daemon and proxy survive reload signals, and open no debugger", async (t) => {
+  const directory = shortDirectory(t);
+  const node = new DemoNode({ name: "n1", address: "127.0.99.3", directory, runtime: "process" });
+  t.teardown(() => node.remove());
+  await node.start(undefined);
+  const proxyLog = join(node.dataDirectory, "proxy.log");
+  const proxy = Number(
+    /"pid":(\d+).*"msg":"proxy started"/.exec(readFileSync(proxyLog, "utf8"))?.[1],
+  );
+  for (const signal of ["SIGUSR1", "SIGPIPE", ...habitual] as const) {
+    for (const pid of [node.pid ?? 0, proxy]) process.kill(pid, signal);
+  }
+  for (const log of [`${node.dataDirectory}.log`, proxyLog]) {
+    t.strictSame(await answeredIn(log), [...habitual]);
+    t.notMatch(readFileSync(log, "utf8"), /Debugger/);
+  }
+  t.ok(await node.get("/v1/status"));
+  t.doesNotThrow(() => process.kill(proxy, 0), "the proxy runs");
+});

@@ -40,8 +40,7 @@ export class Operator {
 
   async must(line: string, on = "n1"): Promise<string> {
     const { status, output } = await this.try(line, on);
-    if (status !== 0)
-      throw new Error(`setup command \`${line}\` exited with ${status}: ${output}`);
+    if (status !== 0) throw new Error(`setup command \`${line}\` exited with ${status}: ${output}`);
     return output.trim();
   }
 

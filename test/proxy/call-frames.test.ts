@@ -27,28 +27,25 @@ t.test("writeFrame encodes kind, length, stream id and payload", async (t) => {
   t.equal(decodeCredit(payload), 0xf1_02_03_04);
 });
 
-t.test(
-  "the reader reassembles frames from arbitrary, reused chunks",
-  async (t) => {
-    for (let seed = 1; seed <= 20; seed++) {
-      const random = seededRandom(seed);
-      const upTo = (bits: number) => randomBelow(random, 2 ** randomBelow(random, bits + 1));
-      const sent = Array.from({ length: 30 }, () => {
-        const payload = Buffer.alloc(upTo(16), `${upTo(30)} of ${seed}`);
-        return bytesOf({ kind: frameKinds.data, stream: upTo(30), payload });
-      });
-      const got: Buffer[] = [];
-      const reader = new FrameReader((frame) => got.push(bytesOf(frame)) > 0);
-      let isInOrder = true;
-      for (let rest = Buffer.concat(sent); rest.length > 0; ) {
-        const chunk = rest.subarray(0, upTo(12));
-        isInOrder &&= reader.read(chunk);
-        rest = rest.subarray(chunk.fill(0).length);
-      }
-      t.ok(isInOrder && Buffer.concat(got).equals(Buffer.concat(sent)), `seed ${seed}`);
+t.test("the reader reassembles frames from arbitrary, reused chunks", async (t) => {
+  for (let seed = 1; seed <= 20; seed++) {
+    const random = seededRandom(seed);
+    const upTo = (bits: number) => randomBelow(random, 2 ** randomBelow(random, bits + 1));
+    const sent = Array.from({ length: 30 }, () => {
+      const payload = Buffer.alloc(upTo(16), `${upTo(30)} of ${seed}`);
+      return bytesOf({ kind: frameKinds.data, stream: upTo(30), payload });
+    });
+    const got: Buffer[] = [];
+    const reader = new FrameReader((frame) => got.push(bytesOf(frame)) > 0);
+    let isInOrder = true;
+    for (let rest = Buffer.concat(sent); rest.length > 0; ) {
+      const chunk = rest.subarray(0, upTo(12));
+      isInOrder &&= reader.read(chunk);
+      rest = rest.subarray(chunk.fill(0).length);
     }
-  },
-);
+    t.ok(isInOrder && Buffer.concat(got).equals(Buffer.concat(sent)), `seed ${seed}`);
+  }
+});
 
 t.test("the reader validates a header before its payload arrives", async (t) => {
   const passes = (kind: number, length: number) =>

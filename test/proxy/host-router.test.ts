@@ -31,11 +31,14 @@ const cases: readonly (readonly [host: string, target: string, expected: string 
   ["", "/", undefined],
 ];
 
-t.test("match prefers an exact host to a single-label wildcard, then the longest path prefix", async (t) => {
-  for (const [host, target, expected] of cases) {
-    t.equal(router.match(host, target)?.value, expected, `${host}${target}`);
-  }
-});
+t.test(
+  "match prefers an exact host to a single-label wildcard, then the longest path prefix",
+  async (t) => {
+    for (const [host, target, expected] of cases) {
+      t.equal(router.match(host, target)?.value, expected, `${host}${target}`);
+    }
+  },
+);
 
 t.test("normalizeHostName strips only the port from an IPv6 host", async (t) => {
   t.strictSame(["[FD00::1]:80", "[fd00::1]"].map(hostName), ["[fd00::1]", "[fd00::1]"]);
@@ -65,18 +68,31 @@ function outcome(target: string): readonly [rule: string | undefined, target: st
   return [match?.reading?.refusal ? "refused" : match?.value, match?.reading?.target ?? target];
 }
 
-t.test("match normalizes paths, forwards the normalized form and rejects ambiguous ones", async (t) => {
-  t.strictSame(outcome("/%61dmin/%61?a=/../%61"), ["/admin", "/admin/%61?a=/../%61"]);
-  t.strictSame(outcome("/admin/open/%2E./x/."), ["/admin", "/admin/x/"]);
-  t.strictSame(outcome("//admin"), ["/admin", "/admin"]);
-  t.strictSame(outcome("/admin/../../x"), ["/", "/x"]);
-  t.strictSame(outcome("/b%c3%bccher"), ["/b%C3%BCcher", "/b%C3%BCcher"]);
-  for (const same of ["/a%2Fb;c//d%", "/Administrator"]) t.strictSame(outcome(same), ["/", same]);
-  for (const unclear of ["/ADMIN", "/admin;x/y", "/admin%2Fx", "/admin/open/..;/x", "/%2561dmin"]) {
-    t.equal(outcome(unclear)[0], "refused", unclear);
-  }
-  t.equal(router.match("y.b.example", "//a/..%2f")?.reading, undefined, "a host without path rules is not normalized");
-});
+t.test(
+  "match normalizes paths, forwards the normalized form and rejects ambiguous ones",
+  async (t) => {
+    t.strictSame(outcome("/%61dmin/%61?a=/../%61"), ["/admin", "/admin/%61?a=/../%61"]);
+    t.strictSame(outcome("/admin/open/%2E./x/."), ["/admin", "/admin/x/"]);
+    t.strictSame(outcome("//admin"), ["/admin", "/admin"]);
+    t.strictSame(outcome("/admin/../../x"), ["/", "/x"]);
+    t.strictSame(outcome("/b%c3%bccher"), ["/b%C3%BCcher", "/b%C3%BCcher"]);
+    for (const same of ["/a%2Fb;c//d%", "/Administrator"]) t.strictSame(outcome(same), ["/", same]);
+    for (const unclear of [
+      "/ADMIN",
+      "/admin;x/y",
+      "/admin%2Fx",
+      "/admin/open/..;/x",
+      "/%2561dmin",
+    ]) {
+      t.equal(outcome(unclear)[0], "refused", unclear);
+    }
+    t.equal(
+      router.match("y.b.example", "//a/..%2f")?.reading,
+      undefined,
+      "a host without path rules is not normalized",
+    );
+  },
+);
 
 t.test("no path spelling bypasses basic auth, however the application normalizes it", async (t) => {
   const readers: readonly ((path: string) => string)[] = [

@@ -9,7 +9,10 @@ t.test("isCertificateForNode matches the exact common name or URI SAN", async (t
   t.ok(namesNode({ subjectaltname: uri }, node));
   t.ok(namesNode({ subjectaltname: `DNS:a, ${uri}` }, node));
   t.notOk(namesNode({ subject: { CN: "other" }, subjectaltname: `${uri}d` }, node));
-  t.notOk(namesNode({ subjectaltname: `DNS:"a, ${uri}"` }, node), "a URI embedded in another name does not match");
+  t.notOk(
+    namesNode({ subjectaltname: `DNS:"a, ${uri}"` }, node),
+    "a URI embedded in another name does not match",
+  );
   t.notOk(namesNode({ subject: { CN: [node, "x"] } }, node));
   t.notOk(namesNode({}, node));
 });

@@ -21,34 +21,40 @@ const leftNames = (state: ClusterState) =>
 const rules =
   'x-ingress: ["a.test:80", {host: b.test, port: 80, tls: local}, {host: c.test, port: 80, tls: "off"}]';
 
-t.test("a service that publishes port 443 keeps TLS for its own and for legacy hosts", async (t) => {
-  t.strictSame(leftNames(stateAfter(service(`ports: ["443:443"]\n${rules}`))), [
-    "a.test",
-    "c.test",
-  ]);
-  const beside = stateAfter(service(rules), service('ports: ["443:443"]', "front"));
-  const https = { hosts: new Map(), plainHosts: ["a.test", "b.test"] };
-  t.strictSame(leftNames(beside), ["c.test"]);
-  t.strictSame(leftNames({ ...beside, https }), ["a.test", "c.test"]);
-  t.strictSame(leftNames({ ...stateAfter(service(rules)), https }), ["c.test"]);
-});
+t.test(
+  "a service that publishes port 443 keeps TLS for its own and for legacy hosts",
+  async (t) => {
+    t.strictSame(leftNames(stateAfter(service(`ports: ["443:443"]\n${rules}`))), [
+      "a.test",
+      "c.test",
+    ]);
+    const beside = stateAfter(service(rules), service('ports: ["443:443"]', "front"));
+    const https = { hosts: new Map(), plainHosts: ["a.test", "b.test"] };
+    t.strictSame(leftNames(beside), ["c.test"]);
+    t.strictSame(leftNames({ ...beside, https }), ["a.test", "c.test"]);
+    t.strictSame(leftNames({ ...stateAfter(service(rules)), https }), ["c.test"]);
+  },
+);
 
-t.test("a host mode task holds the HTTPS port on its node, and a large range on all nodes", async (t) => {
-  const placed = task({ nodeId: nodeId("n1") });
-  const state = {
-    ...stateAfter(service("ports: [{published: 443, target: 443, mode: host}]")),
-    tasks: new Map([[placed.id, placed]]),
-  };
-  t.equal(planOf(state).httpsPortHolder, "shop/web");
-  t.equal(planOf(state, "n2").httpsPortHolder, undefined);
-  const holder = (port: string) =>
-    planOf(stateAfter(service(`ports: ["${port}"]`))).httpsPortHolder;
-  t.strictSame(["400-2900:400-2900", "400-2900:400-2900/udp", "443:443"].map(holder), [
-    "shop/web",
-    undefined,
-    undefined,
-  ]);
-});
+t.test(
+  "a host mode task holds the HTTPS port on its node, and a large range on all nodes",
+  async (t) => {
+    const placed = task({ nodeId: nodeId("n1") });
+    const state = {
+      ...stateAfter(service("ports: [{published: 443, target: 443, mode: host}]")),
+      tasks: new Map([[placed.id, placed]]),
+    };
+    t.equal(planOf(state).httpsPortHolder, "shop/web");
+    t.equal(planOf(state, "n2").httpsPortHolder, undefined);
+    const holder = (port: string) =>
+      planOf(stateAfter(service(`ports: ["${port}"]`))).httpsPortHolder;
+    t.strictSame(["400-2900:400-2900", "400-2900:400-2900/udp", "443:443"].map(holder), [
+      "shop/web",
+      undefined,
+      undefined,
+    ]);
+  },
+);
 
 t.test("h2c on a port or ingress rule applies to every route to that container port", async (t) => {
   const { publishedPorts, hostRoutes } = planOf(

@@ -347,48 +347,53 @@ t.test("planRoutes lists unresponsive nodes, but not those without observations"
     { nodeId: "n3", isLost: true },
   ]);
   const upgraded = facts([], { members: { n2: "ended", n3: "left" } });
-  t.strictSame(planRoutes(upgraded).silentNodes, [], "nodes whose daemon has stopped are not listed");
+  t.strictSame(
+    planRoutes(upgraded).silentNodes,
+    [],
+    "nodes whose daemon has stopped are not listed",
+  );
   const nobody = { ...given, observations: { ...given.observations, members: new Map() } };
   t.strictSame(planRoutes(nobody).silentNodes, []);
 });
 
-t.test(
-  "planRoutes reuses the previous plan for nodes that have not reported",
-  async (t) => {
-    const replicas = [
-      { id: "a", node: "n1" },
-      { id: "b", node: "n2" },
-      { id: "c", node: "n3" },
-    ];
-    const before = facts(replicas);
-    const found = planRoutes(before);
-    const { members, reports } = before.observations;
-    const after = (...heard: readonly string[]) => {
-      const known = new Map([...reports].filter(([node]) => heard.includes(node)));
-      return { ...before, found, observations: { members, reports: known } };
-    };
-    const ids = (plan: typeof found) =>
-      plan.publishedPorts.flatMap(({ backend }) => backend.endpoints.map((each) => each.taskId));
-    t.strictSame(planRoutes(after()), found, "without reports the plan is unchanged");
-    t.strictSame(ids(planRoutes(after("n1"))), ["a"], "reported replicas take precedence");
-    const elsewhere = {
-      ...after("n1"),
-      observations: { members, reports: new Map([[nodeId("n1"), report("n1", [])]]) },
-    };
-    t.strictSame(ids(planRoutes(elsewhere)), ["b", "c"], "previous replicas are the fallback");
-    const stopped = new Map(
-      [...before.state.tasks].map(([id, each]) => [id, { ...each, desired: "stopped" as const }]),
-    );
-    const replaced = { ...after(), state: { ...before.state, tasks: stopped } };
-    t.strictSame(ids(planRoutes(replaced)), [], "stopped tasks are excluded");
-    const failed = new Map([...members, [nodeId("n2"), member("failed")] as const]);
-    const silent = {
-      ...after("n1"),
-      observations: { ...after("n1").observations, members: failed },
-    };
-    t.strictSame(planRoutes(silent).silentNodes, [], "a node without a report is not listed as silent");
-  },
-);
+t.test("planRoutes reuses the previous plan for nodes that have not reported", async (t) => {
+  const replicas = [
+    { id: "a", node: "n1" },
+    { id: "b", node: "n2" },
+    { id: "c", node: "n3" },
+  ];
+  const before = facts(replicas);
+  const found = planRoutes(before);
+  const { members, reports } = before.observations;
+  const after = (...heard: readonly string[]) => {
+    const known = new Map([...reports].filter(([node]) => heard.includes(node)));
+    return { ...before, found, observations: { members, reports: known } };
+  };
+  const ids = (plan: typeof found) =>
+    plan.publishedPorts.flatMap(({ backend }) => backend.endpoints.map((each) => each.taskId));
+  t.strictSame(planRoutes(after()), found, "without reports the plan is unchanged");
+  t.strictSame(ids(planRoutes(after("n1"))), ["a"], "reported replicas take precedence");
+  const elsewhere = {
+    ...after("n1"),
+    observations: { members, reports: new Map([[nodeId("n1"), report("n1", [])]]) },
+  };
+  t.strictSame(ids(planRoutes(elsewhere)), ["b", "c"], "previous replicas are the fallback");
+  const stopped = new Map(
+    [...before.state.tasks].map(([id, each]) => [id, { ...each, desired: "stopped" as const }]),
+  );
+  const replaced = { ...after(), state: { ...before.state, tasks: stopped } };
+  t.strictSame(ids(planRoutes(replaced)), [], "stopped tasks are excluded");
+  const failed = new Map([...members, [nodeId("n2"), member("failed")] as const]);
+  const silent = {
+    ...after("n1"),
+    observations: { ...after("n1").observations, members: failed },
+  };
+  t.strictSame(
+    planRoutes(silent).silentNodes,
+    [],
+    "a node without a report is not listed as silent",
+  );
+});
 
 t.test("planRoutes lists nodes without a daemon as recipients of removal notices", async (t) => {
   const given = facts([], { members: { n2: "left" } });
@@ -467,37 +472,54 @@ t.test("planRoutes excludes a replica whose data is incomplete", async (t) => {
     return { routed: routed.map((each) => each.taskId), offered: local.map((each) => each.taskId) };
   };
   t.strictSame(without({}, { reports: new Map() }), { routed: [], offered: [] }, "no task status");
-  t.strictSame(without({}, { members: new Map() }), { routed: ["a"], offered: ["a"] }, "no membership");
-  t.strictSame(without({ nodes: new Map() }, {}), { routed: ["a"], offered: ["a"] }, "no node address");
+  t.strictSame(
+    without({}, { members: new Map() }),
+    { routed: ["a"], offered: ["a"] },
+    "no membership",
+  );
+  t.strictSame(
+    without({ nodes: new Map() }, {}),
+    { routed: ["a"], offered: ["a"] },
+    "no node address",
+  );
   t.strictSame(without({ services: new Map() }, {}), { routed: [], offered: ["a"] }, "no service");
 });
 
-t.test("planRoutes keeps previous endpoints for each port of a task that still exists", async (t) => {
-  const ingress = [{ host: "a.example", path: "/", port: 81 }];
-  const spec = serviceSpec({ ports: [port(8080)], ingress });
-  const given = facts([{ id: "a", node: "n2" }], { spec });
-  const via = { kind: "node", nodeId: nodeId("n2"), host: "n2", port: 7946 } as const;
-  const routesTo = (...ids: readonly string[]) => {
-    const backendOf = (target: number) => ({
-      service: web,
-      endpoints: ids.map((id) => ({ taskId: taskId(id), target, via })),
-    });
-    return {
-      ...planRoutes(given),
-      publishedPorts: [{ port: 8080, appProtocol: "auto", backend: backendOf(80) } as const],
-      hostRoutes: [{ host: "a.example", path: "/", backend: backendOf(81) }],
+t.test(
+  "planRoutes keeps previous endpoints for each port of a task that still exists",
+  async (t) => {
+    const ingress = [{ host: "a.example", path: "/", port: 81 }];
+    const spec = serviceSpec({ ports: [port(8080)], ingress });
+    const given = facts([{ id: "a", node: "n2" }], { spec });
+    const via = { kind: "node", nodeId: nodeId("n2"), host: "n2", port: 7946 } as const;
+    const routesTo = (...ids: readonly string[]) => {
+      const backendOf = (target: number) => ({
+        service: web,
+        endpoints: ids.map((id) => ({ taskId: taskId(id), target, via })),
+      });
+      return {
+        ...planRoutes(given),
+        publishedPorts: [{ port: 8080, appProtocol: "auto", backend: backendOf(80) } as const],
+        hostRoutes: [{ host: "a.example", path: "/", backend: backendOf(81) }],
+      };
     };
-  };
-  const observations = { ...given.observations, reports: new Map() };
-  t.strictSame(planRoutes({ ...given, observations, found: routesTo("a", "gone") }), routesTo("a"));
-});
+    const observations = { ...given.observations, reports: new Map() };
+    t.strictSame(
+      planRoutes({ ...given, observations, found: routesTo("a", "gone") }),
+      routesTo("a"),
+    );
+  },
+);
 
-t.test("planRoutes replaces previous local endpoints once the local agent has reported", async (t) => {
-  const found = planRoutes(facts([{ id: "a", node: "n1" }]));
-  t.strictSame(planRoutes({ ...facts([{ id: "b", node: "n1" }]), found }).local, [
-    { taskId: "b", target: 80, address: "172.17.0.2", port: 80 },
-  ]);
-});
+t.test(
+  "planRoutes replaces previous local endpoints once the local agent has reported",
+  async (t) => {
+    const found = planRoutes(facts([{ id: "a", node: "n1" }]));
+    t.strictSame(planRoutes({ ...facts([{ id: "b", node: "n1" }]), found }).local, [
+      { taskId: "b", target: 80, address: "172.17.0.2", port: 80 },
+    ]);
+  },
+);
 
 t.test("planRoutes sorts node lists by id and excludes the local node", async (t) => {
   const given = facts([], { members: { n1: "failed", n2: "failed", n3: "failed" } });
@@ -514,13 +536,16 @@ t.test("planRoutes sorts node lists by id and excludes the local node", async (t
   t.strictSame(plan.removedNodes, ["n8", "n9"]);
 });
 
-t.test("planRoutes sends no removal notice to a suspect, unknown or addressless node", async (t) => {
-  const given = facts([], { members: { n2: "suspect", n3: "left" } });
-  const nodes = new Map(clusterOf("n1", "n2", "n4").nodes);
-  nodes.set(nodeId("n3"), clusterNode("n3", { address: "" }));
-  const state = { ...given.state, nodes, removedNodes: new Set([nodeId("n9")]) };
-  t.equal(planRoutes({ ...given, state }).unattendedNodes, undefined);
-});
+t.test(
+  "planRoutes sends no removal notice to a suspect, unknown or addressless node",
+  async (t) => {
+    const given = facts([], { members: { n2: "suspect", n3: "left" } });
+    const nodes = new Map(clusterOf("n1", "n2", "n4").nodes);
+    nodes.set(nodeId("n3"), clusterNode("n3", { address: "" }));
+    const state = { ...given.state, nodes, removedNodes: new Set([nodeId("n9")]) };
+    t.equal(planRoutes({ ...given, state }).unattendedNodes, undefined);
+  },
+);
 
 t.test("planRoutes makes a service on a shared route inherit basic auth users", async (t) => {
   const [ann, bob] = ["ann", "bob"].map((name) => [{ name, hash: "x" }]);
@@ -559,5 +584,9 @@ t.test("planRoutes gives a canary its weight, or else its share of the tasks", a
   };
   t.strictSame(balancingWith(undefined), { canary: { taskIds: ["t0"], share: 0.25 } });
   t.equal(balancingWith(5)?.canary?.share, 0.05);
-  t.equal(balancingWith(5, replicas.slice(0, 1)), undefined, "a canary without stable replicas needs no split");
+  t.equal(
+    balancingWith(5, replicas.slice(0, 1)),
+    undefined,
+    "a canary without stable replicas needs no split",
+  );
 });

@@ -36,20 +36,17 @@ t.test("the next append carries the commit, and nothing is left to announce", as
   t.equal(cluster.take().length, 2, "one append to each member, no announcement beside it");
 });
 
-t.test(
-  "only a member with a waiting client learns of a commit immediately",
-  async (t) => {
-    const cluster = quietCluster();
-    cluster.raft("a").propose([Buffer.from("x")], { awaitedBy: nodeId("b") });
-    cluster.drain("a");
-    cluster.deliver();
-    t.strictSame([cluster.texts("b"), cluster.texts("c")], [["x"], []]);
-    cluster.propose("a", "y");
-    cluster.deliver();
-    t.strictSame(cluster.texts("b"), ["x"], "no client waits there any more");
-    t.strictSame(cluster.texts("c"), ["x"], "the append carried the earlier commit");
-  },
-);
+t.test("only a member with a waiting client learns of a commit immediately", async (t) => {
+  const cluster = quietCluster();
+  cluster.raft("a").propose([Buffer.from("x")], { awaitedBy: nodeId("b") });
+  cluster.drain("a");
+  cluster.deliver();
+  t.strictSame([cluster.texts("b"), cluster.texts("c")], [["x"], []]);
+  cluster.propose("a", "y");
+  cluster.deliver();
+  t.strictSame(cluster.texts("b"), ["x"], "no client waits there any more");
+  t.strictSame(cluster.texts("c"), ["x"], "the append carried the earlier commit");
+});
 
 t.test("a tick announces pending commits", async (t) => {
   const cluster = quietCluster();

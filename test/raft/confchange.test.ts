@@ -182,7 +182,9 @@ t.test("the quorums of consecutive configurations always intersect", async (t) =
         const isLeft = hasQuorum(paperRules.decidingSets(left), (id) => set.has(id));
         const isRight = hasQuorum(paperRules.decidingSets(right), (id) => !set.has(id));
         if (isLeft && isRight) {
-          t.fail(`${showConfiguration(left)} and ${showConfiguration(right)} have disjoint quorums`);
+          t.fail(
+            `${showConfiguration(left)} and ${showConfiguration(right)} have disjoint quorums`,
+          );
         }
       }
     }
@@ -194,28 +196,25 @@ t.test("the quorums of consecutive configurations always intersect", async (t) =
   }
 });
 
-t.test(
-  "a configuration takes effect when appended and is reverted when truncated",
-  async (t) => {
-    const entry = (index: number, text: string): Entry => {
-      const configuration = simpleConfiguration(targetOf(text));
-      return { index, term: 1, kind: "configuration", data: encodeConfiguration(configuration) };
-    };
-    const history = new ConfigurationHistory({
-      index: 1,
-      configuration: simpleConfiguration(targetOf("1")),
-    });
-    history.append([entry(3, "12"), entry(5, "123")]);
-    t.equal(showConfiguration(history.current), "{1,2,3}");
-    t.equal(showConfiguration(history.at(4)), "{1,2}");
-    t.equal(showConfiguration(history.at(2)), "{1}");
-    const normal: Entry = { index: 4, term: 2, kind: "normal", data: new Uint8Array() };
-    history.append([normal]);
-    t.equal(showConfiguration(history.current), "{1,2}", "entry 5 was superseded");
-    history.append([{ ...normal, index: 2 }]);
-    t.equal(showConfiguration(history.current), "{1}");
-    history.append([entry(6, "14")]);
-    history.prune(6);
-    t.equal(showConfiguration(history.at(9)), "{1,4}");
-  },
-);
+t.test("a configuration takes effect when appended and is reverted when truncated", async (t) => {
+  const entry = (index: number, text: string): Entry => {
+    const configuration = simpleConfiguration(targetOf(text));
+    return { index, term: 1, kind: "configuration", data: encodeConfiguration(configuration) };
+  };
+  const history = new ConfigurationHistory({
+    index: 1,
+    configuration: simpleConfiguration(targetOf("1")),
+  });
+  history.append([entry(3, "12"), entry(5, "123")]);
+  t.equal(showConfiguration(history.current), "{1,2,3}");
+  t.equal(showConfiguration(history.at(4)), "{1,2}");
+  t.equal(showConfiguration(history.at(2)), "{1}");
+  const normal: Entry = { index: 4, term: 2, kind: "normal", data: new Uint8Array() };
+  history.append([normal]);
+  t.equal(showConfiguration(history.current), "{1,2}", "entry 5 was superseded");
+  history.append([{ ...normal, index: 2 }]);
+  t.equal(showConfiguration(history.current), "{1}");
+  history.append([entry(6, "14")]);
+  history.prune(6);
+  t.equal(showConfiguration(history.at(9)), "{1,4}");
+});

@@ -36,7 +36,10 @@ t.test("parseConfiguration accepts only four lists of valid ids", async (t) => {
   for (const list of ["a", [""], [1], ["x".repeat(129)], [...thousand, a]]) {
     t.throws(() => parseConfiguration([list, [], [], []]), malformed);
   }
-  t.throws(() => decodeConfiguration(Uint8Array.of(0x94)), { ...malformed, message: /Cannot decode/ });
+  t.throws(() => decodeConfiguration(Uint8Array.of(0x94)), {
+    ...malformed,
+    message: /Cannot decode/,
+  });
 });
 
 t.test("allMembers is sorted and cached per configuration", async (t) => {

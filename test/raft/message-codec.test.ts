@@ -109,19 +109,28 @@ t.test("a decoding error names the problem and its location", async (t) => {
   t.throws(() => decodeFrame(new Uint8Array(4 * 2 ** 20).fill(0xdd)), /invalid msgpack/);
 });
 
-t.test("parseEntries accepts up to 65,536 tuples of kind, 48-bit index and term, and bytes", async (t) => {
-  const good: readonly unknown[] = ["empty", 0, 2 ** 48 - 1, new Uint8Array()];
-  t.equal(parseEntries(new Array(65_536).fill(good)).length, 65_536);
-  for (const list of ["text", new Array(65_537).fill(good)])
-    t.throws(() => parseEntries(list), malformed);
-  const numbers = [-1, 0.5, 2 ** 48, "1"].flatMap((value) => [
-    good.with(1, value),
-    good.with(2, value),
-  ]);
-  for (const wrong of [null, [...good, 1], good.with(0, "other"), good.with(3, "x"), ...numbers]) {
-    t.throws(() => parseEntries([wrong]), malformed);
-  }
-});
+t.test(
+  "parseEntries accepts up to 65,536 tuples of kind, 48-bit index and term, and bytes",
+  async (t) => {
+    const good: readonly unknown[] = ["empty", 0, 2 ** 48 - 1, new Uint8Array()];
+    t.equal(parseEntries(new Array(65_536).fill(good)).length, 65_536);
+    for (const list of ["text", new Array(65_537).fill(good)])
+      t.throws(() => parseEntries(list), malformed);
+    const numbers = [-1, 0.5, 2 ** 48, "1"].flatMap((value) => [
+      good.with(1, value),
+      good.with(2, value),
+    ]);
+    for (const wrong of [
+      null,
+      [...good, 1],
+      good.with(0, "other"),
+      good.with(3, "x"),
+      ...numbers,
+    ]) {
+      t.throws(() => parseEntries([wrong]), malformed);
+    }
+  },
+);
 
 t.test("a proposal id has 1 to 64 bytes, and the data may be empty", async (t) => {
   const proposal = { id: "x".repeat(64), data: new Uint8Array() };

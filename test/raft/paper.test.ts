@@ -263,17 +263,20 @@ t.test("§5.4.2, figure 8: an older term's entry is not committed by counting", 
   t.equal(cluster.raft("a").commitIndex, lastIndex);
 });
 
-t.test("dissertation §9.6: a node returning from a partition does not disrupt the leader", async (t) => {
-  const cluster = new CoreCluster(three);
-  cluster.elect("a");
-  cluster.tick("c", 20 * timing.electionTicks);
-  const { term } = cluster.raft("a");
-  cluster.tick("a");
-  cluster.deliver();
-  t.equal(cluster.raft("a").role, "leader");
-  t.equal(cluster.raft("a").term, term);
-  t.equal(cluster.raft("c").leader, nodeId("a"));
-});
+t.test(
+  "dissertation §9.6: a node returning from a partition does not disrupt the leader",
+  async (t) => {
+    const cluster = new CoreCluster(three);
+    cluster.elect("a");
+    cluster.tick("c", 20 * timing.electionTicks);
+    const { term } = cluster.raft("a");
+    cluster.tick("a");
+    cluster.deliver();
+    t.equal(cluster.raft("a").role, "leader");
+    t.equal(cluster.raft("a").term, term);
+    t.equal(cluster.raft("c").leader, nodeId("a"));
+  },
+);
 
 t.test("dissertation §6.2: a leader without a quorum steps down", async (t) => {
   const cluster = new CoreCluster(three);
@@ -339,26 +342,29 @@ t.test("dissertation §6.4: a new leader serves reads only after its first commi
   t.strictSame(cluster.node("a").reads, [cluster.raft("a").commitIndex]);
 });
 
-t.test("§7: a follower behind the compacted log gets a snapshot and continues after it", async (t) => {
-  const cluster = new CoreCluster(three);
-  cluster.elect("a");
-  cluster.propose("a", "1", "2", "3");
-  cluster.deliver(({ to }) => to !== "c");
-  const { storage, raft } = cluster.node("a");
-  const index = raft.appliedIndex;
-  const term = raft.termAt(index) ?? 0;
-  const configuration = raft.configurationAt(index);
-  storage.saveSnapshotNow({ index, term, configuration }, Buffer.from("state"));
-  storage.compactNow(index);
-  cluster.tick("a");
-  cluster.deliver();
-  t.equal(cluster.raft("c").commitIndex, index);
-  t.equal(cluster.node("c").storage.snapshotMeta()?.index, index);
-  t.strictSame(cluster.raft("c").configuration, configuration);
-  cluster.propose("a", "4");
-  cluster.deliver();
-  t.strictSame(cluster.texts("c"), ["4"]);
-});
+t.test(
+  "§7: a follower behind the compacted log gets a snapshot and continues after it",
+  async (t) => {
+    const cluster = new CoreCluster(three);
+    cluster.elect("a");
+    cluster.propose("a", "1", "2", "3");
+    cluster.deliver(({ to }) => to !== "c");
+    const { storage, raft } = cluster.node("a");
+    const index = raft.appliedIndex;
+    const term = raft.termAt(index) ?? 0;
+    const configuration = raft.configurationAt(index);
+    storage.saveSnapshotNow({ index, term, configuration }, Buffer.from("state"));
+    storage.compactNow(index);
+    cluster.tick("a");
+    cluster.deliver();
+    t.equal(cluster.raft("c").commitIndex, index);
+    t.equal(cluster.node("c").storage.snapshotMeta()?.index, index);
+    t.strictSame(cluster.raft("c").configuration, configuration);
+    cluster.propose("a", "4");
+    cluster.deliver();
+    t.strictSame(cluster.texts("c"), ["4"]);
+  },
+);
 
 t.test("§6, dissertation §4.3: a joint change needs both halves and ends by itself", async (t) => {
   const cluster = new CoreCluster({ ...three, others: ["d", "e"] });

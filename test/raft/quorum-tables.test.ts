@@ -171,7 +171,11 @@ for (const [name, cases] of Object.entries(voteCases)) {
       const votes = valuesOf(given, (part) => part === "y");
       const byNode = new Map([...votes].map(([id, vote]) => [nodeId(id), vote]));
       t.equal(tally(setsOf(sets), byNode), result, `${sets}: ${given}`);
-      t.equal(tally(setsOf(sets).toReversed(), byNode), result, `${sets}: ${given}, halves swapped`);
+      t.equal(
+        tally(setsOf(sets).toReversed(), byNode),
+        result,
+        `${sets}: ${given}, halves swapped`,
+      );
     }
   });
 }

@@ -39,7 +39,10 @@ t.test("entries spans durable and unstable entries, up to maxBytes but at least 
 t.test("operations that violate applied <= committed <= last fail an assertion", async (t) => {
   const { log, storage } = start();
   t.throws(() => new RaftLog(storage, { commitIndex: 4, appliedIndex: 0 }), /within the log/);
-  t.throws(() => new RaftLog(storage, { commitIndex: 1, appliedIndex: 2 }), /only committed entries/);
+  t.throws(
+    () => new RaftLog(storage, { commitIndex: 1, appliedIndex: 2 }),
+    /only committed entries/,
+  );
   t.throws(() => log.append([entry(1)]), /never superseded/);
   t.throws(() => log.append([entry(7)]), /without a gap/);
   t.throws(() => log.commitTo(6), /lost entries/);

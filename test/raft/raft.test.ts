@@ -148,13 +148,16 @@ t.test("at most 4,096 read rounds can be pending", async (t) => {
   t.strictSame(Array.from({ length: 4_097 }, () => raft.readIndex()).slice(-2), [4_096, undefined]);
 });
 
-t.test("uncommitted proposals are limited in size, but a single one may exceed the limit", async (t) => {
-  const { cluster } = ledByA({ limits: { uncommittedBytes: 100 } });
-  const propose = (bytes: number) => cluster.propose("a", "x".repeat(bytes)).kind;
-  t.equal(propose(101), "appended");
-  cluster.deliver();
-  t.strictSame([18, 51, 50].map(propose), ["appended", "dropped", "appended"]);
-});
+t.test(
+  "uncommitted proposals are limited in size, but a single one may exceed the limit",
+  async (t) => {
+    const { cluster } = ledByA({ limits: { uncommittedBytes: 100 } });
+    const propose = (bytes: number) => cluster.propose("a", "x".repeat(bytes)).kind;
+    t.equal(propose(101), "appended");
+    cluster.deliver();
+    t.strictSame([18, 51, 50].map(propose), ["appended", "dropped", "appended"]);
+  },
+);
 
 t.test("proposeConfiguration returns unchanged only for identical members", async (t) => {
   const { cluster, raft } = ledByA({ voters: ["a"] });
@@ -245,20 +248,17 @@ t.test("no vote is granted for a past term or a term with a known leader", async
   }
 });
 
-t.test(
-  "a new term drops only the acknowledgements that wait for the disk",
-  async (t) => {
-    const raft = member();
-    const append = { kind: "append_request", term: 1, commitIndex: 1 } as const;
-    raft.step(a, { ...append, previous: lastEntry, entries: [entry(2)] });
-    raft.step(a, { ...append, previous: { index: 7, term: 1 }, entries: [] });
-    raft.step(c, { ...heartbeat, term: 2 });
-    t.strictSame(
-      raft.takeReady()?.sendAfterPersist.map(({ message }) => message.kind),
-      ["append_rejected"],
-    );
-  },
-);
+t.test("a new term drops only the acknowledgements that wait for the disk", async (t) => {
+  const raft = member();
+  const append = { kind: "append_request", term: 1, commitIndex: 1 } as const;
+  raft.step(a, { ...append, previous: lastEntry, entries: [entry(2)] });
+  raft.step(a, { ...append, previous: { index: 7, term: 1 }, entries: [] });
+  raft.step(c, { ...heartbeat, term: 2 });
+  t.strictSame(
+    raft.takeReady()?.sendAfterPersist.map(({ message }) => message.kind),
+    ["append_rejected"],
+  );
+});
 
 t.test("a snapshot outranks an older vote and older configurations on the same disk", async (t) => {
   const storage = storageWith([configurationEntry(1, "abc"), entry(2, 2)]);

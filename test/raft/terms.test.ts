@@ -76,19 +76,22 @@ t.test("a node without history accepts any term that the log can store", async (
   t.equal(cluster.raft("new").term, 2 ** 47);
 });
 
-t.test("entries and snapshots from a replication source with an implausible term are refused", async (t) => {
-  const cluster = new CoreCluster({ voters: ["a"], others: ["follower"] });
-  const raft = cluster.raft("follower");
-  const none = { index: 0, term: 0 };
-  const batch = { leader: undefined, previous: none, entries: [], commitIndex: 0 };
-  t.equal(raft.takeCommitted({ ...batch, term: 3 }), "accepted");
-  t.equal(raft.takeCommitted({ ...batch, term: 4 + furthest }), "refused");
-  const meta = { index: 5, term: 3, configuration: cluster.raft("a").configuration };
-  const data = new Uint8Array();
-  t.equal(raft.takeSnapshot({ term: 4 + furthest, meta, data }), "refused");
-  t.equal(raft.term, 3);
-  t.equal(raft.takeSnapshot({ term: 4, meta, data }), "accepted");
-});
+t.test(
+  "entries and snapshots from a replication source with an implausible term are refused",
+  async (t) => {
+    const cluster = new CoreCluster({ voters: ["a"], others: ["follower"] });
+    const raft = cluster.raft("follower");
+    const none = { index: 0, term: 0 };
+    const batch = { leader: undefined, previous: none, entries: [], commitIndex: 0 };
+    t.equal(raft.takeCommitted({ ...batch, term: 3 }), "accepted");
+    t.equal(raft.takeCommitted({ ...batch, term: 4 + furthest }), "refused");
+    const meta = { index: 5, term: 3, configuration: cluster.raft("a").configuration };
+    const data = new Uint8Array();
+    t.equal(raft.takeSnapshot({ term: 4 + furthest, meta, data }), "refused");
+    t.equal(raft.term, 3);
+    t.equal(raft.takeSnapshot({ term: 4, meta, data }), "accepted");
+  },
+);
 
 t.test("no node campaigns at the last term that the log can store", async (t) => {
   const cluster = new CoreCluster({ ...three, logs: { a: [maxLogNumber] } });
@@ -102,19 +105,16 @@ t.test("no node campaigns at the last term that the log can store", async (t) =>
   );
 });
 
-t.test(
-  "decoding rejects terms and indexes that the log cannot store",
-  async (t) => {
-    const sent = (message: Parameters<typeof encodeMessage>[0]) =>
-      decodeFrame(encodeFrame([encodeMessage(message)]));
-    t.equal(sent({ kind: "timeout_now", term: maxLogNumber }).length, 1);
-    for (const message of [
-      { kind: "timeout_now", term: maxLogNumber + 1 },
-      { kind: "append_accepted", term: 1, matchIndex: maxLogNumber + 1 },
-      { kind: "heartbeat", term: 1, commitIndex: maxLogNumber + 1, readContext: 0 },
-      { kind: "read_answer", round: "r", index: maxLogNumber + 1 },
-    ] as const) {
-      t.throws(() => sent(message), { code: "malformed_message" }, message.kind);
-    }
-  },
-);
+t.test("decoding rejects terms and indexes that the log cannot store", async (t) => {
+  const sent = (message: Parameters<typeof encodeMessage>[0]) =>
+    decodeFrame(encodeFrame([encodeMessage(message)]));
+  t.equal(sent({ kind: "timeout_now", term: maxLogNumber }).length, 1);
+  for (const message of [
+    { kind: "timeout_now", term: maxLogNumber + 1 },
+    { kind: "append_accepted", term: 1, matchIndex: maxLogNumber + 1 },
+    { kind: "heartbeat", term: 1, commitIndex: maxLogNumber + 1, readContext: 0 },
+    { kind: "read_answer", round: "r", index: maxLogNumber + 1 },
+  ] as const) {
+    t.throws(() => sent(message), { code: "malformed_message" }, message.kind);
+  }
+});

@@ -10,66 +10,73 @@ import { checkOut, release } from "./release.ts";
 
 const skip = notLong ?? clusterUnavailable() ?? false;
 
-t.test(`containers of ${release} get service discovery after an upgrade`, { skip, timeout: 600_000 }, async (t) => {
-  const directory = shortDirectory(t);
-  const released = checkOut(directory);
-  if (released === undefined) {
-    t.pass("skipped", { skip: `git has no ${release} here: the clone is shallow` });
-    return;
-  }
-  const skein = join(directory, "skein");
-  symlinkSync(released, skein);
-  const cluster = await Cluster.start(t, { skein });
-  const { machines, watch } = cluster;
-  const old = { db: probing("serve db 5432", [2]), web: probing("serve web 80", [1]) };
-  await cluster.up("shop", { services: old });
-  const starts = () =>
-    Promise.all(
-      Object.keys(old).map(async (name) => {
-        const { machine, container } = await cluster.task(`shop/${name}`);
-        return await cluster.run(
-          machine,
-          "docker",
-          "inspect",
-          "-f",
-          "{{.State.StartedAt}}",
-          container,
-        );
-      }),
+t.test(
+  `containers of ${release} get service discovery after an upgrade`,
+  { skip, timeout: 600_000 },
+  async (t) => {
+    const directory = shortDirectory(t);
+    const released = checkOut(directory);
+    if (released === undefined) {
+      t.pass("skipped", { skip: `git has no ${release} here: the clone is shallow` });
+      return;
+    }
+    const skein = join(directory, "skein");
+    symlinkSync(released, skein);
+    const cluster = await Cluster.start(t, { skein });
+    const { machines, watch } = cluster;
+    const old = { db: probing("serve db 5432", [2]), web: probing("serve web 80", [1]) };
+    await cluster.up("shop", { services: old });
+    const starts = () =>
+      Promise.all(
+        Object.keys(old).map(async (name) => {
+          const { machine, container } = await cluster.task(`shop/${name}`);
+          return await cluster.run(
+            machine,
+            "docker",
+            "inspect",
+            "-f",
+            "{{.State.StartedAt}}",
+            container,
+          );
+        }),
+      );
+    const before = await starts();
+
+    rmSync(skein);
+    symlinkSync(join(root, "bin", "skein"), skein);
+    for (const number of numbers) {
+      await machines.signalDaemon(number, "SIGTERM");
+      machines.startDaemon(number);
+      await cluster.untilWhole();
+    }
+    await watch.until("services have addresses", 30_000, async () =>
+      (await cluster.skein("ls")).includes("198.18."),
     );
-  const before = await starts();
+    const site = { ...probing("serve site 80", [1]), "x-ingress": ["site.localhost:80"] };
+    t.match(await cluster.up("site", { services: { site } }), /warning: .* does not serve HTTPS/);
+    for (const number of numbers)
+      await cluster.run(number, skein, "proxy", "--stop", "--socket", "/run/skein/proxy.sock");
+    await watch.until("the proxies are new", 30_000, async () => {
+      return !(await cluster.skein("status")).includes("before the upgrade");
+    });
+    const services = { ...old, client: probing("serve client 7000", [1]) };
+    const said = await cluster.up("shop", { services });
 
-  rmSync(skein);
-  symlinkSync(join(root, "bin", "skein"), skein);
-  for (const number of numbers) {
-    await machines.signalDaemon(number, "SIGTERM");
-    machines.startDaemon(number);
-    await cluster.untilWhole();
-  }
-  await watch.until("services have addresses", 30_000, async () =>
-    (await cluster.skein("ls")).includes("198.18."),
-  );
-  const site = { ...probing("serve site 80", [1]), "x-ingress": ["site.localhost:80"] };
-  t.match(await cluster.up("site", { services: { site } }), /warning: .* does not serve HTTPS/);
-  for (const number of numbers)
-    await cluster.run(number, skein, "proxy", "--stop", "--socket", "/run/skein/proxy.sock");
-  await watch.until("the proxies are new", 30_000, async () => {
-    return !(await cluster.skein("status")).includes("before the upgrade");
-  });
-  const services = { ...old, client: probing("serve client 7000", [1]) };
-  const said = await cluster.up("shop", { services });
+    await t.test("old containers keep running, and new ones reach them by name", async (t) => {
+      const client = await cluster.inside("shop/client");
+      t.has(await client.call("web:80"), { by: "web" });
+      t.has(await client.call("db:5432"), { by: "db" });
+      t.strictSame(await starts(), before);
+    });
 
-  await t.test("old containers keep running, and new ones reach them by name", async (t) => {
-    const client = await cluster.inside("shop/client");
-    t.has(await client.call("web:80"), { by: "web" });
-    t.has(await client.call("db:5432"), { by: "db" });
-    t.strictSame(await starts(), before);
-  });
-
-  await t.test("old containers resolve names once restarted, and up says so until then", async (t) => {
-    t.match(said, /skein restart/);
-    await cluster.skein("restart", "-n", "shop", "web", "db");
-    t.has(await (await cluster.inside("shop/web")).call("db:5432"), { by: "db" });
-    t.notMatch(await cluster.up("shop", { services }), /skein restart/);
-  });
-});
+    await t.test(
+      "old containers resolve names once restarted, and up says so until then",
+      async (t) => {
+        t.match(said, /skein restart/);
+        await cluster.skein("restart", "-n", "shop", "web", "db");
+        t.has(await (await cluster.inside("shop/web")).call("db:5432"), { by: "db" });
+        t.notMatch(await cluster.up("shop", { services }), /skein restart/);
+      },
+    );
+  },
+);

@@ -203,7 +203,11 @@ t.test(`daemons of ${release} and of the current version form one cluster`, asyn
     const { status, stderr } = await by.skein("up", "--detach", "-f", file);
     t.not(status, 0, "a file with isolated networks is refused");
     t.match(stderr, /Upgrade first: n[23] \(0\.1\.0\), n[23] \(0\.1\.0\)\./);
-    t.match((await createViewer(by)).stderr, /Upgrade first: n[23] .*, n[23] /, "a viewer token is refused");
+    t.match(
+      (await createViewer(by)).stderr,
+      /Upgrade first: n[23] .*, n[23] /,
+      "a viewer token is refused",
+    );
   }
 
   await update(one, 0);

@@ -98,27 +98,24 @@ t.test("among equal tasks, the lowest id or slot is kept", async (t) => {
   );
 });
 
-t.test(
-  "scaling down prefers the node with the most siblings, then the most tasks",
-  async (t) => {
-    const busy = (on: string) => many(3, () => ({ ...stopping, of: "db", on }));
-    const c = { slot: 3, on: "n2" };
-    t.strictSame(stepsOf({ replicas: 2 }, { a: {}, b: { slot: 2 }, c, ...busy("n2") }), ["stop b"]);
-    t.strictSame(stepsOf({}, { a: { slot: 2 }, c, ...busy("n1") }), ["stop a"]);
-    t.strictSame(
-      stepsOf(
-        { revision: 2 },
-        {
-          a: { slot: 2 },
-          b: { ...starting, slot: 2, revision: 2, createdAtMs: 9 },
-          c: { ...c, ...young },
-        },
-      ),
-      ["stop c"],
-      "an update makes no replica younger",
-    );
-  },
-);
+t.test("scaling down prefers the node with the most siblings, then the most tasks", async (t) => {
+  const busy = (on: string) => many(3, () => ({ ...stopping, of: "db", on }));
+  const c = { slot: 3, on: "n2" };
+  t.strictSame(stepsOf({ replicas: 2 }, { a: {}, b: { slot: 2 }, c, ...busy("n2") }), ["stop b"]);
+  t.strictSame(stepsOf({}, { a: { slot: 2 }, c, ...busy("n1") }), ["stop a"]);
+  t.strictSame(
+    stepsOf(
+      { revision: 2 },
+      {
+        a: { slot: 2 },
+        b: { ...starting, slot: 2, revision: 2, createdAtMs: 9 },
+        c: { ...c, ...young },
+      },
+    ),
+    ["stop c"],
+    "an update makes no replica younger",
+  );
+});
 
 t.test("scaling down keeps the first replica, and the lowest of those with data", async (t) => {
   const [first, second, third] = [{ ...young }, { ...young, slot: 2 }, { slot: 3 }];
@@ -152,23 +149,20 @@ t.test("pack prefers the node with the highest dominant share, then the most tas
   t.strictSame(chosen({}, {}, { c: { ...stopping, of: "db", on: "n2" } }), onSecond);
 });
 
-t.test(
-  "when spread preferences tie, siblings decide, then free memory, then the id",
-  async (t) => {
-    const service = {
-      replicas: 2,
-      placement: { constraints: [], preferences: [{ spread: "node.labels.zone" }] },
-    };
-    t.strictSame(
-      stepsOf(service, { a: {}, ...many(2, () => ({ ...stopping, of: "db", on: "n2" })) }),
-      ["start web.2 r1 on n2"],
-    );
-    t.strictSame(stepsOf(service, {}, { n0: {}, n2: sized(4_000, 9 * GiB) }), [
-      "start web.1 r1 on n2",
-      "start web.2 r1 on n0",
-    ]);
-  },
-);
+t.test("when spread preferences tie, siblings decide, then free memory, then the id", async (t) => {
+  const service = {
+    replicas: 2,
+    placement: { constraints: [], preferences: [{ spread: "node.labels.zone" }] },
+  };
+  t.strictSame(
+    stepsOf(service, { a: {}, ...many(2, () => ({ ...stopping, of: "db", on: "n2" })) }),
+    ["start web.2 r1 on n2"],
+  );
+  t.strictSame(stepsOf(service, {}, { n0: {}, n2: sized(4_000, 9 * GiB) }), [
+    "start web.1 r1 on n2",
+    "start web.2 r1 on n0",
+  ]);
+});
 
 for (const what of ["cpuMillis", "memoryBytes"] as const) {
   t.test(`preemption for ${what}`, async (t) => {

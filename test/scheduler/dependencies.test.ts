@@ -72,7 +72,11 @@ t.test("a service starts once its dependency is", async (t) => {
     putDb(shop, "hang:1");
     shop.put({ mode: two, ...on("started") });
     shop.plan();
-    t.strictSame([shop.tasks(db).length, shop.tasks().length], [1, 0], "the dependency starts first");
+    t.strictSame(
+      [shop.tasks(db).length, shop.tasks().length],
+      [1, 0],
+      "the dependency starts first",
+    );
     shop.run(10_000);
     t.equal(shop.serving().length, 2);
   });
@@ -221,7 +225,11 @@ t.test("while an update waits, an evicted task moves once and keeps its revision
   const { shop, update } = waiting();
   const constraints = [{ key: "node.hostname", operator: "==", value: "n2" }] as const;
   update({ placement: { ...serviceSpec().placement, constraints: [...constraints] } });
-  t.strictSame(seenIn(shop), [3, { n2: 2 }, [1, 1]], "from a node that no longer meets the constraints");
+  t.strictSame(
+    seenIn(shop),
+    [3, { n2: 2 }, [1, 1]],
+    "from a node that no longer meets the constraints",
+  );
 
   const fenced = waiting({ failover: { afterMs: 30_000, isFenced: true } }).shop;
   fenced.drain("n1");

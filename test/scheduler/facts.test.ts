@@ -130,16 +130,19 @@ t.test("a stopped task has ended once its node has applied the stop and confirms
   }
 });
 
-t.test("a task that terminated, or is stopping on an unreachable node, holds no resources", async (t) => {
-  for (const each of [
-    seen({ status: { phase: "failed" } }),
-    seen({ status: { phase: "completed" } }),
-    seen(stopping, suspect),
-    seen({ status: null, result: { outcome: "failed", message: "", atMs: 0 } }),
-  ]) {
-    t.strictSame([each.holdsRoom, each.mayStillRun, each.isUnseen], [false, false, false]);
-  }
-});
+t.test(
+  "a task that terminated, or is stopping on an unreachable node, holds no resources",
+  async (t) => {
+    for (const each of [
+      seen({ status: { phase: "failed" } }),
+      seen({ status: { phase: "completed" } }),
+      seen(stopping, suspect),
+      seen({ status: null, result: { outcome: "failed", message: "", atMs: 0 } }),
+    ]) {
+      t.strictSame([each.holdsRoom, each.mayStillRun, each.isUnseen], [false, false, false]);
+    }
+  },
+);
 
 t.test("a fenced task on a lost node may run until its lease is over", async (t) => {
   const after = (ms: number) =>
@@ -196,7 +199,11 @@ t.test("a reported time is trusted within a second of this leader's observation"
     return now - (observations.reports.get(n1)?.tasks[0]?.sinceMs ?? 0);
   };
   t.strictSame([ageOf(-1), ageOf(1_000), ageOf(1_001)], [0, 1_000, 0]);
-  t.equal(ageOf(9_000, suspect), 9_000, "the leader did not observe changes on an unreachable node");
+  t.equal(
+    ageOf(9_000, suspect),
+    9_000,
+    "the leader did not observe changes on an unreachable node",
+  );
 });
 
 t.test("future task and membership times are capped at now", async (t) => {

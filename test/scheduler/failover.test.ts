@@ -113,21 +113,18 @@ t.test("when a node comes back", async (t) => {
     t.not(world.running()[0]?.id, original?.id);
   });
 
-  t.test(
-    "before the replacement serves, the original is kept and serves throughout",
-    async (t) => {
-      const world = new World(names, { startMs: { min: 15_000, max: 16_000 } });
-      world.put({ mode: { kind: "replicated", replicas: 1 } });
-      world.run(20_000);
-      const before = world.running();
-      world.setMember(home(world), "failed");
-      world.run(10_000);
-      t.equal(world.running().length, 2, "another one starts");
-      world.setMember(before[0]?.nodeId ?? "", "alive");
-      world.run(30_000, () => t.ok(world.serving().some(({ id }) => id === before[0]?.id)));
-      t.strictSame(world.running(), before);
-    },
-  );
+  t.test("before the replacement serves, the original is kept and serves throughout", async (t) => {
+    const world = new World(names, { startMs: { min: 15_000, max: 16_000 } });
+    world.put({ mode: { kind: "replicated", replicas: 1 } });
+    world.run(20_000);
+    const before = world.running();
+    world.setMember(home(world), "failed");
+    world.run(10_000);
+    t.equal(world.running().length, 2, "another one starts");
+    world.setMember(before[0]?.nodeId ?? "", "alive");
+    world.run(30_000, () => t.ok(world.serving().some(({ id }) => id === before[0]?.id)));
+    t.strictSame(world.running(), before);
+  });
 
   t.test("with keep-original, the original stays and the replacement stops", async (t) => {
     const world = single({ afterMs: 1_000, reconnect: "keep-original" });
@@ -357,32 +354,29 @@ t.test("[B6] a terminally failed task is replaced on another node", async (t) =>
   t.match(second?.reason, /^Replaces the task that failed on n\d\.$/);
 });
 
-t.test(
-  "keep-unhealthy: a paused rollout keeps its unhealthy task for debugging",
-  async (t) => {
-    const check: HealthCheckSpec = {
-      test: { kind: "tcp", port: 80 },
-      intervalMs: 1_000,
-      timeoutMs: 1_000,
-      retries: 1,
-      startPeriodMs: 0,
-      startIntervalMs: 1_000,
-    };
-    for (const keepUnhealthy of [true, undefined] as const) {
-      const world = new World(names);
-      world.put();
-      world.run(8_000);
-      const healthCheck = { ...check, ...(keepUnhealthy && { keepUnhealthy }) };
-      world.put({ template: template({ image: "web:2", healthCheck }) });
-      world.run(2_500);
-      const bad = world.running().find(({ revision }) => revision === 2);
-      if (bad !== undefined) world.setStatus(bad.id, { phase: "running", health: "unhealthy" });
-      world.run(20_000, () => t.ok(world.serving().length >= 3));
-      t.equal(world.state.services.get(web)?.rollout, "paused");
-      t.equal(
-        world.running().some(({ id }) => id === bad?.id),
-        keepUnhealthy === true,
-      );
-    }
-  },
-);
+t.test("keep-unhealthy: a paused rollout keeps its unhealthy task for debugging", async (t) => {
+  const check: HealthCheckSpec = {
+    test: { kind: "tcp", port: 80 },
+    intervalMs: 1_000,
+    timeoutMs: 1_000,
+    retries: 1,
+    startPeriodMs: 0,
+    startIntervalMs: 1_000,
+  };
+  for (const keepUnhealthy of [true, undefined] as const) {
+    const world = new World(names);
+    world.put();
+    world.run(8_000);
+    const healthCheck = { ...check, ...(keepUnhealthy && { keepUnhealthy }) };
+    world.put({ template: template({ image: "web:2", healthCheck }) });
+    world.run(2_500);
+    const bad = world.running().find(({ revision }) => revision === 2);
+    if (bad !== undefined) world.setStatus(bad.id, { phase: "running", health: "unhealthy" });
+    world.run(20_000, () => t.ok(world.serving().length >= 3));
+    t.equal(world.state.services.get(web)?.rollout, "paused");
+    t.equal(
+      world.running().some(({ id }) => id === bad?.id),
+      keepUnhealthy === true,
+    );
+  }
+});

@@ -236,15 +236,18 @@ t.test("a task that its node cannot start", async (t) => {
     t.equal(judged(notStarted, {}, {}, { n2: draining }).fails, true);
   });
 
-  t.test("stays if it failed there before, or if two nodes fail and no third runs it", async (t) => {
-    const moves = (others: Tasks) => judged(refused, {}, others, { n3: {} }).moves;
-    const b = { ...notStarted, on: "n2" };
-    t.equal(moves({ b: notStarted }), false);
-    t.equal(moves({ b: { ...notStarted, slot: 2 } }), true);
-    t.equal(moves({ b: { ...b, revision: 2 } }), true);
-    t.equal(moves({ b, c: { on: "n2" }, d: { on: "n3", status: null } }), false);
-    t.equal(moves({ b, c: { on: "n3" } }), true);
-  });
+  t.test(
+    "stays if it failed there before, or if two nodes fail and no third runs it",
+    async (t) => {
+      const moves = (others: Tasks) => judged(refused, {}, others, { n3: {} }).moves;
+      const b = { ...notStarted, on: "n2" };
+      t.equal(moves({ b: notStarted }), false);
+      t.equal(moves({ b: { ...notStarted, slot: 2 } }), true);
+      t.equal(moves({ b: { ...b, revision: 2 } }), true);
+      t.equal(moves({ b, c: { on: "n2" }, d: { on: "n3", status: null } }), false);
+      t.equal(moves({ b, c: { on: "n3" } }), true);
+    },
+  );
 });
 
 t.test("a slow start fails an update at its deadline, or after its start_period", async (t) => {

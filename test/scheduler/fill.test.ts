@@ -208,18 +208,25 @@ t.test("an update waits for its image until the third attempt has failed", async
 });
 
 for (const what of ["cpuMillis", "memoryBytes"] as const) {
-  t.test(`a failing task is stopped first if its ${what} is enough for the successor`, async (t) => {
-    const steps = (a: TaskSketch, amount: number) =>
-      stepsOf(
-        { revision: 2, template: { reservations: { [what]: 100 } } },
-        { a: { ...a, on: "n2" } },
-        { n1: draining, n2: sized(amount, amount) },
+  t.test(
+    `a failing task is stopped first if its ${what} is enough for the successor`,
+    async (t) => {
+      const steps = (a: TaskSketch, amount: number) =>
+        stepsOf(
+          { revision: 2, template: { reservations: { [what]: 100 } } },
+          { a: { ...a, on: "n2" } },
+          { n1: draining, n2: sized(amount, amount) },
+        );
+      t.strictSame(steps(sick, 100), ["stop a"]);
+      t.strictSame(steps(sick, 99), []);
+      t.strictSame(steps(starting, 100), []);
+      t.strictSame(
+        steps({ status: { restarts: 2, sinceMs: now } }, 100),
+        [],
+        "not while it serves",
       );
-    t.strictSame(steps(sick, 100), ["stop a"]);
-    t.strictSame(steps(sick, 99), []);
-    t.strictSame(steps(starting, 100), []);
-    t.strictSame(steps({ status: { restarts: 2, sinceMs: now } }, 100), [], "not while it serves");
-  });
+    },
+  );
 }
 
 t.test("a failing task stays if its successor is not blocked by capacity", async (t) => {
@@ -248,27 +255,21 @@ t.test(
   },
 );
 
-t.test(
-  "an emptied slot stops counting once another slot takes its capacity",
-  async (t) => {
-    const service = { replicas: 2, template: { reservations: { cpuMillis: 4_000 } } };
-    const b = { ...emptied, slot: 2, on: "n2" };
-    t.strictSame(stepsOf(service, { a: {}, b }, { n1: lost }), [
-      "start web.1 r1 on n2",
-      "forget b",
-    ]);
-    t.strictSame(stepsOf(service, { a: emptied, b }, { n1: draining }), [
-      "start web.1 r1 on n2",
-      "forget a",
-    ]);
-    t.strictSame(stepsOf({ replicas: 2 }, { a: {}, b: { ...b, ...stopping } }, { n1: lost }), [
-      "start web.1 r1 on n2",
-    ]);
-    t.strictSame(stepsOf({ replicas: 2 }, { a: {}, b: { ...b, ...failedAgo(0) } }, { n1: lost }), [
-      "start web.1 r1 on n2",
-    ]);
-  },
-);
+t.test("an emptied slot stops counting once another slot takes its capacity", async (t) => {
+  const service = { replicas: 2, template: { reservations: { cpuMillis: 4_000 } } };
+  const b = { ...emptied, slot: 2, on: "n2" };
+  t.strictSame(stepsOf(service, { a: {}, b }, { n1: lost }), ["start web.1 r1 on n2", "forget b"]);
+  t.strictSame(stepsOf(service, { a: emptied, b }, { n1: draining }), [
+    "start web.1 r1 on n2",
+    "forget a",
+  ]);
+  t.strictSame(stepsOf({ replicas: 2 }, { a: {}, b: { ...b, ...stopping } }, { n1: lost }), [
+    "start web.1 r1 on n2",
+  ]);
+  t.strictSame(stepsOf({ replicas: 2 }, { a: {}, b: { ...b, ...failedAgo(0) } }, { n1: lost }), [
+    "start web.1 r1 on n2",
+  ]);
+});
 
 t.test("while a rollout is paused, new and moved tasks get the running revision", async (t) => {
   const service = { revision: 4, ...paused };

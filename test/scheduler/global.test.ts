@@ -49,25 +49,22 @@ t.test("[D5] a global service runs once on every node", async (t) => {
   });
 });
 
-t.test(
-  "[D5] an update continues if the node with its first new task is lost",
-  async (t) => {
-    const world = new World(["n1", "n2", "n3"]);
-    world.put({ mode: { kind: "global" } });
-    world.run(4_000);
-    world.put({ mode: { kind: "global" }, template: template({ image: "web:2" }) });
-    const newTask = () => world.running().find(({ revision }) => revision === 2);
-    while (newTask() === undefined) world.run(100);
-    const lost = newTask()?.nodeId;
-    world.setMember(String(lost), "failed");
-    world.run(120_000);
-    const others = world.running().filter(({ nodeId }) => nodeId !== lost);
-    t.strictSame(
-      others.map(({ revision }) => revision),
-      [2, 2],
-    );
-  },
-);
+t.test("[D5] an update continues if the node with its first new task is lost", async (t) => {
+  const world = new World(["n1", "n2", "n3"]);
+  world.put({ mode: { kind: "global" } });
+  world.run(4_000);
+  world.put({ mode: { kind: "global" }, template: template({ image: "web:2" }) });
+  const newTask = () => world.running().find(({ revision }) => revision === 2);
+  while (newTask() === undefined) world.run(100);
+  const lost = newTask()?.nodeId;
+  world.setMember(String(lost), "failed");
+  world.run(120_000);
+  const others = world.running().filter(({ nodeId }) => nodeId !== lost);
+  t.strictSame(
+    others.map(({ revision }) => revision),
+    [2, 2],
+  );
+});
 
 t.test(
   "[D5] a node without capacity for its global task is reported, and the others run theirs",
@@ -96,17 +93,20 @@ t.test(
   },
 );
 
-t.test("[D5] a node without capacity for the next revision does not block the others", async (t) => {
-  const world = new World(["n1", "n2", "n3"]);
-  world.setCapacity("n1", { cpuMillis: 1_000, memoryBytes: 2 ** 30 });
-  const reservations = { cpuMillis: 600 };
-  world.put({ mode: { kind: "global" }, template: template({ reservations }) });
-  world.run(5_000);
-  world.put({ mode: { kind: "global" }, template: template({ image: "web:2", reservations }) });
-  world.run(60_000);
-  const revisions = world.running().map(({ nodeId, revision }) => `${nodeId} ${revision}`);
-  t.strictSame(revisions.sort(), ["n1 1", "n2 2", "n3 2"]);
-});
+t.test(
+  "[D5] a node without capacity for the next revision does not block the others",
+  async (t) => {
+    const world = new World(["n1", "n2", "n3"]);
+    world.setCapacity("n1", { cpuMillis: 1_000, memoryBytes: 2 ** 30 });
+    const reservations = { cpuMillis: 600 };
+    world.put({ mode: { kind: "global" }, template: template({ reservations }) });
+    world.run(5_000);
+    world.put({ mode: { kind: "global" }, template: template({ image: "web:2", reservations }) });
+    world.run(60_000);
+    const revisions = world.running().map(({ nodeId, revision }) => `${nodeId} ${revision}`);
+    t.strictSame(revisions.sort(), ["n1 1", "n2 2", "n3 2"]);
+  },
+);
 
 t.test("a global service's percentages are relative to its eligible nodes", async (t) => {
   const updated = (image: string, how: Partial<ServiceSpec["update"]>) => {

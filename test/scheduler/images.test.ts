@@ -14,7 +14,11 @@ const hostPorts = [port as never];
 
 for (const [what, spec, image] of [
   ["a stop-first update", stopFirst, template()],
-  ["a stop-first update of a global service", { ...stopFirst, mode: { kind: "global" } }, template()],
+  [
+    "a stop-first update of a global service",
+    { ...stopFirst, mode: { kind: "global" } },
+    template(),
+  ],
   ["an update with a static host port", {}, template({ hostPorts })],
 ] as const) {
   t.test(`${what} stops nothing until the new image is pulled`, (t) => {

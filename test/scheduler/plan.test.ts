@@ -198,27 +198,24 @@ t.test("scaling", async (t) => {
     t.strictSame(world.perNode(), { n1: 1, n2: 1 });
   });
 
-  t.test(
-    "during an update, outdated tasks are stopped before updated ones",
-    async (t) => {
-      const world = new World(["n1", "n2", "n3"]);
-      const spec = {
-        mode: replicas(6),
-        update: { ...serviceSpec().update, order: "stop-first", monitorMs: 2_000 },
-      } as const;
-      world.put(spec);
-      world.run(10_000);
-      world.put({ ...spec, template: { ...serviceSpec().template, image: "web:2" } });
-      const updated = () => world.serving().filter(({ revision }) => revision === 2);
-      for (let waitedMs = 0; updated().length < 3 && waitedMs < 60_000; waitedMs += 100)
-        world.run(100);
-      const kept = updated().slice(0, 2);
-      t.ok(world.serving().some(({ revision }) => revision === 1));
-      world.scale(2);
-      world.run(10_000);
-      t.strictSame(world.running(), kept);
-    },
-  );
+  t.test("during an update, outdated tasks are stopped before updated ones", async (t) => {
+    const world = new World(["n1", "n2", "n3"]);
+    const spec = {
+      mode: replicas(6),
+      update: { ...serviceSpec().update, order: "stop-first", monitorMs: 2_000 },
+    } as const;
+    world.put(spec);
+    world.run(10_000);
+    world.put({ ...spec, template: { ...serviceSpec().template, image: "web:2" } });
+    const updated = () => world.serving().filter(({ revision }) => revision === 2);
+    for (let waitedMs = 0; updated().length < 3 && waitedMs < 60_000; waitedMs += 100)
+      world.run(100);
+    const kept = updated().slice(0, 2);
+    t.ok(world.serving().some(({ revision }) => revision === 1));
+    world.scale(2);
+    world.run(10_000);
+    t.strictSame(world.running(), kept);
+  });
 
   t.test("to zero stops all tasks and deletes them once they have exited", async (t) => {
     const world = new World(["n1"]);
@@ -240,7 +237,11 @@ t.test("node failures and returns", async (t) => {
     t.equal(world.lastPlan.nextWakeMs, world.now + 5_000);
     world.now += 5_000;
     t.ok(world.plan());
-    t.strictSame(world.perNode(), { n1: 2, n2: 1, n3: 1 }, "the lost task is kept until its replacement serves");
+    t.strictSame(
+      world.perNode(),
+      { n1: 2, n2: 1, n3: 1 },
+      "the lost task is kept until its replacement serves",
+    );
     world.run(3_000);
     t.strictSame(world.perNode(), { n1: 2, n3: 1 });
   });
@@ -403,16 +404,19 @@ t.test("terminated tasks", async (t) => {
     t.equal(world.state.tasks.size, 1, "the failure is pruned after a healthy minute");
   });
 
-  t.test("that completed are replaced as soon as their successor completes, even on a revert", async (t) => {
-    const world = new World(["n1"], { behaviourOf: () => "completes" });
-    const restart = { condition: "none", delayMs: 0, windowMs: 0 } as const;
-    const update = { ...serviceSpec().update, order: "start-first", monitorMs: 60_000 } as const;
-    for (const image of ["a", "b", "a"]) {
-      world.put({ mode: replicas(1), update, template: template({ restart, image }) });
-      world.run(10_000);
-    }
-    matchWhole(t, world.running(), [{ revision: 3 }]);
-  });
+  t.test(
+    "that completed are replaced as soon as their successor completes, even on a revert",
+    async (t) => {
+      const world = new World(["n1"], { behaviourOf: () => "completes" });
+      const restart = { condition: "none", delayMs: 0, windowMs: 0 } as const;
+      const update = { ...serviceSpec().update, order: "start-first", monitorMs: 60_000 } as const;
+      for (const image of ["a", "b", "a"]) {
+        world.put({ mode: replicas(1), update, template: template({ restart, image }) });
+        world.run(10_000);
+      }
+      matchWhole(t, world.running(), [{ revision: 3 }]);
+    },
+  );
 
   t.test("that completed, or may not be restarted, are left alone", async (t) => {
     const world = new World(["n1"]);

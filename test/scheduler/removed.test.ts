@@ -42,19 +42,22 @@ for (const [how, command] of Object.entries(ends)) {
   }
 }
 
-t.test("a removed service's task keeps its reservation when a smaller service reuses the name", (t) => {
-  const world = new World(["n1"]);
-  world.put({ name: "old", mode, template: template(needed["CPU"]) });
-  world.run(5_000);
-  world.submit({ kind: "remove_services", services: [old] });
-  world.put({ name: "old", mode, template: template({ reservations: { cpuMillis: 10 } }) });
-  world.put({ name: "new", mode, template: template(needed["CPU"]) });
-  while (world.plan());
-  t.equal(world.running(serviceKey("shop", "new")).length, 0);
-  world.run(5_000);
-  t.equal(world.running(serviceKey("shop", "new")).length, 1);
-  t.end();
-});
+t.test(
+  "a removed service's task keeps its reservation when a smaller service reuses the name",
+  (t) => {
+    const world = new World(["n1"]);
+    world.put({ name: "old", mode, template: template(needed["CPU"]) });
+    world.run(5_000);
+    world.submit({ kind: "remove_services", services: [old] });
+    world.put({ name: "old", mode, template: template({ reservations: { cpuMillis: 10 } }) });
+    world.put({ name: "new", mode, template: template(needed["CPU"]) });
+    while (world.plan());
+    t.equal(world.running(serviceKey("shop", "new")).length, 0);
+    world.run(5_000);
+    t.equal(world.running(serviceKey("shop", "new")).length, 1);
+    t.end();
+  },
+);
 
 t.test("a task stopped before its node first reported it still holds its resources", (t) => {
   const world = new World(["n1"]);

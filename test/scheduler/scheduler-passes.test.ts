@@ -79,16 +79,19 @@ t.test("changes within 20 ms of a pass are planned together, later ones at once"
   t.strictSame([rig.passes, rig.logged], [[0, 20, 100], []]);
 });
 
-t.test("a report triggers a pass only if it changes a field that the scheduler reads", async (t) => {
-  await using rig = await lead(new Scene({}, { a: {} }));
-  const usage = { cpuMillis: 1, memoryBytes: 1, diskBytes: 1, diskCapacityBytes: 2 };
-  for (const change of [{ usage }, { eventsHead: 7 }, {}, { routesIndex: 99 }, { tasks: [] }]) {
+t.test(
+  "a report triggers a pass only if it changes a field that the scheduler reads",
+  async (t) => {
+    await using rig = await lead(new Scene({}, { a: {} }));
+    const usage = { cpuMillis: 1, memoryBytes: 1, diskBytes: 1, diskCapacityBytes: 2 };
+    for (const change of [{ usage }, { eventsHead: 7 }, {}, { routesIndex: 99 }, { tasks: [] }]) {
+      await rig.clock.advance(100);
+      rig.report(change);
+    }
     await rig.clock.advance(100);
-    rig.report(change);
-  }
-  await rig.clock.advance(100);
-  t.strictSame(rig.passes, [0, 400, 500]);
-});
+    t.strictSame(rig.passes, [0, 400, 500]);
+  },
+);
 
 t.test("reports are throttled by nine times the pass cost, up to one second", async (t) => {
   for (const [costsMs, passes] of [
@@ -152,7 +155,11 @@ t.test("a node that was never seen counts as missing since this node became lead
 
 for (const [what, scene, ms] of [
   ["a lease", new Scene(fenced, { a: stopping }, { n1: lost }), 25_000],
-  ["an engine outage", new Scene({}, { a: {} }, { n1: { report: { isEngineSilent: true } } }), 10_000],
+  [
+    "an engine outage",
+    new Scene({}, { a: {} }, { n1: { report: { isEngineSilent: true } } }),
+    10_000,
+  ],
 ] as const) {
   t.test(`a re-elected leader times ${what} from zero`, async (t) => {
     await using rig = await lead(scene);

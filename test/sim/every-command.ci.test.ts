@@ -33,37 +33,40 @@ function comparingRing(seed: number): Ring {
 }
 
 for (let seed = 0; seed < perTier({ gate: 1, full: 3, long: 20 }); seed += 1) {
-  t.test(`replicated state stays identical for every command kind despite power loss (seed ${seed})`, async (t) => {
-    const ring = comparingRing(seed);
-    const { hosts } = ring;
-    const until = async (what: string, condition: () => boolean) =>
-      assert((await ring.until(120_000, condition)) !== undefined, what);
-    const isLevel = () =>
-      ring.leader !== undefined &&
-      hosts.every(({ daemon }) => {
-        const status = daemon?.raft.status.get();
-        return status?.hasQuorum && status.appliedIndex >= ring.agreed.index;
-      });
-    await formCluster(ring);
-    for (const command of everyCommand(() => ring.agreed)) {
+  t.test(
+    `replicated state stays identical for every command kind despite power loss (seed ${seed})`,
+    async (t) => {
+      const ring = comparingRing(seed);
+      const { hosts } = ring;
+      const until = async (what: string, condition: () => boolean) =>
+        assert((await ring.until(120_000, condition)) !== undefined, what);
+      const isLevel = () =>
+        ring.leader !== undefined &&
+        hosts.every(({ daemon }) => {
+          const status = daemon?.raft.status.get();
+          return status?.hasQuorum && status.appliedIndex >= ring.agreed.index;
+        });
+      await formCluster(ring);
+      for (const command of everyCommand(() => ring.agreed)) {
+        await until("all nodes catch up", isLevel);
+        const [victim, { leader }] = [hosts[randomBelow(ring.context.random, hosts.length)], ring];
+        assert(victim !== undefined && leader !== undefined, "the cluster has a leader");
+        let isAnswered = false;
+        const onOutcome = () => {
+          isAnswered = true;
+        };
+        ring.submit(leader, command, { onOutcome });
+        await until(`${command.kind} completes`, () => isAnswered);
+        victim.crash({ losesPower: true });
+        await ring.passUntil(ring.queue.now + 500);
+        victim.start({ isFirst: false, seeds: hosts.map(({ id }) => id) });
+        await ring.passUntil(ring.queue.now + 5_000);
+      }
       await until("all nodes catch up", isLevel);
-      const [victim, { leader }] = [hosts[randomBelow(ring.context.random, hosts.length)], ring];
-      assert(victim !== undefined && leader !== undefined, "the cluster has a leader");
-      let isAnswered = false;
-      const onOutcome = () => {
-        isAnswered = true;
-      };
-      ring.submit(leader, command, { onOutcome });
-      await until(`${command.kind} completes`, () => isAnswered);
-      victim.crash({ losesPower: true });
-      await ring.passUntil(ring.queue.now + 500);
-      victim.start({ isFirst: false, seeds: hosts.map(({ id }) => id) });
-      await ring.passUntil(ring.queue.now + 5_000);
-    }
-    await until("all nodes catch up", isLevel);
-    t.strictSame(
-      [ring.agreed.services.size, ring.agreed.nodes.size, ring.agreed.https?.hosts.size],
-      [0, 3, 1],
-    );
-  });
+      t.strictSame(
+        [ring.agreed.services.size, ring.agreed.nodes.size, ring.agreed.https?.hosts.size],
+        [0, 3, 1],
+      );
+    },
+  );
 }

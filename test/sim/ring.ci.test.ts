@@ -28,16 +28,28 @@ t.test("the cluster's invariants hold in simulated runs, and all runs recover", 
     ...regressionSeeds.map((seed) => [seed, 1] as const),
     [100, usualSeeds] as const,
   ]) {
-    const { failure, totals } = await runSeeds("cluster", first, { count, threads: defaultThreads() });
+    const { failure, totals } = await runSeeds("cluster", first, {
+      count,
+      threads: defaultThreads(),
+    });
     const replay = `npm run sim -- cluster --seed ${failure?.seed} --trace`;
     t.equal(failure?.why, undefined, `${count} seeds from ${first}; see a failure with: ${replay}`);
     if (count < usualSeeds) continue;
     const total = (name: string) => totals[name] ?? 0;
-    t.ok(total("containers started") > 5 * count && total("faults") > 2 * count, "containers ran under faults");
-    t.ok(total("entries committed") > 20 * count && total("user actions") > 2 * count, "users made changes");
+    t.ok(
+      total("containers started") > 5 * count && total("faults") > 2 * count,
+      "containers ran under faults",
+    );
+    t.ok(
+      total("entries committed") > 20 * count && total("user actions") > 2 * count,
+      "users made changes",
+    );
     // Upgrades are too rare for the few seeds of the gate.
     if (notFull !== undefined) continue;
-    t.ok(total("address range wraps") > 0 && total("upgrades") > 0, "some clusters wrapped their address range or were upgraded");
+    t.ok(
+      total("address range wraps") > 0 && total("upgrades") > 0,
+      "some clusters wrapped their address range or were upgraded",
+    );
   }
 });
 

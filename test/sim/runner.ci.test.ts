@@ -25,8 +25,14 @@ t.test("the Raft runner's invariants hold in simulated runs, and all runs recove
     const replay = `npm run sim -- runner --seed ${failure?.seed} --trace`;
     t.equal(failure?.why, undefined, `${count} seeds from ${first}; see a failure with: ${replay}`);
     const total = (name: string) => totals[name] ?? 0;
-    t.ok(total("node starts") > total("nodes") && total("faults") > 3 * count, "faults were injected");
-    t.ok(total("writes") > 20 * count && total("calls completed") > 20 * count, "client calls completed");
+    t.ok(
+      total("node starts") > total("nodes") && total("faults") > 3 * count,
+      "faults were injected",
+    );
+    t.ok(
+      total("writes") > 20 * count && total("calls completed") > 20 * count,
+      "client calls completed",
+    );
     t.ok(total("runs on log files") > 0, "some runs used the file store");
   }
 });

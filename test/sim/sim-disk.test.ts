@@ -35,14 +35,17 @@ async function makeFile({ disk, finish }: ReturnType<typeof makeDisk>): Promise<
   return descriptor;
 }
 
-t.test("a completed durable write to a file in a synced directory survives a power loss", async (t) => {
-  for (let seed = 1; seed <= 50; seed += 1) {
-    const { disk, finish } = makeDisk(seed);
-    await makeFile({ disk, finish });
-    disk.crash({ losesPower: true });
-    t.equal(read(disk, "/raft/log"), before);
-  }
-});
+t.test(
+  "a completed durable write to a file in a synced directory survives a power loss",
+  async (t) => {
+    for (let seed = 1; seed <= 50; seed += 1) {
+      const { disk, finish } = makeDisk(seed);
+      await makeFile({ disk, finish });
+      disk.crash({ losesPower: true });
+      t.equal(read(disk, "/raft/log"), before);
+    }
+  },
+);
 
 t.test("after a power loss, a write in progress is complete, torn or lost", async (t) => {
   const found = { whole: 0, torn: 0, none: 0 };

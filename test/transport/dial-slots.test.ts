@@ -57,23 +57,20 @@ t.test("first attempts may use every permit", async (t) => {
   t.equal(await dials.names(), "b c d gone");
 });
 
-t.test(
-  "awaited dials go first, alternating with background dials",
-  async (t) => {
-    const dials = new Dials();
-    for (const name of ["a", "b", "c", "d", "e", "f"]) dials.add(name, false);
-    for (const name of ["needed1", "needed2"]) dials.add(name, false)();
-    t.equal(await dials.names(), "a b c d");
-    dials.end("a");
-    t.equal(await dials.names(), "b c d needed1");
-    dials.end("b");
-    t.equal(await dials.names(), "c d needed1 e");
-    dials.end("c");
-    t.equal(await dials.names(), "d needed1 e needed2");
-    dials.end("d");
-    t.equal(await dials.names(), "needed1 e needed2 f");
-  },
-);
+t.test("awaited dials go first, alternating with background dials", async (t) => {
+  const dials = new Dials();
+  for (const name of ["a", "b", "c", "d", "e", "f"]) dials.add(name, false);
+  for (const name of ["needed1", "needed2"]) dials.add(name, false)();
+  t.equal(await dials.names(), "a b c d");
+  dials.end("a");
+  t.equal(await dials.names(), "b c d needed1");
+  dials.end("b");
+  t.equal(await dials.names(), "c d needed1 e");
+  dials.end("c");
+  t.equal(await dials.names(), "d needed1 e needed2");
+  dials.end("d");
+  t.equal(await dials.names(), "needed1 e needed2 f");
+});
 
 t.test("an awaited retry does not exceed the retry limit", async (t) => {
   const dials = new Dials();

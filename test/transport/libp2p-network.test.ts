@@ -212,7 +212,12 @@ t.test("a rejected join reports the reason", async (t) => {
     ],
     ["a client's token", [seed], cluster.token({ role: "admin" }), { code: "bad_token" }],
     ["another cluster's seed", [other.seed], good, { code: "not_admitted" }],
-    ["an unreachable seed", ["127.0.0.1:1"], good, { code: "unreachable", message: /127\.0\.0\.1:1/ }],
+    [
+      "an unreachable seed",
+      ["127.0.0.1:1"],
+      good,
+      { code: "unreachable", message: /127\.0\.0\.1:1/ },
+    ],
   ];
   for (const [name, seeds, token, want] of cases) {
     const refusal = await join_(t, cluster, seeds, token).catch((error: unknown) => error);

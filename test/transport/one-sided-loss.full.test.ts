@@ -31,7 +31,8 @@ t.test("a half-open connection is replaced when the peer redials", async (t) => 
 t.test("reconnect closes only the dead connections", async (t) => {
   const { nodes, swallow } = await startNodes(t, 3);
   const [a, b, c] = nodes;
-  if (a === undefined || b === undefined || c === undefined) throw new Error("the test needs three nodes");
+  if (a === undefined || b === undefined || c === undefined)
+    throw new Error("the test needs three nodes");
   const signal = AbortSignal.timeout(30_000);
   await whenCell(a.connected, ({ size }) => size === 2, { signal });
   const lost: string[] = [];

@@ -108,22 +108,25 @@ export function testPeerNetwork(
     await t.rejects(request, { message: "changed my mind" });
   });
 
-  t.test("a stream carries frames of every size in both directions until it is closed", async (t) => {
-    const { a, b } = await pair(t);
-    b.handleStream("/t/1", (_, stream) => echo(stream));
-    const stream = await a.openStream(b.self, "/t/1", { signal: soon() });
-    const frames = stream.frames()[Symbol.asyncIterator]();
-    for (const size of [0, 1, 70_000, 4 * 2 ** 20]) {
-      await stream.send(new Uint8Array(size).fill(size % 251), { signal: soon() });
-      const { value } = await frames.next();
-      t.ok(
-        value?.byteLength === size && value.every((octet: number) => octet === size % 251),
-        `${size}`,
-      );
-    }
-    await stream.close();
-    t.equal((await frames.next()).done, true);
-  });
+  t.test(
+    "a stream carries frames of every size in both directions until it is closed",
+    async (t) => {
+      const { a, b } = await pair(t);
+      b.handleStream("/t/1", (_, stream) => echo(stream));
+      const stream = await a.openStream(b.self, "/t/1", { signal: soon() });
+      const frames = stream.frames()[Symbol.asyncIterator]();
+      for (const size of [0, 1, 70_000, 4 * 2 ** 20]) {
+        await stream.send(new Uint8Array(size).fill(size % 251), { signal: soon() });
+        const { value } = await frames.next();
+        t.ok(
+          value?.byteLength === size && value.every((octet: number) => octet === size % 251),
+          `${size}`,
+        );
+      }
+      await stream.close();
+      t.equal((await frames.next()).done, true);
+    },
+  );
 
   t.test("a stalled reader blocks the sender and loses no frames", async (t) => {
     const { a, b } = await pair(t);
@@ -263,32 +266,35 @@ export function testPeerNetwork(
     await t.resolves(async () => await nodes[0]?.publish("news", bytes("anybody?")));
   });
 
-  t.test("a partitioned peer is unreachable immediately and reconnects after healing", async (t) => {
-    const { a, b, cut, heal } = await pair(t);
-    const asked = Promise.withResolvers<void>();
-    b.handle("/slow/1", async () => {
-      asked.resolve();
-      return await new Promise<never>(() => undefined);
-    });
-    b.handle("/t/1", async () => bytes("yes"));
-    b.handleStream("/t/2", () => new Promise<never>(() => undefined));
-    const stream = await a.openStream(b.self, "/t/2", { signal: soon() });
-    const frame = stream.frames()[Symbol.asyncIterator]().next();
-    const request = a.request(b.self, "/slow/1", bytes(""), { signal: soon() });
-    const gone = { code: "unreachable" };
-    const failing = Promise.all([t.rejects(request, gone), t.rejects(frame, gone)]);
-    await asked.promise;
-    cut(a.self, b.self);
-    await failing;
-    for (const { connected } of [a, b]) {
-      await whenCell(connected, (peers) => peers.size === 0, { signal: soon() });
-    }
-    await t.rejects(a.request(b.self, "/t/1", bytes(""), { signal: soon() }), gone);
-    await t.rejects(a.openStream(b.self, "/t/2", { signal: soon() }), gone);
-    heal(a.self, b.self);
-    await whenCell(a.connected, (peers) => peers.has(b.self), { signal: soon() });
-    t.equal(text(await a.request(b.self, "/t/1", bytes(""), { signal: soon() })), "yes");
-  });
+  t.test(
+    "a partitioned peer is unreachable immediately and reconnects after healing",
+    async (t) => {
+      const { a, b, cut, heal } = await pair(t);
+      const asked = Promise.withResolvers<void>();
+      b.handle("/slow/1", async () => {
+        asked.resolve();
+        return await new Promise<never>(() => undefined);
+      });
+      b.handle("/t/1", async () => bytes("yes"));
+      b.handleStream("/t/2", () => new Promise<never>(() => undefined));
+      const stream = await a.openStream(b.self, "/t/2", { signal: soon() });
+      const frame = stream.frames()[Symbol.asyncIterator]().next();
+      const request = a.request(b.self, "/slow/1", bytes(""), { signal: soon() });
+      const gone = { code: "unreachable" };
+      const failing = Promise.all([t.rejects(request, gone), t.rejects(frame, gone)]);
+      await asked.promise;
+      cut(a.self, b.self);
+      await failing;
+      for (const { connected } of [a, b]) {
+        await whenCell(connected, (peers) => peers.size === 0, { signal: soon() });
+      }
+      await t.rejects(a.request(b.self, "/t/1", bytes(""), { signal: soon() }), gone);
+      await t.rejects(a.openStream(b.self, "/t/2", { signal: soon() }), gone);
+      heal(a.self, b.self);
+      await whenCell(a.connected, (peers) => peers.has(b.self), { signal: soon() });
+      t.equal(text(await a.request(b.self, "/t/1", bytes(""), { signal: soon() })), "yes");
+    },
+  );
 
   t.test("a closed network can neither send nor be reached", async (t) => {
     const { a, b } = await pair(t);

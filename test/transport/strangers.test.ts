@@ -110,33 +110,39 @@ t.test("an unauthenticated peer is offered only the admission protocols", async 
   }
   t.strictSame(await protocolsAt(connection), [hello, "/skein/join/2"]);
   network.certify(nodeId(host.peerId.toString()));
-  t.ok((await protocolsAt(connection)).includes("/ipfs/id/1.0.0"), "a member is offered all protocols");
+  t.ok(
+    (await protocolsAt(connection)).includes("/ipfs/id/1.0.0"),
+    "a member is offered all protocols",
+  );
 });
 
-t.test("an unauthenticated peer that exceeds its quota is disconnected, but a member is not", async (t) => {
-  const network = await startAlone(t);
-  const { host } = await startStranger(t);
-  const connection = await host.dial(peerAddress(`127.0.0.1:${network.listenPort}`));
-  let sent = 0;
-  while (connection.status === "open") {
-    const stream = await connection.newStream(hello).catch(() => undefined);
-    while (stream?.status === "open" && connection.status === "open") {
-      sent += 8_192;
-      if (!stream.send(new Uint8Array(8_192))) await Promise.race([stream.onDrain(), sleep(10)]);
-      await sleep(0);
+t.test(
+  "an unauthenticated peer that exceeds its quota is disconnected, but a member is not",
+  async (t) => {
+    const network = await startAlone(t);
+    const { host } = await startStranger(t);
+    const connection = await host.dial(peerAddress(`127.0.0.1:${network.listenPort}`));
+    let sent = 0;
+    while (connection.status === "open") {
+      const stream = await connection.newStream(hello).catch(() => undefined);
+      while (stream?.status === "open" && connection.status === "open") {
+        sent += 8_192;
+        if (!stream.send(new Uint8Array(8_192))) await Promise.race([stream.onDrain(), sleep(10)]);
+        await sleep(0);
+      }
     }
-  }
-  t.ok(sent < 2 * strangerAllowanceBytes, `${sent} bytes were sent`);
+    t.ok(sent < 2 * strangerAllowanceBytes, `${sent} bytes were sent`);
 
-  const { nodes } = await startNodes(t, 2);
-  const [first, second] = nodes;
-  if (first === undefined || second === undefined) throw new Error("the test needs two nodes");
-  second.handle("/t/1", async (_, body) => body);
-  const body = new Uint8Array(2 * strangerAllowanceBytes);
-  const { signal } = new AbortController();
-  const reply = await first.request(second.self, "/t/1", body, { signal });
-  t.equal(reply.length, body.length);
-});
+    const { nodes } = await startNodes(t, 2);
+    const [first, second] = nodes;
+    if (first === undefined || second === undefined) throw new Error("the test needs two nodes");
+    second.handle("/t/1", async (_, body) => body);
+    const body = new Uint8Array(2 * strangerAllowanceBytes);
+    const { signal } = new AbortController();
+    const reply = await first.request(second.self, "/t/1", body, { signal });
+    t.equal(reply.length, body.length);
+  },
+);
 
 t.test("repeated identity queries do not use up the join rate limit", async (t) => {
   const network = await startAlone(t);

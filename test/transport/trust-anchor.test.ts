@@ -93,8 +93,16 @@ t.test("a trust anchor is matched by name and key, regardless of its dates", asy
       { ...cluster, ...authority, clusterKeyPem: cluster.clusterKeyPem },
       self,
     );
-    t.equal(await handshake(member, { caPem, ca: caPem }), "refused", "the unmodified CA is out of date");
+    t.equal(
+      await handshake(member, { caPem, ca: caPem }),
+      "refused",
+      "the unmodified CA is out of date",
+    );
     t.equal(await handshake(member, { caPem }), "trusted", `${from} to ${until}`);
-    t.equal(await handshake(cluster, { caPem }), "refused", "signed by another CA with the same name");
+    t.equal(
+      await handshake(cluster, { caPem }),
+      "refused",
+      "signed by another CA with the same name",
+    );
   }
 });

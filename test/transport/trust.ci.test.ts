@@ -134,55 +134,58 @@ async function joinWith(
   return { ...joined, identity };
 }
 
-t.test("a joining node receives a certificate for its own key from the token's cluster", async (t) => {
-  const seed = await startSeed(t);
-  const token = tokenFor(seed.credentials, {});
-  const silent = net.createServer();
-  silent.listen(0, "127.0.0.1");
-  await new Promise((resolve) => silent.once("listening", resolve));
-  silent.close();
-  const { credentials, identity, address } = await joinWith(t, {
-    seeds: ["127.0.0.1:1", "no address", seed.address],
-    token,
-  });
-  t.equal(address, "127.0.0.1:7946", "the address as the seed sees it");
-  matchWhole(t, seed.admissions, [
-    { nodeId: identity.nodeId, name: "joiner", address, labels: { zone: "a" }, tokenId: "ab" },
-  ]);
-  const { membership, clusterPublicKey } = credentials;
-  t.equal(verifyMembership(membership, clusterPublicKey), identity.nodeId);
-  t.same(credentials.seeds, [{ nodeId: seed.identity.nodeId, address: seed.address }]);
+t.test(
+  "a joining node receives a certificate for its own key from the token's cluster",
+  async (t) => {
+    const seed = await startSeed(t);
+    const token = tokenFor(seed.credentials, {});
+    const silent = net.createServer();
+    silent.listen(0, "127.0.0.1");
+    await new Promise((resolve) => silent.once("listening", resolve));
+    silent.close();
+    const { credentials, identity, address } = await joinWith(t, {
+      seeds: ["127.0.0.1:1", "no address", seed.address],
+      token,
+    });
+    t.equal(address, "127.0.0.1:7946", "the address as the seed sees it");
+    matchWhole(t, seed.admissions, [
+      { nodeId: identity.nodeId, name: "joiner", address, labels: { zone: "a" }, tokenId: "ab" },
+    ]);
+    const { membership, clusterPublicKey } = credentials;
+    t.equal(verifyMembership(membership, clusterPublicKey), identity.nodeId);
+    t.same(credentials.seeds, [{ nodeId: seed.identity.nodeId, address: seed.address }]);
 
-  const server = tls.createServer({
-    key: credentials.tlsKeyPem,
-    cert: credentials.tlsCertificatePem,
-    ca: credentials.caPem,
-    requestCert: true,
-    minVersion: "TLSv1.3",
-  });
-  server.listen(0, "127.0.0.1");
-  t.teardown(() => server.close());
-  await new Promise((resolve) => server.once("listening", resolve));
-  const listening = server.address();
-  if (listening === null || typeof listening === "string") throw new Error("no port");
-  const asked = new Promise<tls.TLSSocket>((resolve) => server.once("secureConnection", resolve));
-  const socket = tls.connect({
-    host: "127.0.0.1",
-    port: listening.port,
-    key: seed.credentials.tlsKeyPem,
-    cert: seed.credentials.tlsCertificatePem,
-    ca: seed.credentials.caPem,
-    checkServerIdentity: () => undefined,
-  });
-  await new Promise((resolve, reject) => {
-    socket.once("secureConnect", resolve);
-    socket.once("error", reject);
-  });
-  t.ok(namesNode(socket.getPeerCertificate(), identity.nodeId));
-  t.notOk(namesNode(socket.getPeerCertificate(), seed.identity.nodeId));
-  t.ok(namesNode((await asked).getPeerCertificate(), seed.identity.nodeId));
-  socket.destroy();
-});
+    const server = tls.createServer({
+      key: credentials.tlsKeyPem,
+      cert: credentials.tlsCertificatePem,
+      ca: credentials.caPem,
+      requestCert: true,
+      minVersion: "TLSv1.3",
+    });
+    server.listen(0, "127.0.0.1");
+    t.teardown(() => server.close());
+    await new Promise((resolve) => server.once("listening", resolve));
+    const listening = server.address();
+    if (listening === null || typeof listening === "string") throw new Error("no port");
+    const asked = new Promise<tls.TLSSocket>((resolve) => server.once("secureConnection", resolve));
+    const socket = tls.connect({
+      host: "127.0.0.1",
+      port: listening.port,
+      key: seed.credentials.tlsKeyPem,
+      cert: seed.credentials.tlsCertificatePem,
+      ca: seed.credentials.caPem,
+      checkServerIdentity: () => undefined,
+    });
+    await new Promise((resolve, reject) => {
+      socket.once("secureConnect", resolve);
+      socket.once("error", reject);
+    });
+    t.ok(namesNode(socket.getPeerCertificate(), identity.nodeId));
+    t.notOk(namesNode(socket.getPeerCertificate(), seed.identity.nodeId));
+    t.ok(namesNode((await asked).getPeerCertificate(), seed.identity.nodeId));
+    socket.destroy();
+  },
+);
 
 t.test("an invalid join is rejected with the reason", async (t) => {
   const seed = await startSeed(t);
@@ -307,7 +310,10 @@ t.test("a certificate admits a node that the replicated state does not list yet"
   }, 50);
   t.same(await Promise.all(heard), [other.network.self, seed.network.self], "gossip both ways");
   clearInterval(again);
-  t.ok(performance.now() - startedAt < 4_500, "without needing a reconnect by the connection monitor");
+  t.ok(
+    performance.now() - startedAt < 4_500,
+    "without needing a reconnect by the connection monitor",
+  );
 });
 
 t.test("a removed node's certificate is rejected", async (t) => {

@@ -59,5 +59,9 @@ t.test("a copied node detects the running one and reports its own location to it
   t.strictSame(met, [{ directory: data, host: hostname() }]);
 
   await network[Symbol.asyncDispose]();
-  t.equal(await meetsTwin(identity, { address, where, signal }), false, "not a duplicate once the original has stopped");
+  t.equal(
+    await meetsTwin(identity, { address, where, signal }),
+    false,
+    "not a duplicate once the original has stopped",
+  );
 });

@@ -36,7 +36,8 @@ export class Crowd implements AsyncDisposable {
       this.#open.delete(id);
     });
     this.#child.once("exit", () => {
-      for (const { reject } of this.#open.values()) reject(new Error("The simulated cluster has exited."));
+      for (const { reject } of this.#open.values())
+        reject(new Error("The simulated cluster has exited."));
     });
   }
 

@@ -176,7 +176,9 @@ export class HealthMonitor implements AsyncDisposable {
     }
     const endpoint = target.endpoints.find((each) => each.target === test.port);
     if (endpoint === undefined) {
-      return failed(`Health check port ${test.port} is not exposed. Add it to "expose" in the Compose file.`);
+      return failed(
+        `Health check port ${test.port} is not exposed. Add it to "expose" in the Compose file.`,
+      );
     }
     const { address, port } = endpoint;
     return test.kind === "http"

@@ -156,7 +156,10 @@ export class MemoryMachine {
   create(request: ContainerRequest): MemoryContainer {
     if (this.missingImages.has(request.template.image)) throw missingImage(request.template.image);
     if (this.containers.some((container) => container.request.name === request.name)) {
-      throw new RuntimeError("invalid_request", `The container name ${request.name} is already in use.`);
+      throw new RuntimeError(
+        "invalid_request",
+        `The container name ${request.name} is already in use.`,
+      );
     }
     this.#checkOthers(request);
     this.#created += 1;

@@ -138,7 +138,9 @@ export class MemoryRuntime implements ContainerRuntime {
   }
 
   attach(): Promise<never> {
-    return Promise.reject(new RuntimeError("invalid_request", "The in-memory runtime does not support attaching."));
+    return Promise.reject(
+      new RuntimeError("invalid_request", "The in-memory runtime does not support attaching."),
+    );
   }
 
   async *logs(containerId: string, options: LogOptions): AsyncGenerator<LogLine> {

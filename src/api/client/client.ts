@@ -95,7 +95,8 @@ export class ApiClient {
   /** Opens a stream for an exec session. @throws ApiError, or the transport's error. */
   async openConsole(options: Abortable): Promise<ConsoleStream> {
     const stream = await this.transport.openConsole?.(options);
-    if (stream === undefined) throw new ApiError("internal", "This transport does not support exec sessions.");
+    if (stream === undefined)
+      throw new ApiError("internal", "This transport does not support exec sessions.");
     return stream;
   }
 
@@ -107,7 +108,8 @@ export class ApiClient {
   /** Downloads a blob that any node of the cluster holds. */
   async *download(piece: Piece, { signal }: Abortable): AsyncIterable<Uint8Array> {
     const { bytes } = await this.#carry(piece, { method: "GET", body: undefined, signal });
-    if (bytes === undefined) throw new ApiError("internal", "This transport does not support binary responses.");
+    if (bytes === undefined)
+      throw new ApiError("internal", "This transport does not support binary responses.");
     yield* bytes;
   }
 

@@ -14,7 +14,9 @@ export async function refuseOtherCluster(
   const { clusterId, clusterName } = status;
   if (wanted === clusterId || wanted === (clusterName ?? context)) return;
   const naming =
-    clusterName === undefined ? ` If this is the intended cluster, name it: skein cluster-name ${wanted}` : "";
+    clusterName === undefined
+      ? ` If this is the intended cluster, name it: skein cluster-name ${wanted}`
+      : "";
   throw new DeployError(
     "conflict",
     `The Compose file targets cluster ${wanted} (x-context), but this is ${clusterText(status)}. Nothing was changed. Select the right cluster with --context.${naming}`,

@@ -27,7 +27,10 @@ export function promotedSpec(
 ): ServiceSpec {
   const { isStopped: _stopped, network: _network, autoscale: _autoscale, ...spec } = source.spec;
   if (spec.namespace === namespace) {
-    throw new ApiError("invalid", `Cannot promote ${spec.name}: it is already in namespace "${namespace}".`);
+    throw new ApiError(
+      "invalid",
+      `Cannot promote ${spec.name}: it is already in namespace "${namespace}".`,
+    );
   }
   if (target !== undefined && target.spec.mode.kind !== spec.mode.kind) {
     throw new ApiError(

@@ -28,7 +28,9 @@ export async function savePieces(
   let leftBytes = maxBytes;
   for (const spec of services.toSorted((a, b) => sizeOf(piecesOf(a)) - sizeOf(piecesOf(b)))) {
     const leaveOut = (why: string) =>
-      note(`warning: the files of ${nameOf(spec)} are not in the backup, so keep its project folder. ${why}\n`);
+      note(
+        `warning: the files of ${nameOf(spec)} are not in the backup, so keep its project folder. ${why}\n`,
+      );
     const wanted = piecesOf(spec).filter(({ digest }) => saved[digest] === undefined);
     if (sizeOf(wanted) > leftBytes) {
       leaveOut(`A backup holds at most ${formatBytes(maxBytes)} of synced files.`);

@@ -171,7 +171,8 @@ function objection(
   const unknown = flags.find(({ kind }) => kind === "unknown");
   const ours = ["skein", ...path].join(" ");
   return (
-    unknown && hint([`\`${ours}\` does not support this use of ${unknown.name}. See: ${ours} --help`])
+    unknown &&
+    hint([`\`${ours}\` does not support this use of ${unknown.name}. See: ${ours} --help`])
   );
 }
 

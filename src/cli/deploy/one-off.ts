@@ -108,10 +108,7 @@ function restartOf({ restart = "no", rm = false, detach = false }: RunOptions) {
   const [policy, count] = restart.split(":");
   const isJob = policy === "no" || policy === "on-failure";
   if (rm && policy !== "no") {
-    throw new CliError(
-      "usage",
-      `--rm conflicts with --restart ${restart}: leave one out.`,
-    );
+    throw new CliError("usage", `--rm conflicts with --restart ${restart}: leave one out.`);
   }
   if (!detach && policy !== "no") {
     throw new CliError(

@@ -82,7 +82,10 @@ export class ByteConsole implements AsyncDisposable {
   async #next() {
     const frame = await this.#link.next();
     if (frame === undefined)
-      throw new ApiError("unreachable", "The connection to the daemon was lost during the transfer.");
+      throw new ApiError(
+        "unreachable",
+        "The connection to the daemon was lost during the transfer.",
+      );
     this.#hasEnded = frame.kind === "error" || frame.kind === "exited";
     if (frame.kind === "error") throw new ApiError(frame.code, frame.message, frame);
     return frame;

@@ -120,7 +120,9 @@ async function runHere(
     // some seconds later.
     if (!hasStarted || (rm && end?.kind === "exited")) await removeQuietly(session, oneOff);
     else if (end?.kind !== "exited")
-      session.note(`${oneOff.name} keeps running. See: skein ps ${oneOff.namespace}/${oneOff.name}\n`);
+      session.note(
+        `${oneOff.name} keeps running. See: skein ps ${oneOff.namespace}/${oneOff.name}\n`,
+      );
   }
 }
 

@@ -9,7 +9,10 @@ const load = {
 
 /** Declares `skein ctx` and `skein cluster-name`. */
 export function addContexts(program: Command): void {
-  const ctx = program.command("ctx").description("manage contexts: saved connections to clusters").exitOverride();
+  const ctx = program
+    .command("ctx")
+    .description("manage contexts: saved connections to clusters")
+    .exitOverride();
   offline(ctx.command("ls").description("list the contexts, not their tokens"), async (session) =>
     (await load.context()).listContexts(session),
   );

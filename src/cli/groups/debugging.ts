@@ -20,7 +20,10 @@ export function addDebugging(program: Command, version: string): void {
       .command("log-level")
       .description("show or change the log level of daemons and proxies")
       .addArgument(
-        new Argument("[LEVEL]", "usual: the level that each was started with").choices([...logLevels, "usual"]),
+        new Argument("[LEVEL]", "usual: the level that each was started with").choices([
+          ...logLevels,
+          "usual",
+        ]),
       )
       .option("--node <NODE>", "only this node; repeatable", collect)
       .option("--for <DURATION>", "revert to the usual level after this long, such as 15m"),

@@ -11,9 +11,7 @@ const load = {
 /** Declares `skein build`, `pull` and `image`. */
 export function addImages(program: Command): void {
   client(
-    files(
-      program.command("build").description("build the images of a Compose file on this host"),
-    )
+    files(program.command("build").description("build the images of a Compose file on this host"))
       .argument("[SERVICE...]")
       .option("--build-arg <NAME[=VALUE]>", "a value for ARG; repeatable", collect)
       .option("--no-cache", "do not use the build cache")
@@ -23,17 +21,13 @@ export function addImages(program: Command): void {
   );
   client(
     files(
-      program
-        .command("pull")
-        .description("check for newer images; exits with 10 if there are any"),
+      program.command("pull").description("check for newer images; exits with 10 if there are any"),
     )
       .argument("[SERVICE...]")
       .option("--ignore-pull-failures", "do not fail if a registry cannot be queried"),
     async (session, [names], options) => (await load.pull()).pull(session, texts(names), options),
   );
-  const image = program
-    .command("image")
-    .description("list, distribute and prune images");
+  const image = program.command("image").description("list, distribute and prune images");
   client(
     image.command("ls").description("list the images of services, and their nodes"),
     async (session) => (await load.image()).listImages(session),
@@ -50,9 +44,7 @@ export function addImages(program: Command): void {
   clusterWide(
     image
       .command("prune")
-      .description(
-        "remove the images that Skein fetched or built and no service or rollback needs",
-      )
+      .description("remove the images that Skein fetched or built and no service or rollback needs")
       .option("--dry-run", "only show what would be removed")
       .option(...yes),
     async (session, _, options) => (await load.image()).pruneImages(session, options),

@@ -7,7 +7,10 @@ const load = {
 
 /** Declares `skein job` and `skein cron`. */
 export function addJobs(program: Command): void {
-  const job = program.command("job").description("manage jobs: services that run to completion").exitOverride();
+  const job = program
+    .command("job")
+    .description("manage jobs: services that run to completion")
+    .exitOverride();
   client(job.command("ls").description("list jobs"), async (session) =>
     (await load.jobs()).listJobs(session, { onlyScheduled: false }),
   );

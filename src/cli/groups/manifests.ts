@@ -25,9 +25,10 @@ export function addManifests(program: Command): void {
     async (session, _, options) => (await load.manifest()).lint(session, options),
   );
   client(
-    files(
-      program.command("convert").description("convert Traefik labels to x-ingress"),
-    ).option("--write", "change the file, instead of printing it"),
+    files(program.command("convert").description("convert Traefik labels to x-ingress")).option(
+      "--write",
+      "change the file, instead of printing it",
+    ),
     async (session, _, options) => (await load.convert()).convert(session, options),
   );
   client(

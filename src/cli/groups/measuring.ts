@@ -22,7 +22,9 @@ export function addMeasuring(program: Command): void {
         "[SERVICE|NODE|LIST...]",
         "the list: tasks (default), services, nodes or routes; then names to filter by",
       )
-      .addOption(new Option("--sort <BY>", "sort order, highest first").choices(orders).default("name"))
+      .addOption(
+        new Option("--sort <BY>", "sort order, highest first").choices(orders).default("name"),
+      )
       .addOption(new Option("--once", "print once, even on a terminal").conflicts("watch"))
       .option("-w, --watch", "print again whenever the metrics change, even to a pipe")
       .option("--here", "only the project in this folder")
@@ -33,9 +35,7 @@ export function addMeasuring(program: Command): void {
     program
       .command("prometheus")
       .summary("set up Prometheus to scrape all nodes")
-      .description(
-        "write the scrape job, CA certificate and metrics-only token for Prometheus",
-      )
+      .description("write the scrape job, CA certificate and metrics-only token for Prometheus")
       .argument("<DIR>", "the output folder; created if missing")
       .option("--ttl <DURATION>", "how long its token is valid", "365d"),
     async (session, [folder], options) =>

@@ -10,7 +10,10 @@ const load = {
 
 /** Declares `skein node` and its subcommands. */
 export function addNodes(program: Command): void {
-  const node = program.command("node").description("manage the nodes of the cluster").exitOverride();
+  const node = program
+    .command("node")
+    .description("manage the nodes of the cluster")
+    .exitOverride();
   client(node.command("ls").description("list nodes"), async (session) =>
     (await load.see()).listNodes(session),
   );

@@ -10,7 +10,10 @@ const load = {
 };
 
 export function addRollouts(program: Command): void {
-  const rollout = program.command("rollout").description("follow, pause or resume rollouts").exitOverride();
+  const rollout = program
+    .command("rollout")
+    .description("follow, pause or resume rollouts")
+    .exitOverride();
   client(
     rollout
       .command("status")

@@ -50,11 +50,7 @@ export function addRunning(program: Command): void {
       .option("--env-file <FILE>", "variables from a file", collect)
       .option("-v, --volume <VOLUME:PATH>", "mount a volume or a host folder", collect)
       .option("-p, --publish <PORT:PORT>", "publish a port on every node", collect)
-      .option(
-        "--network <NAME>",
-        "a network to join, such as shop_back; or host, or none",
-        collect,
-      )
+      .option("--network <NAME>", "a network to join, such as shop_back; or host, or none", collect)
       .option("-w, --workdir <DIR>", "the working directory")
       .option("-u, --user <USER[:GROUP]>", "the user to run it as")
       .option("--entrypoint <PROGRAM>", "override the image's entrypoint")

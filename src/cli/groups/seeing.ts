@@ -16,8 +16,9 @@ const quiet = ["-q, --quiet", "print only names, for use in other commands"] as 
 
 /** Declares `skein status`, `doctor`, `ls`, `ps`, `inspect`, `logs` and `events`. */
 export function addSeeing(program: Command): void {
-  client(program.command("status").description("show the cluster's health and alerts"), async (session) =>
-    (await load.status()).status(session),
+  client(
+    program.command("status").description("show the cluster's health and alerts"),
+    async (session) => (await load.status()).status(session),
   );
   client(
     program.command("doctor").description("check the nodes and the links between them"),
@@ -83,9 +84,7 @@ function addLogs(program: Command): void {
       .option("--grep <TEXT>", "only lines that contain this text, ignoring case; not a pattern")
       .option("--tail <N>", "only the last N matching lines of each task")
       .option("-c, --container <NAME>", "in a pod, this container instead of the main one")
-      .addOption(
-        new Option("--all-containers", "in a pod, all containers").conflicts("container"),
-      ),
+      .addOption(new Option("--all-containers", "in a pod, all containers").conflicts("container")),
     async (session, [names], options) => (await load.logs()).logs(session, texts(names), options),
   );
 }

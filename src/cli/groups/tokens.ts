@@ -9,7 +9,10 @@ const load = {
 
 /** Declares `skein token`, `whoami` and `audit`. */
 export function addTokens(program: Command): void {
-  const token = program.command("token").description("manage join tokens and API tokens").exitOverride();
+  const token = program
+    .command("token")
+    .description("manage join tokens and API tokens")
+    .exitOverride();
   // Collect every -n. Other commands use only the last one.
   const namespaces: string[] = [];
   const create = token.command("create");
@@ -23,7 +26,11 @@ export function addTokens(program: Command): void {
         "\nEach -n adds a namespace to the scope of a viewer or deploy token.\nWithout -n, the scope is the namespace of SKEIN_NAMESPACE or the context, else all.",
       )
       .description("create a join token or an API token")
-      .option("--role <ROLE>", "node joins the cluster; viewer, deploy and admin use the API", "node")
+      .option(
+        "--role <ROLE>",
+        "node joins the cluster; viewer, deploy and admin use the API",
+        "node",
+      )
       .option("--name <NAME>", "the holder, shown in the token list and the audit log")
       .option("-A, --all-namespaces", "for all namespaces, ignoring SKEIN_NAMESPACE")
       .option("--ttl <DURATION>", "how long it is valid", "24h")
@@ -41,8 +48,9 @@ export function addTokens(program: Command): void {
       .argument("<ID...>"),
     async (session, [ids]) => (await load.token()).revokeTokens(session, texts(ids)),
   );
-  client(program.command("whoami").description("show your token's role and namespaces"), async (session) =>
-    (await load.token()).whoami(session),
+  client(
+    program.command("whoami").description("show your token's role and namespaces"),
+    async (session) => (await load.token()).whoami(session),
   );
   client(
     program

@@ -8,14 +8,22 @@ const load = () => import("../commands/storage/values.ts");
  * Declares `skein secret` and `skein config-file`. The name `config` is taken by Compose's command.
  */
 export function addValues(program: Command): void {
-  addKind(program.command("secret").description("manage secrets: passwords and keys for containers"), "secret");
-  addKind(program.command("config-file").description("manage configs: files for containers"), "config");
+  addKind(
+    program.command("secret").description("manage secrets: passwords and keys for containers"),
+    "secret",
+  );
+  addKind(
+    program.command("config-file").description("manage configs: files for containers"),
+    "config",
+  );
 }
 
 function addKind(group: Command, kind: "config" | "secret"): void {
   group.exitOverride();
   addWriting(
-    group.command("set").description(`create or update a ${kind}, and roll the services that use it`),
+    group
+      .command("set")
+      .description(`create or update a ${kind}, and roll the services that use it`),
     kind,
   );
   addWriting(group.command("create").description(`create a ${kind}, unless it exists`), kind);
@@ -47,11 +55,7 @@ function addWriting(command: Command, kind: "config" | "secret"): void {
     command
       .argument("<NAME>")
       .argument("[FILE]", "a file with the exact content (default: standard input)")
-      .option(
-        "-l, --label <KEY=VALUE>",
-        "replace its labels; repeatable",
-        collect,
-      )
+      .option("-l, --label <KEY=VALUE>", "replace its labels; repeatable", collect)
       .option("--template-driver <NAME>", "golang or none (default: unchanged)")
       .option("--dry-run", "show what would change")
       .option("-d, --detach", "return when it is accepted"),

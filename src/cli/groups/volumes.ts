@@ -46,9 +46,7 @@ export function addVolumes(program: Command): void {
   client(
     volume
       .command("prune")
-      .description(
-        "delete the cluster's unused volumes; without a terminal or -y, only list them",
-      )
+      .description("delete the cluster's unused volumes; without a terminal or -y, only list them")
       .option("-y, --yes", "do not ask for confirmation")
       .option(...onNode),
     async (session, _, options) => (await load.volume()).pruneVolumes(session, options),
@@ -56,7 +54,9 @@ export function addVolumes(program: Command): void {
   client(
     volume
       .command("copy")
-      .description("stop a volume's tasks, copy it to another node, verify it, and start them there")
+      .description(
+        "stop a volume's tasks, copy it to another node, verify it, and start them there",
+      )
       .argument("<VOLUME>")
       .requiredOption("--to <NODE>", "the target node")
       .option("--from <NODE>", "the source node, if several have a volume of this name")

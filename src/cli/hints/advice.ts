@@ -60,7 +60,10 @@ const stop: Adviser = ({ service, task, companion, key }) => {
 const start: Adviser = (subject, session) => {
   const { service, task, key } = subject;
   if (service.job?.schedule?.isSuspended) {
-    return { why: `${key} is a job whose schedule is suspended.`, offer: `skein cron resume ${key}` };
+    return {
+      why: `${key} is a job whose schedule is suspended.`,
+      offer: `skein cron resume ${key}`,
+    };
   }
   if (service.job !== null) return runAgain(subject, session);
   return task && { why: wholeService, offer: `skein start ${key}` };

@@ -8,7 +8,8 @@ export const byFile =
   "A service is defined by its Compose file: edit it and deploy from its folder. For one created by `run`, remove it and run it again.";
 export const byHost =
   "Select another cluster with --context, or with --host or SKEIN_HOST and its token in SKEIN_TOKEN.";
-export const byContext = "A context is created in one step, from hosts, a token and an optional namespace.";
+export const byContext =
+  "A context is created in one step, from hosts, a token and an optional namespace.";
 export const byToken = "A node joins with a token, which is printed with the command to run there.";
 export const noCordon = "A node that accepts no new tasks also moves its current ones away.";
 export const wholeService = "Tasks are not controlled individually, only as a whole service.";

@@ -167,9 +167,7 @@ function handingToken(settings: Settings, isJoinKept: boolean): readonly Step[] 
 async function enabling(): Promise<readonly Step[]> {
   if (await succeeds("systemctl", "is-enabled", "skein")) return [];
   const take = () => run("systemctl", "enable", "skein");
-  return [
-    { says: "enable it at boot", take, undo: () => run("systemctl", "disable", "skein") },
-  ];
+  return [{ says: "enable it at boot", take, undo: () => run("systemctl", "disable", "skein") }];
 }
 
 function starting(paths: Paths, signal: AbortSignal): Step {

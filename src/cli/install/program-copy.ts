@@ -95,7 +95,10 @@ function refuseUnbuilt(root: string): void {
 async function linking(link: string, target: string): Promise<readonly Step[]> {
   const before = await readlink(link).catch((error: unknown) => {
     if (codeOf(error) === "ENOENT") return undefined;
-    throw new CliError("conflict", `${link} is not a link, and would be overwritten. Move it away first.`);
+    throw new CliError(
+      "conflict",
+      `${link} is not a link, and would be overwritten. Move it away first.`,
+    );
   });
   if (before === target) return [];
   const point = async (to: string) => {

@@ -73,7 +73,9 @@ export async function uninstall(
     });
   } else if (member && !isRemoved(paths.data)) {
     // Use the id: the name was a flag of the removed daemon.
-    session.note(`No daemon is running, so the cluster cannot be notified.\n${stillListed(member.nodeId)}`);
+    session.note(
+      `No daemon is running, so the cluster cannot be notified.\n${stillListed(member.nodeId)}`,
+    );
   }
   if (member) steps.push(...clearing(settings, member, holdings));
   if (flags.purge) steps.push(...purging(paths.data, holdings, volumes));

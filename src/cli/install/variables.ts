@@ -18,7 +18,10 @@ export function variablesOf(
 ): Variables {
   const divided = flags.label?.find((label) => label.includes(","));
   if (divided !== undefined) {
-    throw new SettingsError("usage", `--label: "${divided}" contains a comma. Use one --label for each`);
+    throw new SettingsError(
+      "usage",
+      `--label: "${divided}" contains a comma. Use one --label for each`,
+    );
   }
   const given = new Map(Object.entries(flags));
   const pairs = options.flatMap((option) => {

@@ -37,9 +37,7 @@ export function portWarnings(services: readonly Served[], machines: Machines): r
     .map(({ node, message }) => `${node}: ${message}`);
   const absent = runs
     .filter(({ address = "" }) => machines.portAddresses?.[address]?.length === 0)
-    .map(
-      ({ address }) => `no node has the address ${address}; its ports open once a node has it.`,
-    );
+    .map(({ address }) => `no node has the address ${address}; its ports open once a node has it.`);
   return [...closed, ...new Set(absent)];
 }
 

@@ -32,7 +32,8 @@ export async function withAwaitedUrls(
   }
   const warnings = [...new Set(routes.flatMap(warningsOf))];
   const more = warnings.splice(maxWarnings).length;
-  if (more > 0) warnings.push(`similar problems for ${counted(more, "more name")}. See: skein route ls`);
+  if (more > 0)
+    warnings.push(`similar problems for ${counted(more, "more name")}. See: skein route ls`);
   if (routes.some(({ urls }) => urls.some((url) => url.startsWith("https:"))))
     warnings.push(...(await oldProxies(session)));
   for (const warning of warnings) session.note(`warning: ${warning}\n`);
@@ -51,7 +52,8 @@ async function oldProxies({ client, signal }: Session): Promise<readonly string[
   const { attention = [] } = (await client.call("status", { signal }).catch(() => undefined)) ?? {};
   const [first, ...others] = attention.filter(({ reason }) => reason === "proxy_old");
   if (first === undefined) return [];
-  const more = others.length === 0 ? "" : ` This also affects ${counted(others.length, "more node")}.`;
+  const more =
+    others.length === 0 ? "" : ` This also affects ${counted(others.length, "more node")}.`;
   return [`${first.cause}${more} See: skein status`];
 }
 

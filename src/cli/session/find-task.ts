@@ -77,7 +77,9 @@ async function firstInReach(
   );
   const task = running.find(({ nodeId }) => inReach.some(({ id }) => id === nodeId)) ?? first;
   if (task !== first)
-    note(`notice: ${first.node} may be unreachable, so using ${task.name} instead of ${first.name}\n`);
+    note(
+      `notice: ${first.node} may be unreachable, so using ${task.name} instead of ${first.name}\n`,
+    );
   return task;
 }
 
@@ -101,7 +103,10 @@ export async function splitTaskName(
 ): Promise<{ readonly service: string; readonly task: string | undefined }> {
   const parts = text.split("/");
   if (parts.length > 3 || parts.includes("")) {
-    throw new CliError("usage", `Invalid task name "${text}". Write SERVICE, SERVICE/TASK or web.3`);
+    throw new CliError(
+      "usage",
+      `Invalid task name "${text}". Write SERVICE, SERVICE/TASK or web.3`,
+    );
   }
   const [first = "", second, third] = parts;
   if (third !== undefined) return { service: `${first}/${second}`, task: third };

@@ -234,8 +234,7 @@ function compileImage(
   if (!isPath && !isImageName(image)) {
     const better = lowerCaseImageName(image);
     const hint =
-      better &&
-      `write \`${better}\`: image names must be lower case, except for the tag`;
+      better && `write \`${better}\`: image names must be lower case, except for the tag`;
     section.reject("image", "the name of an image such as `example/web:1.2`", hint);
   }
   return image;

@@ -38,7 +38,11 @@ export const buildKeys: SectionRules = {
     "./web",
     "A directory, or the URL of a Git repository. Default: `.`.",
   ),
-  dockerfile: supported(optionalText, "web.Dockerfile", "The path of the Dockerfile, relative to the context."),
+  dockerfile: supported(
+    optionalText,
+    "web.Dockerfile",
+    "The path of the Dockerfile, relative to the context.",
+  ),
   dockerfile_inline: supported(text, "FROM scratch", "The content of the Dockerfile."),
   args: supported(
     pairs,
@@ -57,7 +61,11 @@ export const buildKeys: SectionRules = {
   no_cache: supported(boolean, "true", "Disables the build cache."),
   no_cache_filter: supported(texts, "[assets]", "Stages to build without the cache. Needs buildx."),
   cache_from: supported(texts, "[example/web:cache]", "Sources of the build cache."),
-  cache_to: supported(texts, "[type=inline]", "Destinations of the build cache. Ignored without buildx."),
+  cache_to: supported(
+    texts,
+    "[type=inline]",
+    "Destinations of the build cache. Ignored without buildx.",
+  ),
   additional_contexts: supported(
     pairs,
     "{assets: ../assets}",
@@ -83,7 +91,11 @@ export const buildKeys: SectionRules = {
   ),
   isolation: supported(optionalText, "default", "The isolation technology of `RUN` steps."),
   privileged: supported(boolean, "true", "The same as the entitlement `security.insecure`."),
-  entitlements: supported(texts, "[network.host]", "Extra privileges that steps may request. Needs buildx."),
+  entitlements: supported(
+    texts,
+    "[network.host]",
+    "Extra privileges that steps may request. Needs buildx.",
+  ),
   provenance: supported(
     texts,
     "mode=max",
@@ -92,7 +104,9 @@ export const buildKeys: SectionRules = {
   sbom: supported(texts, "true", "Adds an SBOM attestation, with the same limits as `provenance`."),
 };
 
-const saidByDockerfile = noEffect("An attribute of the secret's file in a build. Set it in `RUN --mount`.");
+const saidByDockerfile = noEffect(
+  "An attribute of the secret's file in a build. Set it in `RUN --mount`.",
+);
 
 export const buildSecretKeys: SectionRules = {
   source: supported(text, "other", "One of the top-level `secrets`. Required."),

@@ -57,7 +57,11 @@ export const containerKeys: SectionRules = {
     "95000",
     "Real-time CPU time in each period, in microseconds.",
   ),
-  cpu_shares: supported(integer(2, 262_144), "512", "The CPU weight relative to other containers. Default 1024."),
+  cpu_shares: supported(
+    integer(2, 262_144),
+    "512",
+    "The CPU weight relative to other containers. Default 1024.",
+  ),
   cpuset: supported(text, '"0-1"', "The CPUs that may be used, such as `0-3` or `0,1`."),
   device_cgroup_rules: supported(texts, '["c 1:3 mr"]', "Device cgroup rules."),
   devices: supported(
@@ -121,7 +125,11 @@ export const containerKeys: SectionRules = {
     "The same as `deploy.resources.limits.pids`; -1 means no limit.",
   ),
   privileged: supported(boolean, "true", "Runs the container in privileged mode. Default false."),
-  runtime: supported(text, "runc", "An alternative OCI runtime that is configured in the nodes' engines."),
+  runtime: supported(
+    text,
+    "runc",
+    "An alternative OCI runtime that is configured in the nodes' engines.",
+  ),
   security_opt: supported(
     texts,
     '["no-new-privileges:true"]',
@@ -162,8 +170,16 @@ export const loggingKeys: SectionRules = {
 export const blkioKeys: SectionRules = {
   weight: supported(weight, "300", "The relative block I/O weight, 10 to 1000."),
   weight_device: supported(weights, "[{path: /dev/sda, weight: 400}]", "Weights per device."),
-  device_read_bps: supported(rates, '[{path: /dev/sda, rate: "12mb"}]', "Limits bytes read per second."),
-  device_write_bps: supported(rates, '[{path: /dev/sda, rate: "1mb"}]', "Limits bytes written per second."),
+  device_read_bps: supported(
+    rates,
+    '[{path: /dev/sda, rate: "12mb"}]',
+    "Limits bytes read per second.",
+  ),
+  device_write_bps: supported(
+    rates,
+    '[{path: /dev/sda, rate: "1mb"}]',
+    "Limits bytes written per second.",
+  ),
   device_read_iops: supported(rates, "[{path: /dev/sda, rate: 120}]", "Limits reads per second."),
   device_write_iops: supported(rates, "[{path: /dev/sda, rate: 30}]", "Limits writes per second."),
 };

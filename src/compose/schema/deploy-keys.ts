@@ -128,7 +128,11 @@ export const restartPolicyKeys: SectionRules = {
 };
 
 export const resourcesKeys: SectionRules = {
-  limits: supported(section("limits"), "{memory: 256M}", "The maximum resources that a task may use."),
+  limits: supported(
+    section("limits"),
+    "{memory: 256M}",
+    "The maximum resources that a task may use.",
+  ),
   reservations: supported(
     section("reservations"),
     "{memory: 128M}",

@@ -30,5 +30,9 @@ export const hookKeys: SectionRules = {
   user: supported(text, "root", "The user to run it as. Default: the container's user."),
   privileged: supported(boolean, "true", "Runs it with all capabilities. Default false."),
   working_dir: supported(text, "/srv", "The working directory. Default: the container's."),
-  environment: supported(pairs, "{MODE: quick}", "Environment variables in addition to the container's."),
+  environment: supported(
+    pairs,
+    "{MODE: quick}",
+    "Environment variables in addition to the container's.",
+  ),
 };

@@ -78,7 +78,11 @@ export const ingressKeys: SectionRules = {
     "{X-Tenant: shop}",
     "Headers to set on requests, replacing the client's. An empty value removes a header.",
   ),
-  response_headers: supported(pairs, "{X-Frame-Options: DENY}", "Headers to set or remove on responses."),
+  response_headers: supported(
+    pairs,
+    "{X-Frame-Options: DENY}",
+    "Headers to set or remove on responses.",
+  ),
   max_body: supported(bytes(), "10M", "A larger request gets 413. Default: no limit."),
   timeout: supported(
     duration(1),
@@ -100,7 +104,11 @@ export const ingressKeys: SectionRules = {
     '["ann:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ="]',
     "Users for HTTP basic authentication: `NAME:HASH` as `htpasswd -nB NAME` prints it, with each `$` written `$$`. bcrypt up to cost 17, Argon2id, MD5 or SHA-1.",
   ),
-  compress: supported(boolean, "true", "Compresses text responses of 1 KiB or more with Brotli or gzip."),
+  compress: supported(
+    boolean,
+    "true",
+    "Compresses text responses of 1 KiB or more with Brotli or gzip.",
+  ),
   maintenance: supported(boolean, "true", "Every request gets 503; the replicas keep running."),
   maintenance_page: supported(
     text,
@@ -134,7 +142,11 @@ export const redirectKeys: SectionRules = {
 };
 
 export const rateLimitKeys: SectionRules = {
-  requests: supported(integer(1, 1_000_000_000), "20", "The sustained number of requests per period. Required."),
+  requests: supported(
+    integer(1, 1_000_000_000),
+    "20",
+    "The sustained number of requests per period. Required.",
+  ),
   per: supported(duration(1), "1m", "The period. Default 1s."),
   burst: supported(integer(1, 1_000_000_000), "50", "The maximum burst. Default: `requests`."),
 };

@@ -50,9 +50,17 @@ export const xUpdateKeys: SectionRules = {
 
 /** Omitted keys default to those of `update_config`. */
 export const rollbackKeys: SectionRules = {
-  parallelism: supported(integer(0, 10_000), "2", "How many tasks are rolled back at a time; 0 means all at once."),
+  parallelism: supported(
+    integer(0, 10_000),
+    "2",
+    "How many tasks are rolled back at a time; 0 means all at once.",
+  ),
   delay: supported(duration(), "10s", "The pause between two batches."),
-  order: supported(choice(["start-first", "stop-first"]), "stop-first", "Whether a replacement starts before or after the old task stops."),
+  order: supported(
+    choice(["start-first", "stop-first"]),
+    "stop-first",
+    "Whether a replacement starts before or after the old task stops.",
+  ),
   monitor: supported(
     duration(),
     "20s",

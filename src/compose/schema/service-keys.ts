@@ -47,7 +47,11 @@ const supportedServiceKeys: SectionRules = {
     '["serve", "--verbose"]',
     "Replaces the image's command. A string is split into words as a shell would, but no shell runs it.",
   ),
-  entrypoint: supported(command, "/bin/tini --", "Replaces the image's entrypoint. Same syntax as `command`."),
+  entrypoint: supported(
+    command,
+    "/bin/tini --",
+    "Replaces the image's entrypoint. Same syntax as `command`.",
+  ),
   environment: supported(
     pairs,
     "{MESSAGE: hello}",

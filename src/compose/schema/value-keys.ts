@@ -16,11 +16,7 @@ const uses = { kind: "items", section: "value_use", shape: "KEY", identity: "fil
 
 export const serviceValueKeys: SectionRules = {
   configs: supported(uses, "[motd]", "The top-level `configs` to mount, at `/KEY`."),
-  secrets: supported(
-    uses,
-    "[motd]",
-    "The top-level `secrets` to mount, at `/run/secrets/KEY`.",
-  ),
+  secrets: supported(uses, "[motd]", "The top-level `secrets` to mount, at `/run/secrets/KEY`."),
 };
 
 const ownerId = integer(0, maxOwnerId);

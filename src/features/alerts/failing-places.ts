@@ -56,7 +56,8 @@ function failedForGood(reported: TaskFailure, context: TaskContext): Failure {
   return {
     reason: "task_failed",
     predicate: what,
-    remedy: "Its restart policy does not restart it: fix the cause, then restart or redeploy the service.",
+    remedy:
+      "Its restart policy does not restart it: fix the cause, then restart or redeploy the service.",
   };
 }
 

@@ -184,7 +184,10 @@ function hindranceOf(
     return { cause: "that service is stopped", remedy: `start ${key}`, actions: [start(key)] };
   }
   if (!broken.has(`service/${key}`)) return undefined;
-  return { cause: "that service is broken", remedy: `fix ${key}; this service then starts automatically` };
+  return {
+    cause: "that service is broken",
+    remedy: `fix ${key}; this service then starts automatically`,
+  };
 }
 
 /** Returns the start time that the leader recorded. */

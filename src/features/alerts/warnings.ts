@@ -25,7 +25,11 @@ export function warningFinding(
   reported: NodeWarning,
 ): Finding {
   const warning = scene.audience ? redactWarning(reported) : reported;
-  const { summary = warning.message, remedy = `run diagnostics on ${name}`, command } = warning.details;
+  const {
+    summary = warning.message,
+    remedy = `run diagnostics on ${name}`,
+    command,
+  } = warning.details;
   const reason = alertReasons.find((each) => each === warning.reason) ?? "node_warning";
   return {
     // The key derives from the message, so the id must use the redacted warning.

@@ -58,7 +58,9 @@ export function readingOf(
     isUsed: serving.length === 0 || parts.some(({ isUsed }) => isUsed),
     missing: whatIsMissing(round, key),
     whyNotFewer:
-      serving.length === 0 ? "No replica was serving at the last poll." : updateUnderWay(service, tasks),
+      serving.length === 0
+        ? "No replica was serving at the last poll."
+        : updateUnderWay(service, tasks),
     whyAwake: whyAwake(round, service, serving),
     ports: { tcp: portsOf("tcp"), udp: portsOf("udp") },
   };

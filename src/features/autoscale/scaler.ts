@@ -96,11 +96,10 @@ export class Scaler {
     if (enough < replicas && atMs >= this.#shrinksFromMs) {
       return { replicas: enough, reason: `For ${cooldown}: at most ${loadText(policy, peak)}.` };
     }
-    if (wanted < replicas) return stay(`Scales down once the load has stayed this low for ${cooldown}.`);
+    if (wanted < replicas)
+      return stay(`Scales down once the load has stayed this low for ${cooldown}.`);
     if (!isIdle) return stay();
-    return stay(
-      reading.whyAwake ?? `Scales to zero in ${secondsText(this.#sleepsFromMs - atMs)}.`,
-    );
+    return stay(reading.whyAwake ?? `Scales to zero in ${secondsText(this.#sleepsFromMs - atMs)}.`);
   }
 
   /** Returns the average load of the last window, and of the busiest window within the cooldown. */

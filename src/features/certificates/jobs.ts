@@ -78,7 +78,8 @@ export class Jobs {
     const needsPause = await obtain({ ...this.#parts, ...wish, file, signal }).then(
       () => file.record.problem?.kind === "setup",
       (error: unknown) => {
-        if (!signal.aborted) logger.warn({ host, error: messageOf(error) }, "failed to obtain certificate");
+        if (!signal.aborted)
+          logger.warn({ host, error: messageOf(error) }, "failed to obtain certificate");
         return !signal.aborted;
       },
     );

@@ -76,7 +76,8 @@ async function placeOrder(job: Job, issuer: Issuer, order: HostRecord["order"]) 
   const askedAtMs = clock.monotonic();
   await file.write({ ...before, order, orderedAtMs }, job);
   // By now another leader may have searched for this order and concluded that it does not exist.
-  if (clock.monotonic() - askedAtMs >= issuerCallMs) throw new Error("Committing the order took too long.");
+  if (clock.monotonic() - askedAtMs >= issuerCallMs)
+    throw new Error("Committing the order took too long.");
   return await issuer.order().catch(async (error: unknown) => {
     // The issuer rejected the order, so there is no lost order to search for later.
     if (codeOf(error) === "limit") await file.write({ ...before, orderedAtMs }, job);

@@ -19,10 +19,16 @@ export function certificateEvents({ before, after }: AgreedStep): readonly Event
     }
     if (certificate !== undefined && certificate.chainPem !== was.certificate?.chainPem) {
       const days = Math.round((certificate.untilMs - certificate.sinceMs) / dayMs);
-      tell("CertificateIssued", `${host} has a new certificate, valid for ${counted(days, "day")}.`);
+      tell(
+        "CertificateIssued",
+        `${host} has a new certificate, valid for ${counted(days, "day")}.`,
+      );
     }
     if (problem !== undefined && problem.cause !== was.problem?.cause) {
-      tell("CertificateFailed", `Cannot obtain a certificate for ${host}. ${problem.cause} ${problem.remedy}`);
+      tell(
+        "CertificateFailed",
+        `Cannot obtain a certificate for ${host}. ${problem.cause} ${problem.remedy}`,
+      );
     }
   }
   return drafts;

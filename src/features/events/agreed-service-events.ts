@@ -70,7 +70,11 @@ function changed(state: ClusterState, key: ServiceKey, change: Change): EventDra
     drafts.push(
       isSuspended
         ? { reason: "ScheduleSuspended", object, message: "No runs start until it is resumed." }
-        : { reason: "ScheduleResumed", object, message: "Runs that were due while it was suspended are skipped." },
+        : {
+            reason: "ScheduleResumed",
+            object,
+            message: "Runs that were due while it was suspended are skipped.",
+          },
     );
   }
   // Spec changes that no other event covers.
@@ -111,7 +115,11 @@ function rolloutEvents(
   }
   if (rollout === known.rollout && pauseCause === known.pauseCause) return drafts;
   if (rollout === "normal" && known.rollout === "paused" && revision === known.revision) {
-    drafts.push({ reason: "RolloutResumed", ...about, message: `The rollout of revision ${revision} was resumed.` });
+    drafts.push({
+      reason: "RolloutResumed",
+      ...about,
+      message: `The rollout of revision ${revision} was resumed.`,
+    });
   }
   if (rollout === "paused") drafts.push({ ...about, ...pauseOf(state, key, service) });
   return drafts;
@@ -125,9 +133,15 @@ function pauseOf(
   const goOn = `Resume it with: skein rollout resume ${key}`;
   switch (pauseCause) {
     case "canary":
-      return { reason: "CanaryWaits", message: `Revision ${revision} is waiting after its canary. ${goOn}` };
+      return {
+        reason: "CanaryWaits",
+        message: `Revision ${revision} is waiting after its canary. ${goOn}`,
+      };
     case "asked":
-      return { reason: "RolloutHalted", message: `The rollout of revision ${revision} was paused. ${goOn}` };
+      return {
+        reason: "RolloutHalted",
+        message: `The rollout of revision ${revision} was paused. ${goOn}`,
+      };
     default: {
       const { why, ...cause } = failuresOf(state, key, revision);
       return {

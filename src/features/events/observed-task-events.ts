@@ -71,7 +71,11 @@ function changesOf(
     if (now.health === "unhealthy") told.push(["Unhealthy", now.message, reportedFailure(now)]);
   }
   if (now.phase === "failed" && was?.phase !== "failed" && now.sinceMs >= startedAtMs) {
-    told.push(["Failed", `${now.message || "The task failed."}${codeText(now)}`, reportedFailure(now)]);
+    told.push([
+      "Failed",
+      `${now.message || "The task failed."}${codeText(now)}`,
+      reportedFailure(now),
+    ]);
   }
   if (now.phase === "completed" && was?.phase !== "completed" && now.sinceMs >= startedAtMs) {
     told.push(["Completed", `The task completed${codeText(now)}.`]);

@@ -16,9 +16,7 @@ export const eventReasons = {
     "A service was unused for its `idle` time, and is scaled to zero until the next request.",
   ),
   ServiceWoken: normal("A service was scaled up from zero."),
-  LoadUnknown: warning(
-    "Metrics of an autoscaled service are missing, so it is not scaled down.",
-  ),
+  LoadUnknown: warning("Metrics of an autoscaled service are missing, so it is not scaled down."),
   ServiceRestarted: normal("A user restarted a service."),
   ServiceStopped: normal("A user stopped a service."),
   ServiceStarted: normal("A stopped service was started."),
@@ -49,7 +47,9 @@ export const eventReasons = {
   StartFailed: warning("A container failed to start, and is retried."),
   Healthy: normal("A task passed its health check."),
   Unhealthy: warning("A task failed its health check."),
-  OOMKilled: warning("A process of a task was killed for lack of memory. The message gives the limit."),
+  OOMKilled: warning(
+    "A process of a task was killed for lack of memory. The message gives the limit.",
+  ),
   HookFailed: warning("A `pre_stop` hook failed or timed out. The task is stopped anyway."),
   Restarted: warning("A container exited or was unhealthy, and is restarted on its node."),
   Completed: normal("A task ran to completion."),
@@ -100,7 +100,9 @@ export const eventReasons = {
   NodeIsolated: warning("A node cannot reach any other node."),
   NodeConnected: normal("An isolated node can reach other nodes again."),
   DaemonStarted: normal("A node's daemon started."),
-  UpgradeFailed: warning("A new version failed verification on a node, which runs the previous one again."),
+  UpgradeFailed: warning(
+    "A new version failed verification on a node, which runs the previous one again.",
+  ),
 
   LeaderChanged: normal("A new leader was elected."),
   VotersChanged: normal("The set of voters changed."),
@@ -113,7 +115,9 @@ export const eventReasons = {
   ValueRemoved: normal("A secret, config or registry credential was removed."),
   CertificateOrdered: normal("The issuer accepted a certificate order for a host name."),
   CertificateIssued: normal("A certificate was issued for a host name."),
-  CertificateFailed: warning("A certificate could not be obtained. The message gives the cause and remedy."),
+  CertificateFailed: warning(
+    "A certificate could not be obtained. The message gives the cause and remedy.",
+  ),
   IntentQueued: warning("A change was submitted without a quorum, and is queued on one node."),
   IntentAgreed: normal("A queued change was committed."),
   IntentRefused: warning("A queued change was rejected because it no longer applied."),

@@ -58,7 +58,10 @@ export const tokenHandlers: Handlers<"tokens", Deps> = {
 function wantedToken(body: RouteRequest<"createToken">["body"]): WantedToken {
   const { role, ttlMs, uses, name, namespaces } = body;
   if (role !== "node" && uses !== undefined) {
-    throw new ApiError("invalid", "uses: only join tokens have a use limit. Omit it for this role.");
+    throw new ApiError(
+      "invalid",
+      "uses: only join tokens have a use limit. Omit it for this role.",
+    );
   }
   if (namespaces !== undefined && (role === "node" || role === "admin")) {
     throw new ApiError(

@@ -58,7 +58,9 @@ function checkOwnIntent(
 ) {
   const intent = queue.views().find(({ number }) => number === params.number);
   if (intent === undefined || intent.author === author) return;
-  throw new Refusal(`Only an admin can apply or cancel change ${params.number}, because another user submitted it.`);
+  throw new Refusal(
+    `Only an admin can apply or cancel change ${params.number}, because another user submitted it.`,
+  );
 }
 
 function filterIntents(

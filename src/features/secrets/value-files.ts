@@ -72,7 +72,8 @@ function filled(
   } catch (error) {
     // Template errors quote unknown tokens, which would leak part of a secret.
     const isQuoting = use.kind === "secret" && codeOf(error) === "bad_template";
-    const line = error instanceof TemplateError && error.line ? `line ${error.line}` : "the template";
+    const line =
+      error instanceof TemplateError && error.line ? `line ${error.line}` : "the template";
     const why = isQuoting ? `syntax error in ${line}` : messageOf(error);
     throw new SecretsError("invalid", `Cannot render ${valueKey(use)}: ${why}.`);
   }

@@ -22,6 +22,7 @@ export function fittedToRules(
   const refusal = upgradeNeeded({ kind: "put_services", specs, nowMs: 0 }, facts);
   if (refusal !== undefined) throw new ApiError("conflict", refusal);
   if (!wanted.some(needsNames)) return { specs, notices: [] };
-  const what = "Networks and service discovery are ignored until you deploy again after the cluster upgrade.";
+  const what =
+    "Networks and service discovery are ignored until you deploy again after the cluster upgrade.";
   return { specs, notices: [`${what} ${upgradeRemedy(namesRules, facts)}`] };
 }

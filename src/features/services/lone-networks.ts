@@ -21,7 +21,9 @@ export function noticeLoneNetworks(specs: readonly ServiceSpec[], state: Cluster
   return [...new Set(external).difference(inUse)].map((name) => {
     const meant = nearest(name, inUse);
     const hint =
-      meant === undefined ? "Other services must use exactly this name to join it." : `Did you mean "${meant}"?`;
+      meant === undefined
+        ? "Other services must use exactly this name to join it."
+        : `Did you mean "${meant}"?`;
     return `no other service is on the external network "${name}" yet. ${hint}`;
   });
 }

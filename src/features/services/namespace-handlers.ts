@@ -65,7 +65,10 @@ export const namespaceHandlers: Handlers<"namespaces", Deps> = {
       const { state } = deps.facts();
       const keys = servicesIn(state, namespace);
       if (keys.length === 0 && !state.quotas.has(namespace)) {
-        throw new ApiError("not_found", `Namespace "${namespace}" has no services and no quota. See: skein ns ls`);
+        throw new ApiError(
+          "not_found",
+          `Namespace "${namespace}" has no services and no quota. See: skein ns ls`,
+        );
       }
       return await remove(deps, { kind: "remove_namespace", namespace }, keys, request);
     },

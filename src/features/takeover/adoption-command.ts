@@ -23,6 +23,7 @@ export function adoptionCommand(
 /** @throws ApiError `not_found` */
 export function nodeIdOf({ nodes }: ClusterState, name: string): NodeId {
   const node = nodes.values().find((each) => each.name === name);
-  if (node === undefined) throw new ApiError("not_found", `Node "${name}" not found. See: skein node ls`);
+  if (node === undefined)
+    throw new ApiError("not_found", `Node "${name}" not found. See: skein node ls`);
   return node.id;
 }

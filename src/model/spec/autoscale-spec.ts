@@ -31,6 +31,9 @@ export const autoscaleSpec = z
     holdMs: time.max(maxHoldMs),
   })
   .refine(({ min, max }) => min <= max, "`min` must not exceed `max`")
-  .refine(({ windowMs, cooldownMs }) => windowMs <= cooldownMs, "`windowMs` must not exceed `cooldownMs`");
+  .refine(
+    ({ windowMs, cooldownMs }) => windowMs <= cooldownMs,
+    "`windowMs` must not exceed `cooldownMs`",
+  );
 
 export type AutoscaleSpec = z.infer<typeof autoscaleSpec>;

@@ -254,7 +254,8 @@ function reachOfMount({ kind, source, target, readOnly, delivery, driver }: Moun
   if (driver !== undefined && !isConfinedDriver(driver))
     return [`the \`driver\` or \`driver_opts\` of the volume at ${target}`];
   if (kind === "volume") return [];
-  if (delivery !== undefined) return readOnly ? [] : [`write access to the shared copy at ${target}`];
+  if (delivery !== undefined)
+    return readOnly ? [] : [`write access to the shared copy at ${target}`];
   if (kind !== "bind" || (readOnly && publicPaths.has(source ?? ""))) return [];
   return [`the host path ${source}`];
 }

@@ -58,7 +58,10 @@ const maxTextLength = 200;
  */
 export function parseCron(text: string): ParsedCron {
   if (text.length > maxTextLength)
-    return { kind: "invalid", message: `a schedule must be at most ${maxTextLength} characters long` };
+    return {
+      kind: "invalid",
+      message: `a schedule must be at most ${maxTextLength} characters long`,
+    };
   const parts = (nicknames[text.trim().toLowerCase()] ?? text).trim().split(/\s+/);
   if (parts.length !== fields.length) {
     const message = `a schedule needs five fields (minute, hour, day of the month, month, day of the week), not ${parts.length}`;

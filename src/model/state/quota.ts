@@ -25,7 +25,11 @@ export function setQuota(
   quotas.delete(namespace);
   if (Object.keys(quota).length > 0) quotas.set(namespace, quota);
   if (quotas.size > maxQuotas) {
-    return rejected(state, "invalid", `Cannot set the quota: at most ${maxQuotas} namespaces can have one. Remove another quota first.`);
+    return rejected(
+      state,
+      "invalid",
+      `Cannot set the quota: at most ${maxQuotas} namespaces can have one. Remove another quota first.`,
+    );
   }
   return accepted({ ...state, quotas });
 }

@@ -69,7 +69,8 @@ export class Recovery {
     if (refusal !== null) throw new CodedError("conflict", refusal);
     const gone = nodes.filter(({ position }) => position === null).map(({ id }) => id as NodeId);
     if (new Set(lost).symmetricDifference(new Set(gone)).size > 0) {
-      const text = "The set of responding nodes has changed since you confirmed. Run it again: skein recover";
+      const text =
+        "The set of responding nodes has changed since you confirmed. Run it again: skein recover";
       throw new CodedError("conflict", text);
     }
     const learners = nodes

@@ -27,7 +27,8 @@ export function ownDirectory(directory: string): string | undefined {
   if (planted !== undefined) {
     return problem(`${directory} contains ${planted}, which belongs to another user`, elsewhere);
   }
-  if (uid !== ownId()) return problem(`${directory} is writable by other users`, `chmod go-w ${directory}`);
+  if (uid !== ownId())
+    return problem(`${directory} is writable by other users`, `chmod go-w ${directory}`);
   chmodSync(directory, mode & 0o777 & ~writableByOthers);
   return undefined;
 }

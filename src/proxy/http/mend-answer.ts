@@ -79,7 +79,8 @@ function faultOfFields(fields: readonly Field[]): string | undefined {
   if (fields.length > responseFieldsMax) return `it has more than ${responseFieldsMax} headers`;
   for (const [place, { name, value }] of fields.entries()) {
     if (!token.test(name)) return `header ${place + 1} has an invalid name or no colon`;
-    if (!fieldText.test(value)) return `its ${name.slice(0, 64)} header contains a control character`;
+    if (!fieldText.test(value))
+      return `its ${name.slice(0, 64)} header contains a control character`;
   }
   return undefined;
 }

@@ -177,7 +177,8 @@ export class ProxyEngine implements AsyncDisposable {
     removedNodes: readonly NodeId[],
     tellers: readonly NodeId[],
   ): Promise<void> {
-    if (tellers.some((node) => this.#removedNodes.has(node))) throw new Error("The sender of the notice was removed from the cluster.");
+    if (tellers.some((node) => this.#removedNodes.has(node)))
+      throw new Error("The sender of the notice was removed from the cluster.");
     if (!this.#options.isDaemonAttached())
       await this.#goBy(withoutNodes(this.#table, removedNodes));
   }

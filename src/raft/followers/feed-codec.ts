@@ -109,7 +109,10 @@ export function decodeFeed(bytes: Uint8Array): FeedFrame {
   const frame = parse(frameSchema, bytes, maxFeedFrameBytes);
   if (frame.kind === "entries") checkEntries(frame);
   if (frame.kind === "snapshot" && frame.meta.term > frame.term) {
-    throw new RaftError("malformed_message", "A replication source offered a snapshot from a future term.");
+    throw new RaftError(
+      "malformed_message",
+      "A replication source offered a snapshot from a future term.",
+    );
   }
   return frame;
 }
@@ -124,7 +127,10 @@ function checkEntries({
   assertEntriesFollow(previous, entries, { maxTerm: term });
   const { index } = entries.at(-1) ?? previous;
   if (index > commitIndex) {
-    throw new RaftError("malformed_message", `A replication source sent uncommitted entry ${index}.`);
+    throw new RaftError(
+      "malformed_message",
+      `A replication source sent uncommitted entry ${index}.`,
+    );
   }
 }
 

@@ -130,7 +130,9 @@ export class FeedServer {
   /** Serves one stream until either side ends it. Rejects for a malformed subscription. */
   async serve(from: NodeId, stream: PeerStream): Promise<void> {
     if (this.#options.signal.aborted) throw stopped();
-    this.#children.get(from)?.end(new RaftError("stopped", `Node ${from} opened a new subscription.`));
+    this.#children
+      .get(from)
+      ?.end(new RaftError("stopped", `Node ${from} opened a new subscription.`));
     const child = new Child(from, stream, this.#tick);
     this.#children.set(from, child);
     const frames = stream.frames()[Symbol.asyncIterator]();
@@ -157,7 +159,10 @@ export class FeedServer {
     const refusal = this.#refusal(child, subscribedAt);
     if (refusal === undefined) {
       child.isFed = true;
-      logger.debug({ node: child.node, index: subscribedAt.index }, "replicating to a log follower");
+      logger.debug(
+        { node: child.node, index: subscribedAt.index },
+        "replicating to a log follower",
+      );
     }
     let position = subscribedAt;
     while (!child.isEnded) {

@@ -286,7 +286,8 @@ export class FollowLoop {
         },
       }),
     );
-    if (result === "gap") throw new RaftError("malformed_message", `Node ${feeder} skipped entries.`);
+    if (result === "gap")
+      throw new RaftError("malformed_message", `Node ${feeder} skipped entries.`);
     attempt.feederCommitIndex = frame.commitIndex;
     const allowedTicks = Math.ceil((missedHeartbeats * frame.heartbeatMs) / timing.tickMs);
     // Ticks may be delivered up to one heartbeat interval late.
@@ -294,7 +295,10 @@ export class FollowLoop {
     if (attempt.isServed) return;
     attempt.isServed = true;
     this.#choice.worked(feeder);
-    this.#options.logger.info({ feeder, index: frame.previous.index }, "following replication source");
+    this.#options.logger.info(
+      { feeder, index: frame.previous.index },
+      "following replication source",
+    );
     onChange();
   }
 

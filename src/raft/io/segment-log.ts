@@ -82,7 +82,8 @@ export class SegmentLog {
       }
       // The first segment is dropped only when a later one holds a frame.
       const isCutOff = cursor.sequence === undefined && cursor.segment.number > 1;
-      if (isCutOff) throw corruptLog({ path: cursor.segment.path, offset: 0 }, "the segment is empty");
+      if (isCutOff)
+        throw corruptLog({ path: cursor.segment.path, offset: 0 }, "the segment is empty");
       files.prepare();
       const log = new SegmentLog(files, segments, { cursor, disk, head });
       if (cursor.offset === 0) log.#unmarked = segments.at(-2);
@@ -193,5 +194,8 @@ function assertFollows(previous: Segment | undefined, segment: Segment): void {
  */
 function assertWhole({ path, bytes }: Segment, segmentBytes: number): void {
   if (bytes >= segmentBytes) return;
-  throw corruptLog({ path, offset: bytes }, `the file is truncated here, expected ${segmentBytes} bytes`);
+  throw corruptLog(
+    { path, offset: bytes },
+    `the file is truncated here, expected ${segmentBytes} bytes`,
+  );
 }

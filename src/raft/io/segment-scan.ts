@@ -167,7 +167,10 @@ async function assertTorn(disk: Disk, end: Cursor): Promise<void> {
   if (format === 2) applyMask(written, mask, 0);
   const later = findLaterFrame(written, offset, place);
   if (later !== undefined) {
-    throw corruptLog({ path, offset }, `a write is corrupt, and a later one follows at offset ${later}`);
+    throw corruptLog(
+      { path, offset },
+      `a write is corrupt, and a later one follows at offset ${later}`,
+    );
   }
   // In format 1, any bytes may follow a torn write.
   if (format === 1 || mayBeTorn(raw, offset, readHeader(written, offset, place)?.bytes)) return;

@@ -275,7 +275,10 @@ class Runner implements RaftRunner {
     { signal }: Abortable,
   ): Promise<number> {
     if (this.#raft.leader !== undefined) {
-      throw new RaftError("has_quorum", "The cluster has a leader, so there is nothing to recover.");
+      throw new RaftError(
+        "has_quorum",
+        "The cluster has a leader, so there is nothing to recover.",
+      );
     }
     const index = this.#raft.lastIndex + 2;
     const id = randomName(this.#options.random, 16);
@@ -622,7 +625,10 @@ class Runner implements RaftRunner {
       const tookMs = Math.round(nowMs - startMs);
       if (this.#writeWatch.note(tookMs, nowMs)) {
         const electionMs = electionMsOf(timing);
-        logger.warn({ tookMs, electionMs }, "raft log write latency is close to the election timeout");
+        logger.warn(
+          { tookMs, electionMs },
+          "raft log write latency is close to the election timeout",
+        );
       }
       this.#guard(whenDurable);
     });
@@ -796,5 +802,8 @@ function stopped(): RaftError {
 function changeRefused(reason: "not_leader" | "pending"): RaftError {
   return reason === "not_leader"
     ? new RaftError("not_leader", "This node is not the leader. Send the request to the leader.")
-    : new RaftError("configuration_pending", "Another membership change is still in progress. Try again when it has finished.");
+    : new RaftError(
+        "configuration_pending",
+        "Another membership change is still in progress. Try again when it has finished.",
+      );
 }

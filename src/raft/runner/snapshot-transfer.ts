@@ -144,7 +144,9 @@ export class SnapshotReceiver {
         { from, bytes: offer.bytes, maxSnapshotBytes },
         "snapshot exceeds the size limit, this node cannot catch up",
       );
-      onFailed?.(new RaftError("too_large", `The snapshot from ${from} is too large: ${offer.bytes} bytes.`));
+      onFailed?.(
+        new RaftError("too_large", `The snapshot from ${from} is too large: ${offer.bytes} bytes.`),
+      );
       return;
     }
     const present = this.#transfer;
@@ -222,12 +224,18 @@ export class SnapshotReceiver {
     const answer = await request(from, body, { signal: limit.signal });
     const read = decodeLeaderAnswer(answer);
     if (read.kind !== "chunk") {
-      throw new RaftError("not_leader", `Node ${from} no longer has the snapshot at index ${index}.`);
+      throw new RaftError(
+        "not_leader",
+        `Node ${from} no longer has the snapshot at index ${index}.`,
+      );
     }
     const isFitting =
       read.data.byteLength > 0 && receivedBytes + read.data.byteLength <= data.byteLength;
     if (!isFitting)
-      throw new RaftError("malformed_message", `Node ${from} sent a snapshot chunk of invalid size.`);
+      throw new RaftError(
+        "malformed_message",
+        `Node ${from} sent a snapshot chunk of invalid size.`,
+      );
     return read.data;
   }
 }

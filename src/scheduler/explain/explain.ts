@@ -216,8 +216,7 @@ function largerMachine(refusals: readonly Refusal[]): string | undefined {
   ];
   if (short.length === 0) return `a node with ${wantedCpu} and ${wantedMemory}; none has both`;
   // An ineligible node, such as a drained one, may be larger.
-  const largest =
-    small.length === refusals.length ? "the largest" : "the largest eligible one";
+  const largest = small.length === refusals.length ? "the largest" : "the largest eligible one";
   const [wanted, most] = [short.map((each) => each.wanted), short.map((each) => each.most)];
   return `a node with ${wanted.join(" and ")}; ${largest} has ${most.join(" and ")}`;
 }

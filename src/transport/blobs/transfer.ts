@@ -158,6 +158,9 @@ class SilenceWatch implements Disposable {
       this.#hasMoved = false;
       await clock.sleep(silenceMs, { signal: this.signal });
     }
-    throw new NetworkError("timed_out", `The transfer made no progress for ${formatSeconds(silenceMs)}.`);
+    throw new NetworkError(
+      "timed_out",
+      `The transfer made no progress for ${formatSeconds(silenceMs)}.`,
+    );
   }
 }

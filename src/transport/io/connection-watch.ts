@@ -47,7 +47,8 @@ export class ConnectionWatch {
     this.#strangers.add(connection);
     connection.addEventListener("close", () => this.#strangers.delete(connection));
     const [oldest] = this.#strangers;
-    if (this.#strangers.size > maxStrangers) oldest?.abort(new Error("too many unauthenticated peers"));
+    if (this.#strangers.size > maxStrangers)
+      oldest?.abort(new Error("too many unauthenticated peers"));
     void this.#watch(connection);
   }
 

@@ -34,7 +34,8 @@ export function amongAdmitted(
           registrar.handle(
             protocol,
             (stream, connection) => {
-              if (isStranger(connection)) stream.abort(new Error("gossip is restricted to members"));
+              if (isStranger(connection))
+                stream.abort(new Error("gossip is restricted to members"));
               else return handler(stream, connection);
             },
             options,

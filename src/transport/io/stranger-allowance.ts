@@ -26,7 +26,8 @@ export function limitingStrangers(
         bytes += data.byteLength;
         if (bytes <= strangerAllowanceBytes) return;
         connection.removeEventListener("message", count);
-        if (!isAdmitted(peer)) connection.abort(new Error("unauthenticated peer exceeded its quota"));
+        if (!isAdmitted(peer))
+          connection.abort(new Error("unauthenticated peer exceeded its quota"));
       };
       connection.addEventListener("message", count);
       return secured;

@@ -195,7 +195,8 @@ function Banner() {
     <p class="banner">
       <Icon name="warning" />
       <span>
-        <b>No quorum:</b> {votersAlive} of {voters} voters respond. Changes are blocked; containers keep running.
+        <b>No quorum:</b> {votersAlive} of {voters} voters respond. Changes are blocked; containers
+        keep running.
       </span>
     </p>
   );

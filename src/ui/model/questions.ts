@@ -69,7 +69,9 @@ export async function questionOf(change: Change, asking: Asking): Promise<Questi
 function queuedFor(service: string, { intents }: Mirror): readonly Phrase[] {
   return intents.all
     .filter(({ state, services }) => state === "waiting" && services.includes(service))
-    .map(({ change }) => warning(`"${change}" is already queued, and is not included in this preview.`));
+    .map(({ change }) =>
+      warning(`"${change}" is already queued, and is not included in this preview.`),
+    );
 }
 
 async function draftOf(change: Change, asking: Asking): Promise<Draft> {
@@ -102,7 +104,10 @@ async function scaling(
   asking: Asking,
 ): Promise<Draft> {
   if (!Number.isInteger(replicas) || replicas < 0 || replicas > mostReplicas) {
-    throw new CodedError("invalid", `The replica count must be a whole number from 0 to ${mostReplicas}.`);
+    throw new CodedError(
+      "invalid",
+      `The replica count must be a whole number from 0 to ${mostReplicas}.`,
+    );
   }
   const params = paramsOf(id);
   const plan = await planOf({ scale: [{ ...params, replicas }] }, asking);
@@ -159,7 +164,8 @@ function steering(
 ): Draft {
   const params = paramsOf(id);
   const tasks = running === 0 ? "its tasks (none is running)" : counted(running, "running task");
-  const silent = endpoints.length === 0 ? [] : [warning(`${some(endpoints)} will stop responding.`)];
+  const silent =
+    endpoints.length === 0 ? [] : [warning(`${some(endpoints)} will stop responding.`)];
   if (kind === "resume_rollout") {
     return {
       title: `Resume the rollout of ${id} to revision ${revision}?`,
@@ -173,7 +179,10 @@ function steering(
   if (kind === "remove") {
     return {
       title: `Remove ${id}?`,
-      effect: [warning(`It stops ${tasks} and deletes the revisions. Volumes are kept.`), ...silent],
+      effect: [
+        warning(`It stops ${tasks} and deletes the revisions. Volumes are kept.`),
+        ...silent,
+      ],
       command: `skein rm ${id}`,
       nameToType: name,
       done: `Removed ${id}.`,
@@ -239,7 +248,9 @@ async function aboutMachine(
   const there = new Set(mirror.tasksOn(node).map(serviceOf));
   const effect = effectOf(plan, (each) => there.has(each));
   const then =
-    kind === "drain" ? `${node} accepts no tasks until it is resumed.` : `${node} accepts tasks again.`;
+    kind === "drain"
+      ? `${node} accepts no tasks until it is resumed.`
+      : `${node} accepts tasks again.`;
   return {
     title: `${changeKinds[kind].label} node ${node}?`,
     effect: [...effect, plain(then)],

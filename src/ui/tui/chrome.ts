@@ -62,7 +62,8 @@ export function placeLine(visit: Visit, count: Sheet["count"], width: number): L
     isProblemsOnly && span("problems only", "warning"),
     order !== "byName" && quiet(order === "byCpu" ? "by CPU" : "by memory"),
     chosen.size > 0 && span(`${chosen.size} marked`),
-    stop.kind === "logs" && (visit.pane.isFollowing ? quiet("following") : span("paused", "warning")),
+    stop.kind === "logs" &&
+      (visit.pane.isFollowing ? quiet("following") : span("paused", "warning")),
   ];
   const left = [
     quiet(

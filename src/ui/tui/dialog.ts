@@ -68,9 +68,7 @@ export class Dialog implements Prompt {
     const count = this.#change.kind === "scale" ? [this.#field("Replicas: ")] : [];
     if (!("confirmation" in state)) {
       const text =
-        state.kind === "loading"
-          ? quiet("Loading preview…")
-          : span(typedHere(state.why), "broken");
+        state.kind === "loading" ? quiet("Loading preview…") : span(typedHere(state.why), "broken");
       return [...flow(text), [], ...count, [bold("esc"), quiet(" cancel")]];
     }
     const { title, effect, command, nameToType } = state.confirmation;

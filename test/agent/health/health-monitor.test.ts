@@ -70,7 +70,10 @@ t.test("a changed host applies from the next probe", async (t) => {
 t.test("a check of an unexposed port fails with a hint", async (t) => {
   const { clock, monitor } = monitorOf(checked({ kind: "tcp", port: 81 }));
   await clock.advance(0);
-  t.equal(monitor.of("a")?.message, 'Health check port 81 is not exposed. Add it to "expose" in the Compose file.');
+  t.equal(
+    monitor.of("a")?.message,
+    'Health check port 81 is not exposed. Add it to "expose" in the Compose file.',
+  );
 });
 
 t.test("a failed command's message has its output, truncated to 500 characters", async (t) => {

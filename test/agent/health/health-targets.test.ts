@@ -25,7 +25,11 @@ function hostAskedFor(ingress: IngressRule[], host?: string): unknown {
 t.test("an HTTP check uses an ingress host as its Host header", async (t) => {
   const rule = (host: string, port = 80): IngressRule => ({ host, path: "/", port });
   t.equal(hostAskedFor([]), "localhost", "without ingress");
-  t.equal(hostAskedFor([rule("admin.example.com", 81), rule("a.com")]), "a.com", "prefers the checked port");
+  t.equal(
+    hostAskedFor([rule("admin.example.com", 81), rule("a.com")]),
+    "a.com",
+    "prefers the checked port",
+  );
   t.equal(hostAskedFor([rule("admin.example.com", 81)]), "admin.example.com");
   t.equal(hostAskedFor([rule("*.example.com"), rule("example.com")]), "example.com");
   t.equal(hostAskedFor([rule("*.example.com")]), "www.example.com", "expands a wildcard");

@@ -21,19 +21,22 @@ t.test("failures within the start period do not count", async (t) => {
 
 const failure = { reason: "probe_failed", message: "no", details: {}, output: undefined } as const;
 
-t.test("tracks the healthy time from the first pass until the container is unhealthy", async (t) => {
-  t.strictSame(passedAt(5_000, failedAt(4_000, well)), well);
-  const sick = failedAt(5_000, failedAt(4_000, well));
-  t.strictSame(sick, {
-    ...well,
-    health: "unhealthy",
-    ...failure,
-    failuresInARow: 2,
-    wasHealthyForMs: 3_000,
-  });
-  t.strictSame(failedAt(6_000, sick), { ...sick, failuresInARow: 3 });
-  t.strictSame(passedAt(7_000, sick), { ...well, healthySinceMs: 7_000 });
-});
+t.test(
+  "tracks the healthy time from the first pass until the container is unhealthy",
+  async (t) => {
+    t.strictSame(passedAt(5_000, failedAt(4_000, well)), well);
+    const sick = failedAt(5_000, failedAt(4_000, well));
+    t.strictSame(sick, {
+      ...well,
+      health: "unhealthy",
+      ...failure,
+      failuresInARow: 2,
+      wasHealthyForMs: 3_000,
+    });
+    t.strictSame(failedAt(6_000, sick), { ...sick, failuresInARow: 3 });
+    t.strictSame(passedAt(7_000, sick), { ...well, healthySinceMs: 7_000 });
+  },
+);
 
 t.test("tracks the healthy time for the image's check too", async (t) => {
   t.strictSame(healthOfImage({ status: "healthy", message: "no" }, well, 5_000), well);
@@ -46,12 +49,15 @@ t.test("tracks the healthy time for the image's check too", async (t) => {
   t.strictSame(healthOfImage({ status: "healthy", message: "" }, sick, 2_000), well);
 });
 
-t.test("a starting container's probe delay backs off to the shorter of its two intervals", async (t) => {
-  const pausesOf = (startIntervalMs: number) =>
-    [0, 1, 2, 50].map((failuresInARow) =>
-      probePauseMs({ ...spec, startIntervalMs }, health("starting", { failuresInARow })),
-    );
-  t.strictSame(pausesOf(5_000), [250, 500, 1_000, 1_000]);
-  t.strictSame(pausesOf(600), [250, 500, 600, 600]);
-  t.equal(probePauseMs(spec, well), 1_000);
-});
+t.test(
+  "a starting container's probe delay backs off to the shorter of its two intervals",
+  async (t) => {
+    const pausesOf = (startIntervalMs: number) =>
+      [0, 1, 2, 50].map((failuresInARow) =>
+        probePauseMs({ ...spec, startIntervalMs }, health("starting", { failuresInARow })),
+      );
+    t.strictSame(pausesOf(5_000), [250, 500, 1_000, 1_000]);
+    t.strictSame(pausesOf(600), [250, 500, 600, 600]);
+    t.equal(probePauseMs(spec, well), 1_000);
+  },
+);

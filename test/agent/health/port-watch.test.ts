@@ -58,15 +58,12 @@ t.test("a container with UDP ports becomes ready without an open TCP port", asyn
   t.match(watch.of("c1"), { health: "none" });
 });
 
-t.test(
-  "an adopted container keeps its traffic until a probe fails",
-  async (t) => {
-    const { clock, watch } = watchOf([80], { ageMs: 60_000 });
-    t.equal(watch.of("c1"), undefined);
-    await clock.advance(100);
-    t.match(watch.of("c1"), { health: "starting" });
-  },
-);
+t.test("an adopted container keeps its traffic until a probe fails", async (t) => {
+  const { clock, watch } = watchOf([80], { ageMs: 60_000 });
+  t.equal(watch.of("c1"), undefined);
+  await clock.advance(100);
+  t.match(watch.of("c1"), { health: "starting" });
+});
 
 t.test("an adopted container with an unused port is ready immediately", async (t) => {
   for (const how of [{ listening: [80] }, { hasUdp: true }]) {

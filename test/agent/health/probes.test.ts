@@ -68,5 +68,8 @@ t.test("http sends the given Host header, and names it when the server rejects i
   const { signal } = new AbortController();
   const ask = (host: string) => networkProbes.http({ address, port, path: "/", host }, { signal });
   t.strictSame(await ask("shop.example.com"), { kind: "passed" });
-  t.match(await ask("localhost"), { kind: "failed", message: /status 400\..*Host header was localhost/ });
+  t.match(await ask("localhost"), {
+    kind: "failed",
+    message: /status 400\..*Host header was localhost/,
+  });
 });

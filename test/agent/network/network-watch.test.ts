@@ -104,18 +104,21 @@ const checks = {
   "its served port": { ingress: [{ host: "shop.test", port: 80, path: "/" }] },
 };
 for (const [name, options] of Object.entries(checks)) {
-  t.test(`a task that becomes ready through ${name} is never reported without its port`, async (t) => {
-    const { rig, statuses, after } = await start(t, options);
-    await after(200, [tcp(80, "127.0.0.1")]);
-    const told: unknown[] = [];
-    statuses.subscribe(() => {
-      const { health, network } = only(statuses.get());
-      if (health !== "starting") told.push(network?.tcp);
-    });
-    rig.probeResult = { kind: "passed" };
-    await after(1_500, [tcp(80)]);
-    t.strictSame(told, [[80]]);
-  });
+  t.test(
+    `a task that becomes ready through ${name} is never reported without its port`,
+    async (t) => {
+      const { rig, statuses, after } = await start(t, options);
+      await after(200, [tcp(80, "127.0.0.1")]);
+      const told: unknown[] = [];
+      statuses.subscribe(() => {
+        const { health, network } = only(statuses.get());
+        if (health !== "starting") told.push(network?.tcp);
+      });
+      rig.probeResult = { kind: "passed" };
+      await after(1_500, [tcp(80)]);
+      t.strictSame(told, [[80]]);
+    },
+  );
 }
 
 for (const [port, reads] of [
@@ -179,21 +182,24 @@ for (const [count, mostRounds] of [
   [90, 5],
   [130, 8],
 ] as const) {
-  t.test(`${count} idle tasks need few rounds, and a new port is still detected in time`, async (t) => {
-    const { clock, kernel, seenAt } = await startMany(t, count);
-    let rounds = 0;
-    kernel.reads = 0;
-    for (let second = 0; second < 120; second += 1) {
-      kernel.signs = 0;
-      await clock.advance(1_000);
-      if (kernel.signs > 0) rounds += 1;
-    }
-    t.ok(rounds <= mostRounds, `${rounds} rounds in two minutes`);
-    t.ok(kernel.reads >= 3 && kernel.reads <= 5, `${kernel.reads} forced reads`);
-    kernel.open = [tcp(80), tcp(81)];
-    await clock.advance(3_000 * Math.ceil(count / 12));
-    t.equal(seenAt(81), count);
-  });
+  t.test(
+    `${count} idle tasks need few rounds, and a new port is still detected in time`,
+    async (t) => {
+      const { clock, kernel, seenAt } = await startMany(t, count);
+      let rounds = 0;
+      kernel.reads = 0;
+      for (let second = 0; second < 120; second += 1) {
+        kernel.signs = 0;
+        await clock.advance(1_000);
+        if (kernel.signs > 0) rounds += 1;
+      }
+      t.ok(rounds <= mostRounds, `${rounds} rounds in two minutes`);
+      t.ok(kernel.reads >= 3 && kernel.reads <= 5, `${kernel.reads} forced reads`);
+      kernel.open = [tcp(80), tcp(81)];
+      await clock.advance(3_000 * Math.ceil(count / 12));
+      t.equal(seenAt(81), count);
+    },
+  );
 }
 
 t.test("short-lived sockets soon stop causing reports", async (t) => {
@@ -223,11 +229,14 @@ for (const [open, seconds] of [
   [[], 60],
   [[tcp(5433)], 10],
 ] as const) {
-  t.test(`with ${open.length} other open ports, waits ${seconds} s for the predecessor's port`, async (t) => {
-    const { after } = await start(t, { tasks: [before, successor] });
-    t.equal((await after(seconds * 1_000 - 1, open)).health, "starting");
-    t.equal((await after(2_500)).health, "none");
-  });
+  t.test(
+    `with ${open.length} other open ports, waits ${seconds} s for the predecessor's port`,
+    async (t) => {
+      const { after } = await start(t, { tasks: [before, successor] });
+      t.equal((await after(seconds * 1_000 - 1, open)).health, "starting");
+      t.equal((await after(2_500)).health, "none");
+    },
+  );
 }
 
 t.test("an additional replica has no predecessor", async (t) => {

@@ -19,12 +19,15 @@ const options = { ...contractOwner, dataDir, logger: silentLogger, clock: system
 
 const none = { ...options, socketPath: join(dataDir, "none"), programPath: dataDir };
 
-t.test("auto picks the process runtime if no engine is installed, and gives the reason", async (t) => {
-  const chosen = await chooseRuntime("auto", none);
-  await using _runtime = chosen.runtime;
-  t.equal(chosen.kind, "process");
-  t.match(chosen.reason, /No container engine is installed.*none/);
-});
+t.test(
+  "auto picks the process runtime if no engine is installed, and gives the reason",
+  async (t) => {
+    const chosen = await chooseRuntime("auto", none);
+    await using _runtime = chosen.runtime;
+    t.equal(chosen.kind, "process");
+    t.match(chosen.reason, /No container engine is installed.*none/);
+  },
+);
 
 t.test("auto does not fall back to processes for an engine that", async (t) => {
   const isNoEngine = async (t: Test, wanted: Parameters<typeof chooseRuntime>[1]) => {
@@ -75,24 +78,21 @@ t.test("auto does not fall back to processes for an engine that", async (t) => {
   });
 });
 
-t.test(
-  "auto picks an unresponsive engine after 2 s, since it may be busy",
-  async (t) => {
-    const socketPath = join(dataDir, "hanging.sock");
-    const sockets = new Set<{ destroy(): void }>();
-    const server = createServer((socket) => sockets.add(socket));
-    await new Promise<void>((resolve) => server.listen(socketPath, resolve));
-    t.teardown(() => {
-      for (const socket of sockets) socket.destroy();
-      server.close();
-    });
-    const beginMs = performance.now();
-    const chosen = await chooseRuntime("auto", { ...options, socketPath });
-    await using _runtime = chosen.runtime;
-    t.equal(chosen.kind, "docker");
-    t.ok(performance.now() - beginMs < 4_000);
-  },
-);
+t.test("auto picks an unresponsive engine after 2 s, since it may be busy", async (t) => {
+  const socketPath = join(dataDir, "hanging.sock");
+  const sockets = new Set<{ destroy(): void }>();
+  const server = createServer((socket) => sockets.add(socket));
+  await new Promise<void>((resolve) => server.listen(socketPath, resolve));
+  t.teardown(() => {
+    for (const socket of sockets) socket.destroy();
+    server.close();
+  });
+  const beginMs = performance.now();
+  const chosen = await chooseRuntime("auto", { ...options, socketPath });
+  await using _runtime = chosen.runtime;
+  t.equal(chosen.kind, "docker");
+  t.ok(performance.now() - beginMs < 4_000);
+});
 
 t.test(
   "auto picks a responding engine",

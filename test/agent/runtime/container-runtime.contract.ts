@@ -214,15 +214,12 @@ export async function containerRuntimeContract(
     t.ok(startedAtMs > startedAfterMs && startedAtMs <= Date.now(), "the start time is set");
   });
 
-  await t.test(
-    "stops with SIGTERM by default, and reports the exit code",
-    async (t) => {
-      const id = await runtime.run(shell("graceful"), { signal });
-      await whenReady(id);
-      await runtime.stop(id, { graceMs: 10_000, signal });
-      t.equal(await exitCodeOf(id), 3);
-    },
-  );
+  await t.test("stops with SIGTERM by default, and reports the exit code", async (t) => {
+    const id = await runtime.run(shell("graceful"), { signal });
+    await whenReady(id);
+    await runtime.stop(id, { graceMs: 10_000, signal });
+    t.equal(await exitCodeOf(id), 3);
+  });
 
   await t.test("stops with the requested signal", async (t) => {
     const id = await runtime.run(shell("graceful"), { signal });
@@ -238,14 +235,17 @@ export async function containerRuntimeContract(
     t.equal(await exitCodeOf(id), 4);
   });
 
-  await t.test("kills a container that ignores the signal, only after the grace period", async (t) => {
-    const id = await runtime.run(shell("ignoresTerm"), { signal });
-    await whenReady(id);
-    const beginMs = performance.now();
-    await runtime.stop(id, { graceMs: 400, signal });
-    t.ok(performance.now() - beginMs >= 390, "the grace period elapsed");
-    t.equal(await exitCodeOf(id), 137);
-  });
+  await t.test(
+    "kills a container that ignores the signal, only after the grace period",
+    async (t) => {
+      const id = await runtime.run(shell("ignoresTerm"), { signal });
+      await whenReady(id);
+      const beginMs = performance.now();
+      await runtime.stop(id, { graceMs: 400, signal });
+      t.ok(performance.now() - beginMs >= 390, "the grace period elapsed");
+      t.equal(await exitCodeOf(id), 137);
+    },
+  );
 
   await t.test("stop and remove succeed for a stopped or missing container", async (t) => {
     const id = await runtime.run(shell("failing"), { signal });
@@ -356,18 +356,15 @@ export async function containerRuntimeContract(
     t.notOk((await runtime.list({ signal })).some((container) => container.id === id));
   });
 
-  await t.test(
-    "a missing image fails with image_not_found and leaves no container",
-    async (t) => {
-      const { missingImage: image } = harness;
-      const before = (await runtime.list({ signal })).length;
-      await t.rejects(runtime.ensureImage(image, { signal }), { code: "image_not_found" });
-      await t.rejects(runtime.run(containerRequest(taskTemplate({ image })), { signal }), {
-        code: "image_not_found",
-      });
-      t.equal((await runtime.list({ signal })).length, before);
-    },
-  );
+  await t.test("a missing image fails with image_not_found and leaves no container", async (t) => {
+    const { missingImage: image } = harness;
+    const before = (await runtime.list({ signal })).length;
+    await t.rejects(runtime.ensureImage(image, { signal }), { code: "image_not_found" });
+    await t.rejects(runtime.run(containerRequest(taskTemplate({ image })), { signal }), {
+      code: "image_not_found",
+    });
+    t.equal((await runtime.list({ signal })).length, before);
+  });
 
   await t.test("a cancelled start leaves no container", async (t) => {
     const before = (await runtime.list({ signal })).length;
@@ -407,26 +404,29 @@ export async function containerRuntimeContract(
     await runtime.remove(id, { signal });
   });
 
-  await t.test("exposed ports are reachable at the endpoints while the container runs", async (t) => {
-    const id = await runtime.run(
-      containerRequest(
-        taskTemplate({ image: harness.image, exposedPorts: [8080, 9090], ...harness.server }),
-      ),
-      { signal },
-    );
-    const container = await whenContainer(runtime, id, (each) => each !== undefined, soon());
-    t.same(
-      container?.endpoints.map(({ target }) => target),
-      [8080, 9090],
-    );
-    const endpoint = container?.endpoints[0];
-    if (harness.server !== undefined && endpoint !== undefined) {
-      t.equal(await connects(endpoint, soon()), true);
-    }
-    await runtime.stop(id, { graceMs: 0, signal });
-    const stopped = await whenContainer(runtime, id, isExited, soon());
-    t.same(stopped?.endpoints, []);
-  });
+  await t.test(
+    "exposed ports are reachable at the endpoints while the container runs",
+    async (t) => {
+      const id = await runtime.run(
+        containerRequest(
+          taskTemplate({ image: harness.image, exposedPorts: [8080, 9090], ...harness.server }),
+        ),
+        { signal },
+      );
+      const container = await whenContainer(runtime, id, (each) => each !== undefined, soon());
+      t.same(
+        container?.endpoints.map(({ target }) => target),
+        [8080, 9090],
+      );
+      const endpoint = container?.endpoints[0];
+      if (harness.server !== undefined && endpoint !== undefined) {
+        t.equal(await connects(endpoint, soon()), true);
+      }
+      await runtime.stop(id, { graceMs: 0, signal });
+      const stopped = await whenContainer(runtime, id, isExited, soon());
+      t.same(stopped?.endpoints, []);
+    },
+  );
 
   await t.test("a container that shares another's network has no ports of its own", async (t) => {
     const owner = await runtime.run(shell("graceful", { exposedPorts: [8080] }), { signal });

@@ -24,15 +24,16 @@ t.test("a probe distinguishes an emptied directory from a replaced one", async (
   t.not(replaced?.shareId, filled?.shareId);
 });
 
-t.test(
-  "a containerized daemon asks the engine, and uses the cache only if allowed",
-  async (t) => {
-    const onHost = new Set(["/srv/a"]);
-    const paths = new HostPaths(async (path) => onHost.has(path));
-    t.equal(await paths.probe("/etc", options), undefined, "the daemon's own filesystem does not count");
-    t.strictSame(await paths.probe("/srv/a", options), {});
-    onHost.clear();
-    t.strictSame(await paths.probe("/srv/a", { ...options, allowsCached: true }), {});
-    t.equal(await paths.probe("/srv/a", options), undefined);
-  },
-);
+t.test("a containerized daemon asks the engine, and uses the cache only if allowed", async (t) => {
+  const onHost = new Set(["/srv/a"]);
+  const paths = new HostPaths(async (path) => onHost.has(path));
+  t.equal(
+    await paths.probe("/etc", options),
+    undefined,
+    "the daemon's own filesystem does not count",
+  );
+  t.strictSame(await paths.probe("/srv/a", options), {});
+  onHost.clear();
+  t.strictSame(await paths.probe("/srv/a", { ...options, allowsCached: true }), {});
+  t.equal(await paths.probe("/srv/a", options), undefined);
+});

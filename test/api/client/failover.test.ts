@@ -38,14 +38,17 @@ async function machines(t: Test, ways: (RequestListener | undefined)[], patience
   return { client: createApiClient(failoverTransport(named, { patienceMs })), changes };
 }
 
-t.test("failover sends a write to the first responsive host, and keeps using that host", async (t) => {
-  const ways = [undefined, withoutDaemon, hangsUp, answers, answers];
-  const { client, changes } = await machines(t, ways);
-  await client.call("scaleService", scaling);
-  ways[1] = answers;
-  await client.call("scaleService", scaling);
-  t.strictSame(changes, [3, 3]);
-});
+t.test(
+  "failover sends a write to the first responsive host, and keeps using that host",
+  async (t) => {
+    const ways = [undefined, withoutDaemon, hangsUp, answers, answers];
+    const { client, changes } = await machines(t, ways);
+    await client.call("scaleService", scaling);
+    ways[1] = answers;
+    await client.call("scaleService", scaling);
+    t.strictSame(changes, [3, 3]);
+  },
+);
 
 t.test("failover does not resend a write whose response was lost", async (t) => {
   const loses: RequestListener = (request, response) =>

@@ -19,6 +19,8 @@ async function askedOf(t: Test, answer: string) {
 t.test("the client reports the proxy's 503 as an unreachable daemon", async (t) => {
   const message = "This node's daemon is not running.";
   await t.rejects(askedOf(t, answerText(503, message)), { code: "unreachable", message });
-  await t.rejects(askedOf(t, answerText(503, "\x1b[2J")), { message: /unavailable \(status 503\)\.$/ });
+  await t.rejects(askedOf(t, answerText(503, "\x1b[2J")), {
+    message: /unavailable \(status 503\)\.$/,
+  });
   await t.rejects(askedOf(t, answerText(500, message)), { code: "internal", message: /500/ });
 });

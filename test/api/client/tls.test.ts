@@ -35,7 +35,10 @@ t.test(
     const { secret, known } = newSecret({ isKey: true });
     t.equal(await ask(edge, secret), 200);
     const proof = heard.pop()?.slice("Bearer a1.".length) ?? "";
-    t.ok(isProved(known.publicKey ?? "", { tokenId: "a1", nodeId: self }, proof), "a key is sent only as a proof");
+    t.ok(
+      isProved(known.publicKey ?? "", { tokenId: "a1", nodeId: self }, proof),
+      "a key is sent only as a proof",
+    );
 
     // Presents the pinned CA, but its certificate is not signed by it.
     const { tlsKeyPem, tlsCertificatePem } = other;

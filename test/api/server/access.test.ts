@@ -84,17 +84,20 @@ async function openAll({ client, begun }: Started) {
   return { question, stream: stream.next(), console: link.next(), close: () => link.close() };
 }
 
-t.test("revoking a token ends its requests, streams and exec sessions with the reason", async (t) => {
-  const started = await start(t);
-  const { question, stream, console, close } = await openAll(started);
-  t.strictSame([...started.watching.values()], ["a1", "a1", "a1"]);
-  for (const onEnd of started.watching.keys()) onEnd({ summary: "The token was revoked." });
-  const reason = { code: "unauthorized", message: "The token was revoked." };
-  await t.rejects(question, reason);
-  await t.rejects(stream, reason);
-  t.strictSame(await console, { kind: "error", ...reason });
-  await close();
-});
+t.test(
+  "revoking a token ends its requests, streams and exec sessions with the reason",
+  async (t) => {
+    const started = await start(t);
+    const { question, stream, console, close } = await openAll(started);
+    t.strictSame([...started.watching.values()], ["a1", "a1", "a1"]);
+    for (const onEnd of started.watching.keys()) onEnd({ summary: "The token was revoked." });
+    const reason = { code: "unauthorized", message: "The token was revoked." };
+    await t.rejects(question, reason);
+    await t.rejects(stream, reason);
+    t.strictSame(await console, { kind: "error", ...reason });
+    await close();
+  },
+);
 
 t.test("on shutdown, open requests receive the reason before the server closes", async (t) => {
   const started = await start(t);

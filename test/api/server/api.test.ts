@@ -371,8 +371,7 @@ t.test("every route rejects an invalid namespace or service name", async (t) => 
       quota: client.call("setQuota", { params: { namespace }, body: {}, signal }),
       get: client.call("getService", { params, signal }),
     };
-    const rule =
-      "use at most 63 lower-case letters, digits, .*, starting with a letter or digit";
+    const rule = "use at most 63 lower-case letters, digits, .*, starting with a letter or digit";
     const message = new RegExp(`^Invalid namespace name "${namespace}": ${rule}$`);
     for (const [name, call] of Object.entries(calls)) {
       await t.rejects(call, { code: "invalid", message }, `${name} ${namespace}`);
@@ -629,20 +628,17 @@ t.test("onSent is called before the response is complete", async (t) => {
   t.strictSame(await Array.fromAsync(lines), ["[]"]);
 });
 
-t.test(
-  "a watch that is aborted while waiting rejects with the abort reason",
-  async (t) => {
-    const closed = Promise.withResolvers<void>();
-    const { client } = await startWatched(t, (response) => response.on("close", closed.resolve));
-    const giveUp = new AbortController();
-    const watch = client.stream("watchServices", { signal: giveUp.signal })[Symbol.asyncIterator]();
-    matchWhole(t, await watch.next(), { value: [] });
-    const next = watch.next();
-    giveUp.abort(new Error("Seen enough."));
-    await t.rejects(next, { message: "Seen enough." });
-    await closed.promise;
-  },
-);
+t.test("a watch that is aborted while waiting rejects with the abort reason", async (t) => {
+  const closed = Promise.withResolvers<void>();
+  const { client } = await startWatched(t, (response) => response.on("close", closed.resolve));
+  const giveUp = new AbortController();
+  const watch = client.stream("watchServices", { signal: giveUp.signal })[Symbol.asyncIterator]();
+  matchWhole(t, await watch.next(), { value: [] });
+  const next = watch.next();
+  giveUp.abort(new Error("Seen enough."));
+  await t.rejects(next, { message: "Seen enough." });
+  await closed.promise;
+});
 
 t.test("aborting a watch between two documents raises no uncaught error", async (t) => {
   const closed = Promise.withResolvers<void>();
@@ -666,23 +662,26 @@ t.test("a watch whose connection breaks fails as unreachable", async (t) => {
   t.strictSame(views, [[]], "earlier documents are yielded first");
 });
 
-t.test("a global service's desired count includes only nodes that meet its constraints", async (t) => {
-  const { client } = await startApi(t);
-  const mode = { kind: "global" } as const;
-  const constraints = [{ key: "node.hostname", operator: "!=", value: "n1" }] as const;
-  const pinned = serviceSpec({
-    name: "pinned",
-    mode,
-    placement: { constraints: [...constraints] },
-  });
-  const body = { services: [serviceSpec({ mode }), pinned], dryRun: false };
-  await client.call("applyServices", { body, signal });
-  const views = await client.call("listServices", { signal });
-  matchWhole(t, views, [
-    { name: "pinned", desired: 0 },
-    { name: "web", desired: 1 },
-  ]);
-});
+t.test(
+  "a global service's desired count includes only nodes that meet its constraints",
+  async (t) => {
+    const { client } = await startApi(t);
+    const mode = { kind: "global" } as const;
+    const constraints = [{ key: "node.hostname", operator: "!=", value: "n1" }] as const;
+    const pinned = serviceSpec({
+      name: "pinned",
+      mode,
+      placement: { constraints: [...constraints] },
+    });
+    const body = { services: [serviceSpec({ mode }), pinned], dryRun: false };
+    await client.call("applyServices", { body, signal });
+    const views = await client.call("listServices", { signal });
+    matchWhole(t, views, [
+      { name: "pinned", desired: 0 },
+      { name: "web", desired: 1 },
+    ]);
+  },
+);
 
 t.test("logs selects by namespace, service or task, and defaults to all", async (t) => {
   const { client, state } = await startApi(t);
@@ -813,66 +812,63 @@ t.test("status lists services with missing replicas", async (t) => {
     { service: "shop/web", running: 0, desired: 3, reasons: [] },
   ]);
 });
-t.test(
-  "why and plan reflect the scheduler; history and rollback reflect revisions",
-  async (t) => {
-    const { client } = await startApi(t);
-    const params = { namespace: "shop", name: "web" };
-    const large = { ...serviceSpec().template, reservations: { cpuMillis: 1_500 } };
-    const put = (image: string) =>
-      client.call("applyServices", {
-        body: { services: [serviceSpec({ template: { ...large, image } })], dryRun: false },
-        signal,
-      });
-    await put("web:1");
-    await put("web:2");
-    const why = await client.call("why", { params, signal });
-    matchWhole(t, why.nodes, [
-      {
-        node: "n1",
-        fits: true,
-        message: "0 of this service, 0 tasks in all, 2 CPUs and 1 GiB unreserved",
-      },
-      { node: "n2", fits: false, message: "the node has not been seen yet" },
-    ]);
-    matchWhole(t, why.pending, [
-      { slot: 2, wouldHelp: "freeing 1 CPU on n1, or adding a node that fits" },
-      { slot: 3 },
-    ]);
-    const plan = await client.call("whatIf", {
-      body: {
-        services: [],
-        kill: [],
-        scale: [{ ...params, replicas: 2 }],
-        addNodes: [{ cpuMillis: 4_000, memoryBytes: 2 ** 33 }],
-      },
+t.test("why and plan reflect the scheduler; history and rollback reflect revisions", async (t) => {
+  const { client } = await startApi(t);
+  const params = { namespace: "shop", name: "web" };
+  const large = { ...serviceSpec().template, reservations: { cpuMillis: 1_500 } };
+  const put = (image: string) =>
+    client.call("applyServices", {
+      body: { services: [serviceSpec({ template: { ...large, image } })], dryRun: false },
       signal,
     });
-    matchWhole(t, plan, {
-      changes: [{ action: "update", details: ["replicas 3 -> 2"] }],
-      services: [{ before: 0, after: 2, moves: [{ to: "new-1" }, { to: "n1" }] }],
-      pending: [],
-      isComplete: true,
-    });
-    const killed = { services: [], scale: [], addNodes: [], kill: ["nobody"] };
-    await t.rejects(client.call("whatIf", { body: killed, signal }), { code: "not_found" });
+  await put("web:1");
+  await put("web:2");
+  const why = await client.call("why", { params, signal });
+  matchWhole(t, why.nodes, [
+    {
+      node: "n1",
+      fits: true,
+      message: "0 of this service, 0 tasks in all, 2 CPUs and 1 GiB unreserved",
+    },
+    { node: "n2", fits: false, message: "the node has not been seen yet" },
+  ]);
+  matchWhole(t, why.pending, [
+    { slot: 2, wouldHelp: "freeing 1 CPU on n1, or adding a node that fits" },
+    { slot: 3 },
+  ]);
+  const plan = await client.call("whatIf", {
+    body: {
+      services: [],
+      kill: [],
+      scale: [{ ...params, replicas: 2 }],
+      addNodes: [{ cpuMillis: 4_000, memoryBytes: 2 ** 33 }],
+    },
+    signal,
+  });
+  matchWhole(t, plan, {
+    changes: [{ action: "update", details: ["replicas 3 -> 2"] }],
+    services: [{ before: 0, after: 2, moves: [{ to: "new-1" }, { to: "n1" }] }],
+    pending: [],
+    isComplete: true,
+  });
+  const killed = { services: [], scale: [], addNodes: [], kill: ["nobody"] };
+  await t.rejects(client.call("whatIf", { body: killed, signal }), { code: "not_found" });
 
-    const history = () => client.call("serviceHistory", { params, signal });
-    matchWhole(t, await history(), [
-      { revision: 2, status: "current", image: "web:2", changes: ["image web:1 -> web:2"] },
-      { revision: 1, status: "kept", image: "web:1" },
-    ]);
-    const back = await client.call("rollBackService", { params, body: {}, signal });
-    matchWhole(t, back.changes, [{ action: "update", details: ["image web:2 -> web:1"] }]);
-    t.match((await history())[0], { revision: 3, by: "rollback", image: "web:1" });
-    await t.rejects(client.call("rollBackService", { params, body: { revision: 1 }, signal }), {
-      code: "conflict",
-    });
-    await t.rejects(client.call("rollBackService", { params, body: { revision: 99 }, signal }), {
-      code: "not_found",
-    });
-  },
-);
+  const history = () => client.call("serviceHistory", { params, signal });
+  matchWhole(t, await history(), [
+    { revision: 2, status: "current", image: "web:2", changes: ["image web:1 -> web:2"] },
+    { revision: 1, status: "kept", image: "web:1" },
+  ]);
+  const back = await client.call("rollBackService", { params, body: {}, signal });
+  matchWhole(t, back.changes, [{ action: "update", details: ["image web:2 -> web:1"] }]);
+  t.match((await history())[0], { revision: 3, by: "rollback", image: "web:1" });
+  await t.rejects(client.call("rollBackService", { params, body: { revision: 1 }, signal }), {
+    code: "conflict",
+  });
+  await t.rejects(client.call("rollBackService", { params, body: { revision: 99 }, signal }), {
+    code: "not_found",
+  });
+});
 
 t.test("[J7] an image is pinned to its digest when it is accepted", async (t) => {
   const { client } = await startApi(t);
@@ -909,7 +905,11 @@ t.test("[J7] an image is pinned to its digest when it is accepted", async (t) =>
   const pod = serviceSpec({ template: { ...alone, pod: { main: "web", others } } });
   await client.call("applyServices", { body: { services: [pod], dryRun: false }, signal });
   const { spec } = await client.call("getService", { params, signal });
-  t.equal(spec.template.pod?.others[0]?.image, `hub/log:1@${digest}`, "sidecar images are pinned too");
+  t.equal(
+    spec.template.pod?.others[0]?.image,
+    `hub/log:1@${digest}`,
+    "sidecar images are pinned too",
+  );
 });
 
 t.test("[J7] promotion keeps the source's digest instead of resolving the tag again", async (t) => {

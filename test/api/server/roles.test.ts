@@ -150,55 +150,55 @@ t.test("a deploy token can deploy ordinary and hardened services", async (t) => 
   }
 });
 
+t.test("a cluster-wide name belongs to the namespace in its prefix", async (t) => {
+  const blog = specOf("blog", "x-ingress: ['blog.example:80', '*.blog.example:80']");
+  const { submit, verdict } = guardOf([put(blog, specOf("shop_eu", ""))]);
+  const named = (name: string) =>
+    ["volumes: ['data:/d']", `volumes: {data: {name: '${name}'}}`] as const;
+  const cases: readonly (readonly [RegExp, service: string, top?: string])[] = [
+    [/not for the volume blog_data/, ...named("blog_data")],
+    [/not for the volume data\b/, ...named("data")],
+    [/not for the volume shop_eu_data/, ...named("shop_eu_data")],
+    [/not for the volume shop_\{\{/, ...named("shop_{{.Node.Hostname}}")],
+    [/^$/, ...named("{{.Service.Name}}_data")],
+    [/^$/, ...named("shop_data-{{.Task.Slot}}")],
+    [
+      /not for the secret blog_key/,
+      "secrets: [key]",
+      "secrets: {key: {external: true, name: blog_key}}",
+    ],
+    [/not for the config motd/, "configs: [motd]", "configs: {motd: {external: true}}"],
+    [
+      /not for the network blog_default/,
+      "networks: [b]",
+      "networks: {b: {external: true, name: blog_default}}",
+    ],
+    [/another namespace owns the host name/, "x-ingress: ['blog.example/admin:80']"],
+    [/another namespace owns the host name/, "x-ingress: ['www.blog.example:80']"],
+    [/another namespace owns the host name/, "x-ingress: ['*.example:80']"],
+    [/preempt other services/, "x-priority: 5"],
+  ];
+  for (const [said, service, top] of cases) {
+    t.match(await submit(specOf("shop", service, top)), said, `${service} ${top ?? ""}`);
+  }
+  const logins = ["shop@r.example", "blog@r.example", "r.example"].map((name) =>
+    verdict("putValue", { params: { kind: "login", name } }),
+  );
+  t.strictSame((await Promise.all(logins)).map(Boolean), [false, true, true]);
+});
+
 t.test(
-  "a cluster-wide name belongs to the namespace in its prefix",
+  "a namespace can use a resource that an admin shared, but gains no further access",
   async (t) => {
-    const blog = specOf("blog", "x-ingress: ['blog.example:80', '*.blog.example:80']");
-    const { submit, verdict } = guardOf([put(blog, specOf("shop_eu", ""))]);
-    const named = (name: string) =>
-      ["volumes: ['data:/d']", `volumes: {data: {name: '${name}'}}`] as const;
-    const cases: readonly (readonly [RegExp, service: string, top?: string])[] = [
-      [/not for the volume blog_data/, ...named("blog_data")],
-      [/not for the volume data\b/, ...named("data")],
-      [/not for the volume shop_eu_data/, ...named("shop_eu_data")],
-      [/not for the volume shop_\{\{/, ...named("shop_{{.Node.Hostname}}")],
-      [/^$/, ...named("{{.Service.Name}}_data")],
-      [/^$/, ...named("shop_data-{{.Task.Slot}}")],
-      [
-        /not for the secret blog_key/,
-        "secrets: [key]",
-        "secrets: {key: {external: true, name: blog_key}}",
-      ],
-      [/not for the config motd/, "configs: [motd]", "configs: {motd: {external: true}}"],
-      [
-        /not for the network blog_default/,
-        "networks: [b]",
-        "networks: {b: {external: true, name: blog_default}}",
-      ],
-      [/another namespace owns the host name/, "x-ingress: ['blog.example/admin:80']"],
-      [/another namespace owns the host name/, "x-ingress: ['www.blog.example:80']"],
-      [/another namespace owns the host name/, "x-ingress: ['*.example:80']"],
-      [/preempt other services/, "x-priority: 5"],
-    ];
-    for (const [said, service, top] of cases) {
-      t.match(await submit(specOf("shop", service, top)), said, `${service} ${top ?? ""}`);
-    }
-    const logins = ["shop@r.example", "blog@r.example", "r.example"].map((name) =>
-      verdict("putValue", { params: { kind: "login", name } }),
-    );
-    t.strictSame((await Promise.all(logins)).map(Boolean), [false, true, true]);
+    const top = "volumes: {media: {external: true}}\nnetworks: {edge: {external: true}}";
+    const using = (mode: string) =>
+      specOf("shop", `networks: [edge], volumes: ['media:/m:${mode}']`, top);
+    const { submit, verdict } = guardOf([put(using("ro"))]);
+    t.equal(await submit(using("ro")), "");
+    t.match(await submit(using("rw")), /may only read the volume media/);
+    t.match(await verdict("removeVolume", { params: { volume: "media" } }), /^forbidden/);
   },
 );
-
-t.test("a namespace can use a resource that an admin shared, but gains no further access", async (t) => {
-  const top = "volumes: {media: {external: true}}\nnetworks: {edge: {external: true}}";
-  const using = (mode: string) =>
-    specOf("shop", `networks: [edge], volumes: ['media:/m:${mode}']`, top);
-  const { submit, verdict } = guardOf([put(using("ro"))]);
-  t.equal(await submit(using("ro")), "");
-  t.match(await submit(using("rw")), /may only read the volume media/);
-  t.match(await verdict("removeVolume", { params: { volume: "media" } }), /^forbidden/);
-});
 
 t.test(
   "a deploy token can scale a privileged service, but not exec into it, change its secrets or roll back to it",
@@ -231,7 +231,11 @@ t.test(
       ...before,
       { kind: "remove_services", services: [serviceKey("shop", "web")] },
     ]);
-    t.throws(() => gone.guard.checkEntry(taskId("t1")), { code: "forbidden" }, "its task after removal");
+    t.throws(
+      () => gone.guard.checkEntry(taskId("t1")),
+      { code: "forbidden" },
+      "its task after removal",
+    );
 
     const both = guardOf(before, { role: "deploy", namespaces: ["shop", "prod"] });
     const promotion = { params, body: { to: "prod", isWhole: false } };

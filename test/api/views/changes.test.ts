@@ -10,18 +10,21 @@ const schedule = {
   isSuspended: false,
 } as const;
 
-t.test("findOrphanedServices lists other services, except one-off jobs and stopped ones", async (t) => {
-  const web = serviceSpec();
-  const specs = [
-    web,
-    serviceSpec({ name: "old" }),
-    serviceSpec({ name: "nightly", mode: job, schedule }),
-    serviceSpec({ name: "alpine-3f2a91", mode: job }),
-    serviceSpec({ name: "halted", isStopped: true }),
-    serviceSpec({ name: "elsewhere", namespace: "other" }),
-  ];
-  const { services } = applyAll([{ kind: "put_services", specs, nowMs: 0 }]);
-  const names = ["old", "nightly"].map((name) => `${web.namespace}/${name}`);
-  t.strictSame(othersThan([web], services).toSorted(), names.toSorted());
-  t.strictSame(othersThan([], services), [], "an empty submission has no orphans");
-});
+t.test(
+  "findOrphanedServices lists other services, except one-off jobs and stopped ones",
+  async (t) => {
+    const web = serviceSpec();
+    const specs = [
+      web,
+      serviceSpec({ name: "old" }),
+      serviceSpec({ name: "nightly", mode: job, schedule }),
+      serviceSpec({ name: "alpine-3f2a91", mode: job }),
+      serviceSpec({ name: "halted", isStopped: true }),
+      serviceSpec({ name: "elsewhere", namespace: "other" }),
+    ];
+    const { services } = applyAll([{ kind: "put_services", specs, nowMs: 0 }]);
+    const names = ["old", "nightly"].map((name) => `${web.namespace}/${name}`);
+    t.strictSame(othersThan([web], services).toSorted(), names.toSorted());
+    t.strictSame(othersThan([], services), [], "an empty submission has no orphans");
+  },
+);

@@ -178,21 +178,28 @@ t.test("[D2] a stopped task without a container is not shown as pending", async 
   t.equal(taskViews({ ...of, state }, {})[0]?.status, "stopping");
 });
 
-t.test("a task has stopped once its node has applied the stop and no longer reports it", async (t) => {
-  const hasStopped = (of: Facts, appliedIndex: number) => {
-    const stopped = task({ desired: "stopped", stoppedAtIndex: 5 });
-    const state = { ...of.state, tasks: new Map([[stopped.id, stopped]]) };
-    const reports = new Map(
-      [...of.observations.reports].map(([id, report]) => [id, { ...report, appliedIndex }]),
+t.test(
+  "a task has stopped once its node has applied the stop and no longer reports it",
+  async (t) => {
+    const hasStopped = (of: Facts, appliedIndex: number) => {
+      const stopped = task({ desired: "stopped", stoppedAtIndex: 5 });
+      const state = { ...of.state, tasks: new Map([[stopped.id, stopped]]) };
+      const reports = new Map(
+        [...of.observations.reports].map(([id, report]) => [id, { ...report, appliedIndex }]),
+      );
+      const observations = { ...of.observations, reports };
+      return taskViews({ ...of, state, observations }, {})[0]?.hasStopped;
+    };
+    t.equal(hasStopped(facts(undefined, "alive"), 5), true);
+    t.equal(
+      hasStopped(facts(undefined, "alive"), 4),
+      undefined,
+      "a lagging node may still start it",
     );
-    const observations = { ...of.observations, reports };
-    return taskViews({ ...of, state, observations }, {})[0]?.hasStopped;
-  };
-  t.equal(hasStopped(facts(undefined, "alive"), 5), true);
-  t.equal(hasStopped(facts(undefined, "alive"), 4), undefined, "a lagging node may still start it");
-  t.equal(hasStopped(facts({ phase: "stopping" }, "alive"), 5), undefined);
-  t.equal(hasStopped(facts(undefined, "failed"), 5), undefined);
-});
+    t.equal(hasStopped(facts({ phase: "stopping" }, "alive"), 5), undefined);
+    t.equal(hasStopped(facts(undefined, "failed"), 5), undefined);
+  },
+);
 
 t.test("a task that was stopped as failed is shown as failed", async (t) => {
   const of = facts(undefined, "alive");
@@ -203,10 +210,7 @@ t.test("a task that was stopped as failed is shown as failed", async (t) => {
 
 t.test("status shows a task that is waiting to restart", async (t) => {
   const of = facts({ phase: "preparing", restarts: 1, message: "It exited." }, "alive");
-  t.equal(
-    statusView(of).unsettled[0]?.reasons[0],
-    "web.1 on n1 is waiting to restart: It exited.",
-  );
+  t.equal(statusView(of).unsettled[0]?.reasons[0], "web.1 on n1 is waiting to restart: It exited.");
 });
 
 t.test("status lists the task states of an unsettled service", async (t) => {
@@ -228,20 +232,17 @@ t.test("status explains why a service without restarts is down", async (t) => {
   t.strictSame(tasks, { desired: 1, running: 0 });
 });
 
-t.test(
-  "status reports a crash loop until the container stays up",
-  async (t) => {
-    const reasonsAt = (nowMs: number, status: Partial<TaskStatus>) => {
-      const of = facts({ restarts: 2, exitCode: 3, message: "It exited.", ...status }, "alive");
-      const state = { ...of.state, services: servicesWith(1, of) };
-      return statusView({ ...of, state, nowMs }).unsettled.flatMap(({ reasons }) => reasons);
-    };
-    t.strictSame(reasonsAt(500, {}), ["web.1 on n1: It exited."]);
-    t.match(reasonsAt(500, { exitCode: 0 })[1], 'set: restart: "no"');
-    t.strictSame(reasonsAt(60_000, {}), []);
-    t.strictSame(reasonsAt(500, { interruptions: 2 }), [], "reboots do not count");
-  },
-);
+t.test("status reports a crash loop until the container stays up", async (t) => {
+  const reasonsAt = (nowMs: number, status: Partial<TaskStatus>) => {
+    const of = facts({ restarts: 2, exitCode: 3, message: "It exited.", ...status }, "alive");
+    const state = { ...of.state, services: servicesWith(1, of) };
+    return statusView({ ...of, state, nowMs }).unsettled.flatMap(({ reasons }) => reasons);
+  };
+  t.strictSame(reasonsAt(500, {}), ["web.1 on n1: It exited."]);
+  t.match(reasonsAt(500, { exitCode: 0 })[1], 'set: restart: "no"');
+  t.strictSame(reasonsAt(60_000, {}), []);
+  t.strictSame(reasonsAt(500, { interruptions: 2 }), [], "reboots do not count");
+});
 
 t.test("a service whose task completed has no missing replicas", async (t) => {
   const of = facts({ phase: "completed", exitCode: 0 }, "alive");
@@ -281,7 +282,11 @@ t.test("a task is shown as standby while another revision gets the traffic", asy
     template: { ...spec.template, image: "web:2" },
   });
   const state = applyAll([{ kind: "put_services", specs: [next], nowMs: 0 }], of.state);
-  t.match(await printed({ ...of, state }), /web\.1 +running/, "the old revision gets the traffic at first");
+  t.match(
+    await printed({ ...of, state }),
+    /web\.1 +running/,
+    "the old revision gets the traffic at first",
+  );
   const tasks = new Map([[taskId("t1"), task({ revision: 2 })]]);
   t.match(await printed({ ...of, state: { ...state, tasks } }), /web\.1 +standby/);
 });

@@ -4,22 +4,19 @@ import { valid } from "../../compose/parse.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { put, webAfter } from "../../model/state/states.ts";
 
-t.test(
-  "promotion keeps the target's networks and external names",
-  async (t) => {
-    const [staging, live] = ["staging", "live"].map((name) => ({
-      externals: { db: `${name}.example` },
-    }));
-    const into = (target?: ReturnType<typeof webAfter>) =>
-      promotedSpec(webAfter(put({ network: staging })), target, {
-        namespace: "live",
-        isWhole: true,
-      }).network;
-    t.strictSame(into(webAfter(put({ network: live }))), live);
-    t.equal(into(webAfter(put())), undefined);
-    t.strictSame(into(), staging, "a new target copies them from the source");
-  },
-);
+t.test("promotion keeps the target's networks and external names", async (t) => {
+  const [staging, live] = ["staging", "live"].map((name) => ({
+    externals: { db: `${name}.example` },
+  }));
+  const into = (target?: ReturnType<typeof webAfter>) =>
+    promotedSpec(webAfter(put({ network: staging })), target, {
+      namespace: "live",
+      isWhole: true,
+    }).network;
+  t.strictSame(into(webAfter(put({ network: live }))), live);
+  t.equal(into(webAfter(put())), undefined);
+  t.strictSame(into(), staging, "a new target copies them from the source");
+});
 
 const webOf = (services: object) =>
   webAfter(put(valid(JSON.stringify({ name: "shop", services })).services[0]));

@@ -58,17 +58,20 @@ function mounting(name: string, piece: Piece): ServiceSpec {
   return serviceSpec({ name, template: template({ mounts: [mount] }) });
 }
 
-await t.test("restore brings synced files into a new cluster, and names services whose files are missing", async (t) => {
-  const [old, fresh] = [await cluster(t), await cluster(t)];
-  const piece = await old.b.content.put([Buffer.from([0, 255, 10])], old);
-  const lost = pieceOf(Buffer.from("lost"));
-  const web = mounting("web", piece);
-  old.services.push(mounting("huge", { ...lost, size: 2 ** 30 }), mounting("lost", lost), web);
-  const file = join(old.root, "all.json");
-  await backup(old.session, file);
-  t.match(old.notes.join(""), /shop\/lost .* No machine.*\n.*shop\/huge .* 160 MiB/);
-  await restore(fresh.session, file, { detach: true });
-  t.same(fresh.services, [web]);
-  t.ok([fresh.a, fresh.b, fresh.c].filter(({ store }) => store.has(piece.digest)).length >= 2);
-  t.match(fresh.notes.join(""), /huge is not restored.*\n.*lost is not restored/);
-});
+await t.test(
+  "restore brings synced files into a new cluster, and names services whose files are missing",
+  async (t) => {
+    const [old, fresh] = [await cluster(t), await cluster(t)];
+    const piece = await old.b.content.put([Buffer.from([0, 255, 10])], old);
+    const lost = pieceOf(Buffer.from("lost"));
+    const web = mounting("web", piece);
+    old.services.push(mounting("huge", { ...lost, size: 2 ** 30 }), mounting("lost", lost), web);
+    const file = join(old.root, "all.json");
+    await backup(old.session, file);
+    t.match(old.notes.join(""), /shop\/lost .* No machine.*\n.*shop\/huge .* 160 MiB/);
+    await restore(fresh.session, file, { detach: true });
+    t.same(fresh.services, [web]);
+    t.ok([fresh.a, fresh.b, fresh.c].filter(({ store }) => store.has(piece.digest)).length >= 2);
+    t.match(fresh.notes.join(""), /huge is not restored.*\n.*lost is not restored/);
+  },
+);

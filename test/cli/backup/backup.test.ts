@@ -109,7 +109,10 @@ const oneOffs = [
 
 t.test("backup omits runs that wait for a client or are removed at their end", async (t) => {
   const directory = t.testdir();
-  t.match(await takenIn(directory, { services: [...oneOffs, ...services] }), /^Saved 2 services as of/);
+  t.match(
+    await takenIn(directory, { services: [...oneOffs, ...services] }),
+    /^Saved 2 services as of/,
+  );
   const text = readFileSync(join(directory, "all.json"), "utf8");
   t.strictSame(JSON.parse(text).services, services);
 });
@@ -274,7 +277,9 @@ t.test("backup follows a symbolic link, even a dangling one", async (t) => {
     t.match(readFileSync(join(directory, "kept", name), "utf8"), "skeinBackup");
   }
   symlinkSync("round", join(directory, "round"));
-  await t.rejects(takenIn(directory, { services }, "round"), { message: /too many levels of symbolic links/ });
+  await t.rejects(takenIn(directory, { services }, "round"), {
+    message: /too many levels of symbolic links/,
+  });
 });
 
 t.test("backup to stdout prints nothing else there", async (t) => {

@@ -38,7 +38,8 @@ t.test("down removes dependents first, even if some services are already gone", 
 });
 
 t.test("down lists the file's services if none is deployed", async (t) => {
-  const message = "None of these services is deployed: shop/db, shop/web, shop/worker. See: skein ls";
+  const message =
+    "None of these services is deployed: shop/db, shop/web, shop/worker. See: skein ls";
   await t.rejects(removedBy(["other"]), { code: "not_found", message });
 });
 

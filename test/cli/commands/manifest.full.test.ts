@@ -354,25 +354,31 @@ t.test("skein lint", async (t) => {
     plain.stdout,
     /^compose\.yaml:3:12: the image `web` is not pinned to a version; add a version tag/m,
   );
-  t.match(plain.stdout, /^compose\.yaml:2:3: the service `web` receives requests as soon as it starts/m);
+  t.match(
+    plain.stdout,
+    /^compose\.yaml:2:3: the service `web` receives requests as soon as it starts/m,
+  );
   const strict = await skein(directory, ["lint", "--all", "--strict", "--json"]);
   t.equal(strict.status, 1);
   t.equal(JSON.parse(strict.stdout).length, plain.stdout.trim().split("\n").length);
 });
 
-t.test("skein convert respects middleware from an override file, and writes only with --write", async (t) => {
-  const service = (name: string) =>
-    `  ${name}:\n    image: a\n    expose: [80]\n    labels: ["traefik.http.routers.${name}.rule=Host(\`${name}.test\`)"]\n`;
-  const text = `services:\n${service("a")}${service("b")}`;
-  const directory = t.testdir({
-    "compose.yaml": text,
-    "compose.override.yaml": "services: {b: {labels: [traefik.http.routers.b.middlewares=sso]}}",
-  });
-  const onDisk = () => readFileSync(join(directory, "compose.yaml"), "utf8");
-  const { stdout, stderr } = await skein(directory, ["convert"]);
-  t.match(stderr, /^converted: a: a.test:80\nnot converted: b: .*`sso`/);
-  t.equal(onDisk(), text);
-  await skein(directory, ["convert", "--write"]);
-  t.equal(onDisk(), stdout);
-  t.strictSame(parse(stdout).services.a["x-ingress"], ["a.test:80"]);
-});
+t.test(
+  "skein convert respects middleware from an override file, and writes only with --write",
+  async (t) => {
+    const service = (name: string) =>
+      `  ${name}:\n    image: a\n    expose: [80]\n    labels: ["traefik.http.routers.${name}.rule=Host(\`${name}.test\`)"]\n`;
+    const text = `services:\n${service("a")}${service("b")}`;
+    const directory = t.testdir({
+      "compose.yaml": text,
+      "compose.override.yaml": "services: {b: {labels: [traefik.http.routers.b.middlewares=sso]}}",
+    });
+    const onDisk = () => readFileSync(join(directory, "compose.yaml"), "utf8");
+    const { stdout, stderr } = await skein(directory, ["convert"]);
+    t.match(stderr, /^converted: a: a.test:80\nnot converted: b: .*`sso`/);
+    t.equal(onDisk(), text);
+    await skein(directory, ["convert", "--write"]);
+    t.equal(onDisk(), stdout);
+    t.strictSame(parse(stdout).services.a["x-ingress"], ["a.test:80"]);
+  },
+);

@@ -107,15 +107,18 @@ const harms: Record<
   "image prune": ["web:0 on n1 (1 KiB)", pruneImages],
 };
 for (const [name, [loss, run]] of Object.entries(harms)) {
-  t.test(`${name} lists what it would delete and asks on a terminal, but not in a script`, async (t) => {
-    const refusing = sessionWith({ ask: no });
-    await t.rejects(run(refusing, {}), { code: "interrupted" });
-    t.match(refusing.notes.join(""), "In cluster c (n1 and 2 more)");
-    t.match(refusing.notes.join(""), loss);
-    await t.rejects(run(refusing, { yes: true }), /^changed/);
-    await t.rejects(run(sessionWith({ ask: async () => " Y" }), {}), /^changed/);
-    await t.rejects(run(sessionWith({}), {}), /^changed/);
-  });
+  t.test(
+    `${name} lists what it would delete and asks on a terminal, but not in a script`,
+    async (t) => {
+      const refusing = sessionWith({ ask: no });
+      await t.rejects(run(refusing, {}), { code: "interrupted" });
+      t.match(refusing.notes.join(""), "In cluster c (n1 and 2 more)");
+      t.match(refusing.notes.join(""), loss);
+      await t.rejects(run(refusing, { yes: true }), /^changed/);
+      await t.rejects(run(sessionWith({ ask: async () => " Y" }), {}), /^changed/);
+      await t.rejects(run(sessionWith({}), {}), /^changed/);
+    },
+  );
 }
 
 const heldByVolume = pendingFields([
@@ -284,26 +287,32 @@ t.test("an unchanged file gets a warning about its paused rollout", async (t) =>
 t.test("a command in a subfolder points to the project's folder", async (t) => {
   const folder = t.testdir({ "compose.yaml": "services: {}", conf: { deep: {} } });
   const session = sessionWith({ workingDirectory: join(folder, "conf/deep") });
-  t.match(await plan(session, {}).catch(messageOf), `For the project in ${folder}, change to that folder.`);
+  t.match(
+    await plan(session, {}).catch(messageOf),
+    `For the project in ${folder}, change to that folder.`,
+  );
 });
 
-t.test("an undeployed project is pointed to the namespace that its folder was deployed to", async (t) => {
-  const environment = { XDG_STATE_HOME: join(directory, "names") };
-  const { clusterId } = status;
-  const deployments = new Deployments(environment);
-  deployments.remember({ folder: join(directory, "a/shop"), namespace: "mon", clusterId }, "");
-  deployments.remember({ folder: join(directory, "b/shop"), namespace: "blog", clusterId }, "");
-  const told = (...running: readonly string[]) =>
-    otherNameText(
-      sessionWith(
-        { environment, project: async () => "shop" },
-        { listNamespaces: running.map((namespace) => ({ namespace, services: 1 })) },
-      ),
-    );
-  t.match(await told("mon", "blog"), /add -n mon$/);
-  t.equal(await told("blog"), undefined, "not if that was removed since");
-  t.equal(await told("mon", "shop"), undefined, "not if the project itself is deployed");
-});
+t.test(
+  "an undeployed project is pointed to the namespace that its folder was deployed to",
+  async (t) => {
+    const environment = { XDG_STATE_HOME: join(directory, "names") };
+    const { clusterId } = status;
+    const deployments = new Deployments(environment);
+    deployments.remember({ folder: join(directory, "a/shop"), namespace: "mon", clusterId }, "");
+    deployments.remember({ folder: join(directory, "b/shop"), namespace: "blog", clusterId }, "");
+    const told = (...running: readonly string[]) =>
+      otherNameText(
+        sessionWith(
+          { environment, project: async () => "shop" },
+          { listNamespaces: running.map((namespace) => ({ namespace, services: 1 })) },
+        ),
+      );
+    t.match(await told("mon", "blog"), /add -n mon$/);
+    t.equal(await told("blog"), undefined, "not if that was removed since");
+    t.equal(await told("mon", "shop"), undefined, "not if the project itself is deployed");
+  },
+);
 
 t.test("a stuck drain suggests only a node that can take the volume and its service", async (t) => {
   const told = (constraints: readonly object[], status = "left") => {

@@ -67,7 +67,8 @@ t.test("plan lists other projects separately", async (t) => {
   const moves = [{ slot: 1, from: "h2", to: "h1" }];
   const of = (service: string) => ({ service, before: 1, after: 1, moves });
   const file = [`${folder}/s.yml`];
-  const others = "In other projects, including changes already in progress:\nshop/web: 1 -> 1 task\n";
+  const others =
+    "In other projects, including changes already in progress:\nshop/web: 1 -> 1 task\n";
   const both = await planned({ services: [of("shop/web"), of("only/api")] }, { file });
   t.ok(both.text.startsWith(`only/api: 1 -> 1 task\n  1  h2 -> h1\n${others}`), both.text);
   const { text } = await planned({ services: [of("shop/web")] }, { file });

@@ -61,7 +61,10 @@ t.test("status prints each alert once, with the daemon's text", async (t) => {
   const { quorum } = statusWith({ hasQuorum: false });
   const tasks = { ...statusWith({ hasQuorum: true }).tasks, running: 0, desired: 10 };
   for (const open of [{ quorum }, { tasks }])
-    t.match(await shown({ attention: [], ...open }), /\n\nThe cluster has not converged yet\..*\n$/);
+    t.match(
+      await shown({ attention: [], ...open }),
+      /\n\nThe cluster has not converged yet\..*\n$/,
+    );
 });
 
 t.test("status counts replicas without a task, like the dashboard", async (t) => {

@@ -85,17 +85,20 @@ t.test("up ignores the closed ports of other services", async (t) => {
   t.strictSame(warnings, []);
 });
 
-t.test("a port range takes one line, and is affected only by its own protocol and address", async (t) => {
-  const ports = ["8070-8079:70-79", "8070-8079:70-79/udp"];
-  const { out } = await saidBy(t, ports, [
-    { ...taken, protocol: "udp" },
-    { ...taken, address: "::1" },
-  ]);
-  t.match(
-    out,
-    "web: ports 8070-8079 of every node\nweb: UDP ports 8070-8079 of every node except n2\n",
-  );
-});
+t.test(
+  "a port range takes one line, and is affected only by its own protocol and address",
+  async (t) => {
+    const ports = ["8070-8079:70-79", "8070-8079:70-79/udp"];
+    const { out } = await saidBy(t, ports, [
+      { ...taken, protocol: "udp" },
+      { ...taken, address: "::1" },
+    ]);
+    t.match(
+      out,
+      "web: ports 8070-8079 of every node\nweb: UDP ports 8070-8079 of every node except n2\n",
+    );
+  },
+);
 
 t.test("up names a node that could not start a service that runs elsewhere", async (t) => {
   const why = "The disk is full.";

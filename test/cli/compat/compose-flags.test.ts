@@ -110,18 +110,15 @@ t.test("up recreates only named services, and a service of any profile is no orp
   t.equal(await upWith({ ...both, dryRun: true }, "db"), "apply db for old");
 });
 
-t.test(
-  "down warns about orphans, except with names or --remove-orphans",
-  async (t) => {
-    const warns = async (options: Parameters<typeof down>[1], ...names: string[]) => {
-      const notes: string[] = [];
-      await down(cluster({ note: (text) => notes.push(text) }).session, options, names);
-      return /not in the file.*skein rm shop\/old\n/.test(notes.join(""));
-    };
-    t.ok(await warns({}));
-    t.notOk((await warns({}, "web")) || (await warns({ removeOrphans: true })));
-  },
-);
+t.test("down warns about orphans, except with names or --remove-orphans", async (t) => {
+  const warns = async (options: Parameters<typeof down>[1], ...names: string[]) => {
+    const notes: string[] = [];
+    await down(cluster({ note: (text) => notes.push(text) }).session, options, names);
+    return /not in the file.*skein rm shop\/old\n/.test(notes.join(""));
+  };
+  t.ok(await warns({}));
+  t.notOk((await warns({}, "web")) || (await warns({ removeOrphans: true })));
+});
 
 t.test("down -v deletes only volumes created for the services and not shared", async (t) => {
   t.equal(

@@ -72,27 +72,24 @@ async function outcome(line: string) {
   );
 }
 
-t.test(
-  "every command alias matches its own pattern, and its replacement parses",
-  async (t) => {
-    for (const { title, names, habits } of tools) {
-      const problems = habits.flatMap((habit) => {
-        const ours = example(habit.ours ?? "");
-        const meant = translate(program, example(`${names[0]} ${habit.typed}`));
-        const said = meant?.kind === "run" ? meant.argv.join(" ") : (meant?.text ?? "");
-        const isReached =
-          habit.kind === "same"
-            ? said.replace(/^--here /, "") === ours.join(" ")
-            : said.includes(habit.note) && said.includes(ours.join(" "));
-        return [
-          ...(isReached ? [] : [`${habit.typed} gives ${said}`]),
-          ...(habit.kind === "none" ? [] : problemsWith(ours)),
-        ];
-      });
-      t.strictSame(problems, [], title);
-    }
-  },
-);
+t.test("every command alias matches its own pattern, and its replacement parses", async (t) => {
+  for (const { title, names, habits } of tools) {
+    const problems = habits.flatMap((habit) => {
+      const ours = example(habit.ours ?? "");
+      const meant = translate(program, example(`${names[0]} ${habit.typed}`));
+      const said = meant?.kind === "run" ? meant.argv.join(" ") : (meant?.text ?? "");
+      const isReached =
+        habit.kind === "same"
+          ? said.replace(/^--here /, "") === ours.join(" ")
+          : said.includes(habit.note) && said.includes(ours.join(" "));
+      return [
+        ...(isReached ? [] : [`${habit.typed} gives ${said}`]),
+        ...(habit.kind === "none" ? [] : problemsWith(ours)),
+      ];
+    });
+    t.strictSame(problems, [], title);
+  }
+});
 
 t.test("every flag alias works in each spelling and on each of its commands", async (t) => {
   const problems = flagHabits.flatMap(({ commands = ["status"], habits }) =>
@@ -210,22 +207,19 @@ t.test("an approximate alias is suggested with the user's arguments, and not run
   }
 });
 
-t.test(
-  "commands in a note keep the user's cluster, file and project flags",
-  async (t) => {
-    for (const [typed, commands] of Object.entries({
-      "compose -f t.yml -p ci up --exit-code-from web": [
-        "-p ci -f t.yml up --build",
-        "-p ci -f t.yml once --build SERVICE",
-      ],
-      "plan --build --host /none -f t.yml": ["--host /none -f t.yml build"],
-      "kubectl --context far delete all --all": ["--context far down -n NAMESPACE"],
-    })) {
-      t.strictSame(String(await outcome(typed)).match(/(?<=`skein )[^`]+/g), commands, typed);
-      for (const command of commands) t.match(await outcome(command), { options: Object }, command);
-    }
-  },
-);
+t.test("commands in a note keep the user's cluster, file and project flags", async (t) => {
+  for (const [typed, commands] of Object.entries({
+    "compose -f t.yml -p ci up --exit-code-from web": [
+      "-p ci -f t.yml up --build",
+      "-p ci -f t.yml once --build SERVICE",
+    ],
+    "plan --build --host /none -f t.yml": ["--host /none -f t.yml build"],
+    "kubectl --context far delete all --all": ["--context far down -n NAMESPACE"],
+  })) {
+    t.strictSame(String(await outcome(typed)).match(/(?<=`skein )[^`]+/g), commands, typed);
+    for (const command of commands) t.match(await outcome(command), { options: Object }, command);
+  }
+});
 
 t.test("-f works after the command as well as before it", async (t) => {
   for (const [late, early] of Object.entries({
@@ -243,28 +237,25 @@ t.test("-f works after the command as well as before it", async (t) => {
   }
 });
 
-t.test(
-  "with Compose's project flags, run and logs -n have Compose's meaning",
-  async (t) => {
-    for (const [typed, ours] of Object.entries({
-      "-f s.yml -p blue run --rm web sh": "-f s.yml -p blue once --rm web sh",
-      "run -f s.yml web sh": "-f s.yml once web sh",
-      "-p blue logs -n 5 web": "-p blue logs --tail 5 web",
-      "logs -n 5 -p blue": "logs --tail 5 -p blue",
-      "compose -p blue logs -n 5": "compose -p blue logs --tail 5",
-      "docker logs -n 5 web": "logs --tail 5 web",
-    })) {
-      const expected = await outcome(ours);
-      t.type(expected, "object", ours);
-      t.strictSame(await outcome(typed), expected, typed);
-    }
-    matchWhole(t, await outcome("-p run run web"), { words: ["run", "web"] });
-    matchWhole(t, await outcome("run web tail -f a.yml"), {
-      words: ["run", "web", "tail", "-f", "a.yml"],
-    });
-    t.match(await outcome("logs -n 5"), { options: { namespace: "5" } });
-  },
-);
+t.test("with Compose's project flags, run and logs -n have Compose's meaning", async (t) => {
+  for (const [typed, ours] of Object.entries({
+    "-f s.yml -p blue run --rm web sh": "-f s.yml -p blue once --rm web sh",
+    "run -f s.yml web sh": "-f s.yml once web sh",
+    "-p blue logs -n 5 web": "-p blue logs --tail 5 web",
+    "logs -n 5 -p blue": "logs --tail 5 -p blue",
+    "compose -p blue logs -n 5": "compose -p blue logs --tail 5",
+    "docker logs -n 5 web": "logs --tail 5 web",
+  })) {
+    const expected = await outcome(ours);
+    t.type(expected, "object", ours);
+    t.strictSame(await outcome(typed), expected, typed);
+  }
+  matchWhole(t, await outcome("-p run run web"), { words: ["run", "web"] });
+  matchWhole(t, await outcome("run web tail -f a.yml"), {
+    words: ["run", "web", "tail", "-f", "a.yml"],
+  });
+  t.match(await outcome("logs -n 5"), { options: { namespace: "5" } });
+});
 
 t.test("`job run` takes a Compose file if no job has that name", async (t) => {
   const calls = async (name: string, isJob: boolean) => {
@@ -310,7 +301,10 @@ t.test("a suggestion for another project's service names that project", async (t
   t.match(await outcome("expose deploy api -n st"), /equivalent: skein up -n st -f FILE$/);
   t.match(await outcome("compose -p st up --watch"), /equivalent: skein -p st up --build -f FILE$/);
   t.match(await outcome("job run -namespace=st x.nomad"), /equivalent: skein up \S+ st -f FILE$/);
-  t.match(await outcome("stop -t 1 api"), /api belongs to st, not to this .*\n.*equivalent: skein stop api$/);
+  t.match(
+    await outcome("stop -t 1 api"),
+    /api belongs to st, not to this .*\n.*equivalent: skein stop api$/,
+  );
   t.match(await outcome("set env deploy/web A=1 -n shop"), /equivalent: skein up -n shop$/);
 });
 

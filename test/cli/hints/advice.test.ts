@@ -68,7 +68,10 @@ t.test("start replaces exited tasks, and leaves running ones alone", async (t) =
   t.match(await started("completed"), /"stop".*"start"/);
   t.match(await started("failed"), /"stop".*"start"/);
   t.notMatch(await started("running"), '"stop"');
-  t.match(await started("completed", "running"), /web.1 exited.*skein restart shop\/web\n.*"start"/);
+  t.match(
+    await started("completed", "running"),
+    /web.1 exited.*skein restart shop\/web\n.*"start"/,
+  );
 });
 
 t.test("stop, rm and scale warn about an unreachable node", async (t) => {
@@ -85,7 +88,10 @@ t.test("stop, rm and scale warn about an unreachable node", async (t) => {
       await command(session);
       return session.told.join("");
     };
-    t.match(await run({ listNodes, listTasks: [lost] }), /m3 is not responding.*shop\/web.1.*returns/);
+    t.match(
+      await run({ listNodes, listTasks: [lost] }),
+      /m3 is not responding.*shop\/web.1.*returns/,
+    );
     t.match(await run({ listNodes }), /m3 is not responding. Any tasks that it had may still run/);
     t.notMatch(await run({}), "warning");
   }

@@ -138,7 +138,10 @@ t.test("the program is copied once, and a failure restores the previous state", 
   await takeSteps(session, await steps());
   await removeUnusedCopies(at);
   t.strictSame([existsSync(first), existsSync(at.command)], [false, true]);
-  await t.rejects(copying(root, "", { ...at, command: join(root, "unit") }), /would be overwritten/);
+  await t.rejects(
+    copying(root, "", { ...at, command: join(root, "unit") }),
+    /would be overwritten/,
+  );
 });
 
 /** Replaces a system program with a shell script for the duration of the test. */
@@ -154,7 +157,11 @@ t.test("an existing group gets no access, and is not removed", async (t) => {
   standIn(t, "getent", '[ $1 = group ] && echo skein:x:7: || echo "knitter:x:7:7::/:"');
   t.equal(await defaultGroup(), undefined);
   t.strictSame(await removingGroup({}), []);
-  t.strictSame(await removingGroup({ operatorGroup: "skein" }), [], "it is an account's primary group");
+  t.strictSame(
+    await removingGroup({ operatorGroup: "skein" }),
+    [],
+    "it is an account's primary group",
+  );
 });
 
 t.test(

@@ -24,9 +24,12 @@ t.test("systemd keeps restarting a daemon after a transient failure", async (t) 
   }
 });
 
-t.test("systemd does not restart a duplicate node, which would take over at the original's restart", async (t) => {
-  t.notOk(isStartedAgain("forbidden"));
-});
+t.test(
+  "systemd does not restart a duplicate node, which would take over at the original's restart",
+  async (t) => {
+    t.notOk(isStartedAgain("forbidden"));
+  },
+);
 
 t.test("tasks survive the daemon, and the daemon survives a task's OOM kill", async (t) => {
   t.equal(setting("Service", "KillMode"), "process");

@@ -19,17 +19,23 @@ t.test("character widths match those of a terminal", async (t) => {
   );
 });
 
-t.test("a narrow table drops spare columns, and keeps a message and its command whole", async (t) => {
-  t.strictSame(at(80), ["TASK   ADDRESS     NODE  MESSAGE", `web.1  198.18.1.3  東京  ${reason}`]);
-  t.equal(at(70)[2], `${" ".repeat(25)}(skein why shop/web)`);
-  t.strictSame(at(22), [
-    "TASK   NODE",
-    "web.1  東京",
-    "  It finds no place on",
-    "  any machine",
-    "  (skein why shop/web)",
-  ]);
-});
+t.test(
+  "a narrow table drops spare columns, and keeps a message and its command whole",
+  async (t) => {
+    t.strictSame(at(80), [
+      "TASK   ADDRESS     NODE  MESSAGE",
+      `web.1  198.18.1.3  東京  ${reason}`,
+    ]);
+    t.equal(at(70)[2], `${" ".repeat(25)}(skein why shop/web)`);
+    t.strictSame(at(22), [
+      "TASK   NODE",
+      "web.1  東京",
+      "  It finds no place on",
+      "  any machine",
+      "  (skein why shop/web)",
+    ]);
+  },
+);
 
 t.test("lines keep their indent, and break between the parts of lists and images", async (t) => {
   t.strictSame(wrapped("  web:1@sha256:ab,:80,:443", 13), [

@@ -133,26 +133,23 @@ t.test("rollout status waits for an update that another command began", async (t
   });
 });
 
-t.test(
-  "rollout status accepts kubectl's names, and also waits for dependencies",
-  async (t) => {
-    const dependsOn = [
-      { service: "db", condition: "healthy" as const, isRequired: true, restart: false },
-    ];
-    const waits = service({ spec: { ...serviceSpec(), dependsOn }, pending: ["It waits for db."] });
-    const db = service({ name: "db", rollout: "rolled_back" });
-    const ready = [waits, db].map((each) => ({ ...each, pending: [], running: 1, updated: 1 }));
-    const session = sessionWith({
-      "/v1/services": [[], [waits, db], [waits, db]],
-      "/v1/services/shop/web/why": [{ pending: [{ cause: "waiting_for_dependency" }] }],
-      [views]: [...Array<unknown>(4).fill([waits, db]), ready, ready, ready],
-    });
-    const printed: string[] = [];
-    const print = (text: string) => void printed.push(text);
-    await awaitRollout({ ...session, output: "json", print }, ["deployment", "web"]);
-    matchWhole(t, JSON.parse(printed.join("")), [{ name: "web", running: 1 }, { name: "db" }]);
-  },
-);
+t.test("rollout status accepts kubectl's names, and also waits for dependencies", async (t) => {
+  const dependsOn = [
+    { service: "db", condition: "healthy" as const, isRequired: true, restart: false },
+  ];
+  const waits = service({ spec: { ...serviceSpec(), dependsOn }, pending: ["It waits for db."] });
+  const db = service({ name: "db", rollout: "rolled_back" });
+  const ready = [waits, db].map((each) => ({ ...each, pending: [], running: 1, updated: 1 }));
+  const session = sessionWith({
+    "/v1/services": [[], [waits, db], [waits, db]],
+    "/v1/services/shop/web/why": [{ pending: [{ cause: "waiting_for_dependency" }] }],
+    [views]: [...Array<unknown>(4).fill([waits, db]), ready, ready, ready],
+  });
+  const printed: string[] = [];
+  const print = (text: string) => void printed.push(text);
+  await awaitRollout({ ...session, output: "json", print }, ["deployment", "web"]);
+  matchWhole(t, JSON.parse(printed.join("")), [{ name: "web", running: 1 }, { name: "db" }]);
+});
 
 t.test("rollout status of a scheduled job reports the outcome of its run", async (t) => {
   const times = { dueAt: null, startedAt: new Date(0).toISOString(), endedAt: null };
@@ -212,7 +209,11 @@ t.test("scale does not wait for a paused rollout", async (t) => {
   };
   const [seen] = await followRollout(session, web, { namespace: "shop", isUpdate: false });
   t.equal(seen?.running, 3);
-  t.match(notes.at(-1), /has failed, and is paused.*skein status\n/, "it does not suggest resuming");
+  t.match(
+    notes.at(-1),
+    /has failed, and is paused.*skein status\n/,
+    "it does not suggest resuming",
+  );
 });
 
 t.test("replicas that were scaled away are not reported as pending", async (t) => {
@@ -261,10 +262,7 @@ t.test("the reason for a long wait is printed periodically", async (t) => {
   };
   await followRollout(session, web, update);
   const [, first, second, ...others] = notes;
-  t.match(
-    first,
-    /s {2}web\.1 on n2: starting, waiting for its health check or port\n$/,
-  );
+  t.match(first, /s {2}web\.1 on n2: starting, waiting for its health check or port\n$/);
   t.equal(second?.slice(9), first?.slice(9), "it is repeated");
   t.equal(others.length, 1, "it is throttled");
 });
@@ -349,7 +347,10 @@ t.test("waiting fails if the service never appears", async (t) => {
 t.test("a superseded update is a conflict", async (t) => {
   const done = service({ revision: 3, running: 1, updated: 1 });
   const seen = sessionWith({ [views]: [[service()], [done], [done]] });
-  const overtaken = { code: "conflict", message: /now at revision 3, and this command was waiting for revision 2/ };
+  const overtaken = {
+    code: "conflict",
+    message: /now at revision 3, and this command was waiting for revision 2/,
+  };
   await t.rejects(followRollout(seen, web, update), overtaken);
 
   const change: Change = {
@@ -436,7 +437,11 @@ t.test("one service's failure does not hide the outcome of the others", async (t
     message: /^The update of fast was rolled back.*\nThe update of other was rolled back/,
   });
   t.match(notes.at(-1), /web: 1\/1 running/, "it was followed to its end");
-  t.match(notes.join(""), /s {2}fast: The update of fast was rolled back.*\n/, "the failure is reported immediately");
+  t.match(
+    notes.join(""),
+    /s {2}fast: The update of fast was rolled back.*\n/,
+    "the failure is reported immediately",
+  );
 });
 
 const why = "/v1/services/shop/web/why";

@@ -61,7 +61,10 @@ t.test("[M6] flags override variables, which override the current context", asyn
       JSON.stringify([flags, variables]),
     );
   }
-  t.throws(() => chosenContext({ host: "n1", context: "lab" }, environment), /Give only one of them/);
+  t.throws(
+    () => chosenContext({ host: "n1", context: "lab" }, environment),
+    /Give only one of them/,
+  );
   t.throws(() => chosenContext({}, { SKEIN_HOST: "n1", SKEIN_CONTEXT: "lab" }), /Unset one/);
   t.throws(
     () => chosenContext({ context: "constructor" }, environment),
@@ -104,10 +107,7 @@ t.test(
     writeFileSync(file, `\uFEFF${good.replaceAll("\n", "\r\n")}`);
     t.equal(chosenContext({}, environment)?.name, "prod", "a BOM and CRLF are accepted");
     for (const [text, why] of [
-      [
-        good.replace('"token": "', '"token": '),
-        /json: it is not JSON\. Fix or remove the file\.$/,
-      ],
+      [good.replace('"token": "', '"token": '), /json: it is not JSON\. Fix or remove the file\.$/],
       [good.replace('"version": 1', '"version": 2'), /version is not 1/],
       [good.replace('"hosts"', '"host"'), /"prod" needs a list/],
     ] as const) {

@@ -22,13 +22,16 @@ secrets: {token: {environment: TOKEN}}
 `;
 const manifest = valid(project, { environment: { SET: "yes" } });
 
-t.test("builds get image names, follow their bases, and round-trip through rendering", async (t) => {
-  t.strictSame(
-    manifest.builds?.map(({ image }) => image),
-    ["shop-base", "shop-web"],
-  );
-  t.strictSame(valid(renderManifestText(manifest)), manifest);
-});
+t.test(
+  "builds get image names, follow their bases, and round-trip through rendering",
+  async (t) => {
+    t.strictSame(
+      manifest.builds?.map(({ image }) => image),
+      ["shop-base", "shop-web"],
+    );
+    t.strictSame(valid(renderManifestText(manifest)), manifest);
+  },
+);
 
 t.test("a build's command line contains no secret", async (t) => {
   const calls = (hasBuildx: boolean) =>

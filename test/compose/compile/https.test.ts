@@ -9,29 +9,39 @@ const withRule = (keys: string) =>
   key: { external: true }
 `;
 
-t.test("a custom certificate refers to secrets without mounting them, and round-trips", async (t) => {
-  const manifest = valid(withRule("certificate: chain, key: key, https_redirect: false"));
-  const [service] = manifest.services;
-  t.strictSame(service?.ingress[0]?.https, {
-    certificate: "shop_chain",
-    key: "key",
-    redirects: false,
-  });
-  t.equal(service?.template.values, undefined);
-  t.strictSame(valid(JSON.stringify(renderManifest(manifest))).services, manifest.services);
-});
+t.test(
+  "a custom certificate refers to secrets without mounting them, and round-trips",
+  async (t) => {
+    const manifest = valid(withRule("certificate: chain, key: key, https_redirect: false"));
+    const [service] = manifest.services;
+    t.strictSame(service?.ingress[0]?.https, {
+      certificate: "shop_chain",
+      key: "key",
+      redirects: false,
+    });
+    t.equal(service?.template.values, undefined);
+    t.strictSame(valid(JSON.stringify(renderManifest(manifest))).services, manifest.services);
+  },
+);
 
-t.test("the default TLS mode is not stored, and uncloud's /https enables the redirect", async (t) => {
-  const plain = { host: "a.test", path: "/", port: 80 };
-  t.strictSame(valid(withRule("tls: auto")).services[0]?.ingress, [plain]);
-  t.strictSame(web('x-ports: ["a.test:80/https"]').ingress, [
-    { ...plain, https: { redirects: true } },
-  ]);
-});
+t.test(
+  "the default TLS mode is not stored, and uncloud's /https enables the redirect",
+  async (t) => {
+    const plain = { host: "a.test", path: "/", port: 80 };
+    t.strictSame(valid(withRule("tls: auto")).services[0]?.ingress, [plain]);
+    t.strictSame(web('x-ports: ["a.test:80/https"]').ingress, [
+      { ...plain, https: { redirects: true } },
+    ]);
+  },
+);
 
 t.test("keys that contradict each other are refused", async (t) => {
   matchWhole(t, problemsOf(withRule("certificate: chian")), [/did you mean `chain`/]);
   matchWhole(t, problemsOf(withRule("key: key")), [/no `certificate`/]);
-  matchWhole(t, problemsOf(withRule("certificate: chain, tls: local")), [/cannot be combined with/]);
-  matchWhole(t, problemsOf(withRule("https_redirect: true, tls: off")), [/cannot be combined with/]);
+  matchWhole(t, problemsOf(withRule("certificate: chain, tls: local")), [
+    /cannot be combined with/,
+  ]);
+  matchWhole(t, problemsOf(withRule("https_redirect: true, tls: off")), [
+    /cannot be combined with/,
+  ]);
 });

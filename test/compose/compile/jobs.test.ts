@@ -58,17 +58,14 @@ const valid: readonly {
   },
 ];
 
-t.test(
-  "a job is compiled from Compose keys, with retries from its restart policy",
-  async (t) => {
-    for (const { service, mode, schedule } of valid) {
-      const spec = specOf(service.startsWith("{") ? `<<: ${service}` : service);
-      t.strictSame(spec.mode, mode, service);
-      t.strictSame(spec.schedule, schedule, service);
-      t.equal(spec.template.restart.condition, "none", "it is not restarted in place");
-    }
-  },
-);
+t.test("a job is compiled from Compose keys, with retries from its restart policy", async (t) => {
+  for (const { service, mode, schedule } of valid) {
+    const spec = specOf(service.startsWith("{") ? `<<: ${service}` : service);
+    t.strictSame(spec.mode, mode, service);
+    t.strictSame(spec.schedule, schedule, service);
+    t.equal(spec.template.restart.condition, "none", "it is not restarted in place");
+  }
+});
 
 const wrong: readonly (readonly [string, RegExp])[] = [
   ["x-schedule: 0 3 * *", /c\.yaml:4:17: .*`x-schedule` must be a schedule.*five fields/s],

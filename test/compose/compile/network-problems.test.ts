@@ -42,9 +42,17 @@ t.test("Invalid or unsafe network settings are rejected even with allowIgnored",
     ["network_mode: none\nx-ingress: ['a.example:80']", "", /requests cannot reach/],
     ["network_mode: none\nx-healthcheck: {tcp: ':80'}", "", /the daemon cannot reach/],
     ["x-pod: p", "  a: {image: a, x-pod: p, network_mode: none}", /different `network_mode`/],
-    ["x-pod: p\nx-network: {}", "  a: {image: a, x-pod: p, x-network: {}}", /applies to the whole pod/],
+    [
+      "x-pod: p\nx-network: {}",
+      "  a: {image: a, x-pod: p, x-network: {}}",
+      /applies to the whole pod/,
+    ],
     ["x-network: {allow: [dv]}", "", /4:25: there is no service `dv`; did you mean `db`/],
-    ["x-network: {allow: [report]}", "", /write `NAMESPACE\/NAME` for a service in another project/],
+    [
+      "x-network: {allow: [report]}",
+      "",
+      /write `NAMESPACE\/NAME` for a service in another project/,
+    ],
     ["x-network: {allow: ['bank/*']}", "", /is not the name of a service/],
     ["x-network: {allow: }", "", /must be a list/],
     ["x-network: {alow: [db]}", "", /did you mean `allow`/],
@@ -56,7 +64,11 @@ t.test("Invalid or unsafe network settings are rejected even with allowIgnored",
     ["", "x-external: {a: 'a.example:25'}", /must be a host name or an IPv4 address/],
     ["", "x-external: {a: 10.0.0.256}", /must be a host name or an IPv4 address/],
     ["", "x-external: {a: db}", /inside the cluster/],
-    ["ports: ['53:53/udp']", "  a: {image: a, ports: ['53:54/udp']}", /port 53\/udp is already used/],
+    [
+      "ports: ['53:53/udp']",
+      "  a: {image: a, ports: ['53:54/udp']}",
+      /port 53\/udp is already used/,
+    ],
   ];
   check(t, cases, (text) => problemsOf(text, lenient));
 });

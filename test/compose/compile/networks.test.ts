@@ -129,14 +129,17 @@ services:
   t.strictSame(pod?.ports, []);
 });
 
-t.test("A UDP port can share a number with a TCP port, and is not the ingress default", async (t) => {
-  const spec = webWith("ports: ['53:53', '53:5353/udp']\nx-ingress: [a.example]");
-  t.strictSame(
-    spec?.ports.map((port) => `${port.published}/${port.protocol} ${port.mode}`),
-    ["53/tcp ingress", "53/udp ingress"],
-  );
-  t.equal(spec?.ingress[0]?.port, 53);
-});
+t.test(
+  "A UDP port can share a number with a TCP port, and is not the ingress default",
+  async (t) => {
+    const spec = webWith("ports: ['53:53', '53:5353/udp']\nx-ingress: [a.example]");
+    t.strictSame(
+      spec?.ports.map((port) => `${port.published}/${port.protocol} ${port.mode}`),
+      ["53/tcp ingress", "53/udp ingress"],
+    );
+    t.equal(spec?.ingress[0]?.port, 53);
+  },
+);
 
 t.test("Networks and names merge over files, `extends` and `include`", async (t) => {
   const files = [
@@ -161,20 +164,17 @@ x-external: {mail: b.example}`,
   });
 });
 
-t.test(
-  "Different networks with the same key are exported separately",
-  async (t) => {
-    const services = [
-      ...compiled("services: {a: {image: a}}\nnetworks: {default: {name: common}}").values(),
-      ...compiled("services: {b: {image: a}}").values(),
-    ];
-    const again = valid(renderManifestText({ namespace: "shop", services })).services;
-    t.strictSame(
-      again.map(({ network }) => network?.attachments?.map(({ name }) => name)),
-      [["common"], ["shop_default"]],
-    );
-  },
-);
+t.test("Different networks with the same key are exported separately", async (t) => {
+  const services = [
+    ...compiled("services: {a: {image: a}}\nnetworks: {default: {name: common}}").values(),
+    ...compiled("services: {b: {image: a}}").values(),
+  ];
+  const again = valid(renderManifestText({ namespace: "shop", services })).services;
+  t.strictSame(
+    again.map(({ network }) => network?.attachments?.map(({ name }) => name)),
+    [["common"], ["shop_default"]],
+  );
+});
 
 t.test("A network change is described with the manifest's names", async (t) => {
   const after = webWith(

@@ -164,7 +164,11 @@ t.test("`depends_on` defines the start order", async (t) => {
     { service: "db", condition: "started", ...plain },
   ]);
   t.strictSame(found["cache"]?.dependsOn, [{ service: "db", condition: "healthy", ...plain }]);
-  t.equal(found["migrate"]?.mode.kind, "replicated-job", "a service that must complete becomes a job");
+  t.equal(
+    found["migrate"]?.mode.kind,
+    "replicated-job",
+    "a service that must complete becomes a job",
+  );
   t.equal(found["db"]?.dependsOn, undefined);
   t.strictSame(again, services);
 
@@ -256,7 +260,8 @@ t.test("An invalid pod is rejected with its position", async (t) => {
     },
     {
       services: "a: {image: w}\n b: {image: w, network_mode: 'service:a', hostname: ^x}",
-      problem: "`hostname` cannot be set here, because the container uses the network of `a`; set it there",
+      problem:
+        "`hostname` cannot be set here, because the container uses the network of `a`; set it there",
     },
     {
       services:

@@ -16,14 +16,17 @@ for (const [key, priority] of [
   ["x-priority: -1000", -1_000],
   ['x-priority: "7"', 7],
 ] as const) {
-  t.test(`"${key}" compiles to priority ${priority ?? 0}, which is exported unless it is 0`, async (t) => {
-    const parsed = parse(key);
-    if (parsed.kind === "invalid") throw new Error("invalid");
-    const [spec] = parsed.manifest.services;
-    t.equal(spec?.placement.priority, priority);
-    const rendered = JSON.stringify(renderManifest(parsed.manifest));
-    t.equal(rendered.includes("x-priority"), priority !== undefined);
-  });
+  t.test(
+    `"${key}" compiles to priority ${priority ?? 0}, which is exported unless it is 0`,
+    async (t) => {
+      const parsed = parse(key);
+      if (parsed.kind === "invalid") throw new Error("invalid");
+      const [spec] = parsed.manifest.services;
+      t.equal(spec?.placement.priority, priority);
+      const rendered = JSON.stringify(renderManifest(parsed.manifest));
+      t.equal(rendered.includes("x-priority"), priority !== undefined);
+    },
+  );
 }
 
 for (const key of [

@@ -26,7 +26,10 @@ t.test("invalid middleware options are rejected", async (t) => {
     ["rate_limit: 100", /100\/s/],
     ["basic_auth: []", /has no users/],
     ['basic_auth: ["ann:hunter2"]', /^(?!.*hunter2).*htpasswd/s],
-    ['path: "/admin/*", rate_limit: 1/s', /`\*` in `\/admin\/\*` is not a wildcard.*write `\/admin`/],
+    [
+      'path: "/admin/*", rate_limit: 1/s',
+      /`\*` in `\/admin\/\*` is not a wildcard.*write `\/admin`/,
+    ],
     ["hsts: 1y", /max_age/],
     ["trusted_proxies: [nginx]", /`nginx` .* is not an address/],
   ];

@@ -91,9 +91,15 @@ t.test("templates of other programs are left unchanged", async (t) => {
 
 t.test("an invalid template in a host name or mount is rejected", async (t) => {
   const refusal = (lines: string) => problemsOf(webFile(lines)).join("\n");
-  t.match(refusal("hostname: '{{.Node.HostName}}'"), /4:15: cannot expand the template in `hostname`: .* `HostName`/);
+  t.match(
+    refusal("hostname: '{{.Node.HostName}}'"),
+    /4:15: cannot expand the template in `hostname`: .* `HostName`/,
+  );
   t.match(refusal("hostname: '{{.Node.ID}}{{.Node.ID}}{{.Node.ID}}'"), /at most 63.*it expands to/);
-  t.match(refusal("volumes: ['/{{.Service.Labels.x}}:/a']"), /cannot expand the template in `volumes`/);
+  t.match(
+    refusal("volumes: ['/{{.Service.Labels.x}}:/a']"),
+    /cannot expand the template in `volumes`/,
+  );
 });
 
 t.test(

@@ -117,33 +117,27 @@ t.test("the SELinux notice applies only to host paths", async (t) => {
   matchWhole(t, notices("$PWD/a:/a:z"), [/unless it is synced$/]);
 });
 
-t.test(
-  "a writable host directory makes updates stop-first unless overridden",
-  async (t) => {
-    for (const [lines, order] of [
-      ["volumes: [/srv/db:/data]", "stop-first"],
-      ["volumes: [/srv/db:/data:ro]", "start-first"],
-      ["volumes: [/etc/localtime:/a, //var/run/docker.sock:/b, /dev/dri:/c]", "start-first"],
-      ["volumes: [/srv/db:/data]\ndeploy: {update_config: {order: start-first}}", "start-first"],
-      ["volumes: [/srv/db:/data]\nx-update: {strategy: blue-green}", "start-first"],
-    ] as const) {
-      const manifest = valid(webFile(lines));
-      t.equal(manifest.services[0]?.update.order, order, lines);
-      t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
-    }
-  },
-);
+t.test("a writable host directory makes updates stop-first unless overridden", async (t) => {
+  for (const [lines, order] of [
+    ["volumes: [/srv/db:/data]", "stop-first"],
+    ["volumes: [/srv/db:/data:ro]", "start-first"],
+    ["volumes: [/etc/localtime:/a, //var/run/docker.sock:/b, /dev/dri:/c]", "start-first"],
+    ["volumes: [/srv/db:/data]\ndeploy: {update_config: {order: start-first}}", "start-first"],
+    ["volumes: [/srv/db:/data]\nx-update: {strategy: blue-green}", "start-first"],
+  ] as const) {
+    const manifest = valid(webFile(lines));
+    t.equal(manifest.services[0]?.update.order, order, lines);
+    t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
+  }
+});
 
-t.test(
-  "a decimal tmpfs mode is either recognised or gets a notice",
-  async (t) => {
-    const read = (mode: string) =>
-      valid(webFile(`volumes: [{type: tmpfs, target: /t, tmpfs: {mode: ${mode}}}]`));
-    t.equal(read("493").services[0]?.template.mounts[0]?.mode, 0o755);
-    matchWhole(t, read("1023").notices, [/`mode: 1023` is read as octal.*write `01777`/]);
-    for (const mode of ["1777", "755", "0511", "500"]) t.strictSame(read(mode).notices, []);
-  },
-);
+t.test("a decimal tmpfs mode is either recognised or gets a notice", async (t) => {
+  const read = (mode: string) =>
+    valid(webFile(`volumes: [{type: tmpfs, target: /t, tmpfs: {mode: ${mode}}}]`));
+  t.equal(read("493").services[0]?.template.mounts[0]?.mode, 0o755);
+  matchWhole(t, read("1023").notices, [/`mode: 1023` is read as octal.*write `01777`/]);
+  for (const mode of ["1777", "755", "0511", "500"]) t.strictSame(read(mode).notices, []);
+});
 
 t.test("`x-shared` marks a bind mount of an absolute path, and is exported", async (t) => {
   const shared = (mount: string) => file("{}", `{${mount}, target: /a, x-shared: true}`);

@@ -290,14 +290,11 @@ t.test("include", async (t) => {
     t.match(services.get("db")?.template, { image: "db:8", labels: { prod: "yes" } });
   });
 
-  t.test(
-    "reads several env files, of which later ones may use earlier ones",
-    async (t) => {
-      const long = "include: [{path: infra/compose.yaml, env_file: [special.env, more.env]}]";
-      const more = { ...files, "more.env": "OLD=$TAG\nTAG=9\nTAG=$OLD.$TAG" };
-      t.equal(servicesOf(long, more).get("db")?.template.image, "db:8.9");
-    },
-  );
+  t.test("reads several env files, of which later ones may use earlier ones", async (t) => {
+    const long = "include: [{path: infra/compose.yaml, env_file: [special.env, more.env]}]";
+    const more = { ...files, "more.env": "OLD=$TAG\nTAG=9\nTAG=$OLD.$TAG" };
+    t.equal(servicesOf(long, more).get("db")?.template.image, "db:8.9");
+  });
 
   t.test("can be nested, the only key, or repeated", async (t) => {
     t.strictSame([...servicesOf("include: [nested.yaml]", files).keys()], ["db", "mid"]);
@@ -335,7 +332,9 @@ t.test("include", async (t) => {
       Array.from({ length: 150 }, (_, n) => [`f${n}.yaml`, `services: {s${n}: {image: a}}`]),
     );
     const text = `include: [${Object.keys(many).join(", ")}]`;
-    matchWhole(t, problemsOf(text, reading(many)), [/the manifest consists of more than 100 files/]);
+    matchWhole(t, problemsOf(text, reading(many)), [
+      /the manifest consists of more than 100 files/,
+    ]);
   });
 });
 

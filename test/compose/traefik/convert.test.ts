@@ -101,7 +101,11 @@ t.test("no converted route admits more than Traefik did", async (t) => {
     "routers.a.middlewares=auth",
     "routers.b.rule=Host(`a.test`) && PathPrefix(`/hook`)",
   ];
-  t.strictSame(withLabels(hook).routes, ["a.test/hook:80"], "an unprotected route is still converted");
+  t.strictSame(
+    withLabels(hook).routes,
+    ["a.test/hook:80"],
+    "an unprotected route is still converted",
+  );
   t.strictSame(withLabels([...hook, "routers.a.priority=99"]).routes, []);
 });
 

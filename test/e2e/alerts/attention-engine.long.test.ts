@@ -135,9 +135,14 @@ t.test("alerts with a container engine", { skip, timeout: 900_000 }, async (t) =
       object: "node/n1",
       reason: "node_warning",
       severity: "warning",
-      cause: /^The last export of the volume saved_data has failed; the directory \S+ does not exist/,
+      cause:
+        /^The last export of the volume saved_data has failed; the directory \S+ does not exist/,
     });
-    await scene.examine(t, item, /^problem: n1: the last export .* The directory \S+ does not exist/m);
+    await scene.examine(
+      t,
+      item,
+      /^problem: n1: the last export .* The directory \S+ does not exist/m,
+    );
     mkdirSync(exports);
     await scene.isOver(t, item);
     await scene.clear();

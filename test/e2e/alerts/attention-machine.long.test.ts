@@ -101,72 +101,83 @@ volumes:
 
 const nothingListed = `skein status --json >status && grep -q '"attention": \\[\\]' status`;
 
-t.test("faults that heal automatically or are reported immediately", { skip, timeout: 1_500_000 }, async (t) => {
-  await using machines = new DebianMachines();
-  const [a, b] = [await machines.add("a"), await machines.add("b")];
-  const file = `skein-${manifest.version}.tgz`;
-  for (const machine of [a, b]) await machine.copy(await packed(), `/root/${file}`);
-  await a.must(`npx -y ./${file} install && docker volume create team-files`);
-  const told = await a.must("script -qec 'skein token create' /dev/null");
-  await b.must(/sudo npx [^\r\n]+/.exec(told)?.[0] ?? "false");
+t.test(
+  "faults that heal automatically or are reported immediately",
+  { skip, timeout: 1_500_000 },
+  async (t) => {
+    await using machines = new DebianMachines();
+    const [a, b] = [await machines.add("a"), await machines.add("b")];
+    const file = `skein-${manifest.version}.tgz`;
+    for (const machine of [a, b]) await machine.copy(await packed(), `/root/${file}`);
+    await a.must(`npx -y ./${file} install && docker volume create team-files`);
+    const told = await a.must("script -qec 'skein token create' /dev/null");
+    await b.must(/sudo npx [^\r\n]+/.exec(told)?.[0] ?? "false");
 
-  await t.test("up explains the errors in a file pasted from a web page", async (t) => {
-    const copied = `\`\`\`yaml${oddProject.replace("image: ", "image:\u00a0")}\n\`\`\``;
-    await a.must(`mkdir odd; cat >odd/compose.yaml <<'END'\n${copied}\nEND`);
-    t.match(await a.shell("cd odd; skein up"), {
-      status: 2,
-      stderr: /Markdown .* remove the opening and closing fence/s,
+    await t.test("up explains the errors in a file pasted from a web page", async (t) => {
+      const copied = `\`\`\`yaml${oddProject.replace("image: ", "image:\u00a0")}\n\`\`\``;
+      await a.must(`mkdir odd; cat >odd/compose.yaml <<'END'\n${copied}\nEND`);
+      t.match(await a.shell("cd odd; skein up"), {
+        status: 2,
+        stderr: /Markdown .* remove the opening and closing fence/s,
+      });
+      await a.must("sed -i '1d;$d' odd/compose.yaml");
+      t.match(await a.shell("cd odd; skein up"), { status: 2, stderr: /:3:\d+: .*no-break space/ });
+      await a.must("sed -i 's/\\xc2\\xa0/ /' odd/compose.yaml");
+      t.match(await a.shell("cd odd; skein up"), { status: 0 });
     });
-    await a.must("sed -i '1d;$d' odd/compose.yaml");
-    t.match(await a.shell("cd odd; skein up"), { status: 2, stderr: /:3:\d+: .*no-break space/ });
-    await a.must("sed -i 's/\\xc2\\xa0/ /' odd/compose.yaml");
-    t.match(await a.shell("cd odd; skein up"), { status: 0 });
-  });
 
-  await t.test("unusual keys, long lines and service names in variables raise no alert", async (t) => {
-    t.equal(await b.must("skein exec odd/app sh -c 'busybox wget -qO- $STORE_URL'"), "hello");
-    t.equal(await b.must("skein logs --no-log-prefix odd/prepare"), "é".repeat(30_000));
-    t.match(await b.shell(nothingListed), { status: 0 });
-  });
-
-  await t.test("tasks that exit with 0 on a Docker restart are restarted", async (t) => {
-    const ending = (afterSeconds: number) => ({
-      image: "hello:1",
-      command: [
-        "sh",
-        "-c",
-        `trap 'busybox sleep ${afterSeconds}; exit 0' TERM; busybox sleep 999 & wait`,
-      ],
-      deploy: {
-        restart_policy: { condition: "on-failure" },
-        placement: { constraints: ["node.hostname == a"] },
+    await t.test(
+      "unusual keys, long lines and service names in variables raise no alert",
+      async (t) => {
+        t.equal(await b.must("skein exec odd/app sh -c 'busybox wget -qO- $STORE_URL'"), "hello");
+        t.equal(await b.must("skein logs --no-log-prefix odd/prepare"), "é".repeat(30_000));
+        t.match(await b.shell(nothingListed), { status: 0 });
       },
+    );
+
+    await t.test("tasks that exit with 0 on a Docker restart are restarted", async (t) => {
+      const ending = (afterSeconds: number) => ({
+        image: "hello:1",
+        command: [
+          "sh",
+          "-c",
+          `trap 'busybox sleep ${afterSeconds}; exit 0' TERM; busybox sleep 999 & wait`,
+        ],
+        deploy: {
+          restart_policy: { condition: "on-failure" },
+          placement: { constraints: ["node.hostname == a"] },
+        },
+      });
+      const project = JSON.stringify({
+        name: "cut",
+        services: { soon: ending(0), late: ending(3) },
+      });
+      await a.must(`skein up -f - <<'END'\n${project}\nEND\nsystemctl restart docker`);
+      for (const name of ["soon", "late"])
+        await a.eventually(`skein exec cut/${name} busybox true`);
+      await a.eventually(nothingListed);
+      t.pass("neither task counts as completed");
     });
-    const project = JSON.stringify({ name: "cut", services: { soon: ending(0), late: ending(3) } });
-    await a.must(`skein up -f - <<'END'\n${project}\nEND\nsystemctl restart docker`);
-    for (const name of ["soon", "late"]) await a.eventually(`skein exec cut/${name} busybox true`);
-    await a.eventually(nothingListed);
-    t.pass("neither task counts as completed");
-  });
 
-  await t.test("a node recovers from an address change", async (t) => {
-    const before = await b.must("ip -o -4 address show eth0 | awk '{ print $4 }'");
-    const after = before.replace(/\d+(?=\/)/, "200");
-    await b.must(`ip address del ${before} dev eth0 && ip address add ${after} dev eth0`);
-    await a.eventually(`skein node ls | grep -E '^b .*ready' | grep -F ${after.split("/")[0]}`);
-    await a.eventually(nothingListed);
-    t.match(await a.shell("skein doctor"), { status: 0 });
-  });
+    await t.test("a node recovers from an address change", async (t) => {
+      const before = await b.must("ip -o -4 address show eth0 | awk '{ print $4 }'");
+      const after = before.replace(/\d+(?=\/)/, "200");
+      await b.must(`ip address del ${before} dev eth0 && ip address add ${after} dev eth0`);
+      await a.eventually(`skein node ls | grep -E '^b .*ready' | grep -F ${after.split("/")[0]}`);
+      await a.eventually(nothingListed);
+      t.match(await a.shell("skein doctor"), { status: 0 });
+    });
 
-  await t.test("a daemon recovers when its disk is mounted late", async (t) => {
-    await b.must(`mount --bind -o ro /var/lib/skein /var/lib/skein
+    await t.test("a daemon recovers when its disk is mounted late", async (t) => {
+      await b.must(`mount --bind -o ro /var/lib/skein /var/lib/skein
       systemctl kill --kill-whom=main -s KILL skein`);
-    const item = await toldOf(a, "node_lost");
-    t.match(item?.cause, /^The daemon on b has exited/);
-    // By default, systemd gives up after five starts.
-    await b.eventually("[ $(systemctl show --value -p NRestarts skein) -gt 6 ]");
-    await b.must("umount -l /var/lib/skein");
-    await a.eventually(nothingListed);
-    t.pass("the alert clears once the disk is available");
-  });
-});
+      const item = await toldOf(a, "node_lost");
+      t.match(item?.cause, /^The daemon on b has exited/);
+      // By default, systemd gives up after five starts.
+      await b.eventually("[ $(systemctl show --value -p NRestarts skein) -gt 6 ]");
+      await b.must("umount -l /var/lib/skein");
+      await a.eventually(nothingListed);
+      t.pass("the alert clears once the disk is available");
+    });
+  },
+);

@@ -167,7 +167,8 @@ t.test("alerts on three nodes", { timeout: 1_500_000 }, async (t) => {
     const item = await scene.tells(t, {
       object: "cluster",
       reason: "no_quorum",
-      cause: /^There is no quorum, because n2 and n3 are unreachable and only 1 of 3 voters is left/,
+      cause:
+        /^There is no quorum, because n2 and n3 are unreachable and only 1 of 3 voters is left/,
       remedy: /^Bring back n2 and n3/,
       askedOn: n1,
     });
@@ -213,7 +214,10 @@ t.test("alerts on three nodes", { timeout: 1_500_000 }, async (t) => {
       askedOn: n2,
     });
     await scene.examine(t, item, /^problem: n4 cannot serve a port/m);
-    t.match(item.actions[0], { label: "Find process on n4", command: "sudo ss -tulnp sport = :8080" });
+    t.match(item.actions[0], {
+      label: "Find process on n4",
+      command: "sudo ss -tulnp sport = :8080",
+    });
     t.match(await scene.type("ss -tulnp sport = :8080"), `pid=${process.pid},`);
     other.close();
     await scene.isOver(t, item);

@@ -129,22 +129,25 @@ export class Scene implements AsyncDisposable {
   /** Waits for the alert in the watch and in `skein status`, then runs its read-only actions. */
   async tells(t: Test, expected: Expected): Promise<Attention> {
     const { object, cause, remedy = /./, askedOn = this.node(this.nodes.length) } = expected;
-    const item = await this.until(`the watch and status have an alert for ${object} matching ${cause}`, async () => {
-      const found = this.#find(expected).find((each) => cause.test(each.cause));
-      if (found === undefined) return undefined;
-      const other = (await askedOn.get<StatusView>("/v1/status"))?.attention ?? [];
-      const isAlike = other.some(
-        ({ id, since }) => id === found.id && (expected.hasOwnTime || since === found.since),
-      );
-      if (!isAlike) return undefined;
-      const text = await this.type("skein status", { on: askedOn });
-      // The text may have changed meanwhile, as when a task is retried on another node.
-      return this.shown.slice(this.shown.lastIndexOf(found)).find((each) => {
-        const lines = [each.cause, each.remedy, ...each.actions.map(({ command }) => command)];
-        const isIt = each.id === found.id && cause.test(each.cause);
-        return isIt && lines.every((line) => text.includes(line));
-      });
-    });
+    const item = await this.until(
+      `the watch and status have an alert for ${object} matching ${cause}`,
+      async () => {
+        const found = this.#find(expected).find((each) => cause.test(each.cause));
+        if (found === undefined) return undefined;
+        const other = (await askedOn.get<StatusView>("/v1/status"))?.attention ?? [];
+        const isAlike = other.some(
+          ({ id, since }) => id === found.id && (expected.hasOwnTime || since === found.since),
+        );
+        if (!isAlike) return undefined;
+        const text = await this.type("skein status", { on: askedOn });
+        // The text may have changed meanwhile, as when a task is retried on another node.
+        return this.shown.slice(this.shown.lastIndexOf(found)).find((each) => {
+          const lines = [each.cause, each.remedy, ...each.actions.map(({ command }) => command)];
+          const isIt = each.id === found.id && cause.test(each.cause);
+          return isIt && lines.every((line) => text.includes(line));
+        });
+      },
+    );
     t.comment(`${item.cause} ${item.remedy} [${item.actions.map(({ label }) => label)}]`);
     t.equal(item.severity, expected.severity ?? "broken");
     t.match(item.remedy, remedy);

@@ -135,7 +135,8 @@ export const serviceFaults: readonly Fault[] = [
       const item = await scene.tells(t, {
         object: "service/typo/web",
         reason: "image_unavailable",
-        cause: /^Its task cannot start on \S+: .*\/bin\/shh is neither a directory nor an executable/,
+        cause:
+          /^Its task cannot start on \S+: .*\/bin\/shh is neither a directory nor an executable/,
       });
       await scene.up("typo", { web: program(rests) });
       await scene.isOver(t, item);

@@ -48,19 +48,22 @@ t.test("debugging a cluster", { timeout: 300_000 }, async (t) => {
       ({ daemon, proxy }) => `${daemon?.level} ${proxy?.level}`,
     );
 
-  await t.test("the log level can be set on one node or all, optionally for a limited time", async (t) => {
-    t.match(await typed("skein debug log-level error --node n2 --for 1h"), {
-      status: 0,
-      stdout: /^NODE +DAEMON +PROXY.*\nn2 +error until \S+ +error until \S+ *\n$/,
-    });
-    t.strictSame(await levels(), ["info info", "error error"]);
-    await typed("skein debug log-level warn --for 1ms");
-    await until(async () => String(await levels()) === "info info,info info");
-    t.match(await typed("skein debug log-level debug --node n9"), { status: 6, stderr: /"n9"/ });
-    t.match(await typed("skein debug log-level usual --for 1h"), { status: 2 });
-    await typed("skein debug log-level debug");
-    t.strictSame(await levels(), ["debug debug", "debug debug"]);
-  });
+  await t.test(
+    "the log level can be set on one node or all, optionally for a limited time",
+    async (t) => {
+      t.match(await typed("skein debug log-level error --node n2 --for 1h"), {
+        status: 0,
+        stdout: /^NODE +DAEMON +PROXY.*\nn2 +error until \S+ +error until \S+ *\n$/,
+      });
+      t.strictSame(await levels(), ["info info", "error error"]);
+      await typed("skein debug log-level warn --for 1ms");
+      await until(async () => String(await levels()) === "info info,info info");
+      t.match(await typed("skein debug log-level debug --node n9"), { status: 6, stderr: /"n9"/ });
+      t.match(await typed("skein debug log-level usual --for 1h"), { status: 2 });
+      await typed("skein debug log-level debug");
+      t.strictSame(await levels(), ["debug debug", "debug debug"]);
+    },
+  );
 
   const sleeper = { image: "/bin/sh", command: ["-c", "sleep 999", needle.argument] };
   const servicesWith = (value: string) => ({

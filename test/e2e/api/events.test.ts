@@ -65,55 +65,65 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
   const has = (list: readonly EventView[], reason: string) =>
     list.some((event) => event.reason === reason);
 
-  await t.test("[G3] a failed probe produces Unhealthy with its output, then Restarted and Healthy", async (t) => {
-    const result = await up({ sick: { ...shell("exec sleep 1000"), healthcheck: check } });
-    t.equal(result.status, 0, result.stderr);
-    const [{ containerId = "", node = "" } = {}] = await n1.json<TaskView[]>("ps", "sick");
-    await docker("exec", containerId ?? "", "touch", "/sick");
-    // Query the other daemon: observed events are available from any node.
-    const asked = node === "n1" ? n2 : n1;
-    const list = await until(
-      asked,
-      "sick.1",
-      (all) => all.at(-1)?.reason === "Healthy" && has(all, "Unhealthy"),
-    );
-    t.strictSame(
-      list.map(({ reason }) => reason),
-      ["Placed", "Started", "Healthy", "Unhealthy", "Restarted", "Started", "Healthy"],
-    );
-    const [, , , unhealthy, restarted] = list;
-    t.match(unhealthy, { type: "Warning", node, message: /exit code 7\. the disk is sick/ });
-    t.match(restarted?.message, /is unhealthy: .*the disk is sick.* Restart 1, at once/);
-    t.strictSame(await eventsOf(asked === n1 ? n2 : n1, "sick.1"), list, "both nodes return the same events");
-  });
+  await t.test(
+    "[G3] a failed probe produces Unhealthy with its output, then Restarted and Healthy",
+    async (t) => {
+      const result = await up({ sick: { ...shell("exec sleep 1000"), healthcheck: check } });
+      t.equal(result.status, 0, result.stderr);
+      const [{ containerId = "", node = "" } = {}] = await n1.json<TaskView[]>("ps", "sick");
+      await docker("exec", containerId ?? "", "touch", "/sick");
+      // Query the other daemon: observed events are available from any node.
+      const asked = node === "n1" ? n2 : n1;
+      const list = await until(
+        asked,
+        "sick.1",
+        (all) => all.at(-1)?.reason === "Healthy" && has(all, "Unhealthy"),
+      );
+      t.strictSame(
+        list.map(({ reason }) => reason),
+        ["Placed", "Started", "Healthy", "Unhealthy", "Restarted", "Started", "Healthy"],
+      );
+      const [, , , unhealthy, restarted] = list;
+      t.match(unhealthy, { type: "Warning", node, message: /exit code 7\. the disk is sick/ });
+      t.match(restarted?.message, /is unhealthy: .*the disk is sick.* Restart 1, at once/);
+      t.strictSame(
+        await eventsOf(asked === n1 ? n2 : n1, "sick.1"),
+        list,
+        "both nodes return the same events",
+      );
+    },
+  );
 
   let givenUpBy = "";
-  await t.test("[B6] a crashing task is restarted with backoff, marked failed and rescheduled", async (t) => {
-    await up({ crash: shell("sleep 0.3; exit 3") }, "-d");
-    const list = await until(n2, "crash.1", (all) => has(all, "Moved"));
-    const moved = list.findIndex(({ reason }) => reason === "Moved");
-    const before = list.slice(0, moved);
-    givenUpBy = before[0]?.node ?? "";
-    const pauses = before
-      .filter(({ reason }) => reason === "Restarted")
-      .map(({ message }) => /exit code 3\)\. Restart \d+, (.*)\.$/.exec(message)?.[1]);
-    matchWhole(t, pauses, ["at once", ...Array.from({ length: 4 }, () => /^in [\d.]+ s$/)]);
-    t.ok(before.every(({ node }) => node === givenUpBy || node === null));
-    matchWhole(
-      t,
-      before.filter(({ reason }) => reason === "Failed"),
-      [{ message: /exit code 3/ }],
-    );
-    matchWhole(
-      t,
-      before.filter(({ reason }) => reason === "Stopping"),
-      [{ isAgreed: true }],
-    );
-    t.not(list[moved]?.node, givenUpBy);
-    t.match(list[moved]?.message, new RegExp(`^From ${givenUpBy} to n\\d\\.`));
-    const why = await n1.skein("why", "crash.1");
-    t.match(why.stdout, /Moved +From n\d to n\d\. .*log index \d+/, "skein why shows the move");
-  });
+  await t.test(
+    "[B6] a crashing task is restarted with backoff, marked failed and rescheduled",
+    async (t) => {
+      await up({ crash: shell("sleep 0.3; exit 3") }, "-d");
+      const list = await until(n2, "crash.1", (all) => has(all, "Moved"));
+      const moved = list.findIndex(({ reason }) => reason === "Moved");
+      const before = list.slice(0, moved);
+      givenUpBy = before[0]?.node ?? "";
+      const pauses = before
+        .filter(({ reason }) => reason === "Restarted")
+        .map(({ message }) => /exit code 3\)\. Restart \d+, (.*)\.$/.exec(message)?.[1]);
+      matchWhole(t, pauses, ["at once", ...Array.from({ length: 4 }, () => /^in [\d.]+ s$/)]);
+      t.ok(before.every(({ node }) => node === givenUpBy || node === null));
+      matchWhole(
+        t,
+        before.filter(({ reason }) => reason === "Failed"),
+        [{ message: /exit code 3/ }],
+      );
+      matchWhole(
+        t,
+        before.filter(({ reason }) => reason === "Stopping"),
+        [{ isAgreed: true }],
+      );
+      t.not(list[moved]?.node, givenUpBy);
+      t.match(list[moved]?.message, new RegExp(`^From ${givenUpBy} to n\\d\\.`));
+      const why = await n1.skein("why", "crash.1");
+      t.match(why.stdout, /Moved +From n\d to n\d\. .*log index \d+/, "skein why shows the move");
+    },
+  );
 
   await t.test("skein why --at shows a past placement", async (t) => {
     const [placed] = await eventsOf(n1, "crash.1");
@@ -140,39 +150,42 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
     t.ok(has(all, "ClusterCreated"));
   });
 
-  await t.test("following streams events from all nodes, and reports an unreachable one", async (t) => {
-    const ending = new AbortController();
-    const client = createApiClient(socketTransport(n1.socketPath));
-    const query = { object: "", reason: "", limit: 1_000, since: new Date().toISOString() };
-    const told: EventView[] = [];
-    const missing: string[] = [];
-    const following = (async () => {
-      for await (const part of client.stream("watchEvents", { query, signal: ending.signal })) {
-        told.push(...part.events);
-        missing.push(...part.unreachable);
-      }
-    })().catch(() => undefined);
-    await up({
-      sick: { ...shell("exec sleep 1000"), healthcheck: check },
-      fine: shell("exec sleep 1000"),
-    });
-    const deadline = performance.now() + 60_000;
-    const waitFor = async (what: string, test: () => boolean) => {
-      while (!test()) {
-        if (performance.now() > deadline) throw new Error(`timed out waiting for ${what}`);
-        await sleep(200);
-      }
-    };
-    const isOf = (reason: string) =>
-      told.some((event) => event.reason === reason && event.service === "fine");
-    await waitFor("Placed and Started", () => isOf("Placed") && isOf("Started"));
-    await n2.stop("SIGKILL");
-    await waitFor("n2 to be unreachable", () => missing.includes("n2"));
-    const { stderr } = await n1.skein("events", "--tail", "1");
-    t.match(stderr, /events are missing from unreachable nodes: n2/);
-    ending.abort();
-    await following;
-    t.equal(new Set(told.map(({ id }) => id)).size, told.length, "no duplicates");
-    await n2.start(undefined);
-  });
+  await t.test(
+    "following streams events from all nodes, and reports an unreachable one",
+    async (t) => {
+      const ending = new AbortController();
+      const client = createApiClient(socketTransport(n1.socketPath));
+      const query = { object: "", reason: "", limit: 1_000, since: new Date().toISOString() };
+      const told: EventView[] = [];
+      const missing: string[] = [];
+      const following = (async () => {
+        for await (const part of client.stream("watchEvents", { query, signal: ending.signal })) {
+          told.push(...part.events);
+          missing.push(...part.unreachable);
+        }
+      })().catch(() => undefined);
+      await up({
+        sick: { ...shell("exec sleep 1000"), healthcheck: check },
+        fine: shell("exec sleep 1000"),
+      });
+      const deadline = performance.now() + 60_000;
+      const waitFor = async (what: string, test: () => boolean) => {
+        while (!test()) {
+          if (performance.now() > deadline) throw new Error(`timed out waiting for ${what}`);
+          await sleep(200);
+        }
+      };
+      const isOf = (reason: string) =>
+        told.some((event) => event.reason === reason && event.service === "fine");
+      await waitFor("Placed and Started", () => isOf("Placed") && isOf("Started"));
+      await n2.stop("SIGKILL");
+      await waitFor("n2 to be unreachable", () => missing.includes("n2"));
+      const { stderr } = await n1.skein("events", "--tail", "1");
+      t.match(stderr, /events are missing from unreachable nodes: n2/);
+      ending.abort();
+      await following;
+      t.equal(new Set(told.map(({ id }) => id)).size, told.length, "no duplicates");
+      await n2.start(undefined);
+    },
+  );
 });

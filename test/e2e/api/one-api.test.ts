@@ -131,39 +131,42 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
     );
   });
 
-  await t.test("the daemon serves the OpenAPI document, and every GET response matches it", async (t) => {
-    t.strictSame(await n1.get("/v1/openapi.json"), document);
-    const examples: Readonly<Record<string, string>> = {
-      ...{ namespace: "shop", name: "web", node: "n2", volume: "none", kind: "secret" },
-      ...{ url: "http://shop.localhost/", object: "service/shop/web", image: "none" },
-      at: new Date().toISOString(),
-    };
-    const before = exchanges.length;
-    for (const [pattern, { get: operation }] of Object.entries(document.paths)) {
-      if (operation === undefined || operation.operationId === "getPiece") continue;
-      const needed =
-        operation.parameters?.filter((each) => each.in === "query" && each.required) ?? [];
-      const query = new URLSearchParams(
-        needed.map(({ name }): [string, string] => [name, examples[name] ?? ""]),
+  await t.test(
+    "the daemon serves the OpenAPI document, and every GET response matches it",
+    async (t) => {
+      t.strictSame(await n1.get("/v1/openapi.json"), document);
+      const examples: Readonly<Record<string, string>> = {
+        ...{ namespace: "shop", name: "web", node: "n2", volume: "none", kind: "secret" },
+        ...{ url: "http://shop.localhost/", object: "service/shop/web", image: "none" },
+        at: new Date().toISOString(),
+      };
+      const before = exchanges.length;
+      for (const [pattern, { get: operation }] of Object.entries(document.paths)) {
+        if (operation === undefined || operation.operationId === "getPiece") continue;
+        const needed =
+          operation.parameters?.filter((each) => each.in === "query" && each.required) ?? [];
+        const query = new URLSearchParams(
+          needed.map(({ name }): [string, string] => [name, examples[name] ?? ""]),
+        );
+        const path = pattern
+          .replace("{kind}/{name}", "secret/key")
+          .replace(/\{(\w+)\}/g, (_, name) => examples[name] ?? "");
+        if (operation.operationId === "whyThen") query.set("object", "shop/web");
+        await firstDocument(relayPath, `${path}?${query}`);
+      }
+      const asked = exchanges.slice(before);
+      t.strictSame(
+        asked.flatMap((exchange) => documented.problemsOf(exchange)),
+        [],
       );
-      const path = pattern
-        .replace("{kind}/{name}", "secret/key")
-        .replace(/\{(\w+)\}/g, (_, name) => examples[name] ?? "");
-      if (operation.operationId === "whyThen") query.set("object", "shop/web");
-      await firstDocument(relayPath, `${path}?${query}`);
-    }
-    const asked = exchanges.slice(before);
-    t.strictSame(
-      asked.flatMap((exchange) => documented.problemsOf(exchange)),
-      [],
-    );
-    const refused = asked.filter(({ status }) => status !== 200).map(({ url }) => url.pathname);
-    // A node has no metrics during its first ten seconds.
-    t.strictSame(
-      refused.filter((path) => path !== "/v1/figures/history"),
-      ["/v1/volumes/none"],
-    );
-  });
+      const refused = asked.filter(({ status }) => status !== 200).map(({ url }) => url.pathname);
+      // A node has no metrics during its first ten seconds.
+      t.strictSame(
+        refused.filter((path) => path !== "/v1/figures/history"),
+        ["/v1/volumes/none"],
+      );
+    },
+  );
 
   await t.test("a client that disconnects at any point does not crash the daemon", async (t) => {
     const gets = exchanges.filter(({ method, status }) => method === "GET" && status === 200);

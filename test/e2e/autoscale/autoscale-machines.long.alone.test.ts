@@ -167,24 +167,28 @@ t.test("[I2] a service scales to zero and wakes on three nodes", { skip, timeout
     t.strictSame(await steps("db"), []);
   });
 
-  await t.test("service connections and published ports wake it, but a task on another network does not", { timeout }, async (t) => {
-    await untilAsleep("db");
-    const stranger = await cluster.inside("zero/stranger");
-    t.ok((await stranger.call(`${await far.address("db")}:7000`)).error);
-    t.equal((await steps("db")).length, 1);
-    const [outside, published] = [
-      cluster.on(neighbour.number),
-      `${cluster.machines.address(3)}:7000`,
-    ];
-    for (const [from, target, protocol] of [
-      [far, "db:7000", "tcp"],
-      [near, "db.1:7000", "tcp"],
-      [far, "db:7000", "udp"],
-      [outside, published, "tcp"],
-      [outside, published, "udp"],
-    ] as const) {
+  await t.test(
+    "service connections and published ports wake it, but a task on another network does not",
+    { timeout },
+    async (t) => {
       await untilAsleep("db");
-      t.match(await from.call(target, protocol), { by: "db" }, `${target}/${protocol}`);
-    }
-  });
+      const stranger = await cluster.inside("zero/stranger");
+      t.ok((await stranger.call(`${await far.address("db")}:7000`)).error);
+      t.equal((await steps("db")).length, 1);
+      const [outside, published] = [
+        cluster.on(neighbour.number),
+        `${cluster.machines.address(3)}:7000`,
+      ];
+      for (const [from, target, protocol] of [
+        [far, "db:7000", "tcp"],
+        [near, "db.1:7000", "tcp"],
+        [far, "db:7000", "udp"],
+        [outside, published, "tcp"],
+        [outside, published, "udp"],
+      ] as const) {
+        await untilAsleep("db");
+        t.match(await from.call(target, protocol), { by: "db" }, `${target}/${protocol}`);
+      }
+    },
+  );
 });

@@ -44,7 +44,10 @@ t.test("autoscaling on the real engine", { skip, timeout: 600_000 }, async (t) =
 
   await t.test("a CPU-bound service scales up", { timeout: 600_000 }, async (t) => {
     await until("busy", ({ running }) => running === 2);
-    t.match(await told("ServiceScaled"), /^1 -> 2 replicas. Average over 1s: .* \(0.005 CPUs per replica/);
+    t.match(
+      await told("ServiceScaled"),
+      /^1 -> 2 replicas. Average over 1s: .* \(0.005 CPUs per replica/,
+    );
   });
 
   await t.test(
@@ -55,8 +58,14 @@ t.test("autoscaling on the real engine", { skip, timeout: 600_000 }, async (t) =
       t.equal(await told("ServiceAsleep"), "1 -> 0 replicas. Idle for 1s.");
       t.match(await said("ls"), /2\/2 \(auto 1-2\).*0\/0 \(asleep\)/s);
       t.match(await said("status"), /services +2, 1 asleep\n/);
-      t.match(await said("why", "busy"), /rule +From 1 to 2 .*because +Average over 1s.*now +Average over 1s/s);
-      t.match(await said("plan", "--load", "web=70"), /4 replicas for 70 concurrent requests.*0 -> 4 tasks/s);
+      t.match(
+        await said("why", "busy"),
+        /rule +From 1 to 2 .*because +Average over 1s.*now +Average over 1s/s,
+      );
+      t.match(
+        await said("plan", "--load", "web=70"),
+        /4 replicas for 70 concurrent requests.*0 -> 4 tasks/s,
+      );
       t.match(await said("plan", "--load", "web=much"), "is not a load such as");
     },
   );

@@ -73,11 +73,15 @@ t.test("load balancing on three nodes", { skip, timeout }, async (t) => {
     t.strictSame(new Set(answers.map((each) => each.replace(/^\S+ /, ""))), new Set(["1", "2"]));
   });
 
-  await t.test("[E2] no request fails during a rolling update at 500 requests/s", { timeout }, async (t) => {
-    const samples = await during(500, () => up("3"));
-    t.strictSame(failed(samples), []);
-    t.equal(byReplica(samples).size, 6);
-  });
+  await t.test(
+    "[E2] no request fails during a rolling update at 500 requests/s",
+    { timeout },
+    async (t) => {
+      const samples = await during(500, () => up("3"));
+      t.strictSame(failed(samples), []);
+      t.equal(byReplica(samples).size, 6);
+    },
+  );
 
   await t.test(
     "no request fails during scaling and a daemon kill at 300 requests/s",

@@ -74,18 +74,22 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
       }
     };
     await Promise.all(Array.from({ length: startedAtOnce }, startNext));
-    await until("all nodes see three voters, and every follower has a replication source", 60_000, async () => {
-      const list = await nodesOf(first);
-      const statuses = await Promise.all(nodes.map(statusOf));
-      const voters = list.filter(({ role }) => role === "leader" || role === "voter");
-      const fed = statuses.filter((status) => status?.feeder != null);
-      // Check everything in one poll, since a busy host may briefly delay a heartbeat.
-      const knowing = statuses.filter(
-        (status) => status?.quorum.hasQuorum && status.quorum.voters === 3,
-      );
-      const counts = [list, voters, fed, knowing].map(({ length }) => length);
-      return isDeepStrictEqual(counts, [nodes.length, 3, followerCount, nodes.length]);
-    });
+    await until(
+      "all nodes see three voters, and every follower has a replication source",
+      60_000,
+      async () => {
+        const list = await nodesOf(first);
+        const statuses = await Promise.all(nodes.map(statusOf));
+        const voters = list.filter(({ role }) => role === "leader" || role === "voter");
+        const fed = statuses.filter((status) => status?.feeder != null);
+        // Check everything in one poll, since a busy host may briefly delay a heartbeat.
+        const knowing = statuses.filter(
+          (status) => status?.quorum.hasQuorum && status.quorum.voters === 3,
+        );
+        const counts = [list, voters, fed, knowing].map(({ length }) => length);
+        return isDeepStrictEqual(counts, [nodes.length, 3, followerCount, nodes.length]);
+      },
+    );
     const list = await nodesOf(first);
     t.equal(list.filter(({ role }) => role === "follower").length, followerCount);
     t.match((await first.skein("node", "ls")).stdout, /follower/);

@@ -93,7 +93,11 @@ t.test("two of three daemons are lost", { skip, timeout: 380_000 }, async (t) =>
   await t.test("without a quorum, the survivor still restarts its containers", async (t) => {
     const [own] = (await servingOn(survivor, "web")).filter(({ node }) => node === "n1");
     await Promise.all([second.stop("SIGKILL"), third.stop("SIGKILL")]);
-    await until("the survivor has no quorum", 30_000, async () => (await hasQuorum(survivor)) === false);
+    await until(
+      "the survivor has no quorum",
+      30_000,
+      async () => (await hasQuorum(survivor)) === false,
+    );
     if (own?.containerId == null) throw new Error("no container on the survivor");
     await docker("kill", own.containerId);
     await until("its container runs again", 15_000, async () => {
@@ -135,22 +139,25 @@ t.test("two of three daemons are lost", { skip, timeout: 380_000 }, async (t) =>
     );
   });
 
-  await t.test("when the quorum returns, they are applied and the replica counts are exact", async (t) => {
-    await second.start(undefined);
-    await until("nothing is queued", 60_000, async () => (await queue()).length === 0);
-    await until("all replicas run, and none on the lost node", 60_000, async () => {
-      const [web, api] = [await servingOn(survivor, "web"), await servingOn(survivor, "api")];
-      const isHere = ({ node }: TaskView) => node !== "n3";
-      return web.length === 2 && api.length === 2 && [...web, ...api].every(isHere);
-    });
-    const up = await survivor.skein("up", "-f", file("api", 2));
-    t.match(up.stdout, /no changes/);
-    await third.start(undefined);
-    await until("the container counts match", 60_000, async () => {
-      return (await containers("web")).length === 2 && (await containers("api")).length === 2;
-    });
-    const down = await survivor.skein("down", "-n", namespace);
-    t.equal(down.status, 0, down.stderr);
-    t.strictSame(await containers("web"), []);
-  });
+  await t.test(
+    "when the quorum returns, they are applied and the replica counts are exact",
+    async (t) => {
+      await second.start(undefined);
+      await until("nothing is queued", 60_000, async () => (await queue()).length === 0);
+      await until("all replicas run, and none on the lost node", 60_000, async () => {
+        const [web, api] = [await servingOn(survivor, "web"), await servingOn(survivor, "api")];
+        const isHere = ({ node }: TaskView) => node !== "n3";
+        return web.length === 2 && api.length === 2 && [...web, ...api].every(isHere);
+      });
+      const up = await survivor.skein("up", "-f", file("api", 2));
+      t.match(up.stdout, /no changes/);
+      await third.start(undefined);
+      await until("the container counts match", 60_000, async () => {
+        return (await containers("web")).length === 2 && (await containers("api")).length === 2;
+      });
+      const down = await survivor.skein("down", "-n", namespace);
+      t.equal(down.status, 0, down.stderr);
+      t.strictSame(await containers("web"), []);
+    },
+  );
 });

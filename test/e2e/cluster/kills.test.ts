@@ -98,7 +98,11 @@ class Killer {
 
 async function startCluster(t: Test, machines: Machines, watch: Watch): Promise<void> {
   machines.startDaemon(1);
-  await watch.until("the first daemon responds", 30_000, async () => (await watch.nodes(1)).length === 1);
+  await watch.until(
+    "the first daemon responds",
+    30_000,
+    async () => (await watch.nodes(1)).length === 1,
+  );
   const token = (await watch.skein(1, "token", "create")).stdout.trim();
   for (const number of [2, 3]) {
     machines.startDaemon(number, "--join", `${machines.address(1)}:7946`, "--token", token);

@@ -75,24 +75,27 @@ t.test("test hosts, each with its own engine", { skip, timeout: 120_000 }, async
     t.ok((sample?.tookMs ?? 0) < 2_000);
   });
 
-  await t.test("drop all traffic during a partition while the link stays up, then recover", async (t) => {
-    const load = machines.startLoad({ targets: [web(2)], intervalMs: 50, timeoutMs: 500 });
-    await load.started;
-    machines.cut(2);
-    t.notOk(await canReach(2));
-    t.equal(machines.exec(2, ["cat", "/sys/class/net/eth0/operstate"]).stdout, "up\n");
-    t.ok(isServing(machines, 2), "it keeps running");
-    machines.heal(2);
-    t.ok(await canReach(2));
-    await sleep(200);
-    const samples = await load.stop();
-    t.equal(samples[0]?.status, 200);
-    t.equal(samples.at(-1)?.status, 200);
-    t.ok(
-      samples.some(({ error }) => error !== undefined),
-      "the load saw the gap",
-    );
-  });
+  await t.test(
+    "drop all traffic during a partition while the link stays up, then recover",
+    async (t) => {
+      const load = machines.startLoad({ targets: [web(2)], intervalMs: 50, timeoutMs: 500 });
+      await load.started;
+      machines.cut(2);
+      t.notOk(await canReach(2));
+      t.equal(machines.exec(2, ["cat", "/sys/class/net/eth0/operstate"]).stdout, "up\n");
+      t.ok(isServing(machines, 2), "it keeps running");
+      machines.heal(2);
+      t.ok(await canReach(2));
+      await sleep(200);
+      const samples = await load.stop();
+      t.equal(samples[0]?.status, 200);
+      t.equal(samples.at(-1)?.status, 200);
+      t.ok(
+        samples.some(({ error }) => error !== undefined),
+        "the load saw the gap",
+      );
+    },
+  );
 
   await t.test("lose their processes on power loss, but keep their disk", async (t) => {
     machines.exec(2, ["sh", "-c", "echo kept > /var/lib/skein/file; echo lost > /run/file"]);
@@ -115,39 +118,43 @@ t.test("test hosts, each with its own engine", { skip, timeout: 120_000 }, async
   });
 });
 
-t.test("a test run leaves nothing behind, however it ends", { skip, timeout: 60_000 }, async (t) => {
-  const module = JSON.stringify(new URL("../machines.ts", import.meta.url));
-  const start = `const { Machines } = await import(${module}); await Machines.start(1); console.log("started"); setInterval(() => {}, 1000);`;
-  const run = spawn(process.execPath, ["--input-type=module", "-e", start], {
-    stdio: ["ignore", "pipe", 2],
-  });
-  const ended = new Promise((resolve) => run.once("exit", resolve));
-  await new Promise((resolve) => run.stdout?.once("data", resolve));
-  const prefix = `skein-e2e-${run.pid}`;
-  const processes = () =>
-    spawnSync("ip", ["netns", "pids", `${prefix}-1`], { encoding: "utf8" }).stdout.trim();
-  t.not(processes(), "", "the host is running");
-  run.kill("SIGKILL");
-  await ended;
-  t.ok(await becomesTrue(() => processes() === ""), "it exits with the process that created it");
+t.test(
+  "a test run leaves nothing behind, however it ends",
+  { skip, timeout: 60_000 },
+  async (t) => {
+    const module = JSON.stringify(new URL("../machines.ts", import.meta.url));
+    const start = `const { Machines } = await import(${module}); await Machines.start(1); console.log("started"); setInterval(() => {}, 1000);`;
+    const run = spawn(process.execPath, ["--input-type=module", "-e", start], {
+      stdio: ["ignore", "pipe", 2],
+    });
+    const ended = new Promise((resolve) => run.once("exit", resolve));
+    await new Promise((resolve) => run.stdout?.once("data", resolve));
+    const prefix = `skein-e2e-${run.pid}`;
+    const processes = () =>
+      spawnSync("ip", ["netns", "pids", `${prefix}-1`], { encoding: "utf8" }).stdout.trim();
+    t.not(processes(), "", "the host is running");
+    run.kill("SIGKILL");
+    await ended;
+    t.ok(await becomesTrue(() => processes() === ""), "it exits with the process that created it");
 
-  const traces = () => [
-    ...readdirSync("/run/netns"),
-    ...readdirSync(tmpdir()),
-    ...["memory", "systemd", "."].flatMap((name) => {
-      const folder = join("/sys/fs/cgroup", name);
-      return existsSync(folder) ? readdirSync(folder) : [];
-    }),
-  ];
-  const tracesOf = (pid: number | undefined) =>
-    traces().filter((name) => name.startsWith(`skein-e2e-${pid}`));
-  t.not(tracesOf(run.pid).length, 0);
-  {
-    await using _machines = await Machines.start(0);
-    t.strictSame(tracesOf(run.pid), [], "the next run cleans up the rest");
-  }
-  t.strictSame(tracesOf(process.pid), [], "a successful run cleans up after itself");
-});
+    const traces = () => [
+      ...readdirSync("/run/netns"),
+      ...readdirSync(tmpdir()),
+      ...["memory", "systemd", "."].flatMap((name) => {
+        const folder = join("/sys/fs/cgroup", name);
+        return existsSync(folder) ? readdirSync(folder) : [];
+      }),
+    ];
+    const tracesOf = (pid: number | undefined) =>
+      traces().filter((name) => name.startsWith(`skein-e2e-${pid}`));
+    t.not(tracesOf(run.pid).length, 0);
+    {
+      await using _machines = await Machines.start(0);
+      t.strictSame(tracesOf(run.pid), [], "the next run cleans up the rest");
+    }
+    t.strictSame(tracesOf(process.pid), [], "a successful run cleans up after itself");
+  },
+);
 
 function isServing(machines: Machines, number: number): boolean {
   return machines.exec(number, ["busybox", "wget", "-qO-", "http://127.0.0.1/"]).status === 0;

@@ -185,20 +185,23 @@ services:
     );
   }
 
-  await t.test("[A6] 5. kill -9 of a daemon: its containers keep serving and are adopted", async (t) => {
-    const before = watch.allContainers();
-    await machines.signalDaemon(2, "SIGKILL");
-    t.strictSame(failures(await machines.request(targets(numbers), 60)), []);
-    machines.startDaemon(2);
-    const took = await watch.until("adopted", 20_000, async () => {
-      const list = await watch.tasks(2);
-      const ids = list.map((task) => task.containerId);
-      return list.length === 3 && before.every((id) => ids.includes(id));
-    });
-    t.ok(took < allowedMs(5_000));
-    t.strictSame(watch.allContainers().toSorted(), before.toSorted());
-    await watch.until("all ready again", 20_000, () => watch.seesAllReady(1));
-  });
+  await t.test(
+    "[A6] 5. kill -9 of a daemon: its containers keep serving and are adopted",
+    async (t) => {
+      const before = watch.allContainers();
+      await machines.signalDaemon(2, "SIGKILL");
+      t.strictSame(failures(await machines.request(targets(numbers), 60)), []);
+      machines.startDaemon(2);
+      const took = await watch.until("adopted", 20_000, async () => {
+        const list = await watch.tasks(2);
+        const ids = list.map((task) => task.containerId);
+        return list.length === 3 && before.every((id) => ids.includes(id));
+      });
+      t.ok(took < allowedMs(5_000));
+      t.strictSame(watch.allContainers().toSorted(), before.toSorted());
+      await watch.until("all ready again", 20_000, () => watch.seesAllReady(1));
+    },
+  );
 
   await t.test(
     "[A5] [B6] 6. power loss of a node: traffic is rerouted and its replica is replaced exactly once",
@@ -218,10 +221,7 @@ services:
       await sleep(1_000);
       const samples = await load.stop();
       const failed = failures(samples);
-      t.ok(
-        failed.length <= 1,
-        `at most one in-flight request fails: ${JSON.stringify(failed)}`,
-      );
+      t.ok(failed.length <= 1, `at most one in-flight request fails: ${JSON.stringify(failed)}`);
       const late = failed.filter(({ atMs }) => atMs > lostAtMs + 3_000);
       t.strictSame(late, [], "no traffic to it after 3 s");
       const slow = samples.filter(({ atMs, tookMs }) => atMs > lostAtMs + 3_000 && tookMs > 900);
@@ -260,24 +260,21 @@ services:
     t.match(await machines.skein(other, "scale", "web=3"), { status: 0 });
   });
 
-  await t.test(
-    "[A7] 8. all daemons killed at once: no acknowledged change is lost",
-    async (t) => {
-      const before = watch.allContainers();
-      await Promise.all(numbers.map((number) => machines.signalDaemon(number, "SIGKILL")));
-      for (const number of numbers) machines.startDaemon(number);
-      // Peers see a daemon before it serves its API.
-      for (const number of numbers)
-        await watch.until(`all ready for m${number}`, 30_000, () => watch.seesAllReady(number));
-      const services = await machines.skeinJson<ServiceView[]>(2, "ls");
-      matchWhole(t, services, [{ name: "web", desired: 3 }]);
-      await watch.until("three running", 20_000, async () => {
-        const list = await watch.tasks(3);
-        return list.filter((task) => task.status === "running").length === 3;
-      });
-      t.strictSame(watch.allContainers().toSorted(), before.toSorted());
-    },
-  );
+  await t.test("[A7] 8. all daemons killed at once: no acknowledged change is lost", async (t) => {
+    const before = watch.allContainers();
+    await Promise.all(numbers.map((number) => machines.signalDaemon(number, "SIGKILL")));
+    for (const number of numbers) machines.startDaemon(number);
+    // Peers see a daemon before it serves its API.
+    for (const number of numbers)
+      await watch.until(`all ready for m${number}`, 30_000, () => watch.seesAllReady(number));
+    const services = await machines.skeinJson<ServiceView[]>(2, "ls");
+    matchWhole(t, services, [{ name: "web", desired: 3 }]);
+    await watch.until("three running", 20_000, async () => {
+      const list = await watch.tasks(3);
+      return list.filter((task) => task.status === "running").length === 3;
+    });
+    t.strictSame(watch.allContainers().toSorted(), before.toSorted());
+  });
 
   for (const keepAlive of [false, true]) {
     const [fromVersion, toVersion] = keepAlive ? ["2", "1"] : ["1", "2"];
@@ -297,59 +294,68 @@ services:
     });
   }
 
-  await t.test("10. invalid files are rejected with line and column, and change nothing", async (t) => {
-    const file = join(directory, "wrong.yaml");
-    const before = JSON.stringify(await machines.skeinJson(1, "ls"));
-    const cases: readonly [text: string, message: RegExp][] = [
-      ["services:\n  a:\n    image: x\n    replcas: 3\n", /wrong\.yaml:4:5: .*replcas/],
-      [
-        "services:\n  a:\n    image: x\n    deploy: { replicas: three }\n",
-        /wrong\.yaml:4:\d+: .*replicas/,
-      ],
-      ["services:\n  a:\n    environment: { A: b }\n", /wrong\.yaml:2:\d+: .*image/],
-      [
-        'services:\n  a:\n    image: x\n    ports: ["81:80"]\n  b:\n    image: x\n    ports: ["81:80"]\n',
-        /wrong\.yaml:7:\d+: .*81/,
-      ],
-      ["services:\n  a: [\n", /wrong\.yaml:\d+:\d+: /],
-    ];
-    for (const [text, message] of cases) {
-      writeFileSync(file, text);
-      const up = await machines.skein(3, "up", "-f", file);
-      t.equal(up.status, 2, text);
-      t.match(up.stderr, message);
-    }
-    t.equal(JSON.stringify(await machines.skeinJson(1, "ls")), before);
-  });
+  await t.test(
+    "10. invalid files are rejected with line and column, and change nothing",
+    async (t) => {
+      const file = join(directory, "wrong.yaml");
+      const before = JSON.stringify(await machines.skeinJson(1, "ls"));
+      const cases: readonly [text: string, message: RegExp][] = [
+        ["services:\n  a:\n    image: x\n    replcas: 3\n", /wrong\.yaml:4:5: .*replcas/],
+        [
+          "services:\n  a:\n    image: x\n    deploy: { replicas: three }\n",
+          /wrong\.yaml:4:\d+: .*replicas/,
+        ],
+        ["services:\n  a:\n    environment: { A: b }\n", /wrong\.yaml:2:\d+: .*image/],
+        [
+          'services:\n  a:\n    image: x\n    ports: ["81:80"]\n  b:\n    image: x\n    ports: ["81:80"]\n',
+          /wrong\.yaml:7:\d+: .*81/,
+        ],
+        ["services:\n  a: [\n", /wrong\.yaml:\d+:\d+: /],
+      ];
+      for (const [text, message] of cases) {
+        writeFileSync(file, text);
+        const up = await machines.skein(3, "up", "-f", file);
+        t.equal(up.status, 2, text);
+        t.match(up.stderr, message);
+      }
+      t.equal(JSON.stringify(await machines.skeinJson(1, "ls")), before);
+    },
+  );
 
-  await t.test("10. without a quorum, a change fails with that reason and tasks keep running", async (t) => {
-    machines.cut(3);
-    await watch.until("m3 has no quorum", 15_000, async () => {
-      const { stdout } = await machines.skein(3, "status", "--json");
-      return JSON.parse(stdout).quorum.hasQuorum === false;
-    });
-    const scale = await machines.skein(3, "scale", "--detach", "--no-queue", "web=7");
-    t.equal(scale.status, 5, scale.stderr);
-    t.match(scale.stderr, /quorum/);
-    machines.heal(3);
-    await watch.until("healed", 30_000, () => watch.seesAllReady(3));
-    matchWhole(t, await machines.skeinJson<ServiceView[]>(1, "ls"), [{ desired: 3 }]);
-    await watch.until("exactly three again", 30_000, () => watch.allContainers().length === 3);
-  });
+  await t.test(
+    "10. without a quorum, a change fails with that reason and tasks keep running",
+    async (t) => {
+      machines.cut(3);
+      await watch.until("m3 has no quorum", 15_000, async () => {
+        const { stdout } = await machines.skein(3, "status", "--json");
+        return JSON.parse(stdout).quorum.hasQuorum === false;
+      });
+      const scale = await machines.skein(3, "scale", "--detach", "--no-queue", "web=7");
+      t.equal(scale.status, 5, scale.stderr);
+      t.match(scale.stderr, /quorum/);
+      machines.heal(3);
+      await watch.until("healed", 30_000, () => watch.seesAllReady(3));
+      matchWhole(t, await machines.skeinJson<ServiceView[]>(1, "ls"), [{ desired: 3 }]);
+      await watch.until("exactly three again", 30_000, () => watch.allContainers().length === 3);
+    },
+  );
 
-  await t.test("SIGTERM transfers leadership, keeps the containers and exits within 5 s", async (t) => {
-    const before = watch.allContainers();
-    const old = await watch.leader(1);
-    const from = performance.now();
-    const code = await machines.signalDaemon(old, "SIGTERM");
-    const tookMs = performance.now() - from;
-    t.comment(`exited after ${Math.round(tookMs)} ms`);
-    t.ok(tookMs < allowedMs(5_000));
-    t.equal(code, 0);
-    t.strictSame(watch.allContainers().toSorted(), before.toSorted());
-    machines.startDaemon(old);
-    await watch.until("all ready", 20_000, () => watch.seesAllReady(old));
-  });
+  await t.test(
+    "SIGTERM transfers leadership, keeps the containers and exits within 5 s",
+    async (t) => {
+      const before = watch.allContainers();
+      const old = await watch.leader(1);
+      const from = performance.now();
+      const code = await machines.signalDaemon(old, "SIGTERM");
+      const tookMs = performance.now() - from;
+      t.comment(`exited after ${Math.round(tookMs)} ms`);
+      t.ok(tookMs < allowedMs(5_000));
+      t.equal(code, 0);
+      t.strictSame(watch.allContainers().toSorted(), before.toSorted());
+      machines.startDaemon(old);
+      await watch.until("all ready", 20_000, () => watch.seesAllReady(old));
+    },
+  );
 
   await t.test("down removes everything", async (t) => {
     const down = await machines.skein(2, "down", "-f", composeFile);

@@ -58,22 +58,25 @@ services:
   });
 
   const own = watch.containers([2]).get(2) ?? [];
-  await t.test("[D2] without a quorum, the survivor's tasks keep running and the others are Unknown", async (t) => {
-    await Promise.all([machines.kill(1), machines.kill(3)]);
-    await watch.until("m2 reports the lost quorum", 30_000, async () => {
-      const { stderr } = await machines.skein(2, "ls");
-      return stderr.includes("degraded: 1 of 3 voters");
-    });
-    t.strictSame(watch.containers([2]).get(2), own);
-    await watch.until("the other nodes' tasks are Unknown", 20_000, async () => {
-      const phases = (await watch.tasks(2)).map(({ node, phase }) => `${node} ${phase}`);
-      return phases.toSorted().join() === "m1 Unknown,m2 Running,m3 Unknown";
-    });
-    t.equal((await machines.skein(2, "scale", "--detach", "--no-queue", "web=4")).status, 5);
-    const target = { host: machines.address(2), port: 8080 };
-    const answers = await machines.request([target], 30);
-    t.strictSame([...new Set(answers.map(({ status }) => status))], [200]);
-  });
+  await t.test(
+    "[D2] without a quorum, the survivor's tasks keep running and the others are Unknown",
+    async (t) => {
+      await Promise.all([machines.kill(1), machines.kill(3)]);
+      await watch.until("m2 reports the lost quorum", 30_000, async () => {
+        const { stderr } = await machines.skein(2, "ls");
+        return stderr.includes("degraded: 1 of 3 voters");
+      });
+      t.strictSame(watch.containers([2]).get(2), own);
+      await watch.until("the other nodes' tasks are Unknown", 20_000, async () => {
+        const phases = (await watch.tasks(2)).map(({ node, phase }) => `${node} ${phase}`);
+        return phases.toSorted().join() === "m1 Unknown,m2 Running,m3 Unknown";
+      });
+      t.equal((await machines.skein(2, "scale", "--detach", "--no-queue", "web=4")).status, 5);
+      const target = { host: machines.address(2), port: 8080 };
+      const answers = await machines.request([target], 30);
+      t.strictSame([...new Set(answers.map(({ status }) => status))], [200]);
+    },
+  );
 
   await t.test("recover previews the possible loss, then restores the quorum", async (t) => {
     const unconfirmed = await machines.skein(2, "recover");

@@ -93,7 +93,11 @@ t.test("[A12] two fresh hosts serve HTTPS after four commands", options, async (
   const plain = { address: machines.address(2), host: "shop.test", path: "/a?b" };
   t.equal((await outside.call("http", plain)).headers.location, "https://shop.test/a?b");
   const { session } = await visit(1);
-  t.match(await visit(2, "shop.test", session), { isResumed: true }, "the TLS session resumes on the other node");
+  t.match(
+    await visit(2, "shop.test", session),
+    { isResumed: true },
+    "the TLS session resumes on the other node",
+  );
 
   await Promise.all([machines.kill(1), machines.kill(2)]);
   await machines.start(2);
@@ -129,7 +133,11 @@ t.test("an ACME order survives leader failure, and no private key leaks", option
   for (const number of numbers) {
     const path = `/.well-known/acme-challenge/${token}`;
     const asked = { address: machines.address(number), host: "a.mid.test", path };
-    t.match((await outside.call("http", asked)).body, `${token}.`, `m${number} serves the challenge`);
+    t.match(
+      (await outside.call("http", asked)).body,
+      `${token}.`,
+      `m${number} serves the challenge`,
+    );
   }
   await holdAt("/order-plz", ["a.mid.test", "b.mid.test"]);
   await machines.kill(leader);
@@ -148,47 +156,51 @@ t.test("an ACME order survives leader failure, and no private key leaks", option
   t.strictSame(filesWithKeys(all), [file("pebble.pem")], "only the issuer's own key is found");
 });
 
-t.test("renewal under load survives an issuer outage, a closed port and a rate limit", options, async (t) => {
-  const numbers = [1, 2, 3];
-  const cluster = await startCluster(t, numbers);
-  const { machines, outside, watch, file, up, served, seen, visit, warned } = cluster;
-  const [first] = await Promise.all([served("shop.test"), up(1)]);
-  await cluster.until("all replicas", async () => watch.allContainers().length === 3);
-  const statuses: number[] = [];
-  let isLoaded = true;
-  const load = numbers.map(async (number) => {
-    for (; isLoaded; await sleep(20)) statuses.push((await visit(number)).status);
-  });
-  /** Also changes a route, so that the leader reconciles immediately instead of within a minute. */
-  const moveClock = async (days: number) => {
-    writeFileSync(file("ahead"), String(days * dayMs));
-    await up(1, `day-${days}.localhost`);
-  };
+t.test(
+  "renewal under load survives an issuer outage, a closed port and a rate limit",
+  options,
+  async (t) => {
+    const numbers = [1, 2, 3];
+    const cluster = await startCluster(t, numbers);
+    const { machines, outside, watch, file, up, served, seen, visit, warned } = cluster;
+    const [first] = await Promise.all([served("shop.test"), up(1)]);
+    await cluster.until("all replicas", async () => watch.allContainers().length === 3);
+    const statuses: number[] = [];
+    let isLoaded = true;
+    const load = numbers.map(async (number) => {
+      for (; isLoaded; await sleep(20)) statuses.push((await visit(number)).status);
+    });
+    /** Also changes a route, so that the leader reconciles immediately instead of within a minute. */
+    const moveClock = async (days: number) => {
+      writeFileSync(file("ahead"), String(days * dayMs));
+      await up(1, `day-${days}.localhost`);
+    };
 
-  await outside.call("fail", "away");
-  await moveClock(4.1);
-  await warned(2, /shop\.test expires on .*: the issuer cannot be reached/);
-  const closing =
-    "table ip t { chain c { type filter hook input priority 0; tcp dport 80 drop; }; }";
-  for (const number of numbers) t.match(machines.exec(number, ["nft", closing]), { status: 0 });
-  await moveClock(5.1);
-  t.equal(await served("shop.test"), first, "the old certificate is still served a day later");
-  await outside.call("fail", "none");
-  const second = await served("shop.test", { not: first });
-  t.match(await seen(), { orders: 2, finalized: 2 }, "TLS-ALPN-01 succeeds on the first attempt");
+    await outside.call("fail", "away");
+    await moveClock(4.1);
+    await warned(2, /shop\.test expires on .*: the issuer cannot be reached/);
+    const closing =
+      "table ip t { chain c { type filter hook input priority 0; tcp dport 80 drop; }; }";
+    for (const number of numbers) t.match(machines.exec(number, ["nft", closing]), { status: 0 });
+    await moveClock(5.1);
+    t.equal(await served("shop.test"), first, "the old certificate is still served a day later");
+    await outside.call("fail", "none");
+    const second = await served("shop.test", { not: first });
+    t.match(await seen(), { orders: 2, finalized: 2 }, "TLS-ALPN-01 succeeds on the first attempt");
 
-  await outside.call("fail", "limit");
-  await watch.skein(3, "certificate", "renew", "shop.test");
-  await warned(3, /the issuer's rate limit was reached: too many orders/);
-  await outside.call("fail", "none");
-  await moveClock(5.15);
-  t.match((await watch.skein(2, "certificate", "ls")).stdout, /Next attempt in 4\dm/);
-  await moveClock(5.2);
-  await served("shop.test", { not: second });
+    await outside.call("fail", "limit");
+    await watch.skein(3, "certificate", "renew", "shop.test");
+    await warned(3, /the issuer's rate limit was reached: too many orders/);
+    await outside.call("fail", "none");
+    await moveClock(5.15);
+    t.match((await watch.skein(2, "certificate", "ls")).stdout, /Next attempt in 4\dm/);
+    await moveClock(5.2);
+    await served("shop.test", { not: second });
 
-  isLoaded = false;
-  await Promise.all(load);
-  t.strictSame(new Set(statuses), new Set([200]), `all ${statuses.length} requests succeed`);
-  const { stdout } = await watch.skein(1, "events");
-  for (const reason of ["Ordered", "Issued", "Failed"]) t.match(stdout, `Certificate${reason}`);
-});
+    isLoaded = false;
+    await Promise.all(load);
+    t.strictSame(new Set(statuses), new Set([200]), `all ${statuses.length} requests succeed`);
+    const { stdout } = await watch.skein(1, "events");
+    for (const reason of ["Ordered", "Issued", "Failed"]) t.match(stdout, `Certificate${reason}`);
+  },
+);

@@ -89,21 +89,27 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
   t.match(await node.skein("up", "-d", "-f", file("compose.yaml")), { status: 0 });
   const { stdout: ca } = await node.skein("ca", "--pem");
 
-  await t.test("orders certificates for a resolving host, and for a wildcard through the DNS hook", async (t) => {
-    await Promise.all([served("shop.test"), served("any.shop.test")]);
-    t.match(await outside.call("seen"), { orders: 2, finalized: 2 });
-    t.notOk(existsSync(file("_acme-challenge.shop.test.")), "the challenge record is removed");
-  });
+  await t.test(
+    "orders certificates for a resolving host, and for a wildcard through the DNS hook",
+    async (t) => {
+      await Promise.all([served("shop.test"), served("any.shop.test")]);
+      t.match(await outside.call("seen"), { orders: 2, finalized: 2 });
+      t.notOk(existsSync(file("_acme-challenge.shop.test.")), "the challenge record is removed");
+    },
+  );
 
-  await t.test("redirects HTTP to HTTPS, except for hosts with a certificate from the local CA", async (t) => {
-    await served("shop.localhost", { ca });
-    const { headers } = await until(
-      () => plain("shop.test"),
-      ({ status }) => status !== 503,
-    );
-    t.match(headers.location, /^https:\/\/shop\.test/);
-    t.match(await plain("shop.localhost"), { status: 503 });
-  });
+  await t.test(
+    "redirects HTTP to HTTPS, except for hosts with a certificate from the local CA",
+    async (t) => {
+      await served("shop.localhost", { ca });
+      const { headers } = await until(
+        () => plain("shop.test"),
+        ({ status }) => status !== 503,
+      );
+      t.match(headers.location, /^https:\/\/shop\.test/);
+      t.match(await plain("shop.localhost"), { status: 503 });
+    },
+  );
 
   await t.test("reports a host that does not resolve, and orders nothing for it", async (t) => {
     t.match(await problemOf("late.test"), { cause: /no address/, remedy: /A and AAAA/ });
@@ -112,28 +118,31 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
     t.match(await outside.call("seen"), { orders: 2 });
   });
 
-  await t.test("serves a custom certificate until both parts of its replacement are stored", async (t) => {
-    const trust = { ca: company.rootPem };
-    const { serial } = await served("own.test", trust);
-    const next = await mint.sign(company, "own.test", Date.now());
-    const store = (name: string, pem: string) => {
-      writeFileSync(file(name), pem);
-      return node.skein("secret", "set", name, file(name));
-    };
-    t.match(await store("shop_chain", next.chainPem), {
-      status: 0,
-      stderr: /own.test is served with it only if .* matches the secret shop_key/,
-    });
-    t.match(await problemOf("own.test"), {
-      cause: /the key does not match the certificate/,
-      remedy: /skein secret set shop_chain FILE.*skein secret set shop_key FILE/,
-    });
-    t.equal((await served("own.test", trust)).serial, serial);
-    await store("shop_key", next.keyPem);
-    await served("own.test", { ...trust, not: serial });
-    const planned = await node.skein("plan", "-f", file("compose.yaml"));
-    t.match(planned.stderr, /secret shop_chain of a certificate would be replaced/);
-  });
+  await t.test(
+    "serves a custom certificate until both parts of its replacement are stored",
+    async (t) => {
+      const trust = { ca: company.rootPem };
+      const { serial } = await served("own.test", trust);
+      const next = await mint.sign(company, "own.test", Date.now());
+      const store = (name: string, pem: string) => {
+        writeFileSync(file(name), pem);
+        return node.skein("secret", "set", name, file(name));
+      };
+      t.match(await store("shop_chain", next.chainPem), {
+        status: 0,
+        stderr: /own.test is served with it only if .* matches the secret shop_key/,
+      });
+      t.match(await problemOf("own.test"), {
+        cause: /the key does not match the certificate/,
+        remedy: /skein secret set shop_chain FILE.*skein secret set shop_key FILE/,
+      });
+      t.equal((await served("own.test", trust)).serial, serial);
+      await store("shop_key", next.keyPem);
+      await served("own.test", { ...trust, not: serial });
+      const planned = await node.skein("plan", "-f", file("compose.yaml"));
+      t.match(planned.stderr, /secret shop_chain of a certificate would be replaced/);
+    },
+  );
 
   await t.test("waits as long as the issuer's rate limit requires", async (t) => {
     await outside.call("fail", "limit");

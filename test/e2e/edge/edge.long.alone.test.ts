@@ -37,40 +37,48 @@ t.test("HTTPS and HTTP/2 on three nodes", { skip, timeout }, async (t) => {
     return seen;
   }
 
-  await t.test("h2load gets every response from HTTP/1 and h2c replicas", { timeout }, async (t) => {
-    for (const host of ["web.test", "h2c.test"]) {
-      const flags = [
-        "-n2000",
-        "-c4",
-        "-m50",
-        `--data=${caFile}`,
-        `--connect-to=${machines.address(2)}:443`,
-      ];
-      const told = await cluster.run(neighbour.number, "h2load", ...flags, `https://${host}/`);
-      t.match(told, /protocol: h2\n.*2000 succeeded.*2000 2xx/s, host);
-    }
-  });
+  await t.test(
+    "h2load gets every response from HTTP/1 and h2c replicas",
+    { timeout },
+    async (t) => {
+      for (const host of ["web.test", "h2c.test"]) {
+        const flags = [
+          "-n2000",
+          "-c4",
+          "-m50",
+          `--data=${caFile}`,
+          `--connect-to=${machines.address(2)}:443`,
+        ];
+        const told = await cluster.run(neighbour.number, "h2load", ...flags, `https://${host}/`);
+        t.match(told, /protocol: h2\n.*2000 succeeded.*2000 2xx/s, host);
+      }
+    },
+  );
 
-  await t.test("a browser loads a page, posts and opens a WebSocket over HTTP/2", { timeout }, async (t) => {
-    const browser = machines.open(neighbour.number, [
-      ...["chromium", "--headless", "--no-sandbox", "--no-proxy-server", "--disable-gpu"],
-      ...[
-        "--disable-background-networking",
-        "--ignore-certificate-errors",
-        "--enable-logging=stderr",
-      ],
-      `--host-resolver-rules=MAP web.test ${machines.address(3)}, MAP * ~NOTFOUND`,
-      `--user-data-dir=${join(cluster.directory, "browser")}`,
-      "https://web.test/page",
-    ]);
-    let said: string | undefined;
-    for await (const line of createInterface(browser.stderr)) {
-      if (!line.includes("CONSOLE")) continue;
-      said ??= line;
-      browser.kill();
-    }
-    t.match(said, "seen: h2 50 stream 1000");
-  });
+  await t.test(
+    "a browser loads a page, posts and opens a WebSocket over HTTP/2",
+    { timeout },
+    async (t) => {
+      const browser = machines.open(neighbour.number, [
+        ...["chromium", "--headless", "--no-sandbox", "--no-proxy-server", "--disable-gpu"],
+        ...[
+          "--disable-background-networking",
+          "--ignore-certificate-errors",
+          "--enable-logging=stderr",
+        ],
+        `--host-resolver-rules=MAP web.test ${machines.address(3)}, MAP * ~NOTFOUND`,
+        `--user-data-dir=${join(cluster.directory, "browser")}`,
+        "https://web.test/page",
+      ]);
+      let said: string | undefined;
+      for await (const line of createInterface(browser.stderr)) {
+        if (!line.includes("CONSOLE")) continue;
+        said ??= line;
+        browser.kill();
+      }
+      t.match(said, "seen: h2 50 stream 1000");
+    },
+  );
 
   await t.test(
     "a host mode task takes over its node's port 443, and the proxy reclaims it afterwards",
@@ -89,13 +97,17 @@ t.test("HTTPS and HTTP/2 on three nodes", { skip, timeout }, async (t) => {
     },
   );
 
-  await t.test(`[E2] no request fails during ${updates} rolling updates`, { timeout }, async (t) => {
-    const { failures, versions } = await during(numbers, async () => {
-      for (let version = 1; version <= updates; version += 1) await up(version);
-    });
-    t.strictSame(failures.slice(0, 10), []);
-    t.equal(versions, updates + 1);
-  });
+  await t.test(
+    `[E2] no request fails during ${updates} rolling updates`,
+    { timeout },
+    async (t) => {
+      const { failures, versions } = await during(numbers, async () => {
+        for (let version = 1; version <= updates; version += 1) await up(version);
+      });
+      t.strictSame(failures.slice(0, 10), []);
+      t.equal(versions, updates + 1);
+    },
+  );
 
   await t.test(
     "no request fails during a renewal, scaling, a drain and daemon restarts",
@@ -119,17 +131,21 @@ t.test("HTTPS and HTTP/2 on three nodes", { skip, timeout }, async (t) => {
     },
   );
 
-  await t.test("a power loss fails only requests that cannot be retried", { timeout }, async (t) => {
-    await cluster.task("shop/web", 3);
-    const seen = await during([1, 2], async () => {
-      await machines.kill(3);
-      await watch.until(
-        "its replicas are replaced",
-        120_000,
-        async () =>
-          (await cluster.tasks("shop/web")).filter(({ node }) => node !== "m3").length === 3,
-      );
-    });
-    t.strictSame(unrepeated(seen), []);
-  });
+  await t.test(
+    "a power loss fails only requests that cannot be retried",
+    { timeout },
+    async (t) => {
+      await cluster.task("shop/web", 3);
+      const seen = await during([1, 2], async () => {
+        await machines.kill(3);
+        await watch.until(
+          "its replicas are replaced",
+          120_000,
+          async () =>
+            (await cluster.tasks("shop/web")).filter(({ node }) => node !== "m3").length === 3,
+        );
+      });
+      t.strictSame(unrepeated(seen), []);
+    },
+  );
 });

@@ -152,30 +152,34 @@ t.test("published ports on three nodes", { skip, timeout }, async (t) => {
     await cluster.skein("down", "-n", "long");
   });
 
-  await t.test("nginx and HAProxy share port 80 and resolve names through 127.0.0.11", { timeout }, async (t) => {
-    await importGateways(cluster);
-    await machines.signalDaemon(3, "SIGTERM");
-    machines.startDaemon(3, "--names=iptables");
-    await cluster.untilWhole();
-    const run = (command: string, on: number, more: object) =>
-      probing("", [on], { image, command, ...more });
-    const gateway = "/usr/sbin/nginx -e stderr -c /gateway.conf";
-    const services = {
-      app: run("/usr/sbin/nginx -e stderr -c /app.conf", 1, { "x-ingress": ["app.test:80"] }),
-      gateway: run(gateway, 2, { ports: ["80:80"] }),
-      balancer: run("/usr/sbin/haproxy -f /haproxy.cfg", 2, { ports: ["443:80"] }),
-    };
-    await cluster.up("web", { services });
-    for (const number of numbers) await answers(at(number, 80), "gateway");
-    await answers(at(1, 443), "app");
-    t.equal(await get(at(2, 80), "app.test"), "app");
+  await t.test(
+    "nginx and HAProxy share port 80 and resolve names through 127.0.0.11",
+    { timeout },
+    async (t) => {
+      await importGateways(cluster);
+      await machines.signalDaemon(3, "SIGTERM");
+      machines.startDaemon(3, "--names=iptables");
+      await cluster.untilWhole();
+      const run = (command: string, on: number, more: object) =>
+        probing("", [on], { image, command, ...more });
+      const gateway = "/usr/sbin/nginx -e stderr -c /gateway.conf";
+      const services = {
+        app: run("/usr/sbin/nginx -e stderr -c /app.conf", 1, { "x-ingress": ["app.test:80"] }),
+        gateway: run(gateway, 2, { ports: ["80:80"] }),
+        balancer: run("/usr/sbin/haproxy -f /haproxy.cfg", 2, { ports: ["443:80"] }),
+      };
+      await cluster.up("web", { services });
+      for (const number of numbers) await answers(at(number, 80), "gateway");
+      await answers(at(1, 443), "app");
+      t.equal(await get(at(2, 80), "app.test"), "app");
 
-    const onHost = run(gateway, 3, { ports: [{ target: 80, published: 80, mode: "host" }] });
-    await cluster.up("web", { services: { ...services, gateway: onHost } });
-    await answers(at(3, 80), "gateway");
-    t.equal(await get(at(3, 80), "app.test"), "app");
-    t.match(await get(at(2, 80)), "No route matches");
-    t.strictSame((await cluster.tasks("web/gateway"))[0]?.ports, ["80->80/tcp"]);
-    t.notMatch(await cluster.skein("status"), /127\.0\.0\.11|cannot be bound/);
-  });
+      const onHost = run(gateway, 3, { ports: [{ target: 80, published: 80, mode: "host" }] });
+      await cluster.up("web", { services: { ...services, gateway: onHost } });
+      await answers(at(3, 80), "gateway");
+      t.equal(await get(at(3, 80), "app.test"), "app");
+      t.match(await get(at(2, 80)), "No route matches");
+      t.strictSame((await cluster.tasks("web/gateway"))[0]?.ports, ["80->80/tcp"]);
+      t.notMatch(await cluster.skein("status"), /127\.0\.0\.11|cannot be bound/);
+    },
+  );
 });

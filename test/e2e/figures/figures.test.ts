@@ -120,7 +120,11 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
     };
     t.strictSame(await last("up == 1", "instance", 2), { n1: "1", n2: "1" });
     const counted = "sum by (node) (skein_http_requests_total) >= 4";
-    t.strictSame(await last(counted, "node", 1), { n1: "4" }, "requests are counted once, at the entry node");
+    t.strictSame(
+      await last(counted, "node", 1),
+      { n1: "4" },
+      "requests are counted once, at the entry node",
+    );
     const hasCard = kernelCounters.transferredByMachine() !== undefined;
     const queries = dashboardQueries().filter((each) => hasCard || !/node_network/.test(each));
     t.ok(queries.length > 30);

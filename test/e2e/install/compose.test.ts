@@ -57,7 +57,8 @@ async function until(what: string, limitMs: number, test: () => boolean): Promis
     } catch (error) {
       if (performance.now() > deadline) throw error;
     }
-    if (performance.now() > deadline) throw new Error(`timed out after ${limitMs} ms waiting for: ${what}`);
+    if (performance.now() > deadline)
+      throw new Error(`timed out after ${limitMs} ms waiting for: ${what}`);
     await sleep(200);
   }
 }
@@ -92,19 +93,22 @@ t.test(
       t.equal(nodes("n3").filter(({ role }) => role === "leader").length, 1);
     });
 
-    await t.test("a service runs through the shared engine, and every node serves it", async (t) => {
-      skein("n2", "up", "-f", "/opt/skein/deploy/hello.yaml");
-      t.strictSame(
-        tasks("n3")
-          .map(({ node, status }) => `${node} ${status}`)
-          .sort(),
-        ["n1 running", "n2 running", "n3 running"],
-      );
-      for (const port of [18_081, 18_082, 18_083]) {
-        const response = await fetch(`http://127.0.0.1:${port}/`);
-        t.match(await response.text(), /^hello from /);
-      }
-    });
+    await t.test(
+      "a service runs through the shared engine, and every node serves it",
+      async (t) => {
+        skein("n2", "up", "-f", "/opt/skein/deploy/hello.yaml");
+        t.strictSame(
+          tasks("n3")
+            .map(({ node, status }) => `${node} ${status}`)
+            .sort(),
+          ["n1 running", "n2 running", "n3 running"],
+        );
+        for (const port of [18_081, 18_082, 18_083]) {
+          const response = await fetch(`http://127.0.0.1:${port}/`);
+          t.match(await response.text(), /^hello from /);
+        }
+      },
+    );
 
     await t.test("a daemon touches only containers with its own label", async (t) => {
       const byName = new Map(nodes("n1").map(({ name, id }) => [name, id]));

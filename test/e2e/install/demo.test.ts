@@ -31,7 +31,9 @@ function leftInNetwork(): readonly string[] {
 }
 
 const mayHaveNames = spawnSync("unshare", ["--mount", "nft", "list", "tables"]).status === 0;
-const calledByName = mayHaveNames ? /web-\d:8080 \(on n[13]\): version 1/ : /connects to web by name/;
+const calledByName = mayHaveNames
+  ? /web-\d:8080 \(on n[13]\): version 1/
+  : /connects to web by name/;
 
 /** Runs the demo to its end. Dependencies are already installed. */
 async function runDemo(env: Readonly<Record<string, string>>, ...flags: readonly string[]) {

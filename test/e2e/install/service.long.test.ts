@@ -84,7 +84,11 @@ t.test(
       machines.add("a"),
       machines.makeInCheckout(packing, file, join(packages, "debian.tgz")),
     ]);
-    t.match(await a.must(getting, "ann"), "0 newly installed", "the test host already has these packages");
+    t.match(
+      await a.must(getting, "ann"),
+      "0 newly installed",
+      "the test host already has these packages",
+    );
     t.match(await a.must("node --version"), /^v18\./);
     await a.copy(join(packages, "debian.tgz"), `/home/ann/${file}`);
     await a.must(
@@ -276,32 +280,36 @@ t.test("install takes over a hand-configured host while it runs", { ...options }
   t.match(await a.must("skein ls", "ann"), "web");
 });
 
-t.test("install and uninstall handle a foreign unit, daemon and group", { ...options }, async (t) => {
-  const a = await cleanMachines(t)("a");
-  await a.must(`npm install -g /home/ann/skein.tgz; groupadd skein; usermod -aG skein bob
+t.test(
+  "install and uninstall handle a foreign unit, daemon and group",
+  { ...options },
+  async (t) => {
+    const a = await cleanMachines(t)("a");
+    await a.must(`npm install -g /home/ann/skein.tgz; groupadd skein; usermod -aG skein bob
     sed 's|skein daemon$|& --data-dir /srv/old|' \\
       /usr/local/lib/node_modules/skein/deploy/skein.service >/lib/systemd/system/skein.service
     systemctl enable --now skein`);
-  await a.eventually("SKEIN_DATA_DIR=/srv/old skein node inspect a");
-  t.match(await a.must("skein uninstall --yes"), /Kept: \/srv\/old\nKept: \S+service, disabled/);
-  t.match(await a.shell("pgrep -f 'main[.]mjs'"), { status: 1 });
-  await a.must("rm /lib/systemd/system/skein.service; systemctl daemon-reload");
+    await a.eventually("SKEIN_DATA_DIR=/srv/old skein node inspect a");
+    t.match(await a.must("skein uninstall --yes"), /Kept: \/srv\/old\nKept: \S+service, disabled/);
+    t.match(await a.shell("pgrep -f 'main[.]mjs'"), { status: 1 });
+    await a.must("rm /lib/systemd/system/skein.service; systemctl daemon-reload");
 
-  await a.must("systemd-run --unit by-hand -p KillMode=process skein daemon --name other");
-  await a.eventually("skein node inspect other");
-  t.match(await a.shell("skein uninstall --yes"), { status: 7, stderr: /Stop it first/ });
-  await a.must("systemctl stop by-hand");
-  t.match(await a.shell("skein uninstall --purge --yes"), {
-    status: 0,
-    stderr: /skein node rm --force \w{20}/,
-  });
+    await a.must("systemd-run --unit by-hand -p KillMode=process skein daemon --name other");
+    await a.eventually("skein node inspect other");
+    t.match(await a.shell("skein uninstall --yes"), { status: 7, stderr: /Stop it first/ });
+    await a.must("systemctl stop by-hand");
+    t.match(await a.shell("skein uninstall --purge --yes"), {
+      status: 0,
+      stderr: /skein node rm --force \w{20}/,
+    });
 
-  t.match(await a.shell("sudo skein install", "ann"), { status: 0, stderr: /gets no access/ });
-  t.match(await a.shell("skein ls", "bob"), { status: 9 });
-  t.notMatch(await a.must("skein uninstall --dry-run"), "the group");
-  await a.must("sudo skein install --operator-group skein", "ann");
-  await a.must("skein ls", "bob");
-});
+    t.match(await a.shell("sudo skein install", "ann"), { status: 0, stderr: /gets no access/ });
+    t.match(await a.shell("skein ls", "bob"), { status: 9 });
+    t.notMatch(await a.must("skein uninstall --dry-run"), "the group");
+    await a.must("sudo skein install --operator-group skein", "ann");
+    await a.must("skein ls", "bob");
+  },
+);
 
 t.test("the systemd commands in docs and messages work as printed", { ...options }, async (t) => {
   const a = await cleanMachines(t)("a");
@@ -364,7 +372,10 @@ t.test(
     for (const user of ["ann", undefined])
       t.match(await machine.must("skein -V", user), /^9\.0\.0\+/);
     t.match(await machine.must("sudo skein install --label zone=a", "ann"), "Skein 9.0.0+");
-    t.match(await machine.must("skein upgrade --rollback --yes --watch 1s", "ann"), "rolled back 1");
+    t.match(
+      await machine.must("skein upgrade --rollback --yes --watch 1s", "ann"),
+      "rolled back 1",
+    );
     for (const user of ["ann", undefined])
       t.match(await machine.must("skein -V", user), new RegExp(`^${ownVersion}`));
     await machine.must(typing("a", "sudo skein uninstall --purge"), "ann");

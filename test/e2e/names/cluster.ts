@@ -54,7 +54,9 @@ export class Cluster {
       [process.execPath, join(import.meta.dirname, "name-server.ts")],
       [join(cluster.probes, "musl"), "serve", "outside", String(outsidePort)],
     ]) {
-      const child = machines.spawn(neighbour.number, argv, { logFile: join(directory, "external.log") });
+      const child = machines.spawn(neighbour.number, argv, {
+        logFile: join(directory, "external.log"),
+      });
       t.teardown(() => void child.kill());
     }
     await Promise.all([cluster.#form(), cluster.importImage(probeImage, cluster.probes)]);

@@ -31,16 +31,13 @@ export async function examples(t: Test, cluster: Cluster): Promise<void> {
   await all("up");
   t.teardown(() => all("down"));
 
-  await t.test(
-    "[F7] in the connect-services example, web serves data from db",
-    async (t) => {
-      await watch.until("web serves the data", 10_000, async () => {
-        const [sample] = await machines.request([{ host: machines.address(1), port: 8080 }], 1);
-        return sample?.body === "hello from db";
-      });
-      t.equal(await get("example/web", "store:5432"), "hello from db");
-    },
-  );
+  await t.test("[F7] in the connect-services example, web serves data from db", async (t) => {
+    await watch.until("web serves the data", 10_000, async () => {
+      const [sample] = await machines.request([{ host: machines.address(1), port: 8080 }], 1);
+      return sample?.body === "hello from db";
+    });
+    t.equal(await get("example/web", "store:5432"), "hello from db");
+  });
 
   await t.test(
     "[F14] [L3] the network policy examples allow and deny what the guide states",

@@ -33,7 +33,11 @@ export async function fallbacks(t: Test, cluster: Cluster): Promise<void> {
     await t.test(
       `[F7] without ${what}, names resolve and an undeclared port on another node is reachable`,
       async (t) => {
-        t.match(doctor.stdout, new RegExp(`^m${number} .* ${way}$`, "m"), "doctor reports the backend");
+        t.match(
+          doctor.stdout,
+          new RegExp(`^m${number} .* ${way}$`, "m"),
+          "doctor reports the backend",
+        );
         t.has(await callers[number].call(far), { text: "hello" });
         await checkNames(t, callers[number]);
       },

@@ -16,7 +16,11 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
 
   async function untilMended(): Promise<void> {
     await cluster.untilWhole();
-    await watch.until("all web replicas are listed", 30_000, async () => (await listed()).length === 3);
+    await watch.until(
+      "all web replicas are listed",
+      30_000,
+      async () => (await listed()).length === 3,
+    );
     await cluster.untilAnswers(client, `${third}:80`);
   }
 
@@ -63,7 +67,12 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
         await cluster.signalProxy(number, "KILL");
         const killedAt = Date.now();
         await cluster.untilAnswers(client, db);
-        within(t, (await cluster.untilAnswers(client, "db:5432")) - killedAt, 3_000, "recovery time");
+        within(
+          t,
+          (await cluster.untilAnswers(client, "db:5432")) - killedAt,
+          3_000,
+          "recovery time",
+        );
         await watch.until(
           "the existing socket gets a reply",
           3_000,
@@ -74,21 +83,22 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
     );
   }
 
-  await t.test(
-    "a connection that a local replica ignores fails over to another",
-    async (t) => {
-      const { container } = await cluster.task("shop/web", 1);
-      const pid = await cluster.run(1, "docker", "inspect", "-f", "{{.State.Pid}}", container);
-      const nft = (script: string) => cluster.run(1, "nsenter", "-n", "-t", pid, "nft", script);
-      const input = "type filter hook input priority 0; tcp dport 80 counter drop;";
-      await nft(`table ip deaf { chain input { ${input} }; }`);
-      t.teardown(() => nft("delete table ip deaf"));
-      for (const turn of [1, 2, 3]) {
-        t.equal((await client.call("web:80")).error, undefined, `attempt ${turn}`);
-      }
-      t.match(await nft("list table ip deaf"), /packets [1-9]/, "at least one connection was routed to the local replica");
-    },
-  );
+  await t.test("a connection that a local replica ignores fails over to another", async (t) => {
+    const { container } = await cluster.task("shop/web", 1);
+    const pid = await cluster.run(1, "docker", "inspect", "-f", "{{.State.Pid}}", container);
+    const nft = (script: string) => cluster.run(1, "nsenter", "-n", "-t", pid, "nft", script);
+    const input = "type filter hook input priority 0; tcp dport 80 counter drop;";
+    await nft(`table ip deaf { chain input { ${input} }; }`);
+    t.teardown(() => nft("delete table ip deaf"));
+    for (const turn of [1, 2, 3]) {
+      t.equal((await client.call("web:80")).error, undefined, `attempt ${turn}`);
+    }
+    t.match(
+      await nft("list table ip deaf"),
+      /packets [1-9]/,
+      "at least one connection was routed to the local replica",
+    );
+  });
 
   async function freeze(signal: "STOP" | "CONT"): Promise<void> {
     await cluster.signalProxy(3, signal);
@@ -107,10 +117,14 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
         const all = await client.callsDuring("web:80", async () => {
           await begin();
           since = Date.now();
-          const tookMs = await watch.until("only the other replicas are listed", 15_000, async () => {
-            const addresses = await listed();
-            return addresses.length === 2 && !addresses.includes(third);
-          });
+          const tookMs = await watch.until(
+            "only the other replicas are listed",
+            15_000,
+            async () => {
+              const addresses = await listed();
+              return addresses.length === 2 && !addresses.includes(third);
+            },
+          );
           within(t, tookMs, 3_000, "removal time");
         });
         const calls = all.filter(({ atMs }) => atMs > since);
@@ -121,25 +135,22 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
     );
   }
 
-  await t.test(
-    "with default-deny nft rules, doctor prints the missing rule",
-    async (t) => {
-      const allowed = "iif lo accept; tcp dport 7946 accept; ct state established accept;";
-      const input = `type filter hook input priority 0; policy drop; ${allowed}`;
-      await cluster.run(3, "nft", `table inet deny { chain input { ${input} }; }`);
-      t.teardown(() => cluster.run(3, "nft", "delete table inet deny"));
-      const web = await cluster.inside("shop/web", 3);
-      const [denied, { stdout }] = await Promise.all([
-        web.call(`${await client.address("db")}:5432`, "udp"),
-        machines.skein(3, "doctor"),
-      ]);
-      t.has(denied, { error: "timed out" });
-      const remedy = /nft insert rule .* accept/.exec(stdout)?.[0];
-      if (remedy === undefined) throw new Error(`doctor printed no rule:\n${stdout}`);
-      await cluster.run(3, "sh", "-c", remedy);
-      t.has(await web.call("db:5432"), { by: "db" }, `it works after ${remedy}`);
-    },
-  );
+  await t.test("with default-deny nft rules, doctor prints the missing rule", async (t) => {
+    const allowed = "iif lo accept; tcp dport 7946 accept; ct state established accept;";
+    const input = `type filter hook input priority 0; policy drop; ${allowed}`;
+    await cluster.run(3, "nft", `table inet deny { chain input { ${input} }; }`);
+    t.teardown(() => cluster.run(3, "nft", "delete table inet deny"));
+    const web = await cluster.inside("shop/web", 3);
+    const [denied, { stdout }] = await Promise.all([
+      web.call(`${await client.address("db")}:5432`, "udp"),
+      machines.skein(3, "doctor"),
+    ]);
+    t.has(denied, { error: "timed out" });
+    const remedy = /nft insert rule .* accept/.exec(stdout)?.[0];
+    if (remedy === undefined) throw new Error(`doctor printed no rule:\n${stdout}`);
+    await cluster.run(3, "sh", "-c", remedy);
+    t.has(await web.call("db:5432"), { by: "db" }, `it works after ${remedy}`);
+  });
 
   await t.test(
     "with default-deny iptables rules such as ufw's, connections recover automatically",

@@ -92,7 +92,10 @@ t.test(
       );
       const late = failures(calls).filter(({ atMs }) => atMs - since > graceMs);
       t.equal(late.length, 0, `${what}: ${describe(calls, since)}`);
-      t.ok(calls.length > (0.9 * callsPerSecond * (until - since)) / 1_000, "the load was sustained");
+      t.ok(
+        calls.length > (0.9 * callsPerSecond * (until - since)) / 1_000,
+        "the load was sustained",
+      );
     }
   },
 );

@@ -90,7 +90,8 @@ export class Probe {
   async call(target: string, protocol: Protocol = "tcp", text = "hello"): Promise<Exchange> {
     const output = await this.run(...this.#probe("call", protocol, ...target.split(":"), text));
     const [exchange] = exchangesIn(output);
-    if (exchange === undefined) throw new Error(`the probe reported no connection to ${target}: ${output}`);
+    if (exchange === undefined)
+      throw new Error(`the probe reported no connection to ${target}: ${output}`);
     return exchange;
   }
 

@@ -57,20 +57,31 @@ export async function resolving(t: Test, cluster: Cluster): Promise<void> {
     },
   );
 
-  await t.test("a wildcard in the host's search domain does not shadow service names", async (t) => {
-    t.equal(await cluster.on(1).address("db"), wildcard.address, "the host itself resolves the wildcard");
-    for (const library of libraries) {
-      const found = await client.resolve(["db", "vault"], library);
-      t.match(found, { db: fixedAddress, vault: "no such name" }, library);
-    }
-  });
+  await t.test(
+    "a wildcard in the host's search domain does not shadow service names",
+    async (t) => {
+      t.equal(
+        await cluster.on(1).address("db"),
+        wildcard.address,
+        "the host itself resolves the wildcard",
+      );
+      for (const library of libraries) {
+        const found = await client.resolve(["db", "vault"], library);
+        t.match(found, { db: fixedAddress, vault: "no such name" }, library);
+      }
+    },
+  );
 
   await t.test("[F7] links, container_name and hostname resolve to the service", async (t) => {
     for (const name of ["database", "main-db", "db-host"]) {
       t.has(await client.call(`${name}:5432`), { by: "db" }, name);
     }
     const web = await cluster.inside("shop/web");
-    t.has(await web.call("database:5432"), { error: "no such name" }, "a link is private to the service that declares it");
+    t.has(
+      await web.call("database:5432"),
+      { error: "no such name" },
+      "a link is private to the service that declares it",
+    );
   });
 
   await t.test("[F8] a replica's address has a PTR name that resolves back to it", async (t) => {

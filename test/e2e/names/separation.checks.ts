@@ -14,7 +14,11 @@ async function checkOnly(
   const checks = targets.flatMap((target) =>
     (["tcp", "udp"] as const).map(async (protocol) => {
       t.has(await allowed.call(target, protocol), { text: "hello" }, `${protocol} ${target}`);
-      t.match((await barred.call(target, protocol)).error ?? "", error, "the other client is denied");
+      t.match(
+        (await barred.call(target, protocol)).error ?? "",
+        error,
+        "the other client is denied",
+      );
     }),
   );
   await Promise.all(checks);
@@ -111,24 +115,34 @@ export async function separation(t: Test, cluster: Cluster): Promise<void> {
     await checkOnly(t, [web, vault], [outside], noWay);
     await vault.resolve(["from-vault.outside.test"]);
     t.match(cluster.heardOutside(), "from-client", "another container's first datagram arrives");
-    t.notMatch(cluster.heardOutside(), "from-vault", "neither its datagram nor its DNS query leaves");
+    t.notMatch(
+      cluster.heardOutside(),
+      "from-vault",
+      "neither its datagram nor its DNS query leaves",
+    );
     t.has(await vault.calls("web:80", 6), Array(6).fill({ by: "web" }));
   });
 
-  void t.test(
-    "[L3] an external network connects the services of two projects",
-    async (t) => {
-      for (const name of ["db", "db.shop"]) t.has(await blog.call(`${name}:5432`), { by: "db" });
-      t.has(await blog.call("git:22"), { error: "no such name" }, "an alias is scoped to its network");
-      const db = await cluster.inside("shop/db");
-      t.has(await db.call("web.blog:80"), { by: "blog" });
-      t.has(await db.call("web:80"), { by: "web" }, "the client's own project takes precedence");
-    },
-  );
+  void t.test("[L3] an external network connects the services of two projects", async (t) => {
+    for (const name of ["db", "db.shop"]) t.has(await blog.call(`${name}:5432`), { by: "db" });
+    t.has(
+      await blog.call("git:22"),
+      { error: "no such name" },
+      "an alias is scoped to its network",
+    );
+    const db = await cluster.inside("shop/db");
+    t.has(await db.call("web.blog:80"), { by: "blog" });
+    t.has(await db.call("web:80"), { by: "web" }, "the client's own project takes precedence");
+  });
 
   void t.test("a container without a network has no connectivity and no name", async (t) => {
     const isolated = await cluster.inside("blog/isolated");
-    await checkOnly(t, [blog, isolated], [`${await blog.address("web")}:80`, outside], /unreachable/);
+    await checkOnly(
+      t,
+      [blog, isolated],
+      [`${await blog.address("web")}:80`, outside],
+      /unreachable/,
+    );
     t.has(await blog.call("isolated:80"), { error: "no such name" });
   });
 }

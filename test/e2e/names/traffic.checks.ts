@@ -9,22 +9,16 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
   const { machines } = cluster;
   const client = await cluster.inside("shop/client");
 
-  await t.test(
-    "[F7] [F14] TCP reaches an undeclared port on another node",
-    async (t) => {
-      t.has(await client.call("db:5432"), { by: "db", text: "hello" });
-    },
-  );
+  await t.test("[F7] [F14] TCP reaches an undeclared port on another node", async (t) => {
+    t.has(await client.call("db:5432"), { by: "db", text: "hello" });
+  });
 
-  await t.test(
-    "[F14] UDP works within a node and across nodes",
-    async (t) => {
-      for (const on of [2, 3]) {
-        const web = await cluster.inside("shop/web", on);
-        t.has(await web.call("db:5432", "udp"), { by: "db", text: "hello" }, `from m${on}`);
-      }
-    },
-  );
+  await t.test("[F14] UDP works within a node and across nodes", async (t) => {
+    for (const on of [2, 3]) {
+      const web = await cluster.inside("shop/web", on);
+      t.has(await web.call("db:5432", "udp"), { by: "db", text: "hello" }, `from m${on}`);
+    }
+  });
 
   await t.test("the server sees the client's virtual IP, and can connect back to it", async (t) => {
     const own = await client.address("client.1");
@@ -47,7 +41,10 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
       (await cluster.run(1, "cat", "/proc/net/nf_conntrack")).match(` tcp .* ${call} `) !== null;
     const isForgotten = async () => !(await remembers(`dst=${web} .* dst=${own}`));
     await cluster.watch.until("the conntrack entry expires", 5_000, isForgotten);
-    t.ok(await remembers(`dst=${await client.address("db")}`), "the entry of a cross-node connection remains");
+    t.ok(
+      await remembers(`dst=${await client.address("db")}`),
+      "the entry of a cross-node connection remains",
+    );
   });
 
   await t.test("a container reaches itself through its own service", async (t) => {
@@ -88,23 +85,26 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
     };
   }
 
-  await t.test("[F15] traffic between nodes is encrypted and uses only the cluster port", async (t) => {
-    const stop = await listen("tcpdump", "--immediate-mode", "-lnqtA", "-i", "eth0", "ip");
-    for (const protocol of ["tcp", "udp"] as const) {
-      t.has(await client.call("db:5432", protocol, "needle4711"), { text: "needle4711" });
-    }
-    await client.call(`${neighbour.address}:${outsidePort}`, "udp", "sent-in-plain");
-    const captured = await stop("sent-in-plain");
-    t.notOk(captured.includes("needle4711"));
-    const packets = (captured.match(/^IP \S+ > .*/gm) ?? []).filter(
-      (line) => !line.includes(neighbour.address),
-    );
-    t.ok(packets.length >= 4, `${packets.length} packets`);
-    t.strictSame(
-      packets.filter((line) => !/\.7946\b.* tcp /.test(line)),
-      [],
-    );
-  });
+  await t.test(
+    "[F15] traffic between nodes is encrypted and uses only the cluster port",
+    async (t) => {
+      const stop = await listen("tcpdump", "--immediate-mode", "-lnqtA", "-i", "eth0", "ip");
+      for (const protocol of ["tcp", "udp"] as const) {
+        t.has(await client.call("db:5432", protocol, "needle4711"), { text: "needle4711" });
+      }
+      await client.call(`${neighbour.address}:${outsidePort}`, "udp", "sent-in-plain");
+      const captured = await stop("sent-in-plain");
+      t.notOk(captured.includes("needle4711"));
+      const packets = (captured.match(/^IP \S+ > .*/gm) ?? []).filter(
+        (line) => !line.includes(neighbour.address),
+      );
+      t.ok(packets.length >= 4, `${packets.length} packets`);
+      t.strictSame(
+        packets.filter((line) => !/\.7946\b.* tcp /.test(line)),
+        [],
+      );
+    },
+  );
 
   await t.test(
     "web:80 and git:22 reach the services although the host uses ports 80 and 22",
@@ -130,7 +130,11 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
     t.has(await agent.call("web:80"), { by: "blog" });
     t.has(await agent.call(`www.outside.test:${outsidePort}`), { from: machines.address(2) });
     t.has(await web.call("agent:9100"), { by: "agent" });
-    t.has(await web.call("agent:7946"), { error: "refused" }, "the host's other ports are not exposed");
+    t.has(
+      await web.call("agent:7946"),
+      { error: "refused" },
+      "the host's other ports are not exposed",
+    );
   });
 
   await t.test(

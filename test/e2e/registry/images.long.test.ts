@@ -75,11 +75,14 @@ t.test("image distribution on three nodes", { skip, timeout: 900_000 }, async (t
   write("large", randomBytes(16 * megabyte));
   const image = `${registry}/app`;
 
-  await t.test("[M9] an image on one node runs on all, whichever node gets the deploy", async (t) => {
-    await build(1, image, "a");
-    t.match(await up(2, { image }), { status: 0, stdout: /app@content:/ });
-    t.equal(await pages(), "a a a");
-  });
+  await t.test(
+    "[M9] an image on one node runs on all, whichever node gets the deploy",
+    async (t) => {
+      await build(1, image, "a");
+      t.match(await up(2, { image }), { status: 0, stdout: /app@content:/ });
+      t.equal(await pages(), "a a a");
+    },
+  );
 
   await t.test("a second version transfers only the changed layer", async (t) => {
     await build(1, image, "b");
@@ -89,35 +92,36 @@ t.test("image distribution on three nodes", { skip, timeout: 900_000 }, async (t
     for (const come of meters) t.ok(come() < 4, `${come()} MB`);
   });
 
-  await t.test(
-    "a transfer reports progress and resumes after a partition",
-    async (t) => {
-      write("large", randomBytes(16 * megabyte));
-      await build(1, `${image}:cut`, "c");
-      await must(
-        1,
-        ..."tc qdisc add dev eth0 root tbf rate 12mbit burst 64kb latency 50ms".split(" "),
-      );
-      const come = meter(2);
-      const pushing = machines.skein(1, "image", "push", `${image}:cut`, "--to=m2");
-      await watch.until("half has been received", 60_000, () => come() > 9);
-      machines.cut(2);
-      t.ok(come() < 16, "it is cut before the end");
-      await watch.until("the others notice the partition", 60_000, async () => !(await watch.seesAllReady(1)));
-      // Discards the stream and the daemon's in-memory state.
-      await machines.signalDaemon(2, "SIGKILL");
-      await must(1, ..."tc qdisc del dev eth0 root".split(" "));
-      machines.heal(2);
-      machines.startDaemon(2);
-      t.match(await pushing, {
-        status: 0,
-        stdout: "m2: received 16 MiB",
-        stderr: /from m1 to m2: [\d.]+ MiB of 16 MiB/,
-      });
-      t.ok(come() < 22, `${come()} MB`);
-      t.equal(await must(2, "docker", "run", "--rm", `${image}:cut`, "cat", "/page"), "c");
-    },
-  );
+  await t.test("a transfer reports progress and resumes after a partition", async (t) => {
+    write("large", randomBytes(16 * megabyte));
+    await build(1, `${image}:cut`, "c");
+    await must(
+      1,
+      ..."tc qdisc add dev eth0 root tbf rate 12mbit burst 64kb latency 50ms".split(" "),
+    );
+    const come = meter(2);
+    const pushing = machines.skein(1, "image", "push", `${image}:cut`, "--to=m2");
+    await watch.until("half has been received", 60_000, () => come() > 9);
+    machines.cut(2);
+    t.ok(come() < 16, "it is cut before the end");
+    await watch.until(
+      "the others notice the partition",
+      60_000,
+      async () => !(await watch.seesAllReady(1)),
+    );
+    // Discards the stream and the daemon's in-memory state.
+    await machines.signalDaemon(2, "SIGKILL");
+    await must(1, ..."tc qdisc del dev eth0 root".split(" "));
+    machines.heal(2);
+    machines.startDaemon(2);
+    t.match(await pushing, {
+      status: 0,
+      stdout: "m2: received 16 MiB",
+      stderr: /from m1 to m2: [\d.]+ MiB of 16 MiB/,
+    });
+    t.ok(come() < 22, `${come()} MB`);
+    t.equal(await must(2, "docker", "run", "--rm", `${image}:cut`, "cat", "/page"), "c");
+  });
 
   await t.test("[M9] a remote client uploads only the missing layers", async (t) => {
     const remote = [
@@ -137,18 +141,21 @@ t.test("image distribution on three nodes", { skip, timeout: 900_000 }, async (t
     t.equal(await pages(), "d d d");
   });
 
-  await t.test("an image for another platform, or one that exists nowhere, is rejected", async (t) => {
-    const foreign = {
-      dockerfile_inline: "FROM scratch\nCOPY page /\n",
-      platforms: ["linux/s390x"],
-    };
-    t.match(await up(2, { build: foreign, image: "foreign", pull_policy: "build" }), {
-      stderr: "is for linux/s390x, but no node",
-    });
-    t.match(await up(2, { image: `${image}:none`, pull_policy: "never" }), {
-      stderr: "No node has the image",
-    });
-  });
+  await t.test(
+    "an image for another platform, or one that exists nowhere, is rejected",
+    async (t) => {
+      const foreign = {
+        dockerfile_inline: "FROM scratch\nCOPY page /\n",
+        platforms: ["linux/s390x"],
+      };
+      t.match(await up(2, { build: foreign, image: "foreign", pull_policy: "build" }), {
+        stderr: "is for linux/s390x, but no node",
+      });
+      t.match(await up(2, { image: `${image}:none`, pull_policy: "never" }), {
+        stderr: "No node has the image",
+      });
+    },
+  );
 
   await t.test(
     "[J7] an image is pinned by registry digest, and comes from a node if the registry is unreachable",

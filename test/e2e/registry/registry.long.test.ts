@@ -114,30 +114,36 @@ t.test("every node pulls from a private registry", { skip, timeout: 600_000 }, a
     t.equal(user(2, "skein registry ls --json").output, "[]\n");
   });
 
-  await t.test("without credentials the task names the fix, and registry login resolves it", async (t) => {
-    up(1, 2, "--no-registry-auth --detach");
-    const login = `skein registry login ${registry}`;
-    await watch.until("a pull has failed", 60_000, async () =>
-      (await watch.tasks(1)).some(({ message }) => message.includes(login)),
-    );
-    t.match(user(4, `${login} -u ann --password-stdin`, "wrong"), {
-      status: 1,
-      output: "rejected this login",
-    });
-    t.match(user(4, `${login} -u ann --password-stdin`, `${password}\n`), {
-      status: 0,
-      output: /^The login/,
-    });
-    await watch.until("all run", 90_000, () => watch.allContainers().length === 4);
-    t.match(user(3, `skein registry logout ${registry}`), { status: 0 });
-    t.equal(user(3, "skein registry ls --json").output, "[]\n");
-  });
+  await t.test(
+    "without credentials the task names the fix, and registry login resolves it",
+    async (t) => {
+      up(1, 2, "--no-registry-auth --detach");
+      const login = `skein registry login ${registry}`;
+      await watch.until("a pull has failed", 60_000, async () =>
+        (await watch.tasks(1)).some(({ message }) => message.includes(login)),
+      );
+      t.match(user(4, `${login} -u ann --password-stdin`, "wrong"), {
+        status: 1,
+        output: "rejected this login",
+      });
+      t.match(user(4, `${login} -u ann --password-stdin`, `${password}\n`), {
+        status: 0,
+        output: /^The login/,
+      });
+      await watch.until("all run", 90_000, () => watch.allContainers().length === 4);
+      t.match(user(3, `skein registry logout ${registry}`), { status: 0 });
+      t.equal(user(3, "skein registry ls --json").output, "[]\n");
+    },
+  );
 
-  await t.test("pull fails if the registry denies access, unless --ignore-pull-failures is set", async (t) => {
-    const pull = `skein pull -f ${at("compose.yaml")}`;
-    t.match(user(3, pull), { status: 1, output: "not every image could be looked up" });
-    t.match(user(3, `${pull} --ignore-pull-failures`), { status: 0 });
-  });
+  await t.test(
+    "pull fails if the registry denies access, unless --ignore-pull-failures is set",
+    async (t) => {
+      const pull = `skein pull -f ${at("compose.yaml")}`;
+      t.match(user(3, pull), { status: 1, output: "not every image could be looked up" });
+      t.match(user(3, `${pull} --ignore-pull-failures`), { status: 0 });
+    },
+  );
 
   await t.test(
     "the password is only in the user's config.json, not on any node's disk or the network",

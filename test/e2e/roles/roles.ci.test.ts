@@ -160,7 +160,8 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
   ]);
   type Holder = (typeof holders)[number];
   const [viewer, , deployer, anyDeployer, admin] = holders;
-  if (!viewer || !deployer || !anyDeployer || !admin) throw new Error("expected five token holders");
+  if (!viewer || !deployer || !anyDeployer || !admin)
+    throw new Error("expected five token holders");
 
   /** Returns the response or error as text. For a watch, returns its first document. */
   async function ask({ client }: Holder, name: RouteName, request: object) {
@@ -243,12 +244,15 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     },
   );
 
-  await t.test("the audit limit applies after filtering for a namespace-scoped token", async (t) => {
-    await node.skein("token", "create");
-    const query = { object: "", action: "", by: "", limit: 1 };
-    const asked = await viewer?.client.call("listAudit", { query, signal });
-    t.equal(asked?.records.length, 1);
-  });
+  await t.test(
+    "the audit limit applies after filtering for a namespace-scoped token",
+    async (t) => {
+      await node.skein("token", "create");
+      const query = { object: "", action: "", by: "", limit: 1 };
+      const asked = await viewer?.client.call("listAudit", { query, signal });
+      t.equal(asked?.records.length, 1);
+    },
+  );
 
   await t.test("an admin sees the hidden data at the same routes", async (t) => {
     const valued = [
@@ -425,7 +429,11 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     await type(`ctx add prod ${address} -n ${shop} --token-file ${write("token", made.token)}`);
     await type("ctx use prod");
     t.match(await type("token revoke ci"), { status: 6, stderr: `Did you mean ${made.id}?` });
-    t.match(await type(`token revoke ${made.id}`), { status: 0, stdout: /^revoked/ }, "a token can revoke itself");
+    t.match(
+      await type(`token revoke ${made.id}`),
+      { status: 0, stdout: /^revoked/ },
+      "a token can revoke itself",
+    );
 
     const { status, stderr } = await type("ls");
     t.equal(status, 8);

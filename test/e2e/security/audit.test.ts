@@ -83,33 +83,36 @@ t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
     "shop",
   );
 
-  await t.test("[M6] contexts switch between two clusters, and x-context rejects the wrong one", async (t) => {
-    const hosts = [n3, n2, n1].map(({ address }) => address);
-    t.match(await typeWith({ SKEIN_TOKEN: ci.token }, "ctx", "add", "work", ...hosts), {
-      status: 0,
-    });
-    t.match(await type("ctx", "add", "lab", lone.socketPath), { status: 0 });
-    t.equal(statSync(config).mode & 0o777, 0o600);
-    t.match(await n1.skein("cluster-name", "prod"), { status: 0, stdout: "prod\n" });
-    t.match(await type("config", "use-context", "lab"), { status: 0 });
-    t.match(await type("config", "get-contexts"), { stdout: /^lab +\* +\//m });
-    t.match(await type("cluster-info"), { stdout: /node +lone/ });
-    const wrong = {
-      status: 7,
-      stderr: /targets cluster prod \(x-context\).*\(lone\)\. Nothing was changed/,
-    };
-    const path = file("first-value");
-    for (const words of [["up"], ["down"], ["restart", "web"]]) {
-      t.match(await type("-f", path, ...words), wrong, words.join(" "));
-    }
-    t.strictSame(await auditOf(lone), []);
-    t.match(await type("--context=work", "up", "-f", path), {
-      status: 0,
-      stderr: /in cluster prod \(n3/,
-    });
-    t.match(await type("context", "use", "work"), { status: 0 });
-    t.match(await type("status"), { stdout: /^cluster +prod \(/ });
-  });
+  await t.test(
+    "[M6] contexts switch between two clusters, and x-context rejects the wrong one",
+    async (t) => {
+      const hosts = [n3, n2, n1].map(({ address }) => address);
+      t.match(await typeWith({ SKEIN_TOKEN: ci.token }, "ctx", "add", "work", ...hosts), {
+        status: 0,
+      });
+      t.match(await type("ctx", "add", "lab", lone.socketPath), { status: 0 });
+      t.equal(statSync(config).mode & 0o777, 0o600);
+      t.match(await n1.skein("cluster-name", "prod"), { status: 0, stdout: "prod\n" });
+      t.match(await type("config", "use-context", "lab"), { status: 0 });
+      t.match(await type("config", "get-contexts"), { stdout: /^lab +\* +\//m });
+      t.match(await type("cluster-info"), { stdout: /node +lone/ });
+      const wrong = {
+        status: 7,
+        stderr: /targets cluster prod \(x-context\).*\(lone\)\. Nothing was changed/,
+      };
+      const path = file("first-value");
+      for (const words of [["up"], ["down"], ["restart", "web"]]) {
+        t.match(await type("-f", path, ...words), wrong, words.join(" "));
+      }
+      t.strictSame(await auditOf(lone), []);
+      t.match(await type("--context=work", "up", "-f", path), {
+        status: 0,
+        stderr: /in cluster prod \(n3/,
+      });
+      t.match(await type("context", "use", "work"), { status: 0 });
+      t.match(await type("status"), { stdout: /^cluster +prod \(/ });
+    },
+  );
 
   await t.test(
     "[O2] each change is recorded with its actor, time, address and fields, but no values",
@@ -118,7 +121,10 @@ t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
       t.match(await type("up", "-f", file("second-value")), { status: 0 });
       t.match(await type("exec", "web", "/bin/echo", "third-value"), { status: 0 });
       t.match(await n2.skein("node", "label", "n1", "disk=ssd"), { status: 0 });
-      await until("n1 has all records", async () => (await auditOf(n1, `since=${beganAt}`)).length === 3);
+      await until(
+        "n1 has all records",
+        async () => (await auditOf(n1, `since=${beganAt}`)).length === 3,
+      );
       const [up, exec, label] = await n1.json<AuditRecord[]>("audit", "--since", beganAt);
       const by = { tokenId: ci.id, tokenName: "ci", from: "127.0.0.1", node: "n3" };
       t.hasStrict(up, { version: 1, by, action: "up", object: "service/shop/web" });
@@ -167,26 +173,26 @@ t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
     },
   );
 
-  await t.test(
-    "[O2] actions without a quorum are recorded, and survive a restart",
-    async (t) => {
-      await n2.stop("SIGKILL");
-      await until("n1 is alone", async () => (await quorumOf(n1))?.hasQuorum === false);
-      t.match(await type("scale", "web=1"), { status: 5 });
-      t.match(await type("exec", "web.1", "/bin/true"), { status: 0 });
-      const waiting = "action=queue,exec&by=ci";
-      const noted = await auditOf(n1, waiting);
-      t.strictSame(
-        noted.map(({ action }) => action),
-        ["exec", "queue", "exec"],
-      );
-      await n1.stop("SIGTERM");
-      await Promise.all([n1.start(undefined), n2.start(undefined)]);
-      await until("n2 has all records", async () => (await auditOf(n2, waiting)).length === 3);
-      t.strictSame(await auditOf(n2, waiting), noted);
-      await until("the queued change is committed", async () => (await auditOf(n2, "action=scale")).length === 2);
-      const [, agreed] = await auditOf(n2, "action=scale");
-      t.match(agreed, { by: { tokenName: "ci", from: "127.0.0.1", node: "n1" }, queuedAt: /^\d/ });
-    },
-  );
+  await t.test("[O2] actions without a quorum are recorded, and survive a restart", async (t) => {
+    await n2.stop("SIGKILL");
+    await until("n1 is alone", async () => (await quorumOf(n1))?.hasQuorum === false);
+    t.match(await type("scale", "web=1"), { status: 5 });
+    t.match(await type("exec", "web.1", "/bin/true"), { status: 0 });
+    const waiting = "action=queue,exec&by=ci";
+    const noted = await auditOf(n1, waiting);
+    t.strictSame(
+      noted.map(({ action }) => action),
+      ["exec", "queue", "exec"],
+    );
+    await n1.stop("SIGTERM");
+    await Promise.all([n1.start(undefined), n2.start(undefined)]);
+    await until("n2 has all records", async () => (await auditOf(n2, waiting)).length === 3);
+    t.strictSame(await auditOf(n2, waiting), noted);
+    await until(
+      "the queued change is committed",
+      async () => (await auditOf(n2, "action=scale")).length === 2,
+    );
+    const [, agreed] = await auditOf(n2, "action=scale");
+    t.match(agreed, { by: { tokenName: "ci", from: "127.0.0.1", node: "n1" }, queuedAt: /^\d/ });
+  });
 });

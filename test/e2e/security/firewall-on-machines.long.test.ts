@@ -92,21 +92,30 @@ t.test("the firewall on three hosts", { skip, timeout }, async (t) => {
     t.ok(told().some(({ open }) => open.some(({ first }) => first === 8080)));
   });
 
-  await t.test("with ufw, a port is open only if both firewalls allow it", { timeout }, async (t) => {
-    await sh(2, "cp -a /etc/ufw /run/ufw; : >/run/ufw/sysctl.conf; mount --bind /run/ufw /etc/ufw");
-    await sh(2, "ufw logging off; ufw allow 7946,8080,9000/tcp; ufw --force enable");
-    const open = await Promise.all([8080, 9000, 9100].map((port) => isOpen(2, port)));
-    t.strictSame(open, [true, false, false]);
-    t.match((await firewall(2, "status")).warnings.join(), /^ufw also denies/);
-    await sh(2, "ufw disable");
-    t.notOk(await isOpen(2, 9000), "disabling ufw removes only its own rules");
-  });
+  await t.test(
+    "with ufw, a port is open only if both firewalls allow it",
+    { timeout },
+    async (t) => {
+      await sh(
+        2,
+        "cp -a /etc/ufw /run/ufw; : >/run/ufw/sysctl.conf; mount --bind /run/ufw /etc/ufw",
+      );
+      await sh(2, "ufw logging off; ufw allow 7946,8080,9000/tcp; ufw --force enable");
+      const open = await Promise.all([8080, 9000, 9100].map((port) => isOpen(2, port)));
+      t.strictSame(open, [true, false, false]);
+      t.match((await firewall(2, "status")).warnings.join(), /^ufw also denies/);
+      await sh(2, "ufw disable");
+      t.notOk(await isOpen(2, 9000), "disabling ufw removes only its own rules");
+    },
+  );
 
   await t.test("unconfirmed rules expire, even without a daemon", { timeout }, async (t) => {
     await watch.until("the port is open again", 60_000, () => isOpen(3, 9000));
     machines.startDaemon(3);
     await cluster.untilWhole();
-    t.match(await machines.skein(3, "firewall", "confirm"), { stderr: /No firewall rules are awaiting confirmation/ });
+    t.match(await machines.skein(3, "firewall", "confirm"), {
+      stderr: /No firewall rules are awaiting confirmation/,
+    });
     await watch.until(
       "the table is gone",
       10_000,

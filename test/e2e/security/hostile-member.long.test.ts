@@ -72,7 +72,8 @@ t.test("a member that forges another's records", { timeout: 390_000 }, async (t)
   const until = async (what: string, test: () => Promise<boolean>) => {
     const from = performance.now();
     while (!(await test())) {
-      if (performance.now() - from > 30_000) throw new Error(`timed out after 30 s waiting for: ${what}`);
+      if (performance.now() - from > 30_000)
+        throw new Error(`timed out after 30 s waiting for: ${what}`);
       await sleep(100);
     }
   };
@@ -180,28 +181,33 @@ t.test("a member that forges another's records", { timeout: 390_000 }, async (t)
 
   // test/gossip/replay.test.ts covers this in virtual time on every run.
   const skip = notLong ?? false;
-  await t.test("a replay of the victim's two-minute-old message is ignored", { skip }, async (t) => {
-    const [first] = heard;
-    if (first?.type !== "signed") throw new Error("expected a recorded message from the victim");
-    const seen = new Promise<void>((resolve) => {
-      witness.network.host.services.pubsub.addEventListener("message", ({ detail }) => {
-        if (Buffer.from(detail.data).equals(first.data)) resolve();
+  await t.test(
+    "a replay of the victim's two-minute-old message is ignored",
+    { skip },
+    async (t) => {
+      const [first] = heard;
+      if (first?.type !== "signed") throw new Error("expected a recorded message from the victim");
+      const seen = new Promise<void>((resolve) => {
+        witness.network.host.services.pubsub.addEventListener("message", ({ detail }) => {
+          if (Buffer.from(detail.data).equals(first.data)) resolve();
+        });
       });
-    });
-    await sleep(Math.max(0, recordedAtMs + seenMs + 5_000 - performance.now()));
-    const { pubsub } = liar.network.host.services;
-    if (!("sendRpc" in pubsub) || typeof pubsub.sendRpc !== "function") throw new Error("pubsub has no sendRpc");
-    const seqno = Buffer.alloc(8);
-    seqno.writeBigUInt64BE(first.sequenceNumber);
-    const { topic, data, signature } = first;
-    const from = peerIdFromString(victim.id).toMultihash().bytes;
-    const messages = [{ from, topic, data, seqno, signature }];
-    pubsub.sendRpc(daemonId, { subscriptions: [], messages });
-    const isLate = sleep(10_000, "late", { signal }).catch(() => "late");
-    t.equal(await Promise.race([seen, isLate]), undefined, "the daemon forwards it again");
-    await sleep(500);
-    t.equal(await capacityOf(victim.id), 2_222, "the daemon keeps the newer record");
-  });
+      await sleep(Math.max(0, recordedAtMs + seenMs + 5_000 - performance.now()));
+      const { pubsub } = liar.network.host.services;
+      if (!("sendRpc" in pubsub) || typeof pubsub.sendRpc !== "function")
+        throw new Error("pubsub has no sendRpc");
+      const seqno = Buffer.alloc(8);
+      seqno.writeBigUInt64BE(first.sequenceNumber);
+      const { topic, data, signature } = first;
+      const from = peerIdFromString(victim.id).toMultihash().bytes;
+      const messages = [{ from, topic, data, seqno, signature }];
+      pubsub.sendRpc(daemonId, { subscriptions: [], messages });
+      const isLate = sleep(10_000, "late", { signal }).catch(() => "late");
+      t.equal(await Promise.race([seen, isLate]), undefined, "the daemon forwards it again");
+      await sleep(500);
+      t.equal(await capacityOf(victim.id), 2_222, "the daemon keeps the newer record");
+    },
+  );
 
   await t.test("the victim stays alive and can still publish", async (t) => {
     gossip.publish(report(victim.id, 4_444));

@@ -193,7 +193,11 @@ t.test("unauthenticated peers on the cluster port", { timeout: 400_000 }, async 
         ["a map of 2^32 entries", "/skein/join/2", Uint8Array.of(0xdf, 255, 255, 255, 255)],
         ["random bytes", "/skein/join/2", randomBytes(4_000)],
         ["20 KB", "/skein/join/2", randomBytes(20_000)],
-        ["a random sealed payload", "/skein/join/2", pack({ kind: "admit", sealed: randomBytes(300) })],
+        [
+          "a random sealed payload",
+          "/skein/join/2",
+          pack({ kind: "admit", sealed: randomBytes(300) }),
+        ],
         ["a member's protocol", "/skein/sync/1", pack({ claims: [], digest: [], records: [] })],
         ["the cluster key", "/skein/cluster-key/1", pack({ kind: "get" })],
         ["the Raft protocol", "/skein/raft/1", new Uint8Array(10)],

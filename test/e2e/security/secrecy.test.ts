@@ -71,45 +71,43 @@ services:
 
   const stop = await capture("cluster");
   const secrets: string[] = [];
-  await t.test(
-    "the marker passes through gossip, Raft, container logs and requests",
-    async (t) => {
-      machines.startDaemon(1);
-      await watch.until("the first daemon responds", 20_000, async () => {
-        return (await watch.nodes(1)).length === 1;
-      });
-      for (const number of [2, 3]) {
-        const token = (await machines.skein(1, "token", "create")).stdout.trim();
-        secrets.push(token, token.split(".").at(-1) ?? token);
-        machines.startDaemon(number, "--join", seed, "--token", token);
-      }
-      await watch.until("three ready voters", 40_000, async () => {
-        return (await watch.seesAllReady(2)) && (await watch.voters(2)) === 3;
-      });
-      const up = await machines.skein(1, "up", "--detach", "-f", composeFile);
-      t.equal(up.status, 0, up.stderr);
-      await watch.until("three replicas run", 60_000, () => watch.allContainers().length === 3);
-      await watch.until("every node knows by gossip why the other cannot run", 20_000, async () => {
-        const from = (await watch.leader(2)) === 2 ? 1 : 2;
-        const list = await machines.skeinJson<ServiceView[]>(from, "ls");
-        return JSON.stringify(list).includes(`node.labels.disk == ${marker}`);
-      });
-      await watch.until("all three replicas respond through host 1", 30_000, async () => {
-        const target = { host: machines.address(1), port: 8080 };
-        const answers = await machines.request([target], 12);
-        const bodies = answers.map(({ body }) => body ?? "");
-        return bodies.every((body) => body.includes(marker)) && new Set(bodies).size === 3;
-      });
-      const logs = await machines.skein(1, "logs", "-n", "shop", marker);
-      t.equal(logs.stdout.split(`log-${marker}`).length - 1, 3, "logs from all three nodes");
-    },
-  );
+  await t.test("the marker passes through gossip, Raft, container logs and requests", async (t) => {
+    machines.startDaemon(1);
+    await watch.until("the first daemon responds", 20_000, async () => {
+      return (await watch.nodes(1)).length === 1;
+    });
+    for (const number of [2, 3]) {
+      const token = (await machines.skein(1, "token", "create")).stdout.trim();
+      secrets.push(token, token.split(".").at(-1) ?? token);
+      machines.startDaemon(number, "--join", seed, "--token", token);
+    }
+    await watch.until("three ready voters", 40_000, async () => {
+      return (await watch.seesAllReady(2)) && (await watch.voters(2)) === 3;
+    });
+    const up = await machines.skein(1, "up", "--detach", "-f", composeFile);
+    t.equal(up.status, 0, up.stderr);
+    await watch.until("three replicas run", 60_000, () => watch.allContainers().length === 3);
+    await watch.until("every node knows by gossip why the other cannot run", 20_000, async () => {
+      const from = (await watch.leader(2)) === 2 ? 1 : 2;
+      const list = await machines.skeinJson<ServiceView[]>(from, "ls");
+      return JSON.stringify(list).includes(`node.labels.disk == ${marker}`);
+    });
+    await watch.until("all three replicas respond through host 1", 30_000, async () => {
+      const target = { host: machines.address(1), port: 8080 };
+      const answers = await machines.request([target], 12);
+      const bodies = answers.map(({ body }) => body ?? "");
+      return bodies.every((body) => body.includes(marker)) && new Set(bodies).size === 3;
+    });
+    const logs = await machines.skein(1, "logs", "-n", "shop", marker);
+    t.equal(logs.stdout.split(`log-${marker}`).length - 1, 3, "logs from all three nodes");
+  });
 
   const captured = await stop();
   t.comment(`${captured.byteLength} bytes captured`);
   t.ok(captured.byteLength > 100_000, "the capture has enough traffic");
   t.notOk(captured.includes(marker), "the capture does not contain the marker");
-  for (const secret of secrets) t.notOk(captured.includes(secret), "the capture contains no join token");
+  for (const secret of secrets)
+    t.notOk(captured.includes(secret), "the capture contains no join token");
 
   await t.test("control: the capture detects plaintext", async (t) => {
     const stopControl = await capture("control");

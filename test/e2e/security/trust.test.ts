@@ -27,7 +27,8 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
   const until = async (what: string, limitMs: number, test: () => Promise<boolean>) => {
     const from = performance.now();
     while (!(await test())) {
-      if (performance.now() - from > limitMs) throw new Error(`timed out after ${limitMs} ms waiting for: ${what}`);
+      if (performance.now() - from > limitMs)
+        throw new Error(`timed out after ${limitMs} ms waiting for: ${what}`);
       await sleep(50);
     }
     const tookMs = Math.round(performance.now() - from);
@@ -59,17 +60,23 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
   await n1.start(undefined);
   await until("the first node leads", 20_000, async () => (await votersOf(n1)) === 1);
 
-  await t.test("a join without a valid token is rejected with the reason, and leaves no state", async (t) => {
-    const good = await token();
-    const expired = await token("--ttl", "1s");
-    const revoked = await token();
-    t.equal((await n1.skein("token", "revoke", revoked.id)).status, 0);
-    const admin = await token("--role", "admin");
-    // Avoid the last characters, some of whose bits are padding.
-    const altered = `${good.token.slice(0, 60)}${good.token[60] === "A" ? "B" : "A"}${good.token.slice(61)}`;
-    await sleep(1_100);
-    const cases: readonly (readonly [string, Readonly<Record<string, string>>, number, RegExp])[] =
-      [
+  await t.test(
+    "a join without a valid token is rejected with the reason, and leaves no state",
+    async (t) => {
+      const good = await token();
+      const expired = await token("--ttl", "1s");
+      const revoked = await token();
+      t.equal((await n1.skein("token", "revoke", revoked.id)).status, 0);
+      const admin = await token("--role", "admin");
+      // Avoid the last characters, some of whose bits are padding.
+      const altered = `${good.token.slice(0, 60)}${good.token[60] === "A" ? "B" : "A"}${good.token.slice(61)}`;
+      await sleep(1_100);
+      const cases: readonly (readonly [
+        string,
+        Readonly<Record<string, string>>,
+        number,
+        RegExp,
+      ])[] = [
         ["no token", {}, 2, /requires a token/],
         ["nonsense", { SKEIN_TOKEN: "skein1_nonsense" }, 8, /cannot be read/],
         ["an altered token", { SKEIN_TOKEN: altered }, 8, /./],
@@ -77,17 +84,18 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
         ["a revoked token", { SKEIN_TOKEN: revoked.token }, 8, /revoked/],
         ["an API token", { SKEIN_TOKEN: admin.token }, 8, /an API token, not a join token/],
       ];
-    for (const [name, environment, status, message] of cases) {
-      const result = await refused(n2, environment);
-      t.equal(result.status, status, `${name}: ${result.stderr}`);
-      t.match(result.stderr, message, name);
-      t.notOk(existsSync(join(n2.dataDirectory, "credentials.json")), name);
-      for (const secret of [good, expired, revoked, admin]) {
-        t.notOk(result.stderr.includes(secret.token), `${name}: the token is not printed`);
+      for (const [name, environment, status, message] of cases) {
+        const result = await refused(n2, environment);
+        t.equal(result.status, status, `${name}: ${result.stderr}`);
+        t.match(result.stderr, message, name);
+        t.notOk(existsSync(join(n2.dataDirectory, "credentials.json")), name);
+        for (const secret of [good, expired, revoked, admin]) {
+          t.notOk(result.stderr.includes(secret.token), `${name}: the token is not printed`);
+        }
       }
-    }
-    t.equal((await nodesOf(n1)).length, 1);
-  });
+      t.equal((await nodesOf(n1)).length, 1);
+    },
+  );
 
   await t.test("another cluster's token is not sent to the seed", async (t) => {
     const foreign = node(9, "elsewhere");
@@ -99,21 +107,26 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
     await foreign.remove();
   });
 
-  await t.test("a single-use token admits one node, and new voters get the cluster key", async (t) => {
-    const once = await token("--uses", "1");
-    await n2.start({ seed, token: once.token });
-    const second = await refused(n3, { SKEIN_TOKEN: once.token });
-    t.equal(second.status, 8);
-    t.match(second.stderr, /no uses left/);
-    t.match((await n1.skein("token", "ls")).stdout, new RegExp(`${once.id}.* used up`));
-    await n3.start({ seed, token: (await token()).token });
-    await until("three voters", 30_000, async () => (await votersOf(n1)) === 3);
-    await until("each voter holds the cluster key", 10_000, async () => [n1, n2, n3].every(holdsKey));
-    for (const file of ["cluster-key.json", "credentials.json", "identity.key"]) {
-      t.equal(statSync(join(n2.dataDirectory, file)).mode & 0o777, 0o600, file);
-    }
-    t.notMatch(readFileSync(join(n2.dataDirectory, "credentials.json"), "utf8"), /clusterKey/);
-  });
+  await t.test(
+    "a single-use token admits one node, and new voters get the cluster key",
+    async (t) => {
+      const once = await token("--uses", "1");
+      await n2.start({ seed, token: once.token });
+      const second = await refused(n3, { SKEIN_TOKEN: once.token });
+      t.equal(second.status, 8);
+      t.match(second.stderr, /no uses left/);
+      t.match((await n1.skein("token", "ls")).stdout, new RegExp(`${once.id}.* used up`));
+      await n3.start({ seed, token: (await token()).token });
+      await until("three voters", 30_000, async () => (await votersOf(n1)) === 3);
+      await until("each voter holds the cluster key", 10_000, async () =>
+        [n1, n2, n3].every(holdsKey),
+      );
+      for (const file of ["cluster-key.json", "credentials.json", "identity.key"]) {
+        t.equal(statSync(join(n2.dataDirectory, file)).mode & 0o777, 0o600, file);
+      }
+      t.notMatch(readFileSync(join(n2.dataDirectory, "credentials.json"), "utf8"), /clusterKey/);
+    },
+  );
 
   await t.test("a live node can be removed only by force, and exits immediately", async (t) => {
     const gentle = await n1.skein("node", "rm", "n3");

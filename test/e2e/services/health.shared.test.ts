@@ -179,7 +179,10 @@ t.test("health checks on the real engine", { skip, timeout: 380_000 }, async (t)
         `got requests for ${Math.round(lastMs - fromMs)} ms more, exited ${endedMs - lastMs} ms later`,
       );
       const checksMs = check.retries * 1_000;
-      t.ok(lastMs - fromMs < allowedMs(checksMs + 2_000), "removed after the configured number of failed checks");
+      t.ok(
+        lastMs - fromMs < allowedMs(checksMs + 2_000),
+        "removed after the configured number of failed checks",
+      );
       const meanwhile = asking.answers.filter(({ atMs }) => atMs > lastMs && atMs < endedMs);
       t.ok(meanwhile.length >= 10, "it got no requests while it was still running");
 

@@ -42,24 +42,21 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
     },
   );
 
-  await t.test(
-    "[D2] [D6] a failing job is retried up to max_attempts, then fails",
-    async (t) => {
-      const up = await one.up({
-        broken: {
-          ...shell("echo attempt; exit 3"),
-          deploy: { ...job, restart_policy: { max_attempts: 1 } },
-        },
-      });
-      t.equal(up.status, 1, "up reports the failed run");
-      t.match(up.stderr, /Run 1 of broken failed: task 1 failed 2 times: .*exit code 3/);
-      const attempts = await tasks("broken");
-      t.equal(attempts.length, 2);
-      t.ok(attempts.every(({ phase, exitCode }) => phase === "Failed" && exitCode === 3));
-      const { stdout } = await node.skein("logs", "broken");
-      t.equal(stdout.match(/attempt/g)?.length, 2, "the output of each attempt is kept");
-    },
-  );
+  await t.test("[D2] [D6] a failing job is retried up to max_attempts, then fails", async (t) => {
+    const up = await one.up({
+      broken: {
+        ...shell("echo attempt; exit 3"),
+        deploy: { ...job, restart_policy: { max_attempts: 1 } },
+      },
+    });
+    t.equal(up.status, 1, "up reports the failed run");
+    t.match(up.stderr, /Run 1 of broken failed: task 1 failed 2 times: .*exit code 3/);
+    const attempts = await tasks("broken");
+    t.equal(attempts.length, 2);
+    t.ok(attempts.every(({ phase, exitCode }) => phase === "Failed" && exitCode === 3));
+    const { stdout } = await node.skein("logs", "broken");
+    t.equal(stdout.match(/attempt/g)?.length, 2, "the output of each attempt is kept");
+  });
 
   await t.test("[D2] an unschedulable task is Pending, and a started one is Running", async (t) => {
     const large = {
@@ -109,7 +106,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
     t.match((await node.skein("ls")).stdout, /batch +replicated-job +0\/0 \(4\/4 completed\)/);
   });
 
-  await t.test("a service with restart \"no\" that exits with 0 counts as completed", async () => {
+  await t.test('a service with restart "no" that exits with 0 counts as completed', async () => {
     const once = { ...shell("echo done"), restart: "no" };
     const up = await one.up({ once });
     t.equal(up.status, 0, up.stderr);

@@ -89,15 +89,12 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
   const up = await one.up(services, "--detach");
   t.equal(up.status, 0, up.stderr);
 
-  await t.test(
-    "[H1] a task is not placed where its reservations cannot be met",
-    async (t) => {
-      await containerOf("greedy");
-      const list = await said("ps");
-      t.match(list, /huge .*1000 CPUs needed/);
-      t.match(list, /gpu .*its engine reports no device driver 3dfx/);
-    },
-  );
+  await t.test("[H1] a task is not placed where its reservations cannot be met", async (t) => {
+    await containerOf("greedy");
+    const list = await said("ps");
+    t.match(list, /huge .*1000 CPUs needed/);
+    t.match(list, /gpu .*its engine reports no device driver 3dfx/);
+  });
 
   await t.test(
     "[H2] limits are applied to the container, capped at the node's capacity",
@@ -160,14 +157,20 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
     t.match(await said("logs", "hooked"), / €{12000}\n.*next\n/);
   });
 
-  await t.test("[H3] a busy loop is throttled but not killed, and a failing check mentions the throttling", async (t) => {
-    t.match(await until("busy", ({ throttledPercent = 0 }) => throttledPercent >= 10), {
-      restarts: 0,
-    });
-    await until("starved", ({ message }) => message.includes("throttled"));
-    t.match(await said("ps", "busy"), /CPU throttled \d+ %/);
-    t.match(await said("why", "starved"), /throttled \d+ % of the time by its limit of 0.05 CPUs/);
-  });
+  await t.test(
+    "[H3] a busy loop is throttled but not killed, and a failing check mentions the throttling",
+    async (t) => {
+      t.match(await until("busy", ({ throttledPercent = 0 }) => throttledPercent >= 10), {
+        restarts: 0,
+      });
+      await until("starved", ({ message }) => message.includes("throttled"));
+      t.match(await said("ps", "busy"), /CPU throttled \d+ %/);
+      t.match(
+        await said("why", "starved"),
+        /throttled \d+ % of the time by its limit of 0.05 CPUs/,
+      );
+    },
+  );
 
   await t.test(
     "the throttled share is within 10 % of the kernel's",
@@ -182,13 +185,17 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
     },
   );
 
-  await t.test("a restarted daemon does not report earlier OOM kills again", { skip: notLong ?? false }, async (t) => {
-    await node.stop("SIGTERM");
-    await node.start(undefined);
-    await inside("parent", `${hog}; true`);
-    t.equal((await told("parent", "OOMKilled", kills + 1)).length, kills + 1);
-    t.equal((await told("hog", "OOMKilled", 0)).length, kills);
-  });
+  await t.test(
+    "a restarted daemon does not report earlier OOM kills again",
+    { skip: notLong ?? false },
+    async (t) => {
+      await node.stop("SIGTERM");
+      await node.start(undefined);
+      await inside("parent", `${hog}; true`);
+      t.equal((await told("parent", "OOMKilled", kills + 1)).length, kills + 1);
+      t.equal((await told("hog", "OOMKilled", 0)).length, kills);
+    },
+  );
 
   await t.test(
     "hooks run once with their user, directory and environment; a failing one does not block the stop",

@@ -38,39 +38,39 @@ t.test("explaining and predicting scheduling decisions", { skip, timeout: 380_00
     t.equal((await node.skein("why", "web.9")).status, 6);
   });
 
+  await t.test("[C4] why explains a pending task with numbers and a remedy", async (t) => {
+    await one.up({ large }, "-d");
+    await one.until("it is pending", 10_000, async () => {
+      return (await node.skein("why", "large")).stdout.includes("pending");
+    });
+    const { stdout } = await node.skein("why", "large");
+    t.match(
+      stdout,
+      /kinds\/large\.1 is pending:\n {2}n1 {2}no {3}1000 CPUs needed, [\d.]+ of \d+ free/,
+    );
+    t.match(stdout, /Would be placed by: a node with 1000 CPUs; the largest has \d+\./);
+  });
+
   await t.test(
-    "[C4] why explains a pending task with numbers and a remedy",
+    "plan simulates added nodes, failures and scaling, and changes nothing",
     async (t) => {
-      await one.up({ large }, "-d");
-      await one.until("it is pending", 10_000, async () => {
-        return (await node.skein("why", "large")).stdout.includes("pending");
-      });
-      const { stdout } = await node.skein("why", "large");
-      t.match(
-        stdout,
-        /kinds\/large\.1 is pending:\n {2}n1 {2}no {3}1000 CPUs needed, [\d.]+ of \d+ free/,
+      const before = await node.json<TaskView[]>("ps", "web");
+      const more = await node.skein("plan", "--add-node", "1024cpu/8g");
+      t.match(more.stdout, /kinds\/large: 0 -> 1 task\n {2}1 {2}new -> new-1/);
+      const gone = await node.skein("plan", "--kill", "n1");
+      t.match(gone.stdout, /kinds\/web: 2 -> 0 tasks\n {2}1 {2}n1 -> stopped/);
+      t.match(gone.stdout, /^Only 0 of 1 voters would be left/m);
+      const scaled = await node.skein("plan", "--scale", "web=4", "--exit-code");
+      t.match(scaled.stdout, /kinds\/web: 2 -> 4 tasks/);
+      t.equal(scaled.status, 10);
+      t.equal((await node.skein("plan", "--add-node", "much")).status, 2);
+      t.equal((await node.skein("plan", "--kill", "n9")).status, 6);
+      t.strictSame(
+        (await node.json<TaskView[]>("ps", "web")).map(({ id }) => id),
+        before.map(({ id }) => id),
       );
-      t.match(stdout, /Would be placed by: a node with 1000 CPUs; the largest has \d+\./);
     },
   );
-
-  await t.test("plan simulates added nodes, failures and scaling, and changes nothing", async (t) => {
-    const before = await node.json<TaskView[]>("ps", "web");
-    const more = await node.skein("plan", "--add-node", "1024cpu/8g");
-    t.match(more.stdout, /kinds\/large: 0 -> 1 task\n {2}1 {2}new -> new-1/);
-    const gone = await node.skein("plan", "--kill", "n1");
-    t.match(gone.stdout, /kinds\/web: 2 -> 0 tasks\n {2}1 {2}n1 -> stopped/);
-    t.match(gone.stdout, /^Only 0 of 1 voters would be left/m);
-    const scaled = await node.skein("plan", "--scale", "web=4", "--exit-code");
-    t.match(scaled.stdout, /kinds\/web: 2 -> 4 tasks/);
-    t.equal(scaled.status, 10);
-    t.equal((await node.skein("plan", "--add-node", "much")).status, 2);
-    t.equal((await node.skein("plan", "--kill", "n9")).status, 6);
-    t.strictSame(
-      (await node.json<TaskView[]>("ps", "web")).map(({ id }) => id),
-      before.map(({ id }) => id),
-    );
-  });
 
   await t.test("[E5] history shows what changed, rollback brings it back", async (t) => {
     t.equal((await one.up({ web: web("blue") })).status, 0);

@@ -17,7 +17,8 @@ t.test("pods on the real engine", { skip, timeout: 360_000 }, async (t) => {
   const taskOf = async (name: string) => {
     const found = (await tasks(name)).filter(({ desired }) => desired === "running");
     const [task] = found;
-    if (task === undefined || found.length > 1) throw new Error(`${name} does not have exactly one task`);
+    if (task === undefined || found.length > 1)
+      throw new Error(`${name} does not have exactly one task`);
     return task;
   };
   const containerOf = (task: TaskView, name: string) =>
@@ -69,7 +70,11 @@ t.test("pods on the real engine", { skip, timeout: 360_000 }, async (t) => {
         const { stdout } = await node.skein("logs", "site", "-c", "sidecar");
         return /prepared/.test(stdout) && /beat/.test(stdout);
       });
-      t.match((await node.skein("logs", "site")).stdout, /prepared/, "logs defaults to the main container");
+      t.match(
+        (await node.skein("logs", "site")).stdout,
+        /prepared/,
+        "logs defaults to the main container",
+      );
       t.match((await node.skein("logs", "site", "-c", "prepare")).stdout, /first/);
       const unknown = await node.skein("logs", "site", "-c", "nothing");
       t.match(unknown.stderr, /no container "nothing": prepare, web, sidecar/);
@@ -175,34 +180,37 @@ t.test("pods on the real engine", { skip, timeout: 360_000 }, async (t) => {
     },
   );
 
-  await t.test("a task waits for its dependency, reports why, and starts once it is healthy", async (t) => {
-    const file = {
-      web: { ...shell("exec sleep 1000"), depends_on: { db: { condition: "service_healthy" } } },
-      db: {
-        ...shell("exec sleep 1000"),
-        healthcheck: { test: "test -f /tmp/ready", interval: "1s", start_period: "300s" },
-        tmpfs: "/tmp",
-      },
-    };
-    t.equal((await one.up(file, "--detach")).status, 0);
-    await one.until("the database runs", 20_000, async () =>
-      (await tasks("db")).some(({ status }) => status === "running"),
-    );
-    await one.until("why reports the dependency", 10_000, async () =>
-      /kinds\/web\.1 waits for db to be healthy/.test((await node.skein("why", "web")).stdout),
-    );
-    t.strictSame(await tasks("web"), []);
-    await docker("exec", (await taskOf("db")).containerId ?? "", "touch", "/tmp/ready");
-    await one.until("web runs", 20_000, async () =>
-      (await tasks("web")).some(({ status }) => status === "running"),
-    );
-    await docker("exec", (await taskOf("db")).containerId ?? "", "rm", "/tmp/ready");
-    const { containerId, restarts } = await taskOf("web");
-    await docker("kill", containerId ?? "");
-    await one.until("web is restarted although db is unhealthy", 20_000, async () => {
-      const task = await taskOf("web");
-      return task.status === "running" && task.restarts > restarts;
-    });
-    t.equal((await node.skein("down", "-n", "kinds")).status, 0);
-  });
+  await t.test(
+    "a task waits for its dependency, reports why, and starts once it is healthy",
+    async (t) => {
+      const file = {
+        web: { ...shell("exec sleep 1000"), depends_on: { db: { condition: "service_healthy" } } },
+        db: {
+          ...shell("exec sleep 1000"),
+          healthcheck: { test: "test -f /tmp/ready", interval: "1s", start_period: "300s" },
+          tmpfs: "/tmp",
+        },
+      };
+      t.equal((await one.up(file, "--detach")).status, 0);
+      await one.until("the database runs", 20_000, async () =>
+        (await tasks("db")).some(({ status }) => status === "running"),
+      );
+      await one.until("why reports the dependency", 10_000, async () =>
+        /kinds\/web\.1 waits for db to be healthy/.test((await node.skein("why", "web")).stdout),
+      );
+      t.strictSame(await tasks("web"), []);
+      await docker("exec", (await taskOf("db")).containerId ?? "", "touch", "/tmp/ready");
+      await one.until("web runs", 20_000, async () =>
+        (await tasks("web")).some(({ status }) => status === "running"),
+      );
+      await docker("exec", (await taskOf("db")).containerId ?? "", "rm", "/tmp/ready");
+      const { containerId, restarts } = await taskOf("web");
+      await docker("kill", containerId ?? "");
+      await one.until("web is restarted although db is unhealthy", 20_000, async () => {
+        const task = await taskOf("web");
+        return task.status === "running" && task.restarts > restarts;
+      });
+      t.equal((await node.skein("down", "-n", "kinds")).status, 0);
+    },
+  );
 });

@@ -25,7 +25,9 @@ t.test(
     await watch.until("the daemon is ready", 60_000, () => watch.seesAllReady(1));
 
     const file = join(shortDirectory(t), "compose.yaml");
-    const wanted = ["gpu", "license"].map((kind) => ({ discrete_resource_spec: { kind, value: 1 } }));
+    const wanted = ["gpu", "license"].map((kind) => ({
+      discrete_resource_spec: { kind, value: 1 },
+    }));
     const deploy = { replicas: 3, resources: { reservations: { generic_resources: wanted } } };
     writeFileSync(
       file,

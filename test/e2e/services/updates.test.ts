@@ -100,7 +100,11 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
         seen = counts;
       });
       t.strictSame(failures(samples), []);
-      t.strictSame([...new Set(samples.map(versionOf))].sort(), ["1", "2"], "both versions served requests");
+      t.strictSame(
+        [...new Set(samples.map(versionOf))].sort(),
+        ["1", "2"],
+        "both versions served requests",
+      );
       t.ok(Math.min(...seen) >= 3, `never fewer than three: ${[...seen].join(" ")}`);
       const after = watch.allContainers();
       t.equal(after.length, 3);
@@ -175,7 +179,11 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
       t.strictSame(failures(samples), []);
       t.strictSame([...new Set(samples.map(versionOf))], ["2"], "the bad one got no request");
       await watch.until("only the old ones", 20_000, () => watch.allContainers().length === 3);
-      t.strictSame(watch.allContainers().toSorted(), before.toSorted(), "the old containers are untouched");
+      t.strictSame(
+        watch.allContainers().toSorted(),
+        before.toSorted(),
+        "the old containers are untouched",
+      );
       t.ok(seen.size <= 3 + 2, `of the bad ones ${seen.size - 3} ran, the first batch only`);
     },
   );
@@ -194,7 +202,10 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
     t.strictSame(failures(forth), []);
     const there = move(forth, "1");
     t.comment(`first new ${there.firstNew}, last old ${there.lastOld}`);
-    t.ok(there.lastOld - there.firstNew < 1_000, "traffic switches at once, as fast as the Raft log replicates");
+    t.ok(
+      there.lastOld - there.firstNew < 1_000,
+      "traffic switches at once, as fast as the Raft log replicates",
+    );
     const both = watch.allContainers();
     t.equal(both.length, 6, "the old ones stand by");
     const [web] = await machines.skeinJson<ServiceView[]>(3, "ls");

@@ -22,5 +22,9 @@ export const monitoring: Check = async (t, stack) => {
     '"3"',
     "earlier samples are kept",
   );
-  t.strictSame(await stack.containers("node-exporter"), before.tasks, "the agents are not restarted");
+  t.strictSame(
+    await stack.containers("node-exporter"),
+    before.tasks,
+    "the agents are not restarted",
+  );
 };

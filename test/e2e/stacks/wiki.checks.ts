@@ -14,6 +14,10 @@ export const wiki: Check = async (t, stack) => {
   t.match(await stack.outside(read("start")), "Mind the step", "a visitor's edit is kept");
 
   stack.edit("data/pages/start.txt", "workshop", "mill");
-  await t.rejects(stack.up(), /pages\/start\.txt/, "a conflicting edit is rejected with the file's name");
+  await t.rejects(
+    stack.up(),
+    /pages\/start\.txt/,
+    "a conflicting edit is rejected with the file's name",
+  );
   await stack.says(read("start"), "Mind the step");
 };

@@ -25,71 +25,67 @@ const services = {
   reader: service("./shared/public:/files:ro"),
 };
 
-t.test(
-  "[K2] file sync on three nodes",
-  { skip, timeout: 400_000 },
-  async (t) => {
-    await using machines = await Machines.start(3);
-    const watch = new Watch(t, machines, numbers, { socketPath: "/var/lib/skein/data/skein.sock" });
-    const flags = ["--data-dir=/var/lib/skein/data", "--runtime=docker"];
-    const seed = `${machines.address(1)}:7946`;
-    const token = async (role: string) =>
-      (await watch.skein(1, "token", "create", "--role", role)).stdout.trim();
-    machines.startDaemon(1, ...flags);
-    await watch.until("m1 responds", 60_000, async () => (await watch.nodes(1)).length === 1);
-    for (const n of [2, 3])
-      machines.startDaemon(n, ...flags, "--join", seed, "--token", await token("node"));
-    await watch.until("all vote", 90_000, async () => (await watch.voters(1)) === 3);
+t.test("[K2] file sync on three nodes", { skip, timeout: 400_000 }, async (t) => {
+  await using machines = await Machines.start(3);
+  const watch = new Watch(t, machines, numbers, { socketPath: "/var/lib/skein/data/skein.sock" });
+  const flags = ["--data-dir=/var/lib/skein/data", "--runtime=docker"];
+  const seed = `${machines.address(1)}:7946`;
+  const token = async (role: string) =>
+    (await watch.skein(1, "token", "create", "--role", role)).stdout.trim();
+  machines.startDaemon(1, ...flags);
+  await watch.until("m1 responds", 60_000, async () => (await watch.nodes(1)).length === 1);
+  for (const n of [2, 3])
+    machines.startDaemon(n, ...flags, "--join", seed, "--token", await token("node"));
+  await watch.until("all vote", 90_000, async () => (await watch.voters(1)) === 3);
 
-    const pages = Array.from({ length: 3_000 }, (_, i) => [
-      `html/${i % 50}/${i}`,
-      `${i}\n`.repeat(200),
-    ]);
-    const project = writeFiles(shortDirectory(t), {
-      "compose.yaml": JSON.stringify({ name: "shop", services }),
-      ...Object.fromEntries(pages),
-      "agent.conf": "conf",
-      "shared/public/ours": "1",
-      "shared/public/theirs": "1",
+  const pages = Array.from({ length: 3_000 }, (_, i) => [
+    `html/${i % 50}/${i}`,
+    `${i}\n`.repeat(200),
+  ]);
+  const project = writeFiles(shortDirectory(t), {
+    "compose.yaml": JSON.stringify({ name: "shop", services }),
+    ...Object.fromEntries(pages),
+    "agent.conf": "conf",
+    "shared/public/ours": "1",
+    "shared/public/theirs": "1",
+  });
+  const remote = ["env", `SKEIN_TOKEN=${await token("admin")}`, program, "--host", seed];
+  const up = () => machines.execAsync(2, [...remote, "up", "-f", join(project, "compose.yaml")]);
+  const containers = (name: string, among = numbers) =>
+    among.flatMap((n) => {
+      const { stdout } = machines.docker(n, "ps", "-q", `-flabel=skein.service=shop/${name}`);
+      return stdout.split("\n").flatMap((id) => (id === "" ? [] : { n, id }));
     });
-    const remote = ["env", `SKEIN_TOKEN=${await token("admin")}`, program, "--host", seed];
-    const up = () => machines.execAsync(2, [...remote, "up", "-f", join(project, "compose.yaml")]);
-    const containers = (name: string, among = numbers) =>
-      among.flatMap((n) => {
-        const { stdout } = machines.docker(n, "ps", "-q", `-flabel=skein.service=shop/${name}`);
-        return stdout.split("\n").flatMap((id) => (id === "" ? [] : { n, id }));
-      });
-    const inAll = (name: string, line: string) =>
-      containers(name).map(
-        ({ n, id }) => `m${n} ${machines.docker(n, "exec", id, "sh", "-c", line).stdout.trim()}`,
-      );
-
-    const first = await up();
-    t.match(first, { status: 0 });
-    t.strictSame(inAll("web", "find /files -type f | wc -l"), ["m1 3000", "m2 3000", "m3 3000"]);
-    t.strictSame(inAll("agent", "cat /agent.conf"), ["m1 conf", "m2 conf", "m3 conf"]);
-    t.notMatch((await up()).stderr, /sent/, "nothing is sent twice");
-    const written = inAll("writer", "printf app | tee /files/public/theirs");
-    t.strictSame(
-      inAll("reader", "cat /files/theirs"),
-      written,
-      "services that share a directory run on one node",
+  const inAll = (name: string, line: string) =>
+    containers(name).map(
+      ({ n, id }) => `m${n} ${machines.docker(n, "exec", id, "sh", "-c", line).stdout.trim()}`,
     );
 
-    const volume = /volume (shop_shared-\w+)/.exec(first.stderr)?.[1] ?? "";
-    const to = written[0] === "m2 app" ? "m3" : "m2";
-    t.match(await watch.skein(1, "volume", "copy", volume, "--to", to), { status: 0 });
-    writeFiles(project, { "shared/public/ours": "2" });
-    t.match(await up(), { status: 0 });
-    t.strictSame(inAll("reader", "cat /files/ours /files/theirs"), [`${to} 2app`], "after a copy");
-    writeFiles(project, { "shared/public/theirs": "2" });
-    t.match((await up()).stderr, `./shared/public/theirs (on ${to})`);
+  const first = await up();
+  t.match(first, { status: 0 });
+  t.strictSame(inAll("web", "find /files -type f | wc -l"), ["m1 3000", "m2 3000", "m3 3000"]);
+  t.strictSame(inAll("agent", "cat /agent.conf"), ["m1 conf", "m2 conf", "m3 conf"]);
+  t.notMatch((await up()).stderr, /sent/, "nothing is sent twice");
+  const written = inAll("writer", "printf app | tee /files/public/theirs");
+  t.strictSame(
+    inAll("reader", "cat /files/theirs"),
+    written,
+    "services that share a directory run on one node",
+  );
 
-    await machines.kill(1);
-    await watch.until(
-      "a replica that has only read is replaced",
-      90_000,
-      async () => containers("web", [2, 3]).length === 3,
-    );
-  },
-);
+  const volume = /volume (shop_shared-\w+)/.exec(first.stderr)?.[1] ?? "";
+  const to = written[0] === "m2 app" ? "m3" : "m2";
+  t.match(await watch.skein(1, "volume", "copy", volume, "--to", to), { status: 0 });
+  writeFiles(project, { "shared/public/ours": "2" });
+  t.match(await up(), { status: 0 });
+  t.strictSame(inAll("reader", "cat /files/ours /files/theirs"), [`${to} 2app`], "after a copy");
+  writeFiles(project, { "shared/public/theirs": "2" });
+  t.match((await up()).stderr, `./shared/public/theirs (on ${to})`);
+
+  await machines.kill(1);
+  await watch.until(
+    "a replica that has only read is replaced",
+    90_000,
+    async () => containers("web", [2, 3]).length === 3,
+  );
+});

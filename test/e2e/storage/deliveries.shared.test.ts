@@ -33,7 +33,8 @@ async function inApp(line: string): Promise<string> {
   return await docker("exec", id, "/bin/sh", "-c", line);
 }
 
-const skip = (await whyNoNode()) || (process.getuid?.() !== 0 && "needs root, to change file owners");
+const skip =
+  (await whyNoNode()) || (process.getuid?.() !== 0 && "needs root, to change file owners");
 
 await t.test(
   "[K1] local files are synced into a container, and its writes survive updates",
@@ -72,7 +73,10 @@ await t.test(
 
     const first = await up("--sync", ".");
     t.match(first, { status: 0 });
-    t.match(first.stderr, /\.\/data \(not found locally\): volume \w+_data-\w+, which starts empty/);
+    t.match(
+      first.stderr,
+      /\.\/data \(not found locally\): volume \w+_data-\w+, which starts empty/,
+    );
     t.equal(
       await inApp("echo $(/conf/link; stat -c '%a %u:%g' /conf/run; ls /conf; cat /css/*)"),
       "one 750 472:473 cache empty link run css",
@@ -95,7 +99,11 @@ await t.test(
     await inApp(
       "for f in /acme.json /site/theirs /site/both /site/css/new; do printf app >$f; done",
     );
-    await one.until("the written volumes have a location", 60_000, async () => (await homes()) === 3);
+    await one.until(
+      "the written volumes have a location",
+      60_000,
+      async () => (await homes()) === 3,
+    );
 
     writeFiles(project, {
       "conf/run": "#!/bin/sh\necho two",

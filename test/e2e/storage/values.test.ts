@@ -74,19 +74,22 @@ t.test("Configs and secrets on Docker", { skip, timeout: 240_000 }, async (t) =>
     t.match(await skein("up", "-d", "-f", file), "no changes");
   });
 
-  await t.test("[J5] secret set updates all users, and a rollback restores the old value", async (t) => {
-    const text = await skein("secret", "set", "kinds_db", write("password", second));
-    t.match(text, "~ kinds/web  secret /run/secrets/db kinds_db v1 -> kinds_db v2");
-    t.equal(await inside("web", "/opt/bin/show"), `kinds_web.1 test ${second}`);
-    t.equal(await inside("worker", "cat /run/secrets/db"), second);
-    await skein("rollback", "worker");
-    t.equal(await inside("worker", "cat /run/secrets/db"), first);
-    await one.until(
-      "old tasks have no files",
-      30_000,
-      async () => readdirSync(memory).length === 2,
-    );
-  });
+  await t.test(
+    "[J5] secret set updates all users, and a rollback restores the old value",
+    async (t) => {
+      const text = await skein("secret", "set", "kinds_db", write("password", second));
+      t.match(text, "~ kinds/web  secret /run/secrets/db kinds_db v1 -> kinds_db v2");
+      t.equal(await inside("web", "/opt/bin/show"), `kinds_web.1 test ${second}`);
+      t.equal(await inside("worker", "cat /run/secrets/db"), second);
+      await skein("rollback", "worker");
+      t.equal(await inside("worker", "cat /run/secrets/db"), first);
+      await one.until(
+        "old tasks have no files",
+        30_000,
+        async () => readdirSync(memory).length === 2,
+      );
+    },
+  );
 
   const backup = [
     join(directory, "backup"),

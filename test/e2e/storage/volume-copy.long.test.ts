@@ -82,30 +82,36 @@ t.test("volumes on three nodes", { skip, timeout: 900_000 }, async (t) => {
   );
   const original = await content();
 
-  await t.test("a partition during a copy leaves the service on its node, and is reported", async (t) => {
-    const copying = copy(2);
-    await underWay();
-    machines.cut(3);
-    const { status, stderr } = await copying;
-    t.equal(status, 9, stderr);
-    t.match(stderr, "tasks restart on m2");
-    await runsOn("m2");
-    machines.heal(3);
-    await allReady();
-    await until("the partial copy is removed", async () => (await copies()).length === 1);
-  });
+  await t.test(
+    "a partition during a copy leaves the service on its node, and is reported",
+    async (t) => {
+      const copying = copy(2);
+      await underWay();
+      machines.cut(3);
+      const { status, stderr } = await copying;
+      t.equal(status, 9, stderr);
+      t.match(stderr, "tasks restart on m2");
+      await runsOn("m2");
+      machines.heal(3);
+      await allReady();
+      await until("the partial copy is removed", async () => (await copies()).length === 1);
+    },
+  );
 
-  await t.test("a crash of the coordinating target daemon leaves the service on its node", async (t) => {
-    const copying = copy(3);
-    await underWay();
-    await machines.signalDaemon(3, "SIGKILL");
-    const { stderr } = await copying;
-    t.match(stderr, /the cluster restarts .*shop\/db/, stderr);
-    await runsOn("m2");
-    start(3);
-    await allReady();
-    t.strictSame(await copies(), ["m2 used", "m3 incomplete"]);
-  });
+  await t.test(
+    "a crash of the coordinating target daemon leaves the service on its node",
+    async (t) => {
+      const copying = copy(3);
+      await underWay();
+      await machines.signalDaemon(3, "SIGKILL");
+      const { stderr } = await copying;
+      t.match(stderr, /the cluster restarts .*shop\/db/, stderr);
+      await runsOn("m2");
+      start(3);
+      await allReady();
+      t.strictSame(await copies(), ["m2 used", "m3 incomplete"]);
+    },
+  );
 
   await t.test("[K2] after a copy the services run on the target with the same data", async (t) => {
     const beganMs = performance.now();

@@ -63,44 +63,44 @@ t.test("volumes on one node", { skip: await whyNoNode(), timeout: 240_000 }, asy
     t.match(await skein("volume", "inspect", data, "--node", "n1"), /node +n1\n/);
   });
 
+  await t.test("[K1] data survives an update, and can be restored from an archive", async (t) => {
+    await skein("volume", "export", data, at("one.tgz"));
+    t.equal(execFileSync("tar", ["-xzOf", at("one.tgz"), "./log"]).toString(), "one\n");
+    await up("two");
+    writeFileSync(at("cut.tgz"), readFileSync(at("one.tgz")).subarray(0, -10));
+    await t.rejects(
+      skein("volume", "import", data, at("cut.tgz"), "--replace"),
+      /exit 2: .*cannot be read/,
+    );
+    await t.rejects(skein("volume", "import", data, at("one.tgz")), /exit 7: .*add --replace/s);
+    t.equal(
+      await inside("cat /data/log; echo later | tee -a /data/log > /data/more"),
+      "one\ntwo\n",
+    );
+    await skein("volume", "import", data, at("one.tgz"), "--replace");
+    t.equal(
+      await inside("cat /data/*"),
+      "one\ntwo\n",
+      "the archive's line, and that of the new start",
+    );
+    await skein("volume", "export", data, at("two.tgz"), "--stop");
+    t.match(
+      await skein("ps", "db", "-n", "kinds"),
+      /db\.1 +running/,
+      "export --stop waits for the task to run again",
+    );
+  });
+
   await t.test(
-    "[K1] data survives an update, and can be restored from an archive",
+    "a volume is deleted only on request, if it is unused and the cluster created it",
     async (t) => {
-      await skein("volume", "export", data, at("one.tgz"));
-      t.equal(execFileSync("tar", ["-xzOf", at("one.tgz"), "./log"]).toString(), "one\n");
-      await up("two");
-      writeFileSync(at("cut.tgz"), readFileSync(at("one.tgz")).subarray(0, -10));
-      await t.rejects(
-        skein("volume", "import", data, at("cut.tgz"), "--replace"),
-        /exit 2: .*cannot be read/,
-      );
-      await t.rejects(skein("volume", "import", data, at("one.tgz")), /exit 7: .*add --replace/s);
-      t.equal(
-        await inside("cat /data/log; echo later | tee -a /data/log > /data/more"),
-        "one\ntwo\n",
-      );
-      await skein("volume", "import", data, at("one.tgz"), "--replace");
-      t.equal(
-        await inside("cat /data/*"),
-        "one\ntwo\n",
-        "the archive's line, and that of the new start",
-      );
-      await skein("volume", "export", data, at("two.tgz"), "--stop");
-      t.match(
-        await skein("ps", "db", "-n", "kinds"),
-        /db\.1 +running/,
-        "export --stop waits for the task to run again",
-      );
+      await t.rejects(skein("volume", "rm", data), /exit 7: .*used by kinds\/db/);
+      await skein("down", "-n", "kinds");
+      t.match(await skein("volume", "prune"), /-data +n1 +engine +unused/);
+      t.match(await left(), data);
+      await skein("volume", "prune", "--yes", "-n", "kinds");
+      t.equal((await left()).trim(), `${prefix}-theirs`);
+      t.ok(existsSync(at("files/a")));
     },
   );
-
-  await t.test("a volume is deleted only on request, if it is unused and the cluster created it", async (t) => {
-    await t.rejects(skein("volume", "rm", data), /exit 7: .*used by kinds\/db/);
-    await skein("down", "-n", "kinds");
-    t.match(await skein("volume", "prune"), /-data +n1 +engine +unused/);
-    t.match(await left(), data);
-    await skein("volume", "prune", "--yes", "-n", "kinds");
-    t.equal((await left()).trim(), `${prefix}-theirs`);
-    t.ok(existsSync(at("files/a")));
-  });
 });

@@ -99,7 +99,10 @@ t.test("exec on the real engine", { skip, timeout: 240_000 }, async (t) => {
       t.ok([126, 127].includes(missing.status), `${missing.status}`);
       t.match(missing.stdout + missing.stderr, /no-such-command/);
       t.equal((await node.skein("exec", "far")).status, 2);
-      t.match(await node.skein("exec", "-it", "far", "sh"), { status: 2, stderr: /not a terminal/ });
+      t.match(await node.skein("exec", "-it", "far", "sh"), {
+        status: 2,
+        stderr: /not a terminal/,
+      });
     },
   );
 

@@ -87,7 +87,10 @@ t.test("one-off runs of a Compose service", { skip, timeout }, async (t) => {
       const before = await printed("skein ps --json web");
       const flags = "-T --no-deps -w /data -u 7 --entrypoint 'sh -c'";
       const line = `skein compose run ${flags} web 'cat row /run/secrets/pin; busybox id -u'`;
-      t.match(await typed(line), { stdout: "row\n12347\n", stderr: /using the deployed .* differs from the local one/ });
+      t.match(await typed(line), {
+        stdout: "row\n12347\n",
+        stderr: /using the deployed .* differs from the local one/,
+      });
       t.equal(await printed("skein ps --json web"), before);
       t.match(await printed("script -qec 'skein compose run side busybox tty' /dev/null"), "/pts/");
     },
@@ -158,26 +161,34 @@ t.test("one-off runs of a Compose service", { skip, timeout }, async (t) => {
     },
   );
 
-  await t.test("a run is refused after a dependency's rollout has failed", { timeout }, async (t) => {
-    const update_config = { monitor: "2s", failure_action: "${ACTION:-rollback}" };
-    const api = { ...service, ...shell('test -z "$BAD" && sleep 999'), environment: ["BAD"] };
-    const check = { ...service, ...shell("echo checked"), depends_on: ["api"] };
-    const both = { api: { ...api, deploy: { update_config } }, check };
-    writeFileSync(join(folder, "ci.yaml"), JSON.stringify({ name: "back", services: both }));
-    await printed("skein up -f ci.yaml api");
-    t.match(await typed("BAD=1 skein up -f ci.yaml api"), { status: 1, stderr: /rolled back/ });
-    const refused = { status: 125, stdout: /^$/ };
-    const run = (variables: string) => typed(`${variables} skein once -f ci.yaml check`);
-    t.match(await run("BAD=1"), {
-      ...refused,
-      stderr: /back\/api failed and was rolled back/,
-    });
-    t.equal(await printed("BAD=1 skein once --no-deps -f ci.yaml check"), "checked\n");
-    t.match(await run(""), { status: 0, stdout: "checked\n" }, "the file matches the running revision");
-    await typed("BAD=1 ACTION=pause skein up -f ci.yaml api");
-    t.match(await run("BAD=1 ACTION=pause"), { ...refused, stderr: /failed and is paused/ });
-    await printed("skein down -f ci.yaml");
-  });
+  await t.test(
+    "a run is refused after a dependency's rollout has failed",
+    { timeout },
+    async (t) => {
+      const update_config = { monitor: "2s", failure_action: "${ACTION:-rollback}" };
+      const api = { ...service, ...shell('test -z "$BAD" && sleep 999'), environment: ["BAD"] };
+      const check = { ...service, ...shell("echo checked"), depends_on: ["api"] };
+      const both = { api: { ...api, deploy: { update_config } }, check };
+      writeFileSync(join(folder, "ci.yaml"), JSON.stringify({ name: "back", services: both }));
+      await printed("skein up -f ci.yaml api");
+      t.match(await typed("BAD=1 skein up -f ci.yaml api"), { status: 1, stderr: /rolled back/ });
+      const refused = { status: 125, stdout: /^$/ };
+      const run = (variables: string) => typed(`${variables} skein once -f ci.yaml check`);
+      t.match(await run("BAD=1"), {
+        ...refused,
+        stderr: /back\/api failed and was rolled back/,
+      });
+      t.equal(await printed("BAD=1 skein once --no-deps -f ci.yaml check"), "checked\n");
+      t.match(
+        await run(""),
+        { status: 0, stdout: "checked\n" },
+        "the file matches the running revision",
+      );
+      await typed("BAD=1 ACTION=pause skein up -f ci.yaml api");
+      t.match(await run("BAD=1 ACTION=pause"), { ...refused, stderr: /failed and is paused/ });
+      await printed("skein down -f ci.yaml");
+    },
+  );
 
   await t.test("a failed run names its failing dependency", { timeout }, async (t) => {
     const both = {

@@ -63,36 +63,36 @@ t.test("cp and port-forward", { skip, timeout: 400_000 }, async (t) => {
     return stdout;
   };
 
+  await t.test("a directory survives a round trip through an image without a shell", async (t) => {
+    await printed("cd site; echo 1 >run; chmod 750 run; ln -s deep/large link; ln run same");
+    t.equal(await printed("skein cp ./site bare:/srv"), "copied ./site to bare.1:/srv\n");
+    await printed("skein cp bare:/srv back && diff -r site back");
+    const listing = (folder: string) => printed(`cd ${folder}; stat -c '%N %a %h %Y' * deep/*`);
+    t.equal(await listing("back"), await listing("site"));
+    t.equal(
+      await printed("skein cp -L bare:/srv/link . -q; stat -c '%F %s' link"),
+      "regular file 8000000\n",
+    );
+    t.equal(await printed("mkdir all; skein cp -q bare:/www/. all; ls all"), "index.html\n");
+    await printed("tar c -C site run | skein cp - bare:/www");
+    t.equal(await printed("skein cp bare:/www - | tar t"), "www/\nwww/index.html\nwww/run\n");
+  });
+
   await t.test(
-    "a directory survives a round trip through an image without a shell",
+    "cp can target one replica, all replicas, a sidecar or an exited container",
     async (t) => {
-      await printed("cd site; echo 1 >run; chmod 750 run; ln -s deep/large link; ln run same");
-      t.equal(await printed("skein cp ./site bare:/srv"), "copied ./site to bare.1:/srv\n");
-      await printed("skein cp bare:/srv back && diff -r site back");
-      const listing = (folder: string) => printed(`cd ${folder}; stat -c '%N %a %h %Y' * deep/*`);
-      t.equal(await listing("back"), await listing("site"));
-      t.equal(
-        await printed("skein cp -L bare:/srv/link . -q; stat -c '%F %s' link"),
-        "regular file 8000000\n",
+      await printed("echo '{name: kinds, services: {web: {image: web}}}' >compose.yaml");
+      await printed("skein cp --here --all site/. web:/www");
+      const hosts = await printed("skein cp web.2:/www - | tar xO www/run www/index.html");
+      const tasks = await asked.json<TaskView[]>("ps", "web");
+      t.equal(hosts, `${tasks.find(({ slot }) => slot === 2)?.containerId?.slice(0, 12)}\n1\n`);
+      t.equal(await printed("skein cp -c side pod:/mark - | tar xO"), "side\n");
+      await one.until("once has completed", 60_000, async () =>
+        (await asked.json<TaskView[]>("ps", "once")).some(({ status }) => status === "completed"),
       );
-      t.equal(await printed("mkdir all; skein cp -q bare:/www/. all; ls all"), "index.html\n");
-      await printed("tar c -C site run | skein cp - bare:/www");
-      t.equal(await printed("skein cp bare:/www - | tar t"), "www/\nwww/index.html\nwww/run\n");
+      t.equal(await printed("skein cp -q once:/report report; cat report"), "result\n");
     },
   );
-
-  await t.test("cp can target one replica, all replicas, a sidecar or an exited container", async (t) => {
-    await printed("echo '{name: kinds, services: {web: {image: web}}}' >compose.yaml");
-    await printed("skein cp --here --all site/. web:/www");
-    const hosts = await printed("skein cp web.2:/www - | tar xO www/run www/index.html");
-    const tasks = await asked.json<TaskView[]>("ps", "web");
-    t.equal(hosts, `${tasks.find(({ slot }) => slot === 2)?.containerId?.slice(0, 12)}\n1\n`);
-    t.equal(await printed("skein cp -c side pod:/mark - | tar xO"), "side\n");
-    await one.until("once has completed", 60_000, async () =>
-      (await asked.json<TaskView[]>("ps", "once")).some(({ status }) => status === "completed"),
-    );
-    t.equal(await printed("skein cp -q once:/report report; cat report"), "result\n");
-  });
 
   await t.test(
     "cp preserves owners only with -a",
@@ -154,7 +154,8 @@ t.test("cp and port-forward", { skip, timeout: 400_000 }, async (t) => {
       const pages = await Promise.all(Array.from({ length: 20 }, () => page(open)));
       const first = pages[0];
       t.match([...new Set(pages)].join(), /^[0-9a-f]{12}$/);
-      if (process.getuid?.() === 0) t.equal(await page(inner), first, "a port on the container's loopback");
+      if (process.getuid?.() === 0)
+        t.equal(await page(inner), first, "a port on the container's loopback");
       const socket = connect({ port: counting ?? 0, host: "127.0.0.1", allowHalfOpen: true });
       t.equal(
         await text(socket.end(Buffer.alloc(5_000_000))),
@@ -188,7 +189,11 @@ t.test("cp and port-forward", { skip, timeout: 400_000 }, async (t) => {
       const socket = call();
       t.equal((await Array.fromAsync(socket.iterator({ destroyOnReturn: false }))).join(""), "0");
       await once(socket.end("late"), "close");
-      await one.until("the server has received the data", 30_000, async () => (await text(call())) === "4");
+      await one.until(
+        "the server has received the data",
+        30_000,
+        async () => (await text(call())) === "4",
+      );
       await t.rejects(page(daemons), { code: "ECONNRESET" }, "other ports of its host are refused");
       t.match(await typed(`skein port-forward plain ${own}:80`), { status: 7, stderr: /is taken/ });
     },

@@ -30,21 +30,18 @@ t.test("run on the real engine", { skip, timeout: 240_000 }, async (t) => {
     return { status: child.exitCode, stdout };
   }
 
-  await t.test(
-    "[D8] -d creates a named, running service that accepts exec",
-    async (t) => {
-      const started = await run("-d", "--name", "redis-dashboard", testImage, "sleep", "1000");
-      t.same(started, { status: 0, stdout: "redis-dashboard\n", stderr: "" });
-      t.match((await node.skein("ps", "redis-dashboard")).stdout, /redis-dashboard\.1 +running/);
-      const inside = await node.skein("exec", "redis-dashboard", "echo", "inside");
-      t.equal(inside.stdout, "inside\n");
-      t.match(await run("-d", "--name", "redis-dashboard", testImage, "true"), {
-        status: 7,
-        stderr: /Service kinds\/redis-dashboard already exists/,
-      });
-      t.equal((await node.skein("rm", "redis-dashboard")).status, 0);
-    },
-  );
+  await t.test("[D8] -d creates a named, running service that accepts exec", async (t) => {
+    const started = await run("-d", "--name", "redis-dashboard", testImage, "sleep", "1000");
+    t.same(started, { status: 0, stdout: "redis-dashboard\n", stderr: "" });
+    t.match((await node.skein("ps", "redis-dashboard")).stdout, /redis-dashboard\.1 +running/);
+    const inside = await node.skein("exec", "redis-dashboard", "echo", "inside");
+    t.equal(inside.stdout, "inside\n");
+    t.match(await run("-d", "--name", "redis-dashboard", testImage, "true"), {
+      status: 7,
+      stderr: /Service kinds\/redis-dashboard already exists/,
+    });
+    t.equal((await node.skein("rm", "redis-dashboard")).status, 0);
+  });
 
   await t.test("-dit keeps a shell waiting, as with Docker", async (t) => {
     const started = await run("-dit", "--name", "waiting", testImage, "sh");
@@ -68,27 +65,24 @@ t.test("run on the real engine", { skip, timeout: 240_000 }, async (t) => {
     t.same(await ended(child), { status: 3, stdout: "piped in\n" });
   });
 
-  await t.test(
-    "a failed start leaves no service, and its exit code gives the cause",
-    async (t) => {
-      const cases = [
-        { args: [testImage, "no-such-command"], status: 127, stderr: /no-such-command/ },
-        { args: [testImage, "/etc"], status: 126, stderr: /permission denied/ },
-        { args: ["127.0.0.1:9/nobody/nothing:1"], status: 125, stderr: /nobody\/nothing/ },
-        {
-          args: ["--constraint", "node.hostname==mars", testImage],
-          status: 125,
-          stderr: /cannot start now/,
-        },
-      ];
-      for (const { args, ...expected } of cases) {
-        t.match(await run("--name", "broken", ...args), expected, args.join(" "));
-        t.notOk((await names()).includes("broken"));
-      }
-      t.match(await run("--restart", "always", testImage), { status: 2, stderr: /needs -d/ });
-      t.match(await run("-v", "a:b:c:d", testImage), { status: 2 });
-    },
-  );
+  await t.test("a failed start leaves no service, and its exit code gives the cause", async (t) => {
+    const cases = [
+      { args: [testImage, "no-such-command"], status: 127, stderr: /no-such-command/ },
+      { args: [testImage, "/etc"], status: 126, stderr: /permission denied/ },
+      { args: ["127.0.0.1:9/nobody/nothing:1"], status: 125, stderr: /nobody\/nothing/ },
+      {
+        args: ["--constraint", "node.hostname==mars", testImage],
+        status: 125,
+        stderr: /cannot start now/,
+      },
+    ];
+    for (const { args, ...expected } of cases) {
+      t.match(await run("--name", "broken", ...args), expected, args.join(" "));
+      t.notOk((await names()).includes("broken"));
+    }
+    t.match(await run("--restart", "always", testImage), { status: 2, stderr: /needs -d/ });
+    t.match(await run("-v", "a:b:c:d", testImage), { status: 2 });
+  });
 
   await t.test("Ctrl-C is forwarded to the process", async (t) => {
     const script = "trap 'echo asked; exit 5' INT; echo up; while :; do sleep 0.1; done";

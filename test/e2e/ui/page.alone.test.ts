@@ -35,7 +35,9 @@ const web = {
 async function allRun(tab: Tab): Promise<void> {
   await tab.page.getByText("2 of 2 tasks running").waitFor();
   await tab.page.locator(".alerts li", { hasText: "shop/web" }).waitFor({ state: "detached" });
-  await tab.at((await tab.page.locator(".alerts").count()) === 0 ? "All healthy" : /alerts?$|healthy$/);
+  await tab.at(
+    (await tab.page.locator(".alerts").count()) === 0 ? "All healthy" : /alerts?$|healthy$/,
+  );
 }
 
 t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
@@ -77,18 +79,22 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     await tab.press("Enter");
   };
 
-  await t.test("an empty cluster shows how to start, and loads in under 60 kB", { timeout }, async (t) => {
-    await page.getByText("skein up", { exact: true }).waitFor();
-    await tab.at(/^(No services yet|\d alerts?)$/);
-    t.notMatch(page.url(), "ticket", "the ticket is removed from the URL");
-    const files = await page.evaluate<readonly number[]>(
-      `performance.getEntries().filter((it) => /\\/assets\\/|#/.test(it.name)).map((it) => it.encodedBodySize)`,
-    );
-    const bytes = files.reduce((sum, size) => sum + size, 0);
-    t.ok(files.length >= 2 && bytes > 30_000 && bytes < 60_000, `${bytes} bytes`);
-    await using late = await Tab.open(browser, firstAddress);
-    await late.page.getByText("This URL has already been used").waitFor();
-  });
+  await t.test(
+    "an empty cluster shows how to start, and loads in under 60 kB",
+    { timeout },
+    async (t) => {
+      await page.getByText("skein up", { exact: true }).waitFor();
+      await tab.at(/^(No services yet|\d alerts?)$/);
+      t.notMatch(page.url(), "ticket", "the ticket is removed from the URL");
+      const files = await page.evaluate<readonly number[]>(
+        `performance.getEntries().filter((it) => /\\/assets\\/|#/.test(it.name)).map((it) => it.encodedBodySize)`,
+      );
+      const bytes = files.reduce((sum, size) => sum + size, 0);
+      t.ok(files.length >= 2 && bytes > 30_000 && bytes < 60_000, `${bytes} bytes`);
+      await using late = await Tab.open(browser, firstAddress);
+      await late.page.getByText("This URL has already been used").waitFor();
+    },
+  );
 
   await t.test("API requests start while the bundle is still loading", { timeout }, async (t) => {
     await using own = await Tab.open(browser, await relay.address());
@@ -100,7 +106,11 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     await own.page.reload();
     await own.page.getByText("live from n1").waitFor();
     const first = ["/session", "/v1/watch", "/v1/whoami"];
-    t.strictSame(asked.filter((path) => first.includes(path)).sort(), first, "each request is sent once");
+    t.strictSame(
+      asked.filter((path) => first.includes(path)).sort(),
+      first,
+      "each request is sent once",
+    );
     t.strictSame(own.faults, []);
   });
 
@@ -112,52 +122,56 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     t.match(await skein("ui", "--web", "--port", "65536"), { status: 2, stderr: /invalid port/ });
   });
 
-  await t.test("[A8] a user finds out why a task is pending, and fixes it", { timeout }, async (t) => {
-    await up(web);
-    await allRun(tab);
-    await go("n2");
-    await tab.at("n2");
-    await tab.press("r");
-    t.match(await tab.agree("Drain"), /1 task would be pending.*skein node drain n2/s);
-    await n1.skein("restart", "shop/web", "-d");
-    await n1.skein("scale", "shop/web=3", "-d");
+  await t.test(
+    "[A8] a user finds out why a task is pending, and fixes it",
+    { timeout },
+    async (t) => {
+      await up(web);
+      await allRun(tab);
+      await go("n2");
+      await tab.at("n2");
+      await tab.press("r");
+      t.match(await tab.agree("Drain"), /1 task would be pending.*skein node drain n2/s);
+      await n1.skein("restart", "shop/web", "-d");
+      await n1.skein("scale", "shop/web=3", "-d");
 
-    await tab.press("1");
-    const thing = needs.getByRole("listitem").filter({ hasText: /of 3 tasks (is|are) pending/ });
-    await thing.waitFor();
-    // The alert may change between the two reads while the restart continues.
-    const { words } = await eventually(
-      async () => ({
-        words: await thing.locator(".cause, .remedy").allInnerTexts(),
-        status: (await n1.skein("status")).stdout,
-      }),
-      ({ words, status }) => words.length > 0 && words.every((each) => status.includes(each)),
-    );
-    t.equal(words.length, 2, "cause and remedy match skein status");
-    t.strictSame(await tab.barriers(), []);
+      await tab.press("1");
+      const thing = needs.getByRole("listitem").filter({ hasText: /of 3 tasks (is|are) pending/ });
+      await thing.waitFor();
+      // The alert may change between the two reads while the restart continues.
+      const { words } = await eventually(
+        async () => ({
+          words: await thing.locator(".cause, .remedy").allInnerTexts(),
+          status: (await n1.skein("status")).stdout,
+        }),
+        ({ words, status }) => words.length > 0 && words.every((each) => status.includes(each)),
+      );
+      t.equal(words.length, 2, "cause and remedy match skein status");
+      t.strictSame(await tab.barriers(), []);
 
-    await tab.press("3");
-    await page.getByText(/^\d tasks?, \d pending$/).waitFor();
-    await page.getByRole("link", { name: /shop\/web.*pending.*Why/ }).waitFor();
-    t.strictSame(await tab.barriers(), []);
-    await tab.press("1");
+      await tab.press("3");
+      await page.getByText(/^\d tasks?, \d pending$/).waitFor();
+      await page.getByRole("link", { name: /shop\/web.*pending.*Why/ }).waitFor();
+      t.strictSame(await tab.barriers(), []);
+      await tab.press("1");
 
-    await thing.getByRole("link", { name: "Why" }).click();
-    const verdict = page.locator(".verdicts li", { hasText: /n2.*drain/ }).first();
-    await verdict.waitFor();
-    t.strictSame(await tab.barriers(), []);
-    await tab.press("=");
-    await page.getByLabel("Replicas").fill("2");
-    t.match(await tab.agree("Scale"), "skein scale shop/web=2");
-    await verdict.getByRole("link").click();
-    await page.getByRole("button", { name: "Resume…" }).first().click();
-    t.match(await tab.agree("Resume"), "skein node resume n2");
-    await tab.press("1");
-    await allRun(tab);
-    // The restart may still have an old task beside the new ones.
-    const settled = await eventually(service, ({ running }) => running === 2);
-    t.match(settled, { running: 2, desired: 2 });
-  });
+      await thing.getByRole("link", { name: "Why" }).click();
+      const verdict = page.locator(".verdicts li", { hasText: /n2.*drain/ }).first();
+      await verdict.waitFor();
+      t.strictSame(await tab.barriers(), []);
+      await tab.press("=");
+      await page.getByLabel("Replicas").fill("2");
+      t.match(await tab.agree("Scale"), "skein scale shop/web=2");
+      await verdict.getByRole("link").click();
+      await page.getByRole("button", { name: "Resume…" }).first().click();
+      t.match(await tab.agree("Resume"), "skein node resume n2");
+      await tab.press("1");
+      await allRun(tab);
+      // The restart may still have an old task beside the new ones.
+      const settled = await eventually(service, ({ running }) => running === 2);
+      t.match(settled, { running: 2, desired: 2 });
+    },
+  );
 
   await t.test("a user rolls back a bad update", { timeout }, async (t) => {
     const { revision: good } = await service();
@@ -170,7 +184,11 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     t.equal((await service()).revision, good + 1, "nothing changes before the confirmation");
     t.match(await tab.agree("Roll back"), `skein rollback shop/web --to ${good}`);
     await needs.waitFor({ state: "detached" });
-    t.equal(await page.locator("main:focus").count(), 1, "the focus moves to main when the button disappears");
+    t.equal(
+      await page.locator("main:focus").count(),
+      1,
+      "the focus moves to main when the button disappears",
+    );
     await page.getByRole("img", { name: "running: 2", exact: true }).waitFor();
     t.strictSame((await service()).spec.template.environment, web.environment);
   });
@@ -346,35 +364,39 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     t.ok(nodes.some(({ ignored, name }) => !ignored && /^Warning:/.test(name?.value)));
   });
 
-  await t.test("axe finds no violation on any screen, in light or dark mode", { timeout }, async (t) => {
-    await n1.skein("node", "label", "n1", `note=${markup}`);
-    const at = encodeURIComponent(new Date().toISOString());
-    const views = [
-      ...["", "services", "namespaces", "tasks", "machines", "machine/n1", "events", "logs"],
-      ...["service/shop/web", "history/shop/web", `why/shop/web?at=${at}`, "waiting", "doctor"],
-      `service/shop/${encodeURIComponent(markup)}`,
-    ];
-    for (const view of views) {
-      await visit(page, `#/${view}`);
-      t.strictSame(await tab.barriers(), [], view);
-      if (!/^machine\/|img/.test(view)) continue;
-      await page.getByText(markup).first().waitFor();
-      t.equal(await page.locator("#planted, main img").count(), 0, "markup is rendered as text");
-    }
-    await page.setViewportSize({ width: 360, height: 740 });
-    for (const view of ["", "service/shop/web", "tasks", "machines"]) {
-      await visit(page, `#/${view}`);
-      t.equal(await page.evaluate("document.documentElement.scrollWidth"), 360, `${view} fits`);
-    }
-    for (const key of ["?", ":"]) {
-      await tab.press(key);
-      await tab.dialog.waitFor();
-      t.strictSame(await tab.barriers(), [], key);
-      await tab.press("Escape");
-      await tab.dialog.waitFor({ state: "detached" });
-    }
-    await page.setViewportSize({ width: 1280, height: 720 });
-  });
+  await t.test(
+    "axe finds no violation on any screen, in light or dark mode",
+    { timeout },
+    async (t) => {
+      await n1.skein("node", "label", "n1", `note=${markup}`);
+      const at = encodeURIComponent(new Date().toISOString());
+      const views = [
+        ...["", "services", "namespaces", "tasks", "machines", "machine/n1", "events", "logs"],
+        ...["service/shop/web", "history/shop/web", `why/shop/web?at=${at}`, "waiting", "doctor"],
+        `service/shop/${encodeURIComponent(markup)}`,
+      ];
+      for (const view of views) {
+        await visit(page, `#/${view}`);
+        t.strictSame(await tab.barriers(), [], view);
+        if (!/^machine\/|img/.test(view)) continue;
+        await page.getByText(markup).first().waitFor();
+        t.equal(await page.locator("#planted, main img").count(), 0, "markup is rendered as text");
+      }
+      await page.setViewportSize({ width: 360, height: 740 });
+      for (const view of ["", "service/shop/web", "tasks", "machines"]) {
+        await visit(page, `#/${view}`);
+        t.equal(await page.evaluate("document.documentElement.scrollWidth"), 360, `${view} fits`);
+      }
+      for (const key of ["?", ":"]) {
+        await tab.press(key);
+        await tab.dialog.waitFor();
+        t.strictSame(await tab.barriers(), [], key);
+        await tab.press("Escape");
+        await tab.dialog.waitFor({ state: "detached" });
+      }
+      await page.setViewportSize({ width: 1280, height: 720 });
+    },
+  );
 
   await t.test("shortcuts select a row and act on it", { timeout }, async (t) => {
     await visit(page, "#/tasks");
@@ -481,12 +503,18 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
 
   t.strictSame(tab.faults, [], "no script errors and no CSP violations");
 
-  await t.test("the checks detect a planted accessibility violation and planted markup", { timeout }, async (t) => {
-    await page.evaluate(`document.querySelector("main").append(document.createElement("button"))`);
-    t.match((await tab.barriers()).join(), "button-name");
-    const refused = page.waitForEvent("console", (said) => said.text().startsWith("refused:"));
-    await t.rejects(page.evaluate(`document.body.innerHTML = "<i>"`), /TrustedHTML/);
-    await refused;
-    t.match(tab.faults.join(), "require-trusted-types-for");
-  });
+  await t.test(
+    "the checks detect a planted accessibility violation and planted markup",
+    { timeout },
+    async (t) => {
+      await page.evaluate(
+        `document.querySelector("main").append(document.createElement("button"))`,
+      );
+      t.match((await tab.barriers()).join(), "button-name");
+      const refused = page.waitForEvent("console", (said) => said.text().startsWith("refused:"));
+      await t.rejects(page.evaluate(`document.body.innerHTML = "<i>"`), /TrustedHTML/);
+      await refused;
+      t.match(tab.faults.join(), "require-trusted-types-for");
+    },
+  );
 });

@@ -51,7 +51,8 @@ export class Tmux implements AsyncDisposable {
     for (;;) {
       const screen = await this.#run("capture-pane", "-p");
       if (await test(screen)) return screen;
-      if (performance.now() > deadline) throw new Error(`Timed out waiting until ${what}\n${screen}`);
+      if (performance.now() > deadline)
+        throw new Error(`Timed out waiting until ${what}\n${screen}`);
       await sleep(50);
     }
   }

@@ -35,36 +35,33 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
   // Prints sequences that would clear the screen and set the title.
   const good = web("printf 'I am %s 注文\\033c\\033]2;mine\\007\\n' $(hostname); exec sleep 1000");
 
-  await t.test(
-    "[M7] explains a pending task like skein status, and fixes it",
-    async (t) => {
-      await tmux.shows("n2 ready");
-      await tmux.press(":n2", "Enter", "r");
-      await tmux.shows("Command: skein node drain n2");
-      await tmux.press("y");
-      await tmux.shows("Draining n2.");
-      // Filter, since other tests share the engine and may cause alerts.
-      await tmux.press("1", "/kinds/", "Enter");
-      t.equal((await one.up(good, "-d")).status, 0);
-      await tmux.shows(/\d alerts?.*✗ kinds\/web +for/s);
-      const all = (await node.get<Attention[]>("/v1/attention")) ?? [];
-      const needs = all.filter(({ object }) => object === "service/kinds/web");
-      const status = (await node.skein("status")).stdout.replace(/\s+/g, " ");
-      t.not(needs.length, 0);
-      for (const sentence of needs.flatMap(({ cause, remedy }) => [cause, remedy])) {
-        t.match(status, sentence);
-        await tmux.shows(sentence);
-      }
-      await tmux.press("w");
-      await tmux.shows(/web\.1 and 1 more are pending\n {2}n1 +no .*\n {2}n2 +no +.*drain/);
-      await tmux.press(":no", "Enter", "G", "u");
-      await tmux.shows("Resume node n2? kinds/web: 2 tasks start on n2.");
-      await tmux.press("y");
-      t.match(await tmux.shows(/2 of 2 tasks running.*n2 +ready +2 /s), "live from n1");
-      await tmux.press("1");
-      await tmux.shows(/^ {2}kinds\/web +■■ 2/m);
-    },
-  );
+  await t.test("[M7] explains a pending task like skein status, and fixes it", async (t) => {
+    await tmux.shows("n2 ready");
+    await tmux.press(":n2", "Enter", "r");
+    await tmux.shows("Command: skein node drain n2");
+    await tmux.press("y");
+    await tmux.shows("Draining n2.");
+    // Filter, since other tests share the engine and may cause alerts.
+    await tmux.press("1", "/kinds/", "Enter");
+    t.equal((await one.up(good, "-d")).status, 0);
+    await tmux.shows(/\d alerts?.*✗ kinds\/web +for/s);
+    const all = (await node.get<Attention[]>("/v1/attention")) ?? [];
+    const needs = all.filter(({ object }) => object === "service/kinds/web");
+    const status = (await node.skein("status")).stdout.replace(/\s+/g, " ");
+    t.not(needs.length, 0);
+    for (const sentence of needs.flatMap(({ cause, remedy }) => [cause, remedy])) {
+      t.match(status, sentence);
+      await tmux.shows(sentence);
+    }
+    await tmux.press("w");
+    await tmux.shows(/web\.1 and 1 more are pending\n {2}n1 +no .*\n {2}n2 +no +.*drain/);
+    await tmux.press(":no", "Enter", "G", "u");
+    await tmux.shows("Resume node n2? kinds/web: 2 tasks start on n2.");
+    await tmux.press("y");
+    t.match(await tmux.shows(/2 of 2 tasks running.*n2 +ready +2 /s), "live from n1");
+    await tmux.press("1");
+    await tmux.shows(/^ {2}kinds\/web +■■ 2/m);
+  });
 
   await t.test("[M4] [M7] logs of all replicas continue after their replacement", async (t) => {
     const speakers = (screen: string) => new Set(screen.match(/web\.[12] n2 +I am \w+ 注文/g)).size;
@@ -74,11 +71,17 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
       (screen) => screen.includes("following") && speakers(screen) === 2,
     );
     t.equal((await node.skein("restart", "kinds/web")).status, 0);
-    const screen = await tmux.until("their replacements have logged", (screen) => speakers(screen) === 4);
+    const screen = await tmux.until(
+      "their replacements have logged",
+      (screen) => speakers(screen) === 4,
+    );
     t.match(screen, "注文\\u001bc\n", "control sequences are escaped or dropped");
     const name = /I am (\w+)/.exec(screen.slice(screen.lastIndexOf("I am")))?.[1] ?? "";
     await tmux.press("/", name.toUpperCase(), "Enter");
-    t.match(await tmux.until("the search matches one replica", (found) => speakers(found) === 1), `I am ${name}`);
+    t.match(
+      await tmux.until("the search matches one replica", (found) => speakers(found) === 1),
+      `I am ${name}`,
+    );
   });
 
   await t.test(
@@ -125,33 +128,40 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
   });
 });
 
-t.test("the terminal is restored however the process ends", { skip: whyNoTmux, timeout: 600_000 }, async (t) => {
-  const directory = shortDirectory(t);
-  writeFileSync(
-    join(directory, "fault.mjs"),
-    'process.on("SIGUSR2", () => { throw new Error("a fault"); });',
-  );
-  writeFileSync(
-    join(directory, "view"),
-    "echo $$ >pid; NODE_OPTIONS=--import=./fault.mjs exec skein ui",
-  );
-  await using tmux = await Tmux.start(directory, join(directory, "none.sock"));
-  const before = await tmux.modes();
-  const ends = { "C-c": 0, SIGTERM: 143, SIGHUP: 129, SIGUSR2: 1, SIGKILL: 137 };
-  for (const [end, status] of Object.entries(ends)) {
-    await tmux.press(`clear; sh view; echo $? >${end}.status`, "Enter");
-    await tmux.shows(/No response.*Cannot reach the daemon/s);
-    t.not(await tmux.modes(), before);
-    if (end === "C-c") await tmux.press(end);
-    else process.kill(Number(readFileSync(join(directory, "pid"), "utf8")), end);
-    await tmux.until(`the modes are restored after ${end}`, async () => (await tmux.modes()) === before);
-    // After SIGKILL, the shell may print before the normal screen is restored.
-    await tmux.press(`echo ${end} $(cat ${end}.status)`, "Enter");
-    const screen = await tmux.shows(new RegExp(`${end} \\d+`));
-    t.match(screen, `${end} ${status}`);
-    if (end === "SIGUSR2") t.match(screen, "Error: a fault", "the crash output is visible");
-  }
-});
+t.test(
+  "the terminal is restored however the process ends",
+  { skip: whyNoTmux, timeout: 600_000 },
+  async (t) => {
+    const directory = shortDirectory(t);
+    writeFileSync(
+      join(directory, "fault.mjs"),
+      'process.on("SIGUSR2", () => { throw new Error("a fault"); });',
+    );
+    writeFileSync(
+      join(directory, "view"),
+      "echo $$ >pid; NODE_OPTIONS=--import=./fault.mjs exec skein ui",
+    );
+    await using tmux = await Tmux.start(directory, join(directory, "none.sock"));
+    const before = await tmux.modes();
+    const ends = { "C-c": 0, SIGTERM: 143, SIGHUP: 129, SIGUSR2: 1, SIGKILL: 137 };
+    for (const [end, status] of Object.entries(ends)) {
+      await tmux.press(`clear; sh view; echo $? >${end}.status`, "Enter");
+      await tmux.shows(/No response.*Cannot reach the daemon/s);
+      t.not(await tmux.modes(), before);
+      if (end === "C-c") await tmux.press(end);
+      else process.kill(Number(readFileSync(join(directory, "pid"), "utf8")), end);
+      await tmux.until(
+        `the modes are restored after ${end}`,
+        async () => (await tmux.modes()) === before,
+      );
+      // After SIGKILL, the shell may print before the normal screen is restored.
+      await tmux.press(`echo ${end} $(cat ${end}.status)`, "Enter");
+      const screen = await tmux.shows(new RegExp(`${end} \\d+`));
+      t.match(screen, `${end} ${status}`);
+      if (end === "SIGUSR2") t.match(screen, "Error: a fault", "the crash output is visible");
+    }
+  },
+);
 
 t.test("without a terminal, skein ui suggests skein status", async (t) => {
   t.match(await capture(skein, ["ui"]), { status: 2, stderr: /needs a terminal.*skein status\n$/ });

@@ -135,7 +135,10 @@ export class Fleet {
     } finally {
       const due = ((performance.now() - fromMs) / 1_000) * requestsPerSecond;
       const samples = await load.stop();
-      t.ok(samples.length >= 0.98 * due, `the load sustained ${requestsPerSecond} requests per second`);
+      t.ok(
+        samples.length >= 0.98 * due,
+        `the load sustained ${requestsPerSecond} requests per second`,
+      );
       const times = samples.map(({ tookMs }) => tookMs).sort((a, b) => a - b);
       t.comment(
         `${samples.length} requests in ${samples.at(-1)?.atMs} ms, p99 ${times[Math.floor(times.length * 0.99)]} ms, at most ${times.at(-1)} ms`,

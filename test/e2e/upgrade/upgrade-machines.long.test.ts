@@ -12,7 +12,8 @@ const options = { skip: notLong ?? machinesUnavailable() ?? false, timeout: 900_
 t.setTimeout(4 * options.timeout);
 
 const all = (version: string) => numbers.map(() => version);
-const tried = (stderr: string) => [...stderr.matchAll(/^(m\d): verifying/gm)].map(([, name]) => name);
+const tried = (stderr: string) =>
+  [...stderr.matchAll(/^(m\d): verifying/gm)].map(([, name]) => name);
 const crashed = (version: string) =>
   new RegExp(
     String.raw`failed on (m\d): it exited with status 1 \(Error: planted\)\. \1 is back on ${version}`,
@@ -52,7 +53,11 @@ t.test("five nodes are upgraded and rolled back under load", { ...options }, asy
     t.strictSame(await fleet.versions(), all("9.0.0"));
     await untilOnly(fleet, "9.0.0");
   });
-  t.match((await fleet.machines.skein(3, "--version")).stdout, /^9\.0\.0\+/, "the CLI is upgraded too");
+  t.match(
+    (await fleet.machines.skein(3, "--version")).stdout,
+    /^9\.0\.0\+/,
+    "the CLI is upgraded too",
+  );
 
   await fleet.unnoticed(t, async () => {
     const { status, stderr } = await fleet.upgrade("--rollback");

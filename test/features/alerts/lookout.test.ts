@@ -140,30 +140,37 @@ t.test("drain_blocked belongs to the node, and dates from the drain request", as
   t.ok(Math.abs((concern?.sinceMs ?? 0) - askedAtMs) <= 250);
 });
 
-t.test("one crash raises no alert; a crash loop raises one continuously until it ends", async (t) => {
-  const { world, looking, set } = running();
-  set({ restarts: 1, message: crashed });
-  const beganAtMs = world.now;
-  t.strictSame([...looking.words(), ...looking.run(2_000)], [""]);
-  const shown = new Set<string>();
-  for (let restarts = 2; restarts <= 5; restarts += 1) {
-    set({ restarts, phase: "starting" });
-    for (const ids of looking.run(1_000)) shown.add(ids);
-    set({ phase: "running" });
-    for (const ids of looking.run(3_000)) shown.add(ids);
-  }
-  t.strictSame([...shown], ["service/shop/web:crash_loop"]);
-  t.match(looking.concerns()[0], {
-    cause: '1 of 3 tasks keeps exiting with code 3, after printing "No db. Bye".',
-    sinceMs: beganAtMs,
-  });
-  t.equal(new Lookout().look(looking.circumstances).concerns[0]?.sinceMs, beganAtMs, "anywhere");
-  const [first] = world.running();
-  if (first !== undefined) world.fail(first.id, crashed);
-  t.strictSame(looking.run(8_000), ["service/shop/web:crash_loop"], "the alert survives a task replacement");
-  t.equal(new Lookout().look(looking.circumstances).concerns[0]?.sinceMs, beganAtMs);
-  t.strictSame(looking.run(10_000), ["service/shop/web:crash_loop", ""]);
-});
+t.test(
+  "one crash raises no alert; a crash loop raises one continuously until it ends",
+  async (t) => {
+    const { world, looking, set } = running();
+    set({ restarts: 1, message: crashed });
+    const beganAtMs = world.now;
+    t.strictSame([...looking.words(), ...looking.run(2_000)], [""]);
+    const shown = new Set<string>();
+    for (let restarts = 2; restarts <= 5; restarts += 1) {
+      set({ restarts, phase: "starting" });
+      for (const ids of looking.run(1_000)) shown.add(ids);
+      set({ phase: "running" });
+      for (const ids of looking.run(3_000)) shown.add(ids);
+    }
+    t.strictSame([...shown], ["service/shop/web:crash_loop"]);
+    t.match(looking.concerns()[0], {
+      cause: '1 of 3 tasks keeps exiting with code 3, after printing "No db. Bye".',
+      sinceMs: beganAtMs,
+    });
+    t.equal(new Lookout().look(looking.circumstances).concerns[0]?.sinceMs, beganAtMs, "anywhere");
+    const [first] = world.running();
+    if (first !== undefined) world.fail(first.id, crashed);
+    t.strictSame(
+      looking.run(8_000),
+      ["service/shop/web:crash_loop"],
+      "the alert survives a task replacement",
+    );
+    t.equal(new Lookout().look(looking.circumstances).concerns[0]?.sinceMs, beganAtMs);
+    t.strictSame(looking.run(10_000), ["service/shop/web:crash_loop", ""]);
+  },
+);
 
 t.test("a failure in a slot that was scaled away clears", async (t) => {
   const behaviourOf = (_: string, { slot }: Task) => (slot === 1 ? "serves" : "fails");
@@ -273,7 +280,11 @@ t.test("a lost quorum raises one alert for all voters, and an election none", as
   const offered = () => looking.concerns()[0]?.actions.map(({ label }) => label);
   t.strictSame(offered(), ["Diagnose", "Recover"]);
   for (const name of ["n2", "n3"]) world.setMember(name, "failed", { isGone: true });
-  t.strictSame(offered(), ["Diagnose", "Start on n2", "Recover"], "only as many starts as the quorum needs");
+  t.strictSame(
+    offered(),
+    ["Diagnose", "Start on n2", "Recover"],
+    "only as many starts as the quorum needs",
+  );
   world.setMember("n2", "alive");
   t.match(looking.concerns()[0], { cause: /^2 of 3 voters respond again/, remedy: /few seconds/ });
   looking.run(10_000);
@@ -281,7 +292,10 @@ t.test("a lost quorum raises one alert for all voters, and an election none", as
   looking.own = { log, nowMs: world.now - 3_600_000, leaderlessSinceMs: world.now - 3_700_000 };
   t.match(looking.concerns()[0]?.cause, /^There is no leader/, "also after the clock was set back");
   looking.own = { ...looking.own, warnings: linkWarnings(world.state, [nodeId("n2")]) };
-  t.match(looking.concerns()[0], { cause: /^n1 has a broken link/, remedy: /a node other than n1/ });
+  t.match(looking.concerns()[0], {
+    cause: /^n1 has a broken link/,
+    remedy: /a node other than n1/,
+  });
 });
 
 t.test("node_lost gets a new start time if the node returned between evaluations", async (t) => {
@@ -377,29 +391,26 @@ t.test("a task pinned to a node with an unresponsive engine raises no_place", as
   ]);
 });
 
-t.test(
-  "a node warning keeps its id and start time when its numbers change",
-  async (t) => {
-    const { world, looking } = running(replicas(0));
-    looking.said.set("n2", { warnings: clockWarnings(45_000) });
-    const [first] = looking.concerns();
-    world.pass(3_600_000);
-    looking.said.set("n2", { warnings: clockWarnings(3 * 3_600_000) });
-    const [later] = looking.concerns();
-    t.match(later, {
-      id: first?.id,
-      sinceMs: first?.sinceMs,
-      cause: /^The clock of n2 is 3 h ahead/,
-      remedy: "Synchronize it with NTP.",
-    });
-    looking.own = { self: nodeId("n2"), warnings: clockWarnings(3 * 3_600_000) };
-    t.strictSame(looking.concerns(), [later], "the node itself reports the same alert");
-    looking.own = {};
-    world.setMember("n2", "failed");
-    t.strictSame(
-      looking.concerns().map(({ reason }) => reason),
-      ["node_lost"],
-      "the warning is dropped once the node is unreachable",
-    );
-  },
-);
+t.test("a node warning keeps its id and start time when its numbers change", async (t) => {
+  const { world, looking } = running(replicas(0));
+  looking.said.set("n2", { warnings: clockWarnings(45_000) });
+  const [first] = looking.concerns();
+  world.pass(3_600_000);
+  looking.said.set("n2", { warnings: clockWarnings(3 * 3_600_000) });
+  const [later] = looking.concerns();
+  t.match(later, {
+    id: first?.id,
+    sinceMs: first?.sinceMs,
+    cause: /^The clock of n2 is 3 h ahead/,
+    remedy: "Synchronize it with NTP.",
+  });
+  looking.own = { self: nodeId("n2"), warnings: clockWarnings(3 * 3_600_000) };
+  t.strictSame(looking.concerns(), [later], "the node itself reports the same alert");
+  looking.own = {};
+  world.setMember("n2", "failed");
+  t.strictSame(
+    looking.concerns().map(({ reason }) => reason),
+    ["node_lost"],
+    "the warning is dropped once the node is unreachable",
+  );
+});

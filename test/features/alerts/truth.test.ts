@@ -58,10 +58,22 @@ t.test("a rollback is suggested only if its revision can be scheduled", async (t
   };
   const needing = (cpuMillis: number, image = "web:1") => version(image, { cpuMillis });
   t.equal(offered(needing(9_000), needing(8_000)), false, "too large for any node");
-  t.equal(offered(needing(3_000), needing(1_000, "web:bad")), false, "too large beside the other service");
-  t.equal(offered(needing(1), { ...needing(2), ...only("n9") }), false, "a rollback keeps the constraints");
+  t.equal(
+    offered(needing(3_000), needing(1_000, "web:bad")),
+    false,
+    "too large beside the other service",
+  );
+  t.equal(
+    offered(needing(1), { ...needing(2), ...only("n9") }),
+    false,
+    "a rollback keeps the constraints",
+  );
   t.equal(offered(needing(2_000), needing(8_000)), true);
-  t.equal(offered(needing(2_000), needing(2_000, "web:bad")), true, "fits once its own tasks are replaced");
+  t.equal(
+    offered(needing(2_000), needing(2_000, "web:bad")),
+    true,
+    "fits once its own tasks are replaced",
+  );
 });
 
 t.test("a rollback that also fails is reported as such, and can be resumed", async (t) => {
@@ -88,7 +100,11 @@ t.test("a rollback that also fails is reported as such, and can be resumed", asy
   isBroken = false;
   looking.run(120_000);
   const [concern] = looking.concerns();
-  t.match(concern, { severity: "warning", cause: failed, remedy: /^No task is failing now: finish/ });
+  t.match(concern, {
+    severity: "warning",
+    cause: failed,
+    remedy: /^No task is failing now: finish/,
+  });
   t.match(concern?.actions.at(-1), { kind: "resume_rollout", label: "Finish rollback" });
   world.submit({ kind: "steer_rollout", service: web, action: "resume", nowMs: world.now });
   t.strictSame(looking.run(10_000), [""]);
@@ -222,5 +238,9 @@ t.test("no_place stays raised while unrelated tasks stop", async (t) => {
   const atOnce = going({});
   atOnce.stopOther();
   atOnce.placeBig();
-  t.strictSame(atOnce.looking.run(10_000), [told], "stopping tasks without reservations do not delay it");
+  t.strictSame(
+    atOnce.looking.run(10_000),
+    [told],
+    "stopping tasks without reservations do not delay it",
+  );
 });

@@ -46,16 +46,19 @@ const observed = (status: Partial<TaskStatus> = {}, member: Member["status"] = "
 const planned = (state: ClusterState, observations = observed(), now = 0) =>
   plan({ state, observations, now, newTaskId: () => taskId("t2") }).command;
 
-t.test("a deploy clamps the replica count to its bounds, and an update wakes a sleeping service", async (t) => {
-  t.equal(after(scaledTo(7), update), 7);
-  t.equal(after(scaledTo(7), up({ max: 3 }), up()), 3);
-  t.equal(after(scaledTo(7), up({ min: 9 })), 9);
-  t.equal(after(scaledTo(7), fixed), 1);
-  t.equal(after(clusterWith(fixed, scale(5)), up()), 5);
-  t.equal(after(scaledTo(0), up()), 0);
-  t.equal(after(scaledTo(0), update), 1);
-  t.equal(after(scaledTo(0), steer("restart")), 1);
-});
+t.test(
+  "a deploy clamps the replica count to its bounds, and an update wakes a sleeping service",
+  async (t) => {
+    t.equal(after(scaledTo(7), update), 7);
+    t.equal(after(scaledTo(7), up({ max: 3 }), up()), 3);
+    t.equal(after(scaledTo(7), up({ min: 9 })), 9);
+    t.equal(after(scaledTo(7), fixed), 1);
+    t.equal(after(clusterWith(fixed, scale(5)), up()), 5);
+    t.equal(after(scaledTo(0), up()), 0);
+    t.equal(after(scaledTo(0), update), 1);
+    t.equal(after(scaledTo(0), steer("restart")), 1);
+  },
+);
 
 t.test("a stale autoscale command is rejected, and none overrides a user's change", async (t) => {
   const before = scaledTo(3);
@@ -132,20 +135,23 @@ t.test("the route table marks a service as asleep only if it shares its route", 
   t.strictSame(metered({ weight: 0 }), [{ service: web, holdMs: 30_000, isAsleep: true }]);
 });
 
-t.test("a service that could not be woken, or would lose data, does not scale to zero", async (t) => {
-  const state = scaledTo(1);
-  const read = (...how: Parameters<typeof observed>) =>
-    readingOf(
-      { state, observations: observed(...how), figures: new Map(), atMs: 0 },
-      webIn(state),
-      [task()],
-    );
-  t.equal(read().whyAwake, undefined);
-  t.match(read({ holdsVolumes: true }).whyAwake, "anonymous volumes");
-  t.match(read({ network: { tcp: [], udp: [] } }).whyAwake, "listens on no port");
-  t.match(read({}, "left").whyAwake, "n1 is down and could not wake it");
-  t.ok(read({ health: "starting" }).isUsed);
-});
+t.test(
+  "a service that could not be woken, or would lose data, does not scale to zero",
+  async (t) => {
+    const state = scaledTo(1);
+    const read = (...how: Parameters<typeof observed>) =>
+      readingOf(
+        { state, observations: observed(...how), figures: new Map(), atMs: 0 },
+        webIn(state),
+        [task()],
+      );
+    t.equal(read().whyAwake, undefined);
+    t.match(read({ holdsVolumes: true }).whyAwake, "anonymous volumes");
+    t.match(read({ network: { tcp: [], udp: [] } }).whyAwake, "listens on no port");
+    t.match(read({}, "left").whyAwake, "n1 is down and could not wake it");
+    t.ok(read({ health: "starting" }).isUsed);
+  },
+);
 
 t.test("simulateLoad predicts the leader's decision", async (t) => {
   const suppose = (concurrency: number, cpuMillis = 0, state = scaledTo(3)) =>

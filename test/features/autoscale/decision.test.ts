@@ -45,14 +45,18 @@ const bugs = [
 ] as const;
 
 for (const [name, file, find, replace] of bugs) {
-  t.test(`the simulation detects an injected bug: ${name}`, { skip: notFull ?? false }, async (t) => {
-    const edit = { file: `features/autoscale/${file}.ts`, find, replace };
-    const broken = await importWithEdit(
-      new URL("world.ts", import.meta.url),
-      edit,
-      /src\/features\/autoscale\//,
-    );
-    const violation = await firstViolation((broken as { World: typeof World }).World);
-    t.ok(violation, String(violation));
-  });
+  t.test(
+    `the simulation detects an injected bug: ${name}`,
+    { skip: notFull ?? false },
+    async (t) => {
+      const edit = { file: `features/autoscale/${file}.ts`, find, replace };
+      const broken = await importWithEdit(
+        new URL("world.ts", import.meta.url),
+        edit,
+        /src\/features\/autoscale\//,
+      );
+      const violation = await firstViolation((broken as { World: typeof World }).World);
+      t.ok(violation, String(violation));
+    },
+  );
 }

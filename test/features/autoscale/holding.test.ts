@@ -48,7 +48,10 @@ t.test("the proxy holds requests with their bodies, and notifies the daemon", as
   await route([local("t1", (await startEcho(t)).port)]);
   t.ok((await Promise.all(answers)).every(({ body }, i) => String(body) === bodies[i]));
   t.ok(demands.take()[web]?.concurrency, "they count as load");
-  await until(() => demands.take()[web]?.isUsed === false, "idle keep-alive connections do not count as use");
+  await until(
+    () => demands.take()[web]?.isUsed === false,
+    "idle keep-alive connections do not count as use",
+  );
 });
 
 for (const appProtocol of ["tcp", "auto"] as const) {
@@ -137,26 +140,29 @@ t.test("held requests are limited in number and time", async (t) => {
   t.strictSame(new Set(await Promise.all(held)), new Set([undefined]));
 });
 
-t.test("released requests connect with bounded concurrency, and the rest still time out", async (t) => {
-  let nowMs = 0;
-  const demand = new ServiceDemand({ nowMs: () => nowMs, onHeld: () => undefined });
-  demand.holdMs = 5_000;
-  const connected = Promise.withResolvers<string>();
-  const held = Array.from({ length: 50 }, () =>
-    demand.reach(
-      () => nowMs > 0,
-      () => connected.promise,
-    ),
-  );
-  nowMs = 1;
-  demand.review();
-  demand.count(held.length);
-  for (const _ of held) demand.count(-1);
-  nowMs = 5_000;
-  demand.review();
-  connected.resolve("found");
-  t.equal((await Promise.all(held)).filter(Boolean).length, letThroughDialsMax);
-});
+t.test(
+  "released requests connect with bounded concurrency, and the rest still time out",
+  async (t) => {
+    let nowMs = 0;
+    const demand = new ServiceDemand({ nowMs: () => nowMs, onHeld: () => undefined });
+    demand.holdMs = 5_000;
+    const connected = Promise.withResolvers<string>();
+    const held = Array.from({ length: 50 }, () =>
+      demand.reach(
+        () => nowMs > 0,
+        () => connected.promise,
+      ),
+    );
+    nowMs = 1;
+    demand.review();
+    demand.count(held.length);
+    for (const _ of held) demand.count(-1);
+    nowMs = 5_000;
+    demand.review();
+    connected.resolve("found");
+    t.equal((await Promise.all(held)).filter(Boolean).length, letThroughDialsMax);
+  },
+);
 
 t.test("concurrency is a mean over time", async (t) => {
   let nowMs = 0;

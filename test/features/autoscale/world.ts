@@ -170,7 +170,10 @@ export class World {
   #checkGrowth(before: number): void {
     assert(this.#since(this.#at.down) >= windowMs, "a scale-down is not reversed within a window");
     const margin = this.#since(this.#at.up) <= windowMs ? 1 : 1.05;
-    assert(Math.max(...this.#needs.slice(-6)) > before * margin, "small fluctuations cause no scaling");
+    assert(
+      Math.max(...this.#needs.slice(-6)) > before * margin,
+      "small fluctuations cause no scaling",
+    );
     const lastTwo = Math.min(...this.#needs.slice(-2));
     const mean = this.#needs.slice(-5).reduce((sum, each) => sum + each, 0) / 5;
     const isSeenWhole = this.#since(this.#at.late) > windowMs;
@@ -183,13 +186,22 @@ export class World {
 
   #checkShrinking(): void {
     assert(this.#since(this.#at.up) >= cooldownMs, "a scale-up is not reversed within a cooldown");
-    assert(this.#since(this.#at.blind) >= cooldownMs, "missing metrics are not treated as zero load");
+    assert(
+      this.#since(this.#at.blind) >= cooldownMs,
+      "missing metrics are not treated as zero load",
+    );
     assert(!this.#isUpdating, "there is no scale-down during a rollout");
-    assert(this.#replicas > 0 || this.#since(this.#at.use) >= idleMs, "a service in use stays awake");
+    assert(
+      this.#replicas > 0 || this.#since(this.#at.use) >= idleMs,
+      "a service in use stays awake",
+    );
     const wasSeen = this.#since(this.#at.blind) > cooldownMs + windowMs;
     const recent = this.#needs.slice(-(cooldownMs + (wasSeen ? windowMs - tickMs : 0)) / tickMs);
     const lasting = recent.slice(5).map((_, i) => Math.min(...recent.slice(i, i + 6)));
-    assert(this.#replicas >= Math.max(...lasting), "the replicas that a window needed are kept for a cooldown");
+    assert(
+      this.#replicas >= Math.max(...lasting),
+      "the replicas that a window needed are kept for a cooldown",
+    );
     this.#at.down = this.#nowMs;
   }
 

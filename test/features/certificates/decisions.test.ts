@@ -45,16 +45,19 @@ function facts(state: ClusterState, ...said: readonly Partial<NodeReport>[]) {
   return { state, observations: { members: new Map(), reports } };
 }
 
-t.test("one node's issuer setting applies to the cluster, even while that node is down", async (t) => {
-  const [fresh, agreed] = [stateAfter(), routing([])];
-  t.equal(chosenIssuer(facts(fresh, {}, { issuer: "local" })), "local");
-  t.equal(chosenIssuer(facts(agreed, {})), issuer);
-  t.match(chosenIssuer(facts(agreed, {}, {})), /letsencrypt/);
-  const split = facts(agreed, { issuer: "local" }, { issuer });
-  t.equal(chosenIssuer(split), issuer);
-  matchWhole(t, issuerWarnings(split), [{ message: /not that of n1\./ }]);
-  t.equal(chosenIssuer(facts(agreed, { httpsPort: undefined }, { httpsPort: undefined })), "off");
-});
+t.test(
+  "one node's issuer setting applies to the cluster, even while that node is down",
+  async (t) => {
+    const [fresh, agreed] = [stateAfter(), routing([])];
+    t.equal(chosenIssuer(facts(fresh, {}, { issuer: "local" })), "local");
+    t.equal(chosenIssuer(facts(agreed, {})), issuer);
+    t.match(chosenIssuer(facts(agreed, {}, {})), /letsencrypt/);
+    const split = facts(agreed, { issuer: "local" }, { issuer });
+    t.equal(chosenIssuer(split), issuer);
+    matchWhole(t, issuerWarnings(split), [{ message: /not that of n1\./ }]);
+    t.equal(chosenIssuer(facts(agreed, { httpsPort: undefined }, { httpsPort: undefined })), "off");
+  },
+);
 
 t.test("reserved names never go to the default issuer, and localhost to none", async (t) => {
   const usual = chosenIssuer(facts(stateAfter(), {}, {}));
@@ -70,20 +73,23 @@ t.test("reserved names never go to the default issuer, and localhost to none", a
   t.equal(sourceAt(usual, "test.not-a-test"), usual);
 });
 
-t.test("a certificate is renewed with a third of its lifetime left, on request, or for a new issuer", async (t) => {
-  const record = { certificate: certificate() };
-  t.equal(dueAtMs(wish, record, 1), 600);
-  t.equal(dueAtMs(wish, { ...record, isRenewalAsked: true }, 1), 0);
-  const local = { ...wish, source: "local" };
-  t.equal(dueAtMs(local, record, 1), 0, "another issuer");
-  const ahead = { ...certificate("local", 99 * dayMs), sinceMs: 9 * dayMs };
-  t.equal(dueAtMs(local, { certificate: ahead }, 1), 0, "signed by a clock that was ahead");
-  t.equal(
-    keptUntilMs({ certificate: ahead, orderedAtMs: [0] }),
-    99 * dayMs,
-    "kept without a route",
-  );
-});
+t.test(
+  "a certificate is renewed with a third of its lifetime left, on request, or for a new issuer",
+  async (t) => {
+    const record = { certificate: certificate() };
+    t.equal(dueAtMs(wish, record, 1), 600);
+    t.equal(dueAtMs(wish, { ...record, isRenewalAsked: true }, 1), 0);
+    const local = { ...wish, source: "local" };
+    t.equal(dueAtMs(local, record, 1), 0, "another issuer");
+    const ahead = { ...certificate("local", 99 * dayMs), sinceMs: 9 * dayMs };
+    t.equal(dueAtMs(local, { certificate: ahead }, 1), 0, "signed by a clock that was ahead");
+    t.equal(
+      keptUntilMs({ certificate: ahead, orderedAtMs: [0] }),
+      99 * dayMs,
+      "kept without a route",
+    );
+  },
+);
 
 /** Returns the times of the attempts within a period, if they fail with these codes in rotation. */
 function tries(withinMs: number, ...codes: readonly CertificateError["code"][]): number[] {
@@ -113,19 +119,25 @@ t.test("failures are backed off within the issuer's limits", async (t) => {
   t.doesNotThrow(() => requireRoomForOrder(busy, 3 * hourMs));
 });
 
-t.test("an order requires a host name that points to the cluster, and uses an open port", async (t) => {
-  const at = (http: Knock["http"], tls = http, address = "192.0.2.1") => ({ address, http, tls });
-  const ways = (...knocks: readonly Knock[]) => openWays(host, knocks, false);
-  t.strictSame(ways(at("ours"), at("closed")), ["http-01", "tls-alpn-01"]);
-  t.strictSame(ways(at("closed", "ours")), ["tls-alpn-01"]);
-  t.strictSame(ways(at("ours"), at("closed", "ours")), ["tls-alpn-01", "http-01"]);
-  t.equal(openWays(host, [at("ours")], true).at(-1), "dns-01");
-  t.equal(openWays(host, [at("ours", "ours", "10.0.0.1")], true)[0], "dns-01");
-  t.throws(() => ways(at("closed")), /ports 80 and 443 are closed/);
-  t.throws(() => ways(at("ours"), at("other", "other", "192.0.2.9")), /resolves to 192\.0\.2\.9, /);
-  t.throws(() => openWays("*.a.test", [at("ours")], false), /has no DNS hook/);
-  t.throws(() => openWays("*.a.test", [], true), /no address/);
-});
+t.test(
+  "an order requires a host name that points to the cluster, and uses an open port",
+  async (t) => {
+    const at = (http: Knock["http"], tls = http, address = "192.0.2.1") => ({ address, http, tls });
+    const ways = (...knocks: readonly Knock[]) => openWays(host, knocks, false);
+    t.strictSame(ways(at("ours"), at("closed")), ["http-01", "tls-alpn-01"]);
+    t.strictSame(ways(at("closed", "ours")), ["tls-alpn-01"]);
+    t.strictSame(ways(at("ours"), at("closed", "ours")), ["tls-alpn-01", "http-01"]);
+    t.equal(openWays(host, [at("ours")], true).at(-1), "dns-01");
+    t.equal(openWays(host, [at("ours", "ours", "10.0.0.1")], true)[0], "dns-01");
+    t.throws(() => ways(at("closed")), /ports 80 and 443 are closed/);
+    t.throws(
+      () => ways(at("ours"), at("other", "other", "192.0.2.9")),
+      /resolves to 192\.0\.2\.9, /,
+    );
+    t.throws(() => openWays("*.a.test", [at("ours")], false), /has no DNS hook/);
+    t.throws(() => openWays("*.a.test", [], true), /no address/);
+  },
+);
 
 t.test("HTTP is redirected while clients trust the certificate, or on request", async (t) => {
   const having = (source: string) =>
@@ -171,25 +183,28 @@ t.test("the CA is never replaced, and its key is not granted to other nodes", as
   t.strictSame([...keysNeededOn(state, nodeId("n2"))], [envelope.key]);
 });
 
-t.test("a custom certificate keeps its secret in use, and warns a month before expiry", async (t) => {
-  const value = { kind: "secret", name: "pem" } as const;
-  const body = { kind: "sealed", ...envelope } as const;
-  const rules = [rule(host, { mode: "local" }), rule(host, { certificate: "pem" }, "/b")];
-  const stored = routing(rules, {
-    kind: "put_value",
-    value,
-    version: 1,
-    body,
-    goesWithUsers: true,
-    nowMs: 1,
-  });
-  t.match(verdict(stored, { kind: "remove_value", value }), /used by shop\/web/);
-  t.equal(applyAll([put()], stored).values, undefined, "the secret is removed with the rule");
-  const own = certificate(wantedHosts(stored).get(host)?.source, 40 * dayMs);
-  const state = applyAll([putHost(host, { certificate: own })], stored);
-  t.strictSame(certificateWarnings(state, 9 * dayMs), []);
-  matchWhole(t, certificateWarnings(state, 11 * dayMs), [
-    { message: /ends on 1970-02-10.*skein secret set pem/ },
-  ]);
-  t.match(certificateViews(state, 41 * dayMs).get(host), { state: "expired", issuer: "own" });
-});
+t.test(
+  "a custom certificate keeps its secret in use, and warns a month before expiry",
+  async (t) => {
+    const value = { kind: "secret", name: "pem" } as const;
+    const body = { kind: "sealed", ...envelope } as const;
+    const rules = [rule(host, { mode: "local" }), rule(host, { certificate: "pem" }, "/b")];
+    const stored = routing(rules, {
+      kind: "put_value",
+      value,
+      version: 1,
+      body,
+      goesWithUsers: true,
+      nowMs: 1,
+    });
+    t.match(verdict(stored, { kind: "remove_value", value }), /used by shop\/web/);
+    t.equal(applyAll([put()], stored).values, undefined, "the secret is removed with the rule");
+    const own = certificate(wantedHosts(stored).get(host)?.source, 40 * dayMs);
+    const state = applyAll([putHost(host, { certificate: own })], stored);
+    t.strictSame(certificateWarnings(state, 9 * dayMs), []);
+    matchWhole(t, certificateWarnings(state, 11 * dayMs), [
+      { message: /ends on 1970-02-10.*skein secret set pem/ },
+    ]);
+    t.match(certificateViews(state, 41 * dayMs).get(host), { state: "expired", issuer: "own" });
+  },
+);

@@ -12,9 +12,12 @@ async function firstFailure({ runOrders }: typeof world, seeds: number) {
   return undefined;
 }
 
-t.test("across leader changes, a host name is never ordered twice and gets its certificate", async (t) => {
-  t.equal(await firstFailure(world, isLong ? 3_000 : 60), undefined);
-});
+t.test(
+  "across leader changes, a host name is never ordered twice and gets its certificate",
+  async (t) => {
+    t.equal(await firstFailure(world, isLong ? 3_000 : 60), undefined);
+  },
+);
 
 const bugs: Readonly<Record<string, SourceEdit>> = {
   "a former leader may still write": {

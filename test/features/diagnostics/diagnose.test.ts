@@ -65,7 +65,9 @@ const cases: readonly {
   {
     title: "a link that is broken in one direction names both ends and the port",
     nodes: [healthy("n1"), withLink("n2", "n3", { ...noAnswer, port: "timed_out" }), healthy("n3")],
-    findings: [["problem", /n2 cannot reach n3: the connection to n3:7946 timed out/, /firewall of n3/]],
+    findings: [
+      ["problem", /n2 cannot reach n3: the connection to n3:7946 timed out/, /firewall of n3/],
+    ],
   },
   {
     title: "a node that is down gets one finding, not one per peer",
@@ -105,7 +107,9 @@ const cases: readonly {
       healthy("n2"),
       healthy("n3"),
     ],
-    findings: [["problem", /proxied from n1 to tasks on n3: No answer/, /^The proxy on n3 is hung/]],
+    findings: [
+      ["problem", /proxied from n1 to tasks on n3: No answer/, /^The proxy on n3 is hung/],
+    ],
   },
   {
     title: "data path failures are grouped by target and cause",
@@ -210,7 +214,10 @@ t.test(
       diagnose([healthy("n1", { engine, leftovers })], nodeId("n1")).findings;
     t.strictSame(said("docker 28", []), []);
     const [finding] = said("docker 28", ["shop-db-1-abc234", "shop-web-1-abc567"]);
-    t.match(finding?.message, /n1 was reinitialized, and still runs 2 containers .*: shop-db-1-abc234 shop-web/);
+    t.match(
+      finding?.message,
+      /n1 was reinitialized, and still runs 2 containers .*: shop-db-1-abc234 shop-web/,
+    );
     t.match(finding?.remedy, /on n1: docker stop shop-db-1-abc234 shop-web-1-abc567$/);
     t.match(said("process 6", ["4711"])[0]?.remedy, /on n1: kill 4711$/);
   },

@@ -27,7 +27,10 @@ t.test("containers without service discovery get a notice only if they need it",
     return (await namelessNotices(inquiry, "shop")).join("|");
   };
   const both = { web: withoutNames, db: withoutNames };
-  t.match(await told({ ...both, db: {} }, namesOn), /until they are replaced.*skein restart shop\/web$/);
+  t.match(
+    await told({ ...both, db: {} }, namesOn),
+    /until they are replaced.*skein restart shop\/web$/,
+  );
   t.match(
     await told(both, namesOff),
     /disabled on n1, n2: ip is.*iproute2.*restart shop\/db shop\/web$/s,
@@ -47,18 +50,21 @@ t.test("replicas of a lone service get a notice only if a restart would fix them
   t.strictSame([await told(namesOff), await told(namesOn, "blog")], [[], []]);
 });
 
-t.test("a deployment gets a notice for a node that does not enforce its network policy", async (t) => {
-  const cluster = namedCluster({ web: { network: { allow: [] } } });
-  for (const report of cluster.observations.reports.values())
-    Object.assign(report, { warnings: ["any"] });
-  const told = (namespace: string, names: MachineNames) =>
-    unenforcedNotices({ ...cluster, visit: async () => ({ names }), signal }, namespace);
-  t.match(
-    (await told("shop", namesOff)).join(),
-    /^n1: the separation of shop\/web .* not enforced/,
-  );
-  t.strictSame([await told("blog", namesOff), await told("shop", namesOn)], [[], []]);
-});
+t.test(
+  "a deployment gets a notice for a node that does not enforce its network policy",
+  async (t) => {
+    const cluster = namedCluster({ web: { network: { allow: [] } } });
+    for (const report of cluster.observations.reports.values())
+      Object.assign(report, { warnings: ["any"] });
+    const told = (namespace: string, names: MachineNames) =>
+      unenforcedNotices({ ...cluster, visit: async () => ({ names }), signal }, namespace);
+    t.match(
+      (await told("shop", namesOff)).join(),
+      /^n1: the separation of shop\/web .* not enforced/,
+    );
+    t.strictSame([await told("blog", namesOff), await told("shop", namesOn)], [[], []]);
+  },
+);
 
 t.test("an external network without other members gets a spelling suggestion", async (t) => {
   const on = (name: string) => ({
@@ -72,49 +78,53 @@ t.test("an external network without other members gets a spelling suggestion", a
   t.strictSame(noticeLoneNetworks([serviceSpec(on("proxy"))], state), []);
 });
 
+t.test("a node warns of unenforced network policy, and of an ignored address range", async (t) => {
+  const apart = { network: { allow: [] } };
+  const usual = { ...namedCluster({ web: apart }), names: namesOn, runtime: "docker" };
+  const warned = (machine: Partial<Parameters<typeof namesWarnings>[0]>) =>
+    namesWarnings({ ...usual, askedRange: "198.18.0.0/15", ...machine })
+      .map(({ message }) => message)
+      .join("|");
+  t.equal(warned({}), "");
+  t.match(warned({ names: namesOff }), /shop\/web .* not enforced .* is disabled/);
+  t.match(warned({ names: { way: "route", problems: ["taken"] } }), /^taken\|.*without a firewall/);
+  const starting = (isChosen: boolean) => ({ names: { ...namesOff, isChosen }, unheardForMs: 0 });
+  t.equal(warned(starting(false)), "", "no warning before the proxy has reported");
+  t.match(
+    warned({ ...starting(false), unheardForMs: 30_000 }),
+    /not enforced/,
+    "the wait for the proxy is limited",
+  );
+  t.match(warned(starting(true)), /not enforced/);
+  t.match(warned({ runtime: "process" }), /plain processes/);
+  t.equal(warned({ ...namedCluster({ web: {}, db: apart }), names: namesOff }), "");
+  t.match(warned({ askedRange: "10.8.0.0/16" }), /10.8.0.0\/16 has no effect.*198.18.0.0\/15/);
+});
+
 t.test(
-  "a node warns of unenforced network policy, and of an ignored address range",
+  "doctor reports a fallback backend as a warning, and a blocking firewall as a problem",
   async (t) => {
-    const apart = { network: { allow: [] } };
-    const usual = { ...namedCluster({ web: apart }), names: namesOn, runtime: "docker" };
-    const warned = (machine: Partial<Parameters<typeof namesWarnings>[0]>) =>
-      namesWarnings({ ...usual, askedRange: "198.18.0.0/15", ...machine })
-        .map(({ message }) => message)
+    const found = (sight: Parameters<typeof namesFindings>[1]) =>
+      namesFindings("n1", sight)
+        .map(({ severity, remedy }) => `${severity} ${remedy}`)
         .join("|");
-    t.equal(warned({}), "");
-    t.match(warned({ names: namesOff }), /shop\/web .* not enforced .* is disabled/);
-    t.match(
-      warned({ names: { way: "route", problems: ["taken"] } }),
-      /^taken\|.*without a firewall/,
-    );
-    const starting = (isChosen: boolean) => ({ names: { ...namesOff, isChosen }, unheardForMs: 0 });
-    t.equal(warned(starting(false)), "", "no warning before the proxy has reported");
-    t.match(warned({ ...starting(false), unheardForMs: 30_000 }), /not enforced/, "the wait for the proxy is limited");
-    t.match(warned(starting(true)), /not enforced/);
-    t.match(warned({ runtime: "process" }), /plain processes/);
-    t.equal(warned({ ...namedCluster({ web: {}, db: apart }), names: namesOff }), "");
-    t.match(warned({ askedRange: "10.8.0.0/16" }), /10.8.0.0\/16 has no effect.*198.18.0.0\/15/);
+    t.equal(found({ names: namesOn }), "");
+    t.equal(found({ names: namesOff }), "warning On n1: apt-get install iproute2");
+    t.equal(found({ names: namesOn, blocked: { rule: "ufw allow" } }), "problem On n1: ufw allow");
   },
 );
 
-t.test("doctor reports a fallback backend as a warning, and a blocking firewall as a problem", async (t) => {
-  const found = (sight: Parameters<typeof namesFindings>[1]) =>
-    namesFindings("n1", sight)
-      .map(({ severity, remedy }) => `${severity} ${remedy}`)
-      .join("|");
-  t.equal(found({ names: namesOn }), "");
-  t.equal(found({ names: namesOff }), "warning On n1: apt-get install iproute2");
-  t.equal(found({ names: namesOn, blocked: { rule: "ufw allow" } }), "problem On n1: ufw allow");
-});
-
-t.test("masquerading counts as missing only if the rules are readable and none provides it", async (t) => {
-  const lacks = (outputs: Record<string, string>) =>
-    lacksWayOut(async (tool) => outputs[tool] ?? Promise.reject(new Error("not installed")));
-  t.ok(await lacks({ iptables: "-P POSTROUTING ACCEPT", nft: "snat to ip saddr map @fixed" }));
-  t.notOk(await lacks({ iptables: "-A POSTROUTING ! -o docker0 -j MASQUERADE" }));
-  t.notOk(await lacks({ iptables: "", nft: "oifname eth0 snat ip to 192.0.2.1" }));
-  t.notOk(await lacks({ nft: "" }));
-});
+t.test(
+  "masquerading counts as missing only if the rules are readable and none provides it",
+  async (t) => {
+    const lacks = (outputs: Record<string, string>) =>
+      lacksWayOut(async (tool) => outputs[tool] ?? Promise.reject(new Error("not installed")));
+    t.ok(await lacks({ iptables: "-P POSTROUTING ACCEPT", nft: "snat to ip saddr map @fixed" }));
+    t.notOk(await lacks({ iptables: "-A POSTROUTING ! -o docker0 -j MASQUERADE" }));
+    t.notOk(await lacks({ iptables: "", nft: "oifname eth0 snat ip to 192.0.2.1" }));
+    t.notOk(await lacks({ nft: "" }));
+  },
+);
 
 t.test("the suggested rule is for the firewall that the host uses", async (t) => {
   const rule = (outputs: Record<string, string>) =>

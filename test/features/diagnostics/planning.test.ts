@@ -35,29 +35,29 @@ t.test("why reports the remaining update delay", async (t) => {
     const facts = { state, observations, log: {}, pending: new Map() };
     return whyView(facts as unknown as Facts, web, sceneNow);
   };
-  t.equal(answer(18_000).rollout, "the rollout is waiting for its update delay; the next task follows in 42 s");
+  t.equal(
+    answer(18_000).rollout,
+    "the rollout is waiting for its update delay; the next task follows in 42 s",
+  );
   t.match(answer(46_000, 3_600_000).rollout, /follows in 59 min$/);
   t.strictSame(answer(18_000).pending, []);
   t.equal(answer(60_000).rollout, "");
 });
 
-t.test(
-  "a what-if plan that loses the quorum reschedules nothing",
-  async (t) => {
-    const world = new World(["n1", "n2", "n3"]);
-    world.put();
-    world.run(3_000);
-    const { state, observations, now } = world;
-    const log = { voters: ["n1", "n2", "n3"].map(nodeId) };
-    const facts = { state, observations, log, pending: new Map() } as unknown as Facts;
-    const without = (...kill: string[]) =>
-      whatIfView(facts, { commands: [], kill, addNodes: [] }, now);
-    matchWhole(t, without("n2"), { services: [{ before: 3, after: 3 }], undecided: "" });
-    const { services, undecided } = without("n2", "n3");
-    matchWhole(t, services, [{ before: 3, after: 1, moves: [{ to: null }, { to: null }] }]);
-    t.match(undecided, /^Only 1 of 3 voters would be left, which is no quorum/);
-  },
-);
+t.test("a what-if plan that loses the quorum reschedules nothing", async (t) => {
+  const world = new World(["n1", "n2", "n3"]);
+  world.put();
+  world.run(3_000);
+  const { state, observations, now } = world;
+  const log = { voters: ["n1", "n2", "n3"].map(nodeId) };
+  const facts = { state, observations, log, pending: new Map() } as unknown as Facts;
+  const without = (...kill: string[]) =>
+    whatIfView(facts, { commands: [], kill, addNodes: [] }, now);
+  matchWhole(t, without("n2"), { services: [{ before: 3, after: 3 }], undecided: "" });
+  const { services, undecided } = without("n2", "n3");
+  matchWhole(t, services, [{ before: 3, after: 1, moves: [{ to: null }, { to: null }] }]);
+  t.match(undecided, /^Only 1 of 3 voters would be left, which is no quorum/);
+});
 
 t.test("a what-if plan rejects a command for the same reason as the cluster", async (t) => {
   const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;

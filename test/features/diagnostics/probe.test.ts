@@ -47,9 +47,13 @@ t.test(
 );
 
 const skip = process.platform !== "linux" && "needs /proc";
-t.test("listensOnLoopback distinguishes a loopback listener from a wildcard one", { skip }, async (t) => {
-  const isFound = async (at: string) =>
-    listensOnLoopback(process.pid, "tcp", await listen(t, () => undefined, at));
-  t.ok(await isFound(host));
-  t.notOk(await isFound("0.0.0.0"));
-});
+t.test(
+  "listensOnLoopback distinguishes a loopback listener from a wildcard one",
+  { skip },
+  async (t) => {
+    const isFound = async (at: string) =>
+      listensOnLoopback(process.pid, "tcp", await listen(t, () => undefined, at));
+    t.ok(await isFound(host));
+    t.notOk(await isFound("0.0.0.0"));
+  },
+);

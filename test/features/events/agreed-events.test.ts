@@ -82,28 +82,31 @@ t.test("node and token commands produce their events", async (t) => {
   );
 });
 
-t.test("creating, updating, scaling, rolling back and removing a service produce events", async (t) => {
-  t.strictSame(
-    told(
+t.test(
+  "creating, updating, scaling, rolling back and removing a service produce events",
+  async (t) => {
+    t.strictSame(
+      told(
+        [
+          put({}),
+          put({}),
+          put({ template: template({ image: "web:2" }) }),
+          { kind: "scale_service", service: web, replicas: 5, nowMs },
+          { kind: "roll_back_service", service: web, nowMs },
+          { kind: "remove_services", services: [web] },
+        ],
+        clusterOf("n1"),
+      ),
       [
-        put({}),
-        put({}),
-        put({ template: template({ image: "web:2" }) }),
-        { kind: "scale_service", service: web, replicas: 5, nowMs },
-        { kind: "roll_back_service", service: web, nowMs },
-        { kind: "remove_services", services: [web] },
+        "ServiceCreated service/shop/web: Revision 1: image web:1, mode replicated, 3 replicas.",
+        "ServiceUpdated service/shop/web: Revision 2: image web:1 -> web:2",
+        "ServiceScaled service/shop/web: 3 -> 5 replicas.",
+        "RollbackRequested service/shop/web: Revision 3 is revision 1 again.",
+        "ServiceRemoved service/shop/web: shop/web was removed.",
       ],
-      clusterOf("n1"),
-    ),
-    [
-      "ServiceCreated service/shop/web: Revision 1: image web:1, mode replicated, 3 replicas.",
-      "ServiceUpdated service/shop/web: Revision 2: image web:1 -> web:2",
-      "ServiceScaled service/shop/web: 3 -> 5 replicas.",
-      "RollbackRequested service/shop/web: Revision 3 is revision 1 again.",
-      "ServiceRemoved service/shop/web: shop/web was removed.",
-    ],
-  );
-});
+    );
+  },
+);
 
 t.test("secret environment values do not appear in events", async (t) => {
   const lines = told(
@@ -304,32 +307,29 @@ t.test("job runs and schedule changes produce events", async (t) => {
   );
 });
 
-t.test(
-  "removing a node stops its tasks, and a drain finishes with its last task",
-  async (t) => {
-    const lines = told(
-      [
-        put(one),
-        updateTasks({ create: [place("a", "n1")] }),
-        { kind: "set_eligibility", nodeId: nodeId("n1"), eligibility: "drain" },
-        updateTasks({ stop: [{ id: taskId("a"), reason: "Its node is draining." }] }),
-        { kind: "set_eligibility", nodeId: nodeId("n1"), eligibility: "active" },
-        updateTasks({ create: [place("b", "n2")] }),
-        { kind: "remove_node", nodeId: nodeId("n2") },
-      ],
-      clusterOf("n1", "n2"),
-    ).map((line) => line.split(":")[0]);
-    t.strictSame(lines.slice(2), [
-      "NodeDraining node/n1",
-      "NodeDrained node/n1",
-      "Stopping task/shop/web.1",
-      "NodeResumed node/n1",
-      "Moved task/shop/web.1",
-      "NodeRemoved node/n2",
-      "Stopping task/shop/web.1",
-    ]);
-  },
-);
+t.test("removing a node stops its tasks, and a drain finishes with its last task", async (t) => {
+  const lines = told(
+    [
+      put(one),
+      updateTasks({ create: [place("a", "n1")] }),
+      { kind: "set_eligibility", nodeId: nodeId("n1"), eligibility: "drain" },
+      updateTasks({ stop: [{ id: taskId("a"), reason: "Its node is draining." }] }),
+      { kind: "set_eligibility", nodeId: nodeId("n1"), eligibility: "active" },
+      updateTasks({ create: [place("b", "n2")] }),
+      { kind: "remove_node", nodeId: nodeId("n2") },
+    ],
+    clusterOf("n1", "n2"),
+  ).map((line) => line.split(":")[0]);
+  t.strictSame(lines.slice(2), [
+    "NodeDraining node/n1",
+    "NodeDrained node/n1",
+    "Stopping task/shop/web.1",
+    "NodeResumed node/n1",
+    "Moved task/shop/web.1",
+    "NodeRemoved node/n2",
+    "Stopping task/shop/web.1",
+  ]);
+});
 
 t.test("an entry's events are deterministic, and truncated with EventsLost", async (t) => {
   const before = apply(clusterOf("n1"), 2, put({ mode: { kind: "replicated", replicas: 9_999 } }));

@@ -183,10 +183,18 @@ t.test("follow streams the events of all nodes, and resumes after an outage", as
   t.strictSame(lines(await next()), ["NodeFailed n7 n1"]);
   at("n2").journal.observe([shared, seen("web.3")], { index: 1 });
   gossip();
-  t.strictSame(lines(await next()), ["Unhealthy web.3 n2"], "a duplicate from another node is dropped");
+  t.strictSame(
+    lines(await next()),
+    ["Unhealthy web.3 n2"],
+    "a duplicate from another node is dropped",
+  );
   const index = agree("n8", ["n1"]);
   at("n1").journal.leap(index);
-  t.strictSame(lines(await next()), ["NodeJoined n8 log"], "events skipped by a snapshot are fetched");
+  t.strictSame(
+    lines(await next()),
+    ["NodeJoined n8 log"],
+    "events skipped by a snapshot are fetched",
+  );
   ending.abort();
   t.equal((await iterator.next()).done, true);
 });

@@ -75,60 +75,54 @@ t.test("replaying the Raft log after a restart records no duplicates", async (t)
   t.strictSame(second.journal.gaps, []);
 });
 
-t.test(
-  "restoring a local snapshot leaves no gap, and a peer's snapshot records one",
-  async (t) => {
-    const directory = t.testdir({ own: {}, other: {} });
-    const own = await live(t, join(directory, "own"));
-    for (const entry of log.slice(0, 2)) own.store.apply(entry);
-    // An entry without events, so that only the snapshot records the applied index.
-    own.store.apply({ index: 3, data: encodeCommand(commands[1] as Command, 2_500) });
-    const snapshot = own.store.snapshot();
-    const later = log.slice(2).map(({ data }) => ({ index: 4, data }));
-    await own.journal.flushed();
-    const again = await live(t, join(directory, "own"));
-    again.store.restore(snapshot, 3);
-    for (const entry of later) again.store.apply(entry);
-    t.strictSame(await again.kept(), fromTheLog);
-    t.strictSame(again.journal.gaps, []);
-    const other = await live(t, join(directory, "other"));
-    other.store.restore(snapshot, 3);
-    for (const entry of later) other.store.apply(entry);
-    t.strictSame(await other.kept(), ["NodeDraining", "NodeDrained"]);
-    matchWhole(t, other.journal.gaps, [{ from: 1, to: 3 }]);
-  },
-);
+t.test("restoring a local snapshot leaves no gap, and a peer's snapshot records one", async (t) => {
+  const directory = t.testdir({ own: {}, other: {} });
+  const own = await live(t, join(directory, "own"));
+  for (const entry of log.slice(0, 2)) own.store.apply(entry);
+  // An entry without events, so that only the snapshot records the applied index.
+  own.store.apply({ index: 3, data: encodeCommand(commands[1] as Command, 2_500) });
+  const snapshot = own.store.snapshot();
+  const later = log.slice(2).map(({ data }) => ({ index: 4, data }));
+  await own.journal.flushed();
+  const again = await live(t, join(directory, "own"));
+  again.store.restore(snapshot, 3);
+  for (const entry of later) again.store.apply(entry);
+  t.strictSame(await again.kept(), fromTheLog);
+  t.strictSame(again.journal.gaps, []);
+  const other = await live(t, join(directory, "other"));
+  other.store.restore(snapshot, 3);
+  for (const entry of later) other.store.apply(entry);
+  t.strictSame(await other.kept(), ["NodeDraining", "NodeDrained"]);
+  matchWhole(t, other.journal.gaps, [{ from: 1, to: 3 }]);
+});
 
-t.test(
-  "leader changes and a sustained quorum loss are recorded",
-  async (t) => {
-    const directory = t.testdir();
-    mkdirSync(directory, { recursive: true });
-    const { recorder, kept, clock } = await live(t, directory);
-    const status = { term: 1, commitIndex: 0, appliedIndex: 0, voters: [n1, n2], learners: [] };
-    const statuses = new Cell<readonly TaskStatus[]>([]);
-    const members = new Cell<ReadonlyMap<NodeId, MemberBelief>>(
-      new Map([[n2, { status: "alive", incarnation: 1 }]]),
-    );
-    const log = new Cell<LogStatus>({ ...status, leader: n2, hasQuorum: true });
-    const explanations = new Cell<Explanations>(new Map());
-    const stop = recorder.watch({ statuses, members, log, explanations });
-    t.strictSame(await kept(), ["DaemonStarted"], "the existing leader is not an event");
-    log.set({ ...status, leader: undefined, hasQuorum: false });
-    await clock.advance(2_000);
-    log.set({ ...status, term: 2, leader: n1, hasQuorum: true });
-    await clock.advance(60_000);
-    t.strictSame((await kept()).slice(1), ["LeaderChanged"], "a brief election is not a quorum loss");
-    log.set({ ...status, term: 2, leader: undefined, hasQuorum: false });
-    await clock.advance(4_000);
-    log.set({ ...status, term: 2, leader: n1, hasQuorum: true });
-    await clock.advance(60_000);
-    t.strictSame((await kept()).slice(2), ["QuorumLost", "QuorumRegained"]);
-    stop();
-    log.set({ ...status, term: 3, leader: n2, hasQuorum: true });
-    t.equal((await kept()).length, 4, "nothing is recorded after stopping");
-  },
-);
+t.test("leader changes and a sustained quorum loss are recorded", async (t) => {
+  const directory = t.testdir();
+  mkdirSync(directory, { recursive: true });
+  const { recorder, kept, clock } = await live(t, directory);
+  const status = { term: 1, commitIndex: 0, appliedIndex: 0, voters: [n1, n2], learners: [] };
+  const statuses = new Cell<readonly TaskStatus[]>([]);
+  const members = new Cell<ReadonlyMap<NodeId, MemberBelief>>(
+    new Map([[n2, { status: "alive", incarnation: 1 }]]),
+  );
+  const log = new Cell<LogStatus>({ ...status, leader: n2, hasQuorum: true });
+  const explanations = new Cell<Explanations>(new Map());
+  const stop = recorder.watch({ statuses, members, log, explanations });
+  t.strictSame(await kept(), ["DaemonStarted"], "the existing leader is not an event");
+  log.set({ ...status, leader: undefined, hasQuorum: false });
+  await clock.advance(2_000);
+  log.set({ ...status, term: 2, leader: n1, hasQuorum: true });
+  await clock.advance(60_000);
+  t.strictSame((await kept()).slice(1), ["LeaderChanged"], "a brief election is not a quorum loss");
+  log.set({ ...status, term: 2, leader: undefined, hasQuorum: false });
+  await clock.advance(4_000);
+  log.set({ ...status, term: 2, leader: n1, hasQuorum: true });
+  await clock.advance(60_000);
+  t.strictSame((await kept()).slice(2), ["QuorumLost", "QuorumRegained"]);
+  stop();
+  log.set({ ...status, term: 3, leader: n2, hasQuorum: true });
+  t.equal((await kept()).length, 4, "nothing is recorded after stopping");
+});
 
 t.test("membership events are recorded only by voters and by nodes without a quorum", async (t) => {
   for (const { name, voters, hasQuorum, told } of [

@@ -72,16 +72,19 @@ t.test("an unknown reason is rejected, listing the valid ones", async (t) => {
   t.equal((await list({ objects: ["old"], reasons: ["serviceremoved"] })).events.length, 1);
 });
 
-t.test("an unknown object is not_found, and a known one without events gives an empty list", async (t) => {
-  const unknown = { code: "not_found", message: /No object or event matches "nope"/ };
-  await t.rejects(list({ objects: ["nope"] }), unknown);
-  await t.rejects(list({ objects: ["web", "nope"] }), unknown);
-  for (const object of ["web", "shop/web", "n1", "node/n1", "cluster"]) {
-    t.strictSame((await list({ objects: [object] })).events, [], object);
-  }
-  const late = await list({ objects: ["old"], sinceMs: 2_000 });
-  t.strictSame(late.events, [], "a removed service is still known");
-});
+t.test(
+  "an unknown object is not_found, and a known one without events gives an empty list",
+  async (t) => {
+    const unknown = { code: "not_found", message: /No object or event matches "nope"/ };
+    await t.rejects(list({ objects: ["nope"] }), unknown);
+    await t.rejects(list({ objects: ["web", "nope"] }), unknown);
+    for (const object of ["web", "shop/web", "n1", "node/n1", "cluster"]) {
+      t.strictSame((await list({ objects: [object] })).events, [], object);
+    }
+    const late = await list({ objects: ["old"], sinceMs: 2_000 });
+    t.strictSame(late.events, [], "a removed service is still known");
+  },
+);
 
 t.test("past state keeps the same name in different namespaces apart", async (t) => {
   const at = async (atMs: number, object: string, namespace?: string) => {
@@ -99,8 +102,16 @@ t.test("past state keeps the same name in different namespaces apart", async (t)
     t.strictSame(await at(25, name, "shop"), [0, ["shop"], shop], name);
     t.strictSame(await at(25, `test/${name}`), [1, [], test], name);
     t.strictSame(await at(35, name), [1, [], test], "one of them was removed by then");
-    await t.rejects(at(35, "shop/api.1"), { code: "not_found" }, "a removed service has no pending task");
+    await t.rejects(
+      at(35, "shop/api.1"),
+      { code: "not_found" },
+      "a removed service has no pending task",
+    );
   }
   t.strictSame(await at(35, "shop/api"), [0, [], [10, 30]], "a removed service keeps its events");
-  await t.rejects(at(45, "api"), { code: "invalid" }, "the name stays ambiguous after both are removed");
+  await t.rejects(
+    at(45, "api"),
+    { code: "invalid" },
+    "the name stays ambiguous after both are removed",
+  );
 });

@@ -248,7 +248,10 @@ t.test("events that overflow the write queue are counted and reported", async (t
   const kept = await all(journal);
   t.ok(kept.length < 20);
   const lost = kept.find(({ reason }) => reason === "EventsLost");
-  t.equal(lost?.message, `${events.length - (kept.length - 1)} events could not be written and were dropped.`);
+  t.equal(
+    lost?.message,
+    `${events.length - (kept.length - 1)} events could not be written and were dropped.`,
+  );
 });
 
 t.test("a disk error does not throw", async (t) => {

@@ -87,19 +87,16 @@ t.test("[B6] Restarted has the exit code and backoff, and Failed the final cause
   );
 });
 
-t.test(
-  "Started notes a container that disappeared while the daemon was down",
-  async (t) => {
-    const from = (placedAtMs: number) => {
-      const where = { ...about("a"), placedAtMs };
-      const [started] = taskStatusEvents([], [status()], () => where, { startedAtMs });
-      t.notOk(started !== undefined && "placedAtMs" in started);
-      return started?.message;
-    };
-    t.match(from(startedAtMs - 1), /running\. The task had no container when the daemon started\.$/);
-    t.match(from(startedAtMs + 1), /running\.$/);
-  },
-);
+t.test("Started notes a container that disappeared while the daemon was down", async (t) => {
+  const from = (placedAtMs: number) => {
+    const where = { ...about("a"), placedAtMs };
+    const [started] = taskStatusEvents([], [status()], () => where, { startedAtMs });
+    t.notOk(started !== undefined && "placedAtMs" in started);
+    return started?.message;
+  };
+  t.match(from(startedAtMs - 1), /running\. The task had no container when the daemon started\.$/);
+  t.match(from(startedAtMs + 1), /running\.$/);
+});
 
 t.test("failed starts, completions and stops produce events", async (t) => {
   const message = "There is no image web:9.";
@@ -178,7 +175,11 @@ t.test(
     const newcomer = new MemberWatch(nodeId("n1"), members({}));
     const reasons = (status: string) =>
       newcomer.changes(members({ n2: status, n3: status }), state).map(({ reason }) => reason);
-    t.strictSame(reasons("suspect"), [], "a joining node is not isolated while its peers are only suspect");
+    t.strictSame(
+      reasons("suspect"),
+      [],
+      "a joining node is not isolated while its peers are only suspect",
+    );
     t.strictSame(reasons("failed"), ["NodeIsolated"]);
   },
 );
@@ -206,21 +207,24 @@ t.test("an admitted node is not reported down before its first contact", async (
   t.strictSame(reasons, [[], [], [], ["NodeSuspect"]]);
 });
 
-t.test("voters emit identical leader and voter events, and each node its own quorum events", async (t) => {
-  const state = clusterOf("n1", "n2", "n3");
-  const [n1, n2, n3] = [nodeId("n1"), nodeId("n2"), nodeId("n3")];
-  const before = { leader: n1, term: 3, voters: [n1] };
-  const after = { leader: n2, term: 4, voters: [n2, n1] };
-  const drafts = logStatusEvents(before, after, { self: n1, state });
-  t.strictSame(
-    drafts.map(({ reason, message }) => `${reason}: ${message}`),
-    ["LeaderChanged: n2 is the leader for term 4.", "VotersChanged: Voters are now n1, n2."],
-  );
-  t.strictSame(logStatusEvents(before, after, { self: n2, state }), drafts);
-  t.strictSame(logStatusEvents(before, after, { self: n3, state }), []);
-  t.strictSame(logStatusEvents(after, after, { self: n1, state }), []);
-  t.equal(quorumEvent(false, { self: n1, state }).reason, "QuorumLost");
-});
+t.test(
+  "voters emit identical leader and voter events, and each node its own quorum events",
+  async (t) => {
+    const state = clusterOf("n1", "n2", "n3");
+    const [n1, n2, n3] = [nodeId("n1"), nodeId("n2"), nodeId("n3")];
+    const before = { leader: n1, term: 3, voters: [n1] };
+    const after = { leader: n2, term: 4, voters: [n2, n1] };
+    const drafts = logStatusEvents(before, after, { self: n1, state });
+    t.strictSame(
+      drafts.map(({ reason, message }) => `${reason}: ${message}`),
+      ["LeaderChanged: n2 is the leader for term 4.", "VotersChanged: Voters are now n1, n2."],
+    );
+    t.strictSame(logStatusEvents(before, after, { self: n2, state }), drafts);
+    t.strictSame(logStatusEvents(before, after, { self: n3, state }), []);
+    t.strictSame(logStatusEvents(after, after, { self: n1, state }), []);
+    t.equal(quorumEvent(false, { self: n1, state }).reason, "QuorumLost");
+  },
+);
 
 t.test("a pending task is reported once, even when the numbers in its reason change", async (t) => {
   const pending = (slot: number, message: string, code = "insufficient_cpu") => ({
@@ -241,7 +245,11 @@ t.test("a pending task is reported once, even when the numbers in its reason cha
   t.strictSame(watch.changes([pending(1, "n1: 0.4 needed")]), []);
   t.equal(watch.changes([pending(1, "n1: drained", "draining")]).length, 1);
   t.strictSame(watch.changes([]), []);
-  t.equal(watch.changes([pending(1, "n1: drained", "draining")]).length, 1, "a recurrence is reported again");
+  t.equal(
+    watch.changes([pending(1, "n1: drained", "draining")]).length,
+    1,
+    "a recurrence is reported again",
+  );
   const ofGlobal = { ...pending(1, "n1: 0.5 needed"), nodeName: "n1" };
   matchWhole(
     t,

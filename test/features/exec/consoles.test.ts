@@ -270,7 +270,10 @@ t.test("invalid requests are rejected with a code and a message", async (t) => {
   const { client, done } = connect();
   const serving = done(exec(web.id, { container: "web" }));
   t.same(await client.next(), { kind: "ready" });
-  t.match(await refusalOf(exec(web.id)), { code: "busy", message: /Node n2 has reached its limit of 1 concurrent command/ });
+  t.match(await refusalOf(exec(web.id)), {
+    code: "busy",
+    message: /Node n2 has reached its limit of 1 concurrent command/,
+  });
   await client.close();
   await serving;
   machine.crash(container, 1);

@@ -190,7 +190,10 @@ t.test("a rollback undoes an interrupted update", async (t) => {
   const old = await pack({ changed: "1", removed: "1", theirs: "1" });
   await depot.deliver(old, wanted);
   const next = await pack({ added: "", changed: "", removed: null, theirs: "2" });
-  await t.rejects(depot.deliver({ ...next, pieces: next.pieces.slice(0, 1) }, wanted), /is missing/);
+  await t.rejects(
+    depot.deliver({ ...next, pieces: next.pieces.slice(0, 1) }, wanted),
+    /is missing/,
+  );
   t.strictSame(readFiles(path), { added: "", changed: "", theirs: "1" });
   t.notOk(depot.isDelivered(old));
   writeFiles(path, { theirs: "own" });

@@ -55,26 +55,29 @@ function projectOf(t: Test, files: Files) {
   return { project, up };
 }
 
-t.test("a path that may be configuration can move between nodes, and one that is data cannot", async (t) => {
-  const { up } = projectOf(t, {
-    "a.conf": "x",
-    "html/i": "x",
-    "acme.json": "",
-    "app.db": "x",
-    "logs/.gitignore": "*",
-    "../x": "x",
-  });
-  const sources = ["./a.conf", "./html/", "./acme.json", "./app.db", "./logs", "./data", "~/x"];
-  t.strictSame(up({ a: sources.map((source, i) => `${source}:/${i}`) }).lines, [
-    "a/0 p_a-conf a.conf roams",
-    "a/1 p_html roams",
-    "a/2 p_acme-json acme.json",
-    "a/3 p_app-db app.db",
-    "a/4 p_logs",
-    "a/5 p_data",
-    "a/6 p_x x roams",
-  ]);
-});
+t.test(
+  "a path that may be configuration can move between nodes, and one that is data cannot",
+  async (t) => {
+    const { up } = projectOf(t, {
+      "a.conf": "x",
+      "html/i": "x",
+      "acme.json": "",
+      "app.db": "x",
+      "logs/.gitignore": "*",
+      "../x": "x",
+    });
+    const sources = ["./a.conf", "./html/", "./acme.json", "./app.db", "./logs", "./data", "~/x"];
+    t.strictSame(up({ a: sources.map((source, i) => `${source}:/${i}`) }).lines, [
+      "a/0 p_a-conf a.conf roams",
+      "a/1 p_html roams",
+      "a/2 p_acme-json acme.json",
+      "a/3 p_app-db app.db",
+      "a/4 p_logs",
+      "a/5 p_data",
+      "a/6 p_x x roams",
+    ]);
+  },
+);
 
 t.test("a missing read-only path gets a warning", async (t) => {
   const { told } = projectOf(t, { "html/i": "x" }).up({
@@ -126,7 +129,10 @@ t.test("hidden paths, .git and pipes are not uploaded", async (t) => {
   const a = [".:/app", "/app/node_modules", "/app/var/cache"];
   t.strictSame(up({ a }).paths, ["", "main", "node_modules", "var", "var/cache"]);
   t.strictSame(up({ a }).load?.leftOut, [".git", "pipe"]);
-  t.ok(up({ a, b: [".:/app"] }).paths?.includes("node_modules/a/b"), "unless another container sees them");
+  t.ok(
+    up({ a, b: [".:/app"] }).paths?.includes("node_modules/a/b"),
+    "unless another container sees them",
+  );
   t.throws(() => up({ a: ["./pipe:/p"] }), /Cannot sync \.\/pipe of a: .*absolute path/);
 });
 
@@ -138,18 +144,21 @@ t.test("a checkout that lacks a path changes nothing", async (t) => {
   t.strictSame(up({ a }).specs, specs);
 });
 
-t.test("many files are packed into few blobs, and a change replaces one pack and the listing", async (t) => {
-  const small = Array.from({ length: 300 }, (_, i) => [`f${i}`, `${i}`.repeat(200)]);
-  const { up, project } = projectOf(t, {
-    ...Object.fromEntries(small),
-    large: "x".repeat(2 ** 20),
-  });
-  const digests = () => new Set(up({ a: [".:/a:ro"] }).load?.pieces.map(({ digest }) => digest));
-  const before = digests();
-  t.equal(before.size, 18);
-  writeFiles(project, { f7: "changed" });
-  t.equal(digests().difference(before).size, 2);
-});
+t.test(
+  "many files are packed into few blobs, and a change replaces one pack and the listing",
+  async (t) => {
+    const small = Array.from({ length: 300 }, (_, i) => [`f${i}`, `${i}`.repeat(200)]);
+    const { up, project } = projectOf(t, {
+      ...Object.fromEntries(small),
+      large: "x".repeat(2 ** 20),
+    });
+    const digests = () => new Set(up({ a: [".:/a:ro"] }).load?.pieces.map(({ digest }) => digest));
+    const before = digests();
+    t.equal(before.size, 18);
+    writeFiles(project, { f7: "changed" });
+    t.equal(digests().difference(before).size, 2);
+  },
+);
 
 t.test("a path that cannot be synced is rejected with its name and a remedy", async (t) => {
   const { up, project } = projectOf(t, { "big/dump": "", "odd/a": "" });

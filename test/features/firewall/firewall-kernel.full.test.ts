@@ -87,7 +87,11 @@ t.test("the kernel enforces the generated rules", { skip }, async (t) => {
   const confirmed = readExceptions({ allow: ["90"], trust: ["wg0", "10.8.0.0/24", "fd00::/8"] });
   const tried = readExceptions({ allow: ["91-95"], trust: [] });
   const always = "546/udp6 68/udp4 80/tcp4 80/tcp6 81/tcp4";
-  t.equal(passing({ confirmed, tried }, 600_000), `${always} 91/tcp4 91/tcp6`, "pending rules apply, and DHCP passes");
+  t.equal(
+    passing({ confirmed, tried }, 600_000),
+    `${always} 91/tcp4 91/tcp6`,
+    "pending rules apply, and DHCP passes",
+  );
   t.equal(
     passing({ confirmed, tried }, 0),
     `${always} 90/tcp4 90/tcp6`,

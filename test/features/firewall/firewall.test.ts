@@ -44,19 +44,15 @@ t.test(
   },
 );
 
-t.test(
-  "parseSshPorts uses sockets, sshd settings and systemd, and defaults to 22",
-  async (t) => {
-    const sockets = `LISTEN 0      128    [::]:2201 [::]:* users:(("sshd",pid=7,fd=4))
+t.test("parseSshPorts uses sockets, sshd settings and systemd, and defaults to 22", async (t) => {
+  const sockets = `LISTEN 0      128    [::]:2201 [::]:* users:(("sshd",pid=7,fd=4))
 LISTEN 0      128    [::1]:6010 [::]:* users:(("sshd",pid=9,fd=7))
 LISTEN 0      511    0.0.0.0:3000 0.0.0.0:* users:(("node",pid=8,fd=4))`;
-    const settings = "port 22\nlistenaddress 10.0.0.1:2202\n";
-    const units =
-      "[::]:2203   ssh.socket  ssh.service\n0.0.0.0:111 rpcbind.socket rpcbind.service\n";
-    t.strictSame(readSshPorts({ sockets, settings, units }), [2201, 2202, 2203]);
-    t.strictSame(readSshPorts({ sockets: "", settings: "", units: "" }), [22]);
-  },
-);
+  const settings = "port 22\nlistenaddress 10.0.0.1:2202\n";
+  const units = "[::]:2203   ssh.socket  ssh.service\n0.0.0.0:111 rpcbind.socket rpcbind.service\n";
+  t.strictSame(readSshPorts({ sockets, settings, units }), [2201, 2202, 2203]);
+  t.strictSame(readSshPorts({ sockets: "", settings: "", units: "" }), [22]);
+});
 
 t.test("parseFirewallExceptions rejects an invalid port or source", async (t) => {
   for (const word of ["0", "70000", "9-8", "80/sctp", "80 accept", ""])
@@ -83,7 +79,11 @@ t.test("only rules confirmed within a minute persist, also across a daemon resta
   nowMs = 45_000;
   ports = [tcpPort(23, "ssh")];
   await firewall.follow();
-  t.match(scripts.at(-1), "timeout 15000ms", "a port change does not extend the confirmation period");
+  t.match(
+    scripts.at(-1),
+    "timeout 15000ms",
+    "a port change does not extend the confirmation period",
+  );
   nowMs = 60_000;
   await t.rejects(firewall.confirm(), /No firewall rules are awaiting/);
   await firewall.follow();
@@ -95,42 +95,48 @@ t.test("only rules confirmed within a minute persist, also across a daemon resta
   t.strictSame(scripts.at(-1)?.match(/dport 9\d/g), ["dport 91"]);
 });
 
-t.test("the table of a former data directory is detected, and removed only on request", async (t) => {
-  let table = "goto confirmed";
-  const firewall = new MachineFirewall({
-    file: join(shortDirectory(t), "firewall.json"),
-    clock: { monotonic: () => 0 },
-    nft: async ([first = ""]) => {
-      if (!first.startsWith("list ")) table = "";
-      return table;
-    },
-    needs: async () => ({ ports: [], bridges: [] }),
-  });
-  await Promise.all([firewall.mend(), firewall.follow(), firewall.lookForStray()]);
-  t.ok(firewall.hasStray);
-  t.not(table, "");
-  await firewall.disable();
-  t.notOk(firewall.hasStray);
-  await firewall.lookForStray();
-  t.notOk(firewall.hasStray);
-});
+t.test(
+  "the table of a former data directory is detected, and removed only on request",
+  async (t) => {
+    let table = "goto confirmed";
+    const firewall = new MachineFirewall({
+      file: join(shortDirectory(t), "firewall.json"),
+      clock: { monotonic: () => 0 },
+      nft: async ([first = ""]) => {
+        if (!first.startsWith("list ")) table = "";
+        return table;
+      },
+      needs: async () => ({ ports: [], bridges: [] }),
+    });
+    await Promise.all([firewall.mend(), firewall.follow(), firewall.lookForStray()]);
+    t.ok(firewall.hasStray);
+    t.not(table, "");
+    await firewall.disable();
+    t.notOk(firewall.hasStray);
+    await firewall.lookForStray();
+    t.notOk(firewall.hasStray);
+  },
+);
 
-t.test("the hook is asked to close every port that it may have opened, also after a restart", async (t) => {
-  const program = join(shortDirectory(t), "hook");
-  const script = '#!/bin/sh\ntee "$0.in" | grep -q broken || exit 0\necho no quota >&2; exit 3\n';
-  writeFileSync(program, script, { mode: 0o755 });
-  const start = () => new FirewallHook(program, `${program}.json`);
-  async function tell(hook: FirewallHook, numbers: readonly number[], node = "n1") {
-    writeFileSync(`${program}.in`, "{}");
-    const ports = numbers.map((number) => tcpPort(number, "shop/web"));
-    await hook.tell({ node, nodes: [], ports }, new AbortController().signal);
-    const { open, close } = JSON.parse(readFileSync(`${program}.in`, "utf8"));
-    return [open, close].map((list?: typeof ports) => list?.map(({ first }) => first));
-  }
-  const hook = start();
-  t.strictSame(await tell(hook, [1, 2]), [[1, 2], []]);
-  t.strictSame(await tell(hook, [1, 2]), [undefined, undefined], "no change, no call");
-  t.strictSame(await tell(hook, [2, 3]), [[3], [1]]);
-  await t.rejects(tell(hook, [2, 4], "broken"), /hook failed \(3\): no quota/);
-  t.strictSame(await tell(start(), [2]), [[2], [4, 3]]);
-});
+t.test(
+  "the hook is asked to close every port that it may have opened, also after a restart",
+  async (t) => {
+    const program = join(shortDirectory(t), "hook");
+    const script = '#!/bin/sh\ntee "$0.in" | grep -q broken || exit 0\necho no quota >&2; exit 3\n';
+    writeFileSync(program, script, { mode: 0o755 });
+    const start = () => new FirewallHook(program, `${program}.json`);
+    async function tell(hook: FirewallHook, numbers: readonly number[], node = "n1") {
+      writeFileSync(`${program}.in`, "{}");
+      const ports = numbers.map((number) => tcpPort(number, "shop/web"));
+      await hook.tell({ node, nodes: [], ports }, new AbortController().signal);
+      const { open, close } = JSON.parse(readFileSync(`${program}.in`, "utf8"));
+      return [open, close].map((list?: typeof ports) => list?.map(({ first }) => first));
+    }
+    const hook = start();
+    t.strictSame(await tell(hook, [1, 2]), [[1, 2], []]);
+    t.strictSame(await tell(hook, [1, 2]), [undefined, undefined], "no change, no call");
+    t.strictSame(await tell(hook, [2, 3]), [[3], [1]]);
+    await t.rejects(tell(hook, [2, 4], "broken"), /hook failed \(3\): no quota/);
+    t.strictSame(await tell(start(), [2]), [[2], [4, 3]]);
+  },
+);

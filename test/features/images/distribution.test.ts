@@ -119,20 +119,17 @@ t.test("the pull policy determines when a tag is resolved again", async (t) => {
   t.match(warnings.join(), "Cannot resolve web:1");
 });
 
-t.test(
-  "a pin follows a local rebuild, but not back to an older pushed image",
-  async (t) => {
-    const { names, pin, parts, signal } = await machine(t);
-    names.set("web:1", "1");
-    t.equal(await pin({ isDryRun: true }), built("1"));
-    t.equal(names.size, 1, "a dry run tags nothing");
-    await pin();
-    names.set("web:1", "2");
-    t.equal(await pin({ running: built("1") }), built("2"));
-    await parts.own.name(built("1"), { signal });
-    t.equal(await pin({ running: built("2") }), built("2"));
-  },
-);
+t.test("a pin follows a local rebuild, but not back to an older pushed image", async (t) => {
+  const { names, pin, parts, signal } = await machine(t);
+  names.set("web:1", "1");
+  t.equal(await pin({ isDryRun: true }), built("1"));
+  t.equal(names.size, 1, "a dry run tags nothing");
+  await pin();
+  names.set("web:1", "2");
+  t.equal(await pin({ running: built("1") }), built("2"));
+  await parts.own.name(built("1"), { signal });
+  t.equal(await pin({ running: built("2") }), built("2"));
+});
 
 t.test("pinImage warns if the engine cannot be checked for a newer build", async (t) => {
   const { pin, parts } = await machine(t);
@@ -163,24 +160,21 @@ t.test(
   },
 );
 
-t.test(
-  "garbage collection keeps running images, rollback images and the user's own",
-  async (t) => {
-    const { names, world, bring, run, clean } = await machine(t);
-    names.set(served("5"), "5").set("web:1", "6");
-    for (const image of [...["1", "2", "3", "4", "5"].map(served), built("6"), "moved:7"])
-      await bring(image);
-    names.set("mine:1", "4").set("web:1", "8").set("moved:7", "9");
-    run(served("1"));
-    run(served("2"));
-    const before = names.size;
-    t.strictSame(await clean(), []);
-    world.nowMs += dayMs;
-    await t.rejects(clean({ catchUp: () => Promise.reject(new Error("no quorum")) }));
-    t.strictSame(await clean(), [served("3")]);
-    t.equal(names.size, before - 1);
-  },
-);
+t.test("garbage collection keeps running images, rollback images and the user's own", async (t) => {
+  const { names, world, bring, run, clean } = await machine(t);
+  names.set(served("5"), "5").set("web:1", "6");
+  for (const image of [...["1", "2", "3", "4", "5"].map(served), built("6"), "moved:7"])
+    await bring(image);
+  names.set("mine:1", "4").set("web:1", "8").set("moved:7", "9");
+  run(served("1"));
+  run(served("2"));
+  const before = names.size;
+  t.strictSame(await clean(), []);
+  world.nowMs += dayMs;
+  await t.rejects(clean({ catchUp: () => Promise.reject(new Error("no quorum")) }));
+  t.strictSame(await clean(), [served("3")]);
+  t.equal(names.size, before - 1);
+});
 
 /**
  * Two nodes that run the whole feature. `exports` lists the images that each engine was asked to

@@ -66,45 +66,45 @@ t.test("planLayers skips layers that the node has, or copies them from local ima
   t.strictSame(plan("ABY", false, "AB"), { reused: 0, donors: ["XY"] });
 });
 
-t.test("an image archive round-trips through blobs, with linked and compressed layers", async (t) => {
-  const pieces = await openFileStore(t.testdir());
-  const saved = pack();
-  saved.entry({ name: "2/layer.tar", type: "symlink", linkname: "../1/layer.tar" });
-  saved.entry({ name: "1/layer.tar" }, "lowest");
-  saved.entry({ name: "blobs/sha256/3" }, gzipSync("top"));
-  saved.entry({ name: "c.json" }, JSON.stringify({ rootfs: { diff_ids: ["a", "a", "b"] } }));
-  const Layers = ["1/layer.tar", "2/layer.tar", "blobs/sha256/3"];
-  saved.entry({ name: "manifest.json" }, JSON.stringify([{ Config: "c.json", Layers }]));
-  saved.finalize();
-  const bytes = await buffer(saved);
-  const parcel = await readArchive(Readable.from([bytes]), pieces, wanted);
-  matchWhole(t, parcel.layers, [
-    { size: 6 },
-    { size: 6 },
-    { diffId: "b", size: gzipSync("top").length },
-  ]);
-  const written = (reused: number) => writeArchive(parcel, pieces, { tag: "a:1", reused });
-  t.strictSame(await readArchive(written(0), pieces, wanted), parcel);
-  t.ok((await buffer(written(1))).includes("lowest"));
-  t.notOk((await buffer(written(2))).includes("lowest"));
-  await t.rejects(
-    readArchive(Readable.from([bytes.subarray(0, 1_027)]), pieces, wanted),
-    "a truncated archive",
-  );
-  await pieces.remove(parcel.config.digest);
-  await t.rejects(buffer(written(0)), "an archive with a missing blob");
-});
-
 t.test(
-  "unused images expire after a day, or after an hour above the size limit",
+  "an image archive round-trips through blobs, with linked and compressed layers",
   async (t) => {
-    const record = (name: string, hours: number | undefined, gigabytes: number): ImageRecord => ({
-      ...{ name, id: name, image: name, origin: "pulled", size: gigabytes * 2 ** 30 },
-      unusedSinceMs: hours && -hours * 3_600_000,
-    });
-    const due = (...records: ImageRecord[]) => overdue(records, 0).map(({ name }) => name);
-    t.strictSame(due(record("used", undefined, 9), record("a", 23, 1), record("b", 24, 1)), ["b"]);
-    t.strictSame(due(record("older", 3, 3), record("newer", 2, 3)), ["older"]);
-    t.strictSame(due(record("fresh", 0.5, 9)), []);
+    const pieces = await openFileStore(t.testdir());
+    const saved = pack();
+    saved.entry({ name: "2/layer.tar", type: "symlink", linkname: "../1/layer.tar" });
+    saved.entry({ name: "1/layer.tar" }, "lowest");
+    saved.entry({ name: "blobs/sha256/3" }, gzipSync("top"));
+    saved.entry({ name: "c.json" }, JSON.stringify({ rootfs: { diff_ids: ["a", "a", "b"] } }));
+    const Layers = ["1/layer.tar", "2/layer.tar", "blobs/sha256/3"];
+    saved.entry({ name: "manifest.json" }, JSON.stringify([{ Config: "c.json", Layers }]));
+    saved.finalize();
+    const bytes = await buffer(saved);
+    const parcel = await readArchive(Readable.from([bytes]), pieces, wanted);
+    matchWhole(t, parcel.layers, [
+      { size: 6 },
+      { size: 6 },
+      { diffId: "b", size: gzipSync("top").length },
+    ]);
+    const written = (reused: number) => writeArchive(parcel, pieces, { tag: "a:1", reused });
+    t.strictSame(await readArchive(written(0), pieces, wanted), parcel);
+    t.ok((await buffer(written(1))).includes("lowest"));
+    t.notOk((await buffer(written(2))).includes("lowest"));
+    await t.rejects(
+      readArchive(Readable.from([bytes.subarray(0, 1_027)]), pieces, wanted),
+      "a truncated archive",
+    );
+    await pieces.remove(parcel.config.digest);
+    await t.rejects(buffer(written(0)), "an archive with a missing blob");
   },
 );
+
+t.test("unused images expire after a day, or after an hour above the size limit", async (t) => {
+  const record = (name: string, hours: number | undefined, gigabytes: number): ImageRecord => ({
+    ...{ name, id: name, image: name, origin: "pulled", size: gigabytes * 2 ** 30 },
+    unusedSinceMs: hours && -hours * 3_600_000,
+  });
+  const due = (...records: ImageRecord[]) => overdue(records, 0).map(({ name }) => name);
+  t.strictSame(due(record("used", undefined, 9), record("a", 23, 1), record("b", 24, 1)), ["b"]);
+  t.strictSame(due(record("older", 3, 3), record("newer", 2, 3)), ["older"]);
+  t.strictSame(due(record("fresh", 0.5, 9)), []);
+});

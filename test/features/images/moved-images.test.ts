@@ -36,20 +36,23 @@ async function noticesOf({ runs, named, isMadeOf = false, hasTask = true }: Said
   });
 }
 
-t.test("redeploying an unchanged service reports that its tag points to another image", async (t) => {
-  t.strictSame(await noticesOf({ runs: "app:latest", named: "app:latest" }), [
-    "On n1, the tag app:latest points to a different image than shop/web runs. To run the new image: skein restart shop/web",
-  ]);
-  t.strictSame(await noticesOf({ runs: "/srv/app", named: "/srv/app" }), [
-    "On n1, /srv/app has changed since shop/web was started. To run the new version: skein restart shop/web",
-  ]);
-  t.strictSame(await noticesOf({ runs: old, named: "hub/web:1" }), [
-    `On n1, the tag hub/web:1 points to a different image than shop/web runs. To run the new image, use this reference in the Compose file: ${now}`,
-  ]);
-  t.strictSame(await noticesOf({ runs: old.replace("web", "api"), named: "hub/api:1" }), [
-    "On n1, the tag hub/api:1 points to a different image than shop/web runs. To run the new image, give it a unique tag and use that in the Compose file.",
-  ]);
-});
+t.test(
+  "redeploying an unchanged service reports that its tag points to another image",
+  async (t) => {
+    t.strictSame(await noticesOf({ runs: "app:latest", named: "app:latest" }), [
+      "On n1, the tag app:latest points to a different image than shop/web runs. To run the new image: skein restart shop/web",
+    ]);
+    t.strictSame(await noticesOf({ runs: "/srv/app", named: "/srv/app" }), [
+      "On n1, /srv/app has changed since shop/web was started. To run the new version: skein restart shop/web",
+    ]);
+    t.strictSame(await noticesOf({ runs: old, named: "hub/web:1" }), [
+      `On n1, the tag hub/web:1 points to a different image than shop/web runs. To run the new image, use this reference in the Compose file: ${now}`,
+    ]);
+    t.strictSame(await noticesOf({ runs: old.replace("web", "api"), named: "hub/api:1" }), [
+      "On n1, the tag hub/api:1 points to a different image than shop/web runs. To run the new image, give it a unique tag and use that in the Compose file.",
+    ]);
+  },
+);
 
 t.test(
   "there is no notice if the tag is unchanged, a digest is given, or new containers start anyway",

@@ -65,19 +65,32 @@ t.test("only the credentials for the images' own registries are uploaded", async
   t.strictSame(await submit(t, { auths }, ...others), { stored: {}, output: "" });
 });
 
-t.test("a registry's helper takes precedence over the default helper, and that over config.json", async (t) => {
-  const config = {
-    auths: { "a.test": entry("old") },
-    credsStore: "ring",
-    credHelpers: { "d.test": "gone" },
-  };
-  const { stored, output } = await submit(t, config, "a.test/w", "b.test/w", "c.test/w", "d.test/w");
-  t.strictSame(stored, {
-    "shop@a.test": { username: "helped", password: "s" },
-    "shop@b.test": { identitytoken: "t" },
-  });
-  t.match(output, /^warning: cannot send the credentials for d\.test .*docker-credential-gone.* not installed\.\n$/);
-});
+t.test(
+  "a registry's helper takes precedence over the default helper, and that over config.json",
+  async (t) => {
+    const config = {
+      auths: { "a.test": entry("old") },
+      credsStore: "ring",
+      credHelpers: { "d.test": "gone" },
+    };
+    const { stored, output } = await submit(
+      t,
+      config,
+      "a.test/w",
+      "b.test/w",
+      "c.test/w",
+      "d.test/w",
+    );
+    t.strictSame(stored, {
+      "shop@a.test": { username: "helped", password: "s" },
+      "shop@b.test": { identitytoken: "t" },
+    });
+    t.match(
+      output,
+      /^warning: cannot send the credentials for d\.test .*docker-credential-gone.* not installed\.\n$/,
+    );
+  },
+);
 
 t.test("a broken file or helper is a warning that quotes neither", async (t) => {
   for (const config of ['{"auths": hunter2', { credsStore: "ring" }]) {

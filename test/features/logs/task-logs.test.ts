@@ -147,29 +147,26 @@ t.test("each node searches its own logs, and tail counts the matches", async (t)
   ending.abort();
 });
 
-t.test(
-  "the logs of a node that is too old to search are filtered locally",
-  async (t) => {
-    const hub = createMemoryNetwork();
-    const { logs, setTasks } = startNode({ hub });
-    const codec = new PeerCodec();
-    const { signal } = new AbortController();
-    hub.join(nodeId("n2")).handleStream("/skein/logs/1", async (_, stream) => {
-      const first = await stream.frames()[Symbol.asyncIterator]().next();
-      const { tail = printed.length } = codec.unpack(first.value) as { tail?: number };
-      for (const [timeMs, text] of [...printed.entries()].slice(-tail)) {
-        await stream.send(codec.pack({ stream: "stdout", timeMs, text }), { signal });
-      }
-      await stream.close();
-    });
-    setTasks(task({ nodeId: nodeId("n2") }));
-    const search = { follow: false, match: "ERROR", untilMs: 2, tail: 1, signal };
-    t.match(await Array.fromAsync(logs.of(() => true, search)), {
-      length: 1,
-      0: { text: "an ERROR two" },
-    });
-  },
-);
+t.test("the logs of a node that is too old to search are filtered locally", async (t) => {
+  const hub = createMemoryNetwork();
+  const { logs, setTasks } = startNode({ hub });
+  const codec = new PeerCodec();
+  const { signal } = new AbortController();
+  hub.join(nodeId("n2")).handleStream("/skein/logs/1", async (_, stream) => {
+    const first = await stream.frames()[Symbol.asyncIterator]().next();
+    const { tail = printed.length } = codec.unpack(first.value) as { tail?: number };
+    for (const [timeMs, text] of [...printed.entries()].slice(-tail)) {
+      await stream.send(codec.pack({ stream: "stdout", timeMs, text }), { signal });
+    }
+    await stream.close();
+  });
+  setTasks(task({ nodeId: nodeId("n2") }));
+  const search = { follow: false, match: "ERROR", untilMs: 2, tail: 1, signal };
+  t.match(await Array.fromAsync(logs.of(() => true, search)), {
+    length: 1,
+    0: { text: "an ERROR two" },
+  });
+});
 
 t.test("a read that fails on another node is reported after its lines", async (t) => {
   const hub = createMemoryNetwork();

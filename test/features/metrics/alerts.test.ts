@@ -94,20 +94,24 @@ function testOf([change, alert]: (typeof cases)[number]) {
   };
 }
 
-t.test("each Prometheus alert fires only for its fault, and none on a healthy cluster", { skip }, async (t) => {
-  const tests = join(t.testdir(), "tests.json");
-  const all = { rule_files: [file], evaluation_interval: "5m", tests: cases.map(testOf) };
-  writeFileSync(tests, JSON.stringify(all));
-  for (const args of [
-    ["check", "rules", file],
-    ["test", "rules", tests],
-  ]) {
-    const { status, stdout, stderr } = spawnSync("promtool", args, { encoding: "utf8" });
-    t.equal(status, 0, `promtool ${args[0]}`, { said: stdout + stderr });
-  }
-  const tried = new Set(cases.flatMap(([, alert]) => alert ?? []));
-  t.strictSame(tried, new Set(rules.map(({ alert }) => alert)));
-});
+t.test(
+  "each Prometheus alert fires only for its fault, and none on a healthy cluster",
+  { skip },
+  async (t) => {
+    const tests = join(t.testdir(), "tests.json");
+    const all = { rule_files: [file], evaluation_interval: "5m", tests: cases.map(testOf) };
+    writeFileSync(tests, JSON.stringify(all));
+    for (const args of [
+      ["check", "rules", file],
+      ["test", "rules", tests],
+    ]) {
+      const { status, stdout, stderr } = spawnSync("promtool", args, { encoding: "utf8" });
+      t.equal(status, 0, `promtool ${args[0]}`, { said: stdout + stderr });
+    }
+    const tried = new Set(cases.flatMap(([, alert]) => alert ?? []));
+    t.strictSame(tried, new Set(rules.map(({ alert }) => alert)));
+  },
+);
 
 t.test("Prometheus alerts use only metrics that the daemon exports", async (t) => {
   const known = [...families.map(({ name }) => name), `${durations.name}_bucket`];

@@ -6,32 +6,29 @@ function request(fleet: Fleet, at: string, count: number, { status = 200, ms = 3
   for (let sent = 0; sent < count; sent += 1) fleet.machine(at).tally.time(status, tickAt(ms));
 }
 
-t.test(
-  "service metrics sum all nodes, and can be filtered by node",
-  async (t) => {
-    const fleet = new Fleet(t, { n1: 0, n2: 0 });
-    await fleet.clock.advance(stepMs);
-    fleet.run("a", "n1", { slot: 10, cpuMillis: 100 });
-    fleet.run("b", "n2", { slot: 2, cpuMillis: 250 });
-    request(fleet, "n1", 90);
-    request(fleet, "n2", 10, { status: 502, ms: 400 });
-    await fleet.clock.advance(stepMs);
-    const traffic = { requestsPerSecond: 10, failuresPerSecond: 1, p50Ms: 3.06, p95Ms: 425 };
-    const { rows } = await fleet.list({ of: "tasks,services,routes" });
-    t.equal(rows.length, 5);
-    t.has(rows, [
-      { object: "task/shop/web.2", node: "n2", cpuMillis: 250, requestsPerSecond: null },
-      { object: "task/shop/web.10", node: "n1", cpuMillis: 100 },
-      { object: "service/blog/web", cpuMillis: null, requestsPerSecond: null },
-      { object: "service/shop/web", cpuMillis: 350, memoryBytes: 1_650, ...traffic },
-      { object: "route/shop.test/", services: ["web"], cpuMillis: null, ...traffic },
-    ]);
-    t.has((await fleet.list({ of: "services", namespace: "shop", node: "n2" })).rows, [
-      { object: "service/shop/web", cpuMillis: 250, requestsPerSecond: 1 },
-    ]);
-    await t.rejects(fleet.list({ of: "tasks", node: "n3" }), { code: "not_found" });
-  },
-);
+t.test("service metrics sum all nodes, and can be filtered by node", async (t) => {
+  const fleet = new Fleet(t, { n1: 0, n2: 0 });
+  await fleet.clock.advance(stepMs);
+  fleet.run("a", "n1", { slot: 10, cpuMillis: 100 });
+  fleet.run("b", "n2", { slot: 2, cpuMillis: 250 });
+  request(fleet, "n1", 90);
+  request(fleet, "n2", 10, { status: 502, ms: 400 });
+  await fleet.clock.advance(stepMs);
+  const traffic = { requestsPerSecond: 10, failuresPerSecond: 1, p50Ms: 3.06, p95Ms: 425 };
+  const { rows } = await fleet.list({ of: "tasks,services,routes" });
+  t.equal(rows.length, 5);
+  t.has(rows, [
+    { object: "task/shop/web.2", node: "n2", cpuMillis: 250, requestsPerSecond: null },
+    { object: "task/shop/web.10", node: "n1", cpuMillis: 100 },
+    { object: "service/blog/web", cpuMillis: null, requestsPerSecond: null },
+    { object: "service/shop/web", cpuMillis: 350, memoryBytes: 1_650, ...traffic },
+    { object: "route/shop.test/", services: ["web"], cpuMillis: null, ...traffic },
+  ]);
+  t.has((await fleet.list({ of: "services", namespace: "shop", node: "n2" })).rows, [
+    { object: "service/shop/web", cpuMillis: 250, requestsPerSecond: 1 },
+  ]);
+  await t.rejects(fleet.list({ of: "tasks", node: "n3" }), { code: "not_found" });
+});
 
 t.test("a service's history continues across task replacements", async (t) => {
   const fleet = new Fleet(t, { n1: 0, n2: 0 });
@@ -67,37 +64,45 @@ t.test("clock skew causes no dip or peak, whenever the query runs", async (t) =>
   }
 });
 
-t.test("hung, outdated and uncounted nodes are listed, and the others still reported", async (t) => {
-  const fleet = new Fleet(t, { n1: 0, n2: 0, n3: 0, n4: 0 });
-  fleet.run("a", "n2");
-  fleet.machine("n2").answers = "never";
-  fleet.machine("n3").answers = "unsupported";
-  fleet.machine("n4").isCounting = false;
-  await fleet.clock.advance(2 * stepMs);
-  const listing = fleet.list({ of: "tasks,nodes" });
-  await fleet.clock.advance(2_500);
-  const { rows, unreachable, uncounted } = await listing;
-  t.strictSame([unreachable, uncounted], [["n2", "n3"], ["n4"]]);
-  t.has(rows[0], { object: "task/shop/web.1", cpuMillis: null });
-  t.strictSame(
-    rows.slice(1).map((row) => row.requestsPerSecond),
-    [0, null, null, null],
-  );
-});
+t.test(
+  "hung, outdated and uncounted nodes are listed, and the others still reported",
+  async (t) => {
+    const fleet = new Fleet(t, { n1: 0, n2: 0, n3: 0, n4: 0 });
+    fleet.run("a", "n2");
+    fleet.machine("n2").answers = "never";
+    fleet.machine("n3").answers = "unsupported";
+    fleet.machine("n4").isCounting = false;
+    await fleet.clock.advance(2 * stepMs);
+    const listing = fleet.list({ of: "tasks,nodes" });
+    await fleet.clock.advance(2_500);
+    const { rows, unreachable, uncounted } = await listing;
+    t.strictSame([unreachable, uncounted], [["n2", "n3"], ["n4"]]);
+    t.has(rows[0], { object: "task/shop/web.1", cpuMillis: null });
+    t.strictSame(
+      rows.slice(1).map((row) => row.requestsPerSecond),
+      [0, null, null, null],
+    );
+  },
+);
 
-t.test("concurrent queries share one request, and an abort does not affect the others", async (t) => {
-  const fleet = new Fleet(t, { n1: 0, n2: 0 });
-  const leaving = new AbortController();
-  const left = fleet.list({ of: "nodes" }, leaving.signal);
-  const others = ["tasks", "services", "routes"].map((of) => fleet.list({ of, namespace: "shop" }));
-  leaving.abort(new Error("gone"));
-  await t.rejects(left, /gone/);
-  for (const { unreachable } of await Promise.all(others)) t.strictSame(unreachable, []);
-  t.equal(fleet.machine("n2").asked, 1);
-  await fleet.clock.advance(2_000);
-  await fleet.list({ of: "nodes" });
-  t.equal(fleet.machine("n2").asked, 2);
-});
+t.test(
+  "concurrent queries share one request, and an abort does not affect the others",
+  async (t) => {
+    const fleet = new Fleet(t, { n1: 0, n2: 0 });
+    const leaving = new AbortController();
+    const left = fleet.list({ of: "nodes" }, leaving.signal);
+    const others = ["tasks", "services", "routes"].map((of) =>
+      fleet.list({ of, namespace: "shop" }),
+    );
+    leaving.abort(new Error("gone"));
+    await t.rejects(left, /gone/);
+    for (const { unreachable } of await Promise.all(others)) t.strictSame(unreachable, []);
+    t.equal(fleet.machine("n2").asked, 1);
+    await fleet.clock.advance(2_000);
+    await fleet.list({ of: "nodes" });
+    t.equal(fleet.machine("n2").asked, 2);
+  },
+);
 
 t.test("a scrape between two samples does not change the rates", async (t) => {
   const fleet = new Fleet(t, { n1: 0 });
@@ -113,11 +118,14 @@ t.test("a scrape between two samples does not change the rates", async (t) => {
   t.equal(await scraped(), 50);
 });
 
-t.test("a task that predates the daemon is not charged its lifetime usage in one step", async (t) => {
-  const fleet = new Fleet(t, { n1: 0 });
-  fleet.run("a", "n1");
-  const machine = fleet.machine("n1");
-  machine.running = machine.running.map((each) => ({ ...each, sinceMs: -3_600_000 }));
-  await fleet.clock.advance(2 * stepMs);
-  t.strictSame((await fleet.history("task/shop/web.1")).series.cpuMillis, [null, 100, 100]);
-});
+t.test(
+  "a task that predates the daemon is not charged its lifetime usage in one step",
+  async (t) => {
+    const fleet = new Fleet(t, { n1: 0 });
+    fleet.run("a", "n1");
+    const machine = fleet.machine("n1");
+    machine.running = machine.running.map((each) => ({ ...each, sinceMs: -3_600_000 }));
+    await fleet.clock.advance(2 * stepMs);
+    t.strictSame((await fleet.history("task/shop/web.1")).series.cpuMillis, [null, 100, 100]);
+  },
+);

@@ -194,10 +194,22 @@ t.test("node rm: a node with data that a service needs requires force", async (t
     message: /^Only n4 has the data of volume shop_data \(shop\/db\).*--force n4$/,
   });
   t.equal(remove(state, true), "n4");
-  t.equal(remove(stateWith(db(), "shop_data#4")), "n4", "the data belongs to a replica that was scaled away");
-  t.equal(remove(stateWith(db({ template: template() }), "shop_data#1")), "n4", "no service uses the volume");
+  t.equal(
+    remove(stateWith(db(), "shop_data#4")),
+    "n4",
+    "the data belongs to a replica that was scaled away",
+  );
+  t.equal(
+    remove(stateWith(db({ template: template() }), "shop_data#1")),
+    "n4",
+    "no service uses the volume",
+  );
   const global = db({ mode: { kind: "global" } });
-  t.equal(remove(stateWith(global, "shop_data#1")), "n4", "a global service has a volume on each node");
+  t.equal(
+    remove(stateWith(global, "shop_data#1")),
+    "n4",
+    "a global service has a volume on each node",
+  );
   const left = task({ service: serviceKey("shop", "db"), slot: 4 });
   const scaledDown = { ...stateWith(db(), "shop_data#4"), tasks: new Map([[left.id, left]]) };
   t.throws(() => remove(scaledDown), { code: "conflict" }, "scaling down may keep any slot");

@@ -41,36 +41,42 @@ t.test("with a quorum, a change is committed at once and nothing is queued", asy
   t.strictSame(node.disk, []);
 });
 
-t.test("without a quorum, changes are queued in order and committed once when it returns", async (t) => {
-  await using ring = await Ring.start();
-  const node = ring.follower();
-  await ask(node, up("web:1"));
-  const { index } = node.store.state.get();
-  await ring.isolate(node);
-  t.match(await ask(node, up("web:2")), { kind: "queued", intent: { number: 1 } });
-  t.match(await ask(node, scale(7)), { kind: "queued", intent: { number: 2 } });
-  t.match(await ask(node, up("db:1", { name: "db" })), { kind: "queued", intent: { number: 3 } });
-  t.equal(node.store.state.get().index, index, "nothing is committed yet");
-  await ring.heal(node);
-  await settled(node);
-  t.strictSame(node.queue.intents.get(), []);
-  t.strictSame(images(node), { "shop/db": "db:1", "shop/web": "web:2" });
-  const service = node.store.state.get().services.get(web);
-  t.match(service?.spec.mode, { replicas: 7 });
-  t.equal(service?.revision, 2, "one revision for the one change of the image");
-});
+t.test(
+  "without a quorum, changes are queued in order and committed once when it returns",
+  async (t) => {
+    await using ring = await Ring.start();
+    const node = ring.follower();
+    await ask(node, up("web:1"));
+    const { index } = node.store.state.get();
+    await ring.isolate(node);
+    t.match(await ask(node, up("web:2")), { kind: "queued", intent: { number: 1 } });
+    t.match(await ask(node, scale(7)), { kind: "queued", intent: { number: 2 } });
+    t.match(await ask(node, up("db:1", { name: "db" })), { kind: "queued", intent: { number: 3 } });
+    t.equal(node.store.state.get().index, index, "nothing is committed yet");
+    await ring.heal(node);
+    await settled(node);
+    t.strictSame(node.queue.intents.get(), []);
+    t.strictSame(images(node), { "shop/db": "db:1", "shop/web": "web:2" });
+    const service = node.store.state.get().services.get(web);
+    t.match(service?.spec.mode, { replicas: 7 });
+    t.equal(service?.revision, 2, "one revision for the one change of the image");
+  },
+);
 
-t.test("without a quorum, a change that is invalid or may not be queued fails at once", async (t) => {
-  await using ring = await Ring.start();
-  const node = ring.follower();
-  await ask(node, up("web:1"));
-  await ring.isolate(node);
-  await t.rejects(ask(node, scale(2), false), { code: "no_quorum" });
-  const nobody: IntentCommand = { kind: "scale_service", service: web, replicas: 2, nowMs: 0 };
-  const other = { ...nobody, service: serviceKey("shop", "unknown") };
-  t.match(await ask(node, other), { kind: "rejected", code: "not_found" });
-  t.strictSame(node.queue.intents.get(), []);
-});
+t.test(
+  "without a quorum, a change that is invalid or may not be queued fails at once",
+  async (t) => {
+    await using ring = await Ring.start();
+    const node = ring.follower();
+    await ask(node, up("web:1"));
+    await ring.isolate(node);
+    await t.rejects(ask(node, scale(2), false), { code: "no_quorum" });
+    const nobody: IntentCommand = { kind: "scale_service", service: web, replicas: 2, nowMs: 0 };
+    const other = { ...nobody, service: serviceKey("shop", "unknown") };
+    t.match(await ask(node, other), { kind: "rejected", code: "not_found" });
+    t.strictSame(node.queue.intents.get(), []);
+  },
+);
 
 t.test("a rejection that is caused by a queued change says so", async (t) => {
   await using ring = await Ring.start();
@@ -86,34 +92,40 @@ t.test("a rejection that is caused by a queued change says so", async (t) => {
   });
 });
 
-t.test("a queued change is refused if its service has changed, until the user retries it", async (t) => {
-  await using ring = await Ring.start();
-  const node = ring.follower();
-  await ask(node, up("web:1"));
-  await ring.isolate(node);
-  await ask(node, up("web:mine"));
-  await ask(node, up("db:mine", { name: "db" }));
-  await ask(node, up("etl:mine", { name: "etl", namespace: "night" }));
-  t.match(await submit(ring.other(node), up("web:theirs")), { kind: "accepted" });
-  await ring.heal(node);
-  await settled(node);
-  t.strictSame(images(node), { "shop/web": "web:theirs", "night/etl": "etl:mine" });
-  const [first, second] = node.queue.intents.get();
-  t.match(first?.refusal, { code: "conflict", message: /shop\/web was changed since.*revision 2/ });
-  t.equal(second?.refusal, undefined, "later changes to its namespace wait behind it");
+t.test(
+  "a queued change is refused if its service has changed, until the user retries it",
+  async (t) => {
+    await using ring = await Ring.start();
+    const node = ring.follower();
+    await ask(node, up("web:1"));
+    await ring.isolate(node);
+    await ask(node, up("web:mine"));
+    await ask(node, up("db:mine", { name: "db" }));
+    await ask(node, up("etl:mine", { name: "etl", namespace: "night" }));
+    t.match(await submit(ring.other(node), up("web:theirs")), { kind: "accepted" });
+    await ring.heal(node);
+    await settled(node);
+    t.strictSame(images(node), { "shop/web": "web:theirs", "night/etl": "etl:mine" });
+    const [first, second] = node.queue.intents.get();
+    t.match(first?.refusal, {
+      code: "conflict",
+      message: /shop\/web was changed since.*revision 2/,
+    });
+    t.equal(second?.refusal, undefined, "later changes to its namespace wait behind it");
 
-  t.equal(
-    await node.desk.release(1, { author: "local" }),
-    undefined,
-    "a retry applies it despite the conflict",
-  );
-  await settled(node);
-  t.strictSame(images(node), {
-    "shop/web": "web:mine",
-    "night/etl": "etl:mine",
-    "shop/db": "db:mine",
-  });
-});
+    t.equal(
+      await node.desk.release(1, { author: "local" }),
+      undefined,
+      "a retry applies it despite the conflict",
+    );
+    await settled(node);
+    t.strictSame(images(node), {
+      "shop/web": "web:mine",
+      "night/etl": "etl:mine",
+      "shop/db": "db:mine",
+    });
+  },
+);
 
 t.test("a queued change is applied only while its author's token is valid", async (t) => {
   await using ring = await Ring.start();
@@ -138,7 +150,11 @@ t.test("a queued change is applied only while its author's token is valid", asyn
   t.strictSame(images(node), { "short/short": "by:short", "kept/kept": "by:kept" });
   const refusals = node.queue.intents.get().map(({ refusal }) => refusal?.message.slice(0, 22));
   t.strictSame(refusals, ["The token was revoked.", "The token has expired."]);
-  t.match(await by("revoked"), { kind: "rejected", code: "token_invalid" }, "a new change is rejected too");
+  t.match(
+    await by("revoked"),
+    { kind: "rejected", code: "token_invalid" },
+    "a new change is rejected too",
+  );
 
   t.equal(await node.desk.release(2, { author: authorOf("kept") }), undefined);
   t.equal(images(node)["revoked/revoked"], "by:revoked", "an authorized user can retry it");

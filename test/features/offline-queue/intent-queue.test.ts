@@ -114,7 +114,10 @@ t.test("a full disk rejects a change, and the queue stays usable", (t) => {
 t.test("the queue is limited in count and size", (t) => {
   const many = new IntentQueue(noIntents, () => undefined);
   for (let n = 0; n < maxIntents; n += 1) many.take(change(`web:${n}`));
-  t.throws(() => many.take(change()), { code: "queue_full", message: /100 changes are already queued/ });
+  t.throws(() => many.take(change()), {
+    code: "queue_full",
+    message: /100 changes are already queued/,
+  });
   const large = new IntentQueue(noIntents, () => undefined);
   const big = "x".repeat(900_000);
   for (let n = 0; n < 4; n += 1) large.take(change(`${n}${big}`));

@@ -20,7 +20,10 @@ t.test("a template embeds its container's files, and its errors leak no secret",
   t.throws(() => filled("config", '{{secret "b"}}'), /refers to none of this container's targets/);
   t.throws(() => filled("config", Uint8Array.of(0xff)), /not valid UTF-8/);
   t.throws(() => filled("config", "\n{{hunter2}}"), /line 2.*hunter2/);
-  t.throws(() => filled("secret", "\n{{hunter2}}"), /Cannot render secret a: syntax error in line 2\.$/);
+  t.throws(
+    () => filled("secret", "\n{{hunter2}}"),
+    /Cannot render secret a: syntax error in line 2\.$/,
+  );
 });
 
 t.test("the process runtime gets host paths in place of targets, or fails to start", async (t) => {

@@ -56,7 +56,10 @@ t.test("failed tasks that are never restarted fail the rollout at once", async (
   const failed = [1, 2].map((slot) => taskView({ name: `web.${slot}`, slot, status: "failed" }));
   await t.rejects(
     watching(failed)(3, () => serviceView({ spec })),
-    { code: "failed", message: /do not start\. Its restart policy does not restart them\. See: skein ps/ },
+    {
+      code: "failed",
+      message: /do not start\. Its restart policy does not restart them\. See: skein ps/,
+    },
   );
   const oneMayStillCome = watching(failed.slice(1));
   await oneMayStillCome(20, () => serviceView({ spec }));
@@ -113,25 +116,28 @@ t.test("neither a slow pull nor steady progress times out", async (t) => {
   await t.resolves(steady(500, at));
 });
 
-t.test("waiting for a dependency or an image does not count against the start deadline", async (t) => {
-  const tasks: TaskView[] = [];
-  const look = watching(tasks);
-  await look(900, () => serviceView());
-  tasks[0] = taskView({ status: "preparing" });
-  await look(500, () => serviceView());
-  tasks[0] = taskView();
-  await t.resolves(look(55, () => serviceView()));
-  tasks[0] = taskView({ status: "preparing" });
-  await look(20, () => serviceView());
-  tasks[0] = taskView();
-  await t.rejects(
-    look(6, () => serviceView()),
-    { code: "timed_out" },
-    "returning to an earlier stage is not progress",
-  );
-});
+t.test(
+  "waiting for a dependency or an image does not count against the start deadline",
+  async (t) => {
+    const tasks: TaskView[] = [];
+    const look = watching(tasks);
+    await look(900, () => serviceView());
+    tasks[0] = taskView({ status: "preparing" });
+    await look(500, () => serviceView());
+    tasks[0] = taskView();
+    await t.resolves(look(55, () => serviceView()));
+    tasks[0] = taskView({ status: "preparing" });
+    await look(20, () => serviceView());
+    tasks[0] = taskView();
+    await t.rejects(
+      look(6, () => serviceView()),
+      { code: "timed_out" },
+      "returning to an earlier stage is not progress",
+    );
+  },
+);
 
-t.test("a task that keeps exiting with 0 gets the hint to set restart \"no\"", async (t) => {
+t.test('a task that keeps exiting with 0 gets the hint to set restart "no"', async (t) => {
   const after = (exitCode: number) =>
     watching([taskView({ restarts: 5, exitCode })])(120, () => serviceView({})).catch(String);
   t.match(await after(0), 'restart: "no"');

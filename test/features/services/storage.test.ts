@@ -152,13 +152,16 @@ t.test("split storage gets a warning, and intentionally separate storage does no
   for (const [services, ...expected] of cases) matchWhole(t, notices(services), expected);
 });
 
-t.test("sharers that run on different nodes get a warning, even without a constraint", async (t) => {
-  const { up, notices } = setUp(t);
-  up({ a: using("./state.json", on("a")), b: using("./state.json", on("b")) });
-  matchWhole(t, notices({ a: using("./state.json"), b: using("./state.json") }), [
-    /state.json is split/,
-  ]);
-});
+t.test(
+  "sharers that run on different nodes get a warning, even without a constraint",
+  async (t) => {
+    const { up, notices } = setUp(t);
+    up({ a: using("./state.json", on("a")), b: using("./state.json", on("b")) });
+    matchWhole(t, notices({ a: using("./state.json"), b: using("./state.json") }), [
+      /state.json is split/,
+    ]);
+  },
+);
 
 t.test("the sharers of a writable file start on one node, and leave it together", async (t) => {
   const { up, world } = setUp(t);
@@ -227,27 +230,24 @@ t.test(
   },
 );
 
-t.test(
-  "scale and start warn of split storage, if the daemon supports the check",
-  async (t) => {
-    const { up, world, session, notes, routes } = setUp(t);
-    up({ db: using("data"), web: using("other", three) });
-    await scale(session, ["shop/db=3"], { detach: true });
-    matchWhole(t, notes.splice(0), [/^warning: volume shop_data is split/]);
-    const command = {
-      kind: "steer_service",
-      service: serviceKey("shop", "web"),
-      nowMs: world.now,
-    } as const;
-    world.submit({ ...command, action: "stop" });
-    routes["steerService"] = () => world.submit({ ...command, action: "start" });
-    await steer(session, "start", ["shop/web"], { detach: true });
-    matchWhole(t, notes.splice(0), [/^warning: volume shop_other is split/]);
-    routes["storageWarnings"] = () => Promise.reject(new Error("no such route"));
-    await scale(session, ["shop/db=4"], { detach: true });
-    t.strictSame(notes, []);
-  },
-);
+t.test("scale and start warn of split storage, if the daemon supports the check", async (t) => {
+  const { up, world, session, notes, routes } = setUp(t);
+  up({ db: using("data"), web: using("other", three) });
+  await scale(session, ["shop/db=3"], { detach: true });
+  matchWhole(t, notes.splice(0), [/^warning: volume shop_data is split/]);
+  const command = {
+    kind: "steer_service",
+    service: serviceKey("shop", "web"),
+    nowMs: world.now,
+  } as const;
+  world.submit({ ...command, action: "stop" });
+  routes["steerService"] = () => world.submit({ ...command, action: "start" });
+  await steer(session, "start", ["shop/web"], { detach: true });
+  matchWhole(t, notes.splice(0), [/^warning: volume shop_other is split/]);
+  routes["storageWarnings"] = () => Promise.reject(new Error("no such route"));
+  await scale(session, ["shop/db=4"], { detach: true });
+  t.strictSame(notes, []);
+});
 
 t.test("replicas and blue-green updates unbind anonymous volumes with a warning", async (t) => {
   const { up, notices, recordAnonymous, session, notes } = setUp(t, ["a"]);

@@ -62,25 +62,28 @@ t.test(
   },
 );
 
-t.test("for a 0.1 daemon, the client drops service discovery settings and rejects other new ones", async (t) => {
-  const notes: string[] = [];
-  const sessionWith = (version: string) => {
-    const answer = JSON.stringify({ ...statusWith({ hasQuorum: true }), version });
-    const send = async () => ({ status: 200, lines: Readable.from([answer]) });
-    return quietSession(createApiClient({ send }), { note: (line) => notes.push(line) });
-  };
-  t.strictSame(await fittedToDaemon(sessionWith("0.10.0"), named), named);
-  t.strictSame(await fittedToDaemon(sessionWith("0.1.0"), named), servicesOf(""));
-  t.match(
-    notes.join(""),
-    /^warning: .* runs Skein 0\.1\.0, so networks and service discovery are ignored.*\n$/,
-  );
-  for (const each of beyondNames) {
-    await t.rejects(fittedToDaemon(sessionWith("0.1.0"), each), {
-      message: /Upgrade all nodes/,
-    });
-  }
-});
+t.test(
+  "for a 0.1 daemon, the client drops service discovery settings and rejects other new ones",
+  async (t) => {
+    const notes: string[] = [];
+    const sessionWith = (version: string) => {
+      const answer = JSON.stringify({ ...statusWith({ hasQuorum: true }), version });
+      const send = async () => ({ status: 200, lines: Readable.from([answer]) });
+      return quietSession(createApiClient({ send }), { note: (line) => notes.push(line) });
+    };
+    t.strictSame(await fittedToDaemon(sessionWith("0.10.0"), named), named);
+    t.strictSame(await fittedToDaemon(sessionWith("0.1.0"), named), servicesOf(""));
+    t.match(
+      notes.join(""),
+      /^warning: .* runs Skein 0\.1\.0, so networks and service discovery are ignored.*\n$/,
+    );
+    for (const each of beyondNames) {
+      await t.rejects(fittedToDaemon(sessionWith("0.1.0"), each), {
+        message: /Upgrade all nodes/,
+      });
+    }
+  },
+);
 
 t.test("a 0.1 client receives no field that it would reject", async (t) => {
   const spec = web("network_mode: host\ncontainer_name: a\nx-healthcheck: {http: ':80/', host: b}");

@@ -182,13 +182,16 @@ t.test(
   },
 );
 
-t.test("a stopped container that would start at boot is disabled without confirmation", async (t) => {
-  const { up, stopped } = setUp(t, {
-    n1: { containers: [container("app", {}, { isRunning: false, startsAtBoot: true })] },
-  });
-  await up({ app: {} });
-  t.strictSame(stopped, ["app"]);
-});
+t.test(
+  "a stopped container that would start at boot is disabled without confirmation",
+  async (t) => {
+    const { up, stopped } = setUp(t, {
+      n1: { containers: [container("app", {}, { isRunning: false, startsAtBoot: true })] },
+    });
+    await up({ app: {} });
+    t.strictSame(stopped, ["app"]);
+  },
+);
 
 t.test("another writer of the same storage needs a decision, once", async (t) => {
   const { up, stopped } = setUp(t, {

@@ -34,14 +34,17 @@ function cluster(onB: string, overrides: Partial<Session> = {}) {
   return { session, asked, notes };
 }
 
-t.test("upgrade lists the cluster and its nodes, and changes nothing if the user declines", async (t) => {
-  const { session, asked, notes } = cluster("0.2.0", { ask: async () => "n" });
-  await t.rejects(upgrade(session, undefined, back), { code: "interrupted" });
-  t.match(notes.join(""), /^In cluster .*\nNAME.*\na +0\.3\.0\S+ +0\.2\.0/);
-  t.strictSame([...asked], ["look"]);
-  await upgrade(session, undefined, { ...back, yes: true });
-  t.ok(asked.has("back"));
-});
+t.test(
+  "upgrade lists the cluster and its nodes, and changes nothing if the user declines",
+  async (t) => {
+    const { session, asked, notes } = cluster("0.2.0", { ask: async () => "n" });
+    await t.rejects(upgrade(session, undefined, back), { code: "interrupted" });
+    t.match(notes.join(""), /^In cluster .*\nNAME.*\na +0\.3\.0\S+ +0\.2\.0/);
+    t.strictSame([...asked], ["look"]);
+    await upgrade(session, undefined, { ...back, yes: true });
+    t.ok(asked.has("back"));
+  },
+);
 
 t.test("without a terminal, upgrade prints the cluster and does not prompt", async (t) => {
   const { session, asked, notes } = cluster("0.2.0");

@@ -105,18 +105,21 @@ t.test("a crash, a hang and a power loss each revert to the previous version", a
   t.match(desk.standing().failure, /went down during verification/);
 });
 
-t.test("a hang after startup fails verification in 20 s, however long the watch period", async (t) => {
-  const { home, installed, desk, clock, launch, offer } = machine(t);
-  const words = `printf '{"kind":"started"}\\n{"kind":"alive"}\\n' >&3`;
-  await offer("2", `${words}; touch ${home}/ready; exec sleep 600`, {}, 3_600_000);
-  const launching = launch();
-  while (!existsSync(join(home, "ready"))) await sleep(5);
-  // Two event loop turns drain the pipe.
-  await sleep(1).then(() => sleep(1));
-  await clock.advance(27_000);
-  t.equal(await launching, installed);
-  t.equal(desk.standing().failure, "it stopped responding");
-});
+t.test(
+  "a hang after startup fails verification in 20 s, however long the watch period",
+  async (t) => {
+    const { home, installed, desk, clock, launch, offer } = machine(t);
+    const words = `printf '{"kind":"started"}\\n{"kind":"alive"}\\n' >&3`;
+    await offer("2", `${words}; touch ${home}/ready; exec sleep 600`, {}, 3_600_000);
+    const launching = launch();
+    while (!existsSync(join(home, "ready"))) await sleep(5);
+    // Two event loop turns drain the pipe.
+    await sleep(1).then(() => sleep(1));
+    await clock.advance(27_000);
+    t.equal(await launching, installed);
+    t.equal(desk.standing().failure, "it stopped responding");
+  },
+);
 
 t.test("pruning keeps directories that no upgrade created", async (t) => {
   const { versions, offer } = machine(t);
@@ -165,10 +168,18 @@ t.test("no daemon is launched from such a directory until its permissions are fi
   const start = () =>
     spawnSync(process.execPath, ["-e", code, installed], { env, encoding: "utf8" });
   chmodSync(versions.directory, 0o777);
-  t.match(start(), { status: 1, stdout: /^$/, stderr: /writable by other users/ }, "status 1 lets systemd retry");
+  t.match(
+    start(),
+    { status: 1, stdout: /^$/, stderr: /writable by other users/ },
+    "status 1 lets systemd retry",
+  );
   chmodSync(versions.directory, 0o700);
   chmodSync(data, 0o775);
-  t.match(start(), { status: 0, stdout: "upgraded" }, "the launcher fixes the data directory's mode itself");
+  t.match(
+    start(),
+    { status: 0, stdout: "upgraded" },
+    "the launcher fixes the data directory's mode itself",
+  );
 });
 
 t.test("an unusable package leaves no files behind", async (t) => {
@@ -218,29 +229,35 @@ t.test(
   },
 );
 
-t.test("verification runs at the old cluster version, and each package's maximum is recorded", async (t) => {
-  for (const [rulesInForce, previous] of [
-    [2, 3],
-    [5, 5],
-  ]) {
-    const { home, desk, launch, offer } = machine(t);
-    const daemon = `echo "$SKEIN_TRIAL_1" >${home}/terms; echo '${JSON.stringify({ kind: "well", rulesInForce })}' >&3; exec sleep 600`;
-    await offer("2", daemon, { "package.json": manifest("2", 8) }, 1_234);
-    await launch();
-    t.strictSame(JSON.parse(readFileSync(join(home, "terms"), "utf8")), {
-      watchMs: 1_234,
-      rules: 3,
-    });
-    t.has(desk.standing(), {
-      current: { name: "2", rules: 8 },
-      previous: { name: "1", rules: previous },
-    });
-  }
-});
+t.test(
+  "verification runs at the old cluster version, and each package's maximum is recorded",
+  async (t) => {
+    for (const [rulesInForce, previous] of [
+      [2, 3],
+      [5, 5],
+    ]) {
+      const { home, desk, launch, offer } = machine(t);
+      const daemon = `echo "$SKEIN_TRIAL_1" >${home}/terms; echo '${JSON.stringify({ kind: "well", rulesInForce })}' >&3; exec sleep 600`;
+      await offer("2", daemon, { "package.json": manifest("2", 8) }, 1_234);
+      await launch();
+      t.strictSame(JSON.parse(readFileSync(join(home, "terms"), "utf8")), {
+        watchMs: 1_234,
+        rules: 3,
+      });
+      t.has(desk.standing(), {
+        current: { name: "2", rules: 8 },
+        previous: { name: "1", rules: previous },
+      });
+    }
+  },
+);
 
-t.test("a node does not roll back to a package that lacks the current cluster version", async (t) => {
-  const { desk, launch, offer } = machine(t, () => 4);
-  await offer("2", saysWell, { "package.json": manifest("2", 8) });
-  await launch();
-  await t.rejects(desk.answer({ kind: "back", watchMs: 0 }), /versions up to 3.*in version 4/);
-});
+t.test(
+  "a node does not roll back to a package that lacks the current cluster version",
+  async (t) => {
+    const { desk, launch, offer } = machine(t, () => 4);
+    await offer("2", saysWell, { "package.json": manifest("2", 8) });
+    await launch();
+    await t.rejects(desk.answer({ kind: "back", watchMs: 0 }), /versions up to 3.*in version 4/);
+  },
+);

@@ -25,36 +25,48 @@ t.test("package.json declares the highest supported cluster version", async (t) 
   t.equal(versionIn(root).rules, knownRules);
 });
 
-t.test("an interrupted upgrade can be resumed, or rolled back on the nodes that it reached", async (t) => {
-  const halfway = [
-    machine("a", { current: version("3"), previous: version("2"), round: 2 }),
-    machine("b"),
-  ];
-  const { moves, round } = planUpgrade(halfway, version("3"));
-  t.strictSame([told(moves), round], [["b 3"], 2]);
-  t.equal(planUpgrade(halfway, version("4")).round, 3);
-  t.strictSame(told(planRollback(halfway)), ["a 2"]);
-  t.strictSame(planRollback([machine("a", { previous: undefined, round: 2 }), machine("b")]), []);
-});
+t.test(
+  "an interrupted upgrade can be resumed, or rolled back on the nodes that it reached",
+  async (t) => {
+    const halfway = [
+      machine("a", { current: version("3"), previous: version("2"), round: 2 }),
+      machine("b"),
+    ];
+    const { moves, round } = planUpgrade(halfway, version("3"));
+    t.strictSame([told(moves), round], [["b 3"], 2]);
+    t.equal(planUpgrade(halfway, version("4")).round, 3);
+    t.strictSame(told(planRollback(halfway)), ["a 2"]);
+    t.strictSame(planRollback([machine("a", { previous: undefined, round: 2 }), machine("b")]), []);
+  },
+);
 
-t.test("neither an upgrade nor a rollback targets a package that lacks the cluster version", async (t) => {
-  t.throws(() => planRollback([machine("a", { rulesInForce: 4 })]), /Cannot downgrade to 1.*version 4/);
-  t.throws(() => planUpgrade([machine("a")], version("9", 2)), /Cannot downgrade to 9/);
-});
+t.test(
+  "neither an upgrade nor a rollback targets a package that lacks the cluster version",
+  async (t) => {
+    t.throws(
+      () => planRollback([machine("a", { rulesInForce: 4 })]),
+      /Cannot downgrade to 1.*version 4/,
+    );
+    t.throws(() => planUpgrade([machine("a")], version("9", 2)), /Cannot downgrade to 9/);
+  },
+);
 
-t.test("followers are upgraded first, the leader last, and none while a node is not ready", async (t) => {
-  const members = (["leader", "voter", "follower"] as const).map((role) => ({
-    name: role,
-    role,
-    status: "ready",
-    isSelf: false,
-  }));
-  const { moves } = planUpgrade(
-    members.map(({ name }) => machine(name)),
-    version("3"),
-  );
-  t.strictSame(told(inTurn(moves, members)), ["follower 3", "voter 3", "leader 3"]);
-  t.equal(whyUnwell(members), undefined);
-  t.match(whyUnwell(members.slice(1)), /no leader/);
-  t.match(whyUnwell(members.map((each) => ({ ...each, status: "left" }))), /voter is not ready/);
-});
+t.test(
+  "followers are upgraded first, the leader last, and none while a node is not ready",
+  async (t) => {
+    const members = (["leader", "voter", "follower"] as const).map((role) => ({
+      name: role,
+      role,
+      status: "ready",
+      isSelf: false,
+    }));
+    const { moves } = planUpgrade(
+      members.map(({ name }) => machine(name)),
+      version("3"),
+    );
+    t.strictSame(told(inTurn(moves, members)), ["follower 3", "voter 3", "leader 3"]);
+    t.equal(whyUnwell(members), undefined);
+    t.match(whyUnwell(members.slice(1)), /no leader/);
+    t.match(whyUnwell(members.map((each) => ({ ...each, status: "left" }))), /voter is not ready/);
+  },
+);

@@ -11,7 +11,11 @@ const cases = [
   ["archives without a lineage are rotated out", "10 11 a12 a13", "a12 a13"],
   ["a later lineage spares archives without one", "10 a11 b12 b13", "10 a11 b12 b13"],
   ["the archive before the data was emptied is kept", "a10 a11 a0 a0 a0 a0", "a11 a0 a0 a0"],
-  ["the archive before the data was reinitialized is kept", "a90 a10 a50 a95 a99", "a90 a10 a95 a99"],
+  [
+    "the archive before the data was reinitialized is kept",
+    "a90 a10 a50 a95 a99",
+    "a90 a10 a95 a99",
+  ],
   ["repeated drops are bounded", "a11 a0 a12 a0 a13 a0 a14 a0", "a12 a0 a13 a0 a14 a0"],
 ] as const;
 

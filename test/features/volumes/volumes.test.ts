@@ -47,26 +47,19 @@ function start({ a, world, signal }: Rig, more: Partial<MountSpec> = {}) {
   );
 }
 
-t.test(
-  "a copy stops the task, and restarts it on the target",
-  async (t) => {
-    const rig = await volumeRig(t);
-    const { a, b, world, members } = rig;
-    b.hooks.onWrite = async (archive) => {
-      t.strictSame(world.perNode(), {});
-      return archive;
-    };
-    await copy(rig);
-    t.strictSame(world.perNode(), { b: 1 });
-    for (const { files } of [a, b]) t.match(String(files.get("data")), "original");
-    t.strictSame(
-      [...members.a.store.digests(), ...members.b.store.digests()],
-      [],
-      "no blob remains",
-    );
-    await t.rejects(copy(rig, { to: "a" }), /a already has .*export data .* --node a\n.*--replace/);
-  },
-);
+t.test("a copy stops the task, and restarts it on the target", async (t) => {
+  const rig = await volumeRig(t);
+  const { a, b, world, members } = rig;
+  b.hooks.onWrite = async (archive) => {
+    t.strictSame(world.perNode(), {});
+    return archive;
+  };
+  await copy(rig);
+  t.strictSame(world.perNode(), { b: 1 });
+  for (const { files } of [a, b]) t.match(String(files.get("data")), "original");
+  t.strictSame([...members.a.store.digests(), ...members.b.store.digests()], [], "no blob remains");
+  await t.rejects(copy(rig, { to: "a" }), /a already has .*export data .* --node a\n.*--replace/);
+});
 
 t.test("a failed copy leaves the task on its node and records an event", async (t) => {
   const faults: Record<string, (rig: Rig, asker: AbortController) => void> = {
@@ -94,14 +87,17 @@ t.test("a failed copy leaves the task on its node and records an event", async (
   }
 });
 
-t.test("a leftover copy can replace the current data by export and import, but not by copy", async (t) => {
-  const rig = await volumeRig(t);
-  await copy(rig);
-  await t.rejects(
-    copy(rig, { from: "a", to: "b", replace: true }),
-    /volume export data data-a\.tgz --node a\nThen: skein volume import data data-a\.tgz --node b --replace$/,
-  );
-});
+t.test(
+  "a leftover copy can replace the current data by export and import, but not by copy",
+  async (t) => {
+    const rig = await volumeRig(t);
+    await copy(rig);
+    await t.rejects(
+      copy(rig, { from: "a", to: "b", replace: true }),
+      /volume export data data-a\.tgz --node a\nThen: skein volume import data data-a\.tgz --node b --replace$/,
+    );
+  },
+);
 
 t.test("a leftover copy is still marked after its service is removed", async (t) => {
   const rig = await volumeRig(t);
@@ -196,19 +192,26 @@ t.test("the volume of a scaled-down replica is kept until it is removed", async 
   world.scale(0);
   settle();
   const statuses = (await listed()).map(({ status }) => status);
-  t.strictSame(statuses.toSorted(), ["kept", "used"], "a service with zero replicas still uses its first volume");
+  t.strictSame(
+    statuses.toSorted(),
+    ["kept", "used"],
+    "a service with zero replicas still uses its first volume",
+  );
 });
 
-t.test("an import replaces nothing while an unreachable node may be the intended one", async (t) => {
-  const rig = await volumeRig(t, { template: template() });
-  const archive = await archiveOf("imported");
-  rig.hub.cut(rig.b.id, rig.c.id);
-  await t.rejects(importText(rig, archive), /b may have one too.*--node/);
-  t.match(String(rig.a.files.get("data")), "original");
-  rig.hub.heal(rig.b.id, rig.c.id);
-  await importText(rig, archive);
-  t.strictSame(rig.a.filled, ["data"]);
-});
+t.test(
+  "an import replaces nothing while an unreachable node may be the intended one",
+  async (t) => {
+    const rig = await volumeRig(t, { template: template() });
+    const archive = await archiveOf("imported");
+    rig.hub.cut(rig.b.id, rig.c.id);
+    await t.rejects(importText(rig, archive), /b may have one too.*--node/);
+    t.match(String(rig.a.files.get("data")), "original");
+    rig.hub.heal(rig.b.id, rig.c.id);
+    await importText(rig, archive);
+    t.strictSame(rig.a.filled, ["data"]);
+  },
+);
 
 t.test("a volume with different options is rejected or reported", async (t) => {
   const rig = await volumeRig(t);

@@ -231,31 +231,38 @@ t.test("subscribers share one refresh, and none runs without subscribers", async
   t.strictSame([await looksIn(2_000), rig.followers], [0, 0]);
 });
 
-t.test("the watch resumes from an index in the backlog, and otherwise sends a snapshot", async (t) => {
-  const rig = new Rig(1, 10);
-  const visit = async (mirror: Mirror, live = rig.live) => {
-    const { documents, close } = rig.open({}, mirror, live);
-    await rig.pass(250);
-    await close();
-    return documents[0]?.kind;
-  };
-  const mirror = new Mirror();
-  t.equal(await visit(mirror), "snapshot");
-  t.equal(await visit(mirror), "changes", "responds at once, even without changes");
-  rig.world.put();
-  await rig.pass(5_000);
-  t.equal(await visit(mirror), "changes", "includes changes made while no subscriber was connected");
-  t.equal(mirror.rows("tasks").length, 3);
-  rig.world.scale(20);
-  await rig.pass(5_000);
-  t.equal(await visit(mirror), "snapshot", "more changes than the backlog holds");
-  await rig.clock.advance(keptMs);
-  t.equal(await visit(mirror), "snapshot", "the feed was dropped after its linger time");
-  t.equal(await visit(mirror, rig.newLive()), "snapshot", "another daemon");
-  for (const index of ["", "x", "x.1", `${mirror.index}000`, ".-1"]) {
-    t.equal(await visit(Object.assign(new Mirror(), { index })), "snapshot", `"${index}"`);
-  }
-});
+t.test(
+  "the watch resumes from an index in the backlog, and otherwise sends a snapshot",
+  async (t) => {
+    const rig = new Rig(1, 10);
+    const visit = async (mirror: Mirror, live = rig.live) => {
+      const { documents, close } = rig.open({}, mirror, live);
+      await rig.pass(250);
+      await close();
+      return documents[0]?.kind;
+    };
+    const mirror = new Mirror();
+    t.equal(await visit(mirror), "snapshot");
+    t.equal(await visit(mirror), "changes", "responds at once, even without changes");
+    rig.world.put();
+    await rig.pass(5_000);
+    t.equal(
+      await visit(mirror),
+      "changes",
+      "includes changes made while no subscriber was connected",
+    );
+    t.equal(mirror.rows("tasks").length, 3);
+    rig.world.scale(20);
+    await rig.pass(5_000);
+    t.equal(await visit(mirror), "snapshot", "more changes than the backlog holds");
+    await rig.clock.advance(keptMs);
+    t.equal(await visit(mirror), "snapshot", "the feed was dropped after its linger time");
+    t.equal(await visit(mirror, rig.newLive()), "snapshot", "another daemon");
+    for (const index of ["", "x", "x.1", `${mirror.index}000`, ".-1"]) {
+      t.equal(await visit(Object.assign(new Mirror(), { index })), "snapshot", `"${index}"`);
+    }
+  },
+);
 
 t.test("a scoped token sees its namespaces, and the node rows that affect them", async (t) => {
   const rig = new Rig();
@@ -360,5 +367,8 @@ t.test("subscribers that stall, disconnect and resume converge on the true state
       await Promise.all([again.close(), fresh.close()]);
     }
   }
-  t.ok(kinds.has("snapshot") && kinds.has("changes"), "the run covered both resuming and overflowing the backlog");
+  t.ok(
+    kinds.has("snapshot") && kinds.has("changes"),
+    "the run covered both resuming and overflowing the backlog",
+  );
 });

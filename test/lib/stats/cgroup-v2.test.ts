@@ -69,19 +69,25 @@ for (const driver of ["systemd", "cgroupfs"]) {
     t.ok(isOomKilled);
   });
 
-  t.test(`${driver}: three killed workers cause three incidents, and a later kill -9 none`, async (t) => {
-    const { told, isOomKilled } = await replay(of("parent"));
-    matchWhole(
-      t,
-      told,
-      [1, 2, 3].map((number) => new RegExp(`lost a process .*kill ${number} `)),
-    );
-    t.notOk(isOomKilled);
-  });
+  t.test(
+    `${driver}: three killed workers cause three incidents, and a later kill -9 none`,
+    async (t) => {
+      const { told, isOomKilled } = await replay(of("parent"));
+      matchWhole(
+        t,
+        told,
+        [1, 2, 3].map((number) => new RegExp(`lost a process .*kill ${number} `)),
+      );
+      t.notOk(isOomKilled);
+    },
+  );
 
-  t.test(`${driver}: a busy loop limited to a quarter of a CPU is throttled 75 % of the time`, async (t) => {
-    const { told, percent } = await replay(of("busy"));
-    t.ok(Math.abs(percent - 75) <= 7.5, `${percent} %`);
-    t.strictSame(told, []);
-  });
+  t.test(
+    `${driver}: a busy loop limited to a quarter of a CPU is throttled 75 % of the time`,
+    async (t) => {
+      const { told, percent } = await replay(of("busy"));
+      t.ok(Math.abs(percent - 75) <= 7.5, `${percent} %`);
+      t.strictSame(told, []);
+    },
+  );
 }

@@ -86,15 +86,18 @@ t.test("200 tasks and 100 busy routes are kept for an hour in constant memory", 
   t.equal(bytes[0], bytes[1]);
 });
 
-t.test("constantly changing series shorten the history to stay within the memory limit", async (t) => {
-  const maxBytes = 100_000;
-  const history = new History(maxBytes);
-  let most = 0;
-  for (let step = 1; step <= 2 * historySteps; step += 1) {
-    history.add(sample(10, 10, `job${step}`), step * stepMs);
-    most = Math.max(most, history.bytes);
-  }
-  t.ok(most <= maxBytes && most > maxBytes / 2, `${most} bytes`);
-  const points = history.select({ task: ({ name }) => name === `job${2 * historySteps}.1` });
-  t.ok(points.length < 30 && points.at(-1)?.usage, "the newest steps are kept");
-});
+t.test(
+  "constantly changing series shorten the history to stay within the memory limit",
+  async (t) => {
+    const maxBytes = 100_000;
+    const history = new History(maxBytes);
+    let most = 0;
+    for (let step = 1; step <= 2 * historySteps; step += 1) {
+      history.add(sample(10, 10, `job${step}`), step * stepMs);
+      most = Math.max(most, history.bytes);
+    }
+    t.ok(most <= maxBytes && most > maxBytes / 2, `${most} bytes`);
+    const points = history.select({ task: ({ name }) => name === `job${2 * historySteps}.1` });
+    t.ok(points.length < 30 && points.at(-1)?.usage, "the newest steps are kept");
+  },
+);

@@ -70,17 +70,20 @@ for (const [version, filesOf] of Object.entries(versions)) {
     });
   });
 
-  t.test(`cgroup ${version}: totals continue when one container of a pod is replaced`, async (t) => {
-    const containers = [container("aaa", 7), container("bbb", 8)];
-    let files = { ...filesOf("aaa", 7, 100), ...filesOf("bbb", 8, 500) };
-    const meter = meterOf(containers, () => files);
-    t.match(meter.read().get(task), { cpuMs: 600, receivedBytes: undefined });
-    containers[1] = container("bbb", 9);
-    files = { ...filesOf("aaa", 7, 110), ...filesOf("bbb", 9, 20) };
-    t.equal(meter.read().get(task)?.cpuMs, 630);
-    files = {};
-    t.equal(meter.read().size, 0, "an unreadable task is omitted rather than 0");
-  });
+  t.test(
+    `cgroup ${version}: totals continue when one container of a pod is replaced`,
+    async (t) => {
+      const containers = [container("aaa", 7), container("bbb", 8)];
+      let files = { ...filesOf("aaa", 7, 100), ...filesOf("bbb", 8, 500) };
+      const meter = meterOf(containers, () => files);
+      t.match(meter.read().get(task), { cpuMs: 600, receivedBytes: undefined });
+      containers[1] = container("bbb", 9);
+      files = { ...filesOf("aaa", 7, 110), ...filesOf("bbb", 9, 20) };
+      t.equal(meter.read().get(task)?.cpuMs, 630);
+      files = {};
+      t.equal(meter.read().size, 0, "an unreadable task is omitted rather than 0");
+    },
+  );
 }
 
 t.test("a process is measured with its running and reaped children", async (t) => {
@@ -119,25 +122,22 @@ t.test("host traffic counts only physical interfaces", async (t) => {
   );
 });
 
-t.test(
-  "an idle container's network counters are read every sixth time",
-  async (t) => {
-    const kernel = { ms: 1, bytes: 1 };
-    const containers = [container("aaa", 7, { network: { address: "10.1.0.2", declared } })];
-    const meter = meterOf(containers, () => ({
-      ...versions["v2"]?.("aaa", 7, kernel.ms),
-      "/proc/7/net/dev": devices({ eth0: kernel.bytes }),
-    }));
-    const seen = (...counts: number[]) =>
-      counts.map((bytes) => {
-        kernel.bytes = bytes;
-        return meter.read().get(task)?.receivedBytes;
-      });
-    t.strictSame(seen(1, 1, 2, 2, 2, 2, 2, 2), [1, 1, 1, 1, 1, 1, 1, 2]);
-    t.strictSame(seen(3, 4, 4), [3, 4, 4], "every time while it sends");
-    kernel.ms += 1;
-    t.strictSame(seen(5), [5], "immediately after it uses CPU");
-    containers.push(container("bbb", 8));
-    t.strictSame(seen(5, 5, 6), [5, 5, 6], "always if the network is shared");
-  },
-);
+t.test("an idle container's network counters are read every sixth time", async (t) => {
+  const kernel = { ms: 1, bytes: 1 };
+  const containers = [container("aaa", 7, { network: { address: "10.1.0.2", declared } })];
+  const meter = meterOf(containers, () => ({
+    ...versions["v2"]?.("aaa", 7, kernel.ms),
+    "/proc/7/net/dev": devices({ eth0: kernel.bytes }),
+  }));
+  const seen = (...counts: number[]) =>
+    counts.map((bytes) => {
+      kernel.bytes = bytes;
+      return meter.read().get(task)?.receivedBytes;
+    });
+  t.strictSame(seen(1, 1, 2, 2, 2, 2, 2, 2), [1, 1, 1, 1, 1, 1, 1, 2]);
+  t.strictSame(seen(3, 4, 4), [3, 4, 4], "every time while it sends");
+  kernel.ms += 1;
+  t.strictSame(seen(5), [5], "immediately after it uses CPU");
+  containers.push(container("bbb", 8));
+  t.strictSame(seen(5, 5, 6), [5, 5, 6], "always if the network is shared");
+});

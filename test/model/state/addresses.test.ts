@@ -126,24 +126,21 @@ t.test("only the active slots of a job have an address", async (t) => {
   );
 });
 
-t.test(
-  "an exhausted range rejects requests, and wraps once addresses are free",
-  async (t) => {
-    const full = stateAfter(small, replicas(0, "db"), replicas(766));
-    t.equal(ofSlot(full, 766), "10.9.3.255");
-    t.match(
-      verdict(full, scale(767)),
-      /^quota_exceeded: Address range 10.9.0.0\/22 has too few free addresses for shop\/web/,
-    );
-    t.match(verdict(full, replicas(0, "more")), /addresses for shop\/more/);
-    t.strictSame(apply(full, 99, scale(767)).state, { ...full, index: 99 });
-    t.equal(
-      serviceAddress(applyAll([remove, put()], full), web),
-      "10.9.1.1",
-      "skips the address in use",
-    );
-  },
-);
+t.test("an exhausted range rejects requests, and wraps once addresses are free", async (t) => {
+  const full = stateAfter(small, replicas(0, "db"), replicas(766));
+  t.equal(ofSlot(full, 766), "10.9.3.255");
+  t.match(
+    verdict(full, scale(767)),
+    /^quota_exceeded: Address range 10.9.0.0\/22 has too few free addresses for shop\/web/,
+  );
+  t.match(verdict(full, replicas(0, "more")), /addresses for shop\/more/);
+  t.strictSame(apply(full, 99, scale(767)).state, { ...full, index: 99 });
+  t.equal(
+    serviceAddress(applyAll([remove, put()], full), web),
+    "10.9.1.1",
+    "skips the address in use",
+  );
+});
 
 t.test("an upgrade that exhausts the range succeeds and blocks no other service", async (t) => {
   const state = stateAfter(replicas(1, "db"), replicas(800), small);

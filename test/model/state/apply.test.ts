@@ -36,16 +36,19 @@ t.test("services", async (t) => {
     t.equal(twice.services.get(web), once.services.get(web));
   });
 
-  t.test("a changed template creates a revision, but a changed replica count or label does not", async (t) => {
-    const first = applyAll([put({})], clusterOf("n1"));
-    const scaled = applyAll([put({ mode: { kind: "replicated", replicas: 5 } })], first);
-    t.equal(scaled.services.get(web)?.revision, 1);
-    const labelled = applyAll([put({ labels: { tier: "front" } })], first);
-    t.equal(labelled.services.get(web)?.revision, 1);
-    const changed = applyAll([put({ template: template({ image: "web:2" }) })], first);
-    t.equal(changed.services.get(web)?.revision, 2);
-    t.equal(changed.services.get(web)?.templates.get(1)?.image, "web:1");
-  });
+  t.test(
+    "a changed template creates a revision, but a changed replica count or label does not",
+    async (t) => {
+      const first = applyAll([put({})], clusterOf("n1"));
+      const scaled = applyAll([put({ mode: { kind: "replicated", replicas: 5 } })], first);
+      t.equal(scaled.services.get(web)?.revision, 1);
+      const labelled = applyAll([put({ labels: { tier: "front" } })], first);
+      t.equal(labelled.services.get(web)?.revision, 1);
+      const changed = applyAll([put({ template: template({ image: "web:2" }) })], first);
+      t.equal(changed.services.get(web)?.revision, 2);
+      t.equal(changed.services.get(web)?.templates.get(1)?.image, "web:1");
+    },
+  );
 
   t.test("put_services is atomic", async (t) => {
     const port = {
@@ -307,9 +310,15 @@ t.test("a rejoining node gets its new address and stays drained", async (t) => {
 t.test("commands on a missing node or service are rejected as not_found", async (t) => {
   const n9 = nodeId("n9");
   for (const [command, what] of [
-    [{ kind: "set_eligibility", nodeId: n9, eligibility: "drain" }, "Node n9 not found. See: skein node ls"],
+    [
+      { kind: "set_eligibility", nodeId: n9, eligibility: "drain" },
+      "Node n9 not found. See: skein node ls",
+    ],
     [{ kind: "remove_node", nodeId: n9 }, "Node n9 not found. See: skein node ls"],
-    [{ kind: "scale_service", service: web, replicas: 1, nowMs: 9 }, "Service shop/web not found. See: skein ls"],
+    [
+      { kind: "scale_service", service: web, replicas: 1, nowMs: 9 },
+      "Service shop/web not found. See: skein ls",
+    ],
     [{ kind: "remove_services", services: [web] }, "Service shop/web not found. See: skein ls"],
   ] as const) {
     t.equal(verdict(stateAfter(), command), `not_found: ${what}`, command.kind);

@@ -59,20 +59,23 @@ t.test("check validates a snapshot without restoring it", async (t) => {
   });
 });
 
-t.test("a snapshot keeps removed nodes and volume locations, and an early one without them decodes", async (t) => {
-  const state = {
-    ...stateAfter({ kind: "remove_node", nodeId: nodeId("n2") }),
-    volumeHomes: new Map([["data#1", nodeId("n1")]]),
-  };
-  t.strictSame(decodeState(encodeState(state)).state, state);
-  const early = {
-    formatVersion: 1,
-    index: 0,
-    clusterId: "",
-    nodes: [],
-    services: [],
-    tasks: [],
-    tokens: [],
-  };
-  t.strictSame(decodeState(pack(early)).state, emptyClusterState);
-});
+t.test(
+  "a snapshot keeps removed nodes and volume locations, and an early one without them decodes",
+  async (t) => {
+    const state = {
+      ...stateAfter({ kind: "remove_node", nodeId: nodeId("n2") }),
+      volumeHomes: new Map([["data#1", nodeId("n1")]]),
+    };
+    t.strictSame(decodeState(encodeState(state)).state, state);
+    const early = {
+      formatVersion: 1,
+      index: 0,
+      clusterId: "",
+      nodes: [],
+      services: [],
+      tasks: [],
+      tokens: [],
+    };
+    t.strictSame(decodeState(pack(early)).state, emptyClusterState);
+  },
+);

@@ -44,7 +44,12 @@ for (const [what, state, command, outcome] of [
   ["update based on an older version", present, up("web:3", old), "conflict"],
   ["update without expected versions", present, up("web:3"), "accepted"],
   ["outdated update that changes nothing", present, up("web:2", old), "accepted"],
-  ["update that expects one of several versions", present, up("web:3", { [web]: [2, 3] }), "accepted"],
+  [
+    "update that expects one of several versions",
+    present,
+    up("web:3", { [web]: [2, 3] }),
+    "accepted",
+  ],
   ["create when the service exists by now", present, up("web:3", none), "conflict"],
   ["create when the service does not exist", absent, up("web:3", none), "accepted"],
   ["update of a removed service", absent, up("web:3", seen), "conflict"],

@@ -19,7 +19,11 @@ t.test("an image is prefetched if the old task must stop first", async (t) => {
   t.strictSame(ahead(put({ template: { ...next, hostPorts: [{ ...port, published: 80 }] } })), [
     "web:2",
   ]);
-  t.strictSame(ahead(put({ template: { ...next, hostPorts: [port] } })), [], "a dynamic port allows start-first");
+  t.strictSame(
+    ahead(put({ template: { ...next, hostPorts: [port] } })),
+    [],
+    "a dynamic port allows start-first",
+  );
 });
 
 t.test("a pod prefetches only the images that it does not run yet", async (t) => {

@@ -56,27 +56,30 @@ t.test("triggering a job starts a run with the next number", async (t) => {
   t.strictSame(webAfter(job, plan(start(7), end(7)), trigger).runs?.at(-1), run(8));
 });
 
+t.test("from cluster version 5, a job rollback skips revisions whose run failed", async (t) => {
+  const of = (image: string) => put({ mode, template: template({ image }) });
+  const back: Command = { kind: "roll_back_service", service: web, nowMs: 30 };
+  const imageAfter = (rules: number, ...runs: readonly RunChange[]) =>
+    webAfter({ kind: "raise_rules", rules }, of("v1"), of("v2"), plan(...runs), of("v3"), back).spec
+      .template.image;
+  const second = start(1, { revision: 2 });
+  t.equal(imageAfter(5, second, end(1)), "v1");
+  t.equal(imageAfter(5, second, { ...end(1), state: "succeeded" }), "v2");
+  t.equal(imageAfter(4, second, end(1)), "v2");
+});
+
 t.test(
-  "from cluster version 5, a job rollback skips revisions whose run failed",
+  "triggering during an active run is accepted only if the schedule allows overlap",
   async (t) => {
-    const of = (image: string) => put({ mode, template: template({ image }) });
-    const back: Command = { kind: "roll_back_service", service: web, nowMs: 30 };
-    const imageAfter = (rules: number, ...runs: readonly RunChange[]) =>
-      webAfter({ kind: "raise_rules", rules }, of("v1"), of("v2"), plan(...runs), of("v3"), back)
-        .spec.template.image;
-    const second = start(1, { revision: 2 });
-    t.equal(imageAfter(5, second, end(1)), "v1");
-    t.equal(imageAfter(5, second, { ...end(1), state: "succeeded" }), "v2");
-    t.equal(imageAfter(4, second, end(1)), "v2");
+    const refusal = "conflict: Run 1 of shop/web is still active. See: skein ps";
+    t.equal(verdict(stateAfter(job, trigger), trigger), refusal);
+    t.equal(verdict(stateAfter(scheduled({ overlap: "replace" }), trigger), trigger), refusal);
+    t.strictSame(webAfter(scheduled({ overlap: "allow" }), trigger, trigger).runs, [
+      run(1),
+      run(2),
+    ]);
   },
 );
-
-t.test("triggering during an active run is accepted only if the schedule allows overlap", async (t) => {
-  const refusal = "conflict: Run 1 of shop/web is still active. See: skein ps";
-  t.equal(verdict(stateAfter(job, trigger), trigger), refusal);
-  t.equal(verdict(stateAfter(scheduled({ overlap: "replace" }), trigger), trigger), refusal);
-  t.strictSame(webAfter(scheduled({ overlap: "allow" }), trigger, trigger).runs, [run(1), run(2)]);
-});
 
 t.test("trigger requires a job, and suspend requires a schedule", async (t) => {
   for (const command of [trigger, suspend(true, 9)]) {
@@ -160,24 +163,21 @@ t.test("the history keeps the last 20 finished runs and all active ones", async 
   );
 });
 
-t.test(
-  "changing completions creates a revision only for a finished job",
-  async (t) => {
-    const more = put({ mode: { ...mode, completions: 3 } });
-    const ended = plan(start(1), end(1));
-    t.equal(webAfter(job, ended, more).revision, 2);
-    for (const [name, commands] of Object.entries({
-      "it never ran": [job, more],
-      "a run is active": [job, ended, trigger, more],
-      "the same number": [job, ended, put({ mode: { ...mode, retries: 1 } })],
-      "it has a schedule": [job, ended, scheduled({}, 5, 3)],
-      "it is no longer a job": [job, ended, put()],
-      "it ran on every node": [put({ mode: { kind: "global-job", retries: 0 } }), ended, more],
-    })) {
-      t.equal(webAfter(...commands).revision, 1, name);
-    }
-  },
-);
+t.test("changing completions creates a revision only for a finished job", async (t) => {
+  const more = put({ mode: { ...mode, completions: 3 } });
+  const ended = plan(start(1), end(1));
+  t.equal(webAfter(job, ended, more).revision, 2);
+  for (const [name, commands] of Object.entries({
+    "it never ran": [job, more],
+    "a run is active": [job, ended, trigger, more],
+    "the same number": [job, ended, put({ mode: { ...mode, retries: 1 } })],
+    "it has a schedule": [job, ended, scheduled({}, 5, 3)],
+    "it is no longer a job": [job, ended, put()],
+    "it ran on every node": [put({ mode: { kind: "global-job", retries: 0 } }), ended, more],
+  })) {
+    t.equal(webAfter(...commands).revision, 1, name);
+  }
+});
 
 t.test("the template of a run is kept until the run ends", async (t) => {
   const updates = [..."abcdefg"].map((image) => put({ mode, template: template({ image }) }));

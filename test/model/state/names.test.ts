@@ -34,7 +34,10 @@ t.test("an invalid name is rejected before it reaches the log", async (t) => {
     [put({ namespace: "prod/eu" }), /Invalid namespace name "prod\/eu"/],
     [put({ namespace: "" }), /Invalid namespace name ""/],
     [put({ name: "web/2" }), /Invalid service name "web\/2"/],
-    [{ kind: "set_quota", namespace: "ST AG", quota: { tasks: 1 } }, /Invalid namespace name "ST AG"/],
+    [
+      { kind: "set_quota", namespace: "ST AG", quota: { tasks: 1 } },
+      /Invalid namespace name "ST AG"/,
+    ],
   ];
   for (const [command, message] of cases) {
     t.match(await store.submit(log, command, { signal }), { code: "invalid", message });
@@ -43,16 +46,19 @@ t.test("an invalid name is rejected before it reaches the log", async (t) => {
   t.match(await store.submit(log, put({}), { signal }), { kind: "accepted" });
 });
 
-t.test("an invalid name committed by an earlier version still applies, and can be removed", async (t) => {
-  const { store, log } = storeWithLog();
-  const agreed = encodeCommand(put({ namespace: "prod/eu" }));
-  await log.propose(agreed);
-  const { state } = apply(clusterOf(), 1, put({ namespace: "prod/eu" }));
-  t.strictSame(store.state.get().services, state.services);
-  const removal: Command = { kind: "remove_namespace", namespace: "prod/eu" };
-  t.match(await store.submit(log, removal, { signal }), { kind: "accepted" });
-  t.equal(store.state.get().services.size, 0);
-});
+t.test(
+  "an invalid name committed by an earlier version still applies, and can be removed",
+  async (t) => {
+    const { store, log } = storeWithLog();
+    const agreed = encodeCommand(put({ namespace: "prod/eu" }));
+    await log.propose(agreed);
+    const { state } = apply(clusterOf(), 1, put({ namespace: "prod/eu" }));
+    t.strictSame(store.state.get().services, state.services);
+    const removal: Command = { kind: "remove_namespace", namespace: "prod/eu" };
+    t.match(await store.submit(log, removal, { signal }), { kind: "accepted" });
+    t.equal(store.state.get().services.size, 0);
+  },
+);
 
 t.test("names are limited to 63 characters, and an error quotes at most 80", async (t) => {
   for (const problemOf of [namespaceProblem, serviceNameProblem]) {

@@ -37,13 +37,16 @@ t.test(
   },
 );
 
-t.test("two services may share a port on different addresses, but not with a wildcard", async (t) => {
-  const state = stateAfter(up({ a: "127.0.0.1:81:80" }));
-  t.equal(verdict(state, up({ b: "10.0.0.1:81:80" })), "accepted");
-  for (const port of ["81:80", "127.0.0.1:81:80", "1-2000:1-2000"]) {
-    t.match(verdict(state, up({ b: port })), "service shop/a has it");
-  }
-});
+t.test(
+  "two services may share a port on different addresses, but not with a wildcard",
+  async (t) => {
+    const state = stateAfter(up({ a: "127.0.0.1:81:80" }));
+    t.equal(verdict(state, up({ b: "10.0.0.1:81:80" })), "accepted");
+    for (const port of ["81:80", "127.0.0.1:81:80", "1-2000:1-2000"]) {
+      t.match(verdict(state, up({ b: port })), "service shop/a has it");
+    }
+  },
+);
 
 t.test("host ports conflict on the same address or with a wildcard", async (t) => {
   const held = new Map(

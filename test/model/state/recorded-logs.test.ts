@@ -34,20 +34,23 @@ t.test("every kind of command occurs in a recorded log", async (t) => {
 });
 
 for (const file of readdirSync(directory)) {
-  t.test(`replaying the log of version ${file.replace(".gz", "")} gives the recorded states`, (t) => {
-    const store = new ClusterStore();
-    const lines = linesOf(file);
-    t.ok(lines.length > 50);
-    const others = lines.flatMap((line, i) => {
-      const [digest, data = ""] = line.split(" ");
-      store.apply({ index: i + 1, data: Buffer.from(data, "base64") });
-      const bytes = encodeState(store.state.get());
-      const own = createHash("sha256").update(bytes).digest("hex").slice(0, digest?.length);
-      return own === digest ? [] : [i + 1];
-    });
-    t.equal(others[0], undefined, "the first entry after which the state differs");
-    const snapshot = Buffer.from(encodeState(store.state.get()));
-    t.ok(snapshot.equals(encodeState(decodeState(snapshot).state)), "the snapshot round-trips");
-    t.end();
-  });
+  t.test(
+    `replaying the log of version ${file.replace(".gz", "")} gives the recorded states`,
+    (t) => {
+      const store = new ClusterStore();
+      const lines = linesOf(file);
+      t.ok(lines.length > 50);
+      const others = lines.flatMap((line, i) => {
+        const [digest, data = ""] = line.split(" ");
+        store.apply({ index: i + 1, data: Buffer.from(data, "base64") });
+        const bytes = encodeState(store.state.get());
+        const own = createHash("sha256").update(bytes).digest("hex").slice(0, digest?.length);
+        return own === digest ? [] : [i + 1];
+      });
+      t.equal(others[0], undefined, "the first entry after which the state differs");
+      const snapshot = Buffer.from(encodeState(store.state.get()));
+      t.ok(snapshot.equals(encodeState(decodeState(snapshot).state)), "the snapshot round-trips");
+      t.end();
+    },
+  );
 }

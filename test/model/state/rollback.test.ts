@@ -61,7 +61,11 @@ t.test("from cluster version 5, a rollback skips a revision that never had a tas
   t.equal(imageAfter(5, rollBack(), put("web:bad"), failure), "web:1");
   t.equal(imageAfter(5, put("web:3"), rollBack(2)), "web:held", "unless it is named");
   const started = updateTasks({ create: [task({ id: taskId("t2"), revision: 2 })] });
-  t.equal(imageAfter(5, started, put("web:3"), rollBack()), "web:held", "a started revision is not skipped");
+  t.equal(
+    imageAfter(5, started, put("web:3"), rollBack()),
+    "web:held",
+    "a started revision is not skipped",
+  );
   t.equal(imageAfter(4, put("web:3"), rollBack()), "web:held");
 });
 
@@ -79,41 +83,47 @@ t.test("from cluster version 6, a rollback skips a job revision that never ran",
   t.match(outcome(5), { kind: "accepted" });
 });
 
-t.test("from cluster version 6, a first deployment that only waited is marked as never run", async (t) => {
-  const dependsOn = [
-    { service: "db", condition: "started", isRequired: true, restart: false } as const,
-  ];
-  const waiting = (image: string): Command => ({
-    kind: "put_services",
-    specs: [serviceSpec({ dependsOn, template: template({ image }) })],
-    nowMs: 1,
-  });
-  const steer = (action: "stop" | "start"): Command => ({
-    kind: "steer_service",
-    service: web,
-    action,
-    nowMs: 7,
-  });
-  const unrun = (rules: number, ...commands: readonly Command[]) =>
-    applyAll([waiting("web:1"), ...commands, waiting("web:3")], { ...clusterOf("n1"), rules })
-      .services.get(web)
-      ?.revisions?.flatMap(({ revision, hasNotRun }) => (hasNotRun ? revision : []));
-  t.strictSame(unrun(6, waiting("web:2")), [1, 2]);
-  t.strictSame(unrun(6, updateTasks({ create: [task()] })), []);
-  t.strictSame(unrun(6, steer("stop")), [], "a stopped service's tasks may have been deleted");
-  t.strictSame(unrun(6, steer("stop"), steer("start")), []);
-  t.strictSame(unrun(5), []);
-});
+t.test(
+  "from cluster version 6, a first deployment that only waited is marked as never run",
+  async (t) => {
+    const dependsOn = [
+      { service: "db", condition: "started", isRequired: true, restart: false } as const,
+    ];
+    const waiting = (image: string): Command => ({
+      kind: "put_services",
+      specs: [serviceSpec({ dependsOn, template: template({ image }) })],
+      nowMs: 1,
+    });
+    const steer = (action: "stop" | "start"): Command => ({
+      kind: "steer_service",
+      service: web,
+      action,
+      nowMs: 7,
+    });
+    const unrun = (rules: number, ...commands: readonly Command[]) =>
+      applyAll([waiting("web:1"), ...commands, waiting("web:3")], { ...clusterOf("n1"), rules })
+        .services.get(web)
+        ?.revisions?.flatMap(({ revision, hasNotRun }) => (hasNotRun ? revision : []));
+    t.strictSame(unrun(6, waiting("web:2")), [1, 2]);
+    t.strictSame(unrun(6, updateTasks({ create: [task()] })), []);
+    t.strictSame(unrun(6, steer("stop")), [], "a stopped service's tasks may have been deleted");
+    t.strictSame(unrun(6, steer("stop"), steer("start")), []);
+    t.strictSame(unrun(5), []);
+  },
+);
 
-t.test("history describes a pruned revision whose template survives under a newer number", async (t) => {
-  const service = webAfter(put("web:1"), put("web:2"), rollBack());
-  const templates = new Map([...service.templates].filter(([revision]) => revision !== 1));
-  matchWhole(t, historyView({ ...service, templates }), [
-    { revision: 3, source: 1 },
-    { revision: 2, changes: ["image web:1 -> web:2"] },
-    { revision: 1, image: "web:1", status: "forgotten" },
-  ]);
-});
+t.test(
+  "history describes a pruned revision whose template survives under a newer number",
+  async (t) => {
+    const service = webAfter(put("web:1"), put("web:2"), rollBack());
+    const templates = new Map([...service.templates].filter(([revision]) => revision !== 1));
+    matchWhole(t, historyView({ ...service, templates }), [
+      { revision: 3, source: 1 },
+      { revision: 2, changes: ["image web:1 -> web:2"] },
+      { revision: 1, image: "web:1", status: "forgotten" },
+    ]);
+  },
+);
 
 t.test("an automatic rollback skips a revision that was paused for failures", async (t) => {
   const paused = updateTasks({ rollouts: [{ service: web, state: "paused" }] });

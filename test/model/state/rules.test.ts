@@ -82,16 +82,25 @@ t.test("a gated feature is refused with the names of the nodes to upgrade", (t) 
   t.end();
 });
 
-t.test("a public-key token waits for the version raise, even if all nodes are upgraded", async (t) => {
-  const reports = new Map([reportOf("n1", { rules: 2 })]);
-  const facts = { state: clusterOf("n1"), observations: { ...noObservations, reports } };
-  const token = { id: "k", role: "node", secretHash: "", createdAtMs: 0, expiresAtMs: 1 } as const;
-  t.equal(upgradeNeeded({ kind: "put_token", token }, facts), undefined);
-  t.match(
-    upgradeNeeded({ kind: "put_token", token: { ...token, publicKey: "k" } }, facts),
-    /^A public-key token .* All nodes have just been upgraded: try again\.$/,
-  );
-});
+t.test(
+  "a public-key token waits for the version raise, even if all nodes are upgraded",
+  async (t) => {
+    const reports = new Map([reportOf("n1", { rules: 2 })]);
+    const facts = { state: clusterOf("n1"), observations: { ...noObservations, reports } };
+    const token = {
+      id: "k",
+      role: "node",
+      secretHash: "",
+      createdAtMs: 0,
+      expiresAtMs: 1,
+    } as const;
+    t.equal(upgradeNeeded({ kind: "put_token", token }, facts), undefined);
+    t.match(
+      upgradeNeeded({ kind: "put_token", token: { ...token, publicKey: "k" } }, facts),
+      /^A public-key token .* All nodes have just been upgraded: try again\.$/,
+    );
+  },
+);
 
 t.test("a gated feature is detected in any container of a pod", async (t) => {
   const test = { kind: "http", port: 80, path: "/", host: "a.example" } as const;
@@ -104,40 +113,46 @@ t.test("a gated feature is detected in any container of a pod", async (t) => {
   t.match(upgradeNeeded({ kind: "put_services", specs, nowMs: 1 }, facts), /^The host name/);
 });
 
+t.test("a snapshot omits unset keys, since older members hash these bytes", async (t) => {
+  t.strictSame(Object.keys(unpack(encodeState(applyAll([bootstrap])))), [
+    "formatVersion",
+    "index",
+    "clusterId",
+    "nodes",
+    "services",
+    "tasks",
+    "tokens",
+    "removedNodes",
+    "volumeHomes",
+  ]);
+});
+
 t.test(
-  "a snapshot omits unset keys, since older members hash these bytes",
+  "a token that an older daemon would over-privilege requires cluster version 4",
   async (t) => {
-    t.strictSame(Object.keys(unpack(encodeState(applyAll([bootstrap])))), [
-      "formatVersion",
-      "index",
-      "clusterId",
-      "nodes",
-      "services",
-      "tasks",
-      "tokens",
-      "removedNodes",
-      "volumeHomes",
-    ]);
+    const reports = new Map([reportOf("n1", { rules: knownRules }), reportOf("n2", { rules: 3 })]);
+    const state = { ...clusterOf("n1", "n2"), rules: 3 };
+    const observations = { ...noObservations, reports };
+    const token = {
+      id: "k",
+      role: "admin",
+      secretHash: "",
+      createdAtMs: 0,
+      expiresAtMs: 1,
+    } as const;
+    const commands: readonly Command[] = [
+      { kind: "put_token", token: { ...token, role: "viewer" } },
+      { kind: "put_token", token: { ...token, role: "deploy" } },
+      { kind: "put_token", token: { ...token, namespaces: ["shop"] } },
+      { kind: "put_token", token: { ...token, name: "ci" } },
+      { kind: "name_cluster", name: "prod" },
+    ];
+    for (const command of commands) {
+      t.match(upgradeNeeded(command, { state, observations }), /Upgrade first: n2 \(0\.2\.0\)\.$/);
+      t.equal(upgradeNeeded(command, { state: { ...state, rules: 4 }, observations }), undefined);
+    }
+    t.equal(upgradeNeeded({ kind: "put_token", token }, { state, observations }), undefined);
+    const named = { ...state, rules: 4, name: "prod" };
+    t.equal(decodeState(encodeState(named)).state.name, "prod", "a snapshot keeps the name");
   },
 );
-
-t.test("a token that an older daemon would over-privilege requires cluster version 4", async (t) => {
-  const reports = new Map([reportOf("n1", { rules: knownRules }), reportOf("n2", { rules: 3 })]);
-  const state = { ...clusterOf("n1", "n2"), rules: 3 };
-  const observations = { ...noObservations, reports };
-  const token = { id: "k", role: "admin", secretHash: "", createdAtMs: 0, expiresAtMs: 1 } as const;
-  const commands: readonly Command[] = [
-    { kind: "put_token", token: { ...token, role: "viewer" } },
-    { kind: "put_token", token: { ...token, role: "deploy" } },
-    { kind: "put_token", token: { ...token, namespaces: ["shop"] } },
-    { kind: "put_token", token: { ...token, name: "ci" } },
-    { kind: "name_cluster", name: "prod" },
-  ];
-  for (const command of commands) {
-    t.match(upgradeNeeded(command, { state, observations }), /Upgrade first: n2 \(0\.2\.0\)\.$/);
-    t.equal(upgradeNeeded(command, { state: { ...state, rules: 4 }, observations }), undefined);
-  }
-  t.equal(upgradeNeeded({ kind: "put_token", token }, { state, observations }), undefined);
-  const named = { ...state, rules: 4, name: "prod" };
-  t.equal(decodeState(encodeState(named)).state.name, "prod", "a snapshot keeps the name");
-});

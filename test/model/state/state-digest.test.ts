@@ -93,21 +93,21 @@ function trailAfter(sizes: readonly number[], state = Buffer.from("skein")): Dig
   return trail;
 }
 
-t.test("a digest is due after 4 KiB of entries, or the state's size if that is larger", async (t) => {
-  const trail = trailAfter([4_095, 1, 4_999, 1, 7], Buffer.alloc(5_000));
-  t.strictSame(
-    [1, 2, 3, 4, 5].filter((index) => trail.at(index) !== undefined),
-    [2, 4],
-  );
-});
-
 t.test(
-  "digest values are stable, since other releases compare them",
+  "a digest is due after 4 KiB of entries, or the state's size if that is larger",
   async (t) => {
-    const trail = trailAfter([4_096, 4_096]);
-    t.strictSame([trail.at(1), trail.at(2)], [2_339_059_537_017_239, 8_016_421_461_927_770]);
+    const trail = trailAfter([4_095, 1, 4_999, 1, 7], Buffer.alloc(5_000));
+    t.strictSame(
+      [1, 2, 3, 4, 5].filter((index) => trail.at(index) !== undefined),
+      [2, 4],
+    );
   },
 );
+
+t.test("digest values are stable, since other releases compare them", async (t) => {
+  const trail = trailAfter([4_096, 4_096]);
+  t.strictSame([trail.at(1), trail.at(2)], [2_339_059_537_017_239, 8_016_421_461_927_770]);
+});
 
 t.test("the last 64 digests are kept", async (t) => {
   const trail = trailAfter(Array.from({ length: 65 }, () => 4_096));

@@ -46,7 +46,11 @@ t.test("a stopped service stays stopped until it is started, scaled or deployed"
     t.equal(service.revision, 1, "the revision is unchanged");
   }
   const stopped = webAfter(put, steer("stop"));
-  t.equal(webAfter(put, steer("stop"), steer("stop")).version, stopped.version, "stop is idempotent");
+  t.equal(
+    webAfter(put, steer("stop"), steer("stop")).version,
+    stopped.version,
+    "stop is idempotent",
+  );
   t.end();
 });
 

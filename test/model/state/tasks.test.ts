@@ -32,26 +32,29 @@ t.test("a new task needs a unique id and an existing service, revision and node"
   }
 });
 
-t.test("a slot accepts a second task only if the first is being replaced or has ended", async (t) => {
-  const drain: Command = { kind: "set_eligibility", nodeId: nodeId("n1"), eligibility: "drain" };
-  const completed = "stale: Slot 1 of shop/web has already completed.";
-  for (const [name, since, second, expected] of [
-    ["it runs", [], {}, taken],
-    ["another slot", [], { slot: 2 }, "accepted"],
-    ["another run", [], { run: 2 }, "accepted"],
-    ["it is replaced", [], { replaces: t1 }, "accepted"],
-    ["it was stopped", [stop], {}, "accepted"],
-    ["its node drains", [drain], {}, "accepted"],
-    ["it has failed", [result("failed")], {}, "accepted"],
-    ["it has succeeded", [result("succeeded")], { replaces: t1 }, completed],
-    ["its first result is final", [result("succeeded"), result("failed")], {}, completed],
-    ["it succeeded and was stopped", [result("succeeded"), stop], {}, "accepted"],
-  ] as const) {
-    const state = stateAfter(put(), create({}), ...since);
-    t.equal(verdict(state, create({ id: t2, nodeId: n2, ...second })), expected, name);
-  }
-  t.equal(verdict(stateAfter(put()), create({}, { id: t2 })), taken, "both in one plan");
-});
+t.test(
+  "a slot accepts a second task only if the first is being replaced or has ended",
+  async (t) => {
+    const drain: Command = { kind: "set_eligibility", nodeId: nodeId("n1"), eligibility: "drain" };
+    const completed = "stale: Slot 1 of shop/web has already completed.";
+    for (const [name, since, second, expected] of [
+      ["it runs", [], {}, taken],
+      ["another slot", [], { slot: 2 }, "accepted"],
+      ["another run", [], { run: 2 }, "accepted"],
+      ["it is replaced", [], { replaces: t1 }, "accepted"],
+      ["it was stopped", [stop], {}, "accepted"],
+      ["its node drains", [drain], {}, "accepted"],
+      ["it has failed", [result("failed")], {}, "accepted"],
+      ["it has succeeded", [result("succeeded")], { replaces: t1 }, completed],
+      ["its first result is final", [result("succeeded"), result("failed")], {}, completed],
+      ["it succeeded and was stopped", [result("succeeded"), stop], {}, "accepted"],
+    ] as const) {
+      const state = stateAfter(put(), create({}), ...since);
+      t.equal(verdict(state, create({ id: t2, nodeId: n2, ...second })), expected, name);
+    }
+    t.equal(verdict(stateAfter(put()), create({}, { id: t2 })), taken, "both in one plan");
+  },
+);
 
 t.test("a global service has one slot per node", async (t) => {
   const state = stateAfter(put({ mode: { kind: "global" } }), create({}));

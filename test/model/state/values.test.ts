@@ -78,12 +78,15 @@ t.test("no service can refer to a missing secret or version", async (t) => {
   );
 });
 
-t.test("a secret from a manifest is removed with its last user, but one set by a user stays", async (t) => {
-  t.equal(stateAfter(set(1, declared), use(1), down).values, undefined);
-  t.strictSame(kept(stateAfter(set(1, declared), use(1), use(1, "api"), down)), [1]);
-  t.strictSame(kept(stateAfter(set(1, declared), use(1), set(2), down)), [2]);
-  t.strictSame(kept(stateAfter(set(1), use(1), set(2, declared), down)), [1, 2]);
-});
+t.test(
+  "a secret from a manifest is removed with its last user, but one set by a user stays",
+  async (t) => {
+    t.equal(stateAfter(set(1, declared), use(1), down).values, undefined);
+    t.strictSame(kept(stateAfter(set(1, declared), use(1), use(1, "api"), down)), [1]);
+    t.strictSame(kept(stateAfter(set(1, declared), use(1), set(2), down)), [2]);
+    t.strictSame(kept(stateAfter(set(1), use(1), set(2, declared), down)), [1, 2]);
+  },
+);
 
 t.test("after random commands, exactly the needed versions are kept", async (t) => {
   const random = seededRandom(20);

@@ -66,13 +66,16 @@ t.test("recovery is refused while a quorum responds", async (t) => {
   t.match(await recoveryOf({ ...there, leader: "b" }).refusal(), /has a leader \(m-b\)/);
 });
 
-t.test("recovery is allowed if the outgoing voters of a joint configuration have no quorum", async (t) => {
-  // d was replacing the failed c when b was lost too, so only a is left of a, b and c.
-  const change: Case = { voters: "abd", votersOutgoing: "abc", self: "a", answers: { d: 9 } };
-  t.equal(await recoveryOf(change).refusal(), null, "the new voters alone are no quorum");
-  const both = { ...change, answers: { b: 9, d: 9 } };
-  t.match(await recoveryOf(both).refusal(), /voters respond, which is a quorum/);
-});
+t.test(
+  "recovery is allowed if the outgoing voters of a joint configuration have no quorum",
+  async (t) => {
+    // d was replacing the failed c when b was lost too, so only a is left of a, b and c.
+    const change: Case = { voters: "abd", votersOutgoing: "abc", self: "a", answers: { d: 9 } };
+    t.equal(await recoveryOf(change).refusal(), null, "the new voters alone are no quorum");
+    const both = { ...change, answers: { b: 9, d: 9 } };
+    t.match(await recoveryOf(both).refusal(), /voters respond, which is a quorum/);
+  },
+);
 
 t.test("recovery must run on the node with the most recent log", async (t) => {
   const ahead: Case = { voters: "abcde", self: "a", answers: { b: 12 } };

@@ -124,7 +124,10 @@ t.test("a failed voter is replaced, and returns as a follower", async (t) => {
   const isLost = (id: NodeId) => (id === lost.id ? "failed" : "alive");
   observations.set(statuses(isLost, Date.now()));
   await whenStatus(lost, ({ hasQuorum }) => !hasQuorum);
-  t.ok(node("a").runner.status.get().voters.includes(lost.id), "it stays a voter for the grace period");
+  t.ok(
+    node("a").runner.status.get().voters.includes(lost.id),
+    "it stays a voter for the grace period",
+  );
   observations.set(statuses(isLost, Date.now() - 61_000));
   const voters = ["a", "b", "c", "d"].filter((name) => name !== lost.id).join("");
   await whenStatus(node("a"), isSettledAs(voters));

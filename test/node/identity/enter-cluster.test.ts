@@ -41,7 +41,11 @@ t.test("a node whose port is taken neither joins nor creates a cluster", async (
   other.close();
   t.match(await enter(dataDir, port), { kind: "created", isFounder: true });
   const again = await enter(dataDir, port);
-  t.match(again, { kind: "resumed", isFounder: true }, "it stays the founder, however far the first start got");
+  t.match(
+    again,
+    { kind: "resumed", isFounder: true },
+    "it stays the founder, however far the first start got",
+  );
 });
 
 t.test("the token is needed only to join, not to resume", async (t) => {

@@ -30,7 +30,11 @@ t.test("the warning for a local copy ends when it is deleted", async (t) => {
   rmSync(copy, { recursive: true });
   t.strictSame(watch.warnings(), []);
   watch.met({ directory: copy, host: hostname() });
-  t.equal(watch.warnings().length, 1, "a copy that never existed here is on another host with the same name");
+  t.equal(
+    watch.warnings().length,
+    1,
+    "a copy that never existed here is on another host with the same name",
+  );
 });
 
 t.test("the warning for a remote copy ends when its host joins as a new node", async (t) => {

@@ -6,40 +6,37 @@ import { hashSecret } from "../../../src/node/pki/tokens.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { applyAll, clusterOf } from "../../builders.ts";
 
-t.test(
-  "an older node can join only until the cluster version is raised",
-  async (t) => {
-    const clock = new VirtualClock();
-    const token = {
-      ...({ id: "t1", role: "node", secretHash: hashSecret("s") } as const),
-      ...{ expiresAtMs: clock.now() + 1_000, createdAtMs: clock.now() },
-    };
-    const state = new Cell(applyAll([{ kind: "put_token", token }], clusterOf("n1")));
-    const admit = admitter({
-      state,
-      submit: async (command) => {
-        const { state: next, outcome } = apply(state.get(), state.get().index + 1, command);
-        state.set(next);
-        return outcome;
+t.test("an older node can join only until the cluster version is raised", async (t) => {
+  const clock = new VirtualClock();
+  const token = {
+    ...({ id: "t1", role: "node", secretHash: hashSecret("s") } as const),
+    ...{ expiresAtMs: clock.now() + 1_000, createdAtMs: clock.now() },
+  };
+  const state = new Cell(applyAll([{ kind: "put_token", token }], clusterOf("n1")));
+  const admit = admitter({
+    state,
+    submit: async (command) => {
+      const { state: next, outcome } = apply(state.get(), state.get().index + 1, command);
+      state.set(next);
+      return outcome;
+    },
+    now: () => clock.now(),
+  });
+  const join = (name: string, rules?: number) =>
+    admit(
+      {
+        nodeId: nodeId(name),
+        name,
+        address: `${name}:1`,
+        labels: {},
+        tokenId: "t1",
+        secret: "s",
+        rules,
       },
-      now: () => clock.now(),
-    });
-    const join = (name: string, rules?: number) =>
-      admit(
-        {
-          nodeId: nodeId(name),
-          name,
-          address: `${name}:1`,
-          labels: {},
-          tokenId: "t1",
-          secret: "s",
-          rules,
-        },
-        { signal: new AbortController().signal },
-      );
-    t.equal((await join("n2")).length, 2, "an old node joins an old cluster");
-    state.set(applyAll([{ kind: "raise_rules", rules: 2 }], state.get()));
-    await t.rejects(join("n3"), { message: /older than the cluster's.*Install the version/ });
-    t.equal((await join("n4", 2)).length, 3);
-  },
-);
+      { signal: new AbortController().signal },
+    );
+  t.equal((await join("n2")).length, 2, "an old node joins an old cluster");
+  state.set(applyAll([{ kind: "raise_rules", rules: 2 }], state.get()));
+  await t.rejects(join("n3"), { message: /older than the cluster's.*Install the version/ });
+  t.equal((await join("n4", 2)).length, 3);
+});

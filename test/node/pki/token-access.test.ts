@@ -61,13 +61,16 @@ t.test("a node whose clock is behind rejects an expired token", async (t) => {
   t.equal(later.now(), clock.now());
 });
 
-t.test("an entry dated after a token's expiry expires it, whatever later entries say", async (t) => {
-  const { right, clock, access, apply, put } = startNode(t, { behindMs: dayMs });
-  put(60_000);
-  apply({ kind: "set_max_voters", maxVoters: 3 }, right.now() + 60_000);
-  apply({ kind: "set_max_voters", maxVoters: 5 }, clock.now());
-  t.match(access.refusalOf("a1.secret")?.summary, /has expired/);
-});
+t.test(
+  "an entry dated after a token's expiry expires it, whatever later entries say",
+  async (t) => {
+    const { right, clock, access, apply, put } = startNode(t, { behindMs: dayMs });
+    put(60_000);
+    apply({ kind: "set_max_voters", maxVoters: 3 }, right.now() + 60_000);
+    apply({ kind: "set_max_voters", maxVoters: 5 }, clock.now());
+    t.match(access.refusalOf("a1.secret")?.summary, /has expired/);
+  },
+);
 
 t.test("an entry from a clock that was ahead does not affect later tokens", async (t) => {
   const { right, time, access, apply, put } = startNode(t);

@@ -35,30 +35,27 @@ t.test("a refusal explains what is wrong with the token", async (t) => {
   }
 });
 
-t.test(
-  "a proof of a token is valid only for the node that it was made for",
-  async (t) => {
-    const { secret, known } = newSecret({ isKey: true });
-    const token: Token = { ...admin, ...known };
-    const state = { ...emptyClusterState, tokens: new Map([[known.id, token]]) };
-    const [n1, n2] = [nodeId("n1"), nodeId("n2")];
-    const at = (self: NodeId, proof: string) =>
-      refusalText(apiRefusal(state, `${known.id}.${proof}`, { self, nowMs: 0 }));
-    const proof = prove(secret, { tokenId: known.id, nodeId: n1 });
-    t.notOk(proof.includes(secret));
-    t.equal(at(n1, proof), undefined);
-    t.match(at(n2, proof), /not known/, "replaying it to another node fails");
-    t.match(at(n1, prove(secret, { tokenId: "a2", nodeId: n1 })), /not known/);
-    t.match(
-      at(n1, prove(newSecret({ isKey: true }).secret, { tokenId: known.id, nodeId: n1 })),
-      /not/,
-    );
-    t.match(at(n1, known.publicKey ?? ""), /not known/);
-    t.equal(at(n2, secret), undefined, "older clients send the secret itself");
-    const older = newSecret({ isKey: false });
-    t.equal(older.known.publicKey, undefined);
-  },
-);
+t.test("a proof of a token is valid only for the node that it was made for", async (t) => {
+  const { secret, known } = newSecret({ isKey: true });
+  const token: Token = { ...admin, ...known };
+  const state = { ...emptyClusterState, tokens: new Map([[known.id, token]]) };
+  const [n1, n2] = [nodeId("n1"), nodeId("n2")];
+  const at = (self: NodeId, proof: string) =>
+    refusalText(apiRefusal(state, `${known.id}.${proof}`, { self, nowMs: 0 }));
+  const proof = prove(secret, { tokenId: known.id, nodeId: n1 });
+  t.notOk(proof.includes(secret));
+  t.equal(at(n1, proof), undefined);
+  t.match(at(n2, proof), /not known/, "replaying it to another node fails");
+  t.match(at(n1, prove(secret, { tokenId: "a2", nodeId: n1 })), /not known/);
+  t.match(
+    at(n1, prove(newSecret({ isKey: true }).secret, { tokenId: known.id, nodeId: n1 })),
+    /not/,
+  );
+  t.match(at(n1, known.publicKey ?? ""), /not known/);
+  t.equal(at(n2, secret), undefined, "older clients send the secret itself");
+  const older = newSecret({ isKey: false });
+  t.equal(older.known.publicKey, undefined);
+});
 
 function refusalText(refusal: TokenRefusal | undefined): string | undefined {
   return refusal && tokenError(refusal).message;

@@ -273,20 +273,17 @@ t.test("certificates issued under a wrong clock are renewed once it is corrected
   }
 });
 
-t.test(
-  "renewals are rate-limited while the voters' clock differs",
-  async (t) => {
-    const { voters, wall, loop, hours, moment } = await startCertificates();
-    voters.aheadMs = 0;
-    wall.aheadMs = -48 * hourMs;
-    await moment();
-    t.equal(voters.asked, 1);
-    await hours(10);
-    t.ok(voters.asked <= 11, `${voters.asked} requests`);
-    wall.aheadMs = 0;
-    const before = voters.asked;
-    await hours(2);
-    t.equal(voters.asked, before, "the last certificates are now fresh");
-    await loop[Symbol.asyncDispose]();
-  },
-);
+t.test("renewals are rate-limited while the voters' clock differs", async (t) => {
+  const { voters, wall, loop, hours, moment } = await startCertificates();
+  voters.aheadMs = 0;
+  wall.aheadMs = -48 * hourMs;
+  await moment();
+  t.equal(voters.asked, 1);
+  await hours(10);
+  t.ok(voters.asked <= 11, `${voters.asked} requests`);
+  wall.aheadMs = 0;
+  const before = voters.asked;
+  await hours(2);
+  t.equal(voters.asked, before, "the last certificates are now fresh");
+  await loop[Symbol.asyncDispose]();
+});

@@ -87,7 +87,11 @@ t.test("publishes nothing before the first container listing", async (t) => {
   matchWhole(t, last(), { appliedIndex: 8, tasks: [{ taskId: "t1", phase: "running" }] });
   isEngineSilent.set(true);
   await clock.advance(100);
-  t.match(last(), { isEngineSilent: true }, "an engine outage is published immediately, since it affects placement");
+  t.match(
+    last(),
+    { isEngineSilent: true },
+    "an engine outage is published immediately, since it affects placement",
+  );
 });
 
 t.test("reports an engine that is down from the start, without a listing", async (t) => {
@@ -117,7 +121,12 @@ t.test("delays start progress, but publishes a running task immediately", async 
   t.equal(published.length, before + 1, "and nothing after it");
   statuses.set([{ ...status, phase: "preparing" }]);
   await clock.advance(100);
-  matchWhole(t, last(), { tasks: [{ phase: "preparing" }] }, "a task that stops serving is published immediately");
+  matchWhole(
+    t,
+    last(),
+    { tasks: [{ phase: "preparing" }] },
+    "a task that stops serving is published immediately",
+  );
   statuses.set([{ ...status, phase: "starting" }]);
   await clock.advance(1_000);
   matchWhole(t, last(), { tasks: [{ phase: "starting" }] }, "a slow start's progress is published");

@@ -14,7 +14,8 @@ function endpoints(...names: readonly string[]): readonly Replica[] {
 
 function three(): readonly [Replica, Replica, Replica] {
   const [a, b, c] = endpoints("a", "b", "c");
-  if (a === undefined || b === undefined || c === undefined) throw new Error("expected three endpoints");
+  if (a === undefined || b === undefined || c === undefined)
+    throw new Error("expected three endpoints");
   return [a, b, c];
 }
 

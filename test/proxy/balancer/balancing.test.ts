@@ -95,21 +95,24 @@ t.test("requests refill the retry budget up to its cap", async (t) => {
   t.strictSame([0, 0, 10, 1_000].map(retriesAfter), [20, 0, 2, 20]);
 });
 
-t.test("a keep-alive connection stays pinned to one replica per service, regardless of load", async (t) => {
-  const all = three();
-  const [web, api, client] = [balancerOf(all), balancerOf(three()), connection()];
-  const seen = times(1_000, (i) => {
-    all[0].load = i;
-    return (i % 2 === 0 ? web : api).first(now + i * 50, client);
-  });
-  t.equal(new Set(seen).size, 2);
-  all[0].health.failed(now);
-  t.equal(web.first(now, client), all[0], "a single failure keeps the pin");
-  all[0].health.failed(now);
-  t.not(web.first(now, client), all[0]);
-  const each = balancerOf(three(), { isPerRequest: true });
-  t.equal(new Set(times(3, () => each.first(now, client))).size, 3);
-});
+t.test(
+  "a keep-alive connection stays pinned to one replica per service, regardless of load",
+  async (t) => {
+    const all = three();
+    const [web, api, client] = [balancerOf(all), balancerOf(three()), connection()];
+    const seen = times(1_000, (i) => {
+      all[0].load = i;
+      return (i % 2 === 0 ? web : api).first(now + i * 50, client);
+    });
+    t.equal(new Set(seen).size, 2);
+    all[0].health.failed(now);
+    t.equal(web.first(now, client), all[0], "a single failure keeps the pin");
+    all[0].health.failed(now);
+    t.not(web.first(now, client), all[0]);
+    const each = balancerOf(three(), { isPerRequest: true });
+    t.equal(new Set(times(3, () => each.first(now, client))).size, 3);
+  },
+);
 
 t.test(
   "busy connections rebalance onto new replicas and settle, and a quiet one never moves",
@@ -142,22 +145,25 @@ t.test(
   },
 );
 
-t.test("a canary gets its share even of one keep-alive connection, regardless of load", async (t) => {
-  const [a, b, c] = three();
-  [a.load, b.load] = [9, 9];
-  const balancer = balancerOf([a, b, c], { canary: { taskIds: ["c"], share: 0.05 } });
-  const client = connection();
-  t.ok(
-    isNear(
-      share(
-        times(100, () => balancer.first(now, client)),
-        c,
+t.test(
+  "a canary gets its share even of one keep-alive connection, regardless of load",
+  async (t) => {
+    const [a, b, c] = three();
+    [a.load, b.load] = [9, 9];
+    const balancer = balancerOf([a, b, c], { canary: { taskIds: ["c"], share: 0.05 } });
+    const client = connection();
+    t.ok(
+      isNear(
+        share(
+          times(100, () => balancer.first(now, client)),
+          c,
+        ),
+        0.05,
       ),
-      0.05,
-    ),
-  );
-  t.equal(balancer.next(now, new Set([a, b])), c, "the canary is the fallback for retries");
-});
+    );
+    t.equal(balancer.next(now, new Set([a, b])), c, "the canary is the fallback for retries");
+  },
+);
 
 t.test(
   "address affinity is even and consistent, and moves only a removed replica's clients",
@@ -174,15 +180,18 @@ t.test(
   },
 );
 
-t.test("the affinity cookie is stable across versions, and is read only from the Cookie header", async (t) => {
-  const cookie = new StickyCookie("shop/web");
-  const pair = "skein_409aba7e=1a80b1b350418d25";
-  t.equal(
-    cookie.field(tokenOf("a"), true),
-    `Set-Cookie: ${pair}; Path=/; HttpOnly; Secure; SameSite=None\r\n`,
-  );
-  const read = (fields: string) => cookie.tokenIn(`GET / HTTP/1.1\r\n${fields}\r\n\r\n`);
-  t.equal(read(`Cookie: a=b\r\ncookie: c=d; ${pair}; e=f`), tokenOf("a"));
-  for (const other of [`Cookie: x${pair}`, `X-Cookie: ${pair}`, `A: b\r\n\r\nCookie: ${pair}`])
-    t.equal(read(other), undefined);
-});
+t.test(
+  "the affinity cookie is stable across versions, and is read only from the Cookie header",
+  async (t) => {
+    const cookie = new StickyCookie("shop/web");
+    const pair = "skein_409aba7e=1a80b1b350418d25";
+    t.equal(
+      cookie.field(tokenOf("a"), true),
+      `Set-Cookie: ${pair}; Path=/; HttpOnly; Secure; SameSite=None\r\n`,
+    );
+    const read = (fields: string) => cookie.tokenIn(`GET / HTTP/1.1\r\n${fields}\r\n\r\n`);
+    t.equal(read(`Cookie: a=b\r\ncookie: c=d; ${pair}; e=f`), tokenOf("a"));
+    for (const other of [`Cookie: x${pair}`, `X-Cookie: ${pair}`, `A: b\r\n\r\nCookie: ${pair}`])
+      t.equal(read(other), undefined);
+  },
+);

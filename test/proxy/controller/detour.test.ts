@@ -73,7 +73,11 @@ t.test("a relay echoes a large transfer to a slow reader intact", async (t) => {
 t.test("a relay to an unknown or disconnected node is closed", async (t) => {
   const { dial, cut } = await twoNodes(t, (socket) => socket.end("never"));
   t.equal((await buffer(dial("n9\n"))).length, 0);
-  t.equal((await buffer(dial("x".repeat(1_000)))).length, 0, "a missing node id line closes it too");
+  t.equal(
+    (await buffer(dial("x".repeat(1_000)))).length,
+    0,
+    "a missing node id line closes it too",
+  );
   cut();
   t.equal((await buffer(dial("n2\n"))).length, 0);
 });

@@ -54,15 +54,30 @@ async function drainedAtMs({
 
 t.test("draining waits for service connections that bypass the proxy", async (t) => {
   t.equal(await drainedAtMs({}), closedAtMs);
-  t.equal(await drainedAtMs({ peer: "172.17.0.1" }), 0, "the proxy's idle connections do not count");
-  t.equal(await drainedAtMs({ network: ofProgram }), 0, "another process's connections do not count");
-  t.equal(await drainedAtMs({ network: unseen }), 1_000, "unobservable connections get a short grace period");
+  t.equal(
+    await drainedAtMs({ peer: "172.17.0.1" }),
+    0,
+    "the proxy's idle connections do not count",
+  );
+  t.equal(
+    await drainedAtMs({ network: ofProgram }),
+    0,
+    "another process's connections do not count",
+  );
+  t.equal(
+    await drainedAtMs({ network: unseen }),
+    1_000,
+    "unobservable connections get a short grace period",
+  );
 });
 
-t.test("the last serving replica waits 1 s for service connections, and fully for requests", async (t) => {
-  t.equal(await drainedAtMs({ isAlone: true }), 1_000);
-  t.equal(await drainedAtMs({ isAlone: true, proxied: 1 }), closedAtMs);
-  const program = { isAlone: true, network: ofProgram, port: 20_080 };
-  t.equal(await drainedAtMs({ ...program, proxied: 1 }), 1_000);
-  t.equal(await drainedAtMs({ ...program, proxied: 2 }), closedAtMs);
-});
+t.test(
+  "the last serving replica waits 1 s for service connections, and fully for requests",
+  async (t) => {
+    t.equal(await drainedAtMs({ isAlone: true }), 1_000);
+    t.equal(await drainedAtMs({ isAlone: true, proxied: 1 }), closedAtMs);
+    const program = { isAlone: true, network: ofProgram, port: 20_080 };
+    t.equal(await drainedAtMs({ ...program, proxied: 1 }), 1_000);
+    t.equal(await drainedAtMs({ ...program, proxied: 2 }), closedAtMs);
+  },
+);

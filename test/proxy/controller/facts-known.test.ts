@@ -50,13 +50,16 @@ function start(options: { readonly index: number; readonly tableIndex: number })
   return { ready, state, isSettled, receiveReports, expire: () => Promise.resolve(expire()) };
 }
 
-t.test("routing is ready once all members have reported and the Raft log has settled", async (t) => {
-  const { ready, isSettled, receiveReports } = start({ index: 5, tableIndex: 5 });
-  receiveReports("n1", "n2");
-  t.notOk(ready.get());
-  isSettled.set(true);
-  t.ok(ready.get());
-});
+t.test(
+  "routing is ready once all members have reported and the Raft log has settled",
+  async (t) => {
+    const { ready, isSettled, receiveReports } = start({ index: 5, tableIndex: 5 });
+    receiveReports("n1", "n2");
+    t.notOk(ready.get());
+    isSettled.set(true);
+    t.ok(ready.get());
+  },
+);
 
 t.test("routing is ready after the timeout if a member never reports", async (t) => {
   const { ready, receiveReports, expire } = start({ index: 5, tableIndex: 5 });

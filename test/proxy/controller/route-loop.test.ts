@@ -29,7 +29,11 @@ t.test("the route loop reports a port problem until the proxy has bound the port
   await next();
   t.strictSame(routes.problems.get(), [taken]);
   await next();
-  t.strictSame(routes.problems.get(), [taken], "the problem persists while the routes are unchanged");
+  t.strictSame(
+    routes.problems.get(),
+    [taken],
+    "the problem persists while the routes are unchanged",
+  );
   problems = [];
   await next();
   t.strictSame(routes.problems.get(), [], "the problem clears once the port is bound");

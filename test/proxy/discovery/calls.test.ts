@@ -64,28 +64,25 @@ function judged(town: Town, call: Call, { node = "n2", isUnattended = false } = 
   return verdict.kind === "absent" ? "absent" : `${verdict.kind} ${verdict.from} ${verdict.why}`;
 }
 
-t.test(
-  "admit refuses a node that claims a source task it does not run [F14]",
-  async (t) => {
-    const town = new Town().add("db").add("web", ["n2", "n3"]);
-    const { calls, refusals } = callsOf(town);
-    const call = callOf(town, "web.1");
-    t.match(await calls.admit(call, [nodeId("n2")]), {
-      address: "172.17.0.2",
-      port: 80,
-      from: town.entry("web.1").address,
-    });
-    t.equal(await calls.admit(call, [nodeId("n3")]), "refused");
-    const borrowed = { ...call, caller: { ...call.caller, task: taskId("web2") } };
-    t.equal(
-      await calls.admit(borrowed, [nodeId("n3")]),
-      "refused",
-      "a task cannot use another task's address",
-    );
-    t.strictSame(refusals.take(), [{ from: "shop/web", to: "shop/db", why: "unproven", count: 2 }]);
-    t.strictSame(refusals.take(), []);
-  },
-);
+t.test("admit refuses a node that claims a source task it does not run [F14]", async (t) => {
+  const town = new Town().add("db").add("web", ["n2", "n3"]);
+  const { calls, refusals } = callsOf(town);
+  const call = callOf(town, "web.1");
+  t.match(await calls.admit(call, [nodeId("n2")]), {
+    address: "172.17.0.2",
+    port: 80,
+    from: town.entry("web.1").address,
+  });
+  t.equal(await calls.admit(call, [nodeId("n3")]), "refused");
+  const borrowed = { ...call, caller: { ...call.caller, task: taskId("web2") } };
+  t.equal(
+    await calls.admit(borrowed, [nodeId("n3")]),
+    "refused",
+    "a task cannot use another task's address",
+  );
+  t.strictSame(refusals.take(), [{ from: "shop/web", to: "shop/db", why: "unproven", count: 2 }]);
+  t.strictSame(refusals.take(), []);
+});
 
 t.test("both nodes enforce networks and allow lists [F14]", async (t) => {
   const guest = { network: { attachments: [{ key: "x", name: "shop_default" }] } };
@@ -238,45 +235,42 @@ t.test("uncollected refusal counts are capped", async (t) => {
   t.strictSame([taken.length, taken[0]?.count], [256, 4]);
 });
 
-t.test(
-  "an allowed connection to a service at zero replicas is held and counted",
-  async (t) => {
-    const town = new Town()
-      .add("web")
-      .add("far", ["n1"], on("apart"))
-      .add("db", ["n1"], { autoscale: { min: 0, max: 1, ...times } });
-    const { key } = town.entry("db").service;
-    const basedOn = known(town.state.services.get(key)).version;
-    town.do({
-      kind: "autoscale_service",
-      service: key,
-      basedOn,
-      replicas: 0,
-      reason: "",
-      ports: { tcp: [80], udp: [] },
-    });
-    const awake = town.directory();
-    town.statuses.delete("db1");
-    const { demands, directory, door, connect } = callsOf(town);
-    const doors = planDoors(town.directory(), "198.18.0.1").filter(
-      ({ address }) => address === door.address,
-    );
-    t.strictSame(doors, [door]);
-    const { shortcuts, soleTargets = [] } = planWiring(awake, {
-      subnets: [],
-      resolver: "198.18.0.1",
-      bridges: [],
-      doors: doors.map((each) => ({ ...each, listener: 1 })),
-    });
-    t.notOk([...shortcuts, ...soleTargets].some(({ address }) => address === door.address));
+t.test("an allowed connection to a service at zero replicas is held and counted", async (t) => {
+  const town = new Town()
+    .add("web")
+    .add("far", ["n1"], on("apart"))
+    .add("db", ["n1"], { autoscale: { min: 0, max: 1, ...times } });
+  const { key } = town.entry("db").service;
+  const basedOn = known(town.state.services.get(key)).version;
+  town.do({
+    kind: "autoscale_service",
+    service: key,
+    basedOn,
+    replicas: 0,
+    reason: "",
+    ports: { tcp: [80], udp: [] },
+  });
+  const awake = town.directory();
+  town.statuses.delete("db1");
+  const { demands, directory, door, connect } = callsOf(town);
+  const doors = planDoors(town.directory(), "198.18.0.1").filter(
+    ({ address }) => address === door.address,
+  );
+  t.strictSame(doors, [door]);
+  const { shortcuts, soleTargets = [] } = planWiring(awake, {
+    subnets: [],
+    resolver: "198.18.0.1",
+    bridges: [],
+    doors: doors.map((each) => ({ ...each, listener: 1 })),
+  });
+  t.notOk([...shortcuts, ...soleTargets].some(({ address }) => address === door.address));
 
-    t.equal(await connect("far1"), false);
-    t.equal(demands.take()[key]?.isUsed, false);
-    const connecting = connect("web1");
-    t.strictSame(await demands.wanted([key]), [key]);
-    directory.set(awake);
-    demands.sweep();
-    t.equal(await connecting, true);
-    t.strictSame(demands.take()[key], { concurrency: 1, isUsed: true });
-  },
-);
+  t.equal(await connect("far1"), false);
+  t.equal(demands.take()[key]?.isUsed, false);
+  const connecting = connect("web1");
+  t.strictSame(await demands.wanted([key]), [key]);
+  directory.set(awake);
+  demands.sweep();
+  t.equal(await connecting, true);
+  t.strictSame(demands.take()[key], { concurrency: 1, isUsed: true });
+});

@@ -28,42 +28,39 @@ function means(
   t.strictSame(Object.fromEntries(found), wanted);
 }
 
-t.test(
-  "services and slots resolve by short and full names, case-insensitively [F8]",
-  async (t) => {
-    const town = new Town().add("web", ["n1", "n2"]).add("API").add("idle", []);
-    means(t, town, "API", {
-      web: "web",
-      "WEB.": "web",
-      api: "API",
-      idle: "idle",
-      "web.shop": "web",
-      "web.shop.svc": "web",
-      "web.Shop.svc.cluster.local": "web",
-      "web.2": "web.2",
-      "web-2": "web.2",
-      "web.2.shop": "web.2",
-      "web-1.shop.svc.cluster.local": "web.1",
-      "tasks.web": "web.1 web.2",
-      "tasks.web.shop": "web.1 web.2",
-      "tasks.idle": "",
-      "shop-web-2": "web.2",
-      shop_web_1: "web.1",
-      shop_web: "web",
-      "web.3": "(none)",
-      "nothing.shop.svc.cluster.local": "(none)",
-      "web.svc.cluster.local": "(none)",
-      "shop-web": "(outside)",
-      "web.de": "(outside)",
-      "tasks.org": "(outside)",
-      "other.web": "(outside)",
-      constructor: "(outside)",
-      "": "(outside)",
-    });
-    t.match(ask(town, "API", "web"), { ttlSeconds: 5 });
-    t.match(ask(town, "API", "tasks.web"), { ttlSeconds: 1 });
-  },
-);
+t.test("services and slots resolve by short and full names, case-insensitively [F8]", async (t) => {
+  const town = new Town().add("web", ["n1", "n2"]).add("API").add("idle", []);
+  means(t, town, "API", {
+    web: "web",
+    "WEB.": "web",
+    api: "API",
+    idle: "idle",
+    "web.shop": "web",
+    "web.shop.svc": "web",
+    "web.Shop.svc.cluster.local": "web",
+    "web.2": "web.2",
+    "web-2": "web.2",
+    "web.2.shop": "web.2",
+    "web-1.shop.svc.cluster.local": "web.1",
+    "tasks.web": "web.1 web.2",
+    "tasks.web.shop": "web.1 web.2",
+    "tasks.idle": "",
+    "shop-web-2": "web.2",
+    shop_web_1: "web.1",
+    shop_web: "web",
+    "web.3": "(none)",
+    "nothing.shop.svc.cluster.local": "(none)",
+    "web.svc.cluster.local": "(none)",
+    "shop-web": "(outside)",
+    "web.de": "(outside)",
+    "tasks.org": "(outside)",
+    "other.web": "(outside)",
+    constructor: "(outside)",
+    "": "(outside)",
+  });
+  t.match(ask(town, "API", "web"), { ttlSeconds: 5 });
+  t.match(ask(town, "API", "tasks.web"), { ttlSeconds: 1 });
+});
 
 t.test("an exact name wins over a slot, and a slot over a namespace", async (t) => {
   const shared = { network: { attachments: [{ key: "x", name: "shop_default" }] } };
@@ -131,19 +128,22 @@ t.test("a name does not resolve without a shared network, or across namespaces [
   means(t, town, undefined, { "db.dev": "dev/db", "db.shop": "db", db: "(outside)" });
 });
 
-t.test("names resolve across projects on a shared network, preferring the client's own", async (t) => {
-  const edge = { network: { attachments: [{ key: "edge", name: "edge" }] } };
-  const town = new Town()
-    .add("gate/proxy", ["n1"], edge)
-    .add("web", ["n1"], edge)
-    .add("blog/web", ["n1"], edge);
-  means(t, town, "gate/proxy", {
-    web: "blog/web web",
-    "web.blog": "blog/web",
-    "blog-web-1": "blog/web.1",
-  });
-  means(t, town, "web", { web: "web", proxy: "gate/proxy" });
-});
+t.test(
+  "names resolve across projects on a shared network, preferring the client's own",
+  async (t) => {
+    const edge = { network: { attachments: [{ key: "edge", name: "edge" }] } };
+    const town = new Town()
+      .add("gate/proxy", ["n1"], edge)
+      .add("web", ["n1"], edge)
+      .add("blog/web", ["n1"], edge);
+    means(t, town, "gate/proxy", {
+      web: "blog/web web",
+      "web.blog": "blog/web",
+      "blog-web-1": "blog/web.1",
+    });
+    means(t, town, "web", { web: "web", proxy: "gate/proxy" });
+  },
+);
 
 t.test("aliases are scoped to their network, and links to their service", async (t) => {
   const others = (["companion", "init"] as const).map((role) => ({
@@ -236,47 +236,56 @@ t.test(
   },
 );
 
-t.test("a host network task can identify itself by search domain, but a container cannot", async (t) => {
-  const town = new Town().add("web").add("db").add("blog/db");
-  const [web, stranger] = [askerDomain("web1"), askerDomain("nobody")];
-  means(t, town, undefined, {
-    [`db.${web}`]: "db",
-    [`example.com.${web}`]: "(none)",
-    [`db.${stranger}`]: "(failure)",
-  });
-  means(t, town, "blog/db", { [`db.${web}`]: "blog/db" });
-});
+t.test(
+  "a host network task can identify itself by search domain, but a container cannot",
+  async (t) => {
+    const town = new Town().add("web").add("db").add("blog/db");
+    const [web, stranger] = [askerDomain("web1"), askerDomain("nobody")];
+    means(t, town, undefined, {
+      [`db.${web}`]: "db",
+      [`example.com.${web}`]: "(none)",
+      [`db.${stranger}`]: "(failure)",
+    });
+    means(t, town, "blog/db", { [`db.${web}`]: "blog/db" });
+  },
+);
 
-t.test("a removed service does not resolve, but its remaining tasks can resolve others", async (t) => {
-  const town = new Town().add("web", ["n1"], on("back")).add("db", ["n1"], on("back"));
-  town.do({ kind: "remove_services", services: [serviceKey("shop", "web")] });
-  means(t, town, "web", { db: "db" });
-  means(t, town, "db", { web: "(outside)", "0.1.18.198.in-addr.arpa": "(none)" });
-});
+t.test(
+  "a removed service does not resolve, but its remaining tasks can resolve others",
+  async (t) => {
+    const town = new Town().add("web", ["n1"], on("back")).add("db", ["n1"], on("back"));
+    town.do({ kind: "remove_services", services: [serviceKey("shop", "web")] });
+    means(t, town, "web", { db: "db" });
+    means(t, town, "db", { web: "(outside)", "0.1.18.198.in-addr.arpa": "(none)" });
+  },
+);
 
 t.test("a name can be qualified with a shared network", async (t) => {
   const town = new Town().add("web", ["n1"], on("a", "b")).add("db", ["n1"], on("b", "c"));
   means(t, town, "web", { "db.shop_b": "db", "db.shop_a": "(outside)", "db.shop_c": "(outside)" });
 });
 
-t.test("a service's short names resolve to the container address for its only replica", async (t) => {
-  const town = new Town()
-    .add("kafka", ["n1"], { network: { aliases: ["broker"] } })
-    .add("web", ["n1", "n2"]);
-  const seenBy = (id: string) => (name: string) => {
-    const directory = town.directory();
-    const found = lookUpFrom(directory, known(directory.tasks.get(taskId(id))), name);
-    return found.kind === "addresses" && town.nameOf(found.addresses.join());
-  };
-  t.strictSame(["Kafka", "broker", "kafka.shop", "kafka.1", "web"].map(seenBy("kafka1")), [
-    "172.17.0.2",
-    "172.17.0.2",
-    "kafka",
-    "kafka.1",
-    "web",
-  ]);
-  t.strictSame(["web", "kafka"].map(seenBy("web1")), ["web", "kafka"]);
-});
+t.test(
+  "a service's short names resolve to the container address for its only replica",
+  async (t) => {
+    const town = new Town()
+      .add("kafka", ["n1"], { network: { aliases: ["broker"] } })
+      .add("web", ["n1", "n2"]);
+    const seenBy = (id: string) => (name: string) => {
+      const directory = town.directory();
+      const found = lookUpFrom(directory, known(directory.tasks.get(taskId(id))), name);
+      return found.kind === "addresses" && town.nameOf(found.addresses.join());
+    };
+    t.strictSame(["Kafka", "broker", "kafka.shop", "kafka.1", "web"].map(seenBy("kafka1")), [
+      "172.17.0.2",
+      "172.17.0.2",
+      "kafka",
+      "kafka.1",
+      "web",
+    ]);
+    t.strictSame(["web", "kafka"].map(seenBy("web1")), ["web", "kafka"]);
+  },
+);
 
 t.test("Swarm template names and numbered container names resolve", async (t) => {
   const more = {

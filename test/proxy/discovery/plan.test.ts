@@ -42,9 +42,17 @@ t.test("selectTargetTasks picks the best-ranked tasks", async (t) => {
     .say("web6", { phase: "starting" });
   t.equal(takersOf(town, "web"), "web1 web2 web3");
   t.equal(takersOf(town.see("n2", "left").see("n3", "suspect"), "web"), "web1");
-  t.equal(takersOf(town.stop("web1"), "web"), "web2", "a node without its daemon ranks before a suspect one");
+  t.equal(
+    takersOf(town.stop("web1"), "web"),
+    "web2",
+    "a node without its daemon ranks before a suspect one",
+  );
   t.equal(takersOf(town.see("n2", "failed"), "web"), "web3");
-  t.equal(takersOf(town.see("n3", "failed"), "web"), "web4 web6", "starting tasks are the last resort");
+  t.equal(
+    takersOf(town.see("n3", "failed"), "web"),
+    "web4 web6",
+    "starting tasks are the last resort",
+  );
   t.equal(takersOf(town.stop("web4").say("web6", { phase: "stopping" }), "web"), "");
   t.equal(takersOf(town, "web.5"), "web5", "an unhealthy task is reachable by slot");
 });
@@ -250,8 +258,16 @@ t.test("the host's routes reveal its bridges and range conflicts", async (t) => 
     ["docker0", "br-0123456789ab", "mine"],
   );
   const bridges = bridgesOf(routes, []);
-  t.strictSame(subnetsOf(bridges, ["172.17.0.2"]), ["172.17.0.0/16"], "unrelated bridges are excluded");
-  t.strictSame(subnetsOf(bridges, []), ["172.17.0.0/16"], "the first container uses the default bridge");
+  t.strictSame(
+    subnetsOf(bridges, ["172.17.0.2"]),
+    ["172.17.0.0/16"],
+    "unrelated bridges are excluded",
+  );
+  t.strictSame(
+    subnetsOf(bridges, []),
+    ["172.17.0.0/16"],
+    "the first container uses the default bridge",
+  );
   const chosen = { hasChosenNetwork: true };
   t.strictSame(subnetsOf(bridges, [], chosen), ["172.18.0.0/16"]);
   t.strictSame(

@@ -30,7 +30,11 @@ const good: readonly (readonly [name: string, text: string, forwarded: string])[
 t.test("the scanner forwards a chunked body unchanged for any read size", async (t) => {
   for (const [name, text, forwarded] of good) {
     for (const size of [1, 2, 3, 7, 1000]) {
-      t.strictSame(scan(`${text}NEXT`, size), { forwarded, rest: "NEXT" }, `${name}, in reads of ${size}`);
+      t.strictSame(
+        scan(`${text}NEXT`, size),
+        { forwarded, rest: "NEXT" },
+        `${name}, in reads of ${size}`,
+      );
     }
   }
 });
@@ -55,7 +59,8 @@ const broken: readonly (readonly [name: string, text: string])[] = [
 
 t.test("the scanner rejects invalid framing", async (t) => {
   for (const [name, text] of broken) {
-    for (const size of [1, 5, 100_000]) t.equal(scan(text, size), "broken", `${name}, in reads of ${size}`);
+    for (const size of [1, 5, 100_000])
+      t.equal(scan(text, size), "broken", `${name}, in reads of ${size}`);
   }
 });
 

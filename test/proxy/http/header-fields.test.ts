@@ -69,17 +69,20 @@ t.test("a field that Connection lists is stripped wherever it appears", async (t
   t.strictSame(read("request", lines).kept, ["A: 2", "Hops: 3", "B: 5"]);
 });
 
-t.test("spoofable and look-alike fields are stripped from requests, but not from responses", async (t) => {
-  const lines = [
-    "X-Real-IP: a",
-    "X_Forwarded_For: b",
-    "X-Original-Forwarded-For: c",
-    "Proxy: d",
-    "Transfer_Encoding: e",
-  ];
-  t.strictSame(read("request", lines).kept, []);
-  t.strictSame(read("response", lines).kept, lines);
-});
+t.test(
+  "spoofable and look-alike fields are stripped from requests, but not from responses",
+  async (t) => {
+    const lines = [
+      "X-Real-IP: a",
+      "X_Forwarded_For: b",
+      "X-Original-Forwarded-For: c",
+      "Proxy: d",
+      "Transfer_Encoding: e",
+    ];
+    t.strictSame(read("request", lines).kept, []);
+    t.strictSame(read("response", lines).kept, lines);
+  },
+);
 
 t.test("unknown fields are forwarded unchanged", async (t) => {
   const lines = ["X-Real-ID:  a ", `${"Long".repeat(20)}: b`, "Empty: \t"];

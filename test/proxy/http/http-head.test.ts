@@ -51,16 +51,8 @@ const malformed: readonly (readonly [name: string, text: string, status: number]
     `${get}${host}Transfer-Encoding: chunked\r\nTransfer-Encoding: chunked\r\n\r\n`,
     400,
   ],
-  [
-    "chunked after a control byte",
-    `${get}${host}Transfer-Encoding: \x0bchunked\r\n\r\n`,
-    400,
-  ],
-  [
-    "chunked before a control byte",
-    `${get}${host}Transfer-Encoding: chunked\x0c\r\n\r\n`,
-    400,
-  ],
+  ["chunked after a control byte", `${get}${host}Transfer-Encoding: \x0bchunked\r\n\r\n`, 400],
+  ["chunked before a control byte", `${get}${host}Transfer-Encoding: chunked\x0c\r\n\r\n`, 400],
   ["chunked in HTTP/1.0", `GET / HTTP/1.0\r\n${host}Transfer-Encoding: chunked\r\n\r\n`, 400],
   ["a space before the colon", `${get}${host}Content-Length : 1\r\n\r\n`, 400],
   ["a tab before the colon", `${get}${host}Content-Length\t: 1\r\n\r\n`, 400],
@@ -262,16 +254,19 @@ t.test("parseRequestHead reads from the start offset up to the body", async (t) 
   }
 });
 
-t.test("parseResponseHead reads from the start offset, with or without a reason phrase", async (t) => {
-  for (const [line, status] of [
-    ["HTTP/1.1 100 Continue\r\n", 100],
-    ["HTTP/1.0 204\r\n", 204],
-    ["HTTP/1.1 999 \r\n", 999],
-  ] as const) {
-    const head = within(parseResponseHead, `${line}A: b\r\n\r\nbody`);
-    t.strictSame(head, { kind: "response", status, ...plainHead(line, "A: b\r\n") });
-  }
-});
+t.test(
+  "parseResponseHead reads from the start offset, with or without a reason phrase",
+  async (t) => {
+    for (const [line, status] of [
+      ["HTTP/1.1 100 Continue\r\n", 100],
+      ["HTTP/1.0 204\r\n", 204],
+      ["HTTP/1.1 999 \r\n", 999],
+    ] as const) {
+      const head = within(parseResponseHead, `${line}A: b\r\n\r\nbody`);
+      t.strictSame(head, { kind: "response", status, ...plainHead(line, "A: b\r\n") });
+    }
+  },
+);
 
 t.test("a truncated head is incomplete regardless of stale bytes in the buffer", async (t) => {
   for (const [read, text] of [

@@ -120,20 +120,17 @@ t.test("local responses are counted but not timed", async (t) => {
   t.strictSame(taken(rig), { "shop/web a.test/": { "2xx": 1, "4xx": 1, "5xx": 1, timed: 1 } });
 });
 
-t.test(
-  "a published port's counts do not carry over to its next service",
-  async (t) => {
-    const rig = await startRig(t);
-    const route = published(await freePort(), [local("a", (await startBackend(t, "a")).port)]);
-    await rig.route({ publishedPorts: [route] });
-    await ask(route.port);
-    t.strictSame(taken(rig), { [`shop/web :${route.port}`]: { "2xx": 1, timed: 1 } });
-    await ask(route.port);
-    const backend = { ...route.backend, service: serviceKey("shop", "api") };
-    await rig.route({ publishedPorts: [{ ...route, backend }] });
-    t.strictSame(taken(rig), {});
-  },
-);
+t.test("a published port's counts do not carry over to its next service", async (t) => {
+  const rig = await startRig(t);
+  const route = published(await freePort(), [local("a", (await startBackend(t, "a")).port)]);
+  await rig.route({ publishedPorts: [route] });
+  await ask(route.port);
+  t.strictSame(taken(rig), { [`shop/web :${route.port}`]: { "2xx": 1, timed: 1 } });
+  await ask(route.port);
+  const backend = { ...route.backend, service: serviceKey("shop", "api") };
+  await rig.route({ publishedPorts: [{ ...route, backend }] });
+  t.strictSame(taken(rig), {});
+});
 
 t.test("listHttpRouteNames lists only routes on which HTTP is parsed", async (t) => {
   const ports = [

@@ -128,37 +128,40 @@ t.test("PROXY headers round-trip at any split, and invalid ones are rejected", a
     t.equal(readProxyHeader(Buffer.from(bad)).kind, "malformed");
 });
 
-t.test("the PROXY protocol works before HTTP, TLS and TCP, and is passed to replicas", async (t) => {
-  const [httpPort, httpsPort, port] = [await freePort(), await freePort(), await freePort()];
-  const settings = {
-    httpPort,
-    httpsPort,
-    trustedProxies: ["127.0.0.1"],
-    proxyProtocolPorts: [httpPort, httpsPort, port],
-  };
-  const rig = await startRuled(t, [{}], settings);
-  t.match(await exchangeRaw(httpPort, line + request), `"x-forwarded-for":"${client}"`);
-  t.equal(await exchangeRaw(httpPort, request), "", "a trusted proxy must send the header");
-  const socket = connect(httpsPort, "127.0.0.1");
-  await new Promise((sent) => socket.write(writeProxyHeader("v2", ends), sent));
-  t.match(
-    await tlsExchange(httpsPort, request, { ...trusting, socket }),
-    `"${client}","x-forwarded-proto":"https"`,
-  );
-  const stranger = (to: number) =>
-    connect({ port: to, host: "127.0.0.1", localAddress: "127.0.155.1" });
-  t.match(`${await once(stranger(httpPort).end(line + request), "data")}`, /^HTTP\/1.1 400/);
+t.test(
+  "the PROXY protocol works before HTTP, TLS and TCP, and is passed to replicas",
+  async (t) => {
+    const [httpPort, httpsPort, port] = [await freePort(), await freePort(), await freePort()];
+    const settings = {
+      httpPort,
+      httpsPort,
+      trustedProxies: ["127.0.0.1"],
+      proxyProtocolPorts: [httpPort, httpsPort, port],
+    };
+    const rig = await startRuled(t, [{}], settings);
+    t.match(await exchangeRaw(httpPort, line + request), `"x-forwarded-for":"${client}"`);
+    t.equal(await exchangeRaw(httpPort, request), "", "a trusted proxy must send the header");
+    const socket = connect(httpsPort, "127.0.0.1");
+    await new Promise((sent) => socket.write(writeProxyHeader("v2", ends), sent));
+    t.match(
+      await tlsExchange(httpsPort, request, { ...trusting, socket }),
+      `"${client}","x-forwarded-proto":"https"`,
+    );
+    const stranger = (to: number) =>
+      connect({ port: to, host: "127.0.0.1", localAddress: "127.0.155.1" });
+    t.match(`${await once(stranger(httpPort).end(line + request), "data")}`, /^HTTP\/1.1 400/);
 
-  const mirror = await startTcpServer(t, (each) => each.pipe(each));
-  await rig.route({
-    publishedPorts: [{ ...published(port, [local("m", mirror)], "tcp"), proxyProtocol: "v1" }],
-  });
-  const relay = connect(port, "127.0.0.1").end(
-    Buffer.concat([writeProxyHeader("v2", ends), Buffer.from("hello")]),
-  );
-  t.equal((await relay.toArray()).join(""), `${line}hello`);
-  t.match(
-    `${await once(stranger(port).end(), "data")}`,
-    new RegExp(`^PROXY TCP4 127.0.155.1 127.0.0.1 \\d+ ${port}\r\n$`),
-  );
-});
+    const mirror = await startTcpServer(t, (each) => each.pipe(each));
+    await rig.route({
+      publishedPorts: [{ ...published(port, [local("m", mirror)], "tcp"), proxyProtocol: "v1" }],
+    });
+    const relay = connect(port, "127.0.0.1").end(
+      Buffer.concat([writeProxyHeader("v2", ends), Buffer.from("hello")]),
+    );
+    t.equal((await relay.toArray()).join(""), `${line}hello`);
+    t.match(
+      `${await once(stranger(port).end(), "data")}`,
+      new RegExp(`^PROXY TCP4 127.0.155.1 127.0.0.1 \\d+ ${port}\r\n$`),
+    );
+  },
+);

@@ -53,11 +53,7 @@ t.test("a redirect keeps path, query and method, and needs no replica", async (t
   t.equal(sentOn(await get("/a?b")), "301 https://b.test/a?b");
   t.equal(sentOn(await get("/", { method: "POST" })), "308 https://b.test/");
   t.equal(sentOn(await get("/gone/a?b", { method: "POST" })), "307 /sorry");
-  t.equal(
-    sentOn(await get("/old//c.test")),
-    "302 /c.test",
-    "there is no open redirect",
-  );
+  t.equal(sentOn(await get("/old//c.test")), "302 /c.test", "there is no open redirect");
   t.equal(sentOn(await get("/old/\\c.test")), "302 /%5Cc.test");
 });
 
@@ -163,7 +159,11 @@ t.test("basic auth accepts only valid passwords, with every supported hash", asy
     t.has(await seen("/", { ...as(pair), ...upload }), { bytes: 300_000 }, pair);
   }
   await change([{ basic_auth: [`other:${hashes.sha}`] }]);
-  t.has(await get("/", as("sha:sé:cret")), { status: 401 }, "a removed user is rejected despite the cache");
+  t.has(
+    await get("/", as("sha:sé:cret")),
+    { status: 401 },
+    "a removed user is rejected despite the cache",
+  );
 });
 
 t.test("a redirect into its own path does not loop", async (t) => {
@@ -183,20 +183,23 @@ t.test("an upstream error response has the route's headers", async (t) => {
   t.has(await askOver(await openSession(t, port)), { headers: { ":status": 502, "x-own": "1" } });
 });
 
-t.test("password checks are limited per client, and cached credentials skip the queue", async (t) => {
-  using passwords = new Passwords();
-  const check = (word: string, address = "192.0.2.1") =>
-    passwords.check(
-      `Authorization: ${basic(`a:${word}`)}\r\n`,
-      [{ name: "a", hash: hashes.sha }],
-      address,
-    );
-  t.equal(await check("sé:cret"), "valid");
-  const guesses = Array.from({ length: waitingPerClientMax }, (_, i) => check(`${i}`));
-  t.equal(check("0"), guesses[0]);
-  t.strictSame([check("more"), check("sé:cret")], ["busy", "valid"]);
-  t.equal(await check("more", "192.0.2.2"), "invalid");
-});
+t.test(
+  "password checks are limited per client, and cached credentials skip the queue",
+  async (t) => {
+    using passwords = new Passwords();
+    const check = (word: string, address = "192.0.2.1") =>
+      passwords.check(
+        `Authorization: ${basic(`a:${word}`)}\r\n`,
+        [{ name: "a", hash: hashes.sha }],
+        address,
+      );
+    t.equal(await check("sé:cret"), "valid");
+    const guesses = Array.from({ length: waitingPerClientMax }, (_, i) => check(`${i}`));
+    t.equal(check("0"), guesses[0]);
+    t.strictSame([check("more"), check("sé:cret")], ["busy", "valid"]);
+    t.equal(await check("more", "192.0.2.2"), "invalid");
+  },
+);
 
 t.test("text responses are compressed as negotiated, on a keep-alive connection", async (t) => {
   const text = randomBytes(300_000).toString("hex");
@@ -276,19 +279,22 @@ t.test("middleware applies over HTTP/2", async (t) => {
   session.destroy();
 });
 
-t.test("the maintenance page is served during maintenance, and while no replica is ready", async (t) => {
-  const entry = { maintenance_page: "<p>Später" };
-  const { get, change } = await startRuled(t, [entry]);
-  t.has(await get("/"), { status: 200 });
-  await change([{ ...entry, maintenance: true }]);
-  const empty = await startRuled(t, [entry], { route: { backend: backend() } });
-  for (const { status, headers, body } of [await get("/"), await empty.get("/")]) {
-    t.strictSame(
-      [status, headers["content-type"], `${body}`],
-      [503, "text/html; charset=utf-8", "<p>Später"],
-    );
-  }
-});
+t.test(
+  "the maintenance page is served during maintenance, and while no replica is ready",
+  async (t) => {
+    const entry = { maintenance_page: "<p>Später" };
+    const { get, change } = await startRuled(t, [entry]);
+    t.has(await get("/"), { status: 200 });
+    await change([{ ...entry, maintenance: true }]);
+    const empty = await startRuled(t, [entry], { route: { backend: backend() } });
+    for (const { status, headers, body } of [await get("/"), await empty.get("/")]) {
+      t.strictSame(
+        [status, headers["content-type"], `${body}`],
+        [503, "text/html; charset=utf-8", "<p>Später"],
+      );
+    }
+  },
+);
 
 t.test("the maintenance page is served if a service does not wake in time", async (t) => {
   const asleep = { ...hostRoute("a.test"), options: { maintenancePage: "<p>Soon" } };
@@ -298,21 +304,24 @@ t.test("the maintenance page is served if a service does not wake in time", asyn
   t.equal(`${status} ${body}`, "503 <p>Soon");
 });
 
-t.test("downgradePlan removes the endpoints of hosts that an older proxy cannot protect", async (t) => {
-  const [a, b] = [hostRoute("a.test", local("a", 1)), hostRoute("b.test", local("b", 1))];
-  const wanted = plan({
-    hostRoutes: [
-      a,
-      { ...a, path: "/admin", options: { users: [] } },
-      { ...b, options: { compresses: true } },
-    ],
-    publishedPorts: [{ ...published(25, []), proxyProtocol: "v1" }],
-  });
-  const { hostRoutes, publishedPorts } = planFor(3, wanted);
-  t.strictSame(
-    hostRoutes.map(({ backend }) => backend.endpoints.length),
-    [0, 0, 1],
-  );
-  t.strictSame(publishedPorts, []);
-  t.equal(planFor(4, wanted), wanted);
-});
+t.test(
+  "downgradePlan removes the endpoints of hosts that an older proxy cannot protect",
+  async (t) => {
+    const [a, b] = [hostRoute("a.test", local("a", 1)), hostRoute("b.test", local("b", 1))];
+    const wanted = plan({
+      hostRoutes: [
+        a,
+        { ...a, path: "/admin", options: { users: [] } },
+        { ...b, options: { compresses: true } },
+      ],
+      publishedPorts: [{ ...published(25, []), proxyProtocol: "v1" }],
+    });
+    const { hostRoutes, publishedPorts } = planFor(3, wanted);
+    t.strictSame(
+      hostRoutes.map(({ backend }) => backend.endpoints.length),
+      [0, 0, 1],
+    );
+    t.strictSame(publishedPorts, []);
+    t.equal(planFor(4, wanted), wanted);
+  },
+);

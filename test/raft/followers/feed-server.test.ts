@@ -223,32 +223,29 @@ function startRelay(
   return { ...started, raft, subscribe };
 }
 
-t.test(
-  "each subscriber gets four heartbeats per election timeout",
-  async (t) => {
-    const { server, subscribe } = startRelay();
-    t.equal(server.ticksUntilDue, Number.POSITIVE_INFINITY);
+t.test("each subscriber gets four heartbeats per election timeout", async (t) => {
+  const { server, subscribe } = startRelay();
+  t.equal(server.ticksUntilDue, Number.POSITIVE_INFINITY);
+  server.tick();
+  const { sent } = await subscribe("f");
+  const seen: string[] = [];
+  for (let tick = 0; tick < 6; tick += 1) {
     server.tick();
-    const { sent } = await subscribe("f");
-    const seen: string[] = [];
-    for (let tick = 0; tick < 6; tick += 1) {
-      server.tick();
-      if (tick < 4) server.wake();
-      await turn();
-      seen.push(`${sent.frames} sent, next in ${server.ticksUntilDue}`);
-    }
-    t.strictSame(seen, [
-      ...[4, 3, 2, 1].map((ticks) => `1 sent, next in ${ticks}`),
-      "2 sent, next in 5",
-      "2 sent, next in 4",
-    ]);
-    const two = startRelay({ isMember: true });
-    await two.subscribe("f");
-    two.server.tick();
-    await two.subscribe("g");
-    t.equal(two.server.ticksUntilDue, 4);
-  },
-);
+    if (tick < 4) server.wake();
+    await turn();
+    seen.push(`${sent.frames} sent, next in ${server.ticksUntilDue}`);
+  }
+  t.strictSame(seen, [
+    ...[4, 3, 2, 1].map((ticks) => `1 sent, next in ${ticks}`),
+    "2 sent, next in 5",
+    "2 sent, next in 4",
+  ]);
+  const two = startRelay({ isMember: true });
+  await two.subscribe("f");
+  two.server.tick();
+  await two.subscribe("g");
+  t.equal(two.server.ticksUntilDue, 4);
+});
 
 t.test("a change of leader or term is sent without waiting for a heartbeat", async (t) => {
   const { server, raft, subscribe } = startRelay();
@@ -275,13 +272,21 @@ t.test("a change of leader or term is sent without waiting for a heartbeat", asy
 
 for (const [name, core, wanted] of [
   ["a relay serves subscribers up to the relay limit", {}, "entries redirect redirect"],
-  ["a relay without a known leader serves no subscriber", { leaderHint: undefined }, "behind behind behind"],
+  [
+    "a relay without a known leader serves no subscriber",
+    { leaderHint: undefined },
+    "behind behind behind",
+  ],
   [
     "a member uses the member limit, even without a leader",
     { isMember: true, leaderHint: undefined },
     "entries entries redirect",
   ],
-  ["a leader that is being removed uses the member limit", { role: "leader" }, "entries entries redirect"],
+  [
+    "a leader that is being removed uses the member limit",
+    { role: "leader" },
+    "entries entries redirect",
+  ],
 ] as const) {
   t.test(name, async (t) => {
     const { subscribe } = startRelay(core);
@@ -299,30 +304,27 @@ t.test("a full source redirects to sixteen of its subscribers", async (t) => {
   t.equal(first.kind === "redirect" && new Set(first.nodes).size, 16);
 });
 
-t.test(
-  "for compacted entries, a newer snapshot is offered and the feed ends",
-  async (t) => {
-    const at = (index: number) => ({
-      meta: { index, term: 1, configuration: configurationOf("a") },
-      data: new Uint8Array(3),
-    });
-    for (const [snapshot, wanted] of [
-      [undefined, { kind: "behind" }],
-      [at(4), { kind: "behind" }],
-      [at(5), { kind: "snapshot", term: 2, meta: at(5).meta, bytes: 3 }],
-    ] as const) {
-      const { server, subscribe } = startRelay(
-        { readCommitted: () => ({ kind: "compacted" }) },
-        { snapshot: async () => snapshot },
-      );
-      const { first, next } = await subscribe("f", 4);
-      t.strictSame(
-        [first, await outcomeOf(next())(), server.children],
-        [wanted, "the feed ended", []],
-      );
-    }
-  },
-);
+t.test("for compacted entries, a newer snapshot is offered and the feed ends", async (t) => {
+  const at = (index: number) => ({
+    meta: { index, term: 1, configuration: configurationOf("a") },
+    data: new Uint8Array(3),
+  });
+  for (const [snapshot, wanted] of [
+    [undefined, { kind: "behind" }],
+    [at(4), { kind: "behind" }],
+    [at(5), { kind: "snapshot", term: 2, meta: at(5).meta, bytes: 3 }],
+  ] as const) {
+    const { server, subscribe } = startRelay(
+      { readCommitted: () => ({ kind: "compacted" }) },
+      { snapshot: async () => snapshot },
+    );
+    const { first, next } = await subscribe("f", 4);
+    t.strictSame(
+      [first, await outcomeOf(next())(), server.children],
+      [wanted, "the feed ended", []],
+    );
+  }
+});
 
 t.test("a rejected subscriber has five election timeouts to close its stream", async (t) => {
   const { server, subscribe } = startRelay();

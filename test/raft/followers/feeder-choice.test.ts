@@ -21,21 +21,18 @@ t.test(
   },
 );
 
-t.test(
-  "the backoff doubles up to its limit and resets on success",
-  async (t) => {
-    const choice = new FeederChoice({ next: () => 0.75 });
-    const fail = (atMostMs?: number) => {
-      choice.failed(a, 10, atMostMs);
-      return choice.next(onlyA, 10);
-    };
-    for (const waitMs of [250, 500, 1_000, 2_000, 4_000, 6_250, 6_250])
-      t.strictSame(fail(), { waitMs });
-    t.strictSame(fail(400), { waitMs: 500 });
-    choice.worked(a);
-    t.strictSame(fail(), { waitMs: 250 });
-  },
-);
+t.test("the backoff doubles up to its limit and resets on success", async (t) => {
+  const choice = new FeederChoice({ next: () => 0.75 });
+  const fail = (atMostMs?: number) => {
+    choice.failed(a, 10, atMostMs);
+    return choice.next(onlyA, 10);
+  };
+  for (const waitMs of [250, 500, 1_000, 2_000, 4_000, 6_250, 6_250])
+    t.strictSame(fail(), { waitMs });
+  t.strictSame(fail(400), { waitMs: 500 });
+  choice.worked(a);
+  t.strictSame(fail(), { waitMs: 250 });
+});
 
 t.test("without candidates, the selector retries after a short wait", async (t) => {
   t.strictSame(new FeederChoice({ next: () => 0 }).next({ ...onlyA, voters: [] }, 0), {

@@ -154,7 +154,11 @@ const failures: readonly (readonly [
   ["is behind", { kind: "behind" }, /behind this node/],
   ["reports a diverged history", { kind: "diverged" }, /has diverged/],
   ["sends a diverged history", { ...heartbeat, previous: { index: 1, term: 0 } }, /has diverged/],
-  ["leaves a gap", { ...heartbeat, previous: { index: 2, term: 1 }, commitIndex: 2 }, /skipped entries/],
+  [
+    "leaves a gap",
+    { ...heartbeat, previous: { index: 2, term: 1 }, commitIndex: 2 },
+    /skipped entries/,
+  ],
   ["sends an implausible term", { ...heartbeat, term: 2 ** 40 }, /implausible term/],
   ["offers a snapshot with an implausible term", { ...offer, term: 2 ** 40 }, /implausible term/],
   ["offers an oversized snapshot", { ...offer, bytes: 2 ** 40 }, /is too large/],

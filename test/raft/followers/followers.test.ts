@@ -96,56 +96,50 @@ t.test("a follower proposes and reads through the hinted leader", async (t) => {
   t.strictSame(follower.machine.texts, ["from f", "from a"], "a barrier covers earlier writes");
 });
 
-t.test(
-  "a dead source is replaced without losing or repeating entries",
-  async (t) => {
-    const { network, members, others, all } = await startWorld(t, {
-      voters: ["a", "b", "c"],
-      followers: ["f", "g", "h"],
-    });
-    const leader = leaderAmong(members);
-    await proposeMany(leader, numbered("before", 20));
-    await whenEqual(all);
-    await whenFedByVoters(others, leader);
-    const { feeder } = first(others).runner.status.get();
-    if (feeder === undefined) throw new Error("the follower has no source");
-    const writing = proposeMany(leader, numbered("during", 20));
-    network.down.add(feeder);
-    await writing;
-    await proposeMany(leader, numbered("after", 20));
-    const rest = all.filter(({ id }) => id !== feeder);
-    await whenEqual(rest);
-    t.equal(leader.machine.texts.length, 60);
-    for (const { machine } of rest) t.strictSame(machine.texts, leader.machine.texts);
-    for (const { runner } of others) t.not(runner.status.get().feeder, feeder);
-    network.down.delete(feeder);
-    await whenEqual(all);
-    for (const { machine } of all) t.strictSame(machine.texts, leader.machine.texts);
-  },
-);
+t.test("a dead source is replaced without losing or repeating entries", async (t) => {
+  const { network, members, others, all } = await startWorld(t, {
+    voters: ["a", "b", "c"],
+    followers: ["f", "g", "h"],
+  });
+  const leader = leaderAmong(members);
+  await proposeMany(leader, numbered("before", 20));
+  await whenEqual(all);
+  await whenFedByVoters(others, leader);
+  const { feeder } = first(others).runner.status.get();
+  if (feeder === undefined) throw new Error("the follower has no source");
+  const writing = proposeMany(leader, numbered("during", 20));
+  network.down.add(feeder);
+  await writing;
+  await proposeMany(leader, numbered("after", 20));
+  const rest = all.filter(({ id }) => id !== feeder);
+  await whenEqual(rest);
+  t.equal(leader.machine.texts.length, 60);
+  for (const { machine } of rest) t.strictSame(machine.texts, leader.machine.texts);
+  for (const { runner } of others) t.not(runner.status.get().feeder, feeder);
+  network.down.delete(feeder);
+  await whenEqual(all);
+  for (const { machine } of all) t.strictSame(machine.texts, leader.machine.texts);
+});
 
-t.test(
-  "a follower behind the compacted log gets a snapshot and continues from it",
-  async (t) => {
-    const options = { snapshots: { everyEntries: 20, everyBytes: 1e9, retainedEntries: 2 } };
-    const { network, members, overrides } = await startWorld(t, {
-      voters: ["a"],
-      followers: [],
-      options,
-    });
-    const voter = first(members);
-    for (const text of numbered("e", 50)) await voter.runner.propose(bytesOf(text), soon());
-    t.ok(voter.storage.firstIndex() > 10, "the log was compacted");
-    const late = await startNode(network, "f", { ...overrides, feeders: () => [voter.id] });
-    t.teardown(() => late.runner[Symbol.asyncDispose]());
-    await whenEqual([voter, late]);
-    t.equal(late.machine.restores, 1);
-    await voter.runner.propose(bytesOf("live"), soon());
-    await whenEqual([voter, late]);
-    t.strictSame(late.machine.texts, voter.machine.texts);
-    t.equal(late.machine.restores, 1, "the rest came as entries");
-  },
-);
+t.test("a follower behind the compacted log gets a snapshot and continues from it", async (t) => {
+  const options = { snapshots: { everyEntries: 20, everyBytes: 1e9, retainedEntries: 2 } };
+  const { network, members, overrides } = await startWorld(t, {
+    voters: ["a"],
+    followers: [],
+    options,
+  });
+  const voter = first(members);
+  for (const text of numbered("e", 50)) await voter.runner.propose(bytesOf(text), soon());
+  t.ok(voter.storage.firstIndex() > 10, "the log was compacted");
+  const late = await startNode(network, "f", { ...overrides, feeders: () => [voter.id] });
+  t.teardown(() => late.runner[Symbol.asyncDispose]());
+  await whenEqual([voter, late]);
+  t.equal(late.machine.restores, 1);
+  await voter.runner.propose(bytesOf("live"), soon());
+  await whenEqual([voter, late]);
+  t.strictSame(late.machine.texts, voter.machine.texts);
+  t.equal(late.machine.restores, 1, "the rest came as entries");
+});
 
 t.test("a full source redirects, so that followers relay to followers", async (t) => {
   const names = numbered("f", 9);
@@ -230,28 +224,34 @@ t.test("a follower becomes learner, voter, and follower again", async (t) => {
   t.equal(leader.machine.texts.length, 3);
 });
 
-t.test("a voter that was removed while partitioned detects it and becomes a follower", async (t) => {
-  const { network, members, others, all } = await startWorld(t, {
-    voters: ["a", "b", "c"],
-    followers: ["f"],
-  });
-  const leader = leaderAmong(members);
-  const gone = first(members.filter((node) => node !== leader));
-  network.down.add(gone.id);
-  const kept = members.filter((node) => node !== gone).map(({ id }) => id);
-  const { id } = first(others);
-  await leader.runner.changeConfiguration({ voters: kept, learners: [id] }, soon());
-  await leader.runner.changeConfiguration({ voters: [...kept, id], learners: [] }, soon());
-  await leader.runner.propose(bytesOf("meanwhile"), soon());
-  await whenStatus(gone, ({ hasQuorum }) => !hasQuorum);
-  t.ok(gone.runner.status.get().voters.includes(gone.id), "it still considers itself a voter");
-  const { term } = leader.runner.status.get();
-  network.down.delete(gone.id);
-  await whenStatus(gone, ({ voters, feeder }) => !voters.includes(gone.id) && feeder !== undefined);
-  await whenEqual(all);
-  t.strictSame(gone.machine.texts, ["meanwhile"]);
-  t.equal(leader.runner.status.get().term, term, "no election was triggered");
-});
+t.test(
+  "a voter that was removed while partitioned detects it and becomes a follower",
+  async (t) => {
+    const { network, members, others, all } = await startWorld(t, {
+      voters: ["a", "b", "c"],
+      followers: ["f"],
+    });
+    const leader = leaderAmong(members);
+    const gone = first(members.filter((node) => node !== leader));
+    network.down.add(gone.id);
+    const kept = members.filter((node) => node !== gone).map(({ id }) => id);
+    const { id } = first(others);
+    await leader.runner.changeConfiguration({ voters: kept, learners: [id] }, soon());
+    await leader.runner.changeConfiguration({ voters: [...kept, id], learners: [] }, soon());
+    await leader.runner.propose(bytesOf("meanwhile"), soon());
+    await whenStatus(gone, ({ hasQuorum }) => !hasQuorum);
+    t.ok(gone.runner.status.get().voters.includes(gone.id), "it still considers itself a voter");
+    const { term } = leader.runner.status.get();
+    network.down.delete(gone.id);
+    await whenStatus(
+      gone,
+      ({ voters, feeder }) => !voters.includes(gone.id) && feeder !== undefined,
+    );
+    await whenEqual(all);
+    t.strictSame(gone.machine.texts, ["meanwhile"]);
+    t.equal(leader.runner.status.get().term, term, "no election was triggered");
+  },
+);
 
 t.test("without a leader the hint is forgotten and proposals fail with no_quorum", async (t) => {
   const { network, members, others } = await startWorld(t, {

@@ -171,21 +171,24 @@ t.test("a leader hint relayed over two hops does not expire between heartbeats",
   }
 });
 
-t.test("two followers cannot keep a dead leader alive by relaying hints to each other", async (t) => {
-  const [one, two] = [nodeWith(log, { commitIndex: 3 }), nodeWith(log, { commitIndex: 3 })];
-  const previous = { index: 3, term: 2 };
-  const tell = (from: Raft, to: Raft) =>
-    to.takeCommitted(batch({ previous, leader: from.leaderHint }));
-  one.takeCommitted(batch({ previous, leader: { node: a, ageTicks: 0 } }));
-  tell(one, two);
-  t.equal(two.leader, a);
-  for (let tick = 0; tick < 2 * defaultTiming.electionTicks; tick += 1) {
-    for (const node of [one, two]) node.tick();
+t.test(
+  "two followers cannot keep a dead leader alive by relaying hints to each other",
+  async (t) => {
+    const [one, two] = [nodeWith(log, { commitIndex: 3 }), nodeWith(log, { commitIndex: 3 })];
+    const previous = { index: 3, term: 2 };
+    const tell = (from: Raft, to: Raft) =>
+      to.takeCommitted(batch({ previous, leader: from.leaderHint }));
+    one.takeCommitted(batch({ previous, leader: { node: a, ageTicks: 0 } }));
     tell(one, two);
-    tell(two, one);
-  }
-  t.strictSame([one.leader, two.leader], [undefined, undefined]);
-});
+    t.equal(two.leader, a);
+    for (let tick = 0; tick < 2 * defaultTiming.electionTicks; tick += 1) {
+      for (const node of [one, two]) node.tick();
+      tell(one, two);
+      tell(two, one);
+    }
+    t.strictSame([one.leader, two.leader], [undefined, undefined]);
+  },
+);
 
 t.test("a member accepts entries but ignores leader hints", async (t) => {
   const node = nodeWith([configurationEntry(1, 1, ["a", "b", "self"])], { commitIndex: 1 });
@@ -235,7 +238,11 @@ t.test("readCommitted depends on the subscriber's position", async (t) => {
   const read = (index: number, term: number) =>
     node.readCommitted({ after: { index, term }, maxBytes: 1e6 });
   matchWhole(t, read(1, 1), { kind: "entries", entries: [{ index: 2 }, { index: 3 }] });
-  t.strictSame(read(3, 2), { kind: "entries", entries: [] }, "uncommitted entries are not returned");
+  t.strictSame(
+    read(3, 2),
+    { kind: "entries", entries: [] },
+    "uncommitted entries are not returned",
+  );
   t.strictSame(read(4, 3), { kind: "behind" });
   t.strictSame(read(2, 2), { kind: "diverged" });
   const storage = new MemoryLogStorage();
@@ -284,7 +291,10 @@ for (const [name, take] of Object.entries({
     for (let tick = 0; tick < 20; tick += 1) asking.tick();
     asking.takeCommitted(batch({}));
     t.strictSame([asking.role, asking.leaderHint], ["pre_candidate", undefined]);
-    t.strictSame([take(asking), asking.role, asking.leaderHint], ["accepted", "follower", undefined]);
+    t.strictSame(
+      [take(asking), asking.role, asking.leaderHint],
+      ["accepted", "follower", undefined],
+    );
     following.step(a, { kind: "heartbeat", term: 3, commitIndex: 0, readContext: 0 });
     t.strictSame([take(following), following.leader], ["accepted", a]);
   });
@@ -299,13 +309,16 @@ for (const [name, take] of Object.entries({
   });
 }
 
-t.test("a follower adopts a hint for a different leader even if older, but never for itself", async (t) => {
-  const node = nodeWith(log);
-  for (const [named, ageTicks] of [
-    [a, 1],
-    [b, 19],
-    [self, 0],
-  ] as const)
-    node.takeCommitted(batch({ leader: { node: named, ageTicks } }));
-  t.strictSame(node.leaderHint, { node: b, ageTicks: 19 });
-});
+t.test(
+  "a follower adopts a hint for a different leader even if older, but never for itself",
+  async (t) => {
+    const node = nodeWith(log);
+    for (const [named, ageTicks] of [
+      [a, 1],
+      [b, 19],
+      [self, 0],
+    ] as const)
+      node.takeCommitted(batch({ leader: { node: named, ageTicks } }));
+    t.strictSame(node.leaderHint, { node: b, ageTicks: 19 });
+  },
+);

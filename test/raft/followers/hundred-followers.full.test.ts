@@ -95,22 +95,25 @@ t.test("five voters and a hundred followers", { timeout: 60_000 }, async (t) => 
     t.comment(`one write was applied by all 105 within ${Math.round(performance.now() - from)} ms`);
   });
 
-  await t.test("the leader's cost per write does not depend on the number of followers", async (t) => {
-    const writes = 50;
-    const cost = await network.during(leader.id, async () => {
-      for (let count = 0; count < writes; count += 1) {
-        await write();
-        await whenAllHave(all, written);
-      }
-    });
-    const messages = cost.messages / writes;
-    t.comment(
-      `the leader sends ${messages.toFixed(1)} messages, ${Math.round(cost.bytes / writes)} bytes ` +
-        `for a write of ${valueBytes} bytes`,
-    );
-    // Four voters get the entry and its commit; repeated appends make up the rest.
-    t.ok(messages < 16, `${messages} messages per write`);
-  });
+  await t.test(
+    "the leader's cost per write does not depend on the number of followers",
+    async (t) => {
+      const writes = 50;
+      const cost = await network.during(leader.id, async () => {
+        for (let count = 0; count < writes; count += 1) {
+          await write();
+          await whenAllHave(all, written);
+        }
+      });
+      const messages = cost.messages / writes;
+      t.comment(
+        `the leader sends ${messages.toFixed(1)} messages, ${Math.round(cost.bytes / writes)} bytes ` +
+          `for a write of ${valueBytes} bytes`,
+      );
+      // Four voters get the entry and its commit; repeated appends make up the rest.
+      t.ok(messages < 16, `${messages} messages per write`);
+    },
+  );
 
   await t.test("no write is lost when half of the followers lose their source", async (t) => {
     const byFeeder = Map.groupBy(followers, ({ runner }) => runner.status.get().feeder);

@@ -37,7 +37,10 @@ t.test("kill -9 loses nothing that was acknowledged", async (t) => {
     const last = await writeAndKill(directory, acknowledgements);
     await using storage = await openSmall(directory);
     const snapshotIndex = storage.snapshotMeta()?.index ?? 0;
-    t.ok(storage.lastIndex() >= last, `${last} was acknowledged, ${storage.lastIndex()} was recovered`);
+    t.ok(
+      storage.lastIndex() >= last,
+      `${last} was acknowledged, ${storage.lastIndex()} was recovered`,
+    );
     t.equal(storage.hardState().commitIndex, storage.lastIndex(), "entries and state in one write");
     t.ok(storage.firstIndex() <= snapshotIndex + 1, "the log continues from the snapshot");
     t.strictSame(readAll(storage), entries(storage.firstIndex(), storage.lastIndex()));
@@ -248,5 +251,9 @@ t.test("corruption while the log is open is detected on read", async (t) => {
   damaged[100] = (damaged[100] ?? 0) ^ 1;
   writeFileSync(path, damaged);
   t.throws(() => readAll(storage), { code: "corrupt_log" });
-  await t.rejects(storage.save({ entries: [] }), { code: "corrupt_log" }, "the failure is permanent");
+  await t.rejects(
+    storage.save({ entries: [] }),
+    { code: "corrupt_log" },
+    "the failure is permanent",
+  );
 });

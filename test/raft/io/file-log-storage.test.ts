@@ -120,38 +120,35 @@ t.test("a batch larger than a segment gets a segment of its own", async (t) => {
   t.strictSame(readAll(storage), [entry(1), large, entry(3)]);
 });
 
-t.test(
-  "compaction recycles segments, and a restart recovers the rest",
-  async (t) => {
-    const directory = await makeDirectory(t);
-    const data = new Uint8Array(50_000).fill(5);
-    {
-      await using storage = await openSmall(directory);
-      for (let round = 0; round < 10; round += 1) {
-        const first = round * 200 + 1;
-        for (let index = first; index < first + 200; index += 20) {
-          await storage.save({ entries: entries(index, index + 19) });
-        }
-        await storage.saveSnapshot(snapshotMeta(first + 149), data);
-        await storage.compact(first + 99);
-      }
-      t.equal(storage.firstIndex(), 1_901);
-      const names = readdirSync(directory);
-      t.ok(names.filter((name) => name.endsWith(".segment")).length <= 4, "old segments are gone");
-      t.ok(names.filter((name) => name.endsWith(".blank")).length <= 2, "few are kept for reuse");
-      t.equal(names.filter((name) => name.endsWith(".snapshot")).length, 2);
-    }
+t.test("compaction recycles segments, and a restart recovers the rest", async (t) => {
+  const directory = await makeDirectory(t);
+  const data = new Uint8Array(50_000).fill(5);
+  {
     await using storage = await openSmall(directory);
-    t.strictSame(storage.snapshotMeta(), snapshotMeta(1_950));
-    t.strictSame(await storage.loadSnapshot(), {
-      meta: snapshotMeta(1_950),
-      data: Buffer.from(data),
-    });
-    t.ok(storage.firstIndex() <= 1_901);
-    t.strictSame(readAll(storage, 1_901), entries(1_901, 2_000));
-    t.equal(storage.term(1_950), 1);
-  },
-);
+    for (let round = 0; round < 10; round += 1) {
+      const first = round * 200 + 1;
+      for (let index = first; index < first + 200; index += 20) {
+        await storage.save({ entries: entries(index, index + 19) });
+      }
+      await storage.saveSnapshot(snapshotMeta(first + 149), data);
+      await storage.compact(first + 99);
+    }
+    t.equal(storage.firstIndex(), 1_901);
+    const names = readdirSync(directory);
+    t.ok(names.filter((name) => name.endsWith(".segment")).length <= 4, "old segments are gone");
+    t.ok(names.filter((name) => name.endsWith(".blank")).length <= 2, "few are kept for reuse");
+    t.equal(names.filter((name) => name.endsWith(".snapshot")).length, 2);
+  }
+  await using storage = await openSmall(directory);
+  t.strictSame(storage.snapshotMeta(), snapshotMeta(1_950));
+  t.strictSame(await storage.loadSnapshot(), {
+    meta: snapshotMeta(1_950),
+    data: Buffer.from(data),
+  });
+  t.ok(storage.firstIndex() <= 1_901);
+  t.strictSame(readAll(storage, 1_901), entries(1_901, 2_000));
+  t.equal(storage.term(1_950), 1);
+});
 
 t.test("compaction never goes past the snapshot", async (t) => {
   await using storage = await openSmall(await makeDirectory(t));

@@ -50,39 +50,36 @@ async function append(storage: LogStorage): Promise<void> {
  * directory. The next process wrote to that segment, and a power loss then dropped the file with
  * its acknowledged entries.
  */
-t.test(
-  "a second process's writes survive a power loss, wherever the first one died",
-  async (t) => {
-    const seeds = perTier({ gate: 1, full: 4 });
-    let kills = 0;
-    for (let killAt = 1; killAt <= 40; killAt += 1) {
-      for (let seed = 1; seed <= seeds; seed += 1) {
-        const killable = new KillableDisk(seed);
-        let saved = 0;
-        const outcome = await killable.run(killAt, async () => {
-          const storage = await killable.open();
-          for (let count = 0; count < 12; count += 1) {
-            await append(storage);
-            saved = storage.lastIndex();
-          }
-        });
-        if (outcome === "killed") kills += 1;
-        killable.disk.crash({ losesPower: false });
-        await killable.run(Number.POSITIVE_INFINITY, async () => {
-          const storage = await killable.open();
-          t.ok(storage.lastIndex() >= saved);
+t.test("a second process's writes survive a power loss, wherever the first one died", async (t) => {
+  const seeds = perTier({ gate: 1, full: 4 });
+  let kills = 0;
+  for (let killAt = 1; killAt <= 40; killAt += 1) {
+    for (let seed = 1; seed <= seeds; seed += 1) {
+      const killable = new KillableDisk(seed);
+      let saved = 0;
+      const outcome = await killable.run(killAt, async () => {
+        const storage = await killable.open();
+        for (let count = 0; count < 12; count += 1) {
           await append(storage);
           saved = storage.lastIndex();
-        });
-        killable.disk.crash({ losesPower: true });
-        await killable.run(Number.POSITIVE_INFINITY, async () => {
-          t.equal((await killable.open()).lastIndex(), saved, `killed at ${killAt}, seed ${seed}`);
-        });
-      }
+        }
+      });
+      if (outcome === "killed") kills += 1;
+      killable.disk.crash({ losesPower: false });
+      await killable.run(Number.POSITIVE_INFINITY, async () => {
+        const storage = await killable.open();
+        t.ok(storage.lastIndex() >= saved);
+        await append(storage);
+        saved = storage.lastIndex();
+      });
+      killable.disk.crash({ losesPower: true });
+      await killable.run(Number.POSITIVE_INFINITY, async () => {
+        t.equal((await killable.open()).lastIndex(), saved, `killed at ${killAt}, seed ${seed}`);
+      });
     }
-    t.ok(kills > 15 * seeds, `${kills} kills`);
-  },
-);
+  }
+  t.ok(kills > 15 * seeds, `${kills} kills`);
+});
 
 t.test("loss of the newest segment is detected, wherever an earlier process died", async (t) => {
   let vanished = 0;

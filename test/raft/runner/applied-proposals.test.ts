@@ -2,18 +2,15 @@ import { Packr } from "msgpackr";
 import t from "tap";
 import { AppliedProposals } from "../../../src/raft/runner/applied-proposals.ts";
 
-t.test(
-  "a snapshot after many proposals restores the most recent ids",
-  async (t) => {
-    const applied = new AppliedProposals();
-    // The snapshot interval of the default policy.
-    for (let index = 1; index <= 10_000; index += 1) applied.add(`s:${index}`, index);
-    const again = new AppliedProposals();
-    t.strictSame([...again.restore(applied.encode(Uint8Array.of(1, 2)))], [1, 2]);
-    t.equal(again.indexOf("s:10000"), 10_000);
-    t.equal(again.indexOf("s:1"), applied.indexOf("s:1"));
-  },
-);
+t.test("a snapshot after many proposals restores the most recent ids", async (t) => {
+  const applied = new AppliedProposals();
+  // The snapshot interval of the default policy.
+  for (let index = 1; index <= 10_000; index += 1) applied.add(`s:${index}`, index);
+  const again = new AppliedProposals();
+  t.strictSame([...again.restore(applied.encode(Uint8Array.of(1, 2)))], [1, 2]);
+  t.equal(again.indexOf("s:10000"), 10_000);
+  t.equal(again.indexOf("s:1"), applied.indexOf("s:1"));
+});
 
 const packr = new Packr({ useRecords: false });
 

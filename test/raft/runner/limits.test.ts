@@ -51,13 +51,16 @@ t.test(
   },
 );
 
-t.test("the maximum number of pending proposals is applied once each, and the next is rejected", async (t) => {
-  const { nodes, follower } = await startWorld(t);
-  const texts = Array.from({ length: maxPendingProposals }, (_, index) => `p${index}`);
-  const done = Promise.all(texts.map((text) => follower.runner.propose(bytesOf(text), soon())));
-  await t.rejects(follower.runner.propose(bytesOf("more"), soon()), { code: "overloaded" });
-  await done;
-  for (const node of nodes) {
-    t.strictSame([...(await caughtUp(node))].sort(), texts.toSorted(), node.id);
-  }
-});
+t.test(
+  "the maximum number of pending proposals is applied once each, and the next is rejected",
+  async (t) => {
+    const { nodes, follower } = await startWorld(t);
+    const texts = Array.from({ length: maxPendingProposals }, (_, index) => `p${index}`);
+    const done = Promise.all(texts.map((text) => follower.runner.propose(bytesOf(text), soon())));
+    await t.rejects(follower.runner.propose(bytesOf("more"), soon()), { code: "overloaded" });
+    await done;
+    for (const node of nodes) {
+      t.strictSame([...(await caughtUp(node))].sort(), texts.toSorted(), node.id);
+    }
+  },
+);

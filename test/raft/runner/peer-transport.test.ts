@@ -70,14 +70,17 @@ t.test("the queue keeps the newest 2,048 messages and sends them in frames of 1,
   t.equal(sender.droppedMessages(), 2);
 });
 
-t.test("the queue keeps the newest 16 MiB and sends them in frames within the size limit", async (t) => {
-  const { send, sender, frames } = start(t);
-  const half = 2 * 2 ** 20;
-  const sizes = [half, half - 16, half, half - 15, half, half + 39, 2 * half - 8];
-  await send(heartbeat(9), ...sizes.map((bytes, at) => append(at + 1, bytes)));
-  await send(heartbeat(8));
-  t.strictSame([frames, sender.droppedMessages()], [[[1, 2], [3], [4], [5], [6], [7], [8]], 1]);
-});
+t.test(
+  "the queue keeps the newest 16 MiB and sends them in frames within the size limit",
+  async (t) => {
+    const { send, sender, frames } = start(t);
+    const half = 2 * 2 ** 20;
+    const sizes = [half, half - 16, half, half - 15, half, half + 39, 2 * half - 8];
+    await send(heartbeat(9), ...sizes.map((bytes, at) => append(at + 1, bytes)));
+    await send(heartbeat(8));
+    t.strictSame([frames, sender.droppedMessages()], [[[1, 2], [3], [4], [5], [6], [7], [8]], 1]);
+  },
+);
 
 t.test("a broken stream is reopened after the initial backoff each time", async (t) => {
   const { send, network, clock, frames, openedMs } = start(t);

@@ -102,24 +102,21 @@ for (const [name, script, reign] of [
   });
 }
 
-t.test(
-  "a request is aborted on timeout, on a leader change, and when the log stops",
-  async (t) => {
-    const { pending, propose, flush, tick, givenUp } = start({
-      answer: () => new Promise(() => undefined),
-    });
-    const outcome = propose();
-    for (const isOver of [false, false, false, true]) {
-      await flush(following);
-      t.strictSame(givenUp(), [isOver]);
-      tick();
-    }
-    for (const term of [2, 3]) await flush({ leader: c, term });
-    t.strictSame(givenUp(), [true, true, false]);
-    pending.failAll(new RaftError("stopped", "closed"));
-    t.strictSame([givenUp(), await outcome()], [[true, true, true], "stopped"]);
-  },
-);
+t.test("a request is aborted on timeout, on a leader change, and when the log stops", async (t) => {
+  const { pending, propose, flush, tick, givenUp } = start({
+    answer: () => new Promise(() => undefined),
+  });
+  const outcome = propose();
+  for (const isOver of [false, false, false, true]) {
+    await flush(following);
+    t.strictSame(givenUp(), [isOver]);
+    tick();
+  }
+  for (const term of [2, 3]) await flush({ leader: c, term });
+  t.strictSame(givenUp(), [true, true, false]);
+  pending.failAll(new RaftError("stopped", "closed"));
+  t.strictSame([givenUp(), await outcome()], [[true, true, true], "stopped"]);
+});
 
 t.test("a proposal fails at its deadline, and at once without a leader", async (t) => {
   const { pending, propose, clock, tick } = start();

@@ -23,19 +23,22 @@ function others(nodes: readonly TestNode[], one: TestNode): readonly TestNode[] 
   return nodes.filter((node) => node !== one);
 }
 
-t.test("a single bootstrapped node commits alone and keeps its entries across a restart", async (t) => {
-  const network = new MemoryNetwork();
-  const node = await startNode(network, "a", { bootstrap: true });
-  const index = await node.runner.propose(bytesOf("one"), soon());
-  t.ok(index > 1);
-  await node.runner[Symbol.asyncDispose]();
-  await t.rejects(node.runner.propose(bytesOf("late"), soon()), { code: "stopped" });
+t.test(
+  "a single bootstrapped node commits alone and keeps its entries across a restart",
+  async (t) => {
+    const network = new MemoryNetwork();
+    const node = await startNode(network, "a", { bootstrap: true });
+    const index = await node.runner.propose(bytesOf("one"), soon());
+    t.ok(index > 1);
+    await node.runner[Symbol.asyncDispose]();
+    await t.rejects(node.runner.propose(bytesOf("late"), soon()), { code: "stopped" });
 
-  const again = await startNode(network, "a", { memory: node.storage, bootstrap: true });
-  await again.runner.barrier(soon());
-  t.strictSame(again.machine.texts, ["one"]);
-  await dispose([again]);
-});
+    const again = await startNode(network, "a", { memory: node.storage, bootstrap: true });
+    await again.runner.barrier(soon());
+    t.strictSame(again.machine.texts, ["one"]);
+    await dispose([again]);
+  },
+);
 
 t.test("every node accepts proposals, and all apply them in the same order", async (t) => {
   const nodes = await startCluster(new MemoryNetwork(), ["a", "b", "c"]);
@@ -90,37 +93,41 @@ t.test("a forwarded proposal whose response is lost is resent and applied once",
   await dispose(nodes);
 });
 
+t.test("a proposal with an id is applied once, even if repeated on another node", async (t) => {
+  const nodes = await startCluster(new MemoryNetwork(), ["a", "b", "c"]);
+  const [follower, other] = others(nodes, leaderAmong(nodes));
+  const named = { ...soon(), id: "the-one" };
+  const index = await follower?.runner.propose(bytesOf("once"), named);
+  t.equal(
+    await follower?.runner.propose(bytesOf("once"), named),
+    index,
+    "returns the original index",
+  );
+  t.equal(await other?.runner.propose(bytesOf("once"), named), index, "also on another node");
+  await follower?.runner.barrier(soon());
+  t.strictSame(follower?.machine.texts, ["once"]);
+  await dispose(nodes);
+});
+
 t.test(
-  "a proposal with an id is applied once, even if repeated on another node",
+  "proposals succeed after the leader is lost, and it catches up when it returns",
   async (t) => {
-    const nodes = await startCluster(new MemoryNetwork(), ["a", "b", "c"]);
-    const [follower, other] = others(nodes, leaderAmong(nodes));
-    const named = { ...soon(), id: "the-one" };
-    const index = await follower?.runner.propose(bytesOf("once"), named);
-    t.equal(await follower?.runner.propose(bytesOf("once"), named), index, "returns the original index");
-    t.equal(await other?.runner.propose(bytesOf("once"), named), index, "also on another node");
-    await follower?.runner.barrier(soon());
-    t.strictSame(follower?.machine.texts, ["once"]);
+    const network = new MemoryNetwork();
+    const nodes = await startCluster(network, ["a", "b", "c"]);
+    const old = leaderAmong(nodes);
+    const rest = others(nodes, old);
+    const [follower] = rest;
+    if (follower === undefined) throw new Error("there is no follower");
+    network.down.add(old.id);
+    await follower.runner.propose(bytesOf("after"), soon());
+    t.not(follower.runner.status.get().leader, old.id);
+    await whenStatus(old, ({ hasQuorum }) => !hasQuorum);
+    network.down.delete(old.id);
+    await old.runner.barrier(soon());
+    t.strictSame(old.machine.texts, ["after"]);
     await dispose(nodes);
   },
 );
-
-t.test("proposals succeed after the leader is lost, and it catches up when it returns", async (t) => {
-  const network = new MemoryNetwork();
-  const nodes = await startCluster(network, ["a", "b", "c"]);
-  const old = leaderAmong(nodes);
-  const rest = others(nodes, old);
-  const [follower] = rest;
-  if (follower === undefined) throw new Error("there is no follower");
-  network.down.add(old.id);
-  await follower.runner.propose(bytesOf("after"), soon());
-  t.not(follower.runner.status.get().leader, old.id);
-  await whenStatus(old, ({ hasQuorum }) => !hasQuorum);
-  network.down.delete(old.id);
-  await old.runner.barrier(soon());
-  t.strictSame(old.machine.texts, ["after"]);
-  await dispose(nodes);
-});
 
 t.test("a leader whose connections break is replaced before the election timeout", async (t) => {
   const network = new MemoryNetwork();
@@ -160,27 +167,30 @@ class SlowStorage extends MemoryLogStorage {
   }
 }
 
-t.test("a leader with a hung disk transfers leadership and catches up once it recovers", async (t) => {
-  const nodes = await startCluster(new MemoryNetwork(), ["a", "b", "c"]);
-  const old = leaderAmong(nodes);
-  const follower = others(nodes, old)[0];
-  const { promise: isMended, resolve: mend } = Promise.withResolvers<void>();
-  const save = old.storage.save.bind(old.storage);
-  old.storage.save = async (batch) => {
-    await isMended;
-    await save(batch);
-  };
-  await follower?.runner.propose(bytesOf("the others hold it"), soon());
-  for (const node of others(nodes, old)) {
-    await whenStatus(node, ({ leader }) => leader !== undefined && leader !== old.id);
-  }
-  await follower?.runner.propose(bytesOf("after"), soon());
-  t.strictSame(old.machine.texts, []);
-  mend();
-  await old.runner.barrier(soon());
-  t.strictSame(old.machine.texts, ["the others hold it", "after"]);
-  await dispose(nodes);
-});
+t.test(
+  "a leader with a hung disk transfers leadership and catches up once it recovers",
+  async (t) => {
+    const nodes = await startCluster(new MemoryNetwork(), ["a", "b", "c"]);
+    const old = leaderAmong(nodes);
+    const follower = others(nodes, old)[0];
+    const { promise: isMended, resolve: mend } = Promise.withResolvers<void>();
+    const save = old.storage.save.bind(old.storage);
+    old.storage.save = async (batch) => {
+      await isMended;
+      await save(batch);
+    };
+    await follower?.runner.propose(bytesOf("the others hold it"), soon());
+    for (const node of others(nodes, old)) {
+      await whenStatus(node, ({ leader }) => leader !== undefined && leader !== old.id);
+    }
+    await follower?.runner.propose(bytesOf("after"), soon());
+    t.strictSame(old.machine.texts, []);
+    mend();
+    await old.runner.barrier(soon());
+    t.strictSame(old.machine.texts, ["the others hold it", "after"]);
+    await dispose(nodes);
+  },
+);
 
 t.test("without a quorum, proposals and reads fail with no_quorum", async (t) => {
   const network = new MemoryNetwork();
@@ -208,30 +218,33 @@ t.test("a node restarted without a quorum applies its committed entries", async 
   await dispose([alone]);
 });
 
-t.test("saveApplied called during apply covers that entry, which is applied only once", async (t) => {
-  const network = new MemoryNetwork();
-  const snapshots = { everyEntries: 1, everyBytes: 1e9, retainedEntries: 5 };
-  const node = await startNode(network, "a", { bootstrap: true, snapshots });
-  const { machine, runner, storage } = node;
-  const saved: number[] = [];
-  const saving: Promise<unknown>[] = [];
-  const apply = machine.apply.bind(machine);
-  machine.apply = (entry: { readonly index: number; readonly data: Uint8Array }) => {
-    apply(entry);
-    const isSaved = () => storage.hardState().commitIndex >= entry.index;
-    saving.push(runner.saveApplied().then(() => isSaved() && saved.push(entry.index)));
-  };
-  const indexes = [
-    await runner.propose(bytesOf("one"), soon()),
-    await runner.propose(bytesOf("two"), soon()),
-  ];
-  await Promise.all(saving);
-  t.strictSame(saved, indexes);
-  await dispose([node]);
-  const again = await startNode(network, "a", { memory: storage });
-  t.strictSame(again.machine.texts, ["one", "two"]);
-  await dispose([again]);
-});
+t.test(
+  "saveApplied called during apply covers that entry, which is applied only once",
+  async (t) => {
+    const network = new MemoryNetwork();
+    const snapshots = { everyEntries: 1, everyBytes: 1e9, retainedEntries: 5 };
+    const node = await startNode(network, "a", { bootstrap: true, snapshots });
+    const { machine, runner, storage } = node;
+    const saved: number[] = [];
+    const saving: Promise<unknown>[] = [];
+    const apply = machine.apply.bind(machine);
+    machine.apply = (entry: { readonly index: number; readonly data: Uint8Array }) => {
+      apply(entry);
+      const isSaved = () => storage.hardState().commitIndex >= entry.index;
+      saving.push(runner.saveApplied().then(() => isSaved() && saved.push(entry.index)));
+    };
+    const indexes = [
+      await runner.propose(bytesOf("one"), soon()),
+      await runner.propose(bytesOf("two"), soon()),
+    ];
+    await Promise.all(saving);
+    t.strictSame(saved, indexes);
+    await dispose([node]);
+    const again = await startNode(network, "a", { memory: storage });
+    t.strictSame(again.machine.texts, ["one", "two"]);
+    await dispose([again]);
+  },
+);
 
 t.test("leadership moves to another voter on request", async (t) => {
   const nodes = await startCluster(new MemoryNetwork(), ["a", "b", "c"]);
@@ -245,34 +258,32 @@ t.test("leadership moves to another voter on request", async (t) => {
   await dispose(nodes);
 });
 
-t.test(
-  "a joint configuration can demote the leader itself",
-  async (t) => {
-    const network = new MemoryNetwork();
-    const nodes = await startCluster(network, ["a", "b", "c"]);
-    const [a, b, c] = nodes;
-    if (a === undefined || b === undefined || c === undefined) throw new Error("the test needs three nodes");
-    const d = await startNode(network, "d");
-    const target = { voters: [b.id, c.id, d.id], learners: [a.id] };
-    const leader = leaderAmong(nodes);
-    await leader.runner.changeConfiguration(target, soon());
-    const all = [a, b, c, d];
-    for (const node of all) await whenStatus(node, (s) => s.isSettled && s.voters.includes(d.id));
-    await whenStatus(a, (status) => status.hasQuorum && status.leader !== a.id);
-    await a.runner.propose(bytesOf("by a learner"), soon());
-    await d.runner.barrier(soon());
-    t.strictSame(d.machine.texts, ["by a learner"]);
-    const now = leaderAmong(all);
-    t.strictSame(
-      now.runner.progress()?.map(({ node }) => node),
-      all.map(({ id }) => id),
-    );
-    await t.rejects(now.runner.changeConfiguration({ voters: [], learners: [] }, soon()), {
-      code: "invalid_configuration",
-    });
-    await dispose(all);
-  },
-);
+t.test("a joint configuration can demote the leader itself", async (t) => {
+  const network = new MemoryNetwork();
+  const nodes = await startCluster(network, ["a", "b", "c"]);
+  const [a, b, c] = nodes;
+  if (a === undefined || b === undefined || c === undefined)
+    throw new Error("the test needs three nodes");
+  const d = await startNode(network, "d");
+  const target = { voters: [b.id, c.id, d.id], learners: [a.id] };
+  const leader = leaderAmong(nodes);
+  await leader.runner.changeConfiguration(target, soon());
+  const all = [a, b, c, d];
+  for (const node of all) await whenStatus(node, (s) => s.isSettled && s.voters.includes(d.id));
+  await whenStatus(a, (status) => status.hasQuorum && status.leader !== a.id);
+  await a.runner.propose(bytesOf("by a learner"), soon());
+  await d.runner.barrier(soon());
+  t.strictSame(d.machine.texts, ["by a learner"]);
+  const now = leaderAmong(all);
+  t.strictSame(
+    now.runner.progress()?.map(({ node }) => node),
+    all.map(({ id }) => id),
+  );
+  await t.rejects(now.runner.changeConfiguration({ voters: [], learners: [] }, soon()), {
+    code: "invalid_configuration",
+  });
+  await dispose(all);
+});
 
 t.test("a new member far behind gets a snapshot, deduplication included", async (t) => {
   const network = new MemoryNetwork();
@@ -455,31 +466,34 @@ t.test("a proposal id that is in the log twice is applied only the first time", 
   await dispose(nodes);
 });
 
-t.test("a proposal lost with the leader that accepted it is resent to the next leader", async (t) => {
-  const network = new MemoryNetwork();
-  const plain = network.transport.bind(network);
-  let whenAccepted = (): void => undefined;
-  network.transport = (self) => {
-    const transport = plain(self);
-    const request: typeof transport.request = async (...request) => {
-      const answer = await transport.request(...request);
-      whenAccepted();
-      return answer;
+t.test(
+  "a proposal lost with the leader that accepted it is resent to the next leader",
+  async (t) => {
+    const network = new MemoryNetwork();
+    const plain = network.transport.bind(network);
+    let whenAccepted = (): void => undefined;
+    network.transport = (self) => {
+      const transport = plain(self);
+      const request: typeof transport.request = async (...request) => {
+        const answer = await transport.request(...request);
+        whenAccepted();
+        return answer;
+      };
+      return { ...transport, request };
     };
-    return { ...transport, request };
-  };
-  const nodes = await startCluster(network, ["a", "b", "c"]);
-  const leader = leaderAmong(nodes);
-  const [follower] = others(nodes, leader);
-  if (follower === undefined) throw new Error("the test needs three nodes");
-  whenAccepted = () => {
-    // Partition the leader before it can replicate the entry.
-    network.down.add(leader.id);
-    whenAccepted = () => undefined;
-  };
-  await follower.runner.propose(bytesOf("kept"), soon());
-  t.not(leaderAmong(others(nodes, leader)), leader);
-  t.strictSame(follower.machine.texts, ["kept"]);
-  t.strictSame(leader.machine.texts, []);
-  await dispose(nodes);
-});
+    const nodes = await startCluster(network, ["a", "b", "c"]);
+    const leader = leaderAmong(nodes);
+    const [follower] = others(nodes, leader);
+    if (follower === undefined) throw new Error("the test needs three nodes");
+    whenAccepted = () => {
+      // Partition the leader before it can replicate the entry.
+      network.down.add(leader.id);
+      whenAccepted = () => undefined;
+    };
+    await follower.runner.propose(bytesOf("kept"), soon());
+    t.not(leaderAmong(others(nodes, leader)), leader);
+    t.strictSame(follower.machine.texts, ["kept"]);
+    t.strictSame(leader.machine.texts, []);
+    await dispose(nodes);
+  },
+);

@@ -153,27 +153,24 @@ t.test("a rejected or lost read is retried", async (t) => {
   t.equal(reader.asked(b).length, 3);
 });
 
-t.test(
-  "a read fails on timeout, without a leader, and when it is cancelled",
-  async (t) => {
-    const late = new Reader();
-    late.read();
-    late.rounds.flush(following);
-    late.nowMs = 5_000;
-    late.tick();
-    const leaderless = new Reader();
-    leaderless.read();
-    leaderless.rounds.tick({ isLeaderless: true });
-    const abandoned = new Reader();
-    const stop = new AbortController();
-    abandoned.read({ signal: stop.signal });
-    abandoned.rounds.flush(following);
-    stop.abort(new Error("cancelled"));
-    t.strictSame(await late.settled(), ["no_quorum"]);
-    t.strictSame(await leaderless.settled(), ["no_quorum"]);
-    t.strictSame(await abandoned.settled(), ["cancelled"]);
-  },
-);
+t.test("a read fails on timeout, without a leader, and when it is cancelled", async (t) => {
+  const late = new Reader();
+  late.read();
+  late.rounds.flush(following);
+  late.nowMs = 5_000;
+  late.tick();
+  const leaderless = new Reader();
+  leaderless.read();
+  leaderless.rounds.tick({ isLeaderless: true });
+  const abandoned = new Reader();
+  const stop = new AbortController();
+  abandoned.read({ signal: stop.signal });
+  abandoned.rounds.flush(following);
+  stop.abort(new Error("cancelled"));
+  t.strictSame(await late.settled(), ["no_quorum"]);
+  t.strictSame(await leaderless.settled(), ["no_quorum"]);
+  t.strictSame(await abandoned.settled(), ["cancelled"]);
+});
 
 t.test("a forwarded read is confirmed by the leader and rejected by other nodes", async (t) => {
   const reader = new Reader();
@@ -212,21 +209,18 @@ t.test("at most one round starts per tick, and at most sixteen are in flight", a
   }
 });
 
-t.test(
-  "a round and its read stay pending until just before their timeouts",
-  async (t) => {
-    const reader = new Reader();
-    reader.read();
-    reader.rounds.flush(following);
-    reader.nowMs = 4_999;
-    reader.tick(answerTicks);
-    reader.rounds.flush(following);
-    t.strictSame(
-      [reader.asked(b), await reader.settled(), reader.rounds.isWaiting],
-      [["session:1"], [], true],
-    );
-  },
-);
+t.test("a round and its read stay pending until just before their timeouts", async (t) => {
+  const reader = new Reader();
+  reader.read();
+  reader.rounds.flush(following);
+  reader.nowMs = 4_999;
+  reader.tick(answerTicks);
+  reader.rounds.flush(following);
+  t.strictSame(
+    [reader.asked(b), await reader.settled(), reader.rounds.isWaiting],
+    [["session:1"], [], true],
+  );
+});
 
 t.test("a round that the local core rejects is retried on the next tick", async (t) => {
   const reader = new Reader();
@@ -269,22 +263,19 @@ t.test("a completed round wakes the waiting reads and leaks no listeners", async
   );
 });
 
-t.test(
-  "a forwarded read gets exactly one response, even if confirmed too late",
-  async (t) => {
-    for (const [nowMs, index] of [
-      [0, 7],
-      [5_000, null],
-    ] as const) {
-      const reader = new Reader();
-      reader.isLeader = true;
-      reader.rounds.asked(c, { kind: "read_request", round: "r" });
-      reader.rounds.flush(led);
-      reader.nowMs = nowMs;
-      reader.tick();
-      reader.rounds.confirm([{ context: 1, index: 7 }]);
-      reader.rounds.flush(led);
-      t.strictSame(reader.sent, [{ to: c, message: answer("r", index) }]);
-    }
-  },
-);
+t.test("a forwarded read gets exactly one response, even if confirmed too late", async (t) => {
+  for (const [nowMs, index] of [
+    [0, 7],
+    [5_000, null],
+  ] as const) {
+    const reader = new Reader();
+    reader.isLeader = true;
+    reader.rounds.asked(c, { kind: "read_request", round: "r" });
+    reader.rounds.flush(led);
+    reader.nowMs = nowMs;
+    reader.tick();
+    reader.rounds.confirm([{ context: 1, index: 7 }]);
+    reader.rounds.flush(led);
+    t.strictSame(reader.sent, [{ to: c, message: answer("r", index) }]);
+  }
+});

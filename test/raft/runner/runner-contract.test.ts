@@ -81,21 +81,18 @@ t.test(
   },
 );
 
-t.test(
-  "a member wakes less often with a leader than without one",
-  async (t) => {
-    for (const [hasLeader, wanted] of [
-      [true, 1],
-      [false, 2],
-    ] as const) {
-      const { clock, hear } = await startLone(t, "abc");
-      if (hasLeader) await hear(heartbeat(1));
-      const sleeps = t.capture(clock, "sleep", clock.sleep);
-      await clock.advance(800);
-      t.equal(sleeps().length, wanted);
-    }
-  },
-);
+t.test("a member wakes less often with a leader than without one", async (t) => {
+  for (const [hasLeader, wanted] of [
+    [true, 1],
+    [false, 2],
+  ] as const) {
+    const { clock, hear } = await startLone(t, "abc");
+    if (hasLeader) await hear(heartbeat(1));
+    const sleeps = t.capture(clock, "sleep", clock.sleep);
+    await clock.advance(800);
+    t.equal(sleeps().length, wanted);
+  }
+});
 
 t.test("a cluster is bootstrapped only on request and only on empty storage", async (t) => {
   const holding = (batch: Parameters<MemoryLogStorage["save"]>[0]) => {
@@ -141,7 +138,8 @@ t.test(
   async (t) => {
     const { runner, clock, propose, hear, status } = await startLone(t, "abc");
     const startCalls = () => [propose("x"), outcomeOf(runner.barrier(patiently))];
-    const seen = (asked: ReturnType<typeof startCalls>) => Promise.all(asked.map((outcome) => outcome()));
+    const seen = (asked: ReturnType<typeof startCalls>) =>
+      Promise.all(asked.map((outcome) => outcome()));
     const early = startCalls();
     await clock.advance(3_999);
     t.strictSame([await seen(early), status().hasQuorum], [["waiting", "waiting"], false]);
@@ -299,26 +297,29 @@ t.test("a commit is announced after five milliseconds, or at once on request", a
   }
 });
 
-t.test("a membership change resolves when it is settled and blocks others until then", async (t) => {
-  const { runner, agreeing, clock, status } = await startLeader(t);
-  const change = (voters: string, learners = "") =>
-    outcomeOf(runner.changeConfiguration(configurationOf(voters, learners), patiently));
-  t.equal(await change("")(), "invalid_configuration");
-  t.equal(await change("abc")(), undefined);
-  agreeing.clear();
-  const outcome = change("ab", "cd");
-  t.strictSame([await outcome(), await change("a")()], ["waiting", "configuration_pending"]);
-  t.strictSame(status(), {
-    ...leading,
-    voters: [a, b],
-    votersOutgoing: [a, b, c],
-    learners: [d, c],
-    isSettled: false,
-  });
-  agreeing.add(b);
-  await clock.advance(300);
-  t.strictSame([await outcome(), status().commitIndex], [undefined, 4]);
-});
+t.test(
+  "a membership change resolves when it is settled and blocks others until then",
+  async (t) => {
+    const { runner, agreeing, clock, status } = await startLeader(t);
+    const change = (voters: string, learners = "") =>
+      outcomeOf(runner.changeConfiguration(configurationOf(voters, learners), patiently));
+    t.equal(await change("")(), "invalid_configuration");
+    t.equal(await change("abc")(), undefined);
+    agreeing.clear();
+    const outcome = change("ab", "cd");
+    t.strictSame([await outcome(), await change("a")()], ["waiting", "configuration_pending"]);
+    t.strictSame(status(), {
+      ...leading,
+      voters: [a, b],
+      votersOutgoing: [a, b, c],
+      learners: [d, c],
+      isSettled: false,
+    });
+    agreeing.add(b);
+    await clock.advance(300);
+    t.strictSame([await outcome(), status().commitIndex], [undefined, 4]);
+  },
+);
 
 t.test(
   "a membership change fails when leadership is lost, including when the next leader reverts it",
@@ -368,43 +369,41 @@ t.test(
   },
 );
 
-t.test("recovery resolves when its entry is applied, and is refused while there is a leader", async (t) => {
-  const { runner, machine, logged, status } = await startLone(t, "abc");
-  const recover = () =>
-    runner
-      .recover({ learners: [b], data: bytesOf("x") }, patiently)
-      .then((index) => [index, [...machine.texts]]);
-  t.strictSame(await outcomeOf(recover())(), [3, ["x"]]);
-  t.strictSame([status().term, logged("without a quorum")], [3, [{ index: 3, learners: [b] }]]);
-  t.equal(await outcomeOf(recover())(), "has_quorum");
-});
-
 t.test(
-  "stopping fails pending and later calls and ends all messaging",
+  "recovery resolves when its entry is applied, and is refused while there is a leader",
   async (t) => {
-    const { runner, propose, agreeing, ask, hear, take, fatal } = await startLeader(t);
-    await propose("applied")();
-    agreeing.clear();
-    const waiting = [
-      propose("x"),
-      ...[
-        runner.barrier(patiently),
-        runner.changeConfiguration(configurationOf("ab"), patiently),
-        runner.transferLeadership(patiently),
-      ].map(outcomeOf),
-    ];
-    await runner[Symbol.asyncDispose]();
-    const late = [
-      propose("y"),
-      ...[runner.barrier(patiently), runner.saveApplied(), ask({ kind: "position" })].map(
-        outcomeOf,
-      ),
-    ];
-    for (const outcome of [...waiting, ...late]) t.equal(await outcome(), "stopped");
-    await hear(heartbeat(3), c);
-    t.strictSame([runner.heardMs(c), take("heartbeat_response"), fatal], [undefined, [], []]);
+    const { runner, machine, logged, status } = await startLone(t, "abc");
+    const recover = () =>
+      runner
+        .recover({ learners: [b], data: bytesOf("x") }, patiently)
+        .then((index) => [index, [...machine.texts]]);
+    t.strictSame(await outcomeOf(recover())(), [3, ["x"]]);
+    t.strictSame([status().term, logged("without a quorum")], [3, [{ index: 3, learners: [b] }]]);
+    t.equal(await outcomeOf(recover())(), "has_quorum");
   },
 );
+
+t.test("stopping fails pending and later calls and ends all messaging", async (t) => {
+  const { runner, propose, agreeing, ask, hear, take, fatal } = await startLeader(t);
+  await propose("applied")();
+  agreeing.clear();
+  const waiting = [
+    propose("x"),
+    ...[
+      runner.barrier(patiently),
+      runner.changeConfiguration(configurationOf("ab"), patiently),
+      runner.transferLeadership(patiently),
+    ].map(outcomeOf),
+  ];
+  await runner[Symbol.asyncDispose]();
+  const late = [
+    propose("y"),
+    ...[runner.barrier(patiently), runner.saveApplied(), ask({ kind: "position" })].map(outcomeOf),
+  ];
+  for (const outcome of [...waiting, ...late]) t.equal(await outcome(), "stopped");
+  await hear(heartbeat(3), c);
+  t.strictSame([runner.heardMs(c), take("heartbeat_response"), fatal], [undefined, [], []]);
+});
 
 t.test("a violated invariant stops the log and is reported once", async (t) => {
   const { propose, hear, fatal, logged } = await startLone(t, "abc");

@@ -72,20 +72,17 @@ t.test("a sole voter attempts no transfer and stops when its write fails", async
   t.strictSame([logged("is hanging"), fatal], [[], ["disk on fire"]]);
 });
 
-t.test(
-  "stopping waits for the write in flight and ignores its outcome",
-  async (t) => {
-    for (const end of ["resolve", "reject"] as const) {
-      const { runner, storage, hear, take, fatal } = await startLone(t, "abc");
-      const gate = holdSaves(storage);
-      await hear({ kind: "timeout_now", term: 1 });
-      const stopped = outcomeOf(runner[Symbol.asyncDispose]());
-      t.equal(await stopped(), "waiting");
-      gate[end]();
-      t.strictSame([await stopped(), take("vote_request"), fatal], [undefined, [], []]);
-    }
-  },
-);
+t.test("stopping waits for the write in flight and ignores its outcome", async (t) => {
+  for (const end of ["resolve", "reject"] as const) {
+    const { runner, storage, hear, take, fatal } = await startLone(t, "abc");
+    const gate = holdSaves(storage);
+    await hear({ kind: "timeout_now", term: 1 });
+    const stopped = outcomeOf(runner[Symbol.asyncDispose]());
+    t.equal(await stopped(), "waiting");
+    gate[end]();
+    t.strictSame([await stopped(), take("vote_request"), fatal], [undefined, [], []]);
+  }
+});
 
 t.test(
   "a snapshot is taken at the entry or byte threshold, and some entries are retained",
@@ -125,21 +122,18 @@ t.test("by default, 8 MiB of entries trigger a snapshot", async (t) => {
   }
 });
 
-t.test(
-  "a snapshot being fetched defers only a limited number of compactions",
-  async (t) => {
-    const snapshots = { everyEntries: 1, everyBytes: 1e9, retainedEntries: 2, maxPutOff: 2 };
-    const { propose, storage, ask, clock } = await startLone(t, "a", { snapshots });
-    for (const index of [2, 6]) {
-      t.equal((await ask({ kind: "snapshot_chunk", index, term: 2, offset: 0 })).kind, "chunk");
-      for (const [step, first] of [index, index, index, index + 3].entries()) {
-        await propose(`${index} ${step}`)();
-        t.equal(storage.firstIndex(), first);
-      }
-      await clock.advance(11_000);
+t.test("a snapshot being fetched defers only a limited number of compactions", async (t) => {
+  const snapshots = { everyEntries: 1, everyBytes: 1e9, retainedEntries: 2, maxPutOff: 2 };
+  const { propose, storage, ask, clock } = await startLone(t, "a", { snapshots });
+  for (const index of [2, 6]) {
+    t.equal((await ask({ kind: "snapshot_chunk", index, term: 2, offset: 0 })).kind, "chunk");
+    for (const [step, first] of [index, index, index, index + 3].entries()) {
+      await propose(`${index} ${step}`)();
+      t.equal(storage.firstIndex(), first);
     }
-  },
-);
+    await clock.advance(11_000);
+  }
+});
 
 t.test("a member behind the log is offered the snapshot", async (t) => {
   const { hear, storage, take, logged } = await startLeader(t, {
@@ -160,20 +154,23 @@ const meta = { index: 9, term: 1, configuration: configurationOf("abc") };
 const offer = { kind: "snapshot_offer", term: 2, meta, bytes: data.length } as const;
 const serveSnapshot = async () => encodeExchange({ kind: "chunk", data });
 
-t.test("a leader's snapshot is fetched once and resolves the proposals that it contains", async (t) => {
-  const { peer, hear, clock, propose, machine, take, logged } = await startLone(t, "abc");
-  peer.onRequest(serveSnapshot);
-  const [held, other] = [propose("x"), propose("y")];
-  for (let times = 0; times < 2; times += 1) {
-    await hear(offer);
-    await clock.advance(1);
-    t.strictSame(take("append_accepted"), [
-      { kind: "append_accepted", term: 2, matchIndex: 9, to: b },
-    ]);
-  }
-  t.strictSame([await held(), await other(), machine.texts], [7, "waiting", ["x"]]);
-  t.strictSame([logged("fetching").length, logged("restored")], [1, [{ index: 9 }]]);
-});
+t.test(
+  "a leader's snapshot is fetched once and resolves the proposals that it contains",
+  async (t) => {
+    const { peer, hear, clock, propose, machine, take, logged } = await startLone(t, "abc");
+    peer.onRequest(serveSnapshot);
+    const [held, other] = [propose("x"), propose("y")];
+    for (let times = 0; times < 2; times += 1) {
+      await hear(offer);
+      await clock.advance(1);
+      t.strictSame(take("append_accepted"), [
+        { kind: "append_accepted", term: 2, matchIndex: 9, to: b },
+      ]);
+    }
+    t.strictSame([await held(), await other(), machine.texts], [7, "waiting", ["x"]]);
+    t.strictSame([logged("fetching").length, logged("restored")], [1, [{ index: 9 }]]);
+  },
+);
 
 t.test(
   "a snapshot is discarded if it is from a former leader, too large, or fails the check",
@@ -193,14 +190,17 @@ t.test(
   },
 );
 
-t.test("a recovery that waits for the disk fails when it is cancelled or the runner stops", async (t) => {
-  for (const end of ["withdrawn", "stopped"]) {
-    const { runner, storage } = await startLone(t, "abc");
-    holdSaves(storage);
-    const caller = new AbortController();
-    const outcome = outcomeOf(runner.recover({ learners: [], data: bytesOf("x") }, caller));
-    if (end === "stopped") void runner[Symbol.asyncDispose]();
-    else caller.abort(new Error(end));
-    t.equal(await outcome(), end);
-  }
-});
+t.test(
+  "a recovery that waits for the disk fails when it is cancelled or the runner stops",
+  async (t) => {
+    for (const end of ["withdrawn", "stopped"]) {
+      const { runner, storage } = await startLone(t, "abc");
+      holdSaves(storage);
+      const caller = new AbortController();
+      const outcome = outcomeOf(runner.recover({ learners: [], data: bytesOf("x") }, caller));
+      if (end === "stopped") void runner[Symbol.asyncDispose]();
+      else caller.abort(new Error(end));
+      t.equal(await outcome(), end);
+    }
+  },
+);

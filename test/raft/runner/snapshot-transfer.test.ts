@@ -180,18 +180,15 @@ t.test("after a stop, neither a snapshot nor a failure is reported", async (t) =
   t.strictSame(outcomes, []);
 });
 
-t.test(
-  "a snapshot being fetched stays on offer while the log continues from it",
-  async (t) => {
-    const { source, disk, offered } = serve(snapshotOf(70));
-    t.equal(await offered(60), 70);
-    disk.snapshot = snapshotOf(90);
-    t.strictSame(await source.chunk({ index: 90, term: 3 }, 0), refused);
-    t.strictSame(await source.chunk({ index: 70, term: 2 }, 0), refused);
-    t.strictSame([await offered(70), disk.loads], [70, 1]);
-    t.strictSame([await Promise.all([offered(71), offered(91)]), disk.loads], [[90, 90], 2]);
-  },
-);
+t.test("a snapshot being fetched stays on offer while the log continues from it", async (t) => {
+  const { source, disk, offered } = serve(snapshotOf(70));
+  t.equal(await offered(60), 70);
+  disk.snapshot = snapshotOf(90);
+  t.strictSame(await source.chunk({ index: 90, term: 3 }, 0), refused);
+  t.strictSame(await source.chunk({ index: 70, term: 2 }, 0), refused);
+  t.strictSame([await offered(70), disk.loads], [70, 1]);
+  t.strictSame([await Promise.all([offered(71), offered(91)]), disk.loads], [[90, 90], 2]);
+});
 
 t.test("a snapshot counts as fetched for ten seconds after its last chunk", async (t) => {
   const { source, disk, clock, offered } = serve(snapshotOf(70));

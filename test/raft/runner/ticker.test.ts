@@ -87,17 +87,20 @@ t.test("reschedule wakes the ticker for an earlier deadline", async (t) => {
   t.strictSame(acts, [0, 500]);
 });
 
-t.test("after a stall, the due tick waits for pending input unless late ticks are allowed", async (t) => {
-  for (const lateTicks of [5, 0]) {
-    const { clock, acts, freeze } = countdown(t, 5, { lateTicks });
-    await clock.advance(400);
-    freeze(7_000);
-    await clock.advance(100);
-    t.strictSame(acts, lateTicks > 0 ? [0, 7_500] : [0]);
-    await clock.advance(100);
-    t.strictSame(acts, lateTicks > 0 ? [0, 7_500] : [0, 7_600]);
-  }
-});
+t.test(
+  "after a stall, the due tick waits for pending input unless late ticks are allowed",
+  async (t) => {
+    for (const lateTicks of [5, 0]) {
+      const { clock, acts, freeze } = countdown(t, 5, { lateTicks });
+      await clock.advance(400);
+      freeze(7_000);
+      await clock.advance(100);
+      t.strictSame(acts, lateTicks > 0 ? [0, 7_500] : [0]);
+      await clock.advance(100);
+      t.strictSame(acts, lateTicks > 0 ? [0, 7_500] : [0, 7_600]);
+    }
+  },
+);
 
 t.test("the due tick also waits if catchUp runs first after a stall", async (t) => {
   const { clock, ticker, acts, freeze } = countdown(t, 5, { lateTicks: 0 });
@@ -139,20 +142,17 @@ t.test("a timer that fires slightly early still delivers its tick", async (t) =>
   }
 });
 
-t.test(
-  "catchUp does not delay a tick that is on time, next, or allowed to be late",
-  async (t) => {
-    for (const [every, lateTicks, frozenMs] of [
-      [5, 0, 1],
-      [1, 0, 700],
-      [5, 5, 700],
-    ] as const) {
-      const { clock, ticker, acts, freeze } = countdown(t, every, { lateTicks });
-      await clock.advance(every * tickMs - 1);
-      freeze(frozenMs);
-      ticker.catchUp();
-      await clock.advance(1);
-      t.strictSame(acts, [0, every * tickMs + frozenMs]);
-    }
-  },
-);
+t.test("catchUp does not delay a tick that is on time, next, or allowed to be late", async (t) => {
+  for (const [every, lateTicks, frozenMs] of [
+    [5, 0, 1],
+    [1, 0, 700],
+    [5, 5, 700],
+  ] as const) {
+    const { clock, ticker, acts, freeze } = countdown(t, every, { lateTicks });
+    await clock.advance(every * tickMs - 1);
+    freeze(frozenMs);
+    ticker.catchUp();
+    await clock.advance(1);
+    t.strictSame(acts, [0, every * tickMs + frozenMs]);
+  }
+});

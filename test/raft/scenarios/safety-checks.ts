@@ -29,7 +29,8 @@ export class SafetyChecks {
   /** The next index is always above the match index (raft #149). */
   progresses(members: readonly MemberProgress[]): void {
     for (const { node, matchIndex, nextIndex } of members) {
-      if (nextIndex <= matchIndex) throw new Error(`next index ${nextIndex} of node ${node} is not above its match index`);
+      if (nextIndex <= matchIndex)
+        throw new Error(`next index ${nextIndex} of node ${node} is not above its match index`);
     }
   }
 }

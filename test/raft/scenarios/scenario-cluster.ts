@@ -199,7 +199,8 @@ export class ScenarioCluster {
     if (term === undefined || raft.appliedIndex < index) throw new Error(`${index} is not applied`);
     const state = JSON.stringify(applied.filter((each) => each.index <= index));
     const configuration = raft.configurationAt(index);
-    if (configuration.voters.length === 0) throw new Error(`the configuration at ${index} was pruned`);
+    if (configuration.voters.length === 0)
+      throw new Error(`the configuration at ${index} was pruned`);
     storage.saveSnapshotNow({ index, term, configuration }, Buffer.from(state));
     storage.compactNow(index - keep);
     const meta = `${showId({ index, term })} ${showConfiguration(configuration)}`;

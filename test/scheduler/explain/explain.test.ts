@@ -60,7 +60,11 @@ t.test("sizes are formatted in the largest unit that fits", async (t) => {
 t.test("each pending reason matches what the legacy parser derives from its message", async (t) => {
   const image = { image: "web:2", nodeName: "n1", message: "denied" };
   for (const [found, cause, text] of [
-    [explainUnplaceable(replica, []), "unplaceable", "is pending: the cluster has no eligible node."],
+    [
+      explainUnplaceable(replica, []),
+      "unplaceable",
+      "is pending: the cluster has no eligible node.",
+    ],
     [
       explainWaitingForStop(replica, "n1"),
       "waiting_for_stop",
@@ -148,10 +152,7 @@ t.test("if all nodes are too small, the remedy gives the size needed", async (t)
       ),
     );
   t.equal(helpOf(4_000, 8), "a node with 4 CPUs and 8 GiB of memory; none has both");
-  t.equal(
-    helpOf(5_000, 9),
-    "a node with 5 CPUs and 9 GiB of memory; the largest has 4 and 8 GiB",
-  );
+  t.equal(helpOf(5_000, 9), "a node with 5 CPUs and 9 GiB of memory; the largest has 4 and 8 GiB");
   t.equal(
     helpOf(1_000, 9, { n3: draining }),
     "a node with 9 GiB of memory; the largest eligible one has 8 GiB",
@@ -240,24 +241,19 @@ t.test("one more task would follow the volume of the next slot", async (t) => {
   }
 });
 
-t.test(
-  "a port published on every node cannot be a host port, at any priority",
-  async (t) => {
-    const scene = new Scene(
-      { template: hostPort, placement: { constraints: [], priority: 1 } },
-      {},
-      { n2: draining },
-    ).beside("db", {
-      replicas: 0,
-      ports: [
-        { target: 1, published: 8080, protocol: "tcp", mode: "ingress", appProtocol: "auto" },
-      ],
-    });
-    t.strictSame(scene.plan().pending, [
-      "shop/web.1 is pending: n1: port 8080/tcp is published on every node by shop/db; n2: the node is draining.",
-    ]);
-  },
-);
+t.test("a port published on every node cannot be a host port, at any priority", async (t) => {
+  const scene = new Scene(
+    { template: hostPort, placement: { constraints: [], priority: 1 } },
+    {},
+    { n2: draining },
+  ).beside("db", {
+    replicas: 0,
+    ports: [{ target: 1, published: 8080, protocol: "tcp", mode: "ingress", appProtocol: "auto" }],
+  });
+  t.strictSame(scene.plan().pending, [
+    "shop/web.1 is pending: n1: port 8080/tcp is published on every node by shop/db; n2: the node is draining.",
+  ]);
+});
 
 t.test("a new task records why its node was chosen, and the runner-up", async (t) => {
   const whyOf = (...sketches: Parameters<typeof planOf>) =>

@@ -79,30 +79,27 @@ t.test("whatIf triggers no schedule, and keeps terminated tasks terminated", asy
   t.strictSame(outcomes, ["succeeded", "failed", undefined]);
 });
 
-t.test(
-  "added nodes get the platform of existing ones, or else linux/amd64",
-  async (t) => {
-    const capacity = { cpuMillis: 1_000, memoryBytes: GiB };
-    for (const [value, report] of [
-      ["arm64", { platform: { os: "linux", arch: "arm64" } }],
-      ["amd64", null],
-    ] as const) {
-      const node = { ...draining, report };
-      const scene = new Scene(
-        {
-          ...everywhere,
-          placement: { constraints: [{ key: "node.platform.arch", operator: "==", value }] },
-        },
-        {},
-        { n1: node, n2: node },
-      );
-      t.strictSame(play(scene, { addNodes: [capacity, capacity] }).tasks, [
-        "supposed-1 on new-1",
-        "supposed-2 on new-2",
-      ]);
-    }
-  },
-);
+t.test("added nodes get the platform of existing ones, or else linux/amd64", async (t) => {
+  const capacity = { cpuMillis: 1_000, memoryBytes: GiB };
+  for (const [value, report] of [
+    ["arm64", { platform: { os: "linux", arch: "arm64" } }],
+    ["amd64", null],
+  ] as const) {
+    const node = { ...draining, report };
+    const scene = new Scene(
+      {
+        ...everywhere,
+        placement: { constraints: [{ key: "node.platform.arch", operator: "==", value }] },
+      },
+      {},
+      { n1: node, n2: node },
+    );
+    t.strictSame(play(scene, { addNodes: [capacity, capacity] }).tasks, [
+      "supposed-1 on new-1",
+      "supposed-2 on new-2",
+    ]);
+  }
+});
 
 t.test("compareOutcome compares the desired tasks slot by slot", async (t) => {
   const before = new Scene({}, { a: {}, b: { slot: 2 }, c: { slot: 3 } }).beside("same");

@@ -108,33 +108,30 @@ t.test("what if a node is added: pending tasks are placed on it", async (t) => {
   t.strictSame(big.pending, []);
 });
 
-t.test(
-  "what if a service is scaled or changed: the whole rollout is simulated",
-  async (t) => {
-    const world = new World(["n1", "n2"], { capacity: { cpuMillis: 1_000, memoryBytes: GiB } });
-    world.put({ mode: replicas(2), template: reserving(100) });
-    world.run(3_000);
-    const scale = { kind: "scale_service", service: web, nowMs: world.now } as const;
-    const scaled = suppose(world, { commands: [{ ...scale, replicas: 30 }] });
-    matchWhole(t, scaled.changes, [{ before: 2, after: 20 }]);
-    t.equal(scaled.pending.length, 10);
-    const spec = serviceSpec({
-      mode: replicas(2),
-      template: { ...reserving(100), image: "web:2" },
-    });
-    const rolled = suppose(world, {
-      commands: [{ kind: "put_services", specs: [spec], nowMs: world.now }],
-    });
-    t.ok(rolled.isComplete);
-    t.equal(rolled.changes[0]?.moves.length, 2);
-    t.ok([...rolled.state.tasks.values()].every((task) => task.revision === 2));
-    const wrong = whatIf(
-      { state: world.state, observations: world.observations, now: world.now },
-      { ...nothing, commands: [{ ...scale, service: serviceKey("shop", "missing"), replicas: 1 }] },
-    );
-    t.match(wrong, { kind: "rejected", message: "Service shop/missing not found. See: skein ls" });
-  },
-);
+t.test("what if a service is scaled or changed: the whole rollout is simulated", async (t) => {
+  const world = new World(["n1", "n2"], { capacity: { cpuMillis: 1_000, memoryBytes: GiB } });
+  world.put({ mode: replicas(2), template: reserving(100) });
+  world.run(3_000);
+  const scale = { kind: "scale_service", service: web, nowMs: world.now } as const;
+  const scaled = suppose(world, { commands: [{ ...scale, replicas: 30 }] });
+  matchWhole(t, scaled.changes, [{ before: 2, after: 20 }]);
+  t.equal(scaled.pending.length, 10);
+  const spec = serviceSpec({
+    mode: replicas(2),
+    template: { ...reserving(100), image: "web:2" },
+  });
+  const rolled = suppose(world, {
+    commands: [{ kind: "put_services", specs: [spec], nowMs: world.now }],
+  });
+  t.ok(rolled.isComplete);
+  t.equal(rolled.changes[0]?.moves.length, 2);
+  t.ok([...rolled.state.tasks.values()].every((task) => task.revision === 2));
+  const wrong = whatIf(
+    { state: world.state, observations: world.observations, now: world.now },
+    { ...nothing, commands: [{ ...scale, service: serviceKey("shop", "missing"), replicas: 1 }] },
+  );
+  t.match(wrong, { kind: "rejected", message: "Service shop/missing not found. See: skein ls" });
+});
 
 t.test("why: lists each node's verdict and a remedy", async (t) => {
   const world = new World(["n1", "n2", "n3"], {
@@ -179,10 +176,7 @@ t.test("why: suggests a larger node if freeing resources cannot help", async (t)
     "a node with 3 CPUs and 8 GiB of memory; the largest has 2 and 4 GiB",
   );
   world.drain("n2");
-  t.equal(
-    advice({ cpuMillis: 64_000 }),
-    "a node with 64 CPUs; the largest eligible one has 2",
-  );
+  t.equal(advice({ cpuMillis: 64_000 }), "a node with 64 CPUs; the largest eligible one has 2");
 });
 
 t.test("why: only the node with the data can take a pinned task", async (t) => {
@@ -206,20 +200,17 @@ t.test("why: only the node with the data can take a pinned task", async (t) => {
   t.equal(whatWouldHelp([elsewhere]), "", "the node with the data was removed");
 });
 
-t.test(
-  "why: a task records its placement explanation and creation index",
-  async (t) => {
-    const world = new World(["n1", "n2"]);
-    world.put({ mode: replicas(1) });
-    world.run(3_000);
-    const [task] = world.running();
-    t.equal(
-      task?.placement,
-      "n1 had 0 of this service staying, 0 tasks in total, 4 CPUs and 8 GiB unreserved; next best: n2 had 0 of this service staying, 0 tasks in total, 4 CPUs and 8 GiB unreserved. 2 of 2 nodes could take it.",
-    );
-    t.equal(task?.createdAtIndex, 3);
-  },
-);
+t.test("why: a task records its placement explanation and creation index", async (t) => {
+  const world = new World(["n1", "n2"]);
+  world.put({ mode: replicas(1) });
+  world.run(3_000);
+  const [task] = world.running();
+  t.equal(
+    task?.placement,
+    "n1 had 0 of this service staying, 0 tasks in total, 4 CPUs and 8 GiB unreserved; next best: n2 had 0 of this service staying, 0 tasks in total, 4 CPUs and 8 GiB unreserved. 2 of 2 nodes could take it.",
+  );
+  t.equal(task?.createdAtIndex, 3);
+});
 
 for (const how of [{ order: "stop-first" }, { delayMs: 600_000 }] as const) {
   t.test(`an update that waits is simulated to its end: ${JSON.stringify(how)}`, async (t) => {

@@ -162,40 +162,34 @@ t.test("[D7] a suspended schedule starts nothing and does not catch up afterward
   );
 });
 
-t.test(
-  "[D7] a change from a node with a slow clock does not repeat a run",
-  async (t) => {
-    const world = worldAt("2026-01-01T10:00:30Z");
-    world.put(scheduled());
-    world.run(40_000);
-    const nowMs = world.now - 60 * minuteMs;
-    for (const isSuspended of [true, false]) {
-      world.submit({ kind: "suspend_schedule", service: web, isSuspended, nowMs });
-    }
-    world.run(10_000);
-    t.strictSame(dueTimes(world), ["10:01"]);
-    const specs = [serviceSpec(scheduled({ cron: "*/1 * * * *" }))];
-    world.submit({ kind: "put_services", specs, nowMs });
-    world.run(10_000);
-    t.strictSame(dueTimes(world), ["10:01"]);
-  },
-);
+t.test("[D7] a change from a node with a slow clock does not repeat a run", async (t) => {
+  const world = worldAt("2026-01-01T10:00:30Z");
+  world.put(scheduled());
+  world.run(40_000);
+  const nowMs = world.now - 60 * minuteMs;
+  for (const isSuspended of [true, false]) {
+    world.submit({ kind: "suspend_schedule", service: web, isSuspended, nowMs });
+  }
+  world.run(10_000);
+  t.strictSame(dueTimes(world), ["10:01"]);
+  const specs = [serviceSpec(scheduled({ cron: "*/1 * * * *" }))];
+  world.submit({ kind: "put_services", specs, nowMs });
+  world.run(10_000);
+  t.strictSame(dueTimes(world), ["10:01"]);
+});
 
-t.test(
-  "redeploying resumes a manually suspended schedule",
-  async (t) => {
-    const world = worldAt("2026-01-01T10:00:30Z");
-    world.put(scheduled());
-    world.submit({ kind: "suspend_schedule", service: web, isSuspended: true, nowMs: world.now });
-    world.run(2 * minuteMs);
-    const suspended = world.state.services.get(web)?.spec;
-    world.put(scheduled());
-    const resumed = world.state.services.get(web)?.spec;
-    t.strictSame(describeDifference(suspended, resumed), ["schedule is suspended true -> false"]);
-    world.run(minuteMs);
-    t.strictSame(dueTimes(world), ["10:03"]);
-  },
-);
+t.test("redeploying resumes a manually suspended schedule", async (t) => {
+  const world = worldAt("2026-01-01T10:00:30Z");
+  world.put(scheduled());
+  world.submit({ kind: "suspend_schedule", service: web, isSuspended: true, nowMs: world.now });
+  world.run(2 * minuteMs);
+  const suspended = world.state.services.get(web)?.spec;
+  world.put(scheduled());
+  const resumed = world.state.services.get(web)?.spec;
+  t.strictSame(describeDifference(suspended, resumed), ["schedule is suspended true -> false"]);
+  world.run(minuteMs);
+  t.strictSame(dueTimes(world), ["10:03"]);
+});
 
 t.test(
   "[D7] a changed schedule counts from now, and an unchanged one repeats nothing",
@@ -213,38 +207,41 @@ t.test(
 );
 
 for (const seed of [1, 2, 3, 4]) {
-  t.test(`[D7] seed ${seed}: each due time runs exactly once across leaders with skewed clocks`, async (t) => {
-    const random = seededRandom(seed);
-    const world = worldAt("2026-01-01T10:00:10Z");
-    world.put(scheduled());
-    const started = new Map<number, number>();
-    const note = () => {
-      for (const { dueAtMs } of runs(world)) {
-        if (dueAtMs !== undefined) started.set(dueAtMs, 1);
+  t.test(
+    `[D7] seed ${seed}: each due time runs exactly once across leaders with skewed clocks`,
+    async (t) => {
+      const random = seededRandom(seed);
+      const world = worldAt("2026-01-01T10:00:10Z");
+      world.put(scheduled());
+      const started = new Map<number, number>();
+      const note = () => {
+        for (const { dueAtMs } of runs(world)) {
+          if (dueAtMs !== undefined) started.set(dueAtMs, 1);
+        }
+        const perDue = Map.groupBy(world.tasks(), ({ run }) => run);
+        for (const [run, tasks] of perDue) {
+          if (tasks.length > 1) t.fail(`run ${run} has ${tasks.length} tasks`);
+        }
+      };
+      for (let minute = 0; minute < 20; minute += 1) {
+        // A new leader, whose clock is up to 20 s off, starts planning after a gap.
+        const skewMs = randomBelow(random, 40_000) - 20_000;
+        const silenceMs = randomBelow(random, 15_000);
+        world.pass(silenceMs);
+        world.now += skewMs;
+        world.run(minuteMs - silenceMs, note);
+        world.now -= skewMs;
       }
-      const perDue = Map.groupBy(world.tasks(), ({ run }) => run);
-      for (const [run, tasks] of perDue) {
-        if (tasks.length > 1) t.fail(`run ${run} has ${tasks.length} tasks`);
-      }
-    };
-    for (let minute = 0; minute < 20; minute += 1) {
-      // A new leader, whose clock is up to 20 s off, starts planning after a gap.
-      const skewMs = randomBelow(random, 40_000) - 20_000;
-      const silenceMs = randomBelow(random, 15_000);
-      world.pass(silenceMs);
-      world.now += skewMs;
-      world.run(minuteMs - silenceMs, note);
-      world.now -= skewMs;
-    }
-    const first = Date.parse("2026-01-01T10:01:00Z");
-    const dues = [...started.keys()].sort((a, b) => a - b);
-    t.strictSame(
-      dues,
-      dues.map((_, i) => first + i * minuteMs),
-      "no due time is left out",
-    );
-    t.ok(dues.length >= 19);
-    const numbers = runs(world).map(({ dueAtMs }) => dueAtMs);
-    t.equal(new Set(numbers).size, numbers.length, "no due time is repeated");
-  });
+      const first = Date.parse("2026-01-01T10:01:00Z");
+      const dues = [...started.keys()].sort((a, b) => a - b);
+      t.strictSame(
+        dues,
+        dues.map((_, i) => first + i * minuteMs),
+        "no due time is left out",
+      );
+      t.ok(dues.length >= 19);
+      const numbers = runs(world).map(({ dueAtMs }) => dueAtMs);
+      t.equal(new Set(numbers).size, numbers.length, "no due time is repeated");
+    },
+  );
 }

@@ -54,33 +54,30 @@ const onEvery = { ...job(), mode: { kind: "global-job", retries: 0 } } as const;
 const changesOf = (...sketches: Parameters<typeof planOf>) =>
   planOf(...sketches).command?.runs?.map(({ change }) => change);
 
-t.test(
-  "the retry backoff grows up to a minute, and is at least the restart delay",
-  async (t) => {
-    t.strictSame(
-      [1, 3, 7].map(
-        (count) =>
-          planOf(
-            job(),
-            many(count, (n) => failure(100 * n)),
-          ).wakesInMs,
-      ),
-      [900, 3_900, 59_900],
-    );
-    t.equal(
-      planOf(
-        { ...job(), template: { restart: { condition: "none", delayMs: 7_000, windowMs: 0 } } },
-        { a: failure(-500) },
-      ).wakesInMs,
-      7_000,
-    );
-    const { steps, reasons } = planOf(job(), { a: failure(1_000) });
-    t.strictSame(
-      [steps, reasons],
-      [["start web.1 r1 on n2"], ["Retry in run 1: attempt 1 failed on n1."]],
-    );
-  },
-);
+t.test("the retry backoff grows up to a minute, and is at least the restart delay", async (t) => {
+  t.strictSame(
+    [1, 3, 7].map(
+      (count) =>
+        planOf(
+          job(),
+          many(count, (n) => failure(100 * n)),
+        ).wakesInMs,
+    ),
+    [900, 3_900, 59_900],
+  );
+  t.equal(
+    planOf(
+      { ...job(), template: { restart: { condition: "none", delayMs: 7_000, windowMs: 0 } } },
+      { a: failure(-500) },
+    ).wakesInMs,
+    7_000,
+  );
+  const { steps, reasons } = planOf(job(), { a: failure(1_000) });
+  t.strictSame(
+    [steps, reasons],
+    [["start web.1 r1 on n2"], ["Retry in run 1: attempt 1 failed on n1."]],
+  );
+});
 
 t.test("a slot that backs off or fits nowhere does not block the next", async (t) => {
   const { steps, reasons, pending } = planOf(job({ completions: 3 }), { a: failure(0) });
@@ -168,30 +165,33 @@ t.test("a retry waits for the previous attempt's containers only on a live node"
   t.strictSame(stepsOf(job(), tasks, { n1: lost }), ["start web.1 r1 on n2"]);
 });
 
-t.test("a global job covers the eligible nodes and those that may still be running it", async (t) => {
-  const over = ["run 1 succeeded"];
-  for (const n2 of [suspect, draining]) t.strictSame(stepsOf(onEvery, { a: done }, { n2 }), over);
-  t.strictSame(stepsOf({ ...onEvery, ...notOn("n2") }, { a: done }), over);
-  t.strictSame(stepsOf(onEvery, { a: done, b: { run: 2, on: "n2" } }, { n2: suspect }), [
-    "stop b",
-    ...over,
-  ]);
-  t.strictSame(
-    [4_999, 5_000].map((ms) =>
-      stepsOf(
-        onEvery,
-        { a: done, b: { ...working, on: "n2" } },
-        { n2: { ...lost, sinceMs: now - ms } },
+t.test(
+  "a global job covers the eligible nodes and those that may still be running it",
+  async (t) => {
+    const over = ["run 1 succeeded"];
+    for (const n2 of [suspect, draining]) t.strictSame(stepsOf(onEvery, { a: done }, { n2 }), over);
+    t.strictSame(stepsOf({ ...onEvery, ...notOn("n2") }, { a: done }), over);
+    t.strictSame(stepsOf(onEvery, { a: done, b: { run: 2, on: "n2" } }, { n2: suspect }), [
+      "stop b",
+      ...over,
+    ]);
+    t.strictSame(
+      [4_999, 5_000].map((ms) =>
+        stepsOf(
+          onEvery,
+          { a: done, b: { ...working, on: "n2" } },
+          { n2: { ...lost, sinceMs: now - ms } },
+        ),
       ),
-    ),
-    [[], ["stop b", ...over]],
-  );
-  t.strictSame(
-    stepsOf(onEvery, {}, { n1: draining, n2: draining }),
-    [],
-    "a run without nodes does not succeed",
-  );
-});
+      [[], ["stop b", ...over]],
+    );
+    t.strictSame(
+      stepsOf(onEvery, {}, { n1: draining, n2: draining }),
+      [],
+      "a run without nodes does not succeed",
+    );
+  },
+);
 
 t.test("the tasks of the last five runs that had any are kept", async (t) => {
   const runs = [...[1, 2, 3, 4, 5, 6].map((n) => run(n, "succeeded")), run(7, "skipped"), run(8)];

@@ -44,27 +44,24 @@ t.test("[D6] a job that exits with 0 has succeeded and is never started again", 
   t.equal(world.commands.length, before, "submitting it again changes nothing");
 });
 
-t.test(
-  "a finished job runs again when its completion count changes",
-  async (t) => {
-    const world = new World(["n1", "n2"], { ...completing, workMs: 10_000 });
-    world.put({ mode: job(1), template: once });
-    world.run(5_000);
-    world.put({ mode: job(2), template: once });
-    world.run(60_000);
-    const first = { number: 1, state: "succeeded", counts: { succeeded: 2 } };
-    matchWhole(t, runs(world), [first], "an active run adopts the new count");
-    t.equal(runs(world).length, 1);
+t.test("a finished job runs again when its completion count changes", async (t) => {
+  const world = new World(["n1", "n2"], { ...completing, workMs: 10_000 });
+  world.put({ mode: job(1), template: once });
+  world.run(5_000);
+  world.put({ mode: job(2), template: once });
+  world.run(60_000);
+  const first = { number: 1, state: "succeeded", counts: { succeeded: 2 } };
+  matchWhole(t, runs(world), [first], "an active run adopts the new count");
+  t.equal(runs(world).length, 1);
 
-    world.put({ mode: job(2, { parallelism: 1 }), labels: { team: "a" }, template: once });
-    world.run(60_000);
-    t.equal(runs(world).length, 1, "other changes start no run");
+  world.put({ mode: job(2, { parallelism: 1 }), labels: { team: "a" }, template: once });
+  world.run(60_000);
+  t.equal(runs(world).length, 1, "other changes start no run");
 
-    world.put({ mode: job(3), template: once });
-    world.run(60_000);
-    matchWhole(t, runs(world), [first, { trigger: "deploy", counts: { succeeded: 3 } }]);
-  },
-);
+  world.put({ mode: job(3), template: once });
+  world.run(60_000);
+  matchWhole(t, runs(world), [first, { trigger: "deploy", counts: { succeeded: 3 } }]);
+});
 
 t.test("[D6] a job that exits with 1 is retried with backoff, then fails", async (t) => {
   const world = new World(["n1", "n2"], { behaviourOf: () => "fails" });
@@ -307,20 +304,17 @@ t.test("[D6] a job that was removed and is submitted again runs again", async (t
   t.not(second?.id, first?.id);
 });
 
-t.test(
-  "[D8] the leader removes a removedAtEnd job shortly after it finishes",
-  async (t) => {
-    for (const behaviour of ["completes", "fails"] as const) {
-      const world = new World(["n1"], { behaviourOf: () => behaviour });
-      world.put({ mode: job(1, { retries: 0 }), template: once, removedAtEnd: true });
-      world.run(6_000);
-      matchWhole(t, runs(world), [{ state: behaviour === "fails" ? "failed" : "succeeded" }]);
-      world.run(30_000);
-      t.equal(world.state.services.size, 0, "no client is needed for it");
-      t.strictSame(world.tasks(), []);
-    }
-  },
-);
+t.test("[D8] the leader removes a removedAtEnd job shortly after it finishes", async (t) => {
+  for (const behaviour of ["completes", "fails"] as const) {
+    const world = new World(["n1"], { behaviourOf: () => behaviour });
+    world.put({ mode: job(1, { retries: 0 }), template: once, removedAtEnd: true });
+    world.run(6_000);
+    matchWhole(t, runs(world), [{ state: behaviour === "fails" ? "failed" : "succeeded" }]);
+    world.run(30_000);
+    t.equal(world.state.services.size, 0, "no client is needed for it");
+    t.strictSame(world.tasks(), []);
+  }
+});
 
 t.test("[D8] a removedAtEnd job is not removed while it runs", async (t) => {
   const world = new World(["n1"]);
@@ -330,23 +324,26 @@ t.test("[D8] a removedAtEnd job is not removed while it runs", async (t) => {
   t.equal(active(world).length, 1);
 });
 
-t.test("a job is retried only after all containers of the previous attempt have exited", async (t) => {
-  const world = new World(["n1", "n2"]);
-  world.put({ mode: job(), template: once });
-  world.run(5_000);
-  const [first] = world.running();
-  if (first === undefined) throw new Error("Nothing was started.");
-  // The task failed as unhealthy, and its container is slow to exit.
-  world.setStatus(first.id, { phase: "failed", containerId: "c1", message: "unhealthy" });
-  world.run(10_000);
-  t.strictSame(
-    world.tasks().map(({ id }) => id),
-    [first.id],
-  );
-  world.fail(first.id);
-  world.run(5_000);
-  t.equal(world.tasks().length, 2, "the next attempt");
-});
+t.test(
+  "a job is retried only after all containers of the previous attempt have exited",
+  async (t) => {
+    const world = new World(["n1", "n2"]);
+    world.put({ mode: job(), template: once });
+    world.run(5_000);
+    const [first] = world.running();
+    if (first === undefined) throw new Error("Nothing was started.");
+    // The task failed as unhealthy, and its container is slow to exit.
+    world.setStatus(first.id, { phase: "failed", containerId: "c1", message: "unhealthy" });
+    world.run(10_000);
+    t.strictSame(
+      world.tasks().map(({ id }) => id),
+      [first.id],
+    );
+    world.fail(first.id);
+    world.run(5_000);
+    t.equal(world.tasks().length, 2, "the next attempt");
+  },
+);
 
 t.test(
   "a job task restarted after an engine outage does not displace its replacement",

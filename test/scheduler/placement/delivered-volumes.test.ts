@@ -57,15 +57,18 @@ t.test("with synced files, an update starts first only for a single unwritten fi
   t.equal(tasksAtOnce({ isRoaming: true }, false), 1);
 });
 
-t.test("services that share volumes, even transitively, start on a node that suits all", async (t) => {
-  const onThird = { key: "node.hostname", operator: "==", value: "n3" } as const;
-  for (const constraints of [[], [onThird]]) {
-    const world = new World(["n1", "n2", "n3"]);
-    world.put({ name: "a", ...mounting(["a"]) });
-    world.put({ name: "b", ...mounting(["b"]) });
-    world.put({ name: "c", ...mounting(["a", "b"]), placement: { constraints } });
-    world.run(5_000);
-    const there = { [constraints[0]?.value ?? "n1"]: 1 };
-    for (const name of "abc") t.strictSame(world.perNode(serviceKey("shop", name)), there);
-  }
-});
+t.test(
+  "services that share volumes, even transitively, start on a node that suits all",
+  async (t) => {
+    const onThird = { key: "node.hostname", operator: "==", value: "n3" } as const;
+    for (const constraints of [[], [onThird]]) {
+      const world = new World(["n1", "n2", "n3"]);
+      world.put({ name: "a", ...mounting(["a"]) });
+      world.put({ name: "b", ...mounting(["b"]) });
+      world.put({ name: "c", ...mounting(["a", "b"]), placement: { constraints } });
+      world.run(5_000);
+      const there = { [constraints[0]?.value ?? "n1"]: 1 };
+      for (const name of "abc") t.strictSame(world.perNode(serviceKey("shop", name)), there);
+    }
+  },
+);

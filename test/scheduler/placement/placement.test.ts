@@ -77,44 +77,48 @@ t.test("[C3] pack fills the fewest nodes and begins another only when one is ful
 });
 
 for (const strategy of ["pack", undefined] as const) {
-  t.test(`[C3] ${strategy ?? "spread"} uses the available capacity and never overcommits`, async (t) => {
-    const random = seededRandom(11);
-    for (let round = 0; round < 40; round += 1) {
-      const nodes = Array.from({ length: 1 + randomBelow(random, 6) }, (_, i) => `n${i}`);
-      const world = new World(nodes);
-      const sizes = new Map(nodes.map((name) => [name, 500 + randomBelow(random, 4_000)]));
-      for (const [name, cpuMillis] of sizes) {
-        world.setCapacity(name, { cpuMillis, memoryBytes: GiB });
-      }
-      const needs = new Map<string, number>();
-      for (let i = 0; i < 8; i += 1) {
-        const cpuMillis = 50 + randomBelow(random, 1_500);
-        needs.set(`shop/s${i}`, cpuMillis);
-        world.put({
-          name: `s${i}`,
-          mode: replicas(1 + randomBelow(random, 5)),
-          template: reserving(cpuMillis),
-          placement: { constraints: [], ...(strategy === undefined ? {} : { strategy }) },
-        });
-      }
-      world.run(1_500);
-      let mostFree = 0;
-      for (const [name, cpuMillis] of sizes) {
-        let used = 0;
-        for (const task of world.state.tasks.values()) {
-          if (task.nodeId === nodeId(name)) used += needs.get(task.service) ?? 0;
+  t.test(
+    `[C3] ${strategy ?? "spread"} uses the available capacity and never overcommits`,
+    async (t) => {
+      const random = seededRandom(11);
+      for (let round = 0; round < 40; round += 1) {
+        const nodes = Array.from({ length: 1 + randomBelow(random, 6) }, (_, i) => `n${i}`);
+        const world = new World(nodes);
+        const sizes = new Map(nodes.map((name) => [name, 500 + randomBelow(random, 4_000)]));
+        for (const [name, cpuMillis] of sizes) {
+          world.setCapacity(name, { cpuMillis, memoryBytes: GiB });
         }
-        if (used > cpuMillis) t.fail(`${name} has ${cpuMillis}, ${used} are reserved`);
-        mostFree = Math.max(mostFree, cpuMillis - used);
+        const needs = new Map<string, number>();
+        for (let i = 0; i < 8; i += 1) {
+          const cpuMillis = 50 + randomBelow(random, 1_500);
+          needs.set(`shop/s${i}`, cpuMillis);
+          world.put({
+            name: `s${i}`,
+            mode: replicas(1 + randomBelow(random, 5)),
+            template: reserving(cpuMillis),
+            placement: { constraints: [], ...(strategy === undefined ? {} : { strategy }) },
+          });
+        }
+        world.run(1_500);
+        let mostFree = 0;
+        for (const [name, cpuMillis] of sizes) {
+          let used = 0;
+          for (const task of world.state.tasks.values()) {
+            if (task.nodeId === nodeId(name)) used += needs.get(task.service) ?? 0;
+          }
+          if (used > cpuMillis) t.fail(`${name} has ${cpuMillis}, ${used} are reserved`);
+          mostFree = Math.max(mostFree, cpuMillis - used);
+        }
+        for (const [key, { spec }] of world.state.services) {
+          const { mode } = spec;
+          const isWhole = mode.kind === "replicated" && world.running(key).length === mode.replicas;
+          const needed = needs.get(key) ?? 0;
+          if (!isWhole && needed <= mostFree)
+            t.fail(`${key} needs ${needed}, ${mostFree} are free`);
+        }
       }
-      for (const [key, { spec }] of world.state.services) {
-        const { mode } = spec;
-        const isWhole = mode.kind === "replicated" && world.running(key).length === mode.replicas;
-        const needed = needs.get(key) ?? 0;
-        if (!isWhole && needed <= mostFree) t.fail(`${key} needs ${needed}, ${mostFree} are free`);
-      }
-    }
-  });
+    },
+  );
 }
 
 t.test("[C4] a pending task is placed once it fits, because", async (t) => {
@@ -156,23 +160,20 @@ function scaleBlocker(world: World): void {
   world.submit({ kind: "scale_service", service, replicas: 0, nowMs: world.now });
 }
 
-t.test(
-  "[C6] a platform excludes other nodes, and the pending reason names theirs",
-  async (t) => {
-    const world = new World(["n1"]);
-    world.setPlatform("n1", { os: "linux", arch: "arm64" });
-    const placement = placementOf("services: {web: {image: web, platform: linux/amd64}}");
-    world.put({ mode: replicas(2), placement });
-    world.plan();
-    t.match(
-      pendingText(world),
-      "n1: constraint node.platform.arch == amd64 is not met (it is arm64)",
-    );
-    world.join("n2");
-    world.run(2_000);
-    t.strictSame(world.perNode(), { n2: 2 });
-  },
-);
+t.test("[C6] a platform excludes other nodes, and the pending reason names theirs", async (t) => {
+  const world = new World(["n1"]);
+  world.setPlatform("n1", { os: "linux", arch: "arm64" });
+  const placement = placementOf("services: {web: {image: web, platform: linux/amd64}}");
+  world.put({ mode: replicas(2), placement });
+  world.plan();
+  t.match(
+    pendingText(world),
+    "n1: constraint node.platform.arch == amd64 is not met (it is arm64)",
+  );
+  world.join("n2");
+  world.run(2_000);
+  t.strictSame(world.perNode(), { n2: 2 });
+});
 
 t.test("[F2] a static host port that is taken everywhere is named with its holders", async (t) => {
   const world = new World(["n1", "n2"]);

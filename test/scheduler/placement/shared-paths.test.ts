@@ -20,7 +20,11 @@ t.test("services are co-located if one writes to a path that another mounts", as
   t.equal(up(mounting("/srv/a:/a", "/srv/a/:/a:ro")), "n1 n1");
   t.equal(up(mounting("/srv/a/b:/a", "/srv/a/c:/a", "/srv/a:/a:ro")), "n1 n1 n1");
   t.equal(up(mounting("/srv/a/b:/a:ro", "/srv/a:/a")), "n1 n1");
-  t.equal(up(mounting("/srv/a:/a", "v:/v", "/srv/a:/a, v:/v")), "n1 n1 n1", "linked through a volume");
+  t.equal(
+    up(mounting("/srv/a:/a", "v:/v", "/srv/a:/a, v:/v")),
+    "n1 n1 n1",
+    "linked through a volume",
+  );
   t.equal(up(["volumes: [/srv/a:/a]", "volumes: [/srv/a:/a], x-machines: [n3]"]), "n3 n3");
 });
 
@@ -33,12 +37,15 @@ t.test("unrelated, read-only and system paths do not co-locate services", async 
   t.equal(up([three, three]), "n1,n2,n3 n1,n2,n3");
 });
 
-t.test("an update stays on the node with its directory, even while that node is down", async (t) => {
-  const world = new World(["n1", "n2", "n3"]);
-  const services = mounting("/srv/a:/a", "/srv/a:/a:ro", "/srv/b:/b:ro");
-  t.equal(up(services, world), "n1 n1 n2");
-  const changed = services.map((keys) => `${keys}, user: other`);
-  t.equal(up(changed, world), "n1 n1 n2");
-  world.setMember("n1", "failed");
-  t.equal(up(changed, world), "n1 n1 n2");
-});
+t.test(
+  "an update stays on the node with its directory, even while that node is down",
+  async (t) => {
+    const world = new World(["n1", "n2", "n3"]);
+    const services = mounting("/srv/a:/a", "/srv/a:/a:ro", "/srv/b:/b:ro");
+    t.equal(up(services, world), "n1 n1 n2");
+    const changed = services.map((keys) => `${keys}, user: other`);
+    t.equal(up(changed, world), "n1 n1 n2");
+    world.setMember("n1", "failed");
+    t.equal(up(changed, world), "n1 n1 n2");
+  },
+);

@@ -23,7 +23,12 @@ const cpu = (cpuMillis: number) => ({ cpuMillis, memoryBytes: 0 });
 
 for (const [what, candidates, shortfall, chosen] of [
   ["nothing without a shortfall", [candidate("a", cpu(100))], cpu(0), []],
-  ["nothing if all candidates together are not enough", [candidate("a", cpu(100))], cpu(200), undefined],
+  [
+    "nothing if all candidates together are not enough",
+    [candidate("a", cpu(100))],
+    cpu(200),
+    undefined,
+  ],
   [
     "one large task and not two small ones",
     [candidate("a", cpu(100)), candidate("b", cpu(100)), candidate("c", cpu(200))],

@@ -49,7 +49,11 @@ t.test("a task is placed on the node that has its external volume", async (t) =>
   t.strictSame(steps({ n2: says(true), n3: lost }), ["start web.1 r1 on n2"]);
   t.strictSame(steps({}), [], "it waits for a node that has not reported");
   t.strictSame(steps({ n2: { ...says(true), ...lost } }), [], "and for the one that has it");
-  t.strictSame(steps({ n2: says(false) }), ["start web.1 r1 on n1"], "it does not wait if no node has the volume");
+  t.strictSame(
+    steps({ n2: says(false) }),
+    ["start web.1 r1 on n1"],
+    "it does not wait if no node has the volume",
+  );
   t.strictSame(steps({ n2: says(true) }, notOn("n2")), ["start web.1 r1 on n1"]);
 });
 
@@ -69,19 +73,22 @@ t.test("a lock stops the replica on its nodes, which then follows the data", asy
   t.match(late.outcome, { code: "stale" }, "the location cannot move without the lock");
 });
 
-t.test("after a lock, a replica returns to its own slot although a lower one is free", async (t) => {
-  const world = running(data, 2);
-  for (const { id, slot } of world.running()) if (slot === 1) world.fail(id);
-  world.scale(1);
-  world.run(700_000, undefined, 10_000);
-  t.strictSame(world.perNode(), { n2: 1 });
-  world.submit({ kind: "lock_volumes", lock: lockOn("n2") });
-  world.run(10_000);
-  t.strictSame(world.perNode(), {});
-  world.submit({ kind: "unlock_volumes", id: "one" });
-  world.run(5_000);
-  t.strictSame(world.perNode(), { n2: 1 });
-});
+t.test(
+  "after a lock, a replica returns to its own slot although a lower one is free",
+  async (t) => {
+    const world = running(data, 2);
+    for (const { id, slot } of world.running()) if (slot === 1) world.fail(id);
+    world.scale(1);
+    world.run(700_000, undefined, 10_000);
+    t.strictSame(world.perNode(), { n2: 1 });
+    world.submit({ kind: "lock_volumes", lock: lockOn("n2") });
+    world.run(10_000);
+    t.strictSame(world.perNode(), {});
+    world.submit({ kind: "unlock_volumes", id: "one" });
+    world.run(5_000);
+    t.strictSame(world.perNode(), { n2: 1 });
+  },
+);
 
 t.test("a node that reports a task's directory is preferred", async (t) => {
   const mounts: MountSpec[] = [{ ...data, kind: "bind", source: "/srv" }];

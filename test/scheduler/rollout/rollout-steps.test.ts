@@ -105,33 +105,30 @@ t.test("a failed slot, or a global one on a lost node, does not block an update"
   );
 });
 
-t.test(
-  "an old task stays for the monitor period, plus ten seconds for a slow proxy",
-  async (t) => {
-    const after = (ms: number, routesIndex: number) => {
-      const { steps, wakesInMs } = planOf(
-        updateOf(1),
-        { old: {}, ...slots(1, { ...upFor(ms), createdAtIndex: 9 }) },
-        { n2: { report: { routesIndex } } },
-      );
-      return wakesInMs ?? steps;
-    };
-    t.strictSame(
-      [after(4_999, 9), after(5_000, 9), after(14_999, 8), after(15_000, 8)],
-      [1, ["stop old"], 1, ["stop old"]],
+t.test("an old task stays for the monitor period, plus ten seconds for a slow proxy", async (t) => {
+  const after = (ms: number, routesIndex: number) => {
+    const { steps, wakesInMs } = planOf(
+      updateOf(1),
+      { old: {}, ...slots(1, { ...upFor(ms), createdAtIndex: 9 }) },
+      { n2: { report: { routesIndex } } },
     );
-    t.strictSame(
-      stepsOf(updateOf(1), { old: { on: "n2" }, ...slots(1, upFor(1)) }, { n2: lost }),
-      ["stop old"],
-      "a lost task does not wait",
-    );
-    t.strictSame(
-      stepsOf({}, { old: { on: "n2" }, a: upFor(1) }, { n2: draining }),
-      ["stop old"],
-      "a drained task does not wait",
-    );
-  },
-);
+    return wakesInMs ?? steps;
+  };
+  t.strictSame(
+    [after(4_999, 9), after(5_000, 9), after(14_999, 8), after(15_000, 8)],
+    [1, ["stop old"], 1, ["stop old"]],
+  );
+  t.strictSame(
+    stepsOf(updateOf(1), { old: { on: "n2" }, ...slots(1, upFor(1)) }, { n2: lost }),
+    ["stop old"],
+    "a lost task does not wait",
+  );
+  t.strictSame(
+    stepsOf({}, { old: { on: "n2" }, a: upFor(1) }, { n2: draining }),
+    ["stop old"],
+    "a drained task does not wait",
+  );
+});
 
 t.test(
   "after the first batch passes, a new task counts at once unless it has restarted",

@@ -219,7 +219,11 @@ t.test("a stop-first update", async (t) => {
       const atLeast = () => t.ok(world.serving().length >= 6 - parallelism);
       world.run(60_000, atLeast);
       t.equal(world.serving().length, 6 - parallelism);
-      t.equal(world.lastPlan.explanations.get(web)?.length, parallelism, "the empty slots have pending reasons");
+      t.equal(
+        world.lastPlan.explanations.get(web)?.length,
+        parallelism,
+        "the empty slots have pending reasons",
+      );
       world.put({ ...spec, template: next });
       world.run(120_000, atLeast);
       t.equal(world.serving().length, 6);
@@ -246,25 +250,22 @@ t.test("a stop-first update", async (t) => {
     t.ok(all(world.running(), ({ revision }) => revision === 2));
   });
 
-  t.test(
-    "continues if a lost slot of the service takes the capacity that it freed",
-    async (t) => {
-      const needs = { reservations: { cpuMillis: 800 } };
-      const world = new World(["n1", "n2", "n3"], {
-        capacity: { cpuMillis: 1_600, memoryBytes: 2 ** 33 },
-      });
-      const spec = { mode, update: stopFirst(1) };
-      world.put({ ...spec, template: template(needs) });
-      world.run(6_000);
-      world.setMember("n3", "failed");
-      world.run(30_000);
-      t.equal(world.serving().length, 4, "no more tasks fit");
-      world.put({ ...spec, template: template({ ...needs, image: "web:2" }) });
-      world.run(120_000, () => t.ok(world.serving().length >= 3));
-      t.equal(world.serving().length, 4);
-      t.ok(all(world.serving(), ({ revision }) => revision === 2));
-    },
-  );
+  t.test("continues if a lost slot of the service takes the capacity that it freed", async (t) => {
+    const needs = { reservations: { cpuMillis: 800 } };
+    const world = new World(["n1", "n2", "n3"], {
+      capacity: { cpuMillis: 1_600, memoryBytes: 2 ** 33 },
+    });
+    const spec = { mode, update: stopFirst(1) };
+    world.put({ ...spec, template: template(needs) });
+    world.run(6_000);
+    world.setMember("n3", "failed");
+    world.run(30_000);
+    t.equal(world.serving().length, 4, "no more tasks fit");
+    world.put({ ...spec, template: template({ ...needs, image: "web:2" }) });
+    world.run(120_000, () => t.ok(world.serving().length >= 3));
+    t.equal(world.serving().length, 4);
+    t.ok(all(world.serving(), ({ revision }) => revision === 2));
+  });
 
   t.test("[E3] waits for a new task whose node drains, and which fits nowhere else", async (t) => {
     const world = new World(["n1", "n2"], {
@@ -508,30 +509,27 @@ t.test("a paused rollout", async (t) => {
     ["crash", { phase: "starting" }],
     ["are unhealthy", { phase: "running", health: "unhealthy" }],
   ] as const) {
-    t.test(
-      `whose tasks ${how} is paused again only by failures after the resume`,
-      async (t) => {
-        const world = new World(["n1", "n2", "n3"], {
-          behaviourOf: (image) => (image === "web:2" ? "crashes" : "serves"),
-        });
-        const spec = { update: update({ order: "stop-first" }) };
-        world.put(spec);
-        world.run(4_000);
-        world.put({ ...spec, template: next });
-        world.run(30_000);
-        t.match(world.state.services.get(web), { rollout: "paused", pauseCause: "failed" });
-        const failing = world.running().find((task) => task.revision === 2);
-        const setStatus = (restarts: number) =>
-          world.setStatus(failing?.id ?? taskId(""), { ...seen, restarts });
-        setStatus(3);
-        steer(world, "resume");
-        world.run(30_000, () => t.equal(world.state.services.get(web)?.rollout, "normal"));
-        t.ok(world.running().some(({ id }) => id === failing?.id));
-        setStatus(5);
-        world.run(1_000);
-        t.match(world.state.services.get(web), { rollout: "paused", pauseCause: "failed" });
-      },
-    );
+    t.test(`whose tasks ${how} is paused again only by failures after the resume`, async (t) => {
+      const world = new World(["n1", "n2", "n3"], {
+        behaviourOf: (image) => (image === "web:2" ? "crashes" : "serves"),
+      });
+      const spec = { update: update({ order: "stop-first" }) };
+      world.put(spec);
+      world.run(4_000);
+      world.put({ ...spec, template: next });
+      world.run(30_000);
+      t.match(world.state.services.get(web), { rollout: "paused", pauseCause: "failed" });
+      const failing = world.running().find((task) => task.revision === 2);
+      const setStatus = (restarts: number) =>
+        world.setStatus(failing?.id ?? taskId(""), { ...seen, restarts });
+      setStatus(3);
+      steer(world, "resume");
+      world.run(30_000, () => t.equal(world.state.services.get(web)?.rollout, "normal"));
+      t.ok(world.running().some(({ id }) => id === failing?.id));
+      setStatus(5);
+      world.run(1_000);
+      t.match(world.state.services.get(web), { rollout: "paused", pauseCause: "failed" });
+    });
   }
 
   t.test("skips a failed task that never restarts, once it is resumed", async (t) => {

@@ -55,42 +55,36 @@ for (const [how, make] of [
   });
 }
 
-t.test(
-  "a restart whose new tasks fail is rolled back and keeps the old tasks",
-  async (t) => {
-    const world = new World(["n1", "n2", "n3"], {
-      behaviourOf: (_, task) => (task.revision === 2 ? "fails" : "serves"),
-    });
-    world.put({ update: { ...serviceSpec().update, failureAction: "rollback" } });
-    world.run(4_000);
-    const before = world.running().map(({ id }) => id);
-    steer(world, "restart");
-    world.run(120_000);
-    const now = new Set(world.serving().map(({ id }) => id));
-    t.ok(
-      before.every((id) => now.has(id)),
-      "the old tasks keep serving",
-    );
-  },
-);
+t.test("a restart whose new tasks fail is rolled back and keeps the old tasks", async (t) => {
+  const world = new World(["n1", "n2", "n3"], {
+    behaviourOf: (_, task) => (task.revision === 2 ? "fails" : "serves"),
+  });
+  world.put({ update: { ...serviceSpec().update, failureAction: "rollback" } });
+  world.run(4_000);
+  const before = world.running().map(({ id }) => id);
+  steer(world, "restart");
+  world.run(120_000);
+  const now = new Set(world.serving().map(({ id }) => id));
+  t.ok(
+    before.every((id) => now.has(id)),
+    "the old tasks keep serving",
+  );
+});
 
 for (const mode of [{ kind: "replicated", replicas: 3 }, { kind: "global" }] as const) {
-  t.test(
-    `a stopped service (${mode.kind}) has no tasks until it is started`,
-    async (t) => {
-      const world = new World(["n1", "n2", "n3"]);
-      world.put({ mode });
-      world.run(4_000);
-      steer(world, "stop");
-      world.run(20_000);
-      t.equal(world.running().length, 0);
-      t.equal(world.state.tasks.size, 0, "and nothing is left of its tasks");
-      world.join("n4");
-      world.run(5_000);
-      t.equal(world.running().length, 0, "not on a new node either");
-      steer(world, "start");
-      world.run(10_000);
-      t.equal(world.serving().length, mode.kind === "global" ? 4 : 3);
-    },
-  );
+  t.test(`a stopped service (${mode.kind}) has no tasks until it is started`, async (t) => {
+    const world = new World(["n1", "n2", "n3"]);
+    world.put({ mode });
+    world.run(4_000);
+    steer(world, "stop");
+    world.run(20_000);
+    t.equal(world.running().length, 0);
+    t.equal(world.state.tasks.size, 0, "and nothing is left of its tasks");
+    world.join("n4");
+    world.run(5_000);
+    t.equal(world.running().length, 0, "not on a new node either");
+    steer(world, "start");
+    world.run(10_000);
+    t.equal(world.serving().length, mode.kind === "global" ? 4 : 3);
+  });
 }

@@ -117,21 +117,18 @@ for (const order of ["start-first", "stop-first"] as const) {
   });
 }
 
-t.test(
-  "a failing revision backs off, however long the old one serves beside it",
-  async (t) => {
-    const world = new World(["n1", "n2"], {
-      behaviourOf: (image) => (image === "bad" ? "fails" : "serves"),
-    });
-    const first = {
-      mode: { kind: "replicated", replicas: 1 },
-      update: { ...serviceSpec().update, order: "start-first", failureAction: "continue" },
-    } as const;
-    world.put(first);
-    world.run(70_000);
-    world.put({ ...first, template: template({ image: "bad" }) });
-    world.run(120_000);
-    const attempts = world.commands.flatMap(({ create }) => create).length - 1;
-    t.ok(attempts >= 3 && attempts <= 10, `${attempts} attempts`);
-  },
-);
+t.test("a failing revision backs off, however long the old one serves beside it", async (t) => {
+  const world = new World(["n1", "n2"], {
+    behaviourOf: (image) => (image === "bad" ? "fails" : "serves"),
+  });
+  const first = {
+    mode: { kind: "replicated", replicas: 1 },
+    update: { ...serviceSpec().update, order: "start-first", failureAction: "continue" },
+  } as const;
+  world.put(first);
+  world.run(70_000);
+  world.put({ ...first, template: template({ image: "bad" }) });
+  world.run(120_000);
+  const attempts = world.commands.flatMap(({ create }) => create).length - 1;
+  t.ok(attempts >= 3 && attempts <= 10, `${attempts} attempts`);
+});

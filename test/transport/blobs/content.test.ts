@@ -75,7 +75,11 @@ await t.test("corrupt data is never accepted as the blob", async (t) => {
   await c.content.put([small], { signal });
   writeFileSync(`${a.fileOf(piece)}.part`, "xx");
   await a.content.fetch(piece, { from: [c.id], signal });
-  t.equal(readFileSync(a.fileOf(piece), "utf8"), "hello", "a corrupt partial download is restarted");
+  t.equal(
+    readFileSync(a.fileOf(piece), "utf8"),
+    "hello",
+    "a corrupt partial download is restarted",
+  );
 });
 
 await t.test("storeOnQuorum needs exactly a quorum", async (t) => {

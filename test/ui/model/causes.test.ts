@@ -4,23 +4,20 @@ import { scale } from "../../../src/features/alerts/actions.ts";
 import { asRemedied, mergedFindings, needsOf, shownState } from "../../../src/ui/model/index.ts";
 import { attention, mirrorOf, put, task } from "./rows.ts";
 
-t.test(
-  "a service's alerts include those of its tasks' unreachable nodes",
-  async (t) => {
-    const tasks = put(
-      task("web.1"),
-      task("web.2", { node: "n2", status: "unknown" }),
-      task("web.3", { node: "n3", status: "unknown" }),
-      task("web.4", { node: "n4", status: "unknown", desired: "stopped" }),
-    );
-    const told = (...all: Attention[]) =>
-      needsOf("shop/web", mirrorOf({ tasks, attention: put(...all) })).map(({ object }) => object);
-    const objects = ["node/n1", "node/n2", "node/n4", "service/shop/web"];
-    t.strictSame(told(...objects.map((each) => attention(each))), ["service/shop/web", "node/n2"]);
-    t.strictSame(told(attention("cluster", { reason: "no_quorum" })), ["cluster"]);
-    t.strictSame(told(attention("cluster", { reason: "issuer_differs" })), []);
-  },
-);
+t.test("a service's alerts include those of its tasks' unreachable nodes", async (t) => {
+  const tasks = put(
+    task("web.1"),
+    task("web.2", { node: "n2", status: "unknown" }),
+    task("web.3", { node: "n3", status: "unknown" }),
+    task("web.4", { node: "n4", status: "unknown", desired: "stopped" }),
+  );
+  const told = (...all: Attention[]) =>
+    needsOf("shop/web", mirrorOf({ tasks, attention: put(...all) })).map(({ object }) => object);
+  const objects = ["node/n1", "node/n2", "node/n4", "service/shop/web"];
+  t.strictSame(told(...objects.map((each) => attention(each))), ["service/shop/web", "node/n2"]);
+  t.strictSame(told(attention("cluster", { reason: "no_quorum" })), ["cluster"]);
+  t.strictSame(told(attention("cluster", { reason: "issuer_differs" })), []);
+});
 
 t.test("a service's alerts include its closed ports", async (t) => {
   const closed = (node: string, service: string) =>

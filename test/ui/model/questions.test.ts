@@ -126,7 +126,10 @@ t.test("an impossible change is rejected before the confirmation", async (t) => 
   await t.rejects(ask({ kind: "rollback", service: "shop/web", revision: 2 }), /already matches/);
   await t.rejects(ask({ kind: "rollback", service: "shop/web", revision: 9 }), /no revision 9/);
   await t.rejects(ask({ kind: "scale", service: "shop/web", replicas: 10_001 }), /0 to 10000/);
-  await t.rejects(ask({ kind: "stop", service: "shop/gone" }), /service shop\/gone no longer exists/);
+  await t.rejects(
+    ask({ kind: "stop", service: "shop/gone" }),
+    /service shop\/gone no longer exists/,
+  );
 });
 
 t.test("a queued change resolves, and a conflict rejects", async (t) => {

@@ -55,7 +55,11 @@ t.test("each task state has a mark and a label", async (t) => {
     t.equal(`${mark} ${text}`, expected);
   }
   const rolledBack = service("web", { revision: 3 });
-  t.equal(taskState(task("web.1"), rolledBack).mark, "running", "a rollback makes the task current again");
+  t.equal(
+    taskState(task("web.1"), rolledBack).mark,
+    "running",
+    "a rollback makes the task current again",
+  );
   const tasks = [task("web.1"), task("web.2", { desired: "stopped" })];
   t.strictSame(marksOf(service("web", { unplaced: 2 }), mirrorOf({ tasks: put(...tasks) })), [
     "running",
@@ -114,29 +118,30 @@ t.test("a service with an alert is shown as broken even while its tasks run", as
     count: { text: /^2$/ },
     note: { text: "has an alert", tone: "broken" },
   });
-  t.equal(totalsOf(mirrorOf({}))[0]?.what, "nodes ready", "the task total is omitted without tasks");
+  t.equal(
+    totalsOf(mirrorOf({}))[0]?.what,
+    "nodes ready",
+    "the task total is omitted without tasks",
+  );
 });
 
-t.test(
-  "stopping tasks sort last, and lost tasks are counted separately",
-  async (t) => {
-    const mirror = mirrorOf({
-      tasks: put(
-        task("api.1", { id: "lost", desired: "stopped", status: "unknown" }),
-        task("api.1"),
-        task("web.1", { desired: "stopped" }),
-        task("web.2"),
-        task("web.3", { status: "unknown" }),
-      ),
-    });
-    const ids = (tasks: readonly LiveTask[]) => tasks.map(({ id }) => id).join(" ");
-    t.equal(ids(mirror.tasks.all), "id-api.1 id-web.2 id-web.3 id-web.1 lost");
-    t.equal(tasksText(mirror.tasks.all, 2), "4 tasks, 1 lost, 2 pending");
-    t.equal(tasksText(mirror.tasksOf("shop/web"), 0), "3 tasks");
-    t.equal(taskAt({ name: "api.1" }, mirror.tasksOf("shop/api"))?.id, "id-api.1");
-    t.equal(ids(mirror.tasksOf("shop/web").toSorted(troubleFirst)), "id-web.3 id-web.2 id-web.1");
-  },
-);
+t.test("stopping tasks sort last, and lost tasks are counted separately", async (t) => {
+  const mirror = mirrorOf({
+    tasks: put(
+      task("api.1", { id: "lost", desired: "stopped", status: "unknown" }),
+      task("api.1"),
+      task("web.1", { desired: "stopped" }),
+      task("web.2"),
+      task("web.3", { status: "unknown" }),
+    ),
+  });
+  const ids = (tasks: readonly LiveTask[]) => tasks.map(({ id }) => id).join(" ");
+  t.equal(ids(mirror.tasks.all), "id-api.1 id-web.2 id-web.3 id-web.1 lost");
+  t.equal(tasksText(mirror.tasks.all, 2), "4 tasks, 1 lost, 2 pending");
+  t.equal(tasksText(mirror.tasksOf("shop/web"), 0), "3 tasks");
+  t.equal(taskAt({ name: "api.1" }, mirror.tasksOf("shop/api"))?.id, "id-api.1");
+  t.equal(ids(mirror.tasksOf("shop/web").toSorted(troubleFirst)), "id-web.3 id-web.2 id-web.1");
+});
 
 t.test("a filter requires every word, ignores case, and excludes words with !", async (t) => {
   const rows = ["shop/web n1", "shop/api n2", "blog/web (n2)"];

@@ -194,18 +194,15 @@ t.test("the relay reports when the cluster rejects its token", async (t) => {
   t.equal(refusals(), 1);
 });
 
-t.test(
-  "a read-only relay acts as a viewer, and blocks changes and exec sessions",
-  async (t) => {
-    const { ask, signIn, echo, origin, pass } = await atRelay(t, { isReadOnly: true });
-    const { session } = await signIn(pass());
-    for (const path of ["/v1/tokens", "/v1/backup"]) {
-      t.match(await ask("GET", path, session), { status: 403, text: /role viewer/ });
-    }
-    t.match(await ask("DELETE", "/v1/tokens/a1", session), { status: 403, text: /--read-only/ });
-    await t.rejects(echo({ ...session, origin }), /403/);
-  },
-);
+t.test("a read-only relay acts as a viewer, and blocks changes and exec sessions", async (t) => {
+  const { ask, signIn, echo, origin, pass } = await atRelay(t, { isReadOnly: true });
+  const { session } = await signIn(pass());
+  for (const path of ["/v1/tokens", "/v1/backup"]) {
+    t.match(await ask("GET", path, session), { status: 403, text: /role viewer/ });
+  }
+  t.match(await ask("DELETE", "/v1/tokens/a1", session), { status: 403, text: /--read-only/ });
+  await t.rejects(echo({ ...session, origin }), /403/);
+});
 
 t.test("dashboard files need no token, and are compressed and cacheable", async (t) => {
   const { ask } = await atDaemon(t);
@@ -219,7 +216,10 @@ t.test("dashboard files need no token, and are compressed and cacheable", async 
     const allowed = `${page.headers["content-security-policy"]}`.split("; ");
     const digest = `'sha256-${hash("sha256", text, "base64")}'`;
     const own = tag === "script" ? "'self' " : "";
-    t.ok(allowed.includes(`${tag}-src ${own}${digest}`), `the CSP allows only the dashboard's own ${tag}`);
+    t.ok(
+      allowed.includes(`${tag}-src ${own}${digest}`),
+      `the CSP allows only the dashboard's own ${tag}`,
+    );
   }
   t.equal((await ask("GET", "/", { "if-none-match": page.headers.etag ?? "" })).status, 304);
   const script = /src="([^"]+)"/.exec(page.text)?.[1] ?? "";

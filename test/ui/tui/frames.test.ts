@@ -193,25 +193,22 @@ t.test("the selection follows its row when others are added or removed", async (
   t.match(viewer.selected, /^✗ shop\/web\.2/);
 });
 
-t.test(
-  "a long list scrolls under its heading, and can be filtered and sorted",
-  async (t) => {
-    const viewer = await before(t);
-    await viewer.tell("changes", {
-      tasks: put(...Array.from({ length: 5_000 }, (_, i) => task(`api.${i + 1}`))),
-    });
-    t.match(await viewer.type(`3${"j".repeat(30)}`), /\n\n {2}TASK .*\n■ shop\/api\.12 /);
-    t.match(viewer.selected, /^■ shop\/api\.30 /);
-    await viewer.type("\x06");
-    t.match(viewer.selected, /^■ shop\/api\.49 /);
-    await viewer.type("k".repeat(19));
-    t.match(viewer.selected, /^■ shop\/api\.30 /);
-    t.match(await viewer.type("/api.499 !4990\r"), "tasks  10 of 5004  /api.499 !4990");
-    await viewer.type(`${esc}C`);
-    t.match(viewer.selected, /^✗ shop\/web\.2/);
-    t.match(await viewer.type("N\x1a"), "tasks  2 of 5004  problems only");
-  },
-);
+t.test("a long list scrolls under its heading, and can be filtered and sorted", async (t) => {
+  const viewer = await before(t);
+  await viewer.tell("changes", {
+    tasks: put(...Array.from({ length: 5_000 }, (_, i) => task(`api.${i + 1}`))),
+  });
+  t.match(await viewer.type(`3${"j".repeat(30)}`), /\n\n {2}TASK .*\n■ shop\/api\.12 /);
+  t.match(viewer.selected, /^■ shop\/api\.30 /);
+  await viewer.type("\x06");
+  t.match(viewer.selected, /^■ shop\/api\.49 /);
+  await viewer.type("k".repeat(19));
+  t.match(viewer.selected, /^■ shop\/api\.30 /);
+  t.match(await viewer.type("/api.499 !4990\r"), "tasks  10 of 5004  /api.499 !4990");
+  await viewer.type(`${esc}C`);
+  t.match(viewer.selected, /^✗ shop\/web\.2/);
+  t.match(await viewer.type("N\x1a"), "tasks  2 of 5004  problems only");
+});
 
 t.test("a change is submitted only by confirming a dialog that was drawn", async (t) => {
   const viewer = await before(t);
@@ -261,57 +258,51 @@ t.test("forbidden actions are hidden, and their keys explain why", async (t) => 
   t.strictSame(viewer.shells, [{ taskId: "id-web.2", title: "shop/web.2 on n2" }]);
 });
 
-t.test(
-  "logs of marked tasks follow, pause, wrap, and are searched on the nodes",
-  async (t) => {
-    const viewer = await before(t);
-    const { daemon } = viewer;
-    viewer.size = { columns: 60, rows: 7 };
-    await viewer.type("3j j L");
-    t.match(daemon.requests("logs")[0]?.query, {
-      object: "shop/search/1,shop/web/2",
-      follow: "true",
-    });
-    daemon.send("logs", ...[1, 2, 3, 4, 5].map((second) => logged(`line ${second}`, second)));
-    t.match(await viewer.look(), /following\n12:00:02 web\.1 n1 {2}line 2\n.*line 5\n/s);
-    await viewer.type("k");
-    daemon.send("logs", logged(`${"long ".repeat(9)}end`, 6));
-    t.match(await viewer.look(), /paused\n.*line 1\n.*line 4\n\/ search/s);
-    t.match(await viewer.type("G"), /line 5\n.*long l\n {19}ong end\n/);
-    t.match(await viewer.type("wt"), /\nweb\.1 n1 {2}(long ){9}end\n/);
-    t.match(await viewer.type("/LINE 3\r"), 'No lines with "LINE 3" yet.');
-    const [first, second] = daemon.requests("logs");
-    t.ok(first?.signal.aborted);
-    t.match(second?.query, { match: "LINE 3" });
-    await viewer.type(`${esc}${esc}`);
-    t.ok(
-      daemon.requests("logs").every(({ signal }) => signal.aborted),
-      "leaving the screen closes the streams",
-    );
-  },
-);
+t.test("logs of marked tasks follow, pause, wrap, and are searched on the nodes", async (t) => {
+  const viewer = await before(t);
+  const { daemon } = viewer;
+  viewer.size = { columns: 60, rows: 7 };
+  await viewer.type("3j j L");
+  t.match(daemon.requests("logs")[0]?.query, {
+    object: "shop/search/1,shop/web/2",
+    follow: "true",
+  });
+  daemon.send("logs", ...[1, 2, 3, 4, 5].map((second) => logged(`line ${second}`, second)));
+  t.match(await viewer.look(), /following\n12:00:02 web\.1 n1 {2}line 2\n.*line 5\n/s);
+  await viewer.type("k");
+  daemon.send("logs", logged(`${"long ".repeat(9)}end`, 6));
+  t.match(await viewer.look(), /paused\n.*line 1\n.*line 4\n\/ search/s);
+  t.match(await viewer.type("G"), /line 5\n.*long l\n {19}ong end\n/);
+  t.match(await viewer.type("wt"), /\nweb\.1 n1 {2}(long ){9}end\n/);
+  t.match(await viewer.type("/LINE 3\r"), 'No lines with "LINE 3" yet.');
+  const [first, second] = daemon.requests("logs");
+  t.ok(first?.signal.aborted);
+  t.match(second?.query, { match: "LINE 3" });
+  await viewer.type(`${esc}${esc}`);
+  t.ok(
+    daemon.requests("logs").every(({ signal }) => signal.aborted),
+    "leaving the screen closes the streams",
+  );
+});
 
-t.test(
-  "random keys and sizes give frames that fit, and submit no change",
-  async (t) => {
-    const viewer = await before(t);
-    const random = seededRandom(7);
-    const keys = [..."jjjkgG\r\r:/?wlsdeh CMN123456t=rucx\x04\x1a\x06\x02a注", esc, esc, esc];
-    const unfit: string[] = [];
-    viewer.daemon.answers["whatIf"] = new Error("No plan, so that enter confirms no scale.");
-    for (let step = 0; step < 600; step += 1) {
-      viewer.size = { columns: 1 + randomBelow(random, 200), rows: 1 + randomBelow(random, 50) };
-      const frame = await viewer.type(keys[randomBelow(random, keys.length)] ?? "");
-      const { columns, rows } = viewer.size;
-      const isUsual = columns >= 80 && rows >= 12;
-      const fits =
-        viewer.lines.length === rows && viewer.lines.every((line) => lengthOf(line) <= columns);
-      if (isUsual && !fits) unfit.push(`${columns}x${rows}\n${frame}`);
-    }
-    t.strictSame(unfit.slice(0, 1), []);
-    t.strictSame(changes(viewer), []);
-  },
-);
+t.test("random keys and sizes give frames that fit, and submit no change", async (t) => {
+  const viewer = await before(t);
+  const random = seededRandom(7);
+  const keys = [..."jjjkgG\r\r:/?wlsdeh CMN123456t=rucx\x04\x1a\x06\x02a注", esc, esc, esc];
+  const unfit: string[] = [];
+  viewer.daemon.answers["whatIf"] = new Error("No plan, so that enter confirms no scale.");
+  for (let step = 0; step < 600; step += 1) {
+    viewer.size = { columns: 1 + randomBelow(random, 200), rows: 1 + randomBelow(random, 50) };
+    const frame = await viewer.type(keys[randomBelow(random, keys.length)] ?? "");
+    const { columns, rows } = viewer.size;
+    const isUsual = columns >= 80 && rows >= 12;
+    const fits =
+      viewer.lines.length === rows && viewer.lines.every((line) => lengthOf(line) <= columns);
+    if (isUsual && !fits) unfit.push(`${columns}x${rows}\n${frame}`);
+  }
+  t.strictSame(unfit.slice(0, 1), []);
+  t.strictSame(changes(viewer), []);
+});
 
 t.test("a long task name is truncated before its slot number", async (t) => {
   const viewer = await before(t);

@@ -32,15 +32,18 @@ function running(whoami: unknown) {
   return { daemon, clock, line, quit, receipt: () => listener?.onInput({ kind: "ack" }) };
 }
 
-t.test("the first frame does not wait for the daemon, and quitting aborts all requests", async (t) => {
-  const { daemon, line, quit } = running(new Promise(() => undefined));
-  t.match(line.frames[0], "Connecting");
-  await quit();
-  t.strictSame(
-    daemon.asked.map(({ route, signal }) => [route, signal.aborted]),
-    [["whoami", true]],
-  );
-});
+t.test(
+  "the first frame does not wait for the daemon, and quitting aborts all requests",
+  async (t) => {
+    const { daemon, line, quit } = running(new Promise(() => undefined));
+    t.match(line.frames[0], "Connecting");
+    await quit();
+    t.strictSame(
+      daemon.asked.map(({ route, signal }) => [route, signal.aborted]),
+      [["whoami", true]],
+    );
+  },
+);
 
 t.test("a slow link gets only the newest frame", async (t) => {
   const { daemon, clock, line, quit, receipt } = running({ role: "admin" });

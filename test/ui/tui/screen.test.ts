@@ -19,7 +19,11 @@ t.test("only changed cells are written, as one synchronized update", async (t) =
   t.equal(screen.update(frame("19s"), size), "");
   t.equal(screen.update(frame("20s"), size), update("\x1b[2;16H20"));
   t.equal(screen.update(frame("2m"), size), update("\x1b[2;17Hm\x1b[0m\x1b[K"));
-  t.match(screen.update(frame("2m"), { columns: 30, rows: 2 }), "\x1b[2J", "a resize redraws everything");
+  t.match(
+    screen.update(frame("2m"), { columns: 30, rows: 2 }),
+    "\x1b[2J",
+    "a resize redraws everything",
+  );
 });
 
 t.test("a wide character takes two columns, and is never cut in half", async (t) => {

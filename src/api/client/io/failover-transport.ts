@@ -94,7 +94,10 @@ async function probe(
     });
     await Array.fromAsync(lines);
     if (status !== problemStatus.unreachable) return;
-    throw new TransportError("unreachable", `${name} is reachable, but its daemon is not accepting requests.`);
+    throw new TransportError(
+      "unreachable",
+      `${name} is reachable, but its daemon is not accepting requests.`,
+    );
   } catch (error) {
     if (!late.aborted) throw error;
     throw new TransportError(

@@ -53,9 +53,13 @@ export function tlsTransport(options: {
   const describe = (error: Error): TransportError =>
     error instanceof TransportError
       ? error
-      : new TransportError("unreachable", `Cannot reach the daemon at ${where}: ${messageOf(error)}`, {
-          cause: error,
-        });
+      : new TransportError(
+          "unreachable",
+          `Cannot reach the daemon at ${where}: ${messageOf(error)}`,
+          {
+            cause: error,
+          },
+        );
   let ca: Promise<string> | undefined;
   const connectionOf = async (signal: AbortSignal): Promise<RequestOptions> => {
     ca ??= fetchPinnedCa(options, signal);

@@ -70,7 +70,10 @@ function refusalOf(
   }
   return count < maxConsoles
     ? undefined
-    : new ApiError("busy", `This node has reached its limit of ${count} exec sessions. Close one, or connect to another node.`);
+    : new ApiError(
+        "busy",
+        `This node has reached its limit of ${count} exec sessions. Close one, or connect to another node.`,
+      );
 }
 
 async function serve(
@@ -83,10 +86,16 @@ async function serve(
   signal.addEventListener("abort", end, { once: true });
   let leaving: NodeJS.Timeout | undefined;
   const leave = () => {
-    leaving = setTimeout(() => link.abort(new Error("The exec session was terminated.")), farewellMs);
+    leaving = setTimeout(
+      () => link.abort(new Error("The exec session was terminated.")),
+      farewellMs,
+    );
   };
   life.addEventListener("abort", leave, { once: true });
-  const timer = setTimeout(() => link.abort(new Error("Timed out waiting for the request frame.")), requestTimeoutMs);
+  const timer = setTimeout(
+    () => link.abort(new Error("Timed out waiting for the request frame.")),
+    requestTimeoutMs,
+  );
   try {
     const first = await link.next().finally(() => clearTimeout(timer));
     if (first?.kind !== "request")

@@ -55,7 +55,8 @@ export class Gate {
   async guardOf(request: IncomingMessage): Promise<Guard | undefined> {
     const grant = this.#grantOf(request);
     if (grant.role === "admin") return undefined;
-    if (this.#facts === undefined) throw new ApiError("forbidden", "This request requires the admin role.");
+    if (this.#facts === undefined)
+      throw new ApiError("forbidden", "This request requires the admin role.");
     const { Guard } = await import("../rbac/guard.ts");
     return new Guard(grant, this.#facts, this.#discoverOwners);
   }

@@ -28,7 +28,9 @@ export function checkClusterWide(_: unknown, scope: Scope) {
 
 export function checkValueAccess(scope: Scope, isAsked: boolean) {
   if (isAsked && !scope.seesValues) {
-    throw new Refusal("A viewer token cannot read values. Use a token with the role deploy or admin.");
+    throw new Refusal(
+      "A viewer token cannot read values. Use a token with the role deploy or admin.",
+    );
   }
 }
 

@@ -53,7 +53,9 @@ export function checkEntry(scope: Scope, taskId: TaskId): void {
   const service = services.get(task.service);
   const template = service?.templates.get(task.revision);
   if (service === undefined || template === undefined) {
-    throw new Refusal(`Cannot exec into a task of ${task.service}: the service was removed, so this requires the admin role.`);
+    throw new Refusal(
+      `Cannot exec into a task of ${task.service}: the service was removed, so this requires the admin role.`,
+    );
   }
   enforce(checkReach(`exec into ${task.service}`, reachOf(service.spec, template)));
 }

@@ -7,7 +7,6 @@ import type { Scope } from "./scope.ts";
  * non-admin token may not see.
  */
 
-
 export function filterByNamespace<Row extends { readonly namespace: string }>(
   rows: readonly Row[],
   scope: Scope,

@@ -36,7 +36,9 @@ export class Guard {
     const own = this.#grant.role;
     if (roles.indexOf(own) < roles.indexOf(role)) {
       const needed = roles.slice(roles.indexOf(role)).join(" or ");
-      throw new Refusal(`This request requires the role ${needed}, but the token has the role ${own}.`);
+      throw new Refusal(
+        `This request requires the role ${needed}, but the token has the role ${own}.`,
+      );
     }
     if (isClusterWide) checkClusterWide(undefined, this.#scope());
   }

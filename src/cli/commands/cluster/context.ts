@@ -11,7 +11,6 @@ import { chosenContext, findContext, localContext } from "../../session/contexts
 import { changeContexts, readContexts } from "../../session/contexts/context-file.ts";
 import { type Session, show } from "../../session/session.ts";
 
-
 /** `skein ctx ls`. Tokens are never printed. */
 export function listContexts(session: Session): void {
   const { current = localContext, contexts } = readContexts(session.environment);

@@ -36,9 +36,7 @@ function nodeText(node: NodeDetail, nowMs: number): string {
     ["address", node.address],
     ["status", stateText(node)],
     ["last seen", node.lastSeenAt === null ? "never" : seenText(node, nowMs)],
-    ...(node.isDialOutOnly
-      ? [["reached", "only over its outbound connections"] as const]
-      : []),
+    ...(node.isDialOutOnly ? [["reached", "only over its outbound connections"] as const] : []),
     ["role", node.feeder === null ? node.role : `${node.role}, replicates from ${node.feeder}`],
     ["version", node.version === "" ? "unknown" : `skein ${node.version}`],
     ["runtime", node.runtime],

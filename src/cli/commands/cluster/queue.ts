@@ -98,5 +98,8 @@ export async function applyQueued(session: Session, text: string): Promise<void>
 function numberOf(text: string): number {
   const number = Number(text);
   if (Number.isSafeInteger(number) && number > 0) return number;
-  throw new CliError("usage", `"${text}" is not the number of a queued change. See: skein queue ls`);
+  throw new CliError(
+    "usage",
+    `"${text}" is not the number of a queued change. See: skein queue ls`,
+  );
 }

@@ -36,7 +36,10 @@ export async function convert(
     secrets,
   });
   const { text } = conversion;
-  parse(text, "Nothing was converted, because the result would be invalid. Add `x-ingress` by hand:");
+  parse(
+    text,
+    "Nothing was converted, because the result would be invalid. Add `x-ingress` by hand:",
+  );
 
   if (flags.write && text !== file.text)
     replace(resolve(session.workingDirectory, file.name), text);

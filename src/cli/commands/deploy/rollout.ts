@@ -63,7 +63,10 @@ async function deployed(session: Session): Promise<readonly ServiceView[]> {
   const { namespace, all } = await servicesOfProject(session, "follow");
   const lasting = all.filter(({ spec }) => originOf(spec) === undefined);
   if (lasting.length > 0) return lasting;
-  throw new CliError("not_found", `Namespace "${namespace}" has no services to wait for. See: skein ls`);
+  throw new CliError(
+    "not_found",
+    `Namespace "${namespace}" has no services to wait for. See: skein ls`,
+  );
 }
 
 /**
@@ -118,7 +121,11 @@ export async function pauseRollout(session: Session, text: string): Promise<void
     signal,
   });
   const service = `${namespace}/${name}`;
-  show(session, paused, () => `paused ${service}; continue with: skein rollout resume ${service}\n`);
+  show(
+    session,
+    paused,
+    () => `paused ${service}; continue with: skein rollout resume ${service}\n`,
+  );
 }
 
 /** `skein rollout resume NAME`: resumes a rollout and waits for it. */

@@ -119,7 +119,9 @@ export async function up(
   for (const warning of portWarnings(services, status)) session.note(`warning: ${warning}\n`);
   const since = new Date(preparedAtMs);
   for (const { node, service, message } of await refusedStarts(session, services, since)) {
-    session.note(`warning: ${node} could not start ${service}, which runs on other nodes: ${message}\n`);
+    session.note(
+      `warning: ${node} could not start ${service}, which runs on other nodes: ${message}\n`,
+    );
   }
   await warnOfStorage(session, { namespace }, applied.notices);
   await noteNameless(session, namespace);

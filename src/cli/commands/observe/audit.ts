@@ -47,7 +47,8 @@ export async function audit(
     const others = { query: { ...query, action: "", limit: defaultTail }, signal };
     const { records } = await client.call("listAudit", others);
     const known = [...new Set(records.map((record) => record.action))].sort();
-    if (known.length > 0) session.note(`no record has that action; recorded actions: ${known.join(", ")}\n`);
+    if (known.length > 0)
+      session.note(`no record has that action; recorded actions: ${known.join(", ")}\n`);
   }
   // Print the resolved time: a time of day in the future means yesterday.
   if (view.records.length === 0 && query.until !== undefined)

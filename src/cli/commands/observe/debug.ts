@@ -37,7 +37,9 @@ export async function bundle(
   for (const [name, why] of Object.entries(missing)) session.note(`${name} is missing: ${why}\n`);
   if (file === "-") return;
   show(session, { file, missing }, () => `wrote ${file}\n`);
-  session.note("It contains names, addresses, images and host names, but no environment values or secrets.\n");
+  session.note(
+    "It contains names, addresses, images and host names, but no environment values or secrets.\n",
+  );
 }
 
 async function* archiveOf(folder: string, files: AsyncIterable<Pick<BundleFile, "name" | "text">>) {

@@ -141,9 +141,11 @@ function taskText(task: TaskView, { service: its, network }: Inspected, fetching
 
 function stateText(task: TaskView): string {
   const health = task.health === "none" ? [] : [task.health];
-  return [statusWord(task), ...health, ...(task.hasNames === false ? ["no service discovery"] : [])].join(
-    ", ",
-  );
+  return [
+    statusWord(task),
+    ...health,
+    ...(task.hasNames === false ? ["no service discovery"] : []),
+  ].join(", ");
 }
 
 function networkRows(network: NetworkView | null): Facts {

@@ -106,9 +106,7 @@ function nodesText({ nodes }: StatusView): string {
 
 function servicesText({ services, asleep, unsettled }: StatusView): string {
   const all = asleep === undefined ? String(services) : `${services}, ${asleep} asleep`;
-  return unsettled.length === 0
-    ? all
-    : `${all}, ${unsettled.length} not converged`;
+  return unsettled.length === 0 ? all : `${all}, ${unsettled.length} not converged`;
 }
 
 function unsettledRows({

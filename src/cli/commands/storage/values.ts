@@ -47,7 +47,10 @@ export async function setValue(
   const data = bytes.toString("base64");
   // The command before the pipe probably failed. Do not roll out an empty value.
   if (file === "-" && data === "") {
-    throw new CliError("usage", `Standard input for the ${it} is empty. To store an empty value, name /dev/null.`);
+    throw new CliError(
+      "usage",
+      `Standard input for the ${it} is empty. To store an empty value, name /dev/null.`,
+    );
   }
   const { client, signal } = session;
   const known = await valuesOf(session, kind);
@@ -88,7 +91,8 @@ async function noteCertificate({ client, signal, note }: Session, name: string):
     .find((each) => certificateSecretsOf(each).includes(name));
   if (rule === undefined) return;
   const other = certificateSecretsOf(rule).find((each) => each !== name);
-  const fitting = other === undefined ? "it is valid" : `it is valid and matches the secret ${other}`;
+  const fitting =
+    other === undefined ? "it is valid" : `it is valid and matches the secret ${other}`;
   note(`notice: ${rule.host} is served with it only if ${fitting}. See: skein certificate ls\n`);
 }
 
@@ -134,7 +138,8 @@ export async function inspectValue(
     if (session.output === "json")
       session.print(`${JSON.stringify({ data: data.toString("base64") })}\n`);
     else if (isUtf8(data)) session.print(data.toString(), { asItStands: true });
-    else throw new CliError("usage", `The config ${value.name} is not text. For base64, add --json`);
+    else
+      throw new CliError("usage", `The config ${value.name} is not text. For base64, add --json`);
     return;
   }
   const rows = [

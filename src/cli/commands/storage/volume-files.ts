@@ -221,7 +221,10 @@ async function* followed(
     if (!isDone && stopped !== "") noteRestart(session, stopped);
   }
   if (!isDone)
-    throw new CliError("unreachable", "The connection to the daemon was lost during the transfer. See: skein volume ls");
+    throw new CliError(
+      "unreachable",
+      "The connection to the daemon was lost during the transfer. See: skein volume ls",
+    );
 }
 
 function noteRestart({ note }: Session, services: string): void {

@@ -36,7 +36,10 @@ export async function cp(session: Session, from: string, to: string, flags: Flag
     );
   }
   if ((from === "-" && isatty(0)) || (to === "-" && isatty(1))) {
-    throw new CliError("usage", "- means a tar archive, which cannot go through a terminal. Redirect it, or name a file.");
+    throw new CliError(
+      "usage",
+      "- means a tar archive, which cannot go through a terminal. Redirect it, or name a file.",
+    );
   }
   const named = await findNamed(session, remote.task);
   const tasks = await tasksOf(session, named, { orEnded: true });
@@ -98,8 +101,7 @@ async function upload(session: Session, files: TaskFiles, copy: Copy): Promise<v
 }
 
 function handling({ note }: Session, { archive = false }: Flags) {
-  const onLeftOut = (path: string) =>
-    note(`skipped a device, pipe or socket: ${path}\n`);
+  const onLeftOut = (path: string) => note(`skipped a device, pipe or socket: ${path}\n`);
   return { keepsOwners: archive, onLeftOut };
 }
 
@@ -127,7 +129,8 @@ async function lookHere(
 }
 
 function asSource(end: End, typed: string): End & { readonly name: string } {
-  if (end.kind === undefined) throw new CliError("not_found", `No such file or folder: ${end.text}`);
+  if (end.kind === undefined)
+    throw new CliError("not_found", `No such file or folder: ${end.text}`);
   if (end.kind === "other")
     throw new CliError("usage", `${end.text} is neither a file nor a folder.`);
   if (namesFolder(typed)) requireFolder(end);
@@ -140,5 +143,7 @@ function requireFolder({ kind, text }: End): void {
 
 function noteOthers({ note }: Session, others: readonly TaskView[]): void {
   if (others.length === 0) return;
-  note(`not copied to ${counted(others.length, "other task")} of the service: add --all to include them\n`);
+  note(
+    `not copied to ${counted(others.length, "other task")} of the service: add --all to include them\n`,
+  );
 }

@@ -4,8 +4,10 @@ import { byContext, byFile, ofContainers, untilNow } from "../../hints/alike.ts"
 import { near, none, same, type Tool } from "../../hints/habit.ts";
 
 const ofEngine = "That applies to the engine of one node: use docker there.";
-const cleansUp = "Containers are removed automatically, and images once no service or rollback needs them.";
-const spreads = "Images are distributed to nodes without a registry. To push to a registry, use docker.";
+const cleansUp =
+  "Containers are removed automatically, and images once no service or rollback needs them.";
+const spreads =
+  "Images are distributed to nodes without a registry. To push to a registry, use docker.";
 
 export const docker: Tool = {
   title: "Docker",
@@ -58,7 +60,11 @@ export const docker: Tool = {
       "image ls",
       "There is no total. The image list shows image sizes; inspect a volume for its size.",
     ),
-    near("volume create [VOLUME]", "volume ls", "A volume is created on the node where a task first needs it."),
+    near(
+      "volume create [VOLUME]",
+      "volume ls",
+      "A volume is created on the node where a task first needs it.",
+    ),
     none(
       "network [ARGS...]",
       "Networks are defined by `networks` in the Compose file. `skein inspect SERVICE` shows those of a service.",

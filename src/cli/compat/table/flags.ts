@@ -27,10 +27,7 @@ export const flagHabits: readonly FlagHabits[] = [
     commands: ["up", "down", "plan", "config"],
     habits: [
       same("-c|--compose-file|--filename=FILE", "-f FILE"),
-      none(
-        "-k|--kustomize=DIR",
-        "To merge Compose files, give -f several times.",
-      ),
+      none("-k|--kustomize=DIR", "To merge Compose files, give -f several times."),
     ],
   },
   {
@@ -47,11 +44,7 @@ export const flagHabits: readonly FlagHabits[] = [
       same("--dry-run=client|server", "--dry-run"),
       same("--quiet-pull|--quiet-build|--no-log-prefix", ""),
       near("--no-start", "--dry-run", "Containers are created when they start."),
-      near(
-        "--no-recreate|--always-recreate-deps",
-        "",
-        "Only changed services are replaced.",
-      ),
+      near("--no-recreate|--always-recreate-deps", "", "Only changed services are replaced."),
       near(
         "-V|--renew-anon-volumes",
         "--force-recreate",
@@ -89,7 +82,11 @@ export const flagHabits: readonly FlagHabits[] = [
     commands: ["down"],
     habits: [
       same("--detach=false", ""),
-      near("--rmi=WHICH", "", "Images are removed automatically once no service or rollback needs them."),
+      near(
+        "--rmi=WHICH",
+        "",
+        "Images are removed automatically once no service or rollback needs them.",
+      ),
     ],
   },
   {
@@ -136,7 +133,10 @@ export const flagHabits: readonly FlagHabits[] = [
       near("--no-headers|--show-labels", "--json", "Use JSON in scripts."),
     ],
   },
-  { commands: listsBut("ps", "ls"), habits: [near("-q|--quiet", "--json", "Use JSON in scripts.")] },
+  {
+    commands: listsBut("ps", "ls"),
+    habits: [near("-q|--quiet", "--json", "Use JSON in scripts.")],
+  },
   { commands: ["ps", "ls"], habits: [same("-o|--output=name", "-q")] },
   {
     commands: ["top"],
@@ -299,7 +299,10 @@ export const flagHabits: readonly FlagHabits[] = [
     commands: ["node drain"],
     habits: [
       near("--force", "", "Tasks are always moved as in a rolling update."),
-      none("--dry-run", "To preview where its tasks would go, use plan with --kill and the node's name."),
+      none(
+        "--dry-run",
+        "To preview where its tasks would go, use plan with --kill and the node's name.",
+      ),
     ],
   },
   {

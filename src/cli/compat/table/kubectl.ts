@@ -22,7 +22,8 @@ const secrets = "secret|secrets";
 const configs = "configmap|configmaps|cm";
 const volumes = "pvc|pv|persistentvolumeclaims|persistentvolumes|volumes";
 
-const waits = "Commands that change a service wait for it. After -d, use rollout status, also for a job.";
+const waits =
+  "Commands that change a service wait for it. After -d, use rollout status, also for a job.";
 const oneValue = "It holds one value, which comes from a file or standard input.";
 
 export const kubectl: Tool = {
@@ -169,17 +170,9 @@ export const kubectl: Tool = {
       "config --schema",
       "Manifests are Compose files.",
     ),
-    near(
-      "kustomize [ARGS...]",
-      "config",
-      "To merge Compose files, give -f several times.",
-    ),
+    near("kustomize [ARGS...]", "config", "To merge Compose files, give -f several times."),
     same("auth whoami", "whoami"),
-    near(
-      "auth [ARGS...]",
-      "whoami",
-      "Permissions follow from the token's role and namespaces.",
-    ),
+    near("auth [ARGS...]", "whoami", "Permissions follow from the token's role and namespaces."),
     same("config get-contexts", "ctx ls"),
     same("config current-context", "ctx show"),
     same("config use-context|use NAME", "ctx use NAME"),

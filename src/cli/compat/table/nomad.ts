@@ -69,7 +69,11 @@ export const nomad: Tool = {
     same("server members", "node ls"),
     near("[server] join [ARGS...]", "token create", byToken),
     same("namespace list|ls", "ns ls"),
-    near("namespace delete|rm NAME", "ns rm NAME", "Removing a namespace removes all its services."),
+    near(
+      "namespace delete|rm NAME",
+      "ns rm NAME",
+      "Removing a namespace removes all its services.",
+    ),
     near(
       "namespace|ns apply|create NAME",
       "ns ls",
@@ -86,7 +90,11 @@ export const nomad: Tool = {
     ),
     same("operator raft list-peers", "node ls"),
     same("operator snapshot save FILE", "backup FILE"),
-    near("operator snapshot restore FILE", "restore FILE", "A restore adds to the existing services."),
+    near(
+      "operator snapshot restore FILE",
+      "restore FILE",
+      "A restore adds to the existing services.",
+    ),
     near("system gc", "image prune --dry-run", "Finished tasks are cleaned up automatically."),
     near("monitor", "events -f", "The daemon's own log is in the systemd journal of its host."),
     near("agent [ARGS...]", "daemon --help", "Every node runs the same daemon."),

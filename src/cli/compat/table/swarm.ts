@@ -15,11 +15,7 @@ export const swarm: Tool = {
       "up -f FILE -n STACK",
       "As in Swarm, the file takes a flag.",
     ),
-    near(
-      "stack deploy|up",
-      "up",
-      "Without a name, the stack is named by its file or its folder.",
-    ),
+    near("stack deploy|up", "up", "Without a name, the stack is named by its file or its folder."),
     same("stack rm|remove|down STACK", "down -n STACK"),
     same("stack ls|list", "ns ls"),
     same("stack ps STACK", "ps -n STACK"),

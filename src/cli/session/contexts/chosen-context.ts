@@ -24,10 +24,7 @@ export function chosenContext(
   if (options.host !== undefined) return undefined;
   if (options.context === undefined && SKEIN_HOST) {
     if (!SKEIN_CONTEXT) return undefined;
-    throw new CliError(
-      "usage",
-      "SKEIN_HOST and SKEIN_CONTEXT conflict. Unset one of them.",
-    );
+    throw new CliError("usage", "SKEIN_HOST and SKEIN_CONTEXT conflict. Unset one of them.");
   }
   const asked = options.context ?? (SKEIN_CONTEXT || undefined);
   if (asked === localContext || (asked === undefined && SKEIN_DATA_DIR)) return undefined;

@@ -129,7 +129,9 @@ function checked(value: unknown): Contexts {
     const { hosts, token, namespace } = Object(context) as Readonly<Record<keyof Context, unknown>>;
     const hasHosts = Array.isArray(hosts) && hosts.length > 0 && hosts.every(isText);
     if (!hasHosts || !mayBeText(token) || !mayBeText(namespace))
-      throw new Error(`"${name}" needs a list of \`hosts\`; \`token\` and \`namespace\` are strings`);
+      throw new Error(
+        `"${name}" needs a list of \`hosts\`; \`token\` and \`namespace\` are strings`,
+      );
   }
   return value as Contexts;
 }

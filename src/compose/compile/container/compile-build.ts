@@ -34,7 +34,9 @@ export function compileBuilds(services: readonly Service[], top: Section): reado
   for (const { name, section } of services) {
     const report = (what: string) => section.diagnostics.problem(section.positionOf("build"), what);
     for (const base of basesOf(name).filter((each) => !builds.has(each))) {
-      report(`the context \`service:${shortened(base)}\` does not refer to a service with \`build\``);
+      report(
+        `the context \`service:${shortened(base)}\` does not refer to a service with \`build\``,
+      );
     }
     if (order.kind !== "ordered" && order.items[0] === name) {
       report(`these builds depend on each other's images: ${order.items.join(", ")}`);

@@ -108,10 +108,7 @@ export function compileSwap(service: Section): number | undefined {
   }
   const memory = service.bytes("mem_limit");
   if (bytes > 0 && memory !== undefined && memory > bytes) {
-    service.reject(
-      "memswap_limit",
-      "at least `mem_limit`, because it includes memory",
-    );
+    service.reject("memswap_limit", "at least `mem_limit`, because it includes memory");
   }
   return bytes;
 }

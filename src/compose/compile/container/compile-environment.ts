@@ -91,11 +91,7 @@ export function compileLabelFiles(
     for (const [key, value] of file === undefined ? [] : readEnvFile(file, context)) {
       if (key.startsWith("skein.")) {
         const what = `the label \`${shortened(key)}\` in ${shortened(path)} is reserved`;
-        context.diagnostics.problem(
-          position,
-          what,
-          "use a name that does not start with `skein.`",
-        );
+        context.diagnostics.problem(position, what, "use a name that does not start with `skein.`");
       } else labels.set(key, value);
     }
   }
@@ -110,7 +106,8 @@ export function compileLabels(
   const labels = new Map<string, string>();
   for (const [key, { text, position }] of section?.pairs("labels") ?? []) {
     if (key === "" || key.startsWith("skein.")) {
-      const what = key === "" ? "a label needs a name" : `the label \`${shortened(key)}\` is reserved`;
+      const what =
+        key === "" ? "a label needs a name" : `the label \`${shortened(key)}\` is reserved`;
       diagnostics.problem(position, what, "use a name that does not start with `skein.`");
     } else labels.set(key, text ?? "");
   }

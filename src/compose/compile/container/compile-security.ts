@@ -18,7 +18,10 @@ function withProfile({ text, position }: Placed, context: FileContext): string |
   try {
     return file && `seccomp=${JSON.stringify(JSON.parse(file.text.trim()))}`;
   } catch {
-    context.diagnostics.problem(position, `the seccomp profile \`${file?.name}\` is not valid JSON`);
+    context.diagnostics.problem(
+      position,
+      `the seccomp profile \`${file?.name}\` is not valid JSON`,
+    );
     return undefined;
   }
 }

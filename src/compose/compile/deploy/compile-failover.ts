@@ -35,7 +35,8 @@ export function compileFailover(
     }
   }
   if (isFenced && reconnect === "keep-original") {
-    const what = "a fenced task is stopped when its node is partitioned, so there is no original to keep";
+    const what =
+      "a fenced task is stopped when its node is partitioned, so there is no original to keep";
     diagnostics.problem(section.positionOf("reconnect"), what, "remove `reconnect` or `fence`");
   }
   if (isFenced) checkFence(section, { afterMs, template, diagnostics });

@@ -37,7 +37,8 @@ export function compileRolling(
   const strategy = compileStrategy(section, { update: rolling, kind, diagnostics });
   const rollback = compileRollback(deploy, rolling);
   if (template.networkMode === "host" && [rolling.order, rollback?.order].includes("start-first")) {
-    const what = "with `network_mode: host`, a new task cannot bind the ports that the old one still holds";
+    const what =
+      "with `network_mode: host`, a new task cannot bind the ports that the old one still holds";
     diagnostics.problem(deploy?.position ?? position, what, "write `order: stop-first`");
   }
   return {

@@ -32,9 +32,7 @@ export function compileAccess(section: Section, mode: TaskTemplate["networkMode"
     diagnostics.notice(
       ports[0].position,
       `no port is published with \`network_mode: ${mode}\``,
-      mode === "host"
-        ? "the process listens directly on the ports of its host"
-        : undefined,
+      mode === "host" ? "the process listens directly on the ports of its host" : undefined,
     );
   }
   if (mode === "host") return { ports: [], ownPorts: exposed, rules };

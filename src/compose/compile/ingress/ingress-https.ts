@@ -14,7 +14,11 @@ export function readHttps(entry: Section): Https {
     entry.diagnostics.problem(entry.positionOf(at), what, hint);
   const isChosen = mode === "local" || mode === "off";
   if (key !== undefined && !entry.has("certificate")) {
-    refuse("key", "`key` is set without `certificate`", "set `certificate` to the secret that holds the chain");
+    refuse(
+      "key",
+      "`key` is set without `certificate`",
+      "set `certificate` to the secret that holds the chain",
+    );
   }
   if (certificate !== undefined && isChosen) {
     refuse("tls", `\`tls: ${mode}\` cannot be combined with \`certificate\``, "remove one of them");

@@ -26,7 +26,8 @@ export function checkPitfalls(
   }
   if (redirectsToItself(rule)) {
     const what = `\`${shortened(rule.host + path)}\` redirects to itself`;
-    const hint = "use another host or path; to redirect HTTP to HTTPS, write `https_redirect: true`";
+    const hint =
+      "use another host or path; to redirect HTTP to HTTPS, write `https_redirect: true`";
     diagnostics.notice(position, what, hint);
   }
   for (const [key, text = ""] of Object.entries(sentTexts(rule))) {
@@ -35,11 +36,7 @@ export function checkPitfalls(
     const hint = key.endsWith("headers")
       ? "variables are not supported; replicas always get `X-Forwarded-For`, `-Proto` and `-Host`"
       : "variables are not supported; the rest of the path and the query are appended automatically";
-    diagnostics.notice(
-      position,
-      `\`${shortened(found)}\` in \`${key}\` is sent literally`,
-      hint,
-    );
+    diagnostics.notice(position, `\`${shortened(found)}\` in \`${key}\` is sent literally`, hint);
   }
 }
 

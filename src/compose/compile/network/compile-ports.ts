@@ -129,7 +129,11 @@ function shortPort(
   const [prefix = "", ...found] = leadingAddress.exec(addresses) ?? [];
   const address = readAddress(found.find((text) => text !== undefined) ?? "");
   if (address === undefined || /^[a-z[].*:.*:/i.test(addresses.slice(prefix.length))) {
-    diagnostics.problem(position, `\`${shortened(text)}\` does not start with a valid IP address`, addressHint);
+    diagnostics.problem(
+      position,
+      `\`${shortened(text)}\` does not start with a valid IP address`,
+      addressHint,
+    );
     return [];
   }
   // An interpolated address may be empty, which means all addresses.
@@ -262,7 +266,11 @@ export function compileExpose(service: Section, diagnostics: Diagnostics): reado
     }
     if (range.last - range.first >= maxPorts) {
       const what = `\`${text}\` has more than ${maxPorts} ports and is ignored`;
-      diagnostics.notice(position, what, "other services can still reach every port that it listens on");
+      diagnostics.notice(
+        position,
+        what,
+        "other services can still reach every port that it listens on",
+      );
       return [];
     }
     const length = range.last - range.first + 1;

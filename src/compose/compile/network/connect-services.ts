@@ -79,7 +79,8 @@ function readNetwork({ name, members }: PodGroup, context: Context) {
 function compileAllow(containers: readonly Section[], context: Context): string[] | undefined {
   const [section, ...others] = containers.flatMap((each) => each.child("x-network") ?? []);
   for (const { position, diagnostics } of others) {
-    const what = "`x-network` applies to the whole pod, and another of its containers already sets it";
+    const what =
+      "`x-network` applies to the whole pod, and another of its containers already sets it";
     diagnostics.problem(position, what, "keep one of them");
   }
   if (!section?.has("allow")) return undefined;
@@ -117,7 +118,11 @@ function noticeAllowedInVain(services: readonly CompiledService[]): void {
     const apart = spec.network?.allow?.find((name) => networks.get(name)?.isDisjointFrom(own));
     if (apart === undefined) continue;
     const what = `\`${apart}\` is allowed to connect to \`${spec.name}\`, but shares no network with it`;
-    section.diagnostics.notice(section.positionOf("x-network"), what, "put both on the same network");
+    section.diagnostics.notice(
+      section.positionOf("x-network"),
+      what,
+      "put both on the same network",
+    );
   }
 }
 

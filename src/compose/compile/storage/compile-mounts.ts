@@ -71,10 +71,7 @@ function add(
   const first = mounts.get(target);
   if (first !== undefined && first.position.file === position.file) {
     const line = first.position.line;
-    diagnostics.notice(
-      position,
-      `this replaces the mount at \`${target}\` on line ${line}`,
-    );
+    diagnostics.notice(position, `this replaces the mount at \`${target}\` on line ${line}`);
   }
   mounts.set(target, { mount: { ...mount, target }, position });
 }
@@ -177,7 +174,10 @@ function mountOptions(
   const volumeLabels = compileLabels(item.child("volume"), diagnostics);
   const subpath = compileSubpath(item.child(kind === "image" ? kind : "volume"));
   if (subpath !== undefined && !item.has("source")) {
-    diagnostics.problem(item.position, "a mount with `subpath` needs a `source` that contains the path");
+    diagnostics.problem(
+      item.position,
+      "a mount with `subpath` needs a `source` that contains the path",
+    );
   }
   const memory = item.child("tmpfs");
   const sizeBytes = memory?.bytes("size");

@@ -77,11 +77,7 @@ function compileDriver(volume: Section): MountSpec["driver"] {
   for (const [key, { position }] of given) {
     if (["type", "device", "o", "size"].includes(key)) continue;
     const what = `the driver \`local\` has no option \`${shortened(key)}\``;
-    volume.diagnostics.problem(
-      position,
-      what,
-      "put mount options in `o`, separated by commas",
-    );
+    volume.diagnostics.problem(position, what, "put mount options in `o`, separated by commas");
   }
   if (given.keys().some((key) => key !== "size") && !(given.has("type") && options["device"])) {
     volume.diagnostics.problem(

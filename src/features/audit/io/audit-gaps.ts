@@ -56,7 +56,8 @@ export class AuditGaps {
     for (const node of this.#knowing()) {
       if (missing.length === 0) break;
       try {
-        if (memberStatus(observations.get(), node) !== "alive") throw new Error("The node is not alive.");
+        if (memberStatus(observations.get(), node) !== "alive")
+          throw new Error("The node is not alive.");
         missing = narrowed(missing, await this.#fetch(node, missing, take, { signal }));
       } catch (error) {
         signal.throwIfAborted();

@@ -78,7 +78,9 @@ export function startScaling(context: NodeContext, parts: ScalingParts): Explain
   );
   const askVerdict = serveUnary({ network, clock }, scalingProtocol, async (service) => {
     const { namespace, name } = service;
-    return loop.explain(serviceKey(namespace, name)) ?? "The leader has only just started measuring.";
+    return (
+      loop.explain(serviceKey(namespace, name)) ?? "The leader has only just started measuring."
+    );
   });
 
   async function verdictOn(key: ServiceKey, wanted: Abortable): Promise<string> {

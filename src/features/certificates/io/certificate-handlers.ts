@@ -83,7 +83,10 @@ function renewalOf(state: ClusterState, host: string, nowMs: number): HttpsComma
   const { problem, ...rest } = record;
   const { kind, source, cause, retryAtMs = 0 } = problem ?? {};
   if (kind === "limit" && source === wish.source && retryAtMs > nowMs) {
-    throw new ApiError("conflict", `${cause} The next order for ${host} is at ${timeText(retryAtMs)}.`);
+    throw new ApiError(
+      "conflict",
+      `${cause} The next order for ${host} is at ${timeText(retryAtMs)}.`,
+    );
   }
   return {
     kind: "put_hosts",

@@ -39,6 +39,7 @@ function whyUnfit(leaf: X509Certificate, host: string, nowMs: number): string | 
   const match = isIP(host) ? leaf.checkIP(host) : leaf.checkHost(host, { subject: "never" });
   if (match === undefined) return `the certificate is for ${subjectAltName}, not for ${host}`;
   if (to.getTime() <= nowMs) return `the certificate expired at ${to.toISOString()}`;
-  if (from.getTime() > nowMs + leewayMs) return `the certificate is not valid before ${from.toISOString()}`;
+  if (from.getTime() > nowMs + leewayMs)
+    return `the certificate is not valid before ${from.toISOString()}`;
   return undefined;
 }

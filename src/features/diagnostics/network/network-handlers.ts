@@ -83,8 +83,13 @@ export function findInDirectory(
   if (table === undefined) {
     const old = membersWithout(namesRules, facts).map(({ name }) => name);
     const remedy =
-      old.length === 0 ? "The last upgrade has just finished: try again." : `Upgrade first: ${old.join(", ")}.`;
-    throw new ApiError("conflict", `Service discovery is unavailable until every node is upgraded. ${remedy}`);
+      old.length === 0
+        ? "The last upgrade has just finished: try again."
+        : `Upgrade first: ${old.join(", ")}.`;
+    throw new ApiError(
+      "conflict",
+      `Service discovery is unavailable until every node is upgraded. ${remedy}`,
+    );
   }
   const service = table.services.find((each) => each.key === key);
   if (service !== undefined) return { directory: new Directory(table), service };

@@ -133,7 +133,8 @@ function checkReasons(reasons: readonly string[]): void {
   const wrong = reasons.find((each) => !names.has(each.toLowerCase()));
   if (wrong === undefined) return;
   const meant = nearest(wrong, known);
-  const help = meant === undefined ? `Valid reasons: ${known.join(", ")}` : `Did you mean ${meant}?`;
+  const help =
+    meant === undefined ? `Valid reasons: ${known.join(", ")}` : `Did you mean ${meant}?`;
   throw new ApiError("invalid", `Unknown event reason "${wrong}". ${help}`);
 }
 

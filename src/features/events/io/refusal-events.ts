@@ -37,7 +37,8 @@ export function watchRefusals(options: {
         for (const refusal of await proxy.takeRefusals({ signal })) tally.add(refusal);
         for (const draft of tally.takeDue(clock.monotonic())) events.note({ ...draft, node });
       } catch (error) {
-        if (!signal.aborted) logger.debug({ error: messageOf(error) }, "cannot fetch refused connections");
+        if (!signal.aborted)
+          logger.debug({ error: messageOf(error) }, "cannot fetch refused connections");
       }
     }
   }

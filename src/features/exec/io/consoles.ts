@@ -95,7 +95,9 @@ export class Consoles {
     const client = new ConsoleLink(stream, clock, timing);
     const { signal } = new AbortController();
     const first = await withTimeout(clock, { timeoutMs: requestMs, signal }, async (late) => {
-      using _abort = onAbort(late, () => client.abort(new Error("timed out waiting for the request")));
+      using _abort = onAbort(late, () =>
+        client.abort(new Error("timed out waiting for the request")),
+      );
       return await client.next();
     });
     if (first?.kind !== "request") {
@@ -181,7 +183,10 @@ export class Consoles {
   ): Promise<void> {
     const { state, clock, timing = consoleTiming } = this.#options;
     if (this.#relayed >= maxRelayed) {
-      throw new ApiError("busy", `${this.#ownName()} has reached its limit of ${this.#relayed} relayed sessions. Try again when one has finished.`);
+      throw new ApiError(
+        "busy",
+        `${this.#ownName()} has reached its limit of ${this.#relayed} relayed sessions. Try again when one has finished.`,
+      );
     }
     this.#relayed += 1;
     const name = nodeName(state.get(), nodeId);

@@ -23,7 +23,10 @@ export function packReader(content: Content, packs: readonly Piece[], wanted: Ab
     if (bytes === undefined) return new Uint8Array();
     const pack = packs[bytes.pack];
     if (pack === undefined || bytes.offset + bytes.size > pack.size) {
-      throw new DeliveryError("failed", `The content of "${path}" is missing from the uploaded blobs.`);
+      throw new DeliveryError(
+        "failed",
+        `The content of "${path}" is missing from the uploaded blobs.`,
+      );
     }
     if (bytes.size === pack.size) return await readPiece(content, pack, wanted);
     const all = await read.getOrInsertComputed(pack, () => readPiece(content, pack, wanted));

@@ -92,8 +92,10 @@ const ofMachines: readonly Family[] = [
   ofMachine("skein_node_cpu_reserved_cores", "CPUs reserved by the node's tasks.", ({ node }) =>
     thousandths(node.cpu.reservedMillis),
   ),
-  ofMachine("skein_node_cpu_used_cores", "CPUs used by all processes, averaged over 5 s.", (scrape) =>
-    thousandths(scrape.machine?.cpuMillis),
+  ofMachine(
+    "skein_node_cpu_used_cores",
+    "CPUs used by all processes, averaged over 5 s.",
+    (scrape) => thousandths(scrape.machine?.cpuMillis),
   ),
   ofMachine(
     "skein_node_memory_capacity_bytes",
@@ -135,7 +137,11 @@ const ofMachines: readonly Family[] = [
     "1 unless the container engine is unresponsive.",
     ({ facts }) => facts.observations.reports.get(facts.self)?.isEngineSilent !== true,
   ),
-  ofMachine("skein_node_proxy_up", "1 while the daemon is connected to its proxy.", (each) => each.isProxyUp),
+  ofMachine(
+    "skein_node_proxy_up",
+    "1 while the daemon is connected to its proxy.",
+    (each) => each.isProxyUp,
+  ),
   ofMachine(
     "skein_node_has_quorum",
     "1 while the node has a quorum, so that changes can be committed.",
@@ -169,8 +175,10 @@ const ofOwnTasks: readonly Family[] = [
     "Time throttled by a CPU limit, summed over the CPUs.",
     ({ totals }) => thousandths(totals?.throttledMs),
   ),
-  ofTasks("skein_task_cpu_limit_cores", "CPU limit, if all the task's containers have one.", (task) =>
-    thousandths(task.limits.cpuLimitMillis),
+  ofTasks(
+    "skein_task_cpu_limit_cores",
+    "CPU limit, if all the task's containers have one.",
+    (task) => thousandths(task.limits.cpuLimitMillis),
   ),
   ofTasks(
     "skein_task_memory_working_set_bytes",

@@ -13,7 +13,10 @@ export function scrapeOf(facts: Facts, { totals, ...readings }: Readings): Scrap
   const { self, state, observations, log, nowMs = 0 } = facts;
   const node = nodeViews(facts).find(({ isSelf }) => isSelf);
   if (node === undefined)
-    throw new ApiError("unreachable", "This node has not received the cluster state yet. Try again shortly.");
+    throw new ApiError(
+      "unreachable",
+      "This node has not received the cluster state yet. Try again shortly.",
+    );
   const leads = log.leader === self && log.hasQuorum;
   const { user, system } = process.cpuUsage();
   return {

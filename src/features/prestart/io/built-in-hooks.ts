@@ -17,7 +17,8 @@ export function fillIn(context: Pick<NodeContext, "state" | "runtime">): Prestar
     const task = state.tasks.get(request.taskId);
     const spec = task && state.services.get(task.service)?.spec;
     const facts = factsOfTask(state, request.taskId, platform);
-    if (spec === undefined || facts === undefined) throw new Error("The task's service was removed.");
+    if (spec === undefined || facts === undefined)
+      throw new Error("The task's service was removed.");
     const filled = filledIn(request.template, () => facts);
     return { ...request, template: withRealAddresses(state, spec, filled) };
   };

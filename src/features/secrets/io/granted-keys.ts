@@ -33,7 +33,8 @@ export class GrantedKeys {
         .parse(JSON.parse(readFileSync(file, "utf8")));
       this.#grants = new Map(Object.entries(stored));
     } catch (error) {
-      if (codeOf(error) !== "ENOENT") logger.warn({ file }, "key cache unreadable; keys will be requested from voters");
+      if (codeOf(error) !== "ENOENT")
+        logger.warn({ file }, "key cache unreadable; keys will be requested from voters");
     }
   }
 

@@ -135,7 +135,10 @@ export class KeyDesk {
     const seed = this.#clusterSeed();
     const envelope = envelopesOf(state, value).find((each) => each.key === key);
     if (envelope === undefined) {
-      throw new SecretsError("not_found", `That version of ${valueKey(value)} is no longer stored.`);
+      throw new SecretsError(
+        "not_found",
+        `That version of ${valueKey(value)} is no longer stored.`,
+      );
     }
     if (other !== undefined) {
       return areSame(openEnvelope(value, envelope, seed), openEnvelope(value, other, seed));

@@ -100,7 +100,10 @@ export class Desk {
   async #begin(trial: NonNullable<State["trial"]>): Promise<void> {
     const state = this.#versions.read();
     if (state.trial !== undefined)
-      throw new UpgradeError("conflict", `${state.trial.of.name} is still being verified on this node.`);
+      throw new UpgradeError(
+        "conflict",
+        `${state.trial.of.name} is still being verified on this node.`,
+      );
     if (state.current.name === trial.of.name) return;
     refuseOlderRules(trial.of, this.#options.rulesInForce?.());
     this.#versions.write({ ...state, trial, failure: undefined });

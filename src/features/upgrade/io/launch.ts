@@ -27,7 +27,9 @@ export async function chooseVersion(
     const verdict = await verdictOn({ ...state, trial }, versions, launch);
     const next = concluded({ ...state, trial }, verdict);
     if (next.failure !== undefined)
-      launch.note(`${trial.of.name} failed verification, reverting to ${current.name}: ${next.failure}`);
+      launch.note(
+        `${trial.of.name} failed verification, reverting to ${current.name}: ${next.failure}`,
+      );
     try {
       versions.write(next);
       state = next;

@@ -264,7 +264,8 @@ function refuseTaken(
 }
 
 function refuseUnfit(desk: VolumeDesk, to: ClusterNode, coming: readonly Task[]): void {
-  if (to.eligibility !== "active") throw conflict(`${to.name} is draining and accepts no tasks. Choose another node.`);
+  if (to.eligibility !== "active")
+    throw conflict(`${to.name} is draining and accepts no tasks. Choose another node.`);
   const state = desk.state.get();
   const capacity = desk.observations.get().reports.get(to.id)?.capacity;
   const there = state.tasks

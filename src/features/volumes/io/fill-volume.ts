@@ -53,7 +53,10 @@ export class VolumeFill {
     const { driver = "local", options: driverOptions = {} } = found ?? definition;
     const kind = storageKind({ name: driver, options: driverOptions });
     if (kind === "memory")
-      throw new ApiError("invalid", `The ${this.#what} is in memory and starts empty every time, so it cannot be filled.`);
+      throw new ApiError(
+        "invalid",
+        `The ${this.#what} is in memory and starts empty every time, so it cannot be filled.`,
+      );
     const isIncomplete = own.isIncomplete(name);
     // The remains of an interrupted copy can be deleted at once, because its original exists.
     if (kind === "engine" && (found === undefined || (isIncomplete && compare))) {
@@ -92,7 +95,10 @@ export class VolumeFill {
       await own.store.remove(name, parts).then(
         () => (keepsMark ? undefined : own.markComplete(name)),
         (why: unknown) =>
-          parts.logger.warn({ volume: name, reason: messageOf(why) }, "failed to remove incomplete volume"),
+          parts.logger.warn(
+            { volume: name, reason: messageOf(why) },
+            "failed to remove incomplete volume",
+          ),
       );
       throw error;
     }

@@ -148,10 +148,7 @@ export function findNode({ state }: VolumeDesk, text: string): ClusterNode {
 }
 
 export function noVolume(name: string, where = "any reachable node"): ApiError {
-  return new ApiError(
-    "not_found",
-    `Volume "${name}" not found on ${where}. See: skein volume ls`,
-  );
+  return new ApiError("not_found", `Volume "${name}" not found on ${where}. See: skein volume ls`);
 }
 
 /** Skein cannot stop a container that it does not manage. */

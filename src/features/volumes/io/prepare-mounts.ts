@@ -59,7 +59,11 @@ export function prepareMounts(
     }
     for (const path of new Set(missing)) {
       await own.store.makePath(path, wanted);
-      desk.tell("DirectoryMade", path, `Created the empty directory ${path} on ${own.node} for ${spec.name}.`);
+      desk.tell(
+        "DirectoryMade",
+        path,
+        `Created the empty directory ${path} on ${own.node} for ${spec.name}.`,
+      );
     }
     const name = recordedContainer(state, task, request.labels[containerLabels.container]);
     // The revisions of a blue-green update run side by side, and cannot share them.

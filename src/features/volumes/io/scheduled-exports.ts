@@ -290,7 +290,9 @@ export class ScheduledExports {
     const nowMs = this.#desk.clock.now();
     const { directory, prefix } = this.#placeOf(plan);
     const names = await readdir(directory).catch((error: unknown) => {
-      throw codeOf(error) === "ENOENT" ? new Error(`The directory ${directory} does not exist.`) : error;
+      throw codeOf(error) === "ENOENT"
+        ? new Error(`The directory ${directory} does not exist.`)
+        : error;
     });
     return names
       .filter((name) => name.startsWith(prefix))

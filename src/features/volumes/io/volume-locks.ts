@@ -74,7 +74,10 @@ export class VolumeLocks {
     whenCell(state, () => !isLocked(), { signal }).then(
       () =>
         over.abort(
-          new ApiError("conflict", "The operation was aborted, because the cluster lost contact with this node and released its lock."),
+          new ApiError(
+            "conflict",
+            "The operation was aborted, because the cluster lost contact with this node and released its lock.",
+          ),
         ),
       () => undefined,
     );

@@ -143,7 +143,9 @@ function fieldOf(value: Value, name: string): Value {
     return value.get(name) ?? cannotFill(`\`deploy.labels\` has no \`${name}\``);
   }
   if (typeof value !== "object") return unknown(`field \`${name}\``);
-  return own(value, name) ?? unknown(`field \`${name}\` (available: ${Object.keys(value).join(", ")})`);
+  return (
+    own(value, name) ?? unknown(`field \`${name}\` (available: ${Object.keys(value).join(", ")})`)
+  );
 }
 
 function own<Item>(record: Readonly<Record<string, Item>>, key: string): Item | undefined {

@@ -73,7 +73,8 @@ function compare(first: Value | undefined, second: Value | undefined): number {
 }
 
 function slice(bytes: Uint8Array, from: Value, to: Value = bytes.length): string {
-  if (typeof from !== "number" || typeof to !== "number") cannotFill("`slice` indexes must be numbers");
+  if (typeof from !== "number" || typeof to !== "number")
+    cannotFill("`slice` indexes must be numbers");
   if (from < 0 || from > to || to > bytes.length) cannotFill("`slice` index is out of range");
   return new TextDecoder().decode(bytes.subarray(from, to));
 }

@@ -109,7 +109,8 @@ class Parser {
     const sign = this.#words.findLastIndex((each) => each === ":=" || each === "=");
     const [operator, ...left] = sign < 0 ? [] : this.#words.splice(sign);
     const variables = left.reverse().filter((each) => each !== ",");
-    if (!variables.every((each) => /^\$[^.]*$/.test(each))) this.#fail("only `$name` can be assigned");
+    if (!variables.every((each) => /^\$[^.]*$/.test(each)))
+      this.#fail("only `$name` can be assigned");
     const term = this.#pipeline(depth);
     this.#expectNoMore();
     return { line: this.#lineOfWords, term, variables, isDeclaration: operator === ":=" };

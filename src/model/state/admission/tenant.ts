@@ -112,7 +112,8 @@ export class Tenant {
 
   describeForeign({ kind, name }: Ownable, where = ""): string {
     const [namespace] = this.namespaces ?? [];
-    const example = kind === "login" ? `must be stored with -n ${namespace}` : `must be named ${namespace}_NAME`;
+    const example =
+      kind === "login" ? `must be stored with -n ${namespace}` : `must be named ${namespace}_NAME`;
     const remedy =
       name.startsWith(`${namespace}_`) ||
       kind === "image" ||

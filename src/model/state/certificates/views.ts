@@ -80,9 +80,10 @@ export function certificateWarnings(state: ClusterState, nowMs: number): readonl
   const warning = (message: string) => nodeWarning("certificate_failed", message);
   if (all.length <= maxWarnings) return all.map(warning);
   const more = counted(all.length - maxWarnings, "more host name");
-  return [...all.slice(0, maxWarnings), `Certificate problems affect ${more}. See: skein certificate ls`].map(
-    warning,
-  );
+  return [
+    ...all.slice(0, maxWarnings),
+    `Certificate problems affect ${more}. See: skein certificate ls`,
+  ].map(warning);
 }
 
 export function servesHttps(

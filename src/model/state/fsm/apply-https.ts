@@ -25,7 +25,11 @@ export function putHosts(state: ClusterState, { changes }: CommandOf<"put_hosts"
   const hosts = new Map(state.https?.hosts);
   for (const { host, seen, record } of changes) {
     if (storedHost(state, host).version !== seen) {
-      return rejected(state, "stale", `The certificate of ${host} was changed concurrently. Try again.`);
+      return rejected(
+        state,
+        "stale",
+        `The certificate of ${host} was changed concurrently. Try again.`,
+      );
     }
     if (record === undefined) hosts.delete(host);
     else hosts.set(host, { version: state.index, record });

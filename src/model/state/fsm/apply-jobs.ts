@@ -13,7 +13,8 @@ export function triggerJob(
   { service: key, nowMs }: CommandOf<"trigger_job">,
 ): Applied {
   const service = state.services.get(key);
-  if (service === undefined) return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
+  if (service === undefined)
+    return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
   if (!isJobMode(service.spec.mode)) {
     return rejected(state, "invalid", `Service ${key} is a long-running service, not a job.`);
   }
@@ -37,7 +38,8 @@ export function suspendSchedule(
   { service: key, isSuspended, nowMs }: CommandOf<"suspend_schedule">,
 ): Applied {
   const service = state.services.get(key);
-  if (service === undefined) return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
+  if (service === undefined)
+    return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
   const { schedule } = service.spec;
   if (schedule === undefined) {
     return rejected(state, "invalid", `Service ${key} has no schedule (x-schedule).`);

@@ -11,7 +11,11 @@ export function removeNamespace(
 ): Applied {
   const keys = servicesIn(state, namespace);
   if (keys.length === 0 && !state.quotas.has(namespace) && expected === undefined) {
-    return rejected(state, "not_found", `Namespace ${namespace} is empty or does not exist. See: skein ns ls`);
+    return rejected(
+      state,
+      "not_found",
+      `Namespace ${namespace} is empty or does not exist. See: skein ns ls`,
+    );
   }
   for (const key of keys) {
     const changed = unexpectedChange(state, key, expected);

@@ -58,11 +58,7 @@ export function admitNode(state: ClusterState, command: CommandOf<"admit_node">)
   const nodes = withEntry(state.nodes, node.id, merged);
   if (tokenId === undefined) {
     return known === undefined
-      ? rejected(
-          state,
-          "not_found",
-          `Node ${node.id} is not a member. It must join with a token.`,
-        )
+      ? rejected(state, "not_found", `Node ${node.id} is not a member. It must join with a token.`)
       : accepted({ ...state, nodes });
   }
   const token = state.tokens.get(tokenId);
@@ -119,14 +115,16 @@ export function setEligibility(
   command: CommandOf<"set_eligibility">,
 ): Applied {
   const node = state.nodes.get(command.nodeId);
-  if (node === undefined) return rejected(state, "not_found", `Node ${command.nodeId} not found. See: skein node ls`);
+  if (node === undefined)
+    return rejected(state, "not_found", `Node ${command.nodeId} not found. See: skein node ls`);
   const changed = { ...node, eligibility: command.eligibility };
   return accepted({ ...state, nodes: withEntry(state.nodes, node.id, changed) });
 }
 
 export function labelNode(state: ClusterState, command: CommandOf<"label_node">): Applied {
   const node = state.nodes.get(command.nodeId);
-  if (node === undefined) return rejected(state, "not_found", `Node ${command.nodeId} not found. See: skein node ls`);
+  if (node === undefined)
+    return rejected(state, "not_found", `Node ${command.nodeId} not found. See: skein node ls`);
   const assignedLabels = { ...node.assignedLabels, ...command.labels };
   const count = Object.keys(assignedLabels).length;
   if (count > maxNodeLabels) {
@@ -144,13 +142,18 @@ export function labelNode(state: ClusterState, command: CommandOf<"label_node">)
 export function removeNode(state: ClusterState, command: CommandOf<"remove_node">): Applied {
   const { nodeId, onlyIfUnused = false } = command;
   const node = state.nodes.get(nodeId);
-  if (node === undefined) return rejected(state, "not_found", `Node ${nodeId} not found. See: skein node ls`);
+  if (node === undefined)
+    return rejected(state, "not_found", `Node ${nodeId} not found. See: skein node ls`);
   const isUsed = [...state.tasks.values()].some(
     // A finished job task is kept only for its logs.
     (task) => task.nodeId === nodeId && task.desired === "running" && task.result === undefined,
   );
   if (onlyIfUnused && isUsed) {
-    return rejected(state, "conflict", `Cannot remove node ${node.name}: it has been assigned tasks. Try again.`);
+    return rejected(
+      state,
+      "conflict",
+      `Cannot remove node ${node.name}: it has been assigned tasks. Try again.`,
+    );
   }
   return accepted(withoutNodes(state, [nodeId]));
 }

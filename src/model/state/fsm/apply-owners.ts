@@ -15,7 +15,11 @@ export const maxOwners = 50_000;
 
 export function setOwners(state: ClusterState, command: CommandOf<"set_owners">): Applied {
   if (state.owners === undefined)
-    return rejected(state, "invalid", "Recording owners requires cluster version 7. Upgrade all nodes first.");
+    return rejected(
+      state,
+      "invalid",
+      "Recording owners requires cluster version 7. Upgrade all nodes first.",
+    );
   const owners = new Map(state.owners);
   for (const each of command.owners) owners.set(resourceKey(each), each);
   if (owners.size > Math.max(maxOwners, state.owners.size)) {

@@ -27,7 +27,8 @@ export function rollBackService(
   { service: key, revision, nowMs, expected }: CommandOf<"roll_back_service">,
 ): Applied {
   const service = state.services.get(key);
-  if (service === undefined) return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
+  if (service === undefined)
+    return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
   const changed = unexpectedChange(state, key, expected);
   if (changed !== undefined) return rejected(state, "conflict", changed);
   const wanted = revision ?? earlierRevisions(service)[0];

@@ -38,7 +38,8 @@ export function steerRollout(
   { service: key, action, nowMs, expected }: CommandOf<"steer_rollout">,
 ): Applied {
   const service = state.services.get(key);
-  if (service === undefined) return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
+  if (service === undefined)
+    return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
   const unexpected = unexpectedChange(state, key, expected);
   if (unexpected !== undefined) return rejected(state, "conflict", unexpected);
   const isPaused = service.rollout === "paused";

@@ -13,12 +13,17 @@ export function autoscaleService(
   { service: key, basedOn, replicas, reason, ports }: CommandOf<"autoscale_service">,
 ): Applied {
   const service = state.services.get(key);
-  if (service === undefined) return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
+  if (service === undefined)
+    return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
   if (scalingVersion(service) !== basedOn)
     return rejected(state, "stale", `${key} changed after the autoscaler read it.`);
   const autoscale = autoscaleOf(service);
   if (autoscale === undefined || replicas < autoscale.min || replicas > autoscale.max) {
-    return rejected(state, "invalid", `The autoscaling settings of ${key} do not allow ${replicas} replicas.`);
+    return rejected(
+      state,
+      "invalid",
+      `The autoscaling settings of ${key} do not allow ${replicas} replicas.`,
+    );
   }
   const asleep = ports && { slept: { revision: service.revision, ports } };
   const next = withStep(service, { replicas, index: state.index, reason, ...asleep });

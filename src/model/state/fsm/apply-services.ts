@@ -102,7 +102,8 @@ export function nextService(
 
 export function scaleService(state: ClusterState, command: CommandOf<"scale_service">): Applied {
   const service = state.services.get(command.service);
-  if (service === undefined) return rejected(state, "not_found", `Service ${command.service} not found. See: skein ls`);
+  if (service === undefined)
+    return rejected(state, "not_found", `Service ${command.service} not found. See: skein ls`);
   if (service.spec.mode.kind !== "replicated") {
     return rejected(state, "invalid", command.service + whyNotScaled(service.spec.mode));
   }

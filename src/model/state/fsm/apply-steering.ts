@@ -10,7 +10,8 @@ export function steerService(
   { service: key, action, nowMs, expected }: CommandOf<"steer_service">,
 ): Applied {
   const service = state.services.get(key);
-  if (service === undefined) return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
+  if (service === undefined)
+    return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
   if (isJobMode(service.spec.mode)) {
     return rejected(state, "invalid", `${key} is a job. ${adviceOnJob(key, service, action)}`);
   }

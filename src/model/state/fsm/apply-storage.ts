@@ -34,7 +34,11 @@ import { rulesOf, storageRules } from "./rules.ts";
 
 export function applyStorage(state: ClusterState, command: StorageCommand): Applied {
   if (state.storage === undefined) {
-    return rejected(state, "invalid", "Storage records require cluster version 7. Upgrade all nodes first.");
+    return rejected(
+      state,
+      "invalid",
+      "Storage records require cluster version 7. Upgrade all nodes first.",
+    );
   }
   switch (command.kind) {
     case "claim_storage":
@@ -71,7 +75,8 @@ function changedServices(command: Command): readonly ServiceKey[] {
  */
 function claimStorage(state: ClusterState, command: CommandOf<"claim_storage">): Applied {
   const task = state.tasks.get(command.taskId);
-  if (task?.desired !== "running") return rejected(state, "stale", "it was stopped in the meantime");
+  if (task?.desired !== "running")
+    return rejected(state, "stale", "it was stopped in the meantime");
   const mounts = storageOfTask(state, task);
   let next = state;
   for (const claim of command.claims) {
@@ -155,7 +160,8 @@ function resetStorage(state: ClusterState, { name, nodes }: CommandOf<"reset_sto
 function adoptStorage(state: ClusterState, command: CommandOf<"adopt_storage">): Applied {
   const { name, nodeId, from, storageKind, namespace, isSingle, imageVolumes } = command;
   const node = state.nodes.get(nodeId);
-  if (node === undefined) return rejected(state, "not_found", `Node ${nodeId} not found. See: skein node ls`);
+  if (node === undefined)
+    return rejected(state, "not_found", `Node ${nodeId} not found. See: skein node ls`);
   const record = storageOf(state).get(name) ?? {
     ...newRecord(name),
     ...(storageKind && { kind: storageKind }),

@@ -25,7 +25,11 @@ export function putValue(state: ClusterState, command: CommandOf<"put_value">): 
   const before = findValue(state, name);
   const { labels = {}, current = 0, versions = [] } = before ?? {};
   if (!isAsSeen(state, command)) {
-    return rejected(state, "conflict", `The ${valueKey(name)} was changed concurrently. Try again.`);
+    return rejected(
+      state,
+      "conflict",
+      `The ${valueKey(name)} was changed concurrently. Try again.`,
+    );
   }
   const added = body && { version, atMs: nowMs, ...(isTemplate && { isTemplate }), body };
   const stored = withValue(state, {
@@ -57,7 +61,9 @@ function excessOf({ values = new Map<string, StoredValue>() }: ClusterState): st
   const bytes = [...values.values()]
     .flatMap(({ versions }) => versions)
     .reduce((sum, { body }) => sum + (body?.kind === "sealed" ? body.box.length : 0), 0);
-  return bytes > maxSealedBytes ? `${maxSealedBytes / 2 ** 20} MiB of secrets and registry credentials` : undefined;
+  return bytes > maxSealedBytes
+    ? `${maxSealedBytes / 2 ** 20} MiB of secrets and registry credentials`
+    : undefined;
 }
 
 export function removeValue(state: ClusterState, { value }: CommandOf<"remove_value">): Applied {

@@ -44,7 +44,11 @@ export function unlockVolumes(
   const { volumeLocks = [] } = state;
   const lock = volumeLocks.find((each) => each.id === id);
   if (lock === undefined || (home !== undefined && !state.nodes.has(home))) {
-    return rejected(state, "stale", "The volume operation was cancelled: its lock was released or its target node was removed. Try again.");
+    return rejected(
+      state,
+      "stale",
+      "The volume operation was cancelled: its lock was released or its target node was removed. Try again.",
+    );
   }
   const unlocked = withLocks(
     state,

@@ -47,7 +47,8 @@ export async function startDetours(options: DetourOptions): Promise<AsyncDisposa
   };
 
   serveDuplex({ network, clock }, detourProtocol, async (stream) => {
-    if (sockets.size >= maxDetours) throw new Error("This node has reached its limit of relayed connections.");
+    if (sockets.size >= maxDetours)
+      throw new Error("This node has reached its limit of relayed connections.");
     const socket = connect({ ...edge, allowHalfOpen: true, noDelay: true });
     track(socket);
     await join(socket, stream, signal);

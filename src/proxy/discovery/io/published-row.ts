@@ -60,8 +60,12 @@ export class PublishedRow implements Disposable {
     this.#closed = failures.map(({ door }) => door);
     const [first, ...more] = failures;
     if (first === undefined) return undefined;
-    const others = more.length === 0 ? "" : `. Binding also failed for ${more.length} more of its range`;
-    const why = { cause: `${first.reason}${others}`, remedy: "Free the port, or publish a different one." };
+    const others =
+      more.length === 0 ? "" : `. Binding also failed for ${more.length} more of its range`;
+    const why = {
+      cause: `${first.reason}${others}`,
+      remedy: "Free the port, or publish a different one.",
+    };
     return problemOf({ ...this.#row, port: first.door.port, count: 1 }, why);
   }
 

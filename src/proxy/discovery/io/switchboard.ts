@@ -166,7 +166,10 @@ export class Switchboard {
     this.#steps = this.#steps
       .then(() => (this.#isClosed ? undefined : step()))
       .catch((error: unknown) =>
-        this.#options.logger.warn({ error: messageOf(error) }, "failed to reconcile service discovery"),
+        this.#options.logger.warn(
+          { error: messageOf(error) },
+          "failed to reconcile service discovery",
+        ),
       );
     return this.#steps;
   }

@@ -43,7 +43,9 @@ export class ControlConnection implements Disposable {
     const socket = connect({ path });
     socket.once("connect", resolve);
     socket.once("error", (cause) => {
-      reject(new ProxyError("proxy_unreachable", `Cannot connect to the proxy at ${path}.`, { cause }));
+      reject(
+        new ProxyError("proxy_unreachable", `Cannot connect to the proxy at ${path}.`, { cause }),
+      );
     });
     await promise;
     return new ControlConnection(socket);

@@ -129,7 +129,8 @@ export class ProxyClient implements AsyncDisposable {
   warnings(): readonly NodeWarning[] {
     const revision = this.#session.get()?.revision ?? proxyRevision;
     if (revision >= proxyRevision) return [];
-    const lack = revision < httpsRevision ? "does not serve HTTPS" : "lacks the new version's fixes";
+    const lack =
+      revision < httpsRevision ? "does not serve HTTPS" : "lacks the new version's fixes";
     const closed = [...hostsClosedAt(revision, this.#tables.newest)].join(", ");
     const summary = (node = "this machine") =>
       `the proxy of ${node} runs since before the upgrade, and ${lack}${closed && `. It returns 503 for ${closed}, whose middleware it does not support`}`;
@@ -258,7 +259,9 @@ export class ProxyClient implements AsyncDisposable {
 
   /** Detaches from the proxy, which keeps serving its last table. */
   async detach(): Promise<void> {
-    this.#stopping.abort(new ProxyError("proxy_unreachable", "The daemon detached from its proxy."));
+    this.#stopping.abort(
+      new ProxyError("proxy_unreachable", "The daemon detached from its proxy."),
+    );
     this.#session.get()?.connection[Symbol.dispose]();
     await this.#done;
   }

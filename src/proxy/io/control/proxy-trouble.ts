@@ -54,7 +54,9 @@ export class ProxyTrouble {
         "proxy_down",
         (node = "this machine") =>
           `the proxy of ${node} does not start, so its ports are closed. ${reason}`,
-        { remedy: (node = "this machine") => `Fix the cause on ${node}; the daemon keeps retrying` },
+        {
+          remedy: (node = "this machine") => `Fix the cause on ${node}; the daemon keeps retrying`,
+        },
       ),
     );
   }
@@ -63,8 +65,13 @@ export class ProxyTrouble {
     const { socketPath, logger } = this.#options;
     const advice =
       pid === undefined
-        ? { remedy: `Kill the process that listens on ${socketPath}, and the daemon will start a new one` }
-        : { remedy: "Kill it, and the daemon will start a new one", command: `sudo kill -9 ${pid}` };
+        ? {
+            remedy: `Kill the process that listens on ${socketPath}, and the daemon will start a new one`,
+          }
+        : {
+            remedy: "Kill it, and the daemon will start a new one",
+            command: `sudo kill -9 ${pid}`,
+          };
     logger.error(advice, "proxy is unresponsive");
     const summary = (node = "this machine") =>
       `the proxy of ${node} hangs, and none of its ports respond`;
@@ -80,7 +87,10 @@ export class ProxyTrouble {
       if (hangs) writeFileSync(this.#markPath, "");
       else rmSync(this.#markPath, { force: true });
     } catch (error) {
-      this.#options.logger.warn({ error: messageOf(error) }, "failed to update the hung proxy marker");
+      this.#options.logger.warn(
+        { error: messageOf(error) },
+        "failed to update the hung proxy marker",
+      );
     }
   }
 }

@@ -135,7 +135,8 @@ export class H2cUpstream {
 
   #onInterim(status: number, fields: FieldList): void {
     this.#interimAnswers += 1;
-    if (this.#interimAnswers > interimAnswersMax || this.hasAnswered) this.#fail("it sent too many header blocks");
+    if (this.#interimAnswers > interimAnswersMax || this.hasAnswered)
+      this.#fail("it sent too many header blocks");
     else if (this.#exchange?.isHttp10 === false)
       this.#exchange.respond(`${headOf(status, fields)}\r\n`);
   }

@@ -57,7 +57,10 @@ export class HttpsPort {
       });
       return true;
     } catch (error) {
-      this.#logger.warn({ error: messageOf(error) }, "failed to record that the HTTPS port is taken");
+      this.#logger.warn(
+        { error: messageOf(error) },
+        "failed to record that the HTTPS port is taken",
+      );
       return false;
     }
   }
@@ -83,5 +86,9 @@ function obstacleOf(
   }
   if (httpsLeftPath === undefined || !existsSync(httpsLeftPath)) return undefined;
   const remedy = `Start the daemon with --https-port off, or free the port and start it with --https-port ${httpsPort}`;
-  return warning("port_taken", "was taken by another process, so the proxy no longer tries to bind it", remedy);
+  return warning(
+    "port_taken",
+    "was taken by another process, so the proxy no longer tries to bind it",
+    remedy,
+  );
 }

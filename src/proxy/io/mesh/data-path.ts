@@ -136,7 +136,8 @@ export function openTunnel(
 
 async function askFor(socket: TLSSocket, { taskId, target, service }: Preamble): Promise<Socket> {
   const protocol = socket.alpnProtocol;
-  if (!isDataProtocol(protocol)) throw new Error("The node did not negotiate a data path protocol.");
+  if (!isDataProtocol(protocol))
+    throw new Error("The node did not negotiate a data path protocol.");
   const isTaskOnly = protocol === taskOnlyProtocol;
   socket.write(encodePreamble({ taskId, target, service: isTaskOnly ? undefined : service }));
   const first = await once(socket, "data");

@@ -26,7 +26,8 @@ export async function tellRemovals(
   const greet = async (socket: TLSSocket) => {
     socket.end(JSON.stringify({ removedNodes }));
     const answer = await readToEnd(socket, confirmation.length);
-    if (!answer.equals(confirmation)) throw new Error("The node did not confirm the removal notice.");
+    if (!answer.equals(confirmation))
+      throw new Error("The node did not confirm the removal notice.");
   };
   await connectNode(node, identity, { protocols: [noticeProtocol], greet });
 }

@@ -5,7 +5,10 @@ import type { OwnAnswer } from "../http1/answers.ts";
 /** The error and redirect responses that middleware generates. */
 
 export const notAdmitted: Record<"invalid" | "busy", OwnAnswer> = {
-  invalid: { status: 401, fields: 'WWW-Authenticate: Basic realm="restricted", charset="UTF-8"\r\n' },
+  invalid: {
+    status: 401,
+    fields: 'WWW-Authenticate: Basic realm="restricted", charset="UTF-8"\r\n',
+  },
   busy: {
     ...tooMany(1_000),
     message: "Cannot verify the password right now. Try again in a moment.",
@@ -17,7 +20,10 @@ export function tooMany(waitMs: number): OwnAnswer {
 }
 
 export function tooLarge(maxBytes: number): OwnAnswer {
-  return { status: 413, message: `The request body exceeds this route's limit of ${maxBytes} bytes.` };
+  return {
+    status: 413,
+    message: `The request body exceeds this route's limit of ${maxBytes} bytes.`,
+  };
 }
 
 export function tooLate(key: string, ms: number): OwnAnswer {

@@ -53,10 +53,7 @@ export class Crew implements Team, AsyncDisposable {
     // Port sharing is fixed at bind time.
     if (this.#configuration === undefined) this.#size = configuration.workers;
     else if (!isDeepStrictEqual(this.#size, configuration.workers)) {
-      this.#logger.warn(
-        {},
-        "--proxy-workers changed, which takes effect when the proxy restarts",
-      );
+      this.#logger.warn({}, "--proxy-workers changed, which takes effect when the proxy restarts");
     }
     if (this.#size !== undefined) this.buckets ??= new SharedBuckets();
     await this.engine.configure(configuration);

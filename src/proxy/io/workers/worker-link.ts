@@ -20,7 +20,9 @@ export class WorkerLink {
         this.#awaited.delete(report.id);
       }
     });
-    thread.on("error", (error: Error) => logger.error({ error: error.stack }, "worker thread failed"));
+    thread.on("error", (error: Error) =>
+      logger.error({ error: error.stack }, "worker thread failed"),
+    );
     thread.once("exit", () => {
       onExit();
       for (const resolve of this.#awaited.values()) resolve(undefined);

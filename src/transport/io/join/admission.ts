@@ -108,7 +108,8 @@ export class AdmissionDesk {
       return packr.pack(await this.#admit(nodeId(joiner), sealed, signal));
     });
     network.handle(renewProtocol, async (from, body) => {
-      if (!isMember(from)) throw new CodedError("not_admitted", "Only members can renew certificates.");
+      if (!isMember(from))
+        throw new CodedError("not_admitted", "Only members can renew certificates.");
       const { publicKeyPem } = renewSchema.parse(packr.unpack(body));
       return packr.pack(await this.#issue(from, publicKeyPem));
     });
@@ -156,7 +157,9 @@ export class AdmissionDesk {
       const count = (asked.get(connection) ?? 0) + 1;
       asked.set(connection, count);
       if (count > maxRequestsPerConnection) {
-        connection.abort(new NetworkError("not_admitted", "Too many join requests on one connection."));
+        connection.abort(
+          new NetworkError("not_admitted", "Too many join requests on one connection."),
+        );
         return Promise.resolve();
       }
       const stranger = nodeId(connection.remotePeer.toString());
@@ -269,7 +272,10 @@ export class AdmissionDesk {
       }
     }
     const reasons = problems.length === 0 ? "" : ` ${problems.join(" ")}`;
-    throw new CodedError("no_quorum", `No voter that holds the cluster key is reachable.${reasons}`);
+    throw new CodedError(
+      "no_quorum",
+      `No voter that holds the cluster key is reachable.${reasons}`,
+    );
   }
 }
 

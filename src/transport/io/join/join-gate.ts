@@ -23,7 +23,10 @@ export class JoinGate {
     if (second !== this.#second) this.#inThisSecond = 0;
     this.#second = second;
     if (this.#underWay >= maxParallelJoins || this.#inThisSecond >= maxJoinRequestsPerSecond) {
-      throw new CodedError("busy", "Too many nodes are joining at once. Try again in a few seconds.");
+      throw new CodedError(
+        "busy",
+        "Too many nodes are joining at once. Try again in a few seconds.",
+      );
     }
     this.#inThisSecond += 1;
     this.#underWay += 1;

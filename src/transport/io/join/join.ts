@@ -143,9 +143,13 @@ const passing: ReadonlySet<string | undefined> = new Set(["not_served", "busy"])
 
 function failed(seed: string, error: unknown): unknown {
   if (error instanceof z.ZodError) {
-    return new NetworkError("not_admitted", `${seed} sent an invalid response to the join request. Check the address.`, {
-      cause: error,
-    });
+    return new NetworkError(
+      "not_admitted",
+      `${seed} sent an invalid response to the join request. Check the address.`,
+      {
+        cause: error,
+      },
+    );
   }
   if (!(error instanceof NetworkError)) return error;
   const { code, remoteCode, message } = error;
@@ -160,7 +164,9 @@ function failed(seed: string, error: unknown): unknown {
     : remoteCode === "token_invalid"
       ? "bad_token"
       : "not_admitted";
-  return new NetworkError(meaning, `${seed} rejected the join request: ${message}`, { cause: error });
+  return new NetworkError(meaning, `${seed} rejected the join request: ${message}`, {
+    cause: error,
+  });
 }
 
 /** Returns the local address from which this host routes to the seed. */

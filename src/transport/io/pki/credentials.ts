@@ -206,9 +206,13 @@ export function readMembership(text: string, clusterPublicKey: string): Membersh
     const { nodeId: node, issuedAtMs, expiresAtMs } = membershipSchema.parse(packr.unpack(body));
     return { nodeId: node, issuedAtMs, expiresAtMs: expiresAtMs ?? issuedAtMs + formerLifetimeMs };
   } catch (error) {
-    throw new NetworkError("not_admitted", "The membership certificate was not issued by this cluster.", {
-      cause: error,
-    });
+    throw new NetworkError(
+      "not_admitted",
+      "The membership certificate was not issued by this cluster.",
+      {
+        cause: error,
+      },
+    );
   }
 }
 

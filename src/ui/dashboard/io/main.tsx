@@ -26,7 +26,9 @@ const screen = new Cell<Screen>({
   hasTimes: true,
   hasShortcuts: localStorage.getItem("skein-keys") !== "off",
 });
-screen.subscribe(() => localStorage.setItem("skein-keys", screen.get().hasShortcuts ? "on" : "off"));
+screen.subscribe(() =>
+  localStorage.setItem("skein-keys", screen.get().hasShortcuts ? "on" : "off"),
+);
 
 history.replaceState(history.state ?? "first", "");
 addEventListener("hashchange", () => {
@@ -116,7 +118,8 @@ function followWhileSeen(live: Live): () => void {
   };
 }
 
-const sessionEnded = "The session has ended: its token is no longer valid, or the server was restarted.";
+const sessionEnded =
+  "The session has ended: its token is no longer valid, or the server was restarted.";
 
 async function askToSignIn(reason: string): Promise<void> {
   document.title = "Sign in · Skein";

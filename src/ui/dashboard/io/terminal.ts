@@ -99,7 +99,8 @@ function join(socket: WebSocket, terminal: Terminal, { task, container }: Shell)
       terminal.write(body, () => {
         unshownBytes -= body.byteLength;
       });
-      if (unshownBytes >= maxUnshownBytes) terminal.write("\r\n[output too fast: some was dropped]\r\n");
+      if (unshownBytes >= maxUnshownBytes)
+        terminal.write("\r\n[output too fast: some was dropped]\r\n");
     }
   };
   return promise;

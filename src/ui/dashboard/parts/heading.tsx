@@ -86,7 +86,12 @@ export function ChangeButton(props: { readonly change: Change; readonly label?: 
   const { label, verb } = changeKinds[change.kind];
   const ask = () => update(page, { overlay: { kind: "confirm", change } });
   return (
-    <button type="button" class="button" disabled={page.live.condition === "disconnected"} onClick={ask}>
+    <button
+      type="button"
+      class="button"
+      disabled={page.live.condition === "disconnected"}
+      onClick={ask}
+    >
       {props.label ?? label}… {props.label === undefined && <Key>{bindings[verb].keys[0]}</Key>}
     </button>
   );

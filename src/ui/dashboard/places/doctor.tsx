@@ -83,7 +83,11 @@ function Examined({ nodes }: { readonly nodes: readonly DoctorNode[] }) {
           class: "short numeric medium",
           cell: (it) => sizeText(it.diskFreeBytes),
         },
-        { title: "Clock offset", class: "short numeric medium", cell: (it) => ahead(it.clockAheadMs) },
+        {
+          title: "Clock offset",
+          class: "short numeric medium",
+          cell: (it) => ahead(it.clockAheadMs),
+        },
       ]}
     />
   );

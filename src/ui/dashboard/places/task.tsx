@@ -150,7 +150,12 @@ function Containers(props: {
         </span>
         <span class="actions">
           {status === "running" && page.role !== "viewer" && (
-            <button type="button" class="button" aria-label={`Shell in ${name}`} onClick={openShell}>
+            <button
+              type="button"
+              class="button"
+              aria-label={`Shell in ${name}`}
+              onClick={openShell}
+            >
               Shell
             </button>
           )}

@@ -52,7 +52,11 @@ export async function sendPageFile(
   const { files, policy } = await loading;
   const file = files.get(path);
   if (file === undefined) {
-    sendProblem(response, "not_found", `This version of the dashboard has no ${path}. Reload the page.`);
+    sendProblem(
+      response,
+      "not_found",
+      `This version of the dashboard has no ${path}. Reload the page.`,
+    );
     return;
   }
   const about = {

@@ -149,7 +149,8 @@ async function passConsoleOn(
 ): Promise<void> {
   const signal = untilClosed(socket);
   const daemon = isConsoleUpgrade(request) ? await transport.openConsole?.({ signal }) : undefined;
-  if (daemon === undefined) throw new ApiError("not_found", `No WebSocket endpoint at ${request.url}.`);
+  if (daemon === undefined)
+    throw new ApiError("not_found", `No WebSocket endpoint at ${request.url}.`);
   try {
     const browser = await acceptConsole(request, socket, head);
     await Promise.all([carry(browser, daemon, signal), carry(daemon, browser, signal)]);

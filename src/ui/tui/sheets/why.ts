@@ -70,7 +70,8 @@ function pendingRows(pending: readonly PendingView[], width: number): readonly R
   return [...alike.values()].flatMap((all) => {
     const [{ service, slot, node, message, nodes, wouldHelp }] = all as [PendingView];
     const name = `${paramsOf(service).name}.${node ?? slot}`;
-    const title = all.length === 1 ? `${name} is pending` : `${name} and ${all.length - 1} more are pending`;
+    const title =
+      all.length === 1 ? `${name} is pending` : `${name} and ${all.length - 1} more are pending`;
     return section(title, [
       ...(nodes.length === 0 ? sentence(span(message), width, 2) : verdictRows(nodes, width)),
       ...(wouldHelp === "" ? [] : sentence(span(`Would be placed by: ${wouldHelp}.`), width, 2)),
@@ -102,10 +103,7 @@ function placedRows(task: WhyView["tasks"][number], scene: Scene): readonly Row[
         ["started", task.reason],
         ["placement", task.placement],
         ["restarts", restarts === 0 ? "" : String(restarts)],
-        [
-          "throttled",
-          throttled === undefined ? "" : `${throttled}% of the time, by its CPU limit`,
-        ],
+        ["throttled", throttled === undefined ? "" : `${throttled}% of the time, by its CPU limit`],
         ["stopped", task.stopReason],
       ],
       scene.width,

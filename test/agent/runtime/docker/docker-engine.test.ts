@@ -41,27 +41,24 @@ t.test("inspecting the HTTP agent does not print the in-flight requests", async 
   for (const call of calls) await t.rejects(call, { code: "engine_unreachable" });
 });
 
-t.test(
-  "engine errors keep the missing executable and redact its arguments",
-  async (t) => {
-    const cases = [
-      [
-        'runc create failed: exec: "redis-server --requirepass \\"hunter2\\" -v": executable file not found in $PATH',
-        'runc create failed: exec: "redis-server …": executable file not found in $PATH',
-      ],
-      [
-        'exec: "/bin/a --key hunter2": stat /bin/a --key hunter2: no such file or directory: unknown',
-        'exec: "/bin/a …": stat /bin/a …: no such file or directory: unknown',
-      ],
-      [
-        "executable file `redis-server --requirepass hunter2` not found",
-        "executable file `redis-server …` not found",
-      ],
-      [
-        'exec: "nope": executable file not found in $PATH',
-        'exec: "nope": executable file not found in $PATH',
-      ],
-    ] as const;
-    for (const [said, shown] of cases) t.equal(engineReasonOf(new Error(said)), shown);
-  },
-);
+t.test("engine errors keep the missing executable and redact its arguments", async (t) => {
+  const cases = [
+    [
+      'runc create failed: exec: "redis-server --requirepass \\"hunter2\\" -v": executable file not found in $PATH',
+      'runc create failed: exec: "redis-server …": executable file not found in $PATH',
+    ],
+    [
+      'exec: "/bin/a --key hunter2": stat /bin/a --key hunter2: no such file or directory: unknown',
+      'exec: "/bin/a …": stat /bin/a …: no such file or directory: unknown',
+    ],
+    [
+      "executable file `redis-server --requirepass hunter2` not found",
+      "executable file `redis-server …` not found",
+    ],
+    [
+      'exec: "nope": executable file not found in $PATH',
+      'exec: "nope": executable file not found in $PATH',
+    ],
+  ] as const;
+  for (const [said, shown] of cases) t.equal(engineReasonOf(new Error(said)), shown);
+});

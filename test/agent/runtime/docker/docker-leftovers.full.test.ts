@@ -25,68 +25,75 @@ const newNode = () => {
   return nodeId(`${contractOwner.clusterId}-${named}`);
 };
 
-t.test("a data location is abandoned if it is visible, and empty or owned by another node", async (t) => {
-  const directory = join(root, "with a space", "data");
-  const [before, next] = [newNode(), newNode()];
-  const place = (await settleIn(directory, before)) ?? "";
-  t.equal(await placeOf(directory), place);
-  t.equal(await hasLeft(before, place), false, "a stopped daemon may come back");
-  await rename(directory, `${directory}.away`);
-  t.equal(await hasLeft(before, place), true);
-  await settleIn(directory, next);
-  t.equal(await hasLeft(before, place), true);
-  t.equal(await hasLeft(next, place), false);
-  const sign = await showLife(before);
-  t.equal(await hasLeft(before, place), false, "its daemon is running, wherever its data is");
-  sign[Symbol.dispose]();
-  t.equal(await hasLeft(before, "/dev/elsewhere /data"), false, "the location is not visible");
-});
+t.test(
+  "a data location is abandoned if it is visible, and empty or owned by another node",
+  async (t) => {
+    const directory = join(root, "with a space", "data");
+    const [before, next] = [newNode(), newNode()];
+    const place = (await settleIn(directory, before)) ?? "";
+    t.equal(await placeOf(directory), place);
+    t.equal(await hasLeft(before, place), false, "a stopped daemon may come back");
+    await rename(directory, `${directory}.away`);
+    t.equal(await hasLeft(before, place), true);
+    await settleIn(directory, next);
+    t.equal(await hasLeft(before, place), true);
+    t.equal(await hasLeft(next, place), false);
+    const sign = await showLife(before);
+    t.equal(await hasLeft(before, place), false, "its daemon is running, wherever its data is");
+    sign[Symbol.dispose]();
+    t.equal(await hasLeft(before, "/dev/elsewhere /data"), false, "the location is not visible");
+  },
+);
 
-t.test("stops only the orphaned containers that conflict with a new task", { skip, timeout: 90_000 }, async (t) => {
-  const signal = AbortSignal.timeout(80_000);
-  const volume = `skein-leftovers-${contractOwner.clusterId}`;
-  const mine = `label=skein.cluster=${contractOwner.clusterId}`;
-  t.teardown(async () => {
-    const ids = await docker("ps", "-aq", "--filter", mine);
-    if (ids !== "") await docker("rm", "-fv", ...ids.split("\n"));
-    await docker("volume", "rm", "-f", volume);
-  });
-  const open = (self: NodeId, dataDir: string) =>
-    openDockerRuntime({
-      ...{ clusterId: contractOwner.clusterId, nodeId: self, dataDir },
-      ...{ logger: silentLogger, clock: systemClock },
+t.test(
+  "stops only the orphaned containers that conflict with a new task",
+  { skip, timeout: 90_000 },
+  async (t) => {
+    const signal = AbortSignal.timeout(80_000);
+    const volume = `skein-leftovers-${contractOwner.clusterId}`;
+    const mine = `label=skein.cluster=${contractOwner.clusterId}`;
+    t.teardown(async () => {
+      const ids = await docker("ps", "-aq", "--filter", mine);
+      if (ids !== "") await docker("rm", "-fv", ...ids.split("\n"));
+      await docker("volume", "rm", "-f", volume);
     });
-  const mounts: TaskTemplate["mounts"] = [
-    { kind: "volume", source: volume, target: "/data", readOnly: false },
-  ];
-  const request = (service: string, more: Partial<TaskTemplate> = {}) => {
-    const template = taskTemplate({ image: testImage, entrypoint: ["sleep", "1000"], ...more });
-    const made = containerRequest({ ...template, stopSignal: "SIGKILL" });
-    return { ...made, labels: { ...made.labels, "skein.service": `contract/${service}` } };
-  };
-  const isRunning = async (id: string) =>
-    (await docker("inspect", "-f", "{{.State.Running}}", id)) === "true";
+    const open = (self: NodeId, dataDir: string) =>
+      openDockerRuntime({
+        ...{ clusterId: contractOwner.clusterId, nodeId: self, dataDir },
+        ...{ logger: silentLogger, clock: systemClock },
+      });
+    const mounts: TaskTemplate["mounts"] = [
+      { kind: "volume", source: volume, target: "/data", readOnly: false },
+    ];
+    const request = (service: string, more: Partial<TaskTemplate> = {}) => {
+      const template = taskTemplate({ image: testImage, entrypoint: ["sleep", "1000"], ...more });
+      const made = containerRequest({ ...template, stopSignal: "SIGKILL" });
+      return { ...made, labels: { ...made.labels, "skein.service": `contract/${service}` } };
+    };
+    const isRunning = async (id: string) =>
+      (await docker("inspect", "-f", "{{.State.Running}}", id)) === "true";
 
-  const lost = join(root, "lost");
-  const stopped = join(root, "stopped");
-  await mkdir(lost);
-  const former = await open(newNode(), lost);
-  const writer = await former.run(request("db", { mounts }), { signal });
-  const harmless = await former.run(request("other"), { signal });
-  await former[Symbol.asyncDispose]();
-  const neighbour = await open(newNode(), stopped);
-  const kept = await neighbour.run(request("db", { mounts }), { signal });
-  await neighbour[Symbol.asyncDispose](); // As during an upgrade.
+    const lost = join(root, "lost");
+    const stopped = join(root, "stopped");
+    await mkdir(lost);
+    const former = await open(newNode(), lost);
+    const writer = await former.run(request("db", { mounts }), { signal });
+    const harmless = await former.run(request("other"), { signal });
+    await former[Symbol.asyncDispose]();
+    const neighbour = await open(newNode(), stopped);
+    const kept = await neighbour.run(request("db", { mounts }), { signal });
+    await neighbour[Symbol.asyncDispose](); // As during an upgrade.
 
-  await rename(lost, `${lost}.away`);
-  const next = await open(newNode(), lost);
-  t.teardown(async () => await next[Symbol.asyncDispose]());
-  t.equal((await next.leftovers?.({ signal }))?.length, 2, "all orphans are listed");
-  await next.run(request("web"), { signal });
-  t.ok(await isRunning(writer), "there is no conflict yet");
-  await next.run(request("db", { mounts }), { signal });
-  t.notOk(await isRunning(writer), "both would write to one volume");
-  t.ok(await isRunning(harmless));
-  t.ok(await isRunning(kept), "a stopped daemon's container keeps running");
-  t.equal(await docker("volume", "ls", "-q", "--filter", `name=${volume}`), volume);
-});
+    await rename(lost, `${lost}.away`);
+    const next = await open(newNode(), lost);
+    t.teardown(async () => await next[Symbol.asyncDispose]());
+    t.equal((await next.leftovers?.({ signal }))?.length, 2, "all orphans are listed");
+    await next.run(request("web"), { signal });
+    t.ok(await isRunning(writer), "there is no conflict yet");
+    await next.run(request("db", { mounts }), { signal });
+    t.notOk(await isRunning(writer), "both would write to one volume");
+    t.ok(await isRunning(harmless));
+    t.ok(await isRunning(kept), "a stopped daemon's container keeps running");
+    t.equal(await docker("volume", "ls", "-q", "--filter", `name=${volume}`), volume);
+  },
+);

@@ -21,7 +21,11 @@ t.test("cluster names are resolved before the service's search domains", async (
     dnsSettingsOf({ ...containerRequest(taskTemplate({ engine })), names }, network)?.DnsOptions;
   const dnsSearch = ["corp.test"];
   t.strictSame(optionsOf({ dnsSearch }, "bridge"), ["ndots:0"]);
-  t.strictSame(optionsOf({ dnsSearch }, "own"), ["attempts:2"], "the engine handles this on user-defined networks");
+  t.strictSame(
+    optionsOf({ dnsSearch }, "own"),
+    ["attempts:2"],
+    "the engine handles this on user-defined networks",
+  );
   t.strictSame(optionsOf({ dnsSearch, dnsOptions: ["ndots:2"] }, "bridge"), ["ndots:2"]);
   t.strictSame(optionsOf({ dnsOptions: ["ndots:0", "edns0"] }, "host"), ["edns0", "ndots:5"]);
 });
@@ -48,28 +52,31 @@ t.test("container networks", { skip, timeout: 90_000 }, async (t) => {
     );
   });
 
-  t.test("a host-network container gets a client search domain, and reports only its own sockets", async (t) => {
-    const port = 10_000 + (process.pid % 5_000);
-    const { network, shell } = await start({
-      ...running(`httpd -h /bin -p 127.0.0.1:${port}`),
-      exposedPorts: [port],
-      networkMode: "host",
-    });
-    t.equal(
-      await shell(settings),
-      `nameserver 198.18.0.1\noptions ndots:5\nsearch ${names.askerDomain}`,
-    );
-    t.strictSame(
-      [network?.address, network?.hostname, network?.tcp],
-      [undefined, undefined, [port]],
-    );
-    t.strictSame(network?.sockets?.[0], {
-      protocol: "tcp",
-      target: port,
-      address: "127.0.0.1",
-      port,
-    });
-  });
+  t.test(
+    "a host-network container gets a client search domain, and reports only its own sockets",
+    async (t) => {
+      const port = 10_000 + (process.pid % 5_000);
+      const { network, shell } = await start({
+        ...running(`httpd -h /bin -p 127.0.0.1:${port}`),
+        exposedPorts: [port],
+        networkMode: "host",
+      });
+      t.equal(
+        await shell(settings),
+        `nameserver 198.18.0.1\noptions ndots:5\nsearch ${names.askerDomain}`,
+      );
+      t.strictSame(
+        [network?.address, network?.hostname, network?.tcp],
+        [undefined, undefined, [port]],
+      );
+      t.strictSame(network?.sockets?.[0], {
+        protocol: "tcp",
+        target: port,
+        address: "127.0.0.1",
+        port,
+      });
+    },
+  );
 
   t.test("a container without a network reports none", async (t) => {
     const { network, shell } = await start({ ...running("true"), networkMode: "none" });

@@ -372,7 +372,11 @@ t.test("logs get default limits if neither the manifest nor the engine sets any"
   const file = { Type: "json-file", Config: {} };
   const limits = neededLimits(file);
   t.strictSame(Object.keys(limits).sort(), ["max-file", "max-size"]);
-  t.strictSame(neededLimits({ ...file, Config: { "max-size": "1g" } }), {}, "the engine's limit is kept");
+  t.strictSame(
+    neededLimits({ ...file, Config: { "max-size": "1g" } }),
+    {},
+    "the engine's limit is kept",
+  );
   t.strictSame(neededLimits({ Type: "journald", Config: {} }), {});
   const logOf = (lines: string) =>
     createOptionsOf(containerRequest(templateOf(lines)), placement, { logLimits: limits })

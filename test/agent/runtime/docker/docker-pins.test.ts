@@ -35,28 +35,25 @@ t.test("[J7] an image is pinned to the digest of its own repository", async (t) 
   }
 });
 
-t.test(
-  "[J7] only images from a registry are pinned, in the containerd store too",
-  async (t) => {
-    const answers: Record<string, object> = {
-      "/images/classic/json": { Id: two, RepoDigests: [`classic@${one}`] },
-      "/images/built/json": { Id: one, RepoDigests: [`built@${one}`] },
-      "/distribution/built/json": { Descriptor: { digest: two } },
-      "/images/pulled/json": { Id: one, RepoDigests: [`pulled@${one}`] },
-      [`/distribution/pulled@${one}/json`]: { Descriptor: { digest: one } },
-    };
-    const socket = join(shortDirectory(t), "engine.sock");
-    await using server = createServer(({ url = "" }, response) => {
-      const answer = answers[url.replace(/\?.*/, "")];
-      response.writeHead(answer ? 200 : 404).end(JSON.stringify(answer ?? {}));
-    }).listen(socket);
-    await once(server, "listening");
-    using engine = await DockerEngine.open(socket);
-    const pin = (image: string, isFresh = false) =>
-      pinDockerImage(engine, image, { isFresh, signal: engine.closedSignal });
-    t.equal(await pin("classic"), `classic@${one}`);
-    t.equal(await pin("pulled"), `pulled@${one}`);
-    t.equal(await pin("built"), undefined);
-    t.equal(await pin("built", true), `built@${two}`);
-  },
-);
+t.test("[J7] only images from a registry are pinned, in the containerd store too", async (t) => {
+  const answers: Record<string, object> = {
+    "/images/classic/json": { Id: two, RepoDigests: [`classic@${one}`] },
+    "/images/built/json": { Id: one, RepoDigests: [`built@${one}`] },
+    "/distribution/built/json": { Descriptor: { digest: two } },
+    "/images/pulled/json": { Id: one, RepoDigests: [`pulled@${one}`] },
+    [`/distribution/pulled@${one}/json`]: { Descriptor: { digest: one } },
+  };
+  const socket = join(shortDirectory(t), "engine.sock");
+  await using server = createServer(({ url = "" }, response) => {
+    const answer = answers[url.replace(/\?.*/, "")];
+    response.writeHead(answer ? 200 : 404).end(JSON.stringify(answer ?? {}));
+  }).listen(socket);
+  await once(server, "listening");
+  using engine = await DockerEngine.open(socket);
+  const pin = (image: string, isFresh = false) =>
+    pinDockerImage(engine, image, { isFresh, signal: engine.closedSignal });
+  t.equal(await pin("classic"), `classic@${one}`);
+  t.equal(await pin("pulled"), `pulled@${one}`);
+  t.equal(await pin("built"), undefined);
+  t.equal(await pin("built", true), `built@${two}`);
+});

@@ -108,81 +108,77 @@ t.test("Docker exec sessions", { skip, timeout: 90_000 }, async (t) => {
   });
 });
 
-t.test(
-  "a Docker container that starts attached",
-  { skip, timeout: 60_000 },
-  async (t) => {
-    const runtime = await open();
-    t.teardown(async () => await runtime[Symbol.asyncDispose]());
-    const signal = AbortSignal.timeout(50_000);
-    const attached = (script: string) =>
-      containerRequest(
-        taskTemplate({
-          ...{ image: testImage, entrypoint: ["sh", "-c"], command: [script] },
-          ...{ engine: { openStdin: true }, startsAttached: true },
-        }),
-      );
-    const remove = (id: string) => runtime.remove(id, { signal });
+t.test("a Docker container that starts attached", { skip, timeout: 60_000 }, async (t) => {
+  const runtime = await open();
+  t.teardown(async () => await runtime[Symbol.asyncDispose]());
+  const signal = AbortSignal.timeout(50_000);
+  const attached = (script: string) =>
+    containerRequest(
+      taskTemplate({
+        ...{ image: testImage, entrypoint: ["sh", "-c"], command: [script] },
+        ...{ engine: { openStdin: true }, startsAttached: true },
+      }),
+    );
+  const remove = (id: string) => runtime.remove(id, { signal });
 
-    await t.test("loses no output, and reads the client's input", async (t) => {
-      for (const first of ["client", "container"] as const) {
-        const request = attached("echo first; cat; exit 9");
-        const start = () => runtime.run(request, { signal });
-        const join = () => runtime.attach(request.taskId, { signal });
-        let starting = first === "container" ? start() : undefined;
-        if (starting !== undefined) await docker("inspect", "--type=image", testImage);
-        const joining = join();
-        starting ??= start();
-        await using console = await joining;
-        await console.write(Buffer.from("second"));
-        console.endInput();
-        t.match(await outputOf(console), {
-          stdout: "first\nsecond",
-          outcome: { kind: "exited", exitCode: 9 },
-        });
-        await remove(await starting);
-      }
-    });
+  await t.test("loses no output, and reads the client's input", async (t) => {
+    for (const first of ["client", "container"] as const) {
+      const request = attached("echo first; cat; exit 9");
+      const start = () => runtime.run(request, { signal });
+      const join = () => runtime.attach(request.taskId, { signal });
+      let starting = first === "container" ? start() : undefined;
+      if (starting !== undefined) await docker("inspect", "--type=image", testImage);
+      const joining = join();
+      starting ??= start();
+      await using console = await joining;
+      await console.write(Buffer.from("second"));
+      console.endInput();
+      t.match(await outputOf(console), {
+        stdout: "first\nsecond",
+        outcome: { kind: "exited", exitCode: 9 },
+      });
+      await remove(await starting);
+    }
+  });
 
-    await t.test("can be reattached and signalled while it runs", async (t) => {
-      const request = attached("trap 'exit 4' USR1; echo up; while :; do sleep 0.1; done");
-      const starting = runtime.run(request, { signal });
-      const console = await runtime.attach(request.taskId, { signal });
-      for await (const _up of console.output()) break;
-      await console[Symbol.asyncDispose]();
-      const id = await starting;
-      await using again = await runtime.attach(request.taskId, { signal });
-      await again.signal?.("SIGUSR1");
-      t.same((await outputOf(again)).outcome, { kind: "exited", exitCode: 4 });
-      await t.rejects(runtime.attach(request.taskId, { signal }), { message: /has exited/ });
-      await remove(id);
-    });
+  await t.test("can be reattached and signalled while it runs", async (t) => {
+    const request = attached("trap 'exit 4' USR1; echo up; while :; do sleep 0.1; done");
+    const starting = runtime.run(request, { signal });
+    const console = await runtime.attach(request.taskId, { signal });
+    for await (const _up of console.output()) break;
+    await console[Symbol.asyncDispose]();
+    const id = await starting;
+    await using again = await runtime.attach(request.taskId, { signal });
+    await again.signal?.("SIGUSR1");
+    t.same((await outputOf(again)).outcome, { kind: "exited", exitCode: 4 });
+    await t.rejects(runtime.attach(request.taskId, { signal }), { message: /has exited/ });
+    await remove(id);
+  });
 
-    await t.test("reports a failed start to both the agent and the client", async (t) => {
-      const request = attached("true");
-      const broken = { ...request, template: { ...request.template, entrypoint: ["no-such"] } };
-      const starting = runtime.run(broken, { signal });
-      const joining = runtime.attach(broken.taskId, { signal });
-      await Promise.all([
-        t.rejects(starting, { code: "invalid_request", message: /no-such/ }),
-        t.rejects(joining, { code: "invalid_request", message: /no-such/ }),
-      ]);
-    });
+  await t.test("reports a failed start to both the agent and the client", async (t) => {
+    const request = attached("true");
+    const broken = { ...request, template: { ...request.template, entrypoint: ["no-such"] } };
+    const starting = runtime.run(broken, { signal });
+    const joining = runtime.attach(broken.taskId, { signal });
+    await Promise.all([
+      t.rejects(starting, { code: "invalid_request", message: /no-such/ }),
+      t.rejects(joining, { code: "invalid_request", message: /no-such/ }),
+    ]);
+  });
 
-    await t.test("does not start for a client that has disconnected", async (t) => {
-      const request = attached("true");
-      const leave = new AbortController();
-      const joining = runtime.attach(request.taskId, { signal: leave.signal });
-      leave.abort(new Error("cancelled by the test"));
-      await t.rejects(joining, { message: "cancelled by the test" });
-      const abandon = new AbortController();
-      const starting = runtime.run(request, { signal: abandon.signal });
-      setTimeout(() => abandon.abort(new Error("no client")), 500);
-      await t.rejects(starting, { message: "no client" });
-      t.notOk((await runtime.list({ signal })).some(({ taskId }) => taskId === request.taskId));
-    });
-  },
-);
+  await t.test("does not start for a client that has disconnected", async (t) => {
+    const request = attached("true");
+    const leave = new AbortController();
+    const joining = runtime.attach(request.taskId, { signal: leave.signal });
+    leave.abort(new Error("cancelled by the test"));
+    await t.rejects(joining, { message: "cancelled by the test" });
+    const abandon = new AbortController();
+    const starting = runtime.run(request, { signal: abandon.signal });
+    setTimeout(() => abandon.abort(new Error("no client")), 500);
+    await t.rejects(starting, { message: "no client" });
+    t.notOk((await runtime.list({ signal })).some(({ taskId }) => taskId === request.taskId));
+  });
+});
 
 t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
   const runtime: ContainerRuntime = await open();
@@ -270,48 +266,45 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
     );
   });
 
-  await t.test(
-    "reports the image's health check, unless the service overrides it",
-    async (t) => {
-      const image = "skein-contract-test:sick";
-      const from = await docker("create", testImage, "sleep");
-      const check = "HEALTHCHECK --interval=1s --timeout=5s --retries=1 CMD echo no answer; exit 1";
-      await docker("commit", "--change", check, from, image);
-      await docker("rm", from);
-      t.teardown(async () => void (await docker("rmi", "-f", image)));
-      const run = async (part: Partial<TaskTemplate>) =>
-        await runtime.run(containerRequest(taskTemplate({ ...idle, image, ...part })), { signal });
+  await t.test("reports the image's health check, unless the service overrides it", async (t) => {
+    const image = "skein-contract-test:sick";
+    const from = await docker("create", testImage, "sleep");
+    const check = "HEALTHCHECK --interval=1s --timeout=5s --retries=1 CMD echo no answer; exit 1";
+    await docker("commit", "--change", check, from, image);
+    await docker("rm", from);
+    t.teardown(async () => void (await docker("rmi", "-f", image)));
+    const run = async (part: Partial<TaskTemplate>) =>
+      await runtime.run(containerRequest(taskTemplate({ ...idle, image, ...part })), { signal });
 
-      const plain = await run({});
-      const isUnhealthy = (each?: Container) => each?.imageHealth?.status === "unhealthy";
-      const found = await whenContainer(runtime, plain, isUnhealthy, signal);
-      t.strictSame(found?.imageHealth, {
-        status: "unhealthy",
-        message: "The health check of the image ended with exit code 1. no answer",
-        details: { exitCode: 1 },
-        output: "no answer",
-      });
+    const plain = await run({});
+    const isUnhealthy = (each?: Container) => each?.imageHealth?.status === "unhealthy";
+    const found = await whenContainer(runtime, plain, isUnhealthy, signal);
+    t.strictSame(found?.imageHealth, {
+      status: "unhealthy",
+      message: "The health check of the image ended with exit code 1. no answer",
+      details: { exitCode: 1 },
+      output: "no answer",
+    });
 
-      const test = { kind: "tcp", port: 80 } as const;
-      const times = { intervalMs: 1, timeoutMs: 1, startPeriodMs: 0, startIntervalMs: 1 };
-      const others = [
-        await run({ isHealthCheckDisabled: true }),
-        await run({ healthCheck: { test, retries: 1, ...times } }),
-      ];
-      for (const id of others) {
-        t.equal(await docker("inspect", "-f", "{{.Config.Healthcheck.Test}}", id), "[NONE]");
-        const container = await whenContainer(runtime, id, (each) => each !== undefined, signal);
-        t.equal(container?.imageHealth, undefined);
-      }
-      const rarely = await run({ imageHealthTiming: { intervalMs: 60_000 } });
-      t.equal(
-        await docker("inspect", "-f", "{{json .Config.Healthcheck}}", rarely),
-        '{"Test":["CMD-SHELL","echo no answer; exit 1"],"Interval":60000000000,"Timeout":5000000000,"Retries":1}',
-        "the service's timing is merged with the image's",
-      );
-      for (const id of [plain, rarely, ...others]) await runtime.remove(id, { signal });
-    },
-  );
+    const test = { kind: "tcp", port: 80 } as const;
+    const times = { intervalMs: 1, timeoutMs: 1, startPeriodMs: 0, startIntervalMs: 1 };
+    const others = [
+      await run({ isHealthCheckDisabled: true }),
+      await run({ healthCheck: { test, retries: 1, ...times } }),
+    ];
+    for (const id of others) {
+      t.equal(await docker("inspect", "-f", "{{.Config.Healthcheck.Test}}", id), "[NONE]");
+      const container = await whenContainer(runtime, id, (each) => each !== undefined, signal);
+      t.equal(container?.imageHealth, undefined);
+    }
+    const rarely = await run({ imageHealthTiming: { intervalMs: 60_000 } });
+    t.equal(
+      await docker("inspect", "-f", "{{json .Config.Healthcheck}}", rarely),
+      '{"Test":["CMD-SHELL","echo no answer; exit 1"],"Interval":60000000000,"Timeout":5000000000,"Retries":1}',
+      "the service's timing is merged with the image's",
+    );
+    for (const id of [plain, rarely, ...others]) await runtime.remove(id, { signal });
+  });
 
   await t.test("neither lists nor touches another node's containers", async (t) => {
     const foreign = await docker(
@@ -368,18 +361,21 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
     t.equal((await runtime.list({ signal })).length, before, "nothing is left behind");
   });
 
-  await t.test("a bind mount with a missing source is an invalid request that names it", async (t) => {
-    const request = containerRequest(
-      taskTemplate({
-        ...idle,
-        mounts: [{ kind: "bind", source: "/no/such/folder", target: "/x", readOnly: true }],
-      }),
-    );
-    await t.rejects(runtime.run(request, { signal }), {
-      code: "invalid_request",
-      message: /\/no\/such\/folder/,
-    });
-  });
+  await t.test(
+    "a bind mount with a missing source is an invalid request that names it",
+    async (t) => {
+      const request = containerRequest(
+        taskTemplate({
+          ...idle,
+          mounts: [{ kind: "bind", source: "/no/such/folder", target: "/x", readOnly: true }],
+        }),
+      );
+      await t.rejects(runtime.run(request, { signal }), {
+        code: "invalid_request",
+        message: /\/no\/such\/folder/,
+      });
+    },
+  );
 
   await t.test("rejects image names that would alter the request path", async (t) => {
     for (const image of ["../containers", "x?y=1", "a b", ""]) {
@@ -394,30 +390,27 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
     });
   });
 
-  await t.test(
-    "a hanging registry blocks neither local images nor cancellation",
-    async (t) => {
-      const silent = createServer(); // Accepts connections and never responds.
-      await new Promise<void>((resolve) => silent.listen(0, "127.0.0.1", resolve));
-      const sockets = new Set<{ destroy(): void }>();
-      silent.on("connection", (socket) => sockets.add(socket));
-      t.teardown(() => {
-        for (const socket of sockets) socket.destroy();
-        silent.close();
-      });
-      const address = silent.address();
-      const port = typeof address === "object" && address !== null ? address.port : 0;
-      const abandon = new AbortController();
-      const pulling = runtime.ensureImage(`127.0.0.1:${port}/slow:1`, { signal: abandon.signal });
-      const failed = t.rejects(pulling, /cancelled by the test/);
-      await new Promise((resolve) => silent.once("connection", resolve));
-      await runtime.ensureImage(testImage, { signal });
-      const id = await runtime.run(containerRequest(taskTemplate(idle)), { signal });
-      t.ok(id, "another container started meanwhile");
-      abandon.abort(new Error("cancelled by the test"));
-      await failed;
-    },
-  );
+  await t.test("a hanging registry blocks neither local images nor cancellation", async (t) => {
+    const silent = createServer(); // Accepts connections and never responds.
+    await new Promise<void>((resolve) => silent.listen(0, "127.0.0.1", resolve));
+    const sockets = new Set<{ destroy(): void }>();
+    silent.on("connection", (socket) => sockets.add(socket));
+    t.teardown(() => {
+      for (const socket of sockets) socket.destroy();
+      silent.close();
+    });
+    const address = silent.address();
+    const port = typeof address === "object" && address !== null ? address.port : 0;
+    const abandon = new AbortController();
+    const pulling = runtime.ensureImage(`127.0.0.1:${port}/slow:1`, { signal: abandon.signal });
+    const failed = t.rejects(pulling, /cancelled by the test/);
+    await new Promise((resolve) => silent.once("connection", resolve));
+    await runtime.ensureImage(testImage, { signal });
+    const id = await runtime.run(containerRequest(taskTemplate(idle)), { signal });
+    t.ok(id, "another container started meanwhile");
+    abandon.abort(new Error("cancelled by the test"));
+    await failed;
+  });
 
   await t.test("an in-flight pull can be aborted", async (t) => {
     const folder = await mkdtemp(join(tmpdir(), "skein-engine-"));
@@ -471,7 +464,11 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
       const giveUp = new AbortController();
       const argv = ["sh", "-c", `touch /begun; ${waitFor("/end")}`];
       const begun = client.exec(id, argv, { signal: giveUp.signal });
-      const isUnknown = t.rejects(begun, { code: "engine_unreachable" }, "its exit was not reported");
+      const isUnknown = t.rejects(
+        begun,
+        { code: "engine_unreachable" },
+        "its exit was not reported",
+      );
       await run(waitFor("/begun"));
       proxy.freeze();
       await run("touch /end");
@@ -560,32 +557,28 @@ t.test(
   },
 );
 
-t.test(
-  "lists containers only when one may have changed",
-  { skip },
-  async (t) => {
-    const signal = AbortSignal.timeout(30_000);
-    const { proxy, runtime, id } = await startBehindProxy(t, signal);
-    const isRunning = (each?: Container) => each?.state.kind === "running";
-    await whenContainer(runtime, id, isRunning, signal);
-    // Its start event may still be in flight.
-    let before = -1;
-    while (before !== proxy.lists) {
-      before = proxy.lists;
-      await runtime.list({ signal });
-      await docker("version");
-      await runtime.list({ signal });
-    }
-    await docker("kill", id);
-    await whenContainer(runtime, id, (each) => each?.state.kind === "exited", signal);
-    t.ok(proxy.lists > before, "an event invalidates the listing");
-    await runtime.remove(id, { signal });
-    t.notOk(
-      (await runtime.list({ signal })).some((each) => each.id === id),
-      "and so does a removal through the runtime",
-    );
-  },
-);
+t.test("lists containers only when one may have changed", { skip }, async (t) => {
+  const signal = AbortSignal.timeout(30_000);
+  const { proxy, runtime, id } = await startBehindProxy(t, signal);
+  const isRunning = (each?: Container) => each?.state.kind === "running";
+  await whenContainer(runtime, id, isRunning, signal);
+  // Its start event may still be in flight.
+  let before = -1;
+  while (before !== proxy.lists) {
+    before = proxy.lists;
+    await runtime.list({ signal });
+    await docker("version");
+    await runtime.list({ signal });
+  }
+  await docker("kill", id);
+  await whenContainer(runtime, id, (each) => each?.state.kind === "exited", signal);
+  t.ok(proxy.lists > before, "an event invalidates the listing");
+  await runtime.remove(id, { signal });
+  t.notOk(
+    (await runtime.list({ signal })).some((each) => each.id === id),
+    "and so does a removal through the runtime",
+  );
+});
 
 t.test("pulls from a registry", { skip: skip || whyNoRegistry() }, async (t) => {
   await using registry = await startRegistry();

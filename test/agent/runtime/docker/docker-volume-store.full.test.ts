@@ -27,7 +27,11 @@ t.test("a volume's files survive a round trip through an archive", { skip }, asy
   const inside = (volume: string, line: string) =>
     docker("run", "--rm", "--network=none", "-v", `${volume}:/a`, testImage, "sh", "-ec", line);
 
-  await t.rejects(buffer(store.read(a, wanted)), { code: "not_found" }, "reading does not create a volume");
+  await t.rejects(
+    buffer(store.read(a, wanted)),
+    { code: "not_found" },
+    "reading does not create a volume",
+  );
   const original = await inside(a, `${fill}; ${describe}`);
   await store.create({ name: b }, wanted);
   const archive = await buffer(store.read(a, wanted));

@@ -64,13 +64,25 @@ t.test("distinguishes exits caused by an engine restart from normal exits", asyn
   await engine.goDown();
   life.doubt();
   const dying = life.judge([container("a", 5), container("b", 9)], { signal });
-  await t.rejects(dying, { code: "engine_unreachable" }, "exits cannot be classified during the shutdown");
+  await t.rejects(
+    dying,
+    { code: "engine_unreachable" },
+    "exits cannot be classified during the shutdown",
+  );
   await engine.comeUp({ bridge: "b2" });
   const ended = [container("a", 5), container("b", 9)];
   t.strictSame(await interrupted(life, ended), ["b"]);
-  t.strictSame(await interrupted(engine.life(), ended), ["b"], "the result survives a daemon restart");
+  t.strictSame(
+    await interrupted(engine.life(), ended),
+    ["b"],
+    "the result survives a daemon restart",
+  );
   const again = [container("a", 5), container("b", 20)];
-  t.strictSame(await interrupted(life, again), [], "a later exit of the same container is a normal one");
+  t.strictSame(
+    await interrupted(life, again),
+    [],
+    "a later exit of the same container is a normal one",
+  );
 });
 
 t.test("a stale listing from the old engine hides no interruption", async (t) => {
@@ -117,7 +129,11 @@ t.test("an error during an engine shutdown becomes engine_unreachable", async (t
   await engine.goDown();
   t.match(await life.explain(refused, { signal }), { code: "engine_unreachable" });
   await engine.comeUp({ bridge: "b2" });
-  t.match(await life.explain(refused, { signal }), { code: "engine_unreachable" }, "even if the engine is already back");
+  t.match(
+    await life.explain(refused, { signal }),
+    { code: "engine_unreachable" },
+    "even if the engine is already back",
+  );
   life.doubt();
   await life.judge([], { signal });
   t.equal(await life.explain(refused, { signal }), refused, "the new engine's error is kept");

@@ -44,7 +44,10 @@ t.test("rejects truncated and corrupt archives, and paths that escape the volume
     await t.rejects(buffer(whole(inParts(archive.subarray(0, end)))), /is truncated/);
   }
   await t.rejects(buffer(whole(inParts(archive.fill(1, 520, 521)))), /corrupt at byte 512/);
-  await t.rejects(buffer(movedInto("in", inParts(tar("-P", "--transform=s,^,../,")))), /points outside/);
+  await t.rejects(
+    buffer(movedInto("in", inParts(tar("-P", "--transform=s,^,../,")))),
+    /points outside/,
+  );
 });
 
 t.test("the fingerprint changes with the owner, mode or name", async (t) => {

@@ -37,22 +37,19 @@ t.test("a program", { skip }, async (t) => {
     await openProcessRuntime({ ...contractOwner, dataDir, logger, clock }),
   );
 
-  t.test(
-    "reports its children's listening sockets under their target ports",
-    async (t) => {
-      const { network, printed } = await start({
-        image: "sh",
-        command: ["-c", '("$0" -e "$1" &); exec sleep 1000', process.execPath, server],
-        exposedPorts: [8080, 9000],
-      });
-      const [own, given] = printed.split(" ").map(Number);
-      t.strictSame(network?.sockets, [
-        { protocol: "tcp", target: 8080, address: "127.0.0.1", port: given },
-        { protocol: "tcp", target: own, address: "127.0.0.1", port: own },
-        { protocol: "udp", target: 8080, address: "127.0.0.1", port: given },
-      ]);
-    },
-  );
+  t.test("reports its children's listening sockets under their target ports", async (t) => {
+    const { network, printed } = await start({
+      image: "sh",
+      command: ["-c", '("$0" -e "$1" &); exec sleep 1000', process.execPath, server],
+      exposedPorts: [8080, 9000],
+    });
+    const [own, given] = printed.split(" ").map(Number);
+    t.strictSame(network?.sockets, [
+      { protocol: "tcp", target: 8080, address: "127.0.0.1", port: given },
+      { protocol: "tcp", target: own, address: "127.0.0.1", port: own },
+      { protocol: "udp", target: 8080, address: "127.0.0.1", port: given },
+    ]);
+  });
 
   t.test(
     "uses the cluster's resolver, as do its exec commands",

@@ -160,16 +160,13 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     t.same(await outputOf(id), [`${image}/run argument in ${folderOf(dataDir, id)}/work`]);
   });
 
-  await t.test(
-    "runs the command in a directory without a run file",
-    async (t) => {
-      const image = t.testdir({ "server.sh": "#!/bin/sh\necho $PWD\n" });
-      await chmod(join(image, "server.sh"), 0o755);
-      const id = await run({ image, command: ["./server.sh"], workingDirectory: "." });
-      t.same(await outputOf(id), [image]);
-      await t.rejects(run({ image }), { code: "invalid_request", message: /"run" or "start"/ });
-    },
-  );
+  await t.test("runs the command in a directory without a run file", async (t) => {
+    const image = t.testdir({ "server.sh": "#!/bin/sh\necho $PWD\n" });
+    await chmod(join(image, "server.sh"), 0o755);
+    const id = await run({ image, command: ["./server.sh"], workingDirectory: "." });
+    t.same(await outputOf(id), [image]);
+    await t.rejects(run({ image }), { code: "invalid_request", message: /"run" or "start"/ });
+  });
 
   await t.test("detects an executable that was replaced while it runs", async (t) => {
     const image = t.testdir({ run: "#!/bin/sh\nexec sleep 60\n" });
@@ -296,33 +293,33 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     t.equal(children.length, 2);
   });
 
-  await t.test("reports the exit code of a program that exited while the daemon was down", async (t) => {
-    const gate = join(dataDir, "gate");
-    const id = await runScript(`until [ -e ${gate} ]; do sleep 0.05; done; echo late; exit 42`);
-    const supervisor = await processIdOf(dataDir, id, "supervisor");
-    await runtime[Symbol.asyncDispose]();
-    await writeFile(gate, "");
-    // No runtime is open, so poll for the supervisor's exit.
-    await whenGone(supervisor);
-    runtime = await open(dataDir);
-    const container = await whenContainer(runtime, id, isExited, signal);
-    t.match(container?.state, { exitCode: 42, error: "" });
-    t.same(await outputOf(id), ["late"]);
-  });
-
   await t.test(
-    "reports an unknown exit code if the supervisor was killed too",
+    "reports the exit code of a program that exited while the daemon was down",
     async (t) => {
-      const id = await run({ image: "sleep", command: ["63"] });
-      const program = await processIdOf(dataDir, id, "program");
-      process.kill(await processIdOf(dataDir, id, "supervisor"), "SIGKILL");
-      const orphan = await whenContainer(runtime, id, (each) => each !== undefined, signal);
-      t.equal(orphan?.state.kind, "running", "the program keeps running");
-      process.kill(program, "SIGKILL");
+      const gate = join(dataDir, "gate");
+      const id = await runScript(`until [ -e ${gate} ]; do sleep 0.05; done; echo late; exit 42`);
+      const supervisor = await processIdOf(dataDir, id, "supervisor");
+      await runtime[Symbol.asyncDispose]();
+      await writeFile(gate, "");
+      // No runtime is open, so poll for the supervisor's exit.
+      await whenGone(supervisor);
+      runtime = await open(dataDir);
       const container = await whenContainer(runtime, id, isExited, signal);
-      t.match(container?.state, { exitCode: 255, error: /is unknown/ });
+      t.match(container?.state, { exitCode: 42, error: "" });
+      t.same(await outputOf(id), ["late"]);
     },
   );
+
+  await t.test("reports an unknown exit code if the supervisor was killed too", async (t) => {
+    const id = await run({ image: "sleep", command: ["63"] });
+    const program = await processIdOf(dataDir, id, "program");
+    process.kill(await processIdOf(dataDir, id, "supervisor"), "SIGKILL");
+    const orphan = await whenContainer(runtime, id, (each) => each !== undefined, signal);
+    t.equal(orphan?.state.kind, "running", "the program keeps running");
+    process.kill(program, "SIGKILL");
+    const container = await whenContainer(runtime, id, isExited, signal);
+    t.match(container?.state, { exitCode: 255, error: /is unknown/ });
+  });
 
   await t.test("does not mistake a reused pid for its program", async (t) => {
     const id = await run({ image: "sleep", command: ["64"] });
@@ -355,51 +352,51 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     t.pass("it has exited");
   });
 
-  await t.test("a retired monitor does not write to a directory that is being deleted", async (t) => {
-    const id = await run({ image: "sleep", command: ["66"] });
-    const folder = folderOf(dataDir, id);
-    const record = await readRecord(folder);
-    if (record === undefined) throw new Error("The container has no record.");
-    const monitor = new ProcessMonitor({
-      record,
-      folder,
-      bootId: record.bootId,
-      clock: systemClock,
-      logger: silentLogger,
-      signal,
-      onChange: () => undefined,
-    });
-    t.equal((await monitor.check()).kind, "running");
-    await monitor.retire();
-    await runtime.stop(id, { graceMs: 5_000, signal });
-    await rm(join(folder, "exit")); // The first file to be deleted.
-    t.equal((await monitor.check()).kind, "running", "the last known state");
-    t.notOk((await readdir(folder)).includes("exit"));
-    await runtime.remove(id, { signal });
-  });
-
   await t.test(
-    "a container adopted during a refresh is not treated as removed",
+    "a retired monitor does not write to a directory that is being deleted",
     async (t) => {
-      const id = await run({ image: "sleep", command: ["67"] });
-      const record = await readRecord(folderOf(dataDir, id));
+      const id = await run({ image: "sleep", command: ["66"] });
+      const folder = folderOf(dataDir, id);
+      const record = await readRecord(folder);
       if (record === undefined) throw new Error("The container has no record.");
-      await using containers = new ProcessContainers({
-        folder: t.testdir(),
+      const monitor = new ProcessMonitor({
+        record,
+        folder,
         bootId: record.bootId,
-        owner: contractOwner,
-        ports: new PortBook({ address: "127.0.0.1", hostAddress: "127.0.0.1" }),
         clock: systemClock,
         logger: silentLogger,
+        signal,
         onChange: () => undefined,
       });
-      const reading = containers.refresh();
-      const monitor = containers.adopt(record);
-      await reading;
-      t.equal(containers.find(id), monitor);
+      t.equal((await monitor.check()).kind, "running");
+      await monitor.retire();
+      await runtime.stop(id, { graceMs: 5_000, signal });
+      await rm(join(folder, "exit")); // The first file to be deleted.
+      t.equal((await monitor.check()).kind, "running", "the last known state");
+      t.notOk((await readdir(folder)).includes("exit"));
       await runtime.remove(id, { signal });
     },
   );
+
+  await t.test("a container adopted during a refresh is not treated as removed", async (t) => {
+    const id = await run({ image: "sleep", command: ["67"] });
+    const record = await readRecord(folderOf(dataDir, id));
+    if (record === undefined) throw new Error("The container has no record.");
+    await using containers = new ProcessContainers({
+      folder: t.testdir(),
+      bootId: record.bootId,
+      owner: contractOwner,
+      ports: new PortBook({ address: "127.0.0.1", hostAddress: "127.0.0.1" }),
+      clock: systemClock,
+      logger: silentLogger,
+      onChange: () => undefined,
+    });
+    const reading = containers.refresh();
+    const monitor = containers.adopt(record);
+    await reading;
+    t.equal(containers.find(id), monitor);
+    await runtime.remove(id, { signal });
+  });
 
   await t.test("followers miss nothing when the log is rotated", async (t) => {
     const count = 40_000; // About 6 MB, which causes one rotation.

@@ -93,7 +93,11 @@ t.test("a command that was admissible is refused once one input has changed", as
       put(web({ values, engine: { privileged: true } })),
     ],
     "a network becomes shared": [[], put(dotted), put(guest)],
-    "a path is shared with another namespace": [[put(site("shop"))], put(site("shop", "/a/b")), put(site("blog", "/a"))],
+    "a path is shared with another namespace": [
+      [put(site("shop"))],
+      put(site("shop", "/a/b")),
+      put(site("blog", "/a")),
+    ],
     "a quota is set": [
       [put(web())],
       down("shop"),

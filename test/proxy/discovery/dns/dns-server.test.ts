@@ -78,27 +78,24 @@ t.test("the server rotates multiple addresses", async (t) => {
   t.same(new Set(replies.map((reply) => dataOf(reply)[0])), new Set(addresses(3)));
 });
 
-t.test(
-  "a slow query does not block others on the same TCP connection",
-  async (t) => {
-    const slow = Promise.withResolvers<Resolution>();
-    const { open } = await serve(t, {
-      resolve: (name) => (name === "slow" ? slow.promise : resolve(name)),
-    });
-    const socket = open();
-    const next = async () =>
-      packet.streamDecode((await once(socket, "data"))[0])?.questions?.[0]?.name;
-    const bytes = Buffer.concat(
-      ["slow", "web", "three"].map((name) => packet.streamEncode(query(name))),
-    );
-    socket.write(bytes.subarray(0, -5));
-    t.equal(await next(), "web");
-    socket.end(bytes.subarray(-5));
-    t.equal(await next(), "three");
-    slow.resolve(of(1));
-    t.equal(await next(), "slow");
-  },
-);
+t.test("a slow query does not block others on the same TCP connection", async (t) => {
+  const slow = Promise.withResolvers<Resolution>();
+  const { open } = await serve(t, {
+    resolve: (name) => (name === "slow" ? slow.promise : resolve(name)),
+  });
+  const socket = open();
+  const next = async () =>
+    packet.streamDecode((await once(socket, "data"))[0])?.questions?.[0]?.name;
+  const bytes = Buffer.concat(
+    ["slow", "web", "three"].map((name) => packet.streamEncode(query(name))),
+  );
+  socket.write(bytes.subarray(0, -5));
+  t.equal(await next(), "web");
+  socket.end(bytes.subarray(-5));
+  t.equal(await next(), "three");
+  slow.resolve(of(1));
+  t.equal(await next(), "slow");
+});
 
 t.test("malformed and unsupported queries are rejected or dropped", async (t) => {
   const { ask, askByTcp } = await serve(t, { resolve });
@@ -142,7 +139,11 @@ t.test("one source cannot exhaust the query quota", async (t) => {
   t.equal(waiting, 2);
   held.resolve(of(1));
   await first;
-  t.equal((await askFrom("127.0.0.2", query("d"))).rcode, "NOERROR", "the source's quota is released afterwards");
+  t.equal(
+    (await askFrom("127.0.0.2", query("d"))).rcode,
+    "NOERROR",
+    "the source's quota is released afterwards",
+  );
 });
 
 t.test("TCP connections are closed over the limit, when idle and on dispose", async (t) => {

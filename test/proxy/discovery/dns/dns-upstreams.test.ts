@@ -118,22 +118,17 @@ t.test("pending upstream queries do not block cluster names", async (t) => {
   t.same(dataOf(await ask(query("web"))), [one]);
 });
 
-t.test(
-  "a truncated answer is fetched over TCP and forwarded as far as it fits",
-  async (t) => {
-    const cut = { flags: packet.TRUNCATED_RESPONSE };
-    const { ask, askByTcp } = await forwarding(t, (_, by) => [
-      by === "udp" ? cut : records(...addresses(100)),
-    ]);
-    const reply = await ask(far);
-    t.same([reply.flag_tc, dataOf(reply)], [true, addresses(20)]);
-    t.same((await askByTcp(far)).map(dataOf), [addresses(100)]);
-    const noTcp = await forwarding(t, (_, by) =>
-      by === "udp" ? [{ ...cut, ...records(one) }] : [],
-    );
-    t.hasStrict(await noTcp.ask(far), { flag_tc: true, ...records(one) });
-  },
-);
+t.test("a truncated answer is fetched over TCP and forwarded as far as it fits", async (t) => {
+  const cut = { flags: packet.TRUNCATED_RESPONSE };
+  const { ask, askByTcp } = await forwarding(t, (_, by) => [
+    by === "udp" ? cut : records(...addresses(100)),
+  ]);
+  const reply = await ask(far);
+  t.same([reply.flag_tc, dataOf(reply)], [true, addresses(20)]);
+  t.same((await askByTcp(far)).map(dataOf), [addresses(100)]);
+  const noTcp = await forwarding(t, (_, by) => (by === "udp" ? [{ ...cut, ...records(one) }] : []));
+  t.hasStrict(await noTcp.ask(far), { flag_tc: true, ...records(one) });
+});
 
 t.test("an alias answer includes the records of its target", async (t) => {
   const onward = { type: "CNAME", name: "near.test", data: "far.test" } as const;

@@ -28,38 +28,32 @@ async function flowsOf(t: Test) {
   return { flows, opened, send, socket };
 }
 
-t.test(
-  "a socket's datagrams stay in order on one flow, and replies return to it",
-  async (t) => {
-    const { opened, send, socket } = await flowsOf(t);
-    const { port } = socket.address();
-    await Promise.all([send(port, "a", "b"), send(1, "x")]);
-    await send(port, "c");
-    t.strictSame(
-      opened.map(({ got }) => got.join("")),
-      ["abc", "x"],
-    );
-    opened[0]?.listener.onDatagram(Buffer.from("answer"));
-    t.equal(`${(await once(socket, "message"))[0]}`, "answer");
-  },
-);
+t.test("a socket's datagrams stay in order on one flow, and replies return to it", async (t) => {
+  const { opened, send, socket } = await flowsOf(t);
+  const { port } = socket.address();
+  await Promise.all([send(port, "a", "b"), send(1, "x")]);
+  await send(port, "c");
+  t.strictSame(
+    opened.map(({ got }) => got.join("")),
+    ["abc", "x"],
+  );
+  opened[0]?.listener.onDatagram(Buffer.from("answer"));
+  t.equal(`${(await once(socket, "message"))[0]}`, "answer");
+});
 
-t.test(
-  "an idle or stale flow is closed, and the next datagram opens a new one",
-  async (t) => {
-    const { flows, opened, send } = await flowsOf(t);
-    for (const port of [1, 2, 3]) await send(port, "a");
-    flows.sweep(1_000);
-    await Promise.all([send(2, "b"), send(3, "b")]);
-    Object.assign(opened[2] ?? {}, { isCurrent: false });
-    flows.sweep(61_001);
-    await send(3, "c");
-    t.strictSame(
-      opened.map(({ isClosed }) => isClosed),
-      [true, false, true, false],
-    );
-  },
-);
+t.test("an idle or stale flow is closed, and the next datagram opens a new one", async (t) => {
+  const { flows, opened, send } = await flowsOf(t);
+  for (const port of [1, 2, 3]) await send(port, "a");
+  flows.sweep(1_000);
+  await Promise.all([send(2, "b"), send(3, "b")]);
+  Object.assign(opened[2] ?? {}, { isCurrent: false });
+  flows.sweep(61_001);
+  await send(3, "c");
+  t.strictSame(
+    opened.map(({ isClosed }) => isClosed),
+    [true, false, true, false],
+  );
+});
 
 t.test("the number of flows and their buffered bytes are limited", async (t) => {
   const { opened, send } = await flowsOf(t);

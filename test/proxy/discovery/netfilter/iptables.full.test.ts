@@ -157,25 +157,22 @@ t.test("the iptables backend", { skip }, async (t) => {
     ),
   );
 
-  await t.test(
-    "isolates containers even after Docker inserts its rules first",
-    async (t) => {
-      await machine("sh", "iptables -I FORWARD -j ACCEPT");
-      await expect(
-        t,
-        [app, `${friend}:22`, `${friend}:22`],
-        [friend, `${app}:22`, "dropped"],
-        [app, `${stranger}:22`, "dropped"],
-        [app, `${lan}:22`, `${lan}:22`],
-        [app, `${gateway}:22`, `${gateway}:22`],
-        [closed, `${friend}:22`, `${friend}:22`],
-        [closed, `${lan}:22`, "dropped"],
-        [closed, `${gateway}:22`, "refused"],
-        [own, `${closed}:22`, `${closed}:22`],
-      );
-      await machine("sh", "iptables -D FORWARD -j ACCEPT");
-    },
-  );
+  await t.test("isolates containers even after Docker inserts its rules first", async (t) => {
+    await machine("sh", "iptables -I FORWARD -j ACCEPT");
+    await expect(
+      t,
+      [app, `${friend}:22`, `${friend}:22`],
+      [friend, `${app}:22`, "dropped"],
+      [app, `${stranger}:22`, "dropped"],
+      [app, `${lan}:22`, `${lan}:22`],
+      [app, `${gateway}:22`, `${gateway}:22`],
+      [closed, `${friend}:22`, `${friend}:22`],
+      [closed, `${lan}:22`, "dropped"],
+      [closed, `${gateway}:22`, "refused"],
+      [own, `${closed}:22`, `${closed}:22`],
+    );
+    await machine("sh", "iptables -D FORWARD -j ACCEPT");
+  });
 
   await t.test("blocks traffic to a starting container until it is known", async (t) => {
     await expect(t, [friend, `${unknown}:22`, `${unknown}:22`]);

@@ -41,40 +41,36 @@ function contentOf(listed: string) {
   );
 }
 
-t.test(
-  "incremental updates give the same ruleset as writing from scratch",
-  { skip },
-  async (t) => {
-    const random = seededRandom(19);
-    const pick = <T>(...all: readonly T[]) => all[randomBelow(random, all.length)] as T;
-    const steps = Array.from({ length: 12 }, () => {
-      const town = new Town();
-      for (const name of ["a", "b", "c", "d"]) {
-        const where = Array.from({ length: pick(0, 1, 2, 3) }, () => pick("n1", "n1", "n2"));
-        town.add(
-          name,
-          where,
-          pick<object>({}, on("x"), on("x", "default"), { network: { allow: ["a"] } }),
-        );
-      }
-      return tablesOf(town, pick(undefined, "apart", "internal"));
-    });
-    const scripts = steps.flatMap((tables, i) =>
-      [steps[i - 1], undefined].map((before) =>
-        tables.flatMap((table, k) => scriptOf(before?.[k], table)).join("\n"),
-      ),
-    );
-    const directory = t.testdir(Object.fromEntries(scripts.map((script, i) => [i, `${script}\n`])));
-    const loop = 'for file; do nft -f "$file"; nft -j list ruleset; done';
-    const files = scripts.map((_, i) => join(directory, `${i}`));
-    const listed = execFileSync("unshare", ["--net", "sh", "-ec", loop, "sh", ...files], {
-      encoding: "utf8",
-    });
-    const contents = listed.trim().split("\n").map(contentOf);
-    t.equal(contents.length, 24);
-    for (const i of steps.keys()) t.strictSame(contents[2 * i], contents[2 * i + 1], `step ${i}`);
-  },
-);
+t.test("incremental updates give the same ruleset as writing from scratch", { skip }, async (t) => {
+  const random = seededRandom(19);
+  const pick = <T>(...all: readonly T[]) => all[randomBelow(random, all.length)] as T;
+  const steps = Array.from({ length: 12 }, () => {
+    const town = new Town();
+    for (const name of ["a", "b", "c", "d"]) {
+      const where = Array.from({ length: pick(0, 1, 2, 3) }, () => pick("n1", "n1", "n2"));
+      town.add(
+        name,
+        where,
+        pick<object>({}, on("x"), on("x", "default"), { network: { allow: ["a"] } }),
+      );
+    }
+    return tablesOf(town, pick(undefined, "apart", "internal"));
+  });
+  const scripts = steps.flatMap((tables, i) =>
+    [steps[i - 1], undefined].map((before) =>
+      tables.flatMap((table, k) => scriptOf(before?.[k], table)).join("\n"),
+    ),
+  );
+  const directory = t.testdir(Object.fromEntries(scripts.map((script, i) => [i, `${script}\n`])));
+  const loop = 'for file; do nft -f "$file"; nft -j list ruleset; done';
+  const files = scripts.map((_, i) => join(directory, `${i}`));
+  const listed = execFileSync("unshare", ["--net", "sh", "-ec", loop, "sh", ...files], {
+    encoding: "utf8",
+  });
+  const contents = listed.trim().split("\n").map(contentOf);
+  t.equal(contents.length, 24);
+  for (const i of steps.keys()) t.strictSame(contents[2 * i], contents[2 * i + 1], `step ${i}`);
+});
 
 t.test("a change on another node updates only the affected set elements", async (t) => {
   const town = new Town().add("web").add("db", ["n2"]);

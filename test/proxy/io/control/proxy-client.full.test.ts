@@ -54,42 +54,45 @@ function isRunning(pid: number): boolean {
   }
 }
 
-t.test("a proxy outlives its daemon, and the next daemon continues its table versions", async (t) => {
-  const given = await options(t);
-  const backend = await startBackend(t, "still here");
-  const port = await freePort();
-  const routes = plan({ publishedPorts: [published(port, [local("a", backend.port)])] });
-  const { socketPath, command, configuration: settings } = given;
-  const orders: FeederOrders = { socketPath, command, configuration: settings, plan: routes };
-  const feeder = spawn(process.execPath, [fixture("feeder-main.ts"), JSON.stringify(orders)], {
-    stdio: ["ignore", "pipe", "inherit"],
-  });
-  let said = "";
-  feeder.stdout.on("data", (chunk: Buffer) => {
-    said += chunk.toString();
-  });
-  await until(() => said === "table 1\n", "the first daemon has sent a table");
-  t.equal(statSync(socketPath).mode & 0o777, 0o600, "the control socket is private");
-  const pid = proxyPid(socketPath);
-  t.equal((await ask(port)).body.toString(), "still here");
-  const dead = new Promise((resolve) => feeder.once("exit", resolve));
-  feeder.kill("SIGKILL");
-  await dead;
-  t.equal((await ask(port)).body.toString(), "still here", "it serves without a daemon");
+t.test(
+  "a proxy outlives its daemon, and the next daemon continues its table versions",
+  async (t) => {
+    const given = await options(t);
+    const backend = await startBackend(t, "still here");
+    const port = await freePort();
+    const routes = plan({ publishedPorts: [published(port, [local("a", backend.port)])] });
+    const { socketPath, command, configuration: settings } = given;
+    const orders: FeederOrders = { socketPath, command, configuration: settings, plan: routes };
+    const feeder = spawn(process.execPath, [fixture("feeder-main.ts"), JSON.stringify(orders)], {
+      stdio: ["ignore", "pipe", "inherit"],
+    });
+    let said = "";
+    feeder.stdout.on("data", (chunk: Buffer) => {
+      said += chunk.toString();
+    });
+    await until(() => said === "table 1\n", "the first daemon has sent a table");
+    t.equal(statSync(socketPath).mode & 0o777, 0o600, "the control socket is private");
+    const pid = proxyPid(socketPath);
+    t.equal((await ask(port)).body.toString(), "still here");
+    const dead = new Promise((resolve) => feeder.once("exit", resolve));
+    feeder.kill("SIGKILL");
+    await dead;
+    t.equal((await ask(port)).body.toString(), "still here", "it serves without a daemon");
 
-  const next = await startProxy(given);
-  t.equal((await next.stats({ signal })).tableVersion, 1, "it is the same proxy");
-  t.strictSame(next.found, { ...routes, version: 1 }, "the client reads its previous table");
-  t.equal((await next.setTable(routes, { signal })).version, 2);
-  await next.detach();
-  t.equal((await ask(port)).status, 200, "it serves after a detach");
-  t.ok(isRunning(pid));
+    const next = await startProxy(given);
+    t.equal((await next.stats({ signal })).tableVersion, 1, "it is the same proxy");
+    t.strictSame(next.found, { ...routes, version: 1 }, "the client reads its previous table");
+    t.equal((await next.setTable(routes, { signal })).version, 2);
+    await next.detach();
+    t.equal((await ask(port)).status, 200, "it serves after a detach");
+    t.ok(isRunning(pid));
 
-  const last = await startProxy(given);
-  await last.stop();
-  await until(() => !isRunning(pid), "the proxy exits after a stop");
-  t.notOk(existsSync(socketPath), "the socket is removed");
-});
+    const last = await startProxy(given);
+    await last.stop();
+    await until(() => !isRunning(pid), "the proxy exits after a stop");
+    t.notOk(existsSync(socketPath), "the socket is removed");
+  },
+);
 
 t.test("a proxy without its daemon reaches a replica that another node has replaced", async (t) => {
   const given = await options(t);
@@ -131,50 +134,44 @@ t.test("a killed proxy is restarted with its configuration and table", async (t)
   t.equal((await ask(port)).status, 200);
 });
 
-t.test(
-  "clients of a killed proxy wait for the next one instead of being refused",
-  async (t) => {
-    const given = await options(t);
-    const client = await startProxy(given);
-    t.teardown(() => client.stop());
-    const backend = await startBackend(t, "a");
-    const port = await freePort();
-    const publishedPorts = [published(port, [local("a", backend.port)])];
-    const tcp = await freePort();
-    const echo = await startTcpServer(t, (socket) => socket.pipe(socket));
-    const routes = [...publishedPorts, published(tcp, [local("b", echo)], "tcp")];
-    await client.setTable(plan({ publishedPorts: routes }), { signal });
-    process.kill(proxyPid(given.socketPath), "SIGKILL");
-    await until(() => !client.isAttached, "the client notices");
-    // This happens before the next proxy can have started.
-    await until(async () => (await connects(port)) && (await connects(tcp)), "the ports are held");
-    t.notOk(client.isAttached);
-    const half = connect({ port: tcp, host: "127.0.0.1", allowHalfOpen: true });
-    let echoed = "";
-    half.on("data", (chunk: Buffer) => {
-      echoed += chunk.toString();
-    });
-    half.end("honk");
-    const answers = Array.from({ length: 20 }, () => ask(port, { method: "POST", body: "x" }));
-    for (const answer of answers) t.equal((await answer).body.toString(), "a");
-    await until(() => echoed === "honk", "a half-closed connection is served");
-    t.equal((await ask(port)).status, 200, "new connections are served");
-  },
-);
+t.test("clients of a killed proxy wait for the next one instead of being refused", async (t) => {
+  const given = await options(t);
+  const client = await startProxy(given);
+  t.teardown(() => client.stop());
+  const backend = await startBackend(t, "a");
+  const port = await freePort();
+  const publishedPorts = [published(port, [local("a", backend.port)])];
+  const tcp = await freePort();
+  const echo = await startTcpServer(t, (socket) => socket.pipe(socket));
+  const routes = [...publishedPorts, published(tcp, [local("b", echo)], "tcp")];
+  await client.setTable(plan({ publishedPorts: routes }), { signal });
+  process.kill(proxyPid(given.socketPath), "SIGKILL");
+  await until(() => !client.isAttached, "the client notices");
+  // This happens before the next proxy can have started.
+  await until(async () => (await connects(port)) && (await connects(tcp)), "the ports are held");
+  t.notOk(client.isAttached);
+  const half = connect({ port: tcp, host: "127.0.0.1", allowHalfOpen: true });
+  let echoed = "";
+  half.on("data", (chunk: Buffer) => {
+    echoed += chunk.toString();
+  });
+  half.end("honk");
+  const answers = Array.from({ length: 20 }, () => ask(port, { method: "POST", body: "x" }));
+  for (const answer of answers) t.equal((await answer).body.toString(), "a");
+  await until(() => echoed === "honk", "a half-closed connection is served");
+  t.equal((await ask(port)).status, 200, "new connections are served");
+});
 
-t.test(
-  "a stopping proxy releases inherited ports that it never used",
-  async (t) => {
-    const socketPath = join(shortDirectory(t), "proxy.sock");
-    const server = createServer();
-    const port = await listen(server);
-    const inherited = new Map([[`${port}`, { server, waiting: [] }]]);
-    const proxy = await startProxyServer({ socketPath, logger: silentLogger, inherited });
-    t.ok(await connects(port));
-    await proxy[Symbol.asyncDispose]();
-    t.notOk(await connects(port));
-  },
-);
+t.test("a stopping proxy releases inherited ports that it never used", async (t) => {
+  const socketPath = join(shortDirectory(t), "proxy.sock");
+  const server = createServer();
+  const port = await listen(server);
+  const inherited = new Map([[`${port}`, { server, waiting: [] }]]);
+  const proxy = await startProxyServer({ socketPath, logger: silentLogger, inherited });
+  t.ok(await connects(port));
+  await proxy[Symbol.asyncDispose]();
+  t.notOk(await connects(port));
+});
 
 function connects(port: number): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>();
@@ -240,34 +237,31 @@ t.test("inUse counts in-flight requests, but not idle connections", async (t) =>
   t.strictSame([...(await client.inUse([task], { signal }))], [["a", 0]]);
 });
 
-t.test(
-  "a stopping proxy finishes in-flight requests while its successor runs",
-  async (t) => {
-    const given = await options(t);
-    const client = await startProxy(given);
-    const { promise: asked, resolve } = Promise.withResolvers<() => void>();
-    const backend = await startBackend(t, "a", (_request, response) => {
-      response.write("be");
-      resolve(() => response.end("gun"));
-    });
-    const port = await freePort();
-    const routes = plan({ publishedPorts: [published(port, [local("a", backend.port)])] });
-    await client.setTable(routes, { signal });
-    const pid = proxyPid(given.socketPath);
-    const answer = ask(port);
-    const idle = connect(port, "127.0.0.1").on("error", () => undefined);
-    const finish = await asked;
-    await client.stop();
-    t.ok(isRunning(pid));
-    const successor = await startProxy(given);
-    t.teardown(() => successor.stop());
-    await successor.setTable(routes, { signal });
-    t.not(proxyPid(given.socketPath), pid);
-    finish();
-    t.equal((await answer).body.toString(), "begun");
-    await until(() => !isRunning(pid) && idle.destroyed, "the old proxy exits");
-  },
-);
+t.test("a stopping proxy finishes in-flight requests while its successor runs", async (t) => {
+  const given = await options(t);
+  const client = await startProxy(given);
+  const { promise: asked, resolve } = Promise.withResolvers<() => void>();
+  const backend = await startBackend(t, "a", (_request, response) => {
+    response.write("be");
+    resolve(() => response.end("gun"));
+  });
+  const port = await freePort();
+  const routes = plan({ publishedPorts: [published(port, [local("a", backend.port)])] });
+  await client.setTable(routes, { signal });
+  const pid = proxyPid(given.socketPath);
+  const answer = ask(port);
+  const idle = connect(port, "127.0.0.1").on("error", () => undefined);
+  const finish = await asked;
+  await client.stop();
+  t.ok(isRunning(pid));
+  const successor = await startProxy(given);
+  t.teardown(() => successor.stop());
+  await successor.setTable(routes, { signal });
+  t.not(proxyPid(given.socketPath), pid);
+  finish();
+  t.equal((await answer).body.toString(), "begun");
+  await until(() => !isRunning(pid) && idle.destroyed, "the old proxy exits");
+});
 
 t.test("a proxy with another protocol version is stopped and replaced", async (t) => {
   const given = await options(t);
@@ -303,39 +297,33 @@ t.test("startProxy names the program that it cannot start", async (t) => {
   });
 });
 
-t.test(
-  "a live control socket blocks a second proxy, and a stale one does not",
-  async (t) => {
-    const socketPath = join(shortDirectory(t), "proxy.sock");
-    const first = await startProxyServer({ socketPath, logger: silentLogger });
-    await t.rejects(startProxyServer({ socketPath, logger: silentLogger }), {
-      code: "already_running",
-    });
-    await first[Symbol.asyncDispose]();
-    const given = { ...(await options(t)), socketPath };
-    const command = [process.execPath, fixture("proxy-main.ts"), socketPath];
-    const client = await startProxy({ ...given, command });
-    process.kill(proxyPid(socketPath), "SIGKILL");
-    await until(() => !client.isAttached, "its socket file is left behind");
-    await client.setTable(plan(), { signal });
-    t.ok(client.isAttached);
-    await client.stop();
-  },
-);
+t.test("a live control socket blocks a second proxy, and a stale one does not", async (t) => {
+  const socketPath = join(shortDirectory(t), "proxy.sock");
+  const first = await startProxyServer({ socketPath, logger: silentLogger });
+  await t.rejects(startProxyServer({ socketPath, logger: silentLogger }), {
+    code: "already_running",
+  });
+  await first[Symbol.asyncDispose]();
+  const given = { ...(await options(t)), socketPath };
+  const command = [process.execPath, fixture("proxy-main.ts"), socketPath];
+  const client = await startProxy({ ...given, command });
+  process.kill(proxyPid(socketPath), "SIGKILL");
+  await until(() => !client.isAttached, "its socket file is left behind");
+  await client.setTable(plan(), { signal });
+  t.ok(client.isAttached);
+  await client.stop();
+});
 
-t.test(
-  "an invalid configuration is refused and changes nothing",
-  async (t) => {
-    const given = await options(t);
-    const client = await startProxy(given);
-    t.teardown(() => client.stop());
-    const tls = { ...given.configuration.tls, key: "no key" };
-    await t.rejects(client.configure({ ...given.configuration, tls }, { signal }), {
-      code: "proxy_refused",
-    });
-    t.equal((await client.setTable(plan(), { signal })).version, 1);
-  },
-);
+t.test("an invalid configuration is refused and changes nothing", async (t) => {
+  const given = await options(t);
+  const client = await startProxy(given);
+  t.teardown(() => client.stop());
+  const tls = { ...given.configuration.tls, key: "no key" };
+  await t.rejects(client.configure({ ...given.configuration, tls }, { signal }), {
+    code: "proxy_refused",
+  });
+  t.equal((await client.setTable(plan(), { signal })).version, 1);
+});
 
 t.test("startProxy fails and stops the proxy if the cluster port is taken", async (t) => {
   const given = await options(t);

@@ -361,21 +361,27 @@ t.test("malformed requests are rejected before they reach a replica", async (t) 
   t.match(await exchangeRaw(port, `${chunked}1\r\nx\r\n+2\r\n`), /^HTTP\/1\.1 400 /);
 });
 
-t.test("pipelined requests are answered in order, and HTTP/1.0 closes the connection", async (t) => {
-  const rig = await startRig(t);
-  const { port: target } = await startBackend(t, "a", (request, response) => {
-    setTimeout(() => response.end(request.url), request.url === "/1" ? 50 : 0);
-  });
-  const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", target)], "http")] });
-  const get = (path: string, more = "") => `GET ${path} HTTP/1.1\r\nHost: a\r\n${more}\r\n`;
-  const text = await exchangeRaw(port, get("/1") + get("/2") + get("/3", "Connection: close\r\n"));
-  t.strictSame(text.match(/^\/\d/gm), ["/1", "/2", "/3"]);
-  const old = await exchangeRaw(port, "GET /old HTTP/1.0\r\n\r\n");
-  t.match(old, /^HTTP\/1\.1 200 /);
-  t.match(old, /Connection: close\r\n\r\n\/old$/i);
-  t.notMatch(old, /chunked/i);
-});
+t.test(
+  "pipelined requests are answered in order, and HTTP/1.0 closes the connection",
+  async (t) => {
+    const rig = await startRig(t);
+    const { port: target } = await startBackend(t, "a", (request, response) => {
+      setTimeout(() => response.end(request.url), request.url === "/1" ? 50 : 0);
+    });
+    const port = await freePort();
+    await rig.route({ publishedPorts: [published(port, [local("a", target)], "http")] });
+    const get = (path: string, more = "") => `GET ${path} HTTP/1.1\r\nHost: a\r\n${more}\r\n`;
+    const text = await exchangeRaw(
+      port,
+      get("/1") + get("/2") + get("/3", "Connection: close\r\n"),
+    );
+    t.strictSame(text.match(/^\/\d/gm), ["/1", "/2", "/3"]);
+    const old = await exchangeRaw(port, "GET /old HTTP/1.0\r\n\r\n");
+    t.match(old, /^HTTP\/1\.1 200 /);
+    t.match(old, /Connection: close\r\n\r\n\/old$/i);
+    t.notMatch(old, /chunked/i);
+  },
+);
 
 t.test("bare LFs become CRLFs in a response head, but not in its body", async (t) => {
   const rig = await startRig(t);
@@ -458,27 +464,30 @@ t.test("a response without a length ends when the connection closes", async (t) 
   t.equal(headers["connection"], "close");
 });
 
-t.test("idle upstream connections close on timeout, and when the replica leaves the table", async (t) => {
-  const rig = await startRig(t);
-  let open = 0;
-  const target = await startTcpServer(t, (socket) => {
-    open += 1;
-    socket.on("end", () => socket.end());
-    socket.on("close", () => {
-      open -= 1;
+t.test(
+  "idle upstream connections close on timeout, and when the replica leaves the table",
+  async (t) => {
+    const rig = await startRig(t);
+    let open = 0;
+    const target = await startTcpServer(t, (socket) => {
+      open += 1;
+      socket.on("end", () => socket.end());
+      socket.on("close", () => {
+        open -= 1;
+      });
+      socket.on("data", () => socket.write("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"));
     });
-    socket.on("data", () => socket.write("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"));
-  });
-  const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", target)])] });
-  await ask(port);
-  t.equal(open, 1);
-  t.equal(rig.engine.inUse(taskId("a")), 0, "an idle connection is not in use");
-  for (const time of ["first", "second"]) {
-    rig.engine.sweep(performance.now() + upstreamIdleTimeoutMs + 1);
-    await until(() => open === 0, `it is closed for the ${time} time`);
+    const port = await freePort();
+    await rig.route({ publishedPorts: [published(port, [local("a", target)])] });
     await ask(port);
-  }
-  await rig.route({ publishedPorts: [published(port, [])] });
-  await until(() => open === 0, "the idle connection is closed");
-});
+    t.equal(open, 1);
+    t.equal(rig.engine.inUse(taskId("a")), 0, "an idle connection is not in use");
+    for (const time of ["first", "second"]) {
+      rig.engine.sweep(performance.now() + upstreamIdleTimeoutMs + 1);
+      await until(() => open === 0, `it is closed for the ${time} time`);
+      await ask(port);
+    }
+    await rig.route({ publishedPorts: [published(port, [])] });
+    await until(() => open === 0, "the idle connection is closed");
+  },
+);

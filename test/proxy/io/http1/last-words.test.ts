@@ -207,7 +207,11 @@ t.test("a removed port ends each connection with a Connection: close response", 
   received = "";
   socket.write("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
   await ended;
-  t.match(received, /^HTTP\/1\.1 404 .*\r\nConnection: close\r\n/s, "the next response closes the connection");
+  t.match(
+    received,
+    /^HTTP\/1\.1 404 .*\r\nConnection: close\r\n/s,
+    "the next response closes the connection",
+  );
 });
 
 t.test("a client that half-closes after its request gets the response", async (t) => {

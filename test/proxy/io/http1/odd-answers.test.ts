@@ -95,23 +95,20 @@ t.test("a POST with a body may switch protocols", async (t) => {
   t.match(replica.text, upgrade);
 });
 
-t.test(
-  "a repaired response always has a valid head and an unchanged body",
-  async (t) => {
-    const random = seededRandom(21);
-    const head = `${ok}A: b\r\nContent-Length: 4\r\nConnection: x`;
-    const mended = Array.from({ length: 2_000 }, () => {
-      const at = randomBelow(random, head.length);
-      const damage = "\r \t:,\0x"[randomBelow(random, 7)];
-      return mendAnswer(Buffer.from(`${head.slice(0, at)}${damage}${head.slice(at)}\n\nb\n\ny`));
-    }).flatMap((each) => (each.kind === "repaired" ? String(each.bytes) : []));
-    t.ok(mended.length > 100);
-    t.strictSame(
-      mended.filter((text) => !/^([\t -~]+\r\n)+\r\nb\n\ny$/.test(text)),
-      [],
-    );
-  },
-);
+t.test("a repaired response always has a valid head and an unchanged body", async (t) => {
+  const random = seededRandom(21);
+  const head = `${ok}A: b\r\nContent-Length: 4\r\nConnection: x`;
+  const mended = Array.from({ length: 2_000 }, () => {
+    const at = randomBelow(random, head.length);
+    const damage = "\r \t:,\0x"[randomBelow(random, 7)];
+    return mendAnswer(Buffer.from(`${head.slice(0, at)}${damage}${head.slice(at)}\n\nb\n\ny`));
+  }).flatMap((each) => (each.kind === "repaired" ? String(each.bytes) : []));
+  t.ok(mended.length > 100);
+  t.strictSame(
+    mended.filter((text) => !/^([\t -~]+\r\n)+\r\nb\n\ny$/.test(text)),
+    [],
+  );
+});
 
 t.test("FailureLog condenses a flood into a few lines that count every failure", async (t) => {
   const lines: { repeats?: number }[] = [];

@@ -58,25 +58,22 @@ t.test("a client disconnect releases a remote replica that never closes", async 
   }, "the replica is not in use");
 });
 
-t.test(
-  "a half-closed client gets its response, however late, for any body size",
-  async (t) => {
-    const { open, sweepIn } = await startEnds(t);
-    for (const length of [1, 2_000, 13_000, 70_000, 300_000]) {
-      const { client, replica } = await open(get(`Content-Length: ${length}\r\n`));
-      client.socket.end("!".padStart(length));
-      await replica.hears("!");
-      await until(() => {
-        sweepIn(3_600_000);
-        return client.text !== "";
-      }, "the proxy probes the client");
+t.test("a half-closed client gets its response, however late, for any body size", async (t) => {
+  const { open, sweepIn } = await startEnds(t);
+  for (const length of [1, 2_000, 13_000, 70_000, 300_000]) {
+    const { client, replica } = await open(get(`Content-Length: ${length}\r\n`));
+    client.socket.end("!".padStart(length));
+    await replica.hears("!");
+    await until(() => {
       sweepIn(3_600_000);
-      replica.socket.write(done);
-      await client.ended;
-      t.match(client.text, /^HTTP\/1.1 200 .*done$/s);
-    }
-  },
-);
+      return client.text !== "";
+    }, "the proxy probes the client");
+    sweepIn(3_600_000);
+    replica.socket.write(done);
+    await client.ended;
+    t.match(client.text, /^HTTP\/1.1 200 .*done$/s);
+  }
+});
 
 t.test("all requests that were pipelined before EOF are answered", async (t) => {
   const { send, settings } = await startEnds(t);
@@ -144,21 +141,18 @@ t.test("at the connection limit, only idle connections are evicted", async (t) =
   await t.resolves(busy.client.hears("done"));
 });
 
-t.test(
-  "concurrent bodies do not mix in the shared buffer, even under backpressure",
-  async (t) => {
-    const [rig, port] = [await startRig(t), await freePort()];
-    const echo = await startBackend(t, "echo", async (request, response) => {
-      response.write(Buffer.concat(await request.toArray()));
-      response.end();
-    });
-    await rig.route({ publishedPorts: [published(port, [local("a", echo.port)])] });
-    const sizes = [1, 12_000, 12_300, 131_073, 6_000_000, 7_000_000];
-    await Promise.all(
-      sizes.map(async (outputLength) => {
-        const body = createHash("shake128", { outputLength }).update(String(outputLength)).digest();
-        t.ok((await ask(port, { method: "POST", body })).body.equals(body));
-      }),
-    );
-  },
-);
+t.test("concurrent bodies do not mix in the shared buffer, even under backpressure", async (t) => {
+  const [rig, port] = [await startRig(t), await freePort()];
+  const echo = await startBackend(t, "echo", async (request, response) => {
+    response.write(Buffer.concat(await request.toArray()));
+    response.end();
+  });
+  await rig.route({ publishedPorts: [published(port, [local("a", echo.port)])] });
+  const sizes = [1, 12_000, 12_300, 131_073, 6_000_000, 7_000_000];
+  await Promise.all(
+    sizes.map(async (outputLength) => {
+      const body = createHash("shake128", { outputLength }).update(String(outputLength)).digest();
+      t.ok((await ask(port, { method: "POST", body })).body.equals(body));
+    }),
+  );
+});

@@ -80,7 +80,11 @@ t.test("unary calls, metadata and errors pass through, with and without TLS", as
   for (const client of [secure, plain]) {
     const result = await unary(large, { client, metadata });
     t.ok(result.response?.equals(large));
-    t.strictSame(result.metadata.get("mark-bin"), [Buffer.of(0, 255)], "metadata returns as a trailer");
+    t.strictSame(
+      result.metadata.get("mark-bin"),
+      [Buffer.of(0, 255)],
+      "metadata returns as a trailer",
+    );
     t.has(await unary("fail", { client }), { code: grpc.status.NOT_FOUND, details: "não há\n☺" });
     t.has(await unary("", { client, path: "/t.T/None" }), { code: grpc.status.UNIMPLEMENTED });
   }

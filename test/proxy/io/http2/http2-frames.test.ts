@@ -38,11 +38,7 @@ const cases: readonly (readonly [string, Buffer[], RegExp])[] = [
   ],
   ["a one-byte window", [setting(4, 1), head(1)], /^data o$/],
   ["a frame that is too large", [frame("headers", 1, Buffer.alloc(16_385))], /^goaway 6$/],
-  [
-    "invalid HPACK",
-    [frame("headers", 1, Buffer.of(0x80), flags.whole)],
-    /^goaway 9$/,
-  ],
+  ["invalid HPACK", [frame("headers", 1, Buffer.of(0x80), flags.whole)], /^goaway 9$/],
   ["a frame within a head", [head(1, {}, 0), frame("data", 1, x)], /^goaway 1$/],
   ["data on stream 0", [frame("data", 0, x)], /^goaway 1$/],
   ["an even stream", [head(2)], /^goaway 1$/],

@@ -77,7 +77,11 @@ t.test("an HTTP/2 request is translated for an HTTP/1 replica", async (t) => {
   ] as const)
     t.has(await askOver(session, asked), { headers: { ":status": status }, code: 0 });
   const plain = await openSession(t, configuration.httpPort, "http");
-  t.match((await askOver(plain)).body, '"x-forwarded-proto":"http"', "prior knowledge works without TLS");
+  t.match(
+    (await askOver(plain)).body,
+    '"x-forwarded-proto":"http"',
+    "prior knowledge works without TLS",
+  );
 });
 
 t.test("bodies of any size pass both ways, with and without a length", async (t) => {
@@ -176,44 +180,36 @@ t.test("an extended CONNECT becomes a WebSocket upgrade to the replica", async (
   t.has(await askOver(session, { ":method": "CONNECT" }, ""), { headers: { ":status": 405 } });
 });
 
-t.test(
-  "clients of all HTTP versions share one connection to a remote h2c replica",
-  async (t) => {
-    const sessions = new Set<unknown>();
-    const port = await startH2cServer(t, (stream) => {
-      sessions.add(stream.session);
-      stream.respond();
-      stream.pipe(stream);
-    });
-    const owner = await startRig(t, "n2");
-    await owner.route({ local: [lend("a", port)] });
-    const rig = await startSecureRig(t, [
-      h2cRoute(remote("a", "n2", owner.configuration.edgePort)),
-    ]);
-    const { httpPort } = rig.configuration;
-    const session = await openSession(t, rig.port);
-    const answers = await Promise.all(
-      ["a", "b", large].map(async (body) => (await askOver(session, {}, body)).body === body),
-    );
-    t.strictSame(answers, [true, true, true]);
-    const { body } = await ask(httpPort, {
-      host: "a.test",
-      method: "PUT",
-      body: Buffer.from(large),
-    });
-    t.ok(`${body}` === large);
-    t.match(
-      await exchangeRaw(
-        httpPort,
-        "POST / HTTP/1.0\r\nHost: a.test\r\nContent-Length: 3\r\n\r\nold",
-      ),
-      /\r\n\r\nold$/,
-    );
-    t.equal(sessions.size, 1);
-    await rig.route({});
-    await until(() => owner.engine.inUse(taskId("a")) === 0, "the replica is not in use");
-  },
-);
+t.test("clients of all HTTP versions share one connection to a remote h2c replica", async (t) => {
+  const sessions = new Set<unknown>();
+  const port = await startH2cServer(t, (stream) => {
+    sessions.add(stream.session);
+    stream.respond();
+    stream.pipe(stream);
+  });
+  const owner = await startRig(t, "n2");
+  await owner.route({ local: [lend("a", port)] });
+  const rig = await startSecureRig(t, [h2cRoute(remote("a", "n2", owner.configuration.edgePort))]);
+  const { httpPort } = rig.configuration;
+  const session = await openSession(t, rig.port);
+  const answers = await Promise.all(
+    ["a", "b", large].map(async (body) => (await askOver(session, {}, body)).body === body),
+  );
+  t.strictSame(answers, [true, true, true]);
+  const { body } = await ask(httpPort, {
+    host: "a.test",
+    method: "PUT",
+    body: Buffer.from(large),
+  });
+  t.ok(`${body}` === large);
+  t.match(
+    await exchangeRaw(httpPort, "POST / HTTP/1.0\r\nHost: a.test\r\nContent-Length: 3\r\n\r\nold"),
+    /\r\n\r\nold$/,
+  );
+  t.equal(sessions.size, 1);
+  await rig.route({});
+  await until(() => owner.engine.inUse(taskId("a")) === 0, "the replica is not in use");
+});
 
 t.test("streams that a replica's GOAWAY refuses are replayed", async (t) => {
   const bodies: string[] = [];
@@ -323,20 +319,23 @@ t.test("a malformed response header does not break the client's session", async 
     t.match(await askOver(session), { body: /^(body$|502)/, code: 0 }, JSON.stringify(line));
 });
 
-t.test("an h2c session gets no new streams once its replica is silent and refuses connections", async (t) => {
-  const server = createServer();
-  const silent = local("a", await listen(server));
-  const rig = await startSecureRig(t, [h2cRoute(silent)]);
-  const session = await openSession(t, rig.port);
-  void askOver(session, {}, "lost");
-  const [socket] = await once(server, "connection");
-  t.teardown(() => socket.destroy());
-  await once(
-    socket.on("error", () => undefined),
-    "data",
-  );
-  server.close();
-  const now = performance.now.bind(performance);
-  t.capture(performance, "now", () => now() + 1_000);
-  t.match(await askOver(session, {}, "unsent"), { body: /No replica .* accepted a connection/ });
-});
+t.test(
+  "an h2c session gets no new streams once its replica is silent and refuses connections",
+  async (t) => {
+    const server = createServer();
+    const silent = local("a", await listen(server));
+    const rig = await startSecureRig(t, [h2cRoute(silent)]);
+    const session = await openSession(t, rig.port);
+    void askOver(session, {}, "lost");
+    const [socket] = await once(server, "connection");
+    t.teardown(() => socket.destroy());
+    await once(
+      socket.on("error", () => undefined),
+      "data",
+    );
+    server.close();
+    const now = performance.now.bind(performance);
+    t.capture(performance, "now", () => now() + 1_000);
+    t.match(await askOver(session, {}, "unsent"), { body: /No replica .* accepted a connection/ });
+  },
+);

@@ -67,26 +67,23 @@ async function askOn(client: Client): Promise<string> {
   return client.received.split("\r\n\r\n")[1] ?? "";
 }
 
-t.test(
-  "a client that connects early is pinned to a replica until that is removed",
-  async (t) => {
-    const rig = await startRig(t);
-    const [a, b] = [await startBackend(t, "a"), await startBackend(t, "b")];
-    const port = await freePort();
-    const [atA, atB] = [local("a", a.port), local("b", b.port)];
-    await rig.route({ publishedPorts: [published(port, [atA, atB])] });
-    const client = connectSilently(t, port);
-    await until(() => a.seen.connections + b.seen.connections === 1, "a replica is connected");
-    t.equal(rig.engine.inUse(taskId("a")) + rig.engine.inUse(taskId("b")), 0, "no replica is in use");
-    const answers = [await askOn(client), await askOn(client), await askOn(client)];
-    t.equal(new Set(answers).size, 1);
-    const [old, next] = answers[0] === "a" ? [a, atB] : [b, atA];
-    await rig.route({ publishedPorts: [published(port, [next])] });
-    old.close();
-    for (let i = 0; i < 3; i += 1)
-      t.equal(await askOn(client), next.taskId, "requests move to the remaining replica");
-  },
-);
+t.test("a client that connects early is pinned to a replica until that is removed", async (t) => {
+  const rig = await startRig(t);
+  const [a, b] = [await startBackend(t, "a"), await startBackend(t, "b")];
+  const port = await freePort();
+  const [atA, atB] = [local("a", a.port), local("b", b.port)];
+  await rig.route({ publishedPorts: [published(port, [atA, atB])] });
+  const client = connectSilently(t, port);
+  await until(() => a.seen.connections + b.seen.connections === 1, "a replica is connected");
+  t.equal(rig.engine.inUse(taskId("a")) + rig.engine.inUse(taskId("b")), 0, "no replica is in use");
+  const answers = [await askOn(client), await askOn(client), await askOn(client)];
+  t.equal(new Set(answers).size, 1);
+  const [old, next] = answers[0] === "a" ? [a, atB] : [b, atA];
+  await rig.route({ publishedPorts: [published(port, [next])] });
+  old.close();
+  for (let i = 0; i < 3; i += 1)
+    t.equal(await askOn(client), next.taskId, "requests move to the remaining replica");
+});
 
 t.test("single requests from clients that connect early reach all replicas", async (t) => {
   const rig = await startRig(t);
@@ -157,7 +154,10 @@ t.test("a slow server-first greeting is relayed", async (t) => {
   await rig.route({ publishedPorts: [published(port, [local("a", mail)])] });
   const client = connectSilently(t, port);
   (await accepted).write("220 mail.example ESMTP\r\n");
-  await until(() => client.received === "220 mail.example ESMTP\r\n", "the client receives the greeting");
+  await until(
+    () => client.received === "220 mail.example ESMTP\r\n",
+    "the client receives the greeting",
+  );
   t.equal(rig.engine.inUse(taskId("a")), 1, "the replica is now in use");
   client.socket.write("GET / HTTP/1.1\r\n\r\n");
   const heard = await new Promise<Buffer>((resolve) =>
@@ -166,29 +166,29 @@ t.test("a slow server-first greeting is relayed", async (t) => {
   t.equal(heard.toString(), "GET / HTTP/1.1\r\n\r\n", "later client data is relayed unparsed");
 });
 
-t.test(
-  "a remote replica may speak first, and silent clients do not block its drain",
-  async (t) => {
-    const near = await startRig(t, "n1");
-    const far = await startRig(t, "n2");
-    const greeters: Socket[] = [];
-    const replica = await startTcpServer(t, (socket) => {
-      greeters.push(socket);
-      socket.on("end", () => socket.end()).resume();
-    });
-    await far.route({ local: [lend("a", replica)] });
-    const port = await freePort();
-    const endpoint = remote("a", "n2", far.configuration.edgePort);
-    await near.route({ publishedPorts: [published(port, [endpoint])] });
-    const [first, second] = [connectSilently(t, port), connectSilently(t, port)];
-    await until(() => greeters.length === 2, "both connections reach the replica");
-    greeters[0]?.write("hello");
-    await until(() => first.received + second.received === "hello", "one client receives the greeting");
-    await near.route({ publishedPorts: [published(port, [])] });
-    await until(() => far.engine.inUse(taskId("a")) === 1, "the silent client releases the replica");
-    t.notOk(first.isEnded || second.isEnded);
-  },
-);
+t.test("a remote replica may speak first, and silent clients do not block its drain", async (t) => {
+  const near = await startRig(t, "n1");
+  const far = await startRig(t, "n2");
+  const greeters: Socket[] = [];
+  const replica = await startTcpServer(t, (socket) => {
+    greeters.push(socket);
+    socket.on("end", () => socket.end()).resume();
+  });
+  await far.route({ local: [lend("a", replica)] });
+  const port = await freePort();
+  const endpoint = remote("a", "n2", far.configuration.edgePort);
+  await near.route({ publishedPorts: [published(port, [endpoint])] });
+  const [first, second] = [connectSilently(t, port), connectSilently(t, port)];
+  await until(() => greeters.length === 2, "both connections reach the replica");
+  greeters[0]?.write("hello");
+  await until(
+    () => first.received + second.received === "hello",
+    "one client receives the greeting",
+  );
+  await near.route({ publishedPorts: [published(port, [])] });
+  await until(() => far.engine.inUse(taskId("a")) === 1, "the silent client releases the replica");
+  t.notOk(first.isEnded || second.isEnded);
+});
 
 t.test("no request bypasses the parser, for any method or split", async (t) => {
   const rig = await startRig(t);

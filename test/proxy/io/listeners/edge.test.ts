@@ -25,60 +25,51 @@ import {
 
 const target = 80;
 
-t.test(
-  "requests reach remote replicas over reused mTLS tunnels",
-  async (t) => {
-    const near = await startRig(t, "n1");
-    const far = await startRig(t, "n2");
-    const replica = await startBackend(t, "far", (request, response) => {
-      request.pipe(response);
-    });
-    await far.route({ local: [lend("a", replica.port)] });
-    const port = await freePort();
-    const { edgePort } = far.configuration;
-    await near.route({ publishedPorts: [published(port, [remote("a", "n2", edgePort)])] });
-    for (let i = 0; i < 20; i += 1) {
-      t.equal((await ask(port, { method: "PUT", body: `${i}` })).body.toString(), `${i}`);
-    }
-    t.ok(replica.seen.connections <= 2, `${replica.seen.connections} tunnels for 20 requests`);
-    const body = randomBytes(6 * 1024 * 1024);
-    t.ok((await ask(port, { method: "POST", body })).body.equals(body), "6 MB both ways");
-    t.ok(far.engine.inUse(taskId("a")) > 0, "the replica's node counts tunnels");
-    await near.route({ publishedPorts: [published(port, [])] });
-    await until(
-      () => far.engine.inUse(taskId("a")) === 0,
-      "idle tunnels are closed with the route",
-    );
-  },
-);
+t.test("requests reach remote replicas over reused mTLS tunnels", async (t) => {
+  const near = await startRig(t, "n1");
+  const far = await startRig(t, "n2");
+  const replica = await startBackend(t, "far", (request, response) => {
+    request.pipe(response);
+  });
+  await far.route({ local: [lend("a", replica.port)] });
+  const port = await freePort();
+  const { edgePort } = far.configuration;
+  await near.route({ publishedPorts: [published(port, [remote("a", "n2", edgePort)])] });
+  for (let i = 0; i < 20; i += 1) {
+    t.equal((await ask(port, { method: "PUT", body: `${i}` })).body.toString(), `${i}`);
+  }
+  t.ok(replica.seen.connections <= 2, `${replica.seen.connections} tunnels for 20 requests`);
+  const body = randomBytes(6 * 1024 * 1024);
+  t.ok((await ask(port, { method: "POST", body })).body.equals(body), "6 MB both ways");
+  t.ok(far.engine.inUse(taskId("a")) > 0, "the replica's node counts tunnels");
+  await near.route({ publishedPorts: [published(port, [])] });
+  await until(() => far.engine.inUse(taskId("a")) === 0, "idle tunnels are closed with the route");
+});
 
-t.test(
-  "a TCP tunnel supports half-close and server-first protocols",
-  async (t) => {
-    const near = await startRig(t, "n1");
-    const far = await startRig(t, "n2");
-    const replica = await startTcpServer(t, (socket) => {
-      socket.write("hello ");
-      let seen = "";
-      socket.on("data", (chunk: Buffer) => {
-        seen += chunk.toString();
-      });
-      socket.on("end", () => socket.end(`you said ${seen}`));
-    });
-    await far.route({ local: [lend("a", replica)] });
-    const port = await freePort();
-    const endpoints = [remote("a", "n2", far.configuration.edgePort)];
-    await near.route({ publishedPorts: [published(port, endpoints, "tcp")] });
-    const socket = connect({ port, host: "127.0.0.1" });
-    let received = "";
+t.test("a TCP tunnel supports half-close and server-first protocols", async (t) => {
+  const near = await startRig(t, "n1");
+  const far = await startRig(t, "n2");
+  const replica = await startTcpServer(t, (socket) => {
+    socket.write("hello ");
+    let seen = "";
     socket.on("data", (chunk: Buffer) => {
-      received += chunk.toString();
+      seen += chunk.toString();
     });
-    await until(() => received === "hello ", "the greeting arrives");
-    socket.end("honk");
-    await until(() => received === "hello you said honk", "the server replies after the half-close");
-  },
-);
+    socket.on("end", () => socket.end(`you said ${seen}`));
+  });
+  await far.route({ local: [lend("a", replica)] });
+  const port = await freePort();
+  const endpoints = [remote("a", "n2", far.configuration.edgePort)];
+  await near.route({ publishedPorts: [published(port, endpoints, "tcp")] });
+  const socket = connect({ port, host: "127.0.0.1" });
+  let received = "";
+  socket.on("data", (chunk: Buffer) => {
+    received += chunk.toString();
+  });
+  await until(() => received === "hello ", "the greeting arrives");
+  socket.end("honk");
+  await until(() => received === "hello you said honk", "the server replies after the half-close");
+});
 
 t.test("an endpoint that its node does not know or cannot reach is skipped", async (t) => {
   const near = await startRig(t, "n1");
@@ -182,20 +173,17 @@ t.test("the data path rejects unauthenticated peers", async (t) => {
   await until(() => received === "\0", "a member is accepted");
 });
 
-t.test(
-  "a remote proxy with another cluster's certificate is not trusted",
-  async (t) => {
-    const near = await startRig(t, "n1");
-    const tls = await (await makeAuthority("another cluster")).issue(nodeId("n2"));
-    const far = await startRig(t, "n2", { tls });
-    const replica = await startBackend(t, "far");
-    await far.route({ local: [lend("a", replica.port)] });
-    const port = await freePort();
-    const endpoints = [remote("a", "n2", far.configuration.edgePort)];
-    await near.route({ publishedPorts: [published(port, endpoints)] });
-    t.equal((await ask(port)).status, 502);
-  },
-);
+t.test("a remote proxy with another cluster's certificate is not trusted", async (t) => {
+  const near = await startRig(t, "n1");
+  const tls = await (await makeAuthority("another cluster")).issue(nodeId("n2"));
+  const far = await startRig(t, "n2", { tls });
+  const replica = await startBackend(t, "far");
+  await far.route({ local: [lend("a", replica.port)] });
+  const port = await freePort();
+  const endpoints = [remote("a", "n2", far.configuration.edgePort)];
+  await near.route({ publishedPorts: [published(port, endpoints)] });
+  t.equal((await ask(port)).status, 502);
+});
 
 t.test("a removed node's tunnels are closed, and new ones are rejected", async (t) => {
   const near = await startRig(t, "n1");
@@ -352,7 +340,10 @@ t.test("unclassified connections are limited per source and in total", async (t)
   };
   for (let i = 0; i < 70; i += 1) from("127.0.0.2");
   await until(() => rig.engine.stats().connections === 64, "the per-source limit is reached");
-  t.ok((await closedAfterMs("127.0.0.2")) < 1_000, "another from that source is closed immediately");
+  t.ok(
+    (await closedAfterMs("127.0.0.2")) < 1_000,
+    "another from that source is closed immediately",
+  );
   t.match(await exchangeRaw(edgePort, "GET / HTTP/1.1\r\n\r\n"), /400/, "others are served");
   for (let i = 0; i < 7 * 64; i += 1) from(`127.0.0.${3 + Math.floor(i / 64)}`);
   await until(() => rig.engine.stats().connections === 512, "the total limit is reached");

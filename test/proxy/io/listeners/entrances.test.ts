@@ -56,43 +56,49 @@ t.test("a service on the HTTP port gets the requests that match no ingress host"
   t.strictSame(rig.engine.problems, []);
 });
 
-t.test("address-specific ports are hidden from an older proxy, and reported as closed", async (t) => {
-  const { ports } = web('ports: ["127.0.0.1:53:53", "127.0.0.1:53:53/udp"]');
-  const observations = { members: new Map(), reports: new Map() };
-  const routes = planRoutes({
-    state: stateAfter(put({ ports })),
-    observations,
-    self: nodeId("n1"),
-  });
-  t.strictSame(routes.publishedPorts, []);
-  t.strictSame(Object.keys(planOpenings(ports)), ["openings"]);
-  const told = (revision: number) => portsUnknownTo({ revision, socketPath: "/s" }, routes);
-  t.match(told(3)[0]?.message, /127.0.0.1:53\/tcp is closed.*skein proxy --stop --socket \/s/);
-  t.strictSame(told(4), []);
-});
+t.test(
+  "address-specific ports are hidden from an older proxy, and reported as closed",
+  async (t) => {
+    const { ports } = web('ports: ["127.0.0.1:53:53", "127.0.0.1:53:53/udp"]');
+    const observations = { members: new Map(), reports: new Map() };
+    const routes = planRoutes({
+      state: stateAfter(put({ ports })),
+      observations,
+      self: nodeId("n1"),
+    });
+    t.strictSame(routes.publishedPorts, []);
+    t.strictSame(Object.keys(planOpenings(ports)), ["openings"]);
+    const told = (revision: number) => portsUnknownTo({ revision, socketPath: "/s" }, routes);
+    t.match(told(3)[0]?.message, /127.0.0.1:53\/tcp is closed.*skein proxy --stop --socket \/s/);
+    t.strictSame(told(4), []);
+  },
+);
 
-t.test("parseClientHello handles any record split, and never throws on corrupt input", async (t) => {
-  const socket = new Duplex({
-    read: () => undefined,
-    write: (chunk) => void socket.emit("sent", chunk),
-  });
-  const sent = once(socket, "sent");
-  const client = connectTls({ socket, servername: "a.test", ALPNProtocols: ["h2", "x"] });
-  const hello: Buffer = (await sent)[0].subarray(5);
-  client.destroy();
-  const record = (part: Buffer) =>
-    Buffer.concat([Buffer.of(0x16, 3, 1, part.length >> 8, part.length), part]);
-  const random = seededRandom(1);
-  const seen = new Set<string>();
-  for (let cut = 1; cut < hello.length; cut += 1) {
-    const bytes = Buffer.concat([hello.subarray(0, cut), hello.subarray(cut)].map(record));
-    seen.add(JSON.stringify(readGreeting(bytes)));
-    seen.add(readGreeting(bytes.subarray(0, randomBelow(random, bytes.length))).kind);
-    bytes[randomBelow(random, 250)] = randomBelow(random, 256);
-    readGreeting(bytes);
-  }
-  t.strictSame(
-    [...seen],
-    ['{"kind":"read","hello":{"serverName":"a.test","protocol":"h2"}}', "incomplete"],
-  );
-});
+t.test(
+  "parseClientHello handles any record split, and never throws on corrupt input",
+  async (t) => {
+    const socket = new Duplex({
+      read: () => undefined,
+      write: (chunk) => void socket.emit("sent", chunk),
+    });
+    const sent = once(socket, "sent");
+    const client = connectTls({ socket, servername: "a.test", ALPNProtocols: ["h2", "x"] });
+    const hello: Buffer = (await sent)[0].subarray(5);
+    client.destroy();
+    const record = (part: Buffer) =>
+      Buffer.concat([Buffer.of(0x16, 3, 1, part.length >> 8, part.length), part]);
+    const random = seededRandom(1);
+    const seen = new Set<string>();
+    for (let cut = 1; cut < hello.length; cut += 1) {
+      const bytes = Buffer.concat([hello.subarray(0, cut), hello.subarray(cut)].map(record));
+      seen.add(JSON.stringify(readGreeting(bytes)));
+      seen.add(readGreeting(bytes.subarray(0, randomBelow(random, bytes.length))).kind);
+      bytes[randomBelow(random, 250)] = randomBelow(random, 256);
+      readGreeting(bytes);
+    }
+    t.strictSame(
+      [...seen],
+      ['{"kind":"read","hello":{"serverName":"a.test","protocol":"h2"}}', "incomplete"],
+    );
+  },
+);

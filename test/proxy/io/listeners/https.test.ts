@@ -82,18 +82,21 @@ t.test("a TLS session resumes on another node with the same ticket keys", async 
   }
 });
 
-t.test("a new certificate applies immediately, keeps open connections, and tolerates a bad one", async (t) => {
-  const { port, engine } = await startSecureRig(t, hostRoutes);
-  const open = await shakeHands(port);
-  const renewed = await authority.issueFor("a.test");
-  engine.setKeys({
-    ...keys,
-    certificates: [renewed, { ...renewed, names: ["bare.test"], keyPem: "none" }],
-  });
-  t.match(await get(port, { servername: "bare.test" }), /UNRECOGNIZED_NAME/);
-  t.ok(shows(await shakeHands(port), renewed));
-  t.equal(await getOver(open), page);
-});
+t.test(
+  "a new certificate applies immediately, keeps open connections, and tolerates a bad one",
+  async (t) => {
+    const { port, engine } = await startSecureRig(t, hostRoutes);
+    const open = await shakeHands(port);
+    const renewed = await authority.issueFor("a.test");
+    engine.setKeys({
+      ...keys,
+      certificates: [renewed, { ...renewed, names: ["bare.test"], keyPem: "none" }],
+    });
+    t.match(await get(port, { servername: "bare.test" }), /UNRECOGNIZED_NAME/);
+    t.ok(shows(await shakeHands(port), renewed));
+    t.equal(await getOver(open), page);
+  },
+);
 
 t.test("ACME challenge responses are served only for challenge requests", async (t) => {
   const { port, engine, configuration } = await startSecureRig(t, hostRoutes);
@@ -126,7 +129,11 @@ t.test("a service that publishes the HTTPS port gets all other names by passthro
     const early = connect(port, "127.0.0.1");
     await get(port, { servername: "b.test" });
     await route({ hostRoutes, publishedPorts: [own] });
-    t.equal(await get(port, { socket: early, servername: "b.test" }), "service", "an open connection survives the change");
+    t.equal(
+      await get(port, { socket: early, servername: "b.test" }),
+      "service",
+      "an open connection survives the change",
+    );
     t.equal(await get(port), page);
     for (const servername of ["b.test", "unrouted.test", "bare.test"])
       t.equal(await get(port, { servername }), "service");
@@ -148,19 +155,22 @@ t.test("the HTTPS port stays unbound without TLS routes, or for a host mode task
   matchWhole(t, engine.problems, [{ port, message: /belongs to service shop\/web/ }]);
 });
 
-t.test("an HTTPS port that another program held stays ceded until it is configured explicitly", async (t) => {
-  const other = createServer();
-  const httpsPort = await listen(other, "127.0.0.1", await freePort());
-  const unasked = { httpsPort, httpsLeftPath: join(shortDirectory(t), "left") };
-  const first = await startSecureRig(t, hostRoutes, unasked);
-  matchWhole(t, first.engine.problems, [{ message: /no longer tries to bind it.*--https-port/ }]);
-  await once(other.close(), "close");
-  await first.route({ hostRoutes });
-  await startSecureRig(t, hostRoutes, unasked);
-  t.equal(await get(httpsPort), "ECONNREFUSED", "neither this proxy nor the next binds it");
-  await startSecureRig(t, hostRoutes, { httpsPort });
-  t.equal(await get(httpsPort), page);
-});
+t.test(
+  "an HTTPS port that another program held stays ceded until it is configured explicitly",
+  async (t) => {
+    const other = createServer();
+    const httpsPort = await listen(other, "127.0.0.1", await freePort());
+    const unasked = { httpsPort, httpsLeftPath: join(shortDirectory(t), "left") };
+    const first = await startSecureRig(t, hostRoutes, unasked);
+    matchWhole(t, first.engine.problems, [{ message: /no longer tries to bind it.*--https-port/ }]);
+    await once(other.close(), "close");
+    await first.route({ hostRoutes });
+    await startSecureRig(t, hostRoutes, unasked);
+    t.equal(await get(httpsPort), "ECONNREFUSED", "neither this proxy nor the next binds it");
+    await startSecureRig(t, hostRoutes, { httpsPort });
+    t.equal(await get(httpsPort), page);
+  },
+);
 
 t.test("a client without SNI gets the certificate of a routed IP address", async (t) => {
   const { port, engine } = await startSecureRig(t, [hostRoute("127.0.0.1")]);

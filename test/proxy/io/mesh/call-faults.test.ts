@@ -44,22 +44,25 @@ function atOnce<T>(promise: Promise<T>): Promise<T | "waits"> {
   return Promise.race([promise, new Promise<"waits">((resolve) => setImmediate(resolve, "waits"))]);
 }
 
-t.test("a partition costs one timeout, and new and old connections work after it heals", async (t) => {
-  const { call, accept, wayTo, cable, links } = await startCarriers(t);
-  const port = await startEcho(t);
-  const old = await call(port);
-  cable.cut();
-  const { client, carry } = await accept();
-  t.equal(await carry(wayTo(port)), "unreachable");
-  t.equal(await atOnce(carry(wayTo(port))), "unreachable");
-  await until(() => cable.connections > 1, "a probe is lost");
-  cable.mend();
-  await until(async () => (await carry(wayTo(port))) === undefined, "a connection succeeds");
-  t.equal(await echoed(client, "new"), "new");
-  t.equal(links[1]?.isSessionReused(), true);
-  cable.resend();
-  t.equal(await echoed(old.client, "old"), "old");
-});
+t.test(
+  "a partition costs one timeout, and new and old connections work after it heals",
+  async (t) => {
+    const { call, accept, wayTo, cable, links } = await startCarriers(t);
+    const port = await startEcho(t);
+    const old = await call(port);
+    cable.cut();
+    const { client, carry } = await accept();
+    t.equal(await carry(wayTo(port)), "unreachable");
+    t.equal(await atOnce(carry(wayTo(port))), "unreachable");
+    await until(() => cable.connections > 1, "a probe is lost");
+    cable.mend();
+    await until(async () => (await carry(wayTo(port))) === undefined, "a connection succeeds");
+    t.equal(await echoed(client, "new"), "new");
+    t.equal(links[1]?.isSessionReused(), true);
+    cable.resend();
+    t.equal(await echoed(old.client, "old"), "old");
+  },
+);
 
 t.test("a partition that heals before the next connection causes no failure", async (t) => {
   const { a, call, cable } = await startCarriers(t);
@@ -123,26 +126,29 @@ for (const [side, other] of [
   ["a", "b"],
   ["b", "a"],
 ] as const) {
-  t.test(`connections end when ${side} considers ${other} lost, unless its proxy answers a ping`, async (t) => {
-    const pair = await startCarriers(t);
-    const note = (isLost: boolean) =>
-      pair[side].noteNodes({ silentNodes: [{ nodeId: nodeId(other), isLost }] });
-    const port = await startEcho(t);
-    const { client } = await pair.call(port);
-    const sweepLater = () => pair[side].sweep(performance.now() + linkDoubtMs);
-    note(true);
-    // The pong arrives before the second echo.
-    for (const word of ["one", "two"]) await echoed(client, word);
-    sweepLater();
-    t.equal(await echoed(client, "alive"), "alive");
-    pair.cable.cut();
-    note(false);
-    sweepLater();
-    t.equal(pair.open[side], 1, "a suspect node keeps its connections");
-    note(true);
-    sweepLater();
-    await t.resolves(until(() => pair.open[side] === 0, "the connection ends"));
-  });
+  t.test(
+    `connections end when ${side} considers ${other} lost, unless its proxy answers a ping`,
+    async (t) => {
+      const pair = await startCarriers(t);
+      const note = (isLost: boolean) =>
+        pair[side].noteNodes({ silentNodes: [{ nodeId: nodeId(other), isLost }] });
+      const port = await startEcho(t);
+      const { client } = await pair.call(port);
+      const sweepLater = () => pair[side].sweep(performance.now() + linkDoubtMs);
+      note(true);
+      // The pong arrives before the second echo.
+      for (const word of ["one", "two"]) await echoed(client, word);
+      sweepLater();
+      t.equal(await echoed(client, "alive"), "alive");
+      pair.cable.cut();
+      note(false);
+      sweepLater();
+      t.equal(pair.open[side], 1, "a suspect node keeps its connections");
+      note(true);
+      sweepLater();
+      await t.resolves(until(() => pair.open[side] === 0, "the connection ends"));
+    },
+  );
 
   t.test(`${side} closes a link on which ${other} is silent for a minute`, async (t) => {
     const pair = await startCarriers(t);
@@ -152,15 +158,18 @@ for (const [side, other] of [
     await t.resolves(until(() => pair.open[side] === 0, "the connection ends"));
   });
 
-  t.test(`once ${side} knows that ${other} was removed, connections are reset and refused`, async (t) => {
-    const { a, edge, call } = await startCarriers(t);
-    const port = await startEcho(t);
-    const { client } = await call(port);
-    if (side === "a") a.noteNodes({ silentNodes: [], removedNodes: [nodeId(other)] });
-    else edge.refuse([nodeId(other)]);
-    t.equal(await endingOf(client), "ECONNRESET");
-    t.equal((await call(port)).failure, "unreachable");
-  });
+  t.test(
+    `once ${side} knows that ${other} was removed, connections are reset and refused`,
+    async (t) => {
+      const { a, edge, call } = await startCarriers(t);
+      const port = await startEcho(t);
+      const { client } = await call(port);
+      if (side === "a") a.noteNodes({ silentNodes: [], removedNodes: [nodeId(other)] });
+      else edge.refuse([nodeId(other)]);
+      t.equal(await endingOf(client), "ECONNRESET");
+      t.equal((await call(port)).failure, "unreachable");
+    },
+  );
 }
 
 t.test("another cluster's certificate cannot open a link", async (t) => {
@@ -171,24 +180,27 @@ t.test("another cluster's certificate cannot open a link", async (t) => {
   t.equal(links.length, 0);
 });
 
-t.test("an idle connection survives hours and certificate rotation, and an unused link closes", async (t) => {
-  const { a, dialer, edge, call, cable, links, open } = await startCarriers(t);
-  const { client } = await call(await startEcho(t));
-  dialer.configure(tlsIdentity((await configuration("a")).tls), undefined);
-  edge.reconfigure(await configuration("b"));
-  for (let hour = 0; hour < 3; hour++) {
-    const ping = new Promise((resolve) => {
-      cable.tap = resolve;
-    });
-    for (const afterMs of [0, linkPingMs]) a.sweep(hour * 3_600_000 + afterMs);
-    await ping;
-    t.equal(await echoed(client, "there"), "there");
-  }
-  client.end();
-  await until(() => open.a === 0, "the connection ends");
-  a.sweep(performance.now() + peerIdleMs);
-  await until(() => links[0]?.destroyed === true, "the link ends");
-});
+t.test(
+  "an idle connection survives hours and certificate rotation, and an unused link closes",
+  async (t) => {
+    const { a, dialer, edge, call, cable, links, open } = await startCarriers(t);
+    const { client } = await call(await startEcho(t));
+    dialer.configure(tlsIdentity((await configuration("a")).tls), undefined);
+    edge.reconfigure(await configuration("b"));
+    for (let hour = 0; hour < 3; hour++) {
+      const ping = new Promise((resolve) => {
+        cable.tap = resolve;
+      });
+      for (const afterMs of [0, linkPingMs]) a.sweep(hour * 3_600_000 + afterMs);
+      await ping;
+      t.equal(await echoed(client, "there"), "there");
+    }
+    client.end();
+    await until(() => open.a === 0, "the connection ends");
+    a.sweep(performance.now() + peerIdleMs);
+    await until(() => links[0]?.destroyed === true, "the link ends");
+  },
+);
 
 t.test("a dial-out-only node is reached through the daemons' relay", async (t) => {
   const { dialer, cable, edgePort, node, accept } = await startCarriers(t);

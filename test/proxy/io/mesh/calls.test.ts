@@ -22,16 +22,19 @@ async function startTask(t: Test) {
 }
 
 for (const kind of ["local", "node"] as const) {
-  t.test(`${kind}: a task may send and half-close first, and sees the client's address`, async (t) => {
-    const { call, open } = await startCarriers(t);
-    const { port, accepted } = await startTask(t);
-    void accepted.then((task) => task.end(`hello ${task.remoteAddress}`));
-    const { client } = await call(port, kind);
-    t.equal(await text(client.iterator({ destroyOnReturn: false })), `hello ${callerAddress}`);
-    client.end("still open");
-    t.equal(await text(await accepted), "still open");
-    await until(() => open.a === 0 && open.b === 0, "the connection ends");
-  });
+  t.test(
+    `${kind}: a task may send and half-close first, and sees the client's address`,
+    async (t) => {
+      const { call, open } = await startCarriers(t);
+      const { port, accepted } = await startTask(t);
+      void accepted.then((task) => task.end(`hello ${task.remoteAddress}`));
+      const { client } = await call(port, kind);
+      t.equal(await text(client.iterator({ destroyOnReturn: false })), `hello ${callerAddress}`);
+      client.end("still open");
+      t.equal(await text(await accepted), "still open");
+      await until(() => open.a === 0 && open.b === 0, "the connection ends");
+    },
+  );
 
   t.test(`${kind}: concurrent large transfers arrive intact in both directions`, async (t) => {
     const { call, cable } = await startCarriers(t);
@@ -61,15 +64,18 @@ for (const kind of ["local", "node"] as const) {
     await until(() => open.a === 0 && open.b === 0, "the connections end");
   });
 
-  t.test(`${kind}: after a failed attempt, the client's early data reaches the next task`, async (t) => {
-    const { accept, wayTo, open } = await startCarriers(t);
-    const { client, carry } = await accept();
-    client.end("early data");
-    t.equal(await carry(wayTo(await freePort(), kind)), "absent");
-    t.equal(open.b, 0);
-    t.equal(await carry(wayTo(await startEcho(t), kind)), undefined);
-    t.equal(await text(client), "early data");
-  });
+  t.test(
+    `${kind}: after a failed attempt, the client's early data reaches the next task`,
+    async (t) => {
+      const { accept, wayTo, open } = await startCarriers(t);
+      const { client, carry } = await accept();
+      client.end("early data");
+      t.equal(await carry(wayTo(await freePort(), kind)), "absent");
+      t.equal(open.b, 0);
+      t.equal(await carry(wayTo(await startEcho(t), kind)), undefined);
+      t.equal(await text(client), "early data");
+    },
+  );
 
   t.test(`${kind}: an EOF that was read before connecting is propagated`, async (t) => {
     const { accept, wayTo } = await startCarriers(t);

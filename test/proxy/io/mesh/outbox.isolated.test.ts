@@ -56,15 +56,18 @@ t.test(
   },
 );
 
-t.test("maximum-size frames are written in pairs, and a leftover at the end of the turn", async (t) => {
-  const writes: number[] = [];
-  const write = ({ length }: Uint8Array) => writes.push(length / (headerBytes + payloadMaxBytes));
-  const outbox = instantOutbox(t, write);
-  for (let i = 0; i < 5; i++) outbox.add(data, 1, new Uint8Array(payloadMaxBytes));
-  t.strictSame(writes, [2, 2]);
-  await endOfTurn();
-  t.strictSame(writes, [2, 2, 1]);
-});
+t.test(
+  "maximum-size frames are written in pairs, and a leftover at the end of the turn",
+  async (t) => {
+    const writes: number[] = [];
+    const write = ({ length }: Uint8Array) => writes.push(length / (headerBytes + payloadMaxBytes));
+    const outbox = instantOutbox(t, write);
+    for (let i = 0; i < 5; i++) outbox.add(data, 1, new Uint8Array(payloadMaxBytes));
+    t.strictSame(writes, [2, 2]);
+    await endOfTurn();
+    t.strictSame(writes, [2, 2, 1]);
+  },
+);
 
 t.test("short frames are batched per turn, and sent immediately on a quiet link", async (t) => {
   const writes: number[] = [];

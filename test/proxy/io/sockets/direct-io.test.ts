@@ -40,20 +40,17 @@ t.test("readBorrowed preserves data that the stream has already buffered", async
   t.equal(read, "onetwo");
 });
 
-t.test(
-  "reads bypass the stream until an idle timeout is set",
-  async (t) => {
-    const socket = connect(await startEcho(t), "127.0.0.1");
-    await once(socket, "connect");
-    const byStream: boolean[] = [];
-    readLent(socket, () => byStream.push(`${new Error("here").stack}`.includes("onStreamRead")));
-    socket.write("one");
-    await until(() => byStream.length === 1, "the first echo arrives");
-    afterSilence(socket, 60_000, () => undefined);
-    await once(socket.end("two"), "close");
-    t.strictSame(byStream, [false, true]);
-  },
-);
+t.test("reads bypass the stream until an idle timeout is set", async (t) => {
+  const socket = connect(await startEcho(t), "127.0.0.1");
+  await once(socket, "connect");
+  const byStream: boolean[] = [];
+  readLent(socket, () => byStream.push(`${new Error("here").stack}`.includes("onStreamRead")));
+  socket.write("one");
+  await until(() => byStream.length === 1, "the first echo arrives");
+  afterSilence(socket, 60_000, () => undefined);
+  await once(socket.end("two"), "close");
+  t.strictSame(byStream, [false, true]);
+});
 
 for (const [leave, told] of [
   ["destroy", "end"],

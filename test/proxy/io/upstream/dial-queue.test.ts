@@ -120,7 +120,10 @@ t.test("a burst of requests opens one connection to an h2c replica", async (t) =
   const answers = await Promise.all(Array.from({ length: crowd }, () => askOver(session)));
   t.strictSame(new Set(answers.map(({ body }) => body)), new Set(["shared"]));
   // Allow one more for each stall of this host, which makes the replica look silent.
-  t.ok(connections <= 1 + (performance.now() - fromMs) / slowAnswerMs, `${connections} connections`);
+  t.ok(
+    connections <= 1 + (performance.now() - fromMs) / slowAnswerMs,
+    `${connections} connections`,
+  );
 });
 
 for (const where of ["this", "another"]) {

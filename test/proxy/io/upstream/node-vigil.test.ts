@@ -57,14 +57,17 @@ t.test("a silent node becomes suspect, then unreachable", async (t) => {
   t.notOk(vigil.isInDoubt);
 });
 
-t.test("a slow replica and a few lost probes are tolerated, and probing stops eventually", async (t) => {
-  const { machine, tick, isStopped } = startVigil(t);
-  machine.isOn = false;
-  await tick(3);
-  machine.isOn = true;
-  await tick(50);
-  t.strictSame([machine.isUnreachable, isStopped()], [false, true]);
-});
+t.test(
+  "a slow replica and a few lost probes are tolerated, and probing stops eventually",
+  async (t) => {
+    const { machine, tick, isStopped } = startVigil(t);
+    machine.isOn = false;
+    await tick(3);
+    machine.isOn = true;
+    await tick(50);
+    t.strictSame([machine.isUnreachable, isStopped()], [false, true]);
+  },
+);
 
 t.test("a suspended monitor does not mark an upgrading node unreachable", async (t) => {
   const { vigil, machine, tick } = startVigil(t);

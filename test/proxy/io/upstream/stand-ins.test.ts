@@ -62,7 +62,11 @@ t.test("a tunnel to an ended task gets no fallback", async (t) => {
 
   const publishedPorts = [published(await freePort(), [local("new", replica.port)])];
   await n1.route({ publishedPorts, local: [lend("new", replica.port)] });
-  t.equal(await askFor({ ...wanted, service: undefined }), "\x01", "if the preamble has no service");
+  t.equal(
+    await askFor({ ...wanted, service: undefined }),
+    "\x01",
+    "if the preamble has no service",
+  );
   t.equal(await askFor({ ...wanted, target: 81 }), "\x01", "for another port");
   const other = serviceKey("shop", "other");
   t.equal(await askFor({ ...wanted, service: other }), "\x01", "from another service");

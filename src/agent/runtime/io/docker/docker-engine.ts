@@ -130,10 +130,7 @@ export class DockerEngine implements Disposable {
     const stream = await this.stream(what, open, options);
     if (stream instanceof Duplex) return stream;
     stream.destroy();
-    throw new RuntimeError(
-      "engine_failed",
-      `${what}: the engine's connection is not writable.`,
-    );
+    throw new RuntimeError("engine_failed", `${what}: the engine's connection is not writable.`);
   }
 
   [Symbol.dispose](): void {

@@ -75,7 +75,8 @@ export async function followEvents(
       }
     } catch (error) {
       if (signal.aborted) return;
-      if (failures === 0) logger.warn({ reason: messageOf(error) }, "container engine disconnected");
+      if (failures === 0)
+        logger.warn({ reason: messageOf(error) }, "container engine disconnected");
     }
     listener.onDisconnect();
     const retryInMs = backoffMs(failures, { initialMs: retryMinMs, maxMs: retryMaxMs });

@@ -54,7 +54,9 @@ export class ProcessContainers implements AsyncDisposable {
     this.#logger = of.logger;
     this.#onChange = of.onChange;
     this.#watcher = watch(of.folder, { persistent: false }, () => {
-      this.refresh().catch((error: unknown) => this.#warn(error, "cannot read the containers directory"));
+      this.refresh().catch((error: unknown) =>
+        this.#warn(error, "cannot read the containers directory"),
+      );
     });
     this.#polling = this.#poll();
   }

@@ -112,7 +112,9 @@ export class MachineDesk {
       return { ...own, proxy, problem: null };
     } catch (error) {
       const isOld = codeOf(error) === "proxy_refused";
-      const problem = isOld ? "Its proxy still runs the version from before the upgrade." : messageOf(error);
+      const problem = isOld
+        ? "Its proxy still runs the version from before the upgrade."
+        : messageOf(error);
       return { ...own, proxy: null, problem };
     }
   }

@@ -261,7 +261,9 @@ function findingsOf(name: string, result: Examination): Finding[] {
   }
   for (const message of result.portProblems) {
     const what = `${name} cannot serve a port: ${message}`;
-    findings.push(problem(what, "The node retries every second, and serves the port once it is available."));
+    findings.push(
+      problem(what, "The node retries every second, and serves the port once it is available."),
+    );
   }
   for (const message of result.warnings) findings.push(problem(`${name}: ${message}`, ""));
   if (result.names !== undefined) findings.push(...namesFindings(name, result.names));
@@ -308,7 +310,8 @@ function clockFinding(name: string, aheadMs: number | undefined, by: string): Fi
     {
       severity: offMs < clockProblemMs ? "warning" : "problem",
       message: `The clock of ${name} is ${formatDuration(offMs)} ${aheadMs > 0 ? "ahead of" : "behind"} that of ${by}.`,
-      remedy: "Synchronize the clocks with NTP: tokens and certificates are validated against them.",
+      remedy:
+        "Synchronize the clocks with NTP: tokens and certificates are validated against them.",
     },
   ];
 }

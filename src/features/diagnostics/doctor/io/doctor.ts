@@ -143,7 +143,8 @@ export class Doctor {
   }
 
   async #examine(signal: AbortSignal): Promise<Examination> {
-    if (this.#underWay >= maxParallel) throw new Error("Too many checks are already running on this node. Try again.");
+    if (this.#underWay >= maxParallel)
+      throw new Error("Too many checks are already running on this node. Try again.");
     this.#underWay += 1;
     try {
       const { self, state, version, dataDirectory, portProblems, warnings } = this.#options;

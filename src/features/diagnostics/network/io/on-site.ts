@@ -96,7 +96,8 @@ export class OnSite {
   ): Promise<Sight> {
     const names = this.#options.names();
     const { resolver } = names;
-    if (resolver === undefined) return { names, untried: "service discovery is disabled on the node" };
+    if (resolver === undefined)
+      return { names, untried: "service discovery is disabled on the node" };
     if (network === undefined) return { names, untried: "no container is running on the node" };
     const { address, pid } = network;
     if (address !== undefined && pid === undefined) {
@@ -111,9 +112,7 @@ export class OnSite {
       return { names, ...(await look({ resolver, ...(address && pid && { address, pid }) })) };
     } catch (error) {
       const hint =
-        address === undefined || process.getuid?.() === 0
-          ? ""
-          : " (the daemon must run as root)";
+        address === undefined || process.getuid?.() === 0 ? "" : " (the daemon must run as root)";
       return { names, untried: `${messageOf(error).slice(0, 500)}${hint}` };
     } finally {
       this.#underWay -= 1;

@@ -35,7 +35,12 @@ export function ownNames(
   }
   if (proxy.warnings().length === 0) return { ...off, reason: "its proxy has not set it up yet" };
   const remedy = toStopProxy(paths.proxySocket);
-  return { ...off, reason: "its proxy still runs the version from before the upgrade", remedy, isProxyOld: true };
+  return {
+    ...off,
+    reason: "its proxy still runs the version from before the upgrade",
+    remedy,
+    isProxyOld: true,
+  };
 }
 
 /** Describes a node's discovery backend, why it is used, and how to get the preferred one. */
@@ -51,7 +56,8 @@ export function wayWords(
 }
 
 /** Why a replacement task of the process runtime may still lack service discovery. */
-export const processesNeed = "The process runtime supports service discovery only where `unshare --mount` is allowed.";
+export const processesNeed =
+  "The process runtime supports service discovery only where `unshare --mount` is allowed.";
 
 type Machine = {
   readonly self: NodeId;

@@ -49,10 +49,7 @@ async function readConfig({ environment, workingDirectory }: Here): Promise<Fiel
     return fieldsOf(JSON.parse((await readFile(file, "utf8")).trim() || "{}"));
   } catch (error) {
     if (codeOf(error) === "ENOENT") return {};
-    throw new DeployError(
-      "usage",
-      `Cannot read ${file} (${codeOf(error) ?? "invalid JSON"}).`,
-    );
+    throw new DeployError("usage", `Cannot read ${file} (${codeOf(error) ?? "invalid JSON"}).`);
   }
 }
 

@@ -36,7 +36,9 @@ export async function handOverLogins(
         );
     } catch (error) {
       context.signal.throwIfAborted();
-      context.note(`warning: cannot send the credentials for ${registry} to the cluster: ${messageOf(error)}\n`);
+      context.note(
+        `warning: cannot send the credentials for ${registry} to the cluster: ${messageOf(error)}\n`,
+      );
     }
   }
 }

@@ -97,7 +97,9 @@ export async function storeValues(
     }
     const others = before?.usedBy.filter((service) => !own.has(service)) ?? [];
     if (!isStaged || version === before?.version || others.length === 0) continue;
-    context.note(`notice: the ${valueKey(file)} changes, which also updates ${others.join(", ")}\n`);
+    context.note(
+      `notice: the ${valueKey(file)} changes, which also updates ${others.join(", ")}\n`,
+    );
   }
   const withVersion = (use: ValueUse) => {
     const version = versions.get(valueKey(use));

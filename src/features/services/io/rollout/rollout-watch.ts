@@ -215,10 +215,7 @@ export class RolloutWatch {
       if (restarted === undefined) continue;
       await this.#judge(service, { unstable: [restarted] });
       const { name, node, message } = restarted;
-      this.note(
-        service.name,
-        `${name} on ${node} was restarted${message && `: ${message}`}`,
-      );
+      this.note(service.name, `${name} on ${node} was restarted${message && `: ${message}`}`);
     }
     return areStable;
   }

@@ -52,7 +52,8 @@ export class DockerLeftovers {
       const containers = found.map(nameOf);
       this.#logger.warn({ containers }, "containers of a former identity of this node are running");
     } catch (error) {
-      if (!wanted.signal.aborted) this.#logger.debug({ reason: messageOf(error) }, "search for orphaned containers failed");
+      if (!wanted.signal.aborted)
+        this.#logger.debug({ reason: messageOf(error) }, "search for orphaned containers failed");
     }
   }
 

@@ -106,7 +106,10 @@ export class DockerStarts {
       const failure = explainRunFailure(request, error);
       if (failure instanceof RuntimeError && hopeless.has(failure.code)) throw failure;
       // It may refer to networks or containers that have since been recreated.
-      this.#logger.warn({ containerId: id, reason: messageOf(failure) }, "restart failed, recreating the container");
+      this.#logger.warn(
+        { containerId: id, reason: messageOf(failure) },
+        "restart failed, recreating the container",
+      );
       await rename(ended.name, request.name);
       return undefined;
     }

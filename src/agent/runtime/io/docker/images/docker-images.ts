@@ -131,7 +131,8 @@ async function pull(
   }
   signal.throwIfAborted();
   const volumes = await volumesOfPresent(engine, image, { signal });
-  if (volumes === undefined) throw new Error("the pull finished, but the engine does not have the image");
+  if (volumes === undefined)
+    throw new Error("the pull finished, but the engine does not have the image");
   return volumes;
 }
 

@@ -67,7 +67,9 @@ export class DockerFiles implements ContainerFiles {
       yield* whole(moving.through(stream));
     } catch (cause) {
       moving.signal.throwIfAborted();
-      throw new RuntimeError("engine_failed", `${what}: the engine ended the transfer early.`, { cause });
+      throw new RuntimeError("engine_failed", `${what}: the engine ended the transfer early.`, {
+        cause,
+      });
     } finally {
       stream.destroy();
     }

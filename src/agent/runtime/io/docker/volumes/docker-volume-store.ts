@@ -156,7 +156,9 @@ export class DockerVolumeStore implements VolumeStore {
       [],
     );
     try {
-      await using _hatch = await this.#hatches.open(`Cannot check whether ${source} exists`, { Mounts });
+      await using _hatch = await this.#hatches.open(`Cannot check whether ${source} exists`, {
+        Mounts,
+      });
       return true;
     } catch (error) {
       if (/path does not exist|no such file/.test(engineReasonOf(error))) return false;
@@ -210,7 +212,11 @@ export class DockerVolumeStore implements VolumeStore {
       yield* native ? inDockerLayout(stream, hatch.mountpoint) : stream;
     } catch (cause) {
       signal.throwIfAborted();
-      throw new RuntimeError("engine_unreachable", `${what}: the engine ended the transfer early.`, { cause });
+      throw new RuntimeError(
+        "engine_unreachable",
+        `${what}: the engine ended the transfer early.`,
+        { cause },
+      );
     } finally {
       stream.destroy();
     }

@@ -99,7 +99,10 @@ export class LeftVolumes {
       return new Map(Object.entries(names));
     } catch (error) {
       if (codeOf(error) !== "ENOENT") {
-        this.#logger.warn({ reason: messageOf(error) }, "cannot read the owners of anonymous volumes");
+        this.#logger.warn(
+          { reason: messageOf(error) },
+          "cannot read the owners of anonymous volumes",
+        );
       }
       return new Map();
     }
@@ -111,7 +114,10 @@ export class LeftVolumes {
       await writeFileAtomic(this.#file, JSON.stringify(Object.fromEntries(names)));
     } catch (error) {
       // A full disk must not prevent the removal of containers.
-      this.#logger.warn({ reason: messageOf(error) }, "cannot save the owners of anonymous volumes");
+      this.#logger.warn(
+        { reason: messageOf(error) },
+        "cannot save the owners of anonymous volumes",
+      );
     }
   }
 }

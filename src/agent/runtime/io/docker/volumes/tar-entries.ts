@@ -205,7 +205,8 @@ class Input implements AsyncDisposable {
 
 function sizeOf(header: Buffer, records: Iterable<readonly [string, string]>): number {
   const size = Number(new Map(records).get("size") ?? numberAt(header, 124, 12));
-  if (!Number.isSafeInteger(size) || size < 0) throw badArchive("has an entry with an invalid size");
+  if (!Number.isSafeInteger(size) || size < 0)
+    throw badArchive("has an entry with an invalid size");
   return size;
 }
 
