@@ -5,7 +5,7 @@ import {
   type Agent,
   type ProbeResult,
   startAgent,
-  startImagesAhead,
+  startImagePrefetch,
 } from "../../src/agent/index.ts";
 import {
   type ChangeOutcome,
@@ -221,7 +221,7 @@ export async function startDaemon(
     },
     state,
     statuses: agent.statuses,
-    hasLooked: agent.hasLooked,
+    hasLooked: agent.hasListed,
     routesIndex: routes.routesIndex,
     awaited: routes.awaited,
     eventsHead: new Cell(0),
@@ -230,9 +230,9 @@ export async function startDaemon(
     portAddresses: new Cell(undefined),
     portProblems: new Cell([]),
     warnings: () => [],
-    isEngineSilent: agent.isEngineSilent,
+    isEngineSilent: agent.isEngineDown,
     usage: new Cell(undefined),
-    images: startImagesAhead({ self, state, statuses: agent.statuses, runtime, clock, logger })
+    images: startImagePrefetch({ self, state, statuses: agent.statuses, runtime, clock, logger })
       .images,
     digest: () => store.digest,
     pending: new Cell(new Map()),

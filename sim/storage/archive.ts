@@ -1,4 +1,4 @@
-import { tarEntries } from "../../src/agent/runtime/io/docker/volumes/tar-entries.ts";
+import { readTarEntries } from "../../src/agent/runtime/io/docker/volumes/tar-entries.ts";
 
 /** Packs a tar archive with one empty file per write. `tar-stream` would escape virtual time. */
 export function packWrites(writes: Iterable<number>): Buffer {
@@ -17,5 +17,5 @@ export function packWrites(writes: Iterable<number>): Buffer {
 }
 
 export async function* unpackWrites(archive: AsyncIterable<Uint8Array>): AsyncGenerator<number> {
-  for await (const { path } of tarEntries(archive)) yield Number(path.split("/").at(-1));
+  for await (const { path } of readTarEntries(archive)) yield Number(path.split("/").at(-1));
 }

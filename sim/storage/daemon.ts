@@ -1,6 +1,6 @@
 // A daemon in the storage simulation.
 
-import { type Agent, startAgent, startImagesAhead } from "../../src/agent/index.ts";
+import { type Agent, startAgent, startImagePrefetch } from "../../src/agent/index.ts";
 import type { ContainerRequest } from "../../src/agent/runtime/index.ts";
 import { runVolumes } from "../../src/features/volumes/io/start-volumes.ts";
 import { type Abortable, Cell, messageOf, silentLogger } from "../../src/lib/index.ts";
@@ -144,7 +144,7 @@ export class Daemon {
     return request;
   }
 
-  #report({ statuses, hasLooked, isEngineSilent }: Agent): void {
+  #report({ statuses, hasListed, isEngineDown }: Agent): void {
     const { parts } = this;
     const { kind, version, os, arch, cpuMillis, memoryBytes } = this.#options.engine.machine.info;
     startReportLoop({
@@ -159,10 +159,10 @@ export class Daemon {
         httpPort: 80,
       },
       statuses,
-      hasLooked,
-      isEngineSilent,
+      hasLooked: hasListed,
+      isEngineSilent: isEngineDown,
       volumes: this.volumes.probes,
-      images: startImagesAhead({ ...parts, statuses }).images,
+      images: startImagePrefetch({ ...parts, statuses }).images,
       publish: this.#options.publish,
       routesIndex: { get: () => parts.state.get().index, subscribe: () => () => undefined },
       log: new Cell({ appliedIndex: 0 }),

@@ -5,7 +5,7 @@ import {
   type ContainerRequest,
   type ContainerRuntime,
   containerLabels,
-  MemoryMachine,
+  MemoryHost,
   type MemoryProcess,
   MemoryRuntime,
   type VolumeStore,
@@ -44,7 +44,7 @@ type Options = {
 /** A container engine whose containers write to their mounts when they start and when they stop. */
 export class Engine {
   readonly disk: Disk;
-  readonly machine: MemoryMachine;
+  readonly machine: MemoryHost;
   readonly #context: Context;
   readonly #options: Options;
   readonly #attachments = new Map<string, readonly Attachment[]>();
@@ -53,7 +53,7 @@ export class Engine {
     this.#context = context;
     this.#options = options;
     this.disk = new Disk(context, options.host);
-    this.machine = new MemoryMachine({
+    this.machine = new MemoryHost({
       clock: context.newProcess(nodeId(options.host)).clock,
       startDelayMs: () => context.one([0, 0, 300]),
       program: (process) => this.#run(process),
@@ -77,7 +77,7 @@ export class Engine {
     daemon: Machine,
     clusterId: string,
   ): ContainerRuntime & { readonly volumes: VolumeStore } {
-    const runtime = new MemoryRuntime({ machine: this.machine, nodeId: daemon.id, clusterId });
+    const runtime = new MemoryRuntime({ host: this.machine, nodeId: daemon.id, clusterId });
     return Object.assign(runtime, { volumes: this.#volumeStore(daemon, clusterId) });
   }
 

@@ -16,16 +16,16 @@ import type { TaskFailure } from "../model/reasons/schemas.ts";
 import type { TaskTemplate } from "../model/spec/index.ts";
 import type { Task } from "../model/state/index.ts";
 import { runStopHooks } from "./hooks.ts";
-import type { Incident } from "./incident.ts";
-import type { NodeAction, StopOrder } from "./plan-node.ts";
-import type { Activity } from "./report.ts";
+import type { TaskIncident } from "./incident.ts";
+import type { NodeAction, StopRequest } from "./plan-node.ts";
+import type { TaskActivity } from "./report.ts";
 import {
   type ContainerRequest,
   type ContainerRuntime,
-  engineNameOf,
+  formatEngineName,
   makeContainerLabels,
 } from "./runtime/index.ts";
-import { startFailureOf } from "./start-failure.ts";
+import { toStartFailure } from "./start-failure.ts";
 import { volumeOwnerOf } from "./task-record.ts";
 
 /**
@@ -38,9 +38,9 @@ const startTimeoutMs = 120_000;
 /** Time allowed for the engine's own work, in addition to the grace period. */
 const stopSlackMs = 30_000;
 /** Delay before an action is retried after a failure that the container did not cause. */
-const restMs = 1_000;
+const retryDelayMs = 1_000;
 /** An engine that lists containers but cannot start them for this long has a permanent error. */
-const maxTroubleMs = 15_000;
+const maxEngineErrorMs = 15_000;
 
 export type ActionOutcome =
   | {
@@ -74,17 +74,17 @@ export type ActionRunnerOptions = {
   /** Called when an action's activity changes. */
   readonly onProgress: () => void;
   readonly onDone: (outcome: ActionOutcome) => void;
-  readonly onIncident?: ((incident: Incident) => void) | undefined;
+  readonly onIncident?: ((incident: TaskIncident) => void) | undefined;
   /** Cancels all in-flight actions. */
   readonly signal: AbortSignal;
 };
 
 type StartAction = Extract<NodeAction, { readonly kind: "start" }>;
 type StopAction = Extract<NodeAction, { readonly kind: "stop" }>;
-type Flight = {
+type InFlightAction = {
   readonly kind: NodeAction["kind"];
   readonly abort: AbortController;
-  activity: Activity;
+  activity: TaskActivity;
 };
 
 /**
@@ -93,46 +93,46 @@ type Flight = {
  */
 export class ActionRunner {
   readonly #options: ActionRunnerOptions;
-  readonly #flights = new Map<TaskId, Flight>();
+  readonly #inFlight = new Map<TaskId, InFlightAction>();
   readonly #promises = new Set<Promise<void>>();
   readonly #pulls = new Map<string, Promise<void>>();
   readonly #starts = new Slots(maxConcurrentStarts);
   /** Monotonic time at which engine errors began to prevent each task from starting. */
-  readonly #troubledSinceMs = new Map<TaskId, number>();
+  readonly #engineErrorSinceMs = new Map<TaskId, number>();
 
   constructor(options: ActionRunnerOptions) {
     this.#options = options;
   }
 
-  busy(): ReadonlySet<TaskId> {
-    return new Set(this.#flights.keys());
+  busyTasks(): ReadonlySet<TaskId> {
+    return new Set(this.#inFlight.keys());
   }
 
-  activityOf(taskId: TaskId): Activity | undefined {
-    return this.#flights.get(taskId)?.activity;
+  activityOf(taskId: TaskId): TaskActivity | undefined {
+    return this.#inFlight.get(taskId)?.activity;
   }
 
   /** Cancels the in-flight starts of tasks that should no longer run. */
-  keep(tasks: readonly Task[]): void {
-    const wanted = new Set(tasks.flatMap(({ id, desired }) => (desired === "running" ? id : [])));
-    for (const [taskId, { kind, abort }] of this.#flights) {
-      if (kind === "start" && !wanted.has(taskId)) abort.abort();
+  cancelObsoleteStarts(tasks: readonly Task[]): void {
+    const desired = new Set(tasks.flatMap(({ id, desired }) => (desired === "running" ? id : [])));
+    for (const [taskId, { kind, abort }] of this.#inFlight) {
+      if (kind === "start" && !desired.has(taskId)) abort.abort();
     }
-    for (const id of this.#troubledSinceMs.keys()) {
-      if (!wanted.has(id)) this.#troubledSinceMs.delete(id);
+    for (const id of this.#engineErrorSinceMs.keys()) {
+      if (!desired.has(id)) this.#engineErrorSinceMs.delete(id);
     }
   }
 
   /** Starts an action, unless its task already has one in flight. */
   run(action: NodeAction): void {
     const { taskId } = action;
-    if (this.#flights.has(taskId) || this.#options.signal.aborted) return;
+    if (this.#inFlight.has(taskId) || this.#options.signal.aborted) return;
     const abort = new AbortController();
     const activity = action.kind === "start" ? "preparing" : "stopping";
-    const flight: Flight = { kind: action.kind, abort, activity };
-    this.#flights.set(taskId, flight);
-    const promise = this.#perform(action, flight).then((outcome) => {
-      this.#flights.delete(taskId);
+    const inFlight: InFlightAction = { kind: action.kind, abort, activity };
+    this.#inFlight.set(taskId, inFlight);
+    const promise = this.#perform(action, inFlight).then((outcome) => {
+      this.#inFlight.delete(taskId);
       this.#promises.delete(promise);
       if (!this.#options.signal.aborted) this.#options.onDone(outcome);
     });
@@ -140,49 +140,59 @@ export class ActionRunner {
   }
 
   /** Resolves when the in-flight actions and pulls have settled. */
-  async finished(): Promise<void> {
+  async waitForIdle(): Promise<void> {
     await Promise.allSettled([...this.#promises, ...this.#pulls.values()]);
   }
 
   /** Never rejects. */
-  async #perform(action: NodeAction, flight: Flight): Promise<ActionOutcome> {
-    const signal = AbortSignal.any([this.#options.signal, flight.abort.signal]);
+  async #perform(action: NodeAction, inFlight: InFlightAction): Promise<ActionOutcome> {
+    const signal = AbortSignal.any([this.#options.signal, inFlight.abort.signal]);
     try {
       // Persist the state first. Otherwise a daemon that restarts without a leader would remove the
       // containers started here as orphans, and restart the ones stopped here.
       await raceAbort(this.#options.saveState(), signal);
       switch (action.kind) {
         case "start":
-          return await this.#start(action, flight, signal);
+          return await this.#start(action, inFlight, signal);
         case "stop":
           return await this.#stop(action, signal);
         default:
           return assertNever(action);
       }
     } catch (error) {
-      const isToLookAgain = signal.aborted || codeOf(error) === "still_running";
-      if (isToLookAgain) return { kind: "ended", taskId: action.taskId };
-      return await this.#fail(action, error, signal);
+      const shouldReplan = signal.aborted || codeOf(error) === "still_running";
+      if (shouldReplan) return { kind: "ended", taskId: action.taskId };
+      return await this.#handleError(action, error, signal);
     }
   }
 
-  async #start(action: StartAction, flight: Flight, signal: AbortSignal): Promise<ActionOutcome> {
+  async #start(
+    action: StartAction,
+    inFlight: InFlightAction,
+    signal: AbortSignal,
+  ): Promise<ActionOutcome> {
     const { runtime, run = runtime.run.bind(runtime), clock, logger, onProgress } = this.#options;
-    const { taskId, task, container, restarts, remains } = action;
+    const { taskId, task, container, restarts, leftovers } = action;
     await Promise.all(action.images.map((image) => this.#ensureImage(image, signal)));
-    using _slot = await this.#starts.take({ signal });
-    flight.activity = "starting";
+    using _permit = await this.#starts.take({ signal });
+    inFlight.activity = "starting";
     onProgress();
     // Remove only stopped containers: a start requested by the previous daemon may have completed
     // since the listing.
     const volumeOwner = volumeOwnerOf(task, container.name);
-    const how = { isEnded: true, ...(volumeOwner === undefined ? {} : { volumeOwner }), signal };
-    for (const id of remains) await runtime.remove(id, how);
-    const request = this.#requestOf(action);
-    const containerId = await withTimeout(clock, { timeoutMs: startTimeoutMs, signal }, (limited) =>
-      run(request, { signal: limited }),
+    const options = {
+      onlyIfStopped: true,
+      ...(volumeOwner === undefined ? {} : { volumeOwner }),
+      signal,
+    };
+    for (const id of leftovers) await runtime.remove(id, options);
+    const request = this.#buildRequest(action);
+    const containerId = await withTimeout(
+      clock,
+      { timeoutMs: startTimeoutMs, signal },
+      (deadlineSignal) => run(request, { signal: deadlineSignal }),
     );
-    this.#troubledSinceMs.delete(taskId);
+    this.#engineErrorSinceMs.delete(taskId);
     logger.info(
       { task: taskId, service: task.service, container: container.name, containerId, restarts },
       "container started",
@@ -190,8 +200,8 @@ export class ActionRunner {
     return { kind: "started", taskId, containerId, isMain: container.role === "main" };
   }
 
-  #requestOf(action: StartAction): ContainerRequest {
-    const { taskId, task, container, restarts, networkOf, volumesFrom, again } = action;
+  #buildRequest(action: StartAction): ContainerRequest {
+    const { taskId, task, container, restarts, networkOf, volumesFrom, reuseId } = action;
     const volumeOwner = volumeOwnerOf(task, container.name);
     const labels = makeContainerLabels({
       ...task,
@@ -203,12 +213,12 @@ export class ActionRunner {
     });
     return {
       taskId,
-      name: engineNameOf(labels),
+      name: formatEngineName(labels),
       template: container.template,
       labels,
       ...(networkOf === undefined ? {} : { networkOf }),
       ...(volumesFrom === undefined || volumesFrom.length === 0 ? {} : { volumesFrom }),
-      ...(again === undefined ? {} : { again }),
+      ...(reuseId === undefined ? {} : { reuseId }),
       ...(volumeOwner === undefined ? {} : { volumeOwner }),
     };
   }
@@ -216,10 +226,10 @@ export class ActionRunner {
   async #stop(action: StopAction, signal: AbortSignal): Promise<ActionOutcome> {
     const { runtime, clock, logger } = this.#options;
     const { taskId, containers } = action;
-    const stop = async (order: StopOrder) => {
-      const { id, isRunning, isKept, graceMs, stopSignal, volumeOwner } = order;
-      if (isRunning && order.hooks !== undefined) {
-        const failure = await runStopHooks(this.#options, id, order.hooks, {
+    const stop = async (request: StopRequest) => {
+      const { id, isRunning, isKept, graceMs, stopSignal, volumeOwner } = request;
+      if (isRunning && request.hooks !== undefined) {
+        const failure = await runStopHooks(this.#options, id, request.hooks, {
           timeoutMs: graceMs,
           signal,
         });
@@ -232,52 +242,56 @@ export class ActionRunner {
           });
       }
       const timeoutMs = graceMs + stopSlackMs;
-      await withTimeout(clock, { timeoutMs, signal }, async (limited) => {
-        const how = { graceMs, ...(stopSignal === undefined ? {} : { stopSignal }) };
-        if (isRunning) await runtime.stop(id, { ...how, signal: limited });
+      await withTimeout(clock, { timeoutMs, signal }, async (deadlineSignal) => {
+        const options = { graceMs, ...(stopSignal === undefined ? {} : { stopSignal }) };
+        if (isRunning) await runtime.stop(id, { ...options, signal: deadlineSignal });
         // Remove it only if it is stopped. If it has started since the listing it may be serving
         // requests, so the next pass drains it first.
         if (isKept) return;
-        const left = volumeOwner === undefined ? {} : { volumeOwner };
-        await runtime.remove(id, { isEnded: true, ...left, signal: limited });
+        const ownership = volumeOwner === undefined ? {} : { volumeOwner };
+        await runtime.remove(id, { onlyIfStopped: true, ...ownership, signal: deadlineSignal });
       });
-      const what = isKept ? "container stopped" : "container stopped and removed";
-      logger.info({ task: taskId, containerId: id }, what);
+      const message = isKept ? "container stopped" : "container stopped and removed";
+      logger.info({ task: taskId, containerId: id }, message);
     };
     await Promise.all(containers.filter(({ isLast }) => !isLast).map(stop));
     await Promise.all(containers.filter(({ isLast }) => isLast).map(stop));
     return { kind: "ended", taskId };
   }
 
-  async #fail(action: NodeAction, error: unknown, signal: AbortSignal): Promise<ActionOutcome> {
+  async #handleError(
+    action: NodeAction,
+    error: unknown,
+    signal: AbortSignal,
+  ): Promise<ActionOutcome> {
     const { clock, logger } = this.#options;
     const { taskId } = action;
     const message = messageOf(error);
     const code = codeOf(error);
     // A failed start may quote the command. With these fields, a debug bundle redacts the line.
-    const failure = action.kind === "start" ? startFailureOf(error) : { message };
+    const failure = action.kind === "start" ? toStartFailure(error) : { message };
     logger.warn({ task: taskId, action: action.kind, code, ...failure }, "action failed");
-    if (action.kind === "start" && !this.#isPassing(taskId, code)) {
-      this.#troubledSinceMs.delete(taskId);
+    if (action.kind === "start" && !this.#isTransient(taskId, code)) {
+      this.#engineErrorSinceMs.delete(taskId);
       return {
         kind: "start_failed",
         taskId,
         template: action.template,
-        failure: startFailureOf(error),
+        failure: toStartFailure(error),
       };
     }
     // Keep the task busy during the delay, so that the next passes do not retry immediately.
-    await clock.sleep(restMs, { signal }).catch(() => undefined);
+    await clock.sleep(retryDelayMs, { signal }).catch(() => undefined);
     return { kind: "ended", taskId };
   }
 
   /** Whether a start failed for a transient reason unrelated to the task. */
-  #isPassing(taskId: TaskId, code: string | undefined): boolean {
+  #isTransient(taskId: TaskId, code: string | undefined): boolean {
     if (code !== "engine_unreachable") return code === "stopped" || code === "no_lease";
     const now = this.#options.clock.monotonic();
-    const sinceMs = this.#troubledSinceMs.get(taskId) ?? now;
-    this.#troubledSinceMs.set(taskId, sinceMs);
-    return now - sinceMs < maxTroubleMs;
+    const sinceMs = this.#engineErrorSinceMs.get(taskId) ?? now;
+    this.#engineErrorSinceMs.set(taskId, sinceMs);
+    return now - sinceMs < maxEngineErrorMs;
   }
 
   /** Waits for the image. Cancelling the wait does not cancel the shared pull. */
@@ -287,9 +301,9 @@ export class ActionRunner {
     const limits = { timeoutMs: pullTimeoutMs, signal: this.#options.signal };
     const pull =
       known ??
-      withTimeout(clock, limits, (limited) => ensureImage(image, { signal: limited })).finally(() =>
-        this.#pulls.delete(image),
-      );
+      withTimeout(clock, limits, (deadlineSignal) =>
+        ensureImage(image, { signal: deadlineSignal }),
+      ).finally(() => this.#pulls.delete(image));
     // Prevents an unhandled rejection if all waiters have cancelled by the time the pull fails.
     pull.catch(() => undefined);
     if (known === undefined) this.#pulls.set(image, pull);

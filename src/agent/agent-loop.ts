@@ -13,13 +13,18 @@ import {
 import { sameValue, type TaskStatus } from "../model/state/index.ts";
 import { type ActionOutcome, ActionRunner } from "./action-runner.ts";
 import type { Agent, AgentOptions } from "./agent.ts";
-import { ContainerWatch } from "./container-watch.ts";
-import { withMachineShare } from "./limits/machine-share.ts";
-import { OwnTasks } from "./own-tasks.ts";
+import { ContainerMonitor } from "./container-watch.ts";
+import { withHostResources } from "./limits/machine-share.ts";
+import { LocalTasks } from "./own-tasks.ts";
 import { type NodePlan, planNode } from "./plan-node.ts";
 import { reportTasks } from "./report.ts";
 import type { Container } from "./runtime/index.ts";
-import { newTaskRecord, recordEnd, recordRunning, type TaskRecord } from "./task-record.ts";
+import {
+  emptyTaskRecord,
+  recordRunning,
+  recordTermination,
+  type TaskRecord,
+} from "./task-record.ts";
 
 /**
  * Engine events report changes, so resyncs can be rare. Listing is the main cost of an idle agent.
@@ -27,7 +32,7 @@ import { newTaskRecord, recordEnd, recordRunning, type TaskRecord } from "./task
 const resyncMs = 30_000;
 const retryMaxMs = 5_000;
 /** Longer than the outage of an engine that is restarting or very busy. */
-const engineSilenceMs = 15_000;
+const engineDownAfterMs = 15_000;
 
 /**
  * Starts the agent, which keeps this node's containers in the desired state until it is disposed.
@@ -37,7 +42,7 @@ export async function startAgent(options: AgentOptions): Promise<Agent> {
 }
 
 /** The latest container listing from the engine. */
-type Look = {
+type ContainerListing = {
   readonly containers: readonly Container[];
   /**
    * Tasks with an action in flight during the listing, which may therefore miss their containers.
@@ -48,17 +53,17 @@ type Look = {
 class RunningAgent implements Agent {
   readonly #options: AgentOptions;
   readonly #statuses = new Cell<readonly TaskStatus[]>([]);
-  readonly #hasLooked = new Cell(false);
-  readonly #isEngineAway = new Cell(false);
-  readonly #isEngineSilent = new Cell(false);
+  readonly #hasListed = new Cell(false);
+  readonly #isEngineUnreachable = new Cell(false);
+  readonly #isEngineDown = new Cell(false);
   readonly #controller: Controller;
-  readonly #own: OwnTasks;
-  readonly #watch: ContainerWatch;
+  readonly #localTasks: LocalTasks;
+  readonly #monitor: ContainerMonitor;
   readonly #actions: ActionRunner;
   #records: ReadonlyMap<TaskId, TaskRecord> = new Map();
-  #seen: Look = { containers: [], changing: new Set() };
+  #listing: ContainerListing = { containers: [], changing: new Set() };
   /** Monotonic time at which the engine stopped responding. */
-  #silentSinceMs: number | undefined;
+  #unreachableSinceMs: number | undefined;
 
   constructor(options: AgentOptions) {
     this.#options = options;
@@ -71,8 +76,8 @@ class RunningAgent implements Agent {
       logger,
       onIncident = () => undefined,
     } = options;
-    this.#own = new OwnTasks(self, options.state);
-    this.#watch = new ContainerWatch(options, this.#own, {
+    this.#localTasks = new LocalTasks(self, options.state);
+    this.#monitor = new ContainerMonitor(options, this.#localTasks, {
       onHealth: () => {
         // Publish now: the next pass waits for the engine, which may be unresponsive.
         this.#publish();
@@ -83,8 +88,8 @@ class RunningAgent implements Agent {
     this.#controller = this.#startController();
     this.#actions = new ActionRunner({
       runtime,
-      run: withMachineShare(runtime, (request, wanted) => {
-        this.#watch.limits.beforeStart(request);
+      run: withHostResources(runtime, (request, wanted) => {
+        this.#monitor.limits.beforeStart(request);
         return options.run?.(request, wanted) ?? runtime.run(request, wanted);
       }),
       onIncident,
@@ -95,7 +100,7 @@ class RunningAgent implements Agent {
       clusterId: () => (typeof clusterId === "string" ? clusterId : clusterId.get()),
       saveState,
       onProgress: () => this.#publish(),
-      onDone: (outcome) => this.#note(outcome),
+      onDone: (outcome) => this.#recordOutcome(outcome),
       signal: this.#controller.signal,
     });
   }
@@ -105,30 +110,30 @@ class RunningAgent implements Agent {
   }
 
   get containers(): readonly Container[] {
-    return this.#seen.containers;
+    return this.#listing.containers;
   }
 
-  get hasLooked(): ReadableCell<boolean> {
-    return this.#hasLooked;
+  get hasListed(): ReadableCell<boolean> {
+    return this.#hasListed;
   }
 
-  get isEngineAway(): ReadableCell<boolean> {
-    return this.#isEngineAway;
+  get isEngineUnreachable(): ReadableCell<boolean> {
+    return this.#isEngineUnreachable;
   }
 
-  get isEngineSilent(): ReadableCell<boolean> {
-    return this.#isEngineSilent;
+  get isEngineDown(): ReadableCell<boolean> {
+    return this.#isEngineDown;
   }
 
   #startController(): Controller {
     const { state, saveState, runtime, isSettled, drainChanged, fencedOff, clock, logger } =
       this.#options;
     // The state changes with every Raft log entry, but this node's tasks rarely do.
-    const ownTasks = filterChanges([state], () => {
-      const tasks = this.#own.changed();
+    const localTasks = filterChanges([state], () => {
+      const tasks = this.#localTasks.readIfChanged();
       if (tasks === undefined) return false;
       // Cancel now: the next pass may have to wait for the engine.
-      this.#actions.keep(tasks);
+      this.#actions.cancelObsoleteStarts(tasks);
       // Every action waits for the state to be persisted, so start that early.
       saveState().catch(() => undefined);
       return true;
@@ -136,15 +141,15 @@ class RunningAgent implements Agent {
     const containers: Watchable = {
       subscribe: (wake) =>
         runtime.subscribe((alarm) => {
-          if (alarm !== undefined) this.#watch.limits.alarm(alarm);
+          if (alarm !== undefined) this.#monitor.limits.handleOomEvent(alarm);
           // An event means that the engine is back. Skip the backoff, during which its tasks could
           // be rescheduled.
-          if (this.#isEngineAway.get()) this.#controller.retryNow();
+          if (this.#isEngineUnreachable.get()) this.#controller.retryNow();
           wake();
         }),
     };
     return startController({
-      watch: [ownTasks, containers, isSettled, drainChanged, ...(fencedOff ? [fencedOff] : [])],
+      watch: [localTasks, containers, isSettled, drainChanged, ...(fencedOff ? [fencedOff] : [])],
       reconcile: ({ signal }) => this.#reconcile(signal),
       resyncMs,
       retryMaxMs,
@@ -156,7 +161,7 @@ class RunningAgent implements Agent {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#controller[Symbol.asyncDispose]();
-    await Promise.all([this.#watch[Symbol.asyncDispose](), this.#actions.finished()]);
+    await Promise.all([this.#monitor[Symbol.asyncDispose](), this.#actions.waitForIdle()]);
   }
 
   /**
@@ -166,37 +171,37 @@ class RunningAgent implements Agent {
   async #reconcile(signal: AbortSignal): Promise<void> {
     const { isSettled, clock } = this.#options;
     // Read before listing: an action that is in flight now can make the listing stale.
-    const changing = this.#actions.busy();
-    const containers = await this.#watch.examine(await this.#list(signal), signal);
-    this.#seen = { containers, changing };
-    this.#own.refresh();
-    this.#actions.keep(this.#own.tasks);
-    this.#watch.check(containers);
+    const changing = this.#actions.busyTasks();
+    const containers = await this.#monitor.inspect(await this.#list(signal), signal);
+    this.#listing = { containers, changing };
+    this.#localTasks.refresh();
+    this.#actions.cancelObsoleteStarts(this.#localTasks.tasks);
+    this.#monitor.check(containers);
     const plan = this.#plan();
     this.#records = plan.records;
     if (isSettled.get()) for (const action of plan.actions) this.#actions.run(action);
     this.#publish();
     // Clear these only after publishing, because containers may have exited during the outage.
-    this.#isEngineSilent.set(false);
-    this.#isEngineAway.set(false);
-    this.#hasLooked.set(true);
+    this.#isEngineDown.set(false);
+    this.#isEngineUnreachable.set(false);
+    this.#hasListed.set(true);
     if (plan.nextWakeMs !== undefined)
       this.#controller.wakeAfter(plan.nextWakeMs - clock.monotonic());
   }
 
   async #list(signal: AbortSignal): Promise<readonly Container[]> {
     const { runtime, clock } = this.#options;
-    const from = clock.monotonic();
+    const startedAtMs = clock.monotonic();
     try {
       const containers = await runtime.list({ signal });
-      this.#silentSinceMs = undefined;
+      this.#unreachableSinceMs = undefined;
       return containers;
     } catch (error) {
       if (signal.aborted) throw error;
-      this.#isEngineAway.set(true);
-      this.#silentSinceMs ??= from;
-      const isLong = clock.monotonic() - this.#silentSinceMs >= engineSilenceMs;
-      if (isLong) this.#isEngineSilent.set(true);
+      this.#isEngineUnreachable.set(true);
+      this.#unreachableSinceMs ??= startedAtMs;
+      const isDown = clock.monotonic() - this.#unreachableSinceMs >= engineDownAfterMs;
+      if (isDown) this.#isEngineDown.set(true);
       throw error;
     }
   }
@@ -205,17 +210,17 @@ class RunningAgent implements Agent {
     const { drained, fencedOff, isSettled, clock } = this.#options;
     const mayAct = isSettled.get();
     return planNode({
-      tasks: this.#own.tasks,
-      templateOf: (task) => this.#own.templateOf(task),
-      containers: this.#seen.containers,
+      tasks: this.#localTasks.tasks,
+      templateOf: (task) => this.#localTasks.templateOf(task),
+      containers: this.#listing.containers,
       records: this.#records,
       // Unhealthy containers are restarted. Ignore health until the agent may act, since they may
       // recover by then.
-      healthOf: (containerId) => (mayAct ? this.#watch.healthOf(containerId) : undefined),
-      lastOutputOf: (containerId) => this.#watch.lastOutput.of(containerId),
+      healthOf: (containerId) => (mayAct ? this.#monitor.healthOf(containerId) : undefined),
+      lastOutputOf: (containerId) => this.#monitor.lastOutput.get(containerId),
       isDrained: drained,
       isFencedOff: (task) => fencedOff?.get().has(task.id) ?? false,
-      busy: this.#seen.changing,
+      busy: this.#listing.changing,
       now: clock.now(),
       monotonicMs: clock.monotonic(),
     });
@@ -223,15 +228,15 @@ class RunningAgent implements Agent {
 
   #publish(): void {
     const next = reportTasks({
-      tasks: this.#own.tasks,
-      containers: this.#seen.containers,
-      isChanging: (taskId) => this.#seen.changing.has(taskId),
+      tasks: this.#localTasks.tasks,
+      containers: this.#listing.containers,
+      isChanging: (taskId) => this.#listing.changing.has(taskId),
       records: this.#records,
       activityOf: (taskId) => this.#actions.activityOf(taskId),
-      healthOf: (id) => this.#watch.healthOf(id) ?? this.#watch.networks.healthOf(id),
-      throttledPercentOf: (id) => this.#watch.limits.throttledPercentOf(id),
-      networkOf: (taskId) => this.#watch.networks.of(taskId),
-      templateOf: (task) => this.#own.templateOf(task),
+      healthOf: (id) => this.#monitor.healthOf(id) ?? this.#monitor.networks.healthOf(id),
+      throttledPercentOf: (id) => this.#monitor.limits.throttledPercentOf(id),
+      networkOf: (taskId) => this.#monitor.networks.networkOf(taskId),
+      templateOf: (task) => this.#localTasks.templateOf(task),
       previous: this.#statuses.get(),
       now: this.#options.clock.now(),
       monotonicMs: this.#options.clock.monotonic(),
@@ -239,9 +244,9 @@ class RunningAgent implements Agent {
     if (!sameValue(next, this.#statuses.get())) this.#statuses.set(next);
   }
 
-  #note(outcome: ActionOutcome): void {
+  #recordOutcome(outcome: ActionOutcome): void {
     const { clock } = this.#options;
-    const record = this.#records.get(outcome.taskId) ?? newTaskRecord;
+    const record = this.#records.get(outcome.taskId) ?? emptyTaskRecord;
     const records = new Map(this.#records);
     switch (outcome.kind) {
       case "started": {
@@ -251,8 +256,8 @@ class RunningAgent implements Agent {
       }
       case "start_failed": {
         const { template, failure } = outcome;
-        const end = { cause: "start_failed", failure, workedForMs: 0 } as const;
-        records.set(outcome.taskId, recordEnd(record, template, end, clock.monotonic()));
+        const end = { cause: "start_failed", failure, uptimeMs: 0 } as const;
+        records.set(outcome.taskId, recordTermination(record, template, end, clock.monotonic()));
         break;
       }
       case "ended":

@@ -3,10 +3,10 @@
 import type { Clock, Logger, NodeId, ReadableCell, TaskId } from "../lib/index.ts";
 import type { ClusterState, Observations, Task, TaskStatus } from "../model/state/index.ts";
 import type { Probes } from "./health/health.ts";
-import type { SocketLook } from "./health/sockets.ts";
-import type { Incident } from "./incident.ts";
-import type { LimitWatchOptions } from "./limits/limit-watch.ts";
-import type { Notes } from "./notes.ts";
+import type { SocketScanner } from "./health/sockets.ts";
+import type { TaskIncident } from "./incident.ts";
+import type { LimitMonitorOptions } from "./limits/limit-watch.ts";
+import type { RunCounters } from "./notes.ts";
 import type { Container, ContainerRuntime } from "./runtime/index.ts";
 
 export type AgentOptions = {
@@ -23,11 +23,11 @@ export type AgentOptions = {
   readonly ensureImage?: ContainerRuntime["ensureImage"];
   readonly probes: Probes;
   /** If absent, tasks are assumed to listen on their declared ports. */
-  readonly lookAtSockets?: () => SocketLook;
-  readonly counters?: LimitWatchOptions["counters"];
+  readonly createSocketScanner?: () => SocketScanner;
+  readonly counters?: LimitMonitorOptions["counters"];
   /** Records completed hooks and reported OOM kills. If absent, a daemon restart forgets them. */
-  readonly notes?: { readonly hooks: Notes; readonly kills: Notes };
-  readonly onIncident?: (incident: Incident) => void;
+  readonly runCounters?: { readonly hooks: RunCounters; readonly kills: RunCounters };
+  readonly onIncident?: (incident: TaskIncident) => void;
   /** Provides the listening ports of the tasks that this node's tasks replace. */
   readonly observations?: Pick<ReadableCell<Observations>, "get">;
   /** While false, containers are adopted and reported, but none is started or stopped. */
@@ -49,9 +49,9 @@ export interface Agent extends AsyncDisposable {
   /** The latest container listing. */
   readonly containers: readonly Container[];
   /** Whether the first listing has completed. Until then, empty statuses are meaningless. */
-  readonly hasLooked: ReadableCell<boolean>;
+  readonly hasListed: ReadableCell<boolean>;
   /** Whether the latest listing failed. */
-  readonly isEngineAway: ReadableCell<boolean>;
+  readonly isEngineUnreachable: ReadableCell<boolean>;
   /** Whether listings have been failing for a long time. Exited containers cannot be restarted. */
-  readonly isEngineSilent: ReadableCell<boolean>;
+  readonly isEngineDown: ReadableCell<boolean>;
 }

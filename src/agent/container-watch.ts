@@ -2,15 +2,15 @@
 // output.
 
 import type { AgentOptions } from "./agent.ts";
-import { expectationOf } from "./expectation.ts";
+import { findExpectedPorts } from "./expectation.ts";
 import type { ContainerHealth } from "./health/health.ts";
 import { HealthMonitor } from "./health/health-monitor.ts";
-import { LastOutput } from "./last-output.ts";
-import { LimitWatch } from "./limits/limit-watch.ts";
-import { NetworkWatch } from "./network/network-watch.ts";
-import type { OwnTasks } from "./own-tasks.ts";
+import { LastOutputCache } from "./last-output.ts";
+import { LimitMonitor } from "./limits/limit-watch.ts";
+import { NetworkMonitor } from "./network/network-watch.ts";
+import type { LocalTasks } from "./own-tasks.ts";
 import type { Container } from "./runtime/index.ts";
-import { StartHooks } from "./start-hooks.ts";
+import { StartHookRunner } from "./start-hooks.ts";
 
 type Listener = {
   /** Called on a change that may require an action. */
@@ -20,34 +20,39 @@ type Listener = {
 };
 
 /** Owns the individual monitors and combines their results. */
-export class ContainerWatch implements AsyncDisposable {
-  readonly #own: OwnTasks;
+export class ContainerMonitor implements AsyncDisposable {
+  readonly #localTasks: LocalTasks;
   readonly #health: HealthMonitor;
-  readonly #hooks: StartHooks;
-  readonly limits: LimitWatch;
-  readonly networks: NetworkWatch;
-  readonly lastOutput: LastOutput;
+  readonly #hooks: StartHookRunner;
+  readonly limits: LimitMonitor;
+  readonly networks: NetworkMonitor;
+  readonly lastOutput: LastOutputCache;
 
-  constructor(options: AgentOptions, own: OwnTasks, { onHealth, onDetail }: Listener) {
+  constructor(options: AgentOptions, localTasks: LocalTasks, { onHealth, onDetail }: Listener) {
     const { runtime, probes, clock } = options;
-    this.#own = own;
-    this.networks = new NetworkWatch({
-      lookAtSockets: options.lookAtSockets,
+    this.#localTasks = localTasks;
+    this.networks = new NetworkMonitor({
+      createSocketScanner: options.createSocketScanner,
       expectationOf: (each) =>
-        expectationOf(each, options.state.get(), options.observations?.get()),
+        findExpectedPorts(each, options.state.get(), options.observations?.get()),
       clock,
       onChange: onDetail,
     });
     const beforeServing = this.networks.refresh.bind(this.networks);
     this.#health = new HealthMonitor({ runtime, probes, clock, beforeServing, onChange: onHealth });
-    this.lastOutput = new LastOutput({ runtime, clock });
-    const { notes = { hooks: new Map(), kills: new Map() }, onIncident = () => undefined } =
+    this.lastOutput = new LastOutputCache({ runtime, clock });
+    const { runCounters = { hooks: new Map(), kills: new Map() }, onIncident = () => undefined } =
       options;
-    this.#hooks = new StartHooks({ runtime, clock, notes: notes.hooks, onChange: onHealth });
-    this.limits = new LimitWatch({
+    this.#hooks = new StartHookRunner({
+      runtime,
+      clock,
+      runCounters: runCounters.hooks,
+      onChange: onHealth,
+    });
+    this.limits = new LimitMonitor({
       counters: options.counters,
-      templateOf: (container) => this.#own.templateOfContainer(container),
-      notes: notes.kills,
+      templateOf: (container) => this.#localTasks.templateOfContainer(container),
+      runCounters: runCounters.kills,
       clock,
       onIncident,
       onChange: onDetail,
@@ -57,7 +62,7 @@ export class ContainerWatch implements AsyncDisposable {
   /**
    * Reads the containers' last output and listening ports. Returns them with corrected OOM flags.
    */
-  async examine(listed: readonly Container[], signal: AbortSignal): Promise<readonly Container[]> {
+  async inspect(listed: readonly Container[], signal: AbortSignal): Promise<readonly Container[]> {
     const containers = this.limits.watch(listed);
     await this.lastOutput.read(containers, signal);
     await this.networks.watch(containers);
@@ -66,16 +71,16 @@ export class ContainerWatch implements AsyncDisposable {
 
   /** Runs the containers' `post_start` hooks, and then their health checks. */
   check(containers: readonly Container[]): void {
-    this.#hooks.watch(containers, (each) => this.#own.templateOfContainer(each)?.postStart);
+    this.#hooks.watch(containers, (each) => this.#localTasks.templateOfContainer(each)?.postStart);
     this.#health.watch(
-      this.#own
+      this.#localTasks
         .healthTargets(containers)
         .filter(({ containerId }) => !this.#hooks.healthOf(containerId)),
     );
   }
 
   healthOf(id: string): ContainerHealth | undefined {
-    return this.#hooks.healthOf(id) ?? this.limits.explain(id, this.#health.of(id));
+    return this.#hooks.healthOf(id) ?? this.limits.annotateHealth(id, this.#health.healthOf(id));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -13,23 +13,23 @@ import { containerNameOf } from "./task-record.ts";
 /**
  * The ports that a new container is expected to listen on, derived from the tasks that it replaces.
  */
-export type Expectation = {
+export type PortExpectation = {
   /** Whether it is an init container, which serves no requests. */
   readonly isInit: boolean;
   /** The TCP ports that its predecessors listen on. */
   readonly ports: readonly number[];
 };
 
-export function expectationOf(
+export function findExpectedPorts(
   container: Container,
   state: ClusterState,
   observations: Observations = noObservations,
-): Expectation {
+): PortExpectation {
   const task = state.tasks.get(container.taskId);
   const template = task && templateOf(state, task);
   if (task === undefined || template === undefined) return { isInit: false, ports: [] };
-  const before = state.tasks.values().filter((other) => isSuccessor(task, other));
-  const ports = before.flatMap((other) => statusOf(observations, other)?.network?.tcp ?? []);
+  const predecessors = state.tasks.values().filter((other) => isSuccessor(task, other));
+  const ports = predecessors.flatMap((other) => statusOf(observations, other)?.network?.tcp ?? []);
   return {
     isInit: containersByName(template).get(containerNameOf(container))?.role === "init",
     ports: [...new Set(ports)].sort((a, b) => a - b),

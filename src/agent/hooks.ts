@@ -4,12 +4,12 @@ import { type Clock, messageOf, raceAbort, withTimeout } from "../lib/index.ts";
 import { formatHook } from "../model/reasons/failure.ts";
 import type { FailureDetails, TaskFailure } from "../model/reasons/schemas.ts";
 import type { HookSpec } from "../model/spec/index.ts";
-import { plain } from "./last-output.ts";
+import { sanitizeOutput } from "./last-output.ts";
 import type { ContainerRuntime } from "./runtime/index.ts";
 
 const maxOutputLength = 300;
 
-export type HookTools = {
+export type HookDependencies = {
   readonly runtime: Pick<ContainerRuntime, "openExec">;
   readonly clock: Clock;
 };
@@ -28,29 +28,29 @@ class HookExitError extends Error {
 
 /** Runs a hook to completion. Rejects if it fails or times out. */
 export async function runHook(
-  { runtime, clock }: HookTools,
+  { runtime, clock }: HookDependencies,
   containerId: string,
-  { command, ...how }: HookSpec,
+  { command, ...options }: HookSpec,
   limits: Limits,
 ): Promise<void> {
   const run = async (signal: AbortSignal) => {
-    const request = { ...how, argv: command, tty: false, stdin: false };
-    await using running = await runtime.openExec(containerId, request, { signal });
+    const request = { ...options, argv: command, tty: false, stdin: false };
+    await using session = await runtime.openExec(containerId, request, { signal });
     const decoder = new TextDecoder();
     let output = "";
-    for await (const { bytes } of running.output()) {
+    for await (const { bytes } of session.output()) {
       output = (output + decoder.decode(bytes, { stream: true })).slice(-maxOutputLength);
     }
-    const outcome = await running.outcome();
+    const outcome = await session.outcome();
     if (outcome.kind !== "exited" || outcome.exitCode === 0) return;
-    throw new HookExitError(outcome.exitCode, plain(output));
+    throw new HookExitError(outcome.exitCode, sanitizeOutput(output));
   };
   // Killing a cancelled hook takes time, and a stop must not wait for that.
   await withTimeout(clock, limits, (signal) => raceAbort(run(signal), signal));
 }
 
 /** Identifies a hook without its arguments, which may contain a password. */
-export function hookDetails(
+export function describeHook(
   hook: "post_start" | "pre_stop",
   index: number,
   { command }: HookSpec,
@@ -59,7 +59,7 @@ export function hookDetails(
 }
 
 /** Converts an error from {@link runHook} to a task failure. */
-export function hookFailure(hook: FailureDetails, error: unknown, message: string): TaskFailure {
+export function toHookFailure(hook: FailureDetails, error: unknown, message: string): TaskFailure {
   const exit = error instanceof HookExitError ? error : undefined;
   return {
     reason: "hook_failed",
@@ -74,21 +74,21 @@ export function hookFailure(hook: FailureDetails, error: unknown, message: strin
  * it.
  */
 export async function runStopHooks(
-  tools: HookTools,
+  deps: HookDependencies,
   containerId: string,
   hooks: readonly HookSpec[],
   limits: Limits,
 ): Promise<TaskFailure | undefined> {
-  return await withTimeout(tools.clock, limits, async (signal) => {
+  return await withTimeout(deps.clock, limits, async (signal) => {
     for (const [i, hook] of hooks.entries()) {
       try {
-        await runHook(tools, containerId, hook, { ...limits, signal });
+        await runHook(deps, containerId, hook, { ...limits, signal });
       } catch (error) {
         limits.signal.throwIfAborted();
         const remedy = signal.aborted ? " Raise stop_grace_period to give it more time." : "";
-        const details = hookDetails("pre_stop", i, hook);
+        const details = describeHook("pre_stop", i, hook);
         const message = `The ${formatHook(details)} failed, and the stop goes on: ${messageOf(error)}${remedy}`;
-        return hookFailure(details, error, message);
+        return toHookFailure(details, error, message);
       }
     }
     return undefined;

@@ -20,14 +20,14 @@ import {
   type TaskStatus,
 } from "../model/state/index.ts";
 import type { ContainerRuntime } from "./runtime/index.ts";
-import { startFailureOf } from "./start-failure.ts";
+import { toStartFailure } from "./start-failure.ts";
 
 const maxConcurrentPulls = 4;
 const pullTimeoutMs = 900_000;
 const retryFirstMs = 1_000;
 const retryMaxMs = 60_000;
 
-export type ImagesAheadOptions = {
+export type ImagePrefetchOptions = {
   readonly self: NodeId;
   readonly state: ReadableCell<ClusterState>;
   /** The statuses of this node's tasks. */
@@ -38,81 +38,83 @@ export type ImagesAheadOptions = {
 };
 
 /** A running prefetcher. Disposing it cancels its pulls. */
-export interface ImagesAhead extends Disposable {
+export interface ImagePrefetcher extends Disposable {
   /** The images that are currently needed, with their pull status. */
   readonly images: ReadableCell<readonly ImageAhead[]>;
 }
 
 /** Pulls the images that pending updates need on this node and publishes their status. */
-export function startImagesAhead(options: ImagesAheadOptions): ImagesAhead {
+export function startImagePrefetch(options: ImagePrefetchOptions): ImagePrefetcher {
   const { self, state, statuses } = options;
   const images = new Cell<readonly ImageAhead[]>([]);
-  const slots = new Slots(maxConcurrentPulls);
-  const pulls = new Map<string, { readonly abort: AbortController; ahead: ImageAhead }>();
+  const semaphore = new Slots(maxConcurrentPulls);
+  const pulls = new Map<string, { readonly abort: AbortController; status: ImageAhead }>();
 
   const publish = () => {
-    const next = [...pulls.values()].map(({ ahead }) => ahead);
+    const next = [...pulls.values()].map(({ status }) => status);
     if (!sameValue(next, images.get())) images.set(next);
   };
-  const look = () => {
-    const wanted = imagesAheadOn(state.get(), self, statuses.get());
+  const reconcile = () => {
+    const needed = imagesAheadOn(state.get(), self, statuses.get());
     for (const [image, { abort }] of pulls) {
-      if (wanted.has(image)) continue;
+      if (needed.has(image)) continue;
       abort.abort();
       pulls.delete(image);
     }
-    for (const image of wanted) {
+    for (const image of needed) {
       if (pulls.has(image)) continue;
-      const pull = { abort: new AbortController(), ahead: { image, isThere: false, failures: 0 } };
+      const pull = { abort: new AbortController(), status: { image, isThere: false, failures: 0 } };
       pulls.set(image, pull);
-      const told = (ahead: ImageAhead) => {
-        pull.ahead = { ...pull.ahead, ...ahead };
+      const onStatus = (status: ImageAhead) => {
+        pull.status = { ...pull.status, ...status };
         publish();
       };
       // Rejects only when aborted, which means that the image is no longer needed.
-      fetchImage(options, { image, slots, told, signal: pull.abort.signal }).catch(() => undefined);
+      fetchImage(options, { image, semaphore, onStatus, signal: pull.abort.signal }).catch(
+        () => undefined,
+      );
     }
     publish();
   };
-  const undo = [state.subscribe(look), statuses.subscribe(look)];
-  look();
+  const cleanups = [state.subscribe(reconcile), statuses.subscribe(reconcile)];
+  reconcile();
   return {
     images,
     [Symbol.dispose]: () => {
-      for (const stop of undo) stop();
+      for (const stop of cleanups) stop();
       for (const { abort } of pulls.values()) abort.abort();
     },
   };
 }
 
 async function fetchImage(
-  { runtime, clock, logger }: ImagesAheadOptions,
-  of: {
+  { runtime, clock, logger }: ImagePrefetchOptions,
+  request: {
     readonly image: string;
-    readonly slots: Slots;
-    readonly told: (ahead: ImageAhead) => void;
+    readonly semaphore: Slots;
+    readonly onStatus: (status: ImageAhead) => void;
     readonly signal: AbortSignal;
   },
 ): Promise<void> {
-  const { image, slots, told, signal } = of;
+  const { image, semaphore, onStatus, signal } = request;
   for (let failures = 0, retry = 0; ; retry += 1) {
-    const pauseMs = backoffMs(retry, { initialMs: retryFirstMs, maxMs: retryMaxMs });
+    const delayMs = backoffMs(retry, { initialMs: retryFirstMs, maxMs: retryMaxMs });
     try {
-      using _slot = await slots.take({ signal });
-      await withTimeout(clock, { timeoutMs: pullTimeoutMs, signal }, (limited) =>
-        runtime.ensureImage(image, { signal: limited }),
+      using _permit = await semaphore.take({ signal });
+      await withTimeout(clock, { timeoutMs: pullTimeoutMs, signal }, (deadlineSignal) =>
+        runtime.ensureImage(image, { signal: deadlineSignal }),
       );
-      told({ image, isThere: true, failures: 0 });
+      onStatus({ image, isThere: true, failures: 0 });
       return;
     } catch (error) {
       signal.throwIfAborted();
       const message = messageOf(error);
-      logger.warn({ image, message, retryInMs: pauseMs }, "image prefetch failed");
+      logger.warn({ image, message, retryInMs: delayMs }, "image prefetch failed");
       // An unreachable engine does not count as a failure of the image.
-      const isNodesFault = ["engine_unreachable", "stopped"].includes(codeOf(error) ?? "");
-      if (!isNodesFault) failures += 1;
-      told({ image, isThere: false, failures, ...startFailureOf(error) });
+      const isNodeError = ["engine_unreachable", "stopped"].includes(codeOf(error) ?? "");
+      if (!isNodeError) failures += 1;
+      onStatus({ image, isThere: false, failures, ...toStartFailure(error) });
     }
-    await clock.sleep(pauseMs, { signal });
+    await clock.sleep(delayMs, { signal });
   }
 }

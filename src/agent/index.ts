@@ -5,7 +5,7 @@
 export type { Agent, AgentOptions } from "./agent.ts";
 export { startAgent } from "./agent-loop.ts";
 export type { ProbeResult, Probes } from "./health/health.ts";
-export type { Listener, SocketLook, SocketOwner } from "./health/sockets.ts";
-export { type ImagesAhead, startImagesAhead } from "./images-ahead.ts";
-export type { Incident } from "./incident.ts";
-export { firstClientPort, holderOf, ownerOf } from "./network/task-network.ts";
+export type { ListeningSocket, SocketOwner, SocketScanner } from "./health/sockets.ts";
+export { type ImagePrefetcher, startImagePrefetch } from "./images-ahead.ts";
+export type { TaskIncident } from "./incident.ts";
+export { findNetworkHolder, findSocketOwner, firstEphemeralPort } from "./network/task-network.ts";

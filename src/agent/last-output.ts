@@ -10,16 +10,16 @@ const maxLength = 300;
 const timeoutMs = 1_000;
 
 /** The output of one exit. A container can exit more than once. */
-type Ending = { readonly finishedAtMs: number; readonly text: string };
+type ExitOutput = { readonly finishedAtMs: number; readonly text: string };
 
 /**
  * Caches the last output of failed containers. Logs are deleted with their task, yet they may be
  * the only explanation of a failed update.
  */
-export class LastOutput {
+export class LastOutputCache {
   readonly #runtime: Pick<ContainerRuntime, "logs">;
   readonly #clock: Clock;
-  #known: ReadonlyMap<string, Ending> = new Map();
+  #outputs: ReadonlyMap<string, ExitOutput> = new Map();
   /** The timestamp of the last line read. A restarted container keeps its earlier logs. */
   readonly #readUntilMs = new Map<string, number>();
 
@@ -35,35 +35,35 @@ export class LastOutput {
   }
 
   /** Returns an empty string if there was no output or it is unknown. */
-  of(containerId: string): string {
-    return this.#known.get(containerId)?.text ?? "";
+  get(containerId: string): string {
+    return this.#outputs.get(containerId)?.text ?? "";
   }
 
   /** Reads the output of containers that have failed since the last call. Never rejects. */
   async read(containers: readonly Container[], signal: AbortSignal): Promise<void> {
     for (const id of this.#readUntilMs.keys())
       if (!containers.some((each) => each.id === id)) this.#readUntilMs.delete(id);
-    const endings = containers.flatMap(({ id, state }) =>
-      state.kind === "exited" && state.exitCode !== 0 ? [this.#ending(id, state, signal)] : [],
+    const outputs = containers.flatMap(({ id, state }) =>
+      state.kind === "exited" && state.exitCode !== 0 ? [this.#readOnce(id, state, signal)] : [],
     );
-    this.#known = new Map(await Promise.all(endings));
+    this.#outputs = new Map(await Promise.all(outputs));
   }
 
-  async #ending(
+  async #readOnce(
     id: string,
     { finishedAtMs }: { readonly finishedAtMs: number },
     signal: AbortSignal,
-  ): Promise<readonly [string, Ending]> {
-    const known = this.#known.get(id);
-    if (known?.finishedAtMs === finishedAtMs) return [id, known];
-    return [id, { finishedAtMs, text: await this.#end(id, signal) }];
+  ): Promise<readonly [string, ExitOutput]> {
+    const cached = this.#outputs.get(id);
+    if (cached?.finishedAtMs === finishedAtMs) return [id, cached];
+    return [id, { finishedAtMs, text: await this.#readTail(id, signal) }];
   }
 
-  async #end(containerId: string, signal: AbortSignal): Promise<string> {
+  async #readTail(containerId: string, signal: AbortSignal): Promise<string> {
     const lines: string[] = [];
     const beforeMs = this.#readUntilMs.get(containerId) ?? Number.NEGATIVE_INFINITY;
-    const read = async (limited: AbortSignal) => {
-      const options = { follow: false, tail: maxLines, signal: limited };
+    const read = async (deadlineSignal: AbortSignal) => {
+      const options = { follow: false, tail: maxLines, signal: deadlineSignal };
       for await (const { text, timeMs } of this.#runtime.logs(containerId, options)) {
         if (timeMs <= beforeMs) continue;
         lines.push(text);
@@ -72,15 +72,15 @@ export class LastOutput {
     };
     // Some engines keep no logs, and the container may already be removed.
     await withTimeout(this.#clock, { timeoutMs, signal }, read).catch(() => undefined);
-    return plain(lines.join(" ")).slice(-maxLength);
+    return sanitizeOutput(lines.join(" ")).slice(-maxLength);
   }
 }
 
 /** Strips ANSI escapes and control characters, so that the text is safe to show in a terminal. */
-export function plain(text: string): string {
-  const colours = /\p{Cc}\[[\d;?]*[A-Za-z]/gu;
+export function sanitizeOutput(text: string): string {
+  const ansiEscapes = /\p{Cc}\[[\d;?]*[A-Za-z]/gu;
   return text
-    .replace(colours, "")
+    .replace(ansiEscapes, "")
     .replace(/[\s\p{Cc}]+/gu, " ")
     .trim();
 }

@@ -2,22 +2,22 @@ import type { Container } from "./runtime/index.ts";
 import { restartsOf } from "./task-record.ts";
 
 /** Stores one counter per container run, across daemon restarts. */
-export interface Notes {
-  get(life: string): number | undefined;
-  set(life: string, value: number): unknown;
-  delete(life: string): unknown;
+export interface RunCounters {
+  get(runKey: string): number | undefined;
+  set(runKey: string, value: number): unknown;
+  delete(runKey: string): unknown;
   keys(): Iterable<string>;
 }
 
 /** Returns the key of a container's current run, which lasts from one start to the next. */
-export function lifeOf(container: Pick<Container, "id" | "labels">): string {
+export function containerRunKey(container: Pick<Container, "id" | "labels">): string {
   return `${container.id}/${restartsOf(container)}`;
 }
 
 /** Deletes all counters except those for the current runs of these containers. */
-export function keepNotesOf(notes: Notes, containers: readonly Container[]): void {
-  const noted = [...notes.keys()];
-  if (noted.length === 0) return;
-  const lives = new Set(containers.map(lifeOf));
-  for (const life of noted) if (!lives.has(life)) notes.delete(life);
+export function pruneRunCounters(counters: RunCounters, containers: readonly Container[]): void {
+  const stored = [...counters.keys()];
+  if (stored.length === 0) return;
+  const current = new Set(containers.map(containerRunKey));
+  for (const runKey of stored) if (!current.has(runKey)) counters.delete(runKey);
 }

@@ -3,12 +3,12 @@ import type { TaskTemplate } from "../model/spec/index.ts";
 import { startDeadlineMs } from "../model/spec/start-deadline.ts";
 import { type ClusterState, type Task, templateOf } from "../model/state/index.ts";
 import type { HealthTarget } from "./health/health-monitor.ts";
-import { containersByName, healthTargetsOf } from "./pod.ts";
+import { buildHealthTargets, containersByName } from "./pod.ts";
 import type { Container } from "./runtime/index.ts";
 import { containerNameOf } from "./task-record.ts";
 
 /** A snapshot of this node's tasks and their templates, as of the agent's last pass. */
-export class OwnTasks {
+export class LocalTasks {
   readonly #self: NodeId;
   readonly #state: ReadableCell<ClusterState>;
   #tasks: readonly Task[] = [];
@@ -25,21 +25,23 @@ export class OwnTasks {
   }
 
   /** Returns the currently assigned tasks if they differ from the snapshot. */
-  changed(): readonly Task[] | undefined {
-    const now = [...this.#state.get().tasks.values()].filter(({ nodeId }) => nodeId === this.#self);
+  readIfChanged(): readonly Task[] | undefined {
+    const current = [...this.#state.get().tasks.values()].filter(
+      ({ nodeId }) => nodeId === this.#self,
+    );
     const isSame =
-      now.length === this.#tasks.length && now.every((task, i) => task === this.#tasks[i]);
-    return isSame ? undefined : now;
+      current.length === this.#tasks.length && current.every((task, i) => task === this.#tasks[i]);
+    return isSame ? undefined : current;
   }
 
   refresh(): void {
-    this.#tasks = this.changed() ?? this.#tasks;
+    this.#tasks = this.readIfChanged() ?? this.#tasks;
     this.#templates = new Map(this.#tasks.map((task) => [task.id, this.templateOf(task)]));
   }
 
   templateOf(task: Task): TaskTemplate | undefined {
-    const known = task.desired === "stopped" ? this.#templates.get(task.id) : undefined;
-    return known ?? templateOf(this.#state.get(), task);
+    const cached = task.desired === "stopped" ? this.#templates.get(task.id) : undefined;
+    return cached ?? templateOf(this.#state.get(), task);
   }
 
   templateOfContainer(container: Pick<Container, "taskId" | "labels">): TaskTemplate | undefined {
@@ -50,17 +52,19 @@ export class OwnTasks {
 
   healthTargets(containers: readonly Container[]): readonly HealthTarget[] {
     const tasks = new Map(this.#tasks.map((task) => [task.id, task]));
-    return [...Map.groupBy(containers, ({ taskId }) => taskId)].flatMap(([taskId, own]) => {
-      const task = tasks.get(taskId);
-      const template = task && this.templateOf(task);
-      if (template === undefined || task?.desired !== "running") return [];
-      const spec = this.#state.get().services.get(task.service)?.spec;
-      const access = task.run === undefined ? spec : undefined;
-      return healthTargetsOf(template, own, access).map((target) => {
-        const container = own.find(({ id }) => id === target.containerId);
-        const checked = container && this.templateOfContainer(container);
-        return { ...target, deadlineMs: startDeadlineMs(spec, checked) };
-      });
-    });
+    return [...Map.groupBy(containers, ({ taskId }) => taskId)].flatMap(
+      ([taskId, taskContainers]) => {
+        const task = tasks.get(taskId);
+        const template = task && this.templateOf(task);
+        if (template === undefined || task?.desired !== "running") return [];
+        const spec = this.#state.get().services.get(task.service)?.spec;
+        const access = task.run === undefined ? spec : undefined;
+        return buildHealthTargets(template, taskContainers, access).map((target) => {
+          const container = taskContainers.find(({ id }) => id === target.containerId);
+          const checked = container && this.templateOfContainer(container);
+          return { ...target, deadlineMs: startDeadlineMs(spec, checked) };
+        });
+      },
+    );
   }
 }

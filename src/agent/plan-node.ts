@@ -12,28 +12,34 @@ import {
 } from "../model/spec/index.ts";
 import type { Task } from "../model/state/index.ts";
 import type { ContainerHealth } from "./health/health.ts";
-import { containersByName, isDone, mayStart, nextContainer, presentContainers } from "./pod.ts";
-import type { ContainerEnd } from "./restart-policy.ts";
+import {
+  canStartContainer,
+  containersByName,
+  findCurrentContainers,
+  findNextContainer,
+  isContainerComplete,
+} from "./pod.ts";
+import type { ContainerTermination } from "./restart-policy.ts";
 import type { Container, ContainerRequest } from "./runtime/index.ts";
 import {
-  adoptedRecord,
   containerNameOf,
-  endOfExited,
-  endOfMissing,
-  endOfUnhealthy,
+  describeExit,
+  describeRemoval,
+  describeUnhealthyStop,
   hasStartGrace,
-  isLeftAsItEnded,
-  recordEnd,
+  isKeptAfterFailure,
   recordFencedOff,
   recordInterrupted,
   recordRunning,
+  recordTermination,
+  recoverTaskRecord,
   restartsOf,
   type TaskRecord,
   volumeOwnerOf,
 } from "./task-record.ts";
 
 /** The drain time and stop grace period of a task whose template is unknown. */
-const unknownGraceMs = 10_000;
+const defaultGraceMs = 10_000;
 
 export type NodePlanInput = {
   /** The tasks assigned to this node. */
@@ -74,14 +80,14 @@ export type NodeAction =
       readonly images: readonly string[];
       readonly restarts: number;
       /** The id of an exited container to restart instead of creating one. */
-      readonly again: string | undefined;
-      readonly remains: readonly string[];
+      readonly reuseId: string | undefined;
+      readonly leftovers: readonly string[];
     }
   /** Stops the running containers, then removes all that are not marked as kept. */
-  | { readonly kind: "stop"; readonly taskId: TaskId; readonly containers: readonly StopOrder[] };
+  | { readonly kind: "stop"; readonly taskId: TaskId; readonly containers: readonly StopRequest[] };
 
 /** Describes how to stop one container. */
-export type StopOrder = {
+export type StopRequest = {
   readonly id: string;
   /**
    * If false, the container is only removed. One that starts in the meantime must be drained first.
@@ -120,7 +126,7 @@ type TaskPlan = {
  * containers can be removed outside Skein.
  */
 export function planNode(input: NodePlanInput): NodePlan {
-  const containers = byTask(input.containers);
+  const containers = groupByTask(input.containers);
   const records = new Map<TaskId, TaskRecord>();
   const actions: NodeAction[] = [];
   let nextWakeMs: number | undefined;
@@ -132,10 +138,10 @@ export function planNode(input: NodePlanInput): NodePlan {
     if (wakeAtMs !== undefined) nextWakeMs = Math.min(wakeAtMs, nextWakeMs ?? wakeAtMs);
   }
   const known = new Set(tasks.map(({ id }) => id));
-  for (const [taskId, unknown] of containers) {
+  for (const [taskId, orphans] of containers) {
     // No proxy routes to a task that is not in the cluster state, so orphans need no draining.
     if (known.has(taskId) || input.busy.has(taskId)) continue;
-    actions.push(stopAll({ id: taskId }, unknown, undefined));
+    actions.push(buildStopAction({ id: taskId }, orphans, undefined));
   }
   return { actions, records, ...(nextWakeMs === undefined ? {} : { nextWakeMs }) };
 }
@@ -145,8 +151,8 @@ function planTask(input: NodePlanInput, task: Task, containers: readonly Contain
   if (input.busy.has(task.id)) return { record: known };
   if (input.isFencedOff?.(task) === true) return planFencedOff(input, task, known, containers);
   if (task.desired === "stopped") return planStopped(input, task, known, containers);
-  if (task.result !== undefined) return planEnded(input, task, known, containers);
-  const record = known ?? adoptedRecord(containers);
+  if (task.result !== undefined) return planFinished(input, task, known, containers);
+  const record = known ?? recoverTaskRecord(containers);
   const template = input.templateOf(task);
   if (template === undefined) {
     const message = "The task's template is missing from the cluster state.";
@@ -166,11 +172,11 @@ function planFencedOff(
   if (running.length === 0 && task.desired === "stopped") {
     return planStopped(input, task, known, containers);
   }
-  const record = known ?? adoptedRecord(containers);
+  const record = known ?? recoverTaskRecord(containers);
   if (running.length === 0) return { record: recordFencedOff(record) };
   // Keep the containers: if the lease is renewed, the task resumes with its data.
   const isKept = () => task.desired === "running";
-  return { record, action: stopAll(task, running, input.templateOf(task), { isKept }) };
+  return { record, action: buildStopAction(task, running, input.templateOf(task), { isKept }) };
 }
 
 function planStopped(
@@ -183,21 +189,21 @@ function planStopped(
     // Keep reporting a final phase, because the leader counts failures.
     return { record: known?.final === undefined ? undefined : known };
   }
-  const before = known ?? adoptedRecord(containers);
+  const before = known ?? recoverTaskRecord(containers);
   const stoppingSinceMs = before.stoppingSinceMs ?? input.monotonicMs;
   const record = { ...before, stoppingSinceMs };
   const template = input.templateOf(task);
-  const drainMs = template === undefined ? unknownGraceMs : drainTimeMs(template);
+  const drainMs = template === undefined ? defaultGraceMs : drainTimeMs(template);
   const stopAtMs = stoppingSinceMs + drainMs;
   const mayStop =
     !containers.some(isRunning) || input.isDrained(task) || stopAtMs <= input.monotonicMs;
   return mayStop
-    ? { record, action: stopAll(task, containers, template) }
+    ? { record, action: buildStopAction(task, containers, template) }
     : { record, wakeAtMs: stopAtMs };
 }
 
 /** Plans a finished job task. Its containers are stopped, but kept for their logs. */
-function planEnded(
+function planFinished(
   input: NodePlanInput,
   task: Task,
   record: TaskRecord | undefined,
@@ -205,64 +211,73 @@ function planEnded(
 ): TaskPlan {
   const running = containers.filter(isRunning);
   if (running.length === 0) return { record };
-  return { record, action: stopAll(task, running, input.templateOf(task), { isKept: () => true }) };
+  return {
+    record,
+    action: buildStopAction(task, running, input.templateOf(task), { isKept: () => true }),
+  };
 }
 
-type Wanted = { readonly task: Task; readonly template: TaskTemplate };
+type DesiredTask = { readonly task: Task; readonly template: TaskTemplate };
 
 function planRunning(
   input: NodePlanInput,
-  wanted: Wanted,
+  desired: DesiredTask,
   before: TaskRecord,
   containers: readonly Container[],
 ): TaskPlan {
-  const { task, template } = wanted;
-  const observed = before.final === undefined ? observe(input, wanted, before, containers) : before;
+  const { task, template } = desired;
+  const observed =
+    before.final === undefined ? updateRecord(input, desired, before, containers) : before;
   const present =
     observed.final === undefined
-      ? presentContainers(observed, containers)
+      ? findCurrentContainers(observed, containers)
       : new Map<string, Container>();
   const current = new Set(present.values());
   const others = containers.filter((each) => !current.has(each));
   const ended = others.filter((each) => !isRunning(each) || before.ended?.has(each.id) === true);
   const record = { ...observed, ended: new Set(ended.map(({ id }) => id)) };
   // A start requested by the previous daemon may have completed only now. Keep that container.
-  const revived = new Set(record.final === undefined ? ended.filter(isRunning) : []);
-  const overdue = others.filter((each) => isRunning(each) && !revived.has(each));
-  if (record.final === "failed" && isLeftAsItEnded(task, template)) return { record };
-  if (overdue.length > 0) {
+  const lateStarts = new Set(record.final === undefined ? ended.filter(isRunning) : []);
+  const toStop = others.filter((each) => isRunning(each) && !lateStarts.has(each));
+  if (record.final === "failed" && isKeptAfterFailure(task, template)) return { record };
+  if (toStop.length > 0) {
     // Keep containers that will restart, for their writable layer, and those of a finished task,
     // for their logs. Remove unhealthy ones, since their files may be the cause.
     const isKept = ({ id }: Container) =>
       record.final !== "failed" && input.healthOf(id)?.health !== "unhealthy";
-    return { record, action: stopAll(task, overdue, template, { isKept }) };
+    return { record, action: buildStopAction(task, toStop, template, { isKept }) };
   }
   if (record.final !== undefined) return { record };
-  const next = nextContainer(template, present);
+  const next = findNextContainer(template, present);
   if (next === undefined) {
-    return others.length === 0 ? { record } : { record, action: stopAll(task, others, template) };
+    return others.length === 0
+      ? { record }
+      : { record, action: buildStopAction(task, others, template) };
   }
-  const isUp = [...revived].some((each) => containerNameOf(each) === next.name);
+  const isUp = [...lateStarts].some((each) => containerNameOf(each) === next.name);
   if (record.startAtMs > input.monotonicMs && !isUp) {
     return { record, wakeAtMs: record.startAtMs };
   }
-  if (!mayStart(input, template, next, present)) return { record };
-  return { record, action: startOf(wanted, record, next, { present, others }) };
+  if (!canStartContainer(input, template, next, present)) return { record };
+  return { record, action: buildStartAction(desired, record, next, { present, others }) };
 }
 
-function startOf(
-  { task, template }: Wanted,
+function buildStartAction(
+  { task, template }: DesiredTask,
   { history }: TaskRecord,
   container: TaskContainer,
-  of: { readonly present: ReadonlyMap<string, Container>; readonly others: readonly Container[] },
+  containers: {
+    readonly present: ReadonlyMap<string, Container>;
+    readonly others: readonly Container[];
+  },
 ): NodeAction {
-  const { present, others } = of;
+  const { present, others } = containers;
   const volumesFrom = (container.template.volumesFrom ?? []).flatMap((each) => {
     const source = present.get(each.container);
     return source === undefined ? [] : [{ containerId: source.id, readOnly: each.readOnly }];
   });
   const first = present.size === 0 ? containersOf(template) : [container];
-  const ended = endedByName(others);
+  const ended = findLatestByName(others);
   const reusable = new Set(containersOf(template).map(({ name }) => ended.get(name)));
   return {
     kind: "start",
@@ -275,13 +290,13 @@ function startOf(
     volumesFrom,
     images: [...new Set(first.flatMap((each) => imagesOfContainer(each.template)))],
     restarts: history.restarts,
-    again: ended.get(container.name)?.id,
-    remains: others.filter((each) => !reusable.has(each)).map(({ id }) => id),
+    reuseId: ended.get(container.name)?.id,
+    leftovers: others.filter((each) => !reusable.has(each)).map(({ id }) => id),
   };
 }
 
 /** Returns the most recently run container of each name. */
-function endedByName(containers: readonly Container[]): ReadonlyMap<string, Container> {
+function findLatestByName(containers: readonly Container[]): ReadonlyMap<string, Container> {
   const ended = containers
     .filter(({ state }) => state.kind !== "created")
     .toSorted((a, b) => restartsOf(a) - restartsOf(b));
@@ -289,23 +304,23 @@ function endedByName(containers: readonly Container[]): ReadonlyMap<string, Cont
 }
 
 /** Updates the task's record with the starts and exits since the last pass. */
-function observe(
+function updateRecord(
   input: NodePlanInput,
-  { task, template }: Wanted,
+  { task, template }: DesiredTask,
   before: TaskRecord,
   containers: readonly Container[],
 ): TaskRecord {
-  const present = presentContainers(before, containers);
+  const present = findCurrentContainers(before, containers);
   const all = containersOf(template);
   const last = all.findLastIndex(({ name }) => present.has(name));
   let record = before;
-  const ends: { readonly end: ContainerEnd; readonly atMs: number }[] = [];
+  const ends: { readonly end: ContainerTermination; readonly atMs: number }[] = [];
   for (const [i, each] of all.entries()) {
     const found = present.get(each.name);
     const end =
       found === undefined
-        ? endOfAbsent(input, record, each, i < last)
-        : endOfPresent(input, record, each, found);
+        ? checkAbsentContainer(input, record, each, i < last)
+        : checkPresentContainer(input, record, each, found);
     if (each.role === "main" && found?.state.kind === "running") {
       record = recordRunning(record, { id: found.id, startedAtMs: found.state.startedAtMs });
     }
@@ -318,37 +333,37 @@ function observe(
   const { end } = first;
   // An interruption ends a service task that has no restart policy. A job still has work to do, so
   // it restarts.
-  const goesOn = task.run !== undefined || template.restart.condition !== "none";
-  return end.cause === "interrupted" && goesOn
+  const shouldRestart = task.run !== undefined || template.restart.condition !== "none";
+  return end.cause === "interrupted" && shouldRestart
     ? recordInterrupted(record, end)
-    : recordEnd(record, template, end, input.monotonicMs);
+    : recordTermination(record, template, end, input.monotonicMs);
 }
 
 /**
  * Returns a termination if a missing container should exist: it was seen running, or later
  * containers exist.
  */
-function endOfAbsent(
+function checkAbsentContainer(
   { now }: NodePlanInput,
   record: TaskRecord,
   { name, role }: TaskContainer,
-  isMissed: boolean,
-): ContainerEnd | undefined {
+  isExpected: boolean,
+): ContainerTermination | undefined {
   // A completed init container may be removed.
   if (role === "init") return undefined;
   const wasSeen = role === "main" && record.runningId !== undefined;
-  return isMissed || wasSeen ? endOfMissing(record, name, now) : undefined;
+  return isExpected || wasSeen ? describeRemoval(record, name, now) : undefined;
 }
 
-function endOfPresent(
+function checkPresentContainer(
   { healthOf, lastOutputOf }: NodePlanInput,
   record: TaskRecord,
   container: TaskContainer,
   { id, state }: Container,
-): ContainerEnd | undefined {
+): ContainerTermination | undefined {
   if (state.kind === "exited") {
-    if (isDone(container, state)) return undefined;
-    return endOfExited(record, container, { ...state, lastOutput: lastOutputOf?.(id) ?? "" });
+    if (isContainerComplete(container, state)) return undefined;
+    return describeExit(record, container, { ...state, lastOutput: lastOutputOf?.(id) ?? "" });
   }
   const health = healthOf(id);
   const { healthCheck, restart } = container.template;
@@ -357,37 +372,37 @@ function endOfPresent(
   const isKept =
     healthCheck === undefined ? restart.condition === "none" : healthCheck.keepUnhealthy === true;
   if (health?.health !== "unhealthy" || (isKept && !health.isForGood)) return undefined;
-  return hasStartGrace(record, health) ? undefined : endOfUnhealthy(container.name, health);
+  return hasStartGrace(record, health) ? undefined : describeUnhealthyStop(container.name, health);
 }
 
-function stopAll(
+function buildStopAction(
   task: Task | { readonly id: TaskId },
   containers: readonly Container[],
   template: TaskTemplate | undefined,
   { isKept = () => false }: { readonly isKept?: (container: Container) => boolean } = {},
 ): NodeAction {
   const known = template === undefined ? undefined : containersByName(template);
-  const orders = containers.map((each): StopOrder => {
+  const requests = containers.map((each): StopRequest => {
     const container = known?.get(containerNameOf(each));
     return {
       id: each.id,
       isRunning: isRunning(each),
       isKept: isKept(each),
-      graceMs: container?.template.stopGracePeriodMs ?? unknownGraceMs,
+      graceMs: container?.template.stopGracePeriodMs ?? defaultGraceMs,
       ...(container?.template.preStop && { hooks: container.template.preStop }),
       stopSignal: container?.template.stopSignal,
       isLast: container?.role === "main",
       volumeOwner: "service" in task ? volumeOwnerOf(task, containerNameOf(each)) : undefined,
     };
   });
-  return { kind: "stop", taskId: task.id, containers: orders };
+  return { kind: "stop", taskId: task.id, containers: requests };
 }
 
 function isRunning({ state }: Container): boolean {
   return state.kind === "running";
 }
 
-function byTask(containers: readonly Container[]): ReadonlyMap<TaskId, readonly Container[]> {
+function groupByTask(containers: readonly Container[]): ReadonlyMap<TaskId, readonly Container[]> {
   const groups = new Map<TaskId, Container[]>();
   for (const container of containers) {
     const group = groups.get(container.taskId);

@@ -13,16 +13,16 @@ import type { HealthTarget } from "./health/health-monitor.ts";
 import type { Container } from "./runtime/index.ts";
 import { containerNameOf, restartsOf, type TaskRecord } from "./task-record.ts";
 
-type Present = ReadonlyMap<string, Container>;
+type ContainersByName = ReadonlyMap<string, Container>;
 
 /**
  * Returns the containers of the task's current attempt, by name. Containers that were created but
  * never started are excluded: they are leftovers of a daemon crash.
  */
-export function presentContainers(
+export function findCurrentContainers(
   { history }: TaskRecord,
   containers: readonly Container[],
-): Present {
+): ContainersByName {
   const present = new Map<string, Container>();
   for (const each of containers) {
     if (each.state.kind === "created" || restartsOf(each) !== history.restarts) continue;
@@ -37,7 +37,7 @@ export function containersByName(template: TaskTemplate): ReadonlyMap<string, Ta
 }
 
 /** Whether an exited init container or sidecar has completed and needs no restart. */
-export function isDone(
+export function isContainerComplete(
   { role, template }: Pick<TaskContainer, "role" | "template">,
   { exitCode, isInterrupted }: Extract<Container["state"], { readonly kind: "exited" }>,
 ): boolean {
@@ -46,7 +46,10 @@ export function isDone(
 }
 
 /** Returns the next container in start order, or undefined if all have started. */
-export function nextContainer(template: TaskTemplate, present: Present): TaskContainer | undefined {
+export function findNextContainer(
+  template: TaskTemplate,
+  present: ContainersByName,
+): TaskContainer | undefined {
   const all = containersOf(template);
   const last = all.findLastIndex(({ name }) => present.has(name));
   // An init container may have been removed after later containers started.
@@ -57,16 +60,16 @@ export function nextContainer(template: TaskTemplate, present: Present): TaskCon
  * Whether the init containers have finished and the container's dependencies in the pod are
  * healthy.
  */
-export function mayStart(
+export function canStartContainer(
   { healthOf }: { readonly healthOf: (containerId: string) => ContainerHealth | undefined },
   template: TaskTemplate,
   { startsAfterHealthy }: TaskContainer,
-  present: Present,
+  present: ContainersByName,
 ): boolean {
-  const isUnderWay = containersOf(template).some(
+  const isInitRunning = containersOf(template).some(
     ({ name, role }) => role === "init" && present.get(name)?.state.kind === "running",
   );
-  if (isUnderWay) return false;
+  if (isInitRunning) return false;
   const checked = new Set(
     containersOf(template).flatMap(({ name, template: own }) => (own.healthCheck ? [name] : [])),
   );
@@ -79,20 +82,20 @@ export function mayStart(
 }
 
 /** The parts of a service spec that determine how traffic reaches it. */
-export type Access = Pick<ServiceSpec, "ports" | "ingress" | "autoscale">;
+export type ServiceExposure = Pick<ServiceSpec, "ports" | "ingress" | "autoscale">;
 
 /**
  * Returns the health check targets of a task's containers. A pod's ports belong to its main
  * container.
  */
-export function healthTargetsOf(
+export function buildHealthTargets(
   template: TaskTemplate,
   containers: readonly Container[],
-  { ports, ingress: rules, autoscale }: Access = { ports: [], ingress: [] },
+  { ports, ingress: rules, autoscale }: ServiceExposure = { ports: [], ingress: [] },
 ): readonly HealthTarget[] {
   const known = containersByName(template);
   const ingress = rules.filter(reachesReplicas);
-  const awaited = autoscale?.min === 0 && { awaitedMs: autoscale.holdMs };
+  const awaited = autoscale?.min === 0 && { holdMs: autoscale.holdMs };
   return containers.flatMap((each): HealthTarget[] => {
     const container = known.get(containerNameOf(each));
     if (container === undefined || container.role === "init" || each.state.kind !== "running")
@@ -104,7 +107,7 @@ export function healthTargetsOf(
     const { startedAtMs } = each.state;
     if (spec === undefined) {
       if (imageHealth !== undefined) return [{ containerId, startedAtMs, imageHealth }];
-      const served = servedPorts(template, { ports, ingress });
+      const served = listExposedPorts(template, { ports, ingress });
       const own = each.endpoints.filter(({ target }) => served.has(target));
       const isServer = container.role === "main" && own.length > 0;
       const published = [...ports, ...template.hostPorts];
@@ -116,13 +119,16 @@ export function healthTargetsOf(
         containerNameOf(other) === mainNameOf(template) && restartsOf(other) === restartsOf(each),
     );
     const endpoints = main?.endpoints ?? [];
-    const host = hostOf(spec, ingress);
+    const host = chooseHostHeader(spec, ingress);
     return [{ containerId, spec, startedAtMs, endpoints, host, ...awaited }];
   });
 }
 
 /** Returns the task's TCP ports that receive external traffic. */
-function servedPorts({ hostPorts }: TaskTemplate, { ports, ingress }: Access): ReadonlySet<number> {
+function listExposedPorts(
+  { hostPorts }: TaskTemplate,
+  { ports, ingress }: ServiceExposure,
+): ReadonlySet<number> {
   const published = [...ports, ...hostPorts].filter(({ protocol }) => protocol === "tcp");
   return new Set([...published.map(({ target }) => target), ...ingress.map(({ port }) => port)]);
 }
@@ -131,7 +137,7 @@ function servedPorts({ hostPorts }: TaskTemplate, { ports, ingress }: Access): R
  * Chooses the Host header of an HTTP check. Many applications reject unknown hosts, so an ingress
  * host is preferred. The fallback, `localhost`, is accepted by most.
  */
-function hostOf({ test }: HealthCheckSpec, ingress: Access["ingress"]): string {
+function chooseHostHeader({ test }: HealthCheckSpec, ingress: ServiceExposure["ingress"]): string {
   if (test.kind !== "http") return "localhost";
   const own = ingress.filter(({ port }) => port === test.port);
   const hosts = [...own, ...ingress].map(({ host }) => host);

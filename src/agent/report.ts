@@ -16,19 +16,19 @@ import {
   type TaskStatus,
 } from "../model/state/index.ts";
 import type { ContainerHealth } from "./health/health.ts";
-import { healthFailure } from "./health/health-failure.ts";
-import { containerStatuses, healthOfPod, isPodUp } from "./pod-status.ts";
-import { type Container, engineNameOf } from "./runtime/index.ts";
+import { describeHealthFailure } from "./health/health-failure.ts";
+import { aggregatePodHealth, buildContainerStatuses, isPodUp } from "./pod-status.ts";
+import { type Container, formatEngineName } from "./runtime/index.ts";
 import {
+  emptyTaskRecord,
   hasStartGrace,
-  isLeftAsItEnded,
-  newTaskRecord,
+  isKeptAfterFailure,
   restartsOf,
   type TaskRecord,
 } from "./task-record.ts";
 
 /** The stage of a task's in-flight action. */
-export type Activity = "preparing" | "starting" | "stopping";
+export type TaskActivity = "preparing" | "starting" | "stopping";
 
 export type ReportInput = {
   readonly tasks: readonly Task[];
@@ -36,7 +36,7 @@ export type ReportInput = {
   /** Whether the task had an action in flight while containers were listed. */
   readonly isChanging: (taskId: TaskId) => boolean;
   readonly records: ReadonlyMap<TaskId, TaskRecord>;
-  readonly activityOf: (taskId: TaskId) => Activity | undefined;
+  readonly activityOf: (taskId: TaskId) => TaskActivity | undefined;
   readonly healthOf: (containerId: string) => ContainerHealth | undefined;
   readonly throttledPercentOf?: (containerId: string) => number;
   readonly networkOf: (taskId: TaskId) => TaskNetwork | undefined;
@@ -60,11 +60,16 @@ export function reportTasks(input: ReportInput): readonly TaskStatus[] {
   const containers = Map.groupBy(input.containers, ({ taskId }) => taskId);
   const statuses: TaskStatus[] = [];
   for (const task of input.tasks) {
-    const own = containers.get(task.id) ?? [];
+    const taskContainers = containers.get(task.id) ?? [];
     const before = previous.get(task.id);
-    const status = statusOfTask(input, task, own);
+    const status = buildTaskStatus(input, task, taskContainers);
     if (status !== undefined) {
-      statuses.push(inOrder(withVolumes(withThrottling(input, status, own), own, before), before));
+      statuses.push(
+        keepMonotonic(
+          withVolumes(withThrottling(input, status, taskContainers), taskContainers, before),
+          before,
+        ),
+      );
     }
     containers.delete(task.id);
   }
@@ -72,15 +77,15 @@ export function reportTasks(input: ReportInput): readonly TaskStatus[] {
     const running = unknown.find(isRunning);
     if (running === undefined) continue;
     const isStopping = input.activityOf(taskId) === "stopping";
-    const status = statusOfRunning(input, running, isStopping ? "stopping" : "running", "none");
-    statuses.push(inOrder(status, previous.get(taskId)));
+    const status = buildRunningStatus(input, running, isStopping ? "stopping" : "running", "none");
+    statuses.push(keepMonotonic(status, previous.get(taskId)));
   }
   return statuses
     .map((status) => withNetwork(input, status))
     .sort((a, b) => (a.taskId < b.taskId ? -1 : 1));
 }
 
-function statusOfTask(
+function buildTaskStatus(
   input: ReportInput,
   task: Task,
   containers: readonly Container[],
@@ -89,74 +94,79 @@ function statusOfTask(
   const running = containers.filter(isRunning).sort((a, b) => restartsOf(b) - restartsOf(a))[0];
   const template = input.templateOf(task);
   const isPod = template?.pod !== undefined;
-  const parts = isPod ? containerStatuses(template, record, containers, input.healthOf) : [];
-  const pod = isPod ? { containers: parts } : {};
+  const podStatuses = isPod
+    ? buildContainerStatuses(template, record, containers, input.healthOf)
+    : [];
+  const pod = isPod ? { containers: podStatuses } : {};
   // A finished task reports a container that still runs, since it may write to its successor's
   // volumes.
-  const rest = running === undefined ? {} : { containerId: running.id };
+  const stillRunning = running === undefined ? {} : { containerId: running.id };
   if (task.result !== undefined) {
-    return { ...statusOfEnded(input, task, record, task.result), ...rest, ...pod };
+    return { ...buildFinishedStatus(input, task, record, task.result), ...stillRunning, ...pod };
   }
   if (record?.final !== undefined) {
-    const isReplaced = template !== undefined && !isLeftAsItEnded(task, template);
+    const isReplaced = template !== undefined && !isKeptAfterFailure(task, template);
     const phase = isReplaced && running !== undefined ? "stopping" : record.final;
-    return { ...statusAtRest(input, task, record, phase), ...rest, ...pod };
+    return { ...buildInactiveStatus(input, task, record, phase), ...stillRunning, ...pod };
   }
   if (task.desired === "stopped") {
     if (running !== undefined) {
-      return { ...statusOfRunning(input, running, "stopping", "none", record), ...pod };
+      return { ...buildRunningStatus(input, running, "stopping", "none", record), ...pod };
     }
     const isGone =
       containers.length === 0 &&
       input.activityOf(task.id) === undefined &&
       !input.isChanging(task.id);
-    return isGone ? undefined : { ...statusAtRest(input, task, record, "stopping"), ...pod };
+    return isGone ? undefined : { ...buildInactiveStatus(input, task, record, "stopping"), ...pod };
   }
-  const main = isPod ? runningMain(parts, containers) : running;
+  const main = isPod ? findRunningMain(podStatuses, containers) : running;
   if (main !== undefined) {
     const unknown = template?.healthCheck === undefined ? "none" : "starting";
-    const health = isPod ? healthOfPod(parts) : (input.healthOf(main.id)?.health ?? unknown);
+    const health = isPod
+      ? aggregatePodHealth(podStatuses)
+      : (input.healthOf(main.id)?.health ?? unknown);
     const status = {
-      ...statusOfRunning(input, main, "running", health, record),
-      ...startGraceOf(input, record, containers),
+      ...buildRunningStatus(input, main, "running", health, record),
+      ...startGraceFields(input, record, containers),
     };
     return isPod
-      ? { ...status, ...pod, sinceMs: completeSinceMs(input, parts, containers) }
+      ? { ...status, ...pod, sinceMs: podUpSinceMs(input, podStatuses, containers) }
       : status;
   }
   const isStarting =
-    input.activityOf(task.id) === "starting" || parts.some(({ state }) => state !== "waiting");
+    input.activityOf(task.id) === "starting" ||
+    podStatuses.some(({ state }) => state !== "waiting");
   return {
-    ...statusAtRest(input, task, record, isStarting ? "starting" : "preparing"),
+    ...buildInactiveStatus(input, task, record, isStarting ? "starting" : "preparing"),
     ...pod,
-    ...startGraceOf(input, record, containers),
+    ...startGraceFields(input, record, containers),
   };
 }
 
-function statusOfRunning(
+function buildRunningStatus(
   input: ReportInput,
   container: Container,
   phase: "running" | "stopping",
-  healthSeen: TaskStatus["health"],
+  observedHealth: TaskStatus["health"],
   record?: TaskRecord,
 ): TaskStatus {
   const { state } = container;
-  const pause = pauseOf(input, container);
+  const pause = findPauseFailure(input, container);
   // Report a paused container as starting. Unhealthy would count as a failure of its revision.
-  const health = pause === undefined || phase === "stopping" ? healthSeen : "starting";
+  const health = pause === undefined || phase === "stopping" ? observedHealth : "starting";
   const probe = input.healthOf(container.id);
   // Without an earlier failure, only the probe result explains why a starting task gets no traffic.
-  const isTelling =
+  const isProbeRelevant =
     health === "unhealthy" || (health === "starting" && record?.failure === undefined);
-  const current = isTelling
-    ? healthFailure(probe, container, input.networkOf(container.taskId))
+  const current = isProbeRelevant
+    ? describeHealthFailure(probe, container, input.networkOf(container.taskId))
     : undefined;
   return {
     taskId: container.taskId,
     phase,
     health,
     restarts: restartsOf(container),
-    ...excusesOf(record),
+    ...externalFailureFields(record),
     ...(pause === undefined ? {} : { isPaused: true }),
     containerId: container.id,
     endpoints: container.endpoints,
@@ -171,7 +181,7 @@ function statusOfRunning(
   };
 }
 
-function startGraceOf(
+function startGraceFields(
   { healthOf }: ReportInput,
   record: TaskRecord | undefined,
   containers: readonly Container[],
@@ -212,12 +222,15 @@ function withVolumes(
 }
 
 /** Returns a failure if any of the task's containers is paused, so that it gets no traffic. */
-function pauseOf({ containers }: ReportInput, { taskId }: Container): TaskFailure | undefined {
+function findPauseFailure(
+  { containers }: ReportInput,
+  { taskId }: Container,
+): TaskFailure | undefined {
   const paused = containers.find(
     (each) => each.taskId === taskId && each.state.kind === "running" && each.state.isPaused,
   );
   if (paused === undefined) return undefined;
-  const name = engineNameOf(paused.labels);
+  const name = formatEngineName(paused.labels);
   const message = `paused by somebody outside Skein; to resume it, run: docker unpause ${name}`;
   return { reason: "paused", message, details: { engineName: name } };
 }
@@ -232,21 +245,21 @@ function upSinceMs(
 }
 
 /** Returns a pod's main container once the whole pod is up. */
-function runningMain(
-  parts: readonly ContainerStatus[],
+function findRunningMain(
+  podStatuses: readonly ContainerStatus[],
   containers: readonly Container[],
 ): Container | undefined {
-  const main = parts.find(({ role }) => role === "main");
-  return isPodUp(parts) ? containers.find(({ id }) => id === main?.containerId) : undefined;
+  const main = podStatuses.find(({ role }) => role === "main");
+  return isPodUp(podStatuses) ? containers.find(({ id }) => id === main?.containerId) : undefined;
 }
 
 /** Returns the time at which the last of a pod's containers came up. */
-function completeSinceMs(
+function podUpSinceMs(
   input: ReportInput,
-  parts: readonly ContainerStatus[],
+  podStatuses: readonly ContainerStatus[],
   containers: readonly Container[],
 ): number {
-  const ids = new Set(parts.map(({ containerId }) => containerId));
+  const ids = new Set(podStatuses.map(({ containerId }) => containerId));
   const running = containers.filter(({ id }) => ids.has(id));
   return Math.max(
     ...running.map((each) =>
@@ -258,7 +271,7 @@ function completeSinceMs(
 /**
  * Builds the status from the committed result, which applies even if this node has lost its record.
  */
-function statusOfEnded(
+function buildFinishedStatus(
   input: ReportInput,
   task: Task,
   record: TaskRecord | undefined,
@@ -267,30 +280,30 @@ function statusOfEnded(
   const phase = outcome === "succeeded" ? "completed" : "failed";
   const code = exitCode === undefined ? {} : { exitCode };
   const failure = decodeStoredFailure(message);
-  const { failure: _, ...history } = record ?? newTaskRecord;
+  const { failure: _, ...history } = record ?? emptyTaskRecord;
   return {
-    ...statusAtRest(input, task, history, phase),
+    ...buildInactiveStatus(input, task, history, phase),
     ...failureFields(failure),
     ...code,
     sinceMs: atMs,
   };
 }
 
-function statusAtRest(
+function buildInactiveStatus(
   { now, monotonicMs }: ReportInput,
   task: Task,
   record: TaskRecord | undefined,
   phase: Exclude<TaskPhase, "running">,
 ): TaskStatus {
-  const pauseMs = (record?.startAtMs ?? 0) - monotonicMs;
-  const isWaiting = phase === "preparing" && pauseMs > 0;
+  const delayMs = (record?.startAtMs ?? 0) - monotonicMs;
+  const isWaiting = phase === "preparing" && delayMs > 0;
   return {
     taskId: task.id,
     phase,
     health: "none",
-    ...(isWaiting ? { retryAtMs: Math.round(now + pauseMs) } : {}),
+    ...(isWaiting ? { retryAtMs: Math.round(now + delayMs) } : {}),
     restarts: record?.history.restarts ?? 0,
-    ...excusesOf(record),
+    ...externalFailureFields(record),
     endpoints: [],
     hostPorts: [],
     ...(record?.exitCode === undefined ? {} : { exitCode: record.exitCode }),
@@ -304,7 +317,7 @@ function failureFields(failure: TaskFailure | undefined) {
 }
 
 /** Returns the counts of failures that the task may not have caused. */
-function excusesOf(
+function externalFailureFields(
   record: TaskRecord | undefined,
 ): Pick<TaskStatus, "interruptions" | "startFailures"> {
   const interruptions = record?.history.interruptions ?? 0;
@@ -316,7 +329,7 @@ function excusesOf(
 }
 
 /** Keeps the timestamp of an unchanged phase, and prevents `(restarts, phase)` from decreasing. */
-function inOrder(next: TaskStatus, previous: TaskStatus | undefined): TaskStatus {
+function keepMonotonic(next: TaskStatus, previous: TaskStatus | undefined): TaskStatus {
   if (previous === undefined) return next;
   const { restarts, phase } = previous;
   const isSame = next.restarts === restarts && next.phase === phase;
@@ -325,11 +338,11 @@ function inOrder(next: TaskStatus, previous: TaskStatus | undefined): TaskStatus
     const { sinceMs, retryAtMs } = previous;
     return { ...next, sinceMs, ...(retryAtMs === undefined ? {} : { retryAtMs }) };
   }
-  const isBack =
+  const isRegression =
     isFinal(previous) ||
     next.restarts < restarts ||
     (next.restarts === restarts && phaseOrder[next.phase] < phaseOrder[phase]);
-  return isBack ? { ...next, restarts, phase, sinceMs: previous.sinceMs } : next;
+  return isRegression ? { ...next, restarts, phase, sinceMs: previous.sinceMs } : next;
 }
 
 function isRunning({ state }: Container): boolean {

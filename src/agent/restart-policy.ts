@@ -7,15 +7,15 @@ import type { TaskTemplate } from "../model/spec/index.ts";
 /** A shorter run is a quick failure. A longer one resets the count of consecutive kills. */
 const quickRunMs = 10_000;
 /** A run of this length resets the backoff, unless the policy has its own window. */
-const calmRunMs = 30_000;
+const stableRunMs = 30_000;
 /** Consecutive quick failures that a node tolerates. The next one fails the task. */
 const maxQuickFailures = 5;
 /** A killed container counts as having been up if it ran at least this long. */
-const upMs = 1_000;
+const minUptimeMs = 1_000;
 /** Consecutive external kills that are restarted without backoff. */
-const maxFreeKills = 10;
-const backOffFirstMs = 1_000;
-const backOffMaxMs = 60_000;
+const maxKillsWithoutBackoff = 10;
+const initialBackoffMs = 1_000;
+const maxBackoffMs = 60_000;
 
 /** The counters from a task's earlier runs that the restart decision needs. */
 export type RestartHistory = {
@@ -30,7 +30,7 @@ export type RestartHistory = {
   readonly interruptions: number;
 };
 
-export const newRestartHistory: RestartHistory = {
+export const emptyRestartHistory: RestartHistory = {
   restarts: 0,
   quickFailures: 0,
   backOffSteps: 0,
@@ -40,7 +40,7 @@ export const newRestartHistory: RestartHistory = {
 };
 
 /** Describes how a container, or an attempt to start one, terminated. */
-export type ContainerEnd = {
+export type ContainerTermination = {
   /**
    * `killed`: signalled or removed externally, through no fault of the application. `interrupted`:
    * stopped with the engine or the host.
@@ -49,7 +49,7 @@ export type ContainerEnd = {
   readonly exitCode?: number;
   readonly failure: TaskFailure;
   /** How long the container was working before it terminated. */
-  readonly workedForMs: number;
+  readonly uptimeMs: number;
 };
 
 export type RestartDecision =
@@ -67,32 +67,33 @@ export type RestartDecision =
 export function decideRestart(
   policy: TaskTemplate["restart"],
   history: RestartHistory,
-  end: ContainerEnd,
+  termination: ContainerTermination,
 ): RestartDecision {
-  const hasSucceeded = end.cause === "exited" && end.exitCode === 0;
+  const hasSucceeded = termination.cause === "exited" && termination.exitCode === 0;
   if (policy.condition !== "any" && hasSucceeded) return { kind: "completed", history };
-  if (policy.condition === "none") return { kind: "failed", history: blameless(history, end) };
+  if (policy.condition === "none")
+    return { kind: "failed", history: countInterruption(history, termination) };
 
-  const before = afterCalm(policy, history, end);
+  const before = resetAfterStableRun(policy, history, termination);
   const { maxAttempts } = policy;
   if (maxAttempts !== undefined && before.attempts >= maxAttempts) {
     return { kind: "failed", history };
   }
-  const counted = { ...before, restarts: history.restarts + 1, attempts: before.attempts + 1 };
-  if (isFreeKill(before, end)) {
-    const next = { ...counted, killsInARow: before.killsInARow + 1 };
+  const incremented = { ...before, restarts: history.restarts + 1, attempts: before.attempts + 1 };
+  if (isKillWithoutBackoff(before, termination)) {
+    const next = { ...incremented, killsInARow: before.killsInARow + 1 };
     return { kind: "restart", delayMs: policy.delayMs, history: next };
   }
-  const isQuick = end.workedForMs < quickRunMs && end.cause !== "killed";
+  const isQuick = termination.uptimeMs < quickRunMs && termination.cause !== "killed";
   const quickFailures = isQuick ? before.quickFailures + 1 : before.quickFailures;
   if (quickFailures > maxQuickFailures) return { kind: "failed", history };
   // Never retry a failed start immediately: it would fail the same way.
   const step =
-    end.cause === "start_failed" ? Math.max(1, before.backOffSteps) : before.backOffSteps;
+    termination.cause === "start_failed" ? Math.max(1, before.backOffSteps) : before.backOffSteps;
   return {
     kind: "restart",
-    delayMs: Math.max(policy.delayMs, backOffMs(step)),
-    history: { ...counted, quickFailures, backOffSteps: step + 1 },
+    delayMs: Math.max(policy.delayMs, restartDelayMs(step)),
+    history: { ...incremented, quickFailures, backOffSteps: step + 1 },
   };
 }
 
@@ -100,35 +101,38 @@ export function decideRestart(
  * Records the interruption of a task that is not restarted, so that its failure is not held against
  * it.
  */
-function blameless(history: RestartHistory, { cause }: ContainerEnd): RestartHistory {
+function countInterruption(
+  history: RestartHistory,
+  { cause }: ContainerTermination,
+): RestartHistory {
   if (cause !== "interrupted") return history;
   return { ...history, interruptions: history.interruptions + 1 };
 }
 
-function afterCalm(
+function resetAfterStableRun(
   policy: TaskTemplate["restart"],
   history: RestartHistory,
-  { workedForMs }: ContainerEnd,
+  { uptimeMs }: ContainerTermination,
 ): RestartHistory {
-  const windowMs = policy.windowMs > 0 ? policy.windowMs : calmRunMs;
-  const isCalm = workedForMs >= windowMs;
-  const isQuick = !isCalm && workedForMs < quickRunMs;
+  const windowMs = policy.windowMs > 0 ? policy.windowMs : stableRunMs;
+  const isStable = uptimeMs >= windowMs;
+  const isQuick = !isStable && uptimeMs < quickRunMs;
   return {
     ...history,
     quickFailures: isQuick ? history.quickFailures : 0,
-    backOffSteps: isCalm ? 0 : history.backOffSteps,
+    backOffSteps: isStable ? 0 : history.backOffSteps,
     // A working container is restarted after every external kill, since it is not at fault.
     killsInARow: isQuick ? history.killsInARow : 0,
     // Without a window, attempts accumulate over the task's lifetime.
-    attempts: isCalm && policy.windowMs > 0 ? 0 : history.attempts,
+    attempts: isStable && policy.windowMs > 0 ? 0 : history.attempts,
   };
 }
 
-function isFreeKill(history: RestartHistory, end: ContainerEnd): boolean {
-  const wasUp = end.workedForMs >= upMs || history.killsInARow === 0;
-  return end.cause === "killed" && wasUp && history.killsInARow < maxFreeKills;
+function isKillWithoutBackoff(history: RestartHistory, termination: ContainerTermination): boolean {
+  const wasUp = termination.uptimeMs >= minUptimeMs || history.killsInARow === 0;
+  return termination.cause === "killed" && wasUp && history.killsInARow < maxKillsWithoutBackoff;
 }
 
-function backOffMs(step: number): number {
-  return step === 0 ? 0 : backoffMs(step - 1, { initialMs: backOffFirstMs, maxMs: backOffMaxMs });
+function restartDelayMs(step: number): number {
+  return step === 0 ? 0 : backoffMs(step - 1, { initialMs: initialBackoffMs, maxMs: maxBackoffMs });
 }

@@ -7,7 +7,7 @@ import { failureSchema, type TaskFailure } from "../model/reasons/schemas.ts";
 const noSpace = /no space left on device/i;
 
 /** Converts an error from the runtime or a prestart hook, keeping its reason code. */
-export function startFailureOf(error: unknown): TaskFailure {
+export function toStartFailure(error: unknown): TaskFailure {
   const message = messageOf(error);
   const { reason = "start_failed", details = {} } = error instanceof CodedError ? error : {};
   const isFull = reason === "start_failed" && noSpace.test(message);

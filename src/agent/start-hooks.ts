@@ -5,8 +5,8 @@ import { formatHook } from "../model/reasons/failure.ts";
 import type { FailureDetails } from "../model/reasons/schemas.ts";
 import type { HookSpec } from "../model/spec/index.ts";
 import { type ContainerHealth, startingHealth } from "./health/health.ts";
-import { type HookTools, hookDetails, hookFailure, runHook } from "./hooks.ts";
-import { keepNotesOf, lifeOf, type Notes } from "./notes.ts";
+import { describeHook, type HookDependencies, runHook, toHookFailure } from "./hooks.ts";
+import { containerRunKey, pruneRunCounters, type RunCounters } from "./notes.ts";
 import type { Container } from "./runtime/index.ts";
 
 const timeoutMs = 600_000;
@@ -14,25 +14,25 @@ const timeoutMs = 600_000;
  * Delay before a hook failure is reported. If the container has exited, that is detected first and
  * takes precedence.
  */
-const doubtMs = 2_000;
+const failureDelayMs = 2_000;
 /** Retry delay while the engine is unreachable. */
 const retryMs = 5_000;
 
-type StartHooksOptions = HookTools & {
+type StartHookRunnerOptions = HookDependencies & {
   /** The number of hooks that have succeeded, per container run. */
-  readonly notes: Notes;
+  readonly runCounters: RunCounters;
   readonly onChange: () => void;
 };
 
-type Attempt = { readonly stopping: AbortController; failure?: { readonly error: unknown } };
+type Attempt = { readonly abort: AbortController; failure?: { readonly error: unknown } };
 
 /** Runs each container's hooks sequentially. A hook interrupted by a daemon restart runs again. */
-export class StartHooks implements Disposable {
-  readonly #options: StartHooksOptions;
+export class StartHookRunner implements Disposable {
+  readonly #options: StartHookRunnerOptions;
   readonly #attempts = new Map<string, Attempt>();
   #unready: ReadonlyMap<string, ContainerHealth> = new Map();
 
-  constructor(options: StartHooksOptions) {
+  constructor(options: StartHookRunnerOptions) {
     this.#options = options;
   }
 
@@ -45,66 +45,69 @@ export class StartHooks implements Disposable {
     containers: readonly Container[],
     hooksOf: (container: Container) => readonly HookSpec[] | undefined,
   ): void {
-    const { notes } = this.#options;
-    keepNotesOf(notes, containers);
+    const { runCounters } = this.#options;
+    pruneRunCounters(runCounters, containers);
     const unready = new Map<string, ContainerHealth>();
     const due = new Set<string>();
     for (const container of containers) {
       const { id, state } = container;
-      const life = lifeOf(container);
-      const index = notes.get(life) ?? 0;
+      const runKey = containerRunKey(container);
+      const index = runCounters.get(runKey) ?? 0;
       const hook = hooksOf(container)?.[index];
       if (hook === undefined || state.kind !== "running") continue;
-      due.add(life);
-      if (!this.#attempts.has(life) && !state.isPaused) void this.#attempt(container, hook, index);
+      due.add(runKey);
+      if (!this.#attempts.has(runKey) && !state.isPaused)
+        void this.#attempt(container, hook, index);
       unready.set(
         id,
-        healthDuring(hookDetails("post_start", index, hook), this.#attempts.get(life)),
+        toHookHealth(describeHook("post_start", index, hook), this.#attempts.get(runKey)),
       );
     }
     this.#unready = unready;
-    this.#keepOnly(due);
+    this.#cancelAllExcept(due);
   }
 
   [Symbol.dispose](): void {
-    this.#keepOnly(new Set());
+    this.#cancelAllExcept(new Set());
   }
 
-  #keepOnly(lives: ReadonlySet<string>): void {
-    for (const [life, { stopping }] of this.#attempts) {
-      if (lives.has(life)) continue;
-      stopping.abort();
-      this.#attempts.delete(life);
+  #cancelAllExcept(runKeys: ReadonlySet<string>): void {
+    for (const [runKey, { abort }] of this.#attempts) {
+      if (runKeys.has(runKey)) continue;
+      abort.abort();
+      this.#attempts.delete(runKey);
     }
   }
 
   /** Never rejects. */
   async #attempt(container: Container, hook: HookSpec, index: number): Promise<void> {
-    const { notes, clock, onChange } = this.#options;
-    const life = lifeOf(container);
-    const attempt: Attempt = { stopping: new AbortController() };
-    const { signal } = attempt.stopping;
-    this.#attempts.set(life, attempt);
+    const { runCounters, clock, onChange } = this.#options;
+    const runKey = containerRunKey(container);
+    const attempt: Attempt = { abort: new AbortController() };
+    const { signal } = attempt.abort;
+    this.#attempts.set(runKey, attempt);
     try {
       await runHook(this.#options, container.id, hook, { timeoutMs, signal });
-      notes.set(life, index + 1);
+      runCounters.set(runKey, index + 1);
     } catch (error) {
-      const isOfEngine = codeOf(error) === "engine_unreachable";
-      await clock.sleep(isOfEngine ? retryMs : doubtMs, { signal }).catch(() => undefined);
-      if (!isOfEngine) attempt.failure = { error };
+      const isEngineError = codeOf(error) === "engine_unreachable";
+      await clock
+        .sleep(isEngineError ? retryMs : failureDelayMs, { signal })
+        .catch(() => undefined);
+      if (!isEngineError) attempt.failure = { error };
     }
     if (signal.aborted) return;
-    if (attempt.failure === undefined) this.#attempts.delete(life);
+    if (attempt.failure === undefined) this.#attempts.delete(runKey);
     onChange();
   }
 }
 
-function healthDuring(details: FailureDetails, attempt: Attempt | undefined): ContainerHealth {
+function toHookHealth(details: FailureDetails, attempt: Attempt | undefined): ContainerHealth {
   const hook = formatHook(details);
   if (attempt?.failure === undefined) {
     return { ...startingHealth, reason: "hook_running", message: `Its ${hook} runs.`, details };
   }
   const { error } = attempt.failure;
-  const failure = hookFailure(details, error, `Its ${hook} failed: ${messageOf(error)}`);
+  const failure = toHookFailure(details, error, `Its ${hook} failed: ${messageOf(error)}`);
   return { ...startingHealth, ...failure, health: "unhealthy", isForGood: true };
 }

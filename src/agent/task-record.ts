@@ -3,9 +3,9 @@ import type { TaskContainer, TaskTemplate } from "../model/spec/index.ts";
 import type { Task } from "../model/state/index.ts";
 import type { ContainerHealth } from "./health/health.ts";
 import {
-  type ContainerEnd,
+  type ContainerTermination,
   decideRestart,
-  newRestartHistory,
+  emptyRestartHistory,
   type RestartHistory,
 } from "./restart-policy.ts";
 import { type Container, containerLabels } from "./runtime/index.ts";
@@ -37,12 +37,12 @@ export type TaskRecord = {
   readonly stoppingSinceMs?: number;
 };
 
-export const newTaskRecord: TaskRecord = { history: newRestartHistory, startAtMs: 0 };
+export const emptyTaskRecord: TaskRecord = { history: emptyRestartHistory, startAtMs: 0 };
 
 /** Creates the record of a task from containers that predate this daemon. */
-export function adoptedRecord(containers: readonly Container[]): TaskRecord {
+export function recoverTaskRecord(containers: readonly Container[]): TaskRecord {
   const restarts = Math.max(0, ...containers.map(restartsOf));
-  return { ...newTaskRecord, history: { ...newRestartHistory, restarts } };
+  return { ...emptyTaskRecord, history: { ...emptyRestartHistory, restarts } };
 }
 
 /** The number of restarts that a container was started with. */
@@ -61,7 +61,7 @@ export function containerNameOf({ labels }: Pick<Container, "labels">): string {
  * only once the failure is committed. Otherwise a restarted daemon could mistake their clean exit
  * for the task's success.
  */
-export function isLeftAsItEnded(
+export function isKeptAfterFailure(
   task: Pick<Task, "run">,
   template: Pick<TaskTemplate, "restart">,
 ): boolean {
@@ -80,22 +80,22 @@ export function recordRunning(
 }
 
 /** Records a termination and applies the template's restart policy. */
-export function recordEnd(
+export function recordTermination(
   record: TaskRecord,
   template: TaskTemplate,
-  end: ContainerEnd,
+  termination: ContainerTermination,
   monotonicMs: number,
 ): TaskRecord {
-  const exitCode = end.exitCode === undefined ? {} : { exitCode: end.exitCode };
-  const decision = decideRestart(template.restart, record.history, end);
-  const startFailures = end.cause === "start_failed" ? (record.startFailures ?? 0) + 1 : 0;
+  const exitCode = termination.exitCode === undefined ? {} : { exitCode: termination.exitCode };
+  const decision = decideRestart(template.restart, record.history, termination);
+  const startFailures = termination.cause === "start_failed" ? (record.startFailures ?? 0) + 1 : 0;
   const next = {
     ...withoutContainer(record),
     ...exitCode,
     history: decision.history,
-    failure: withRepetition(record, end),
-    ...(end.cause === "unhealthy" &&
-      end.workedForMs === 0 && { hasMissedStartDeadline: true as const }),
+    failure: withRepetition(record, termination),
+    ...(termination.cause === "unhealthy" &&
+      termination.uptimeMs === 0 && { hasMissedStartDeadline: true as const }),
     startFailures,
   };
   if (decision.kind === "restart") return { ...next, startAtMs: monotonicMs + decision.delayMs };
@@ -106,10 +106,10 @@ export function recordEnd(
 /** Adds the run's duration to the failure, from the second consecutive successful exit on. */
 function withRepetition(
   before: TaskRecord,
-  { exitCode, failure, workedForMs }: ContainerEnd,
+  { exitCode, failure, uptimeMs }: ContainerTermination,
 ): TaskFailure {
   if (exitCode !== 0 || before.exitCode !== 0) return failure;
-  return { ...failure, details: { ...failure.details, repeatedRunMs: Math.round(workedForMs) } };
+  return { ...failure, details: { ...failure.details, repeatedRunMs: Math.round(uptimeMs) } };
 }
 
 /** Whether an unhealthy container is left to finish starting. A retry of a failed start is not. */
@@ -134,7 +134,7 @@ export function recordFencedOff(record: TaskRecord): TaskRecord {
  */
 export function recordInterrupted(
   record: TaskRecord,
-  { failure }: Pick<ContainerEnd, "failure">,
+  { failure }: Pick<ContainerTermination, "failure">,
 ): TaskRecord {
   const { restarts, interruptions } = record.history;
   return {
@@ -156,29 +156,29 @@ function withoutContainer(record: TaskRecord): TaskRecord {
   return rest;
 }
 
-const endings = {
+const exitPhrases = {
   oom_killed: "was killed because it used more memory than its limit",
   killed: "was killed from outside",
   exited: "exited",
 };
 
 /** Describes the termination of an exited container. */
-export function endOfExited(
+export function describeExit(
   record: TaskRecord,
   { name, role }: Pick<TaskContainer, "name" | "role">,
   state: Extract<Container["state"], { readonly kind: "exited" }> & { readonly lastOutput: string },
-): ContainerEnd {
+): ContainerTermination {
   const { exitCode, isOomKilled, isInterrupted, error, finishedAtMs, lastOutput } = state;
   const startedAtMs = record.runningSinceMs ?? finishedAtMs;
-  const workedForMs = Math.max(0, finishedAtMs - startedAtMs);
+  const uptimeMs = Math.max(0, finishedAtMs - startedAtMs);
   const details = { ...(name && { container: name }), exitCode };
   if (isInterrupted === true) {
-    const message = `${containerText(name)} ended with the container engine or the machine (exit code ${exitCode}).`;
+    const message = `${formatContainerSubject(name)} ended with the container engine or the machine (exit code ${exitCode}).`;
     return {
       cause: "interrupted",
       exitCode,
       failure: { reason: "interrupted", message, details },
-      workedForMs,
+      uptimeMs,
     };
   }
   // 137 and 143 mean SIGKILL and SIGTERM, which a process does not normally send to itself.
@@ -187,45 +187,49 @@ export function endOfExited(
   const detail = error === "" ? "" : `: ${error}`;
   // The output does not explain an external kill.
   const output = isKilled ? "" : lastOutput;
-  const said = output && ` It printed last: "${output}".`;
-  const message = `${containerText(name)} ${endings[reason]} (exit code ${exitCode})${detail}.${said}`;
+  const outputSuffix = output && ` It printed last: "${output}".`;
+  const message = `${formatContainerSubject(name)} ${exitPhrases[reason]} (exit code ${exitCode})${detail}.${outputSuffix}`;
   return {
     cause: isKilled ? "killed" : "exited",
     // A sidecar's exit code 0 does not mean that the task succeeded.
     ...(role === "main" || exitCode !== 0 ? { exitCode } : {}),
     failure: { reason, message, details, ...(output && { output }) },
-    workedForMs,
+    uptimeMs,
   };
 }
 
 /** Describes the termination of a running container that was removed. */
-export function endOfMissing(record: TaskRecord, name: string, now: number): ContainerEnd {
+export function describeRemoval(
+  record: TaskRecord,
+  name: string,
+  now: number,
+): ContainerTermination {
   return {
     cause: "killed",
     failure: {
       reason: "killed",
-      message: `${containerText(name)} was removed from outside.`,
+      message: `${formatContainerSubject(name)} was removed from outside.`,
       details: { ...(name && { container: name }) },
     },
-    workedForMs: Math.max(0, now - (record.runningSinceMs ?? now)),
+    uptimeMs: Math.max(0, now - (record.runningSinceMs ?? now)),
   };
 }
 
 /** Describes the termination of a container that is stopped because a probe or a hook failed. */
-export function endOfUnhealthy(name: string, health: ContainerHealth): ContainerEnd {
+export function describeUnhealthyStop(name: string, health: ContainerHealth): ContainerTermination {
   const { reason, message, details, output } = health;
   const isHook = reason === "hook_failed";
   const failure: TaskFailure = {
     reason: isHook ? reason : "unhealthy",
-    message: `${containerText(name)} ${isHook ? "was stopped" : "is unhealthy"}: ${message}`,
+    message: `${formatContainerSubject(name)} ${isHook ? "was stopped" : "is unhealthy"}: ${message}`,
     details: { summary: message, ...details, ...(name && { container: name }) },
     ...(output && { output }),
   };
-  return { cause: "unhealthy", failure, workedForMs: health.wasHealthyForMs };
+  return { cause: "unhealthy", failure, uptimeMs: health.wasHealthyForMs };
 }
 
 /** Formats a container as the subject of a sentence. */
-export function containerText(name: string): string {
+export function formatContainerSubject(name: string): string {
   return name === "" ? "The container" : `The container ${name}`;
 }
 
@@ -235,6 +239,6 @@ export function containerText(name: string): string {
  */
 export function volumeOwnerOf(task: Task, name: string): string | undefined {
   if (task.run !== undefined) return undefined;
-  const place = `${task.service}.${task.slot}`;
-  return name === "" ? place : `${place}/${name}`;
+  const slotName = `${task.service}.${task.slot}`;
+  return name === "" ? slotName : `${slotName}/${name}`;
 }

@@ -40,11 +40,15 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     ensureImage: images.ensure,
     onIncident: (incident) => recordIncident(context, events, incident),
   });
-  const { statuses, hasLooked } = agent;
+  const { statuses, hasListed } = agent;
   const figures = startFigures(context, agent);
   const explainScaling = startScaling(context, { events, meter: figures.taskMeter, statuses });
   recordObservations(context, events, { statuses, explanations });
-  const upgrades = startUpgrades(context, { events, hasLooked, routesIndex: routes.routesIndex });
+  const upgrades = startUpgrades(context, {
+    events,
+    hasLooked: hasListed,
+    routesIndex: routes.routesIndex,
+  });
   const all = combineFeatures([firewall, workload, figures, upgrades, watchDataDirectory(context)]);
   const report = await startReporting(context, {
     agent,

@@ -1,10 +1,10 @@
 // Opens the node's container runtime and starts the agent on it.
 
 import { type Agent, type AgentOptions, startAgent } from "../agent/index.ts";
-import { openNoteFile } from "../agent/io/note-file.ts";
+import { openRunCounterFile } from "../agent/io/note-file.ts";
 import { networkProbes } from "../agent/io/probes.ts";
-import { ProcSocketLook } from "../agent/io/socket-look.ts";
-import { readCallers } from "../agent/io/socket-tables.ts";
+import { ProcSocketScanner } from "../agent/io/socket-look.ts";
+import { readInboundConnections } from "../agent/io/socket-tables.ts";
 import type { ContainerRuntime } from "../agent/runtime/index.ts";
 import { chooseRuntime } from "../agent/runtime/io/choose-runtime.ts";
 import { kernelCounters } from "../lib/stats/io/control-groups.ts";
@@ -54,7 +54,7 @@ export async function startNodeAgent(
       state,
       observations,
       inUse: (tasks, wanted) => proxy.inUse(tasks, wanted),
-      readCallers,
+      readCallers: readInboundConnections,
       clock,
       logger,
     }),
@@ -91,12 +91,12 @@ export async function startNodeAgent(
         await gate.run({ run: runWithLease }, await prestart(request, options), options),
       probes: networkProbes,
       counters: kernelCounters,
-      notes: {
-        hooks: openNoteFile(context.paths.hookNotes, logger),
-        kills: openNoteFile(context.paths.killNotes, logger),
+      runCounters: {
+        hooks: openRunCounterFile(context.paths.hookNotes, logger),
+        kills: openRunCounterFile(context.paths.killNotes, logger),
       },
       onIncident,
-      lookAtSockets: () => new ProcSocketLook(),
+      createSocketScanner: () => new ProcSocketScanner(),
       observations,
       isSettled,
       drained: (task) => draining.drained.get().has(task.id),

@@ -1,11 +1,7 @@
 import t from "tap";
 import { type ActionOutcome, ActionRunner } from "../../src/agent/action-runner.ts";
-import type { NodeAction, StopOrder } from "../../src/agent/plan-node.ts";
-import {
-  type ContainerRuntime,
-  MemoryMachine,
-  MemoryRuntime,
-} from "../../src/agent/runtime/index.ts";
+import type { NodeAction, StopRequest } from "../../src/agent/plan-node.ts";
+import { type ContainerRuntime, MemoryHost, MemoryRuntime } from "../../src/agent/runtime/index.ts";
 import { CodedError, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
 import { task, template } from "../builders.ts";
 import { WatchedClock } from "./watched-clock.ts";
@@ -30,7 +26,7 @@ function runnerOf(
     };
   const self = nodeId("n1");
   const runtime: ContainerRuntime = new MemoryRuntime({
-    machine: new MemoryMachine({ clock }),
+    host: new MemoryHost({ clock }),
     nodeId: self,
     clusterId: "c1",
   });
@@ -79,13 +75,13 @@ function start(
     volumesFrom: [],
     images: ["web:1"],
     restarts: 0,
-    again: undefined,
-    remains: [],
+    reuseId: undefined,
+    leftovers: [],
     ...overrides,
   };
 }
 
-function stop(...orders: readonly Partial<StopOrder>[]): NodeAction {
+function stop(...orders: readonly Partial<StopRequest>[]): NodeAction {
   const usual = {
     id: "a",
     isRunning: true,
@@ -102,11 +98,15 @@ t.test("start pulls the image, removes leftovers and passes on the volume owner"
   const { clock, perform, calls, outcomes } = runnerOf();
   const shared = {
     networkOf: "web",
-    again: "last",
+    reuseId: "last",
     volumesFrom: [{ containerId: "web", readOnly: true }],
   };
   await perform(
-    start({ ...shared, remains: ["old"], container: { ...main, name: "log", role: "companion" } }),
+    start({
+      ...shared,
+      leftovers: ["old"],
+      container: { ...main, name: "log", role: "companion" },
+    }),
   );
   const volumeOwner = "shop/web.1/log";
   t.strictSame(calls, [
@@ -121,7 +121,7 @@ t.test("start pulls the image, removes leftovers and passes on the volume owner"
 t.test("start of a single-container job passes no network, volumes or owner", async (t) => {
   for (const volumesFrom of [[], undefined]) {
     const { perform, calls, outcomes } = runnerOf();
-    await perform(start({ task: task({ run: 1 }), remains: ["old"], volumesFrom }));
+    await perform(start({ task: task({ run: 1 }), leftovers: ["old"], volumesFrom }));
     t.strictSame(calls.slice(1), [
       ["remove", "old", { isEnded: true }],
       ["run", "shop-web-1-t1", {}],
@@ -168,7 +168,7 @@ t.test(
     const { clock, runner, perform, told } = runnerOf({ pull: 100 });
     await perform(start(), 30);
     await perform(start({ taskId: t2 }), 30);
-    runner.keep([task({ desired: "stopped" }), task({ id: t2 })]);
+    runner.cancelObsoleteStarts([task({ desired: "stopped" }), task({ id: t2 })]);
     await clock.advance(40);
     await perform(start(), 100);
     t.strictSame(told, ["t1 ended at 60", "t2 started at 100", "t1 started at 200"]);
@@ -178,8 +178,8 @@ t.test(
 t.test("a stop is not cancelled when its task is removed, and waitForIdle awaits it", async (t) => {
   const { clock, runner, perform } = runnerOf({ stop: 100 });
   await perform(stop({}));
-  runner.keep([]);
-  const finishedAtMs = runner.finished().then(() => clock.monotonic());
+  runner.cancelObsoleteStarts([]);
+  const finishedAtMs = runner.waitForIdle().then(() => clock.monotonic());
   await clock.advance(200);
   t.equal(await finishedAtMs, 100);
 });
@@ -190,7 +190,7 @@ t.test("an aborted runner reports no outcomes and starts no actions", async (t) 
   stopping.abort();
   await clock.advance(0);
   runner.run(start());
-  t.strictSame([told, runner.busy().size, clock.sleepers], [[], 0, 0]);
+  t.strictSame([told, runner.busyTasks().size, clock.sleepers], [[], 0, 0]);
 });
 
 for (const [step, action, end] of [
@@ -229,13 +229,13 @@ t.test("a persistent engine error", async (t) => {
   t.test("fails the start after 15 s, then restarts the timer", async (t) => {
     t.equal(await (await troubledFor(14_999)).next(), "ended");
     const { runner, next } = await troubledFor(15_000);
-    runner.keep([task()]);
+    runner.cancelObsoleteStarts([task()]);
     t.strictSame([await next(), await next()], ["start_failed", "ended"]);
   });
 
   t.test("is forgotten when the task is removed", async (t) => {
     const { runner, next } = await troubledFor(15_000);
-    runner.keep([]);
+    runner.cancelObsoleteStarts([]);
     t.equal(await next(), "ended");
   });
 

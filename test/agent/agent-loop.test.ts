@@ -2,7 +2,7 @@ import t from "tap";
 import type { ProbeResult } from "../../src/agent/health/health.ts";
 import {
   containerLabels,
-  type MemoryMachineOptions,
+  type MemoryHostOptions,
   makeContainerLabels,
 } from "../../src/agent/runtime/index.ts";
 import { nodeId, type TaskId, taskId } from "../../src/lib/index.ts";
@@ -260,7 +260,7 @@ t.test("container and engine failures", async (t) => {
   });
 
   t.test("six consecutive quick failures fail the task", async (t) => {
-    const program: MemoryMachineOptions["program"] = (process) => process.exit(3);
+    const program: MemoryHostOptions["program"] = (process) => process.exit(3);
     await using rig = new Rig({ machine: { program } });
     const agent = await rig.start();
     await rig.clock.advance(120_000);
@@ -361,10 +361,10 @@ t.test("container and engine failures", async (t) => {
     rig.machine.isReachable = false;
     const agent = await rig.start();
     await rig.clock.advance(20_000);
-    t.equal(agent.hasLooked.get(), false);
+    t.equal(agent.hasListed.get(), false);
     rig.machine.isReachable = true;
     await rig.clock.advance(10_000);
-    t.equal(agent.hasLooked.get(), true);
+    t.equal(agent.hasListed.get(), true);
     t.match(only(agent.statuses.get()), { phase: "running", restarts: 0 });
   });
 
@@ -388,7 +388,7 @@ t.test("container and engine failures", async (t) => {
   t.test("restarts and phase never regress", async (t) => {
     const order = ["preparing", "starting", "running", "stopping", "completed"];
     let crashes = 0;
-    const program: MemoryMachineOptions["program"] = (process) => {
+    const program: MemoryHostOptions["program"] = (process) => {
       crashes += 1;
       if (crashes < 4) process.exit(1);
     };
@@ -444,7 +444,7 @@ t.test("a task that should stop", async (t) => {
   }
 
   t.test("gets its full grace period after a long drain", async (t) => {
-    const program: MemoryMachineOptions["program"] = (process) => process.onSignal(() => undefined);
+    const program: MemoryHostOptions["program"] = (process) => process.onSignal(() => undefined);
     await using rig = new Rig({ machine: { program }, template: { stopGracePeriodMs: 60_000 } });
     await rig.start();
     rig.setTasks(stopped);
@@ -458,7 +458,7 @@ t.test("a task that should stop", async (t) => {
 
   t.test("gets its stop signal and grace period, and is then killed", async (t) => {
     const signals: string[] = [];
-    const program: MemoryMachineOptions["program"] = (process) =>
+    const program: MemoryHostOptions["program"] = (process) =>
       process.onSignal((signal) => signals.push(signal));
     const timing = { stopSignal: "SIGQUIT", stopGracePeriodMs: 4_000 };
     await using rig = new Rig({ machine: { program }, template: timing });
@@ -474,7 +474,7 @@ t.test("a task that should stop", async (t) => {
 
   t.test("uses its stop settings even if its service was removed", async (t) => {
     const signals: string[] = [];
-    const program: MemoryMachineOptions["program"] = (process) =>
+    const program: MemoryHostOptions["program"] = (process) =>
       process.onSignal((signal) => signals.push(signal));
     const timing = { stopSignal: "SIGQUIT", stopGracePeriodMs: 60_000 };
     await using rig = new Rig({ machine: { program }, template: timing });
@@ -490,7 +490,7 @@ t.test("a task that should stop", async (t) => {
   });
 
   t.test("does not delay other tasks", async (t) => {
-    const program: MemoryMachineOptions["program"] = (process) => process.onSignal(() => undefined);
+    const program: MemoryHostOptions["program"] = (process) => process.onSignal(() => undefined);
     await using rig = new Rig({ machine: { program }, template: { stopGracePeriodMs: 60_000 } });
     await rig.start();
     rig.drained.set(new Set([stopped.id]));
@@ -584,7 +584,7 @@ t.test("health", async (t) => {
   });
 
   t.test("[G2] an unhealthy container is reported, restarted and healthy again", async (t) => {
-    const program: MemoryMachineOptions["program"] = (process) => process.onSignal(() => undefined);
+    const program: MemoryHostOptions["program"] = (process) => process.onSignal(() => undefined);
     const slow = { healthCheck, stopGracePeriodMs: 1_000 };
     await using rig = new Rig({ template: slow, machine: { program } });
     const agent = await rig.start();
@@ -691,7 +691,7 @@ t.test("health", async (t) => {
 
   t.test("[G1] a command check runs inside the container", async (t) => {
     const asked: (readonly string[])[] = [];
-    const exec: MemoryMachineOptions["exec"] = (_request, argv) => {
+    const exec: MemoryHostOptions["exec"] = (_request, argv) => {
       asked.push(argv);
       return { exitCode: 0, output: "" };
     };
@@ -710,17 +710,18 @@ t.test("the engine is reported down after a long outage, until it responds", asy
   await using rig = new Rig();
   const agent = await rig.start();
   await rig.clock.advance(60_000);
-  t.equal(agent.isEngineSilent.get(), false);
+  t.equal(agent.isEngineDown.get(), false);
   rig.machine.isReachable = false;
   await rig.clock.advance(10_000);
-  t.equal(agent.isEngineSilent.get(), false, "a short outage may be an engine restart");
-  for (let s = 0; s < 30 && !agent.isEngineAway.get(); s += 1) await rig.clock.advance(1_000);
-  t.strictSame([agent.isEngineAway.get(), agent.isEngineSilent.get()], [true, false]);
+  t.equal(agent.isEngineDown.get(), false, "a short outage may be an engine restart");
+  for (let s = 0; s < 30 && !agent.isEngineUnreachable.get(); s += 1)
+    await rig.clock.advance(1_000);
+  t.strictSame([agent.isEngineUnreachable.get(), agent.isEngineDown.get()], [true, false]);
   await rig.clock.advance(60_000);
-  t.equal(agent.isEngineSilent.get(), true);
+  t.equal(agent.isEngineDown.get(), true);
   rig.machine.isReachable = true;
   await rig.clock.advance(10_000);
-  t.strictSame([agent.isEngineAway.get(), agent.isEngineSilent.get()], [false, false]);
+  t.strictSame([agent.isEngineUnreachable.get(), agent.isEngineDown.get()], [false, false]);
 });
 
 t.test("an engine event ends the backoff after an outage", async (t) => {
@@ -728,11 +729,11 @@ t.test("an engine event ends the backoff after an outage", async (t) => {
   const agent = await rig.start();
   rig.machine.isReachable = false;
   await rig.clock.advance(60_000);
-  t.equal(agent.isEngineSilent.get(), true);
+  t.equal(agent.isEngineDown.get(), true);
   rig.machine.isReachable = true;
   rig.crash();
   await rig.clock.advance(10);
-  t.equal(agent.isEngineSilent.get(), false);
+  t.equal(agent.isEngineDown.get(), false);
 });
 
 t.test("holdsVolumes stays set while a task is restarting or has failed", async (t) => {

@@ -1,5 +1,5 @@
 import t, { type Test } from "tap";
-import { startAgent, startImagesAhead } from "../../src/agent/index.ts";
+import { startAgent, startImagePrefetch } from "../../src/agent/index.ts";
 import { containerLabels, MemoryRuntime } from "../../src/agent/runtime/index.ts";
 import { Cell, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
 import type { TaskStatus } from "../../src/model/state/index.ts";
@@ -15,7 +15,7 @@ async function startCounted(t: Test, rig: Rig) {
   const clock = new WatchedClock();
   const counts = { lists: 0, saves: 0, probes: 0, reports: 0 };
   const warnings: string[] = [];
-  const runtime = new MemoryRuntime({ machine: rig.machine, nodeId: self, clusterId: "c1" });
+  const runtime = new MemoryRuntime({ host: rig.machine, nodeId: self, clusterId: "c1" });
   const list = runtime.list.bind(runtime);
   runtime.list = async (options) => {
     counts.lists += 1;
@@ -100,7 +100,7 @@ t.test("the engine counts as down 15 s after the first failed listing began", as
     rig.machine.isReachable = false;
     const { agent, clock, warnings } = await startCounted(t, rig);
     await clock.advance(listMs);
-    t.equal(agent.isEngineSilent.get(), listMs === 15_000);
+    t.equal(agent.isEngineDown.get(), listMs === 15_000);
     t.strictSame([agent.statuses.get(), warnings], [[], ["agent pass failed"]]);
   }
 });
@@ -112,7 +112,7 @@ t.test("short engine outages do not accumulate", async (t) => {
     rig.machine.isReachable = isReachable;
     rig.drained.set(new Set());
     await clock.advance(12_000);
-    t.equal(agent.isEngineSilent.get(), false);
+    t.equal(agent.isEngineDown.get(), false);
   }
 });
 
@@ -148,7 +148,7 @@ t.test(
       return clock.sleep(60_000, { signal });
     };
     const statuses = new Cell<readonly TaskStatus[]>([]);
-    const ahead = startImagesAhead({
+    const ahead = startImagePrefetch({
       self,
       state,
       statuses,

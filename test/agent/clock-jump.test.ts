@@ -1,6 +1,6 @@
 import t from "tap";
 import { planNode } from "../../src/agent/plan-node.ts";
-import { newTaskRecord } from "../../src/agent/task-record.ts";
+import { emptyTaskRecord } from "../../src/agent/task-record.ts";
 import { task, template } from "../builders.ts";
 
 t.test("setting the wall clock back does not extend a restart delay", async (t) => {
@@ -10,7 +10,7 @@ t.test("setting the wall clock back does not extend a restart delay", async (t) 
       tasks: [wanted],
       templateOf: () => template(),
       containers: [],
-      records: new Map([[wanted.id, { ...newTaskRecord, startAtMs: 2_000 }]]),
+      records: new Map([[wanted.id, { ...emptyTaskRecord, startAtMs: 2_000 }]]),
       healthOf: () => undefined,
       isDrained: () => false,
       busy: new Set(),

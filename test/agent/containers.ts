@@ -1,6 +1,6 @@
 import { type ContainerHealth, startingHealth } from "../../src/agent/health/health.ts";
 import { type Container, containerLabels } from "../../src/agent/runtime/index.ts";
-import { newTaskRecord, type TaskRecord } from "../../src/agent/task-record.ts";
+import { emptyTaskRecord, type TaskRecord } from "../../src/agent/task-record.ts";
 import { taskId } from "../../src/lib/index.ts";
 import type { HealthCheckSpec, PodContainer, TaskTemplate } from "../../src/model/spec/index.ts";
 import { template } from "../builders.ts";
@@ -69,7 +69,7 @@ export function record(
   overrides: Partial<TaskRecord> = {},
   history: Partial<TaskRecord["history"]> = {},
 ): TaskRecord {
-  return { ...newTaskRecord, history: { ...newTaskRecord.history, ...history }, ...overrides };
+  return { ...emptyTaskRecord, history: { ...emptyTaskRecord.history, ...history }, ...overrides };
 }
 
 export function health(

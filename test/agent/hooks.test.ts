@@ -1,5 +1,5 @@
 import t from "tap";
-import type { Incident } from "../../src/agent/incident.ts";
+import type { TaskIncident } from "../../src/agent/incident.ts";
 import type { MemoryCommand } from "../../src/agent/runtime/index.ts";
 import type { TaskTemplate } from "../../src/model/spec/index.ts";
 import { isServing } from "../../src/model/state/index.ts";
@@ -44,10 +44,10 @@ t.test("a container serves only after its post_start hooks finish, on every star
 t.test("a restarted daemon runs only the unfinished hooks", async (t) => {
   await using rig = nodeWith({ postStart: hooks });
   const notes = { hooks: new Map(), kills: new Map() };
-  const first = await rig.start({ notes });
+  const first = await rig.start({ runCounters: notes });
   await rig.end(0);
   await first[Symbol.asyncDispose]();
-  await rig.start({ notes });
+  await rig.start({ runCounters: notes });
   t.equal(rig.begun(), "first second second");
   rig.setTasks();
   await rig.clock.advance(0);
@@ -81,7 +81,7 @@ t.test("a hook killed by its container's exit does not count as a failure", asyn
 
 t.test("pre_stop hooks run after the drain and share one grace period", async (t) => {
   await using rig = nodeWith({ preStop: hooks, stopGracePeriodMs: 4_000 });
-  const incidents: Incident[] = [];
+  const incidents: TaskIncident[] = [];
   await rig.start({ onIncident: (each) => incidents.push(each) });
   rig.setTasks(task({ desired: "stopped" }));
   await rig.clock.advance(1_000);

@@ -1,5 +1,5 @@
 import t, { type Test } from "tap";
-import { startImagesAhead } from "../../src/agent/index.ts";
+import { startImagePrefetch } from "../../src/agent/index.ts";
 import { Cell, CodedError, nodeId, silentLogger } from "../../src/lib/index.ts";
 import type { ClusterState } from "../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../builders.ts";
@@ -19,7 +19,7 @@ function startUpdating(t: Test, ensureImage: (image: string) => Promise<void>) {
   const state = new Cell<ClusterState>(applyAll(commands, clusterOf("n1")));
   const clock = new VirtualClock();
   const asked: string[] = [];
-  const ahead = startImagesAhead({
+  const ahead = startImagePrefetch({
     self: nodeId("n1"),
     state,
     statuses: new Cell([]),

@@ -108,8 +108,8 @@ t.test(
     await using rig = new Rig({ template: { restart: never }, tasks: [task({ run: 1 })] });
     const agent = await rig.start();
     const told: string[] = [];
-    agent.isEngineSilent.subscribe(() => {
-      told.push(`${agent.isEngineSilent.get()} ${only(agent.statuses.get()).restarts}`);
+    agent.isEngineDown.subscribe(() => {
+      told.push(`${agent.isEngineDown.get()} ${only(agent.statuses.get()).restarts}`);
     });
     rig.machine.isReachable = false;
     rig.machine.reboot();

@@ -1,5 +1,5 @@
 import t from "tap";
-import { LastOutput } from "../../src/agent/last-output.ts";
+import { LastOutputCache } from "../../src/agent/last-output.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
 import { container } from "./containers.ts";
 
@@ -8,13 +8,13 @@ t.test("a restarted container's output covers only its last run", async (t) => {
   const logs = async function* () {
     yield* lines;
   };
-  const output = new LastOutput({ runtime: { logs }, clock: systemClock });
+  const output = new LastOutputCache({ runtime: { logs }, clock: systemClock });
   const { signal } = new AbortController();
   for (const timeMs of [1, 2, 3]) {
     await output.read([container("a")], signal);
     lines.push({ stream: "stderr", timeMs, text: "boom" });
     const ended = { exitCode: 1, finishedAtMs: timeMs, isOomKilled: false, error: "" };
     await output.read([container("a", { state: { kind: "exited", ...ended } })], signal);
-    t.equal(output.of("a"), "boom");
+    t.equal(output.get("a"), "boom");
   }
 });

@@ -203,7 +203,10 @@ t.test("a restart reuses the most recent container and removes the others", asyn
   );
   const never = container("never", { restarts: 3, state: created });
   const { start } = planOf([...ended, never], { known: record({}, { restarts: 3 }) });
-  t.strictSame([start?.again, start?.remains, start?.restarts], ["c2", ["c1", "c0", "never"], 3]);
+  t.strictSame(
+    [start?.reuseId, start?.leftovers, start?.restarts],
+    ["c2", ["c1", "c0", "never"], 3],
+  );
 });
 
 t.test("removes leftovers next to a running container", async (t) => {
@@ -217,7 +220,7 @@ t.test("adopts a container that starts on its own during the restart delay", asy
   const first = planOf([container("a", { state: exited(1) })], { known: pausing });
   const known = { ...pausing, ended: new Set(["a"]) };
   t.strictSame([first.steps, first.record], [[], known]);
-  t.equal(planOf([container("a")], { known }).start?.again, "a");
+  t.equal(planOf([container("a")], { known }).start?.reuseId, "a");
   t.strictSame(
     planOf([container("a")], { known: pausing }).steps,
     ["stop a"],

@@ -1,6 +1,11 @@
 import t from "tap";
-import { type Access, healthTargetsOf, isDone, mayStart } from "../../src/agent/pod.ts";
-import { containerStatuses, healthOfPod, isPodUp } from "../../src/agent/pod-status.ts";
+import {
+  buildHealthTargets,
+  canStartContainer,
+  isContainerComplete,
+  type ServiceExposure,
+} from "../../src/agent/pod.ts";
+import { aggregatePodHealth, buildContainerStatuses, isPodUp } from "../../src/agent/pod-status.ts";
 import type { Container } from "../../src/agent/runtime/index.ts";
 import type { TaskHealth } from "../../src/model/state/index.ts";
 import { template } from "../builders.ts";
@@ -17,7 +22,7 @@ import {
 
 const pod = podOf({ setup: { role: "init", healthCheck }, log: { healthCheck } });
 const statusesOf = (...containers: Container[]) =>
-  containerStatuses(pod, undefined, containers, () => undefined);
+  buildContainerStatuses(pod, undefined, containers, () => undefined);
 const interrupted = exited(0, { isInterrupted: true });
 
 t.test(
@@ -51,7 +56,7 @@ t.test("a pod has the worst health of its containers", async (t) => {
     (health) => ({ name: "", role: "main", state: "running", health }) as const,
   );
   t.strictSame(
-    order.map((_, i) => healthOfPod(all.slice(0, i + 1))),
+    order.map((_, i) => aggregatePodHealth(all.slice(0, i + 1))),
     order,
   );
 });
@@ -60,11 +65,11 @@ t.test(
   "an init container, or a sidecar that need not restart, is complete after exit code 0",
   async (t) => {
     const once = template({ restart: noRestart });
-    t.equal(isDone({ role: "init", template: template() }, exited(0)), true);
-    t.equal(isDone({ role: "init", template: once }, interrupted), false);
-    t.equal(isDone({ role: "companion", template: once }, exited(0)), true);
-    t.equal(isDone({ role: "companion", template: template() }, exited(0)), false);
-    t.equal(isDone({ role: "main", template: once }, exited(0)), false);
+    t.equal(isContainerComplete({ role: "init", template: template() }, exited(0)), true);
+    t.equal(isContainerComplete({ role: "init", template: once }, interrupted), false);
+    t.equal(isContainerComplete({ role: "companion", template: once }, exited(0)), true);
+    t.equal(isContainerComplete({ role: "companion", template: template() }, exited(0)), false);
+    t.equal(isContainerComplete({ role: "main", template: once }, exited(0)), false);
   },
 );
 
@@ -76,7 +81,7 @@ t.test("a container waits until its dependencies run and, if checked, are health
     startsAfterHealthy: ["web", "log"],
   } as const;
   const may = (containers: Container[], known: Record<string, TaskHealth>) =>
-    mayStart(
+    canStartContainer(
       { healthOf: (id) => known[id] && health(known[id]) },
       pod,
       next,
@@ -102,14 +107,14 @@ t.test(
     ];
     const target = { containerId: "log", spec: healthCheck, startedAtMs: 100, host: "localhost" };
     const endpoints = [endpoint(80)];
-    t.strictSame(healthTargetsOf(pod, [...others, { ...part("web"), endpoints }]), [
+    t.strictSame(buildHealthTargets(pod, [...others, { ...part("web"), endpoints }]), [
       { ...target, endpoints },
     ]);
     const ingress = [{ host: "a.example", path: "/", port: 80 }];
-    t.strictSame(healthTargetsOf(pod, others, { ports: [], ingress }), [
+    t.strictSame(buildHealthTargets(pod, others, { ports: [], ingress }), [
       { ...target, endpoints: [] },
     ]);
-    t.strictSame(healthTargetsOf(pod, [part("log", exited(1))]), []);
+    t.strictSame(buildHealthTargets(pod, [part("log", exited(1))]), []);
   },
 );
 
@@ -119,11 +124,11 @@ t.test(
     const endpoints = [80, 81, 82, 83].map(endpoint);
     const containers = ["web", "log"].map((name) => ({ ...part(name), endpoints }));
     const targetsOf = (protocol: "tcp" | "udp") => {
-      const access: Access = {
+      const access: ServiceExposure = {
         ports: [{ target: 81, protocol: "tcp", mode: "ingress", appProtocol: "auto" }],
         ingress: [{ host: "a.example", path: "/", port: 80 }],
       };
-      return healthTargetsOf(
+      return buildHealthTargets(
         {
           ...podOf({ log: {} }),
           hostPorts: [{ target: 82, protocol, mode: "host", appProtocol: "auto" }],
@@ -140,7 +145,7 @@ t.test(
 
 t.test("a task without ingress is probed with the host localhost", async (t) => {
   const spec = { ...healthCheck, test: { kind: "http", port: 80, path: "/" } } as const;
-  t.strictSame(healthTargetsOf(template({ healthCheck: spec }), [container("a")]), [
+  t.strictSame(buildHealthTargets(template({ healthCheck: spec }), [container("a")]), [
     { containerId: "a", spec, startedAtMs: 100, endpoints: [], host: "localhost" },
   ]);
 });

@@ -1,5 +1,5 @@
 import t from "tap";
-import { nextContainer } from "../../src/agent/pod.ts";
+import { findNextContainer } from "../../src/agent/pod.ts";
 import {
   type Container,
   containerLabels,
@@ -346,5 +346,5 @@ t.test("a restarted daemon", async (t) => {
 
 t.test("a removed init container does not run again once a later container exists", async (t) => {
   const whole = template(pod(other("setup", { role: "init" }), other("side")));
-  t.equal(nextContainer(whole, new Map([["side", {} as Container]]))?.name, "web");
+  t.equal(findNextContainer(whole, new Map([["side", {} as Container]]))?.name, "web");
 });

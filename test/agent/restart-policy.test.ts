@@ -1,9 +1,9 @@
 import t from "tap";
-import { nextHealth, startingHealth } from "../../src/agent/health/health.ts";
+import { applyProbeResult, startingHealth } from "../../src/agent/health/health.ts";
 import {
-  type ContainerEnd,
+  type ContainerTermination,
   decideRestart,
-  newRestartHistory,
+  emptyRestartHistory,
   type RestartHistory,
 } from "../../src/agent/restart-policy.ts";
 import type { HealthCheckSpec, TaskTemplate } from "../../src/model/spec/index.ts";
@@ -11,11 +11,14 @@ import { uncoded } from "../model/reasons/uncoded.ts";
 
 const any: TaskTemplate["restart"] = { condition: "any", delayMs: 0, windowMs: 0 };
 const failure = uncoded("It ended.");
-const crash: ContainerEnd = { cause: "exited", exitCode: 1, failure, workedForMs: 100 };
+const crash: ContainerTermination = { cause: "exited", exitCode: 1, failure, uptimeMs: 100 };
 
 /** Applies each termination in turn. Returns the delay of each restart, or the final state. */
-function decisions(policy: TaskTemplate["restart"], ends: readonly ContainerEnd[]): unknown[] {
-  let history: RestartHistory = newRestartHistory;
+function decisions(
+  policy: TaskTemplate["restart"],
+  ends: readonly ContainerTermination[],
+): unknown[] {
+  let history: RestartHistory = emptyRestartHistory;
   return ends.map((end) => {
     const decision = decideRestart(policy, history, end);
     history = decision.history;
@@ -23,14 +26,14 @@ function decisions(policy: TaskTemplate["restart"], ends: readonly ContainerEnd[
   });
 }
 
-function times(count: number, end: ContainerEnd): readonly ContainerEnd[] {
+function times(count: number, end: ContainerTermination): readonly ContainerTermination[] {
   return Array.from({ length: count }, () => end);
 }
 
 const cases: readonly {
   readonly name: string;
   readonly policy: TaskTemplate["restart"];
-  readonly ends: readonly ContainerEnd[];
+  readonly ends: readonly ContainerTermination[];
   readonly expected: readonly unknown[];
 }[] = [
   {
@@ -42,19 +45,19 @@ const cases: readonly {
   {
     name: "crashes after 12 s back off up to a minute and never fail the task",
     policy: any,
-    ends: times(9, { ...crash, workedForMs: 12_000 }),
+    ends: times(9, { ...crash, uptimeMs: 12_000 }),
     expected: [0, 1_000, 2_000, 4_000, 8_000, 16_000, 32_000, 60_000, 60_000],
   },
   {
     name: "a stable run resets the backoff",
     policy: any,
-    ends: [crash, crash, { ...crash, workedForMs: 30_000 }, crash],
+    ends: [crash, crash, { ...crash, uptimeMs: 30_000 }, crash],
     expected: [0, 1_000, 0, 1_000],
   },
   {
     name: "the policy's window defines a stable run, and its delay is the minimum",
     policy: { ...any, windowMs: 5_000, delayMs: 500 },
-    ends: [crash, crash, { ...crash, workedForMs: 5_000 }],
+    ends: [crash, crash, { ...crash, uptimeMs: 5_000 }],
     expected: [500, 1_000, 500],
   },
   {
@@ -66,28 +69,28 @@ const cases: readonly {
   {
     name: "a failed start is never retried immediately",
     policy: any,
-    ends: times(3, { cause: "start_failed", failure, workedForMs: 0 }),
+    ends: times(3, { cause: "start_failed", failure, uptimeMs: 0 }),
     expected: [1_000, 2_000, 4_000],
   },
   {
     name: "ten consecutive external kills cause no backoff",
     policy: any,
-    ends: times(12, { cause: "killed", failure, workedForMs: 2_000 }),
+    ends: times(12, { cause: "killed", failure, uptimeMs: 2_000 }),
     expected: [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1_000],
   },
   {
     name: "[B3] a working container restarts immediately after any number of kills",
     policy: any,
-    ends: times(30, { cause: "killed", failure, workedForMs: 12_000 }),
+    ends: times(30, { cause: "killed", failure, uptimeMs: 12_000 }),
     expected: Array.from({ length: 30 }, () => 0),
   },
   {
     name: "a run of ten seconds resets the count of consecutive kills",
     policy: any,
     ends: [
-      ...times(9, { cause: "killed", failure, workedForMs: 2_000 }),
-      { cause: "killed", failure, workedForMs: 10_000 },
-      ...times(11, { cause: "killed", failure, workedForMs: 2_000 }),
+      ...times(9, { cause: "killed", failure, uptimeMs: 2_000 }),
+      { cause: "killed", failure, uptimeMs: 10_000 },
+      ...times(11, { cause: "killed", failure, uptimeMs: 2_000 }),
     ],
     expected: [...Array.from({ length: 20 }, () => 0), 1_000],
   },
@@ -127,7 +130,7 @@ t.test("applyProbeResult", async (t) => {
 
   t.test("tolerates failures for the start period plus all retry intervals", async (t) => {
     const before = { ...startingHealth, failuresInARow: 9, excusedFailures: 7 };
-    const at = (now: number) => nextHealth(spec, before, fail, { now, startedAtMs: 0 });
+    const at = (now: number) => applyProbeResult(spec, before, fail, { now, startedAtMs: 0 });
     t.equal(at(7_900).health, "starting");
     t.equal(at(8_000).health, "unhealthy");
     t.equal(at(8_000).wasHealthyForMs, 0);
@@ -139,7 +142,7 @@ t.test("applyProbeResult", async (t) => {
       let health = startingHealth;
       const seen: string[] = [];
       for (const now of [2_000, 4_000, 30_000, 60_000, 90_000]) {
-        health = nextHealth(spec, health, fail, { now, startedAtMs: 0 });
+        health = applyProbeResult(spec, health, fail, { now, startedAtMs: 0 });
         seen.push(health.health);
       }
       t.strictSame(seen, [...Array(4).fill("starting"), "unhealthy"]);
@@ -149,10 +152,10 @@ t.test("applyProbeResult", async (t) => {
   t.test(
     "a healthy container becomes unhealthy after exactly `retries` consecutive failures",
     async (t) => {
-      let health = nextHealth(spec, startingHealth, pass, { now: 100, startedAtMs: 0 });
+      let health = applyProbeResult(spec, startingHealth, pass, { now: 100, startedAtMs: 0 });
       const seen: string[] = [];
       for (const [i, result] of [fail, fail, pass, fail, fail, fail, pass].entries()) {
-        health = nextHealth(spec, health, result, { now: 1_000 * (i + 1), startedAtMs: 0 });
+        health = applyProbeResult(spec, health, result, { now: 1_000 * (i + 1), startedAtMs: 0 });
         seen.push(health.health);
       }
       t.strictSame(seen, [...Array(5).fill("healthy"), "unhealthy", "healthy"]);

@@ -2,8 +2,8 @@ import type { ProbeResult } from "../../src/agent/health/health.ts";
 import { type AgentOptions, startAgent } from "../../src/agent/index.ts";
 import {
   type Container,
-  MemoryMachine,
-  type MemoryMachineOptions,
+  MemoryHost,
+  type MemoryHostOptions,
   MemoryRuntime,
 } from "../../src/agent/runtime/index.ts";
 import { Cell, nodeId, silentLogger, type TaskId } from "../../src/lib/index.ts";
@@ -24,7 +24,7 @@ type RigOptions = {
   readonly tasks?: readonly Task[];
   readonly template?: Partial<TaskTemplate>;
   readonly ingress?: ServiceSpec["ingress"];
-  readonly machine?: Partial<MemoryMachineOptions>;
+  readonly machine?: Partial<MemoryHostOptions>;
   readonly isSettled?: boolean;
 };
 
@@ -33,7 +33,7 @@ class SlowRuntime extends MemoryRuntime {
   readonly #rig: Rig;
 
   constructor(rig: Rig) {
-    super({ machine: rig.machine, nodeId: self, clusterId: "c1" });
+    super({ host: rig.machine, nodeId: self, clusterId: "c1" });
     this.#rig = rig;
   }
 
@@ -56,7 +56,7 @@ class SlowRuntime extends MemoryRuntime {
 /** One simulated node: a host that outlives its agents, a cluster state and a virtual clock. */
 export class Rig implements AsyncDisposable {
   readonly clock = new VirtualClock();
-  readonly machine: MemoryMachine;
+  readonly machine: MemoryHost;
   readonly state: Cell<ClusterState>;
   readonly isSettled: Cell<boolean>;
   readonly drained = new Cell<ReadonlySet<TaskId>>(new Set());
@@ -73,7 +73,7 @@ export class Rig implements AsyncDisposable {
 
   constructor(options: RigOptions = {}) {
     const { tasks = [task()], template: part, ingress = [], machine, isSettled = true } = options;
-    this.machine = new MemoryMachine({ clock: this.clock, ...machine });
+    this.machine = new MemoryHost({ clock: this.clock, ...machine });
     const spec = serviceSpec({ template: template(part), ingress });
     const known = applyAll([{ kind: "put_services", specs: [spec], nowMs: 0 }], clusterOf("n1"));
     this.state = new Cell<ClusterState>({ ...known, tasks: asMap(tasks) });

@@ -1,12 +1,12 @@
 import t from "tap";
-import type { ContainerEnd } from "../../src/agent/restart-policy.ts";
+import type { ContainerTermination } from "../../src/agent/restart-policy.ts";
 import { containerLabels } from "../../src/agent/runtime/index.ts";
 import {
-  adoptedRecord,
-  endOfExited,
-  endOfMissing,
-  recordEnd,
+  describeExit,
+  describeRemoval,
   recordRunning,
+  recordTermination,
+  recoverTaskRecord,
   restartsOf,
   type TaskRecord,
   volumeOwnerOf,
@@ -24,7 +24,7 @@ t.test("reads the restart count from labels and ignores invalid values", async (
     container("a", { labels: { [containerLabels.restarts]: text } }),
   );
   t.strictSame(containers.map(restartsOf), [2, 7, 0, 0, 0]);
-  t.strictSame(adoptedRecord(containers), record({}, { restarts: 7 }));
+  t.strictSame(recoverTaskRecord(containers), record({}, { restarts: 7 }));
 });
 
 t.test("recordRunning keeps the first start time and clears a start failure", async (t) => {
@@ -54,30 +54,30 @@ t.test("describeExit classifies an exit and formats its message", async (t) => {
       'was killed because it used more memory than its limit (exit code 137). It printed last: "bye".',
     ],
   ] as const) {
-    t.strictSame(endOfExited(up, { name: "", role: "main" }, { ...state, lastOutput: "bye" }), {
+    t.strictSame(describeExit(up, { name: "", role: "main" }, { ...state, lastOutput: "bye" }), {
       cause,
       exitCode: state.exitCode,
       failure: parseLegacyFailure(`The container ${how}`),
-      workedForMs: 400,
+      uptimeMs: 400,
     });
   }
 });
 
 t.test("a sidecar's exit code 0 is not the task's exit code", async (t) => {
   t.strictSame(
-    endOfExited(record(), { name: "log", role: "companion" }, { ...exited(0), lastOutput: "" }),
+    describeExit(record(), { name: "log", role: "companion" }, { ...exited(0), lastOutput: "" }),
     {
       cause: "exited",
       failure: parseLegacyFailure("The container log exited (exit code 0)."),
-      workedForMs: 0,
+      uptimeMs: 0,
     },
   );
 });
 
 t.test("a removed container's uptime counts until now, if its start is known", async (t) => {
-  t.equal(endOfMissing(up, "", 350).workedForMs, 250);
-  t.equal(endOfMissing(up, "", 50).workedForMs, 0, "the clock was set back");
-  t.equal(endOfMissing(record(), "", 350).workedForMs, 0);
+  t.equal(describeRemoval(up, "", 350).uptimeMs, 250);
+  t.equal(describeRemoval(up, "", 50).uptimeMs, 0, "the clock was set back");
+  t.equal(describeRemoval(record(), "", 350).uptimeMs, 0);
 });
 
 t.test("anonymous volumes are owned by the slot, except in a job", async (t) => {
@@ -89,14 +89,14 @@ t.test("anonymous volumes are owned by the slot, except in a job", async (t) => 
 t.test("recordTermination", async (t) => {
   function after(
     before: TaskRecord,
-    end: Partial<ContainerEnd>,
+    end: Partial<ContainerTermination>,
     policy: Partial<TaskTemplate["restart"]> = {},
   ) {
     const restart = { ...template().restart, ...policy };
-    return recordEnd(
+    return recordTermination(
       before,
       template({ restart }),
-      { cause: "exited", failure: uncoded("why"), workedForMs: 0, ...end },
+      { cause: "exited", failure: uncoded("why"), uptimeMs: 0, ...end },
       50,
     );
   }
@@ -129,15 +129,15 @@ t.test("recordTermination", async (t) => {
     "resets quick failures after a run of ten seconds or of the policy's window",
     async (t) => {
       const before = record({}, { quickFailures: 5 });
-      t.equal(after(before, { workedForMs: 9_999 }).final, "failed");
-      t.equal(after(before, { workedForMs: 10_000 }).history.quickFailures, 0);
-      t.equal(after(before, { workedForMs: 2_000 }, { windowMs: 2_000 }).final, undefined);
+      t.equal(after(before, { uptimeMs: 9_999 }).final, "failed");
+      t.equal(after(before, { uptimeMs: 10_000 }).history.quickFailures, 0);
+      t.equal(after(before, { uptimeMs: 2_000 }, { windowMs: 2_000 }).final, undefined);
     },
   );
 
   t.test("resets attempts only after an explicit window", async (t) => {
-    const attemptsAfter = (workedForMs: number, windowMs: number) =>
-      after(record({}, { attempts: 3 }), { workedForMs }, { windowMs }).history.attempts;
+    const attemptsAfter = (uptimeMs: number, windowMs: number) =>
+      after(record({}, { attempts: 3 }), { uptimeMs }, { windowMs }).history.attempts;
     t.strictSame(
       [attemptsAfter(5_000, 5_000), attemptsAfter(4_999, 5_000), attemptsAfter(99_000, 0)],
       [1, 4, 4],
@@ -147,10 +147,10 @@ t.test("recordTermination", async (t) => {
   t.test(
     "skips the backoff for the first kill within a second, and never fails on kills",
     async (t) => {
-      const startOf = (killsInARow: number, workedForMs: number) =>
+      const startOf = (killsInARow: number, uptimeMs: number) =>
         after(record({}, { killsInARow, backOffSteps: 1, quickFailures: 5 }), {
           cause: "killed",
-          workedForMs,
+          uptimeMs,
         }).startAtMs;
       t.strictSame([startOf(0, 0), startOf(1, 999), startOf(1, 1_000)], [50, 1_050, 50]);
     },

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import type { Test } from "tap";
-import { MemoryMachine, MemoryRuntime } from "../../src/agent/runtime/index.ts";
+import { MemoryHost, MemoryRuntime } from "../../src/agent/runtime/index.ts";
 import { Cell, silentLogger as logger, nodeId, seededRandom } from "../../src/lib/index.ts";
 import {
   apply,
@@ -64,7 +64,7 @@ export function virtualCluster(t: Test, ...names: readonly string[]) {
       network: hub.join(self),
       raft: { status, barrier: async () => undefined },
       runtime: new MemoryRuntime({
-        machine: new MemoryMachine({ clock }),
+        host: new MemoryHost({ clock }),
         nodeId: self,
         clusterId: "c1",
       }),

@@ -1,5 +1,5 @@
 import { createServer } from "node:http";
-import { MemoryMachine, MemoryRuntime } from "../../src/agent/runtime/index.ts";
+import { MemoryHost, MemoryRuntime } from "../../src/agent/runtime/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
 import type { DaemonOptions } from "../../src/node/context.ts";
 import { memoryVolumes } from "../agent/runtime/memory-volumes.ts";
@@ -9,7 +9,7 @@ let engines = 0;
 /** A fake engine with every image. Containers print a line and serve HTTP; jobs exit. */
 export function memoryEngine(): NonNullable<DaemonOptions["openRuntime"]> {
   engines += 1;
-  const machine: MemoryMachine = new MemoryMachine({
+  const machine: MemoryHost = new MemoryHost({
     clock: systemClock,
     firstPort: 10_000 + 400 * engines,
     command: ({ exit }) => exit(0),
@@ -23,7 +23,7 @@ export function memoryEngine(): NonNullable<DaemonOptions["openRuntime"]> {
   });
   const volumes = memoryVolumes().store;
   return async (_, { nodeId, clusterId }) => ({
-    runtime: Object.assign(new MemoryRuntime({ machine, nodeId, clusterId }), { volumes }),
+    runtime: Object.assign(new MemoryRuntime({ host: machine, nodeId, clusterId }), { volumes }),
     kind: "docker",
     reason: "It is simulated in memory.",
   });

@@ -1,6 +1,6 @@
 import { Session } from "node:inspector/promises";
 import { join } from "node:path";
-import { MemoryMachine, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
+import { MemoryHost, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
 import { startDaemon } from "../../../src/daemon/start-daemon.ts";
 import { messageOf, silentLogger } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
@@ -34,8 +34,8 @@ const daemon = await startDaemon({
   version: "simulated",
   mainPath: join(root, "src/main.mjs"),
   openRuntime: async (_, { nodeId, clusterId }) => {
-    const machine = new MemoryMachine({ clock: systemClock });
-    const runtime = new MemoryRuntime({ machine, nodeId, clusterId });
+    const machine = new MemoryHost({ clock: systemClock });
+    const runtime = new MemoryRuntime({ host: machine, nodeId, clusterId });
     return { runtime, kind: "docker", reason: "It runs nothing." };
   },
   openGossip: async (options, cluster) => {

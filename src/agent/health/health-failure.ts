@@ -4,13 +4,13 @@ import type { TaskNetwork } from "../../model/state/index.ts";
 import type { Container } from "../runtime/index.ts";
 import type { ContainerHealth } from "./health.ts";
 
-const maxPortsTold = 5;
+const maxListedPorts = 5;
 
 /**
  * Returns why a container is not ready. If it listens on ports other than the expected ones, the
  * message lists them.
  */
-export function healthFailure(
+export function describeHealthFailure(
   health: ContainerHealth | undefined,
   { endpoints }: Container,
   network: TaskNetwork | undefined,
@@ -22,7 +22,7 @@ export function healthFailure(
   if (failure.details.ports.some((port) => open.includes(port))) return failure;
   const otherPorts = open
     .filter((port) => !endpoints.some(({ target }) => target === port))
-    .slice(0, maxPortsTold);
+    .slice(0, maxListedPorts);
   if (otherPorts.length === 0) return failure;
   const message = `${failure.message} It listens on port ${otherPorts.join(", ")}: if that is the right port, set it in the Compose file.`;
   return { ...failure, message, details: { ...failure.details, otherPorts } };

@@ -4,18 +4,18 @@ import { codeOf, messageOf, withTimeout } from "../../lib/index.ts";
 import type { HealthCheckSpec } from "../../model/spec/index.ts";
 import type { Container, ContainerRuntime } from "../runtime/index.ts";
 import {
+  applyImageHealth,
+  applyProbeResult,
   type ContainerHealth,
-  healthOfImage,
-  longestPauseMs,
-  nextHealth,
+  maxProbeDelayMs,
   type ProbeResult,
   type Probes,
-  probePauseMs,
-  type Start,
+  probeDelayMs,
+  type StartTiming,
   startingHealth,
   withStartGrace,
 } from "./health.ts";
-import { type PortTarget, PortWatch, type PortWatchOptions } from "./port-watch.ts";
+import { PortReadinessMonitor, type PortReadinessOptions, type PortTarget } from "./port-watch.ts";
 
 const maxMessageLength = 500;
 
@@ -23,12 +23,12 @@ export type HealthTarget =
   | ProbeTarget
   | PortTarget
   /** A container that the engine checks with the image's HEALTHCHECK. */
-  | (Start & {
+  | (StartTiming & {
       readonly containerId: string;
       readonly imageHealth: NonNullable<Container["imageHealth"]>;
     });
 
-type ProbeTarget = Start & {
+type ProbeTarget = StartTiming & {
   readonly containerId: string;
   readonly spec: HealthCheckSpec;
   readonly endpoints: Container["endpoints"];
@@ -36,15 +36,15 @@ type ProbeTarget = Start & {
   readonly host: string;
 };
 
-type Watch = {
+type ProbeLoop = {
   /** The latest target. Its host can change without a container restart. */
   target: ProbeTarget;
-  readonly stopping: AbortController;
+  readonly abort: AbortController;
   readonly done: Promise<void>;
   health: ContainerHealth;
 };
 
-export type HealthMonitorOptions = PortWatchOptions & {
+export type HealthMonitorOptions = PortReadinessOptions & {
   readonly runtime: Pick<ContainerRuntime, "exec">;
   readonly probes: Probes;
 };
@@ -55,92 +55,93 @@ export type HealthMonitorOptions = PortWatchOptions & {
  */
 export class HealthMonitor implements AsyncDisposable {
   readonly #options: HealthMonitorOptions;
-  readonly #watches = new Map<string, Watch>();
-  readonly #ports: PortWatch;
-  #ofImages: ReadonlyMap<string, ContainerHealth> = new Map();
+  readonly #loops = new Map<string, ProbeLoop>();
+  readonly #ports: PortReadinessMonitor;
+  #imageHealth: ReadonlyMap<string, ContainerHealth> = new Map();
 
   constructor(options: HealthMonitorOptions) {
     this.#options = options;
-    this.#ports = new PortWatch(options);
+    this.#ports = new PortReadinessMonitor(options);
   }
 
   /** Returns undefined for a container that is not monitored. */
-  of(containerId: string): ContainerHealth | undefined {
-    const checked = this.#watches.get(containerId)?.health ?? this.#ofImages.get(containerId);
-    return checked ?? this.#ports.of(containerId);
+  healthOf(containerId: string): ContainerHealth | undefined {
+    const checked = this.#loops.get(containerId)?.health ?? this.#imageHealth.get(containerId);
+    return checked ?? this.#ports.healthOf(containerId);
   }
 
   /** Replaces the set of monitored containers. Existing probe loops keep running. */
   watch(targets: readonly HealthTarget[]): void {
-    const wanted = new Map<string, ProbeTarget>();
-    const ofImages = new Map<string, ContainerHealth>();
+    const probeTargets = new Map<string, ProbeTarget>();
+    const imageHealth = new Map<string, ContainerHealth>();
     this.#ports.watch(targets.filter((target) => "ports" in target));
     for (const target of targets) {
       if ("ports" in target) continue;
       const { containerId: id } = target;
       if ("spec" in target) {
-        wanted.set(id, target);
+        probeTargets.set(id, target);
         continue;
       }
-      const before = this.#ofImages.get(id) ?? startingHealth;
+      const before = this.#imageHealth.get(id) ?? startingHealth;
       const now = this.#options.clock.now();
-      const next = healthOfImage(target.imageHealth, before, now);
-      ofImages.set(id, withStartGrace(before, next, target, now));
+      const next = applyImageHealth(target.imageHealth, before, now);
+      imageHealth.set(id, withStartGrace(before, next, target, now));
     }
-    this.#ofImages = ofImages;
-    for (const [id, { stopping }] of this.#watches) {
-      if (wanted.has(id)) continue;
-      stopping.abort();
-      this.#watches.delete(id);
+    this.#imageHealth = imageHealth;
+    for (const [id, { abort }] of this.#loops) {
+      if (probeTargets.has(id)) continue;
+      abort.abort();
+      this.#loops.delete(id);
     }
-    for (const [id, target] of wanted) {
-      const known = this.#watches.get(id);
-      if (known === undefined) this.#watches.set(id, this.#begin(target));
+    for (const [id, target] of probeTargets) {
+      const known = this.#loops.get(id);
+      if (known === undefined) this.#loops.set(id, this.#startLoop(target));
       else known.target = target;
     }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const watches = [...this.#watches.values()];
+    const loops = [...this.#loops.values()];
     const ports = this.#ports[Symbol.asyncDispose]();
     this.watch([]);
-    await Promise.all([...watches.map(({ done }) => done), ports]);
+    await Promise.all([...loops.map(({ done }) => done), ports]);
   }
 
-  #begin(target: ProbeTarget): Watch {
-    const stopping = new AbortController();
+  #startLoop(target: ProbeTarget): ProbeLoop {
+    const abort = new AbortController();
     const { promise, resolve } = Promise.withResolvers<void>();
-    const watch: Watch = { target, stopping, done: promise, health: startingHealth };
+    const loop: ProbeLoop = { target, abort, done: promise, health: startingHealth };
     // Rejects only when aborted: a failed probe is a result.
-    this.#run(watch)
+    this.#run(loop)
       .catch(() => undefined)
       .finally(resolve);
-    return watch;
+    return loop;
   }
 
-  async #run(watch: Watch): Promise<void> {
-    const { stopping } = watch;
+  async #run(loop: ProbeLoop): Promise<void> {
+    const { abort } = loop;
     const { clock, beforeServing, onChange } = this.#options;
-    const { signal } = stopping;
+    const { signal } = abort;
     while (!signal.aborted) {
-      const { target } = watch;
+      const { target } = loop;
       const result = await this.#probe(target, signal);
-      if (result?.kind === "passed" && watch.health.health !== "healthy") {
+      if (result?.kind === "passed" && loop.health.health !== "healthy") {
         await beforeServing?.(target.containerId);
       }
       if (signal.aborted) return;
-      const before = watch.health;
+      const before = loop.health;
       const times = { now: clock.now(), startedAtMs: target.startedAtMs };
-      const next = result === undefined ? before : nextHealth(target.spec, before, result, times);
-      watch.health = withStartGrace(before, next, target, times.now);
-      const { health, isInStartGrace } = watch.health;
+      const next =
+        result === undefined ? before : applyProbeResult(target.spec, before, result, times);
+      loop.health = withStartGrace(before, next, target, times.now);
+      const { health, isInStartGrace } = loop.health;
       if (health !== before.health || isInStartGrace !== before.isInStartGrace) onChange();
-      const pauseMs = probePauseMs(target.spec, watch.health);
+      const delayMs = probeDelayMs(target.spec, loop.health);
       const isStarting = health === "starting";
-      const mostMs = isStarting
-        ? longestPauseMs(target, target.spec.test.kind, times.now)
-        : pauseMs;
-      await clock.sleep(Math.min(pauseMs, mostMs), { signal });
+      const maxDelayMs = isStarting
+        ? maxProbeDelayMs(target, target.spec.test.kind, times.now)
+        : delayMs;
+      await clock.sleep(Math.min(delayMs, maxDelayMs), { signal });
     }
   }
 
@@ -150,16 +151,16 @@ export class HealthMonitor implements AsyncDisposable {
   async #probe(target: ProbeTarget, signal: AbortSignal): Promise<ProbeResult | undefined> {
     const { timeoutMs } = target.spec;
     try {
-      return await withTimeout(this.#options.clock, { timeoutMs, signal }, (limited) =>
-        this.#ask(target, limited),
+      return await withTimeout(this.#options.clock, { timeoutMs, signal }, (deadlineSignal) =>
+        this.#runCheck(target, deadlineSignal),
       );
     } catch (error) {
       if (codeOf(error) === "engine_unreachable") return undefined;
-      return failed(messageOf(error));
+      return toFailedProbe(messageOf(error));
     }
   }
 
-  async #ask(target: ProbeTarget, signal: AbortSignal): Promise<ProbeResult> {
+  async #runCheck(target: ProbeTarget, signal: AbortSignal): Promise<ProbeResult> {
     const { test } = target.spec;
     if (test.kind === "command") {
       const { exitCode, output } = await this.#options.runtime.exec(target.containerId, test.argv, {
@@ -169,14 +170,14 @@ export class HealthMonitor implements AsyncDisposable {
       const message = `The command ended with exit code ${exitCode}. ${output}`;
       return {
         kind: "failed",
-        message: oneLine(message),
+        message: toSingleLine(message),
         details: { exitCode },
-        output: oneLine(output),
+        output: toSingleLine(output),
       };
     }
     const endpoint = target.endpoints.find((each) => each.target === test.port);
     if (endpoint === undefined) {
-      return failed(
+      return toFailedProbe(
         `Health check port ${test.port} is not exposed. Add it to "expose" in the Compose file.`,
       );
     }
@@ -190,10 +191,10 @@ export class HealthMonitor implements AsyncDisposable {
   }
 }
 
-function failed(message: string): ProbeResult {
-  return { kind: "failed", message: oneLine(message) };
+function toFailedProbe(message: string): ProbeResult {
+  return { kind: "failed", message: toSingleLine(message) };
 }
 
-function oneLine(text: string): string {
+function toSingleLine(text: string): string {
   return text.replace(/\s+/g, " ").trim().slice(0, maxMessageLength);
 }

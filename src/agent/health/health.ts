@@ -67,7 +67,7 @@ const firstProbeIntervalMs = 250;
  * make it unhealthy. Probes are more frequent before the first pass, so a starting container always
  * gets its start period plus `retries` normal intervals.
  */
-export function nextHealth(
+export function applyProbeResult(
   spec: HealthCheckSpec,
   before: ContainerHealth,
   result: ProbeResult,
@@ -79,15 +79,17 @@ export function nextHealth(
   }
   const failed = {
     ...before,
-    ...probeFailure(result),
+    ...toProbeFailure(result),
     failuresInARow: before.failuresInARow + 1,
   };
   if (before.health === "starting") {
     const ageMs = elapsedMs(startedAtMs, now);
     if (ageMs < spec.startPeriodMs) return { ...failed, excusedFailures: failed.failuresInARow };
-    const counted = failed.failuresInARow - failed.excusedFailures;
-    const isOver = ageMs >= spec.startPeriodMs + spec.retries * spec.intervalMs;
-    return isOver && counted >= spec.retries ? { ...failed, health: "unhealthy" } : failed;
+    const countedFailures = failed.failuresInARow - failed.excusedFailures;
+    const isPastDeadline = ageMs >= spec.startPeriodMs + spec.retries * spec.intervalMs;
+    return isPastDeadline && countedFailures >= spec.retries
+      ? { ...failed, health: "unhealthy" }
+      : failed;
   }
   if (before.health === "unhealthy" || failed.failuresInARow < spec.retries) return failed;
   const wasHealthyForMs = now - (before.healthySinceMs ?? now);
@@ -95,16 +97,16 @@ export function nextHealth(
 }
 
 /** Applies the result of the image's health check, as reported by the engine. */
-export function healthOfImage(
+export function applyImageHealth(
   { status, ...check }: NonNullable<Container["imageHealth"]>,
   before: ContainerHealth,
   now: number,
 ): ContainerHealth {
   if (status === before.health)
-    return status === "healthy" ? before : { ...before, ...probeFailure(check) };
+    return status === "healthy" ? before : { ...before, ...toProbeFailure(check) };
   if (status === "healthy") return { ...startingHealth, health: status, healthySinceMs: now };
   const wasHealthyForMs = now - (before.healthySinceMs ?? now);
-  return { ...startingHealth, health: status, ...probeFailure(check), wasHealthyForMs };
+  return { ...startingHealth, health: status, ...toProbeFailure(check), wasHealthyForMs };
 }
 
 /**
@@ -114,7 +116,7 @@ export function healthOfImage(
 export function withStartGrace(
   before: ContainerHealth,
   { isInStartGrace: _, ...next }: ContainerHealth,
-  { startedAtMs, deadlineMs = 0 }: Start,
+  { startedAtMs, deadlineMs = 0 }: StartTiming,
   now: number,
 ): ContainerHealth {
   const isStarting = before.health === "starting" || before.isInStartGrace === true;
@@ -124,7 +126,7 @@ export function withStartGrace(
 }
 
 /** Sets every field, to overwrite those of an earlier probe. */
-function probeFailure({ message, details = {}, output }: FailedProbe): TaskFailure {
+function toProbeFailure({ message, details = {}, output }: FailedProbe): TaskFailure {
   return { reason: "probe_failed", message, details, output };
 }
 
@@ -132,7 +134,7 @@ function probeFailure({ message, details = {}, output }: FailedProbe): TaskFailu
  * Returns the delay before the next probe. For a starting container it begins short, so that
  * traffic arrives as early as possible, and backs off to the start interval.
  */
-export function probePauseMs(
+export function probeDelayMs(
   spec: HealthCheckSpec,
   { health, failuresInARow }: ContainerHealth,
 ): number {
@@ -141,26 +143,26 @@ export function probePauseMs(
   return backoffMs(Math.min(failuresInARow, 10), { initialMs: firstProbeIntervalMs, maxMs });
 }
 
-export type Start = {
+export type StartTiming = {
   readonly startedAtMs: number;
   /** How long the container may take to pass its first health check. */
   readonly deadlineMs?: number;
   /** For a service that scales to zero: how long requests may be held for this container. */
-  readonly awaitedMs?: number;
+  readonly holdMs?: number;
 };
 
 /**
  * Probe delays while requests are held, since they add to latency. A command costs more than a
  * connection.
  */
-const awaitedPausesMs = { tcp: 10, http: 20, command: 100 };
+const coldStartDelaysMs = { tcp: 10, http: 20, command: 100 };
 
 /** Returns the upper limit on the probe delay of a container that is not ready yet. */
-export function longestPauseMs(
-  { startedAtMs, awaitedMs }: Start,
+export function maxProbeDelayMs(
+  { startedAtMs, holdMs }: StartTiming,
   kind: HealthCheckSpec["test"]["kind"],
   now: number,
 ): number {
-  const isAwaited = awaitedMs !== undefined && elapsedMs(startedAtMs, now) < awaitedMs;
-  return isAwaited ? awaitedPausesMs[kind] : Number.POSITIVE_INFINITY;
+  const isHolding = holdMs !== undefined && elapsedMs(startedAtMs, now) < holdMs;
+  return isHolding ? coldStartDelaysMs[kind] : Number.POSITIVE_INFINITY;
 }

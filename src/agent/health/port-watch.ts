@@ -5,23 +5,23 @@ import { backoffMs, type Clock, withTimeout } from "../../lib/index.ts";
 import type { Container } from "../runtime/index.ts";
 import {
   type ContainerHealth,
-  longestPauseMs,
+  maxProbeDelayMs,
   type Probes,
-  type Start,
+  type StartTiming,
   startingHealth,
 } from "./health.ts";
 
-const firstPauseMs = 100;
-const maxPauseMs = 1_000;
+const initialDelayMs = 100;
+const maxDelayMs = 1_000;
 const timeoutMs = 1_000;
 /**
  * How long to wait for the remaining ports once one is open. Some, such as FTP data ports, open
  * only on demand.
  */
-const othersWithinMs = 10_000;
+const remainingPortsGraceMs = 10_000;
 
 /** A container without a health check, and the ports to probe. */
-export type PortTarget = Start & {
+export type PortTarget = StartTiming & {
   readonly containerId: string;
   readonly ports: Container["endpoints"];
   /**
@@ -30,19 +30,19 @@ export type PortTarget = Start & {
   readonly hasUdp: boolean;
 };
 
-type Watch = {
-  readonly stopping: AbortController;
+type ProbeLoop = {
+  readonly abort: AbortController;
   readonly done: Promise<void>;
   health: ContainerHealth | undefined;
 };
 
-export type PortWatchOptions = {
+export type PortReadinessOptions = {
   readonly probes: Pick<Probes, "tcp">;
   readonly clock: Clock;
   /**
    * Awaited before a container is reported ready, since clients may connect immediately afterwards.
    */
-  readonly beforeServing?: (containerId: string, tried?: readonly number[]) => Promise<void>;
+  readonly beforeServing?: (containerId: string, probedPorts?: readonly number[]) => Promise<void>;
   readonly onChange: () => void;
 };
 
@@ -50,102 +50,103 @@ export type PortWatchOptions = {
  * Probes ports until they accept connections, so that a starting container never replaces a serving
  * one. A port that was open once is not probed again.
  */
-export class PortWatch implements AsyncDisposable {
-  readonly #options: PortWatchOptions;
-  readonly #watches = new Map<string, Watch>();
+export class PortReadinessMonitor implements AsyncDisposable {
+  readonly #options: PortReadinessOptions;
+  readonly #loops = new Map<string, ProbeLoop>();
   /**
    * Containers started before this time are probably listening, so they are not marked as starting
    * until a probe fails.
    */
-  readonly #sinceMs: number;
+  readonly #createdAtMs: number;
 
-  constructor(options: PortWatchOptions) {
+  constructor(options: PortReadinessOptions) {
     this.#options = options;
-    this.#sinceMs = options.clock.now();
+    this.#createdAtMs = options.clock.now();
   }
 
   /** Returns undefined if the container is not monitored or has no result yet. */
-  of(containerId: string): ContainerHealth | undefined {
-    return this.#watches.get(containerId)?.health;
+  healthOf(containerId: string): ContainerHealth | undefined {
+    return this.#loops.get(containerId)?.health;
   }
 
   /** Replaces the set of monitored containers. */
   watch(targets: readonly PortTarget[]): void {
-    const wanted = new Set(targets.map(({ containerId }) => containerId));
-    for (const [id, { stopping }] of this.#watches) {
-      if (wanted.has(id)) continue;
-      stopping.abort();
-      this.#watches.delete(id);
+    const ids = new Set(targets.map(({ containerId }) => containerId));
+    for (const [id, { abort }] of this.#loops) {
+      if (ids.has(id)) continue;
+      abort.abort();
+      this.#loops.delete(id);
     }
     for (const target of targets) {
-      if (this.#watches.has(target.containerId)) continue;
-      this.#watches.set(target.containerId, this.#begin(target));
+      if (this.#loops.has(target.containerId)) continue;
+      this.#loops.set(target.containerId, this.#startLoop(target));
     }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const watches = [...this.#watches.values()];
+    const loops = [...this.#loops.values()];
     this.watch([]);
-    await Promise.all(watches.map(({ done }) => done));
+    await Promise.all(loops.map(({ done }) => done));
   }
 
-  #begin(target: PortTarget): Watch {
+  #startLoop(target: PortTarget): ProbeLoop {
     const { promise: done, resolve } = Promise.withResolvers<void>();
-    const isNew = target.startedAtMs >= this.#sinceMs;
+    const isNew = target.startedAtMs >= this.#createdAtMs;
     const health = isNew ? startingHealth : undefined;
-    const watch: Watch = { stopping: new AbortController(), done, health };
+    const loop: ProbeLoop = { abort: new AbortController(), done, health };
     // Rejects only when aborted.
-    this.#run(watch, target)
+    this.#run(loop, target)
       .catch(() => undefined)
       .finally(resolve);
-    return watch;
+    return loop;
   }
 
-  async #run(watch: Watch, target: PortTarget): Promise<void> {
+  async #run(loop: ProbeLoop, target: PortTarget): Promise<void> {
     const { containerId, ports, hasUdp, startedAtMs } = target;
     const { clock, beforeServing, onChange } = this.#options;
-    const { signal } = watch.stopping;
+    const { signal } = loop.abort;
     // An older container, such as one adopted from the previous daemon, has had time to open its
     // other ports.
-    const patienceMs = clock.now() - startedAtMs >= othersWithinMs ? 0 : othersWithinMs;
+    const graceMs = clock.now() - startedAtMs >= remainingPortsGraceMs ? 0 : remainingPortsGraceMs;
     let closed = ports;
-    let firstAtMs = hasUdp ? clock.monotonic() : undefined;
+    let firstOpenAtMs = hasUdp ? clock.monotonic() : undefined;
     for (let retry = 0; ; retry += 1) {
       const before = closed.length;
-      closed = await this.#closedOf(closed, signal);
-      if (closed.length < before) firstAtMs ??= clock.monotonic();
-      const isOver = firstAtMs !== undefined && clock.monotonic() - firstAtMs >= patienceMs;
-      if (closed.length === 0 || isOver) break;
+      closed = await this.#findClosedPorts(closed, signal);
+      if (closed.length < before) firstOpenAtMs ??= clock.monotonic();
+      const isGraceOver =
+        firstOpenAtMs !== undefined && clock.monotonic() - firstOpenAtMs >= graceMs;
+      if (closed.length === 0 || isGraceOver) break;
       const awaited = closed.map(({ target }) => target);
       const message = `It does not listen yet on port ${awaited.join(", ")}, or listens only on localhost inside the container.`;
-      const isKnown = watch.health?.details?.ports?.join() === awaited.join();
-      watch.health = {
+      const isKnown = loop.health?.details?.ports?.join() === awaited.join();
+      loop.health = {
         ...startingHealth,
         reason: "not_listening",
         message,
         details: { ports: awaited },
       };
       if (!isKnown) onChange();
-      const pauseMs = backoffMs(retry, { initialMs: firstPauseMs, maxMs: maxPauseMs });
-      await clock.sleep(Math.min(pauseMs, longestPauseMs(target, "tcp", clock.now())), { signal });
+      const delayMs = backoffMs(retry, { initialMs: initialDelayMs, maxMs: maxDelayMs });
+      await clock.sleep(Math.min(delayMs, maxProbeDelayMs(target, "tcp", clock.now())), { signal });
     }
     await beforeServing?.(
       containerId,
       ports.map((each) => each.target),
     );
-    watch.health = { ...startingHealth, health: "none", healthySinceMs: clock.now() };
+    loop.health = { ...startingHealth, health: "none", healthySinceMs: clock.now() };
     onChange();
   }
 
-  async #closedOf(
+  async #findClosedPorts(
     ports: Container["endpoints"],
     signal: AbortSignal,
   ): Promise<Container["endpoints"]> {
     const { probes, clock } = this.#options;
     const results = await Promise.all(
       ports.map(({ address, port }) =>
-        withTimeout(clock, { timeoutMs, signal }, (limited) =>
-          probes.tcp({ address, port }, { signal: limited }),
+        withTimeout(clock, { timeoutMs, signal }, (deadlineSignal) =>
+          probes.tcp({ address, port }, { signal: deadlineSignal }),
         ).catch(() => undefined),
       ),
     );

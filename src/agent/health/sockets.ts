@@ -8,7 +8,7 @@ export type SocketOwner =
   | { readonly kind: "processes"; readonly pids: readonly number[] };
 
 /** A listening socket that is reachable over IPv4. */
-export type Listener = {
+export type ListeningSocket = {
   readonly protocol: "tcp" | "udp";
   /** `0.0.0.0` means any address. */
   readonly address: string;
@@ -19,12 +19,12 @@ export type Listener = {
  * A single scan of the kernel's sockets. Data shared by several owners is read once. Methods return
  * undefined if the process has exited or belongs to another user.
  */
-export interface SocketLook {
+export interface SocketScanner {
   /**
    * Returns a cheap value that changes when the listeners do. For a network namespace it also
    * changes with connections, and misses one socket replacing another.
    */
-  sign(owner: SocketOwner): Promise<string | undefined>;
+  fingerprint(owner: SocketOwner): Promise<string | undefined>;
   /** Can take tens of milliseconds, because the kernel walks its whole connection table. */
-  listeners(owner: SocketOwner): Promise<readonly Listener[] | undefined>;
+  listeners(owner: SocketOwner): Promise<readonly ListeningSocket[] | undefined>;
 }

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { z } from "zod";
 import { codeOf, type Logger, messageOf } from "../../lib/index.ts";
 import { writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
-import type { Notes } from "../notes.ts";
+import type { RunCounters } from "../notes.ts";
 
 const fileSchema = z.object({ version: z.literal(1), notes: z.record(z.string(), z.number()) });
 
@@ -10,25 +10,25 @@ const fileSchema = z.object({ version: z.literal(1), notes: z.record(z.string(),
  * Stores run counters in a small JSON file, without fsync: a host crash ends the runs anyway. If
  * writing fails, the counters are still kept in memory.
  */
-export function openNoteFile(file: string, logger: Logger): Notes {
-  const notes = new Map(read(file, logger));
+export function openRunCounterFile(file: string, logger: Logger): RunCounters {
+  const counters = new Map(read(file, logger));
   const save = () => {
     try {
-      const text = JSON.stringify({ version: 1, notes: Object.fromEntries(notes) });
+      const text = JSON.stringify({ version: 1, notes: Object.fromEntries(counters) });
       writeFileAtomicSync(file, text, { isVolatile: true });
     } catch (error) {
       logger.warn({ file, reason: messageOf(error) }, "cannot write container run counters");
     }
   };
   return {
-    get: (life) => notes.get(life),
-    keys: () => notes.keys(),
-    set: (life, value) => {
-      notes.set(life, value);
+    get: (runKey) => counters.get(runKey),
+    keys: () => counters.keys(),
+    set: (runKey, value) => {
+      counters.set(runKey, value);
       save();
     },
-    delete: (life) => {
-      if (notes.delete(life)) save();
+    delete: (runKey) => {
+      if (counters.delete(runKey)) save();
     },
   };
 }

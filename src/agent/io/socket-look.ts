@@ -4,8 +4,8 @@ import { readlinkSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { codeOf } from "../../lib/index.ts";
-import type { Listener, SocketLook, SocketOwner } from "../index.ts";
-import { countSockets, type KernelListener, readListeners, readSmall } from "./socket-tables.ts";
+import type { ListeningSocket, SocketOwner, SocketScanner } from "../index.ts";
+import { countSockets, type KernelListener, readListeners, readProcFile } from "./socket-tables.ts";
 
 /**
  * Synchronous reads per event loop turn. Each takes microseconds, and several times that in the
@@ -14,61 +14,63 @@ import { countSockets, type KernelListener, readListeners, readSmall } from "./s
 const readsPerTurn = 200;
 
 /** Maps a pid to its children and the members of its session, whose parents may have exited. */
-type Offspring = ReadonlyMap<number, readonly number[]>;
+type ProcessTree = ReadonlyMap<number, readonly number[]>;
 
-export class ProcSocketLook implements SocketLook {
-  #ofMachine: Promise<readonly KernelListener[] | undefined> | undefined;
-  #machineSign: Promise<string | undefined> | undefined;
-  #offspring: Promise<Offspring> | undefined;
+export class ProcSocketScanner implements SocketScanner {
+  #hostListeners: Promise<readonly KernelListener[] | undefined> | undefined;
+  #hostFingerprint: Promise<string | undefined> | undefined;
+  #processTree: Promise<ProcessTree> | undefined;
 
-  async sign(owner: SocketOwner): Promise<string | undefined> {
+  async fingerprint(owner: SocketOwner): Promise<string | undefined> {
     if (owner.kind === "network") return countSockets(owner.pid);
-    this.#machineSign ??= this.#machine().then((all) => all?.map(({ inode }) => inode).join());
-    return await this.#machineSign;
+    this.#hostFingerprint ??= this.#readHostListeners().then((all) =>
+      all?.map(({ inode }) => inode).join(),
+    );
+    return await this.#hostFingerprint;
   }
 
-  async listeners(owner: SocketOwner): Promise<readonly Listener[] | undefined> {
+  async listeners(owner: SocketOwner): Promise<readonly ListeningSocket[] | undefined> {
     try {
       if (owner.kind === "network") return await readListeners(owner.pid);
-      const all = await this.#machine();
-      this.#offspring ??= readOffspring();
-      const own = await openFilesOf(owner.pids, await this.#offspring);
-      return all?.filter(({ inode }) => own.has(`socket:[${inode}]`));
+      const all = await this.#readHostListeners();
+      this.#processTree ??= readProcessTree();
+      const openFiles = await listOpenFiles(owner.pids, await this.#processTree);
+      return all?.filter(({ inode }) => openFiles.has(`socket:[${inode}]`));
     } catch {
       return undefined;
     }
   }
 
-  #machine(): Promise<readonly KernelListener[] | undefined> {
-    this.#ofMachine ??= readListeners("self").catch(() => undefined);
-    return this.#ofMachine;
+  #readHostListeners(): Promise<readonly KernelListener[] | undefined> {
+    this.#hostListeners ??= readListeners("self").catch(() => undefined);
+    return this.#hostListeners;
   }
 }
 
-async function readOffspring(): Promise<Offspring> {
-  const offspring = new Map<number, number[]>();
+async function readProcessTree(): Promise<ProcessTree> {
+  const tree = new Map<number, number[]>();
   await forEachNumbered("/proc", (pid) => {
-    const stat = readSmall(`/proc/${pid}/stat`);
+    const stat = readProcFile(`/proc/${pid}/stat`);
     if (stat === undefined) return;
     // The command name before these fields can contain any character.
     const [, parent, , session] = stat.slice(stat.lastIndexOf(")") + 2).split(" ", 4);
-    for (const elder of [Number(parent), Number(session)]) {
-      const known = offspring.get(elder) ?? [];
+    for (const ancestor of [Number(parent), Number(session)]) {
+      const known = tree.get(ancestor) ?? [];
       known.push(pid);
-      offspring.set(elder, known);
+      tree.set(ancestor, known);
     }
   });
-  return offspring;
+  return tree;
 }
 
-async function openFilesOf(
+async function listOpenFiles(
   pids: readonly number[],
-  offspring: Offspring,
+  tree: ProcessTree,
 ): Promise<ReadonlySet<string>> {
   const files = new Set<string>();
-  const family = new Set(pids);
-  for (const pid of family) {
-    for (const child of offspring.get(pid) ?? []) family.add(child);
+  const descendants = new Set(pids);
+  for (const pid of descendants) {
+    for (const child of tree.get(pid) ?? []) descendants.add(child);
     await forEachNumbered(`/proc/${pid}/fd`, (file) => {
       try {
         files.add(readlinkSync(`/proc/${pid}/fd/${file}`));
@@ -80,10 +82,13 @@ async function openFilesOf(
   return files;
 }
 
-async function forEachNumbered(folder: string, visit: (entry: number) => void): Promise<void> {
-  const entries = (await readdir(folder)).map(Number).filter(Number.isInteger);
+async function forEachNumbered(
+  directory: string,
+  callback: (entry: number) => void,
+): Promise<void> {
+  const entries = (await readdir(directory)).map(Number).filter(Number.isInteger);
   for (const [i, entry] of entries.entries()) {
-    visit(entry);
+    callback(entry);
     if ((i + 1) % readsPerTurn === 0) await nextTurn();
   }
 }

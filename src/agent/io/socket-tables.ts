@@ -3,7 +3,7 @@
 import { closeSync, openSync, readSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { endianness } from "node:os";
-import type { Listener } from "../index.ts";
+import type { ListeningSocket } from "../index.ts";
 
 /** A row of a TCP or UDP socket table. IPv6-only addresses are undefined. */
 type Row = {
@@ -14,18 +14,18 @@ type Row = {
   readonly inode: string;
 };
 
-export type KernelListener = Listener & { readonly inode: string };
+export type KernelListener = ListeningSocket & { readonly inode: string };
 
-type Caller = { readonly peer: string; readonly port: number };
+type InboundConnection = { readonly peer: string; readonly port: number };
 
 const established = "01";
 /** The state of a listening socket. The kernel lists an unconnected UDP socket as closed. */
-const waiting = { tcp: "0A", udp: "07" };
+const listeningStates = { tcp: "0A", udp: "07" };
 const pageBytes = 4096;
 const scratch = Buffer.alloc(pageBytes);
 
 /** Synchronously reads the first page of a /proc file. Returns undefined if it cannot be read. */
-export function readSmall(path: string): string | undefined {
+export function readProcFile(path: string): string | undefined {
   let file: number | undefined;
   try {
     file = openSync(path, "r");
@@ -43,7 +43,7 @@ export function readSmall(path: string): string | undefined {
  */
 export function countSockets(pid: number): string | undefined {
   // The other counters are host-wide, or count closed sockets.
-  return readSmall(`/proc/${pid}/net/sockstat`)
+  return readProcFile(`/proc/${pid}/net/sockstat`)
     ?.match(/used? \d+/g)
     ?.join();
 }
@@ -52,12 +52,12 @@ export function countSockets(pid: number): string | undefined {
 export async function readListeners(pid: number | "self"): Promise<readonly KernelListener[]> {
   const found: KernelListener[] = [];
   for (const protocol of ["tcp", "udp"] as const) {
-    for (const table of tablesInUse(pid, protocol)) {
-      for await (const { address, port, state, inode } of rowsOf(table)) {
-        const isWaiting = state === waiting[protocol];
+    for (const table of listNonEmptyTables(pid, protocol)) {
+      for await (const { address, port, state, inode } of readRows(table)) {
+        const isListening = state === listeningStates[protocol];
         // TCP listeners come first, and thousands of connections may follow.
-        if (!isWaiting && protocol === "tcp") break;
-        if (isWaiting && address !== undefined) found.push({ protocol, address, port, inode });
+        if (!isListening && protocol === "tcp") break;
+        if (isListening && address !== undefined) found.push({ protocol, address, port, inode });
       }
     }
   }
@@ -65,34 +65,37 @@ export async function readListeners(pid: number | "self"): Promise<readonly Kern
 }
 
 /** Lists the established inbound TCP connections in a process's network namespace. */
-export async function readCallers(pid: number): Promise<readonly Caller[]> {
-  const callers: Caller[] = [];
-  for (const table of tablesInUse(pid, "tcp")) {
+export async function readInboundConnections(pid: number): Promise<readonly InboundConnection[]> {
+  const connections: InboundConnection[] = [];
+  for (const table of listNonEmptyTables(pid, "tcp")) {
     const ports = new Set<number>();
-    for await (const { port, peer, state } of rowsOf(table)) {
-      if (state === waiting.tcp) ports.add(port);
+    for await (const { port, peer, state } of readRows(table)) {
+      if (state === listeningStates.tcp) ports.add(port);
       else if (state === established && ports.has(port) && peer !== undefined) {
-        callers.push({ peer, port });
+        connections.push({ peer, port });
       }
     }
   }
-  return callers;
+  return connections;
 }
 
 /**
  * Returns the non-empty tables, since an empty one is just as slow to read. A kernel without IPv6
  * has no files for it.
  */
-function tablesInUse(pid: number | "self", protocol: Listener["protocol"]): readonly string[] {
+function listNonEmptyTables(
+  pid: number | "self",
+  protocol: ListeningSocket["protocol"],
+): readonly string[] {
   return ["", "6"].flatMap((family) => {
-    const counts = readSmall(`/proc/${pid}/net/sockstat${family}`);
+    const counts = readProcFile(`/proc/${pid}/net/sockstat${family}`);
     const none = new RegExp(`^${protocol}${family}: inuse 0\\b`, "im");
     const isEmpty = counts === undefined ? family === "6" : none.test(counts);
     return isEmpty ? [] : [`/proc/${pid}/net/${protocol}${family}`];
   });
 }
 
-async function* rowsOf(path: string): AsyncGenerator<Row> {
+async function* readRows(path: string): AsyncGenerator<Row> {
   await using file = await open(path);
   const page = Buffer.allocUnsafe(pageBytes);
   let rest = "";
@@ -106,7 +109,7 @@ async function* rowsOf(path: string): AsyncGenerator<Row> {
       if (number === "sl") continue; // Header row.
       const port = Number.parseInt(local.slice(-4), 16);
       const inode = others[5] ?? "";
-      yield { address: addressOf(local), port, peer: addressOf(remote), state, inode };
+      yield { address: parseAddress(local), port, peer: parseAddress(remote), state, inode };
     }
   }
 }
@@ -115,10 +118,10 @@ async function* rowsOf(path: string): AsyncGenerator<Row> {
  * Parses the address in a field such as `0100007F:1F90`: 32-bit words in host byte order, then the
  * port.
  */
-function addressOf(field: string): string | undefined {
+function parseAddress(field: string): string | undefined {
   const bytes = Buffer.from(field.slice(0, -5), "hex");
   if (endianness() === "LE") bytes.swap32();
   // `::` and `::ffff:a.b.c.d` also accept IPv4.
-  const isReached = bytes.length === 4 || /^0{20}(0{12}|f{4})/.test(bytes.toString("hex"));
-  return isReached ? bytes.subarray(-4).join(".") : undefined;
+  const acceptsIpv4 = bytes.length === 4 || /^0{20}(0{12}|f{4})/.test(bytes.toString("hex"));
+  return acceptsIpv4 ? bytes.subarray(-4).join(".") : undefined;
 }

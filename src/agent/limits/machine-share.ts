@@ -16,21 +16,21 @@ type Run = ContainerRuntime["run"];
 const oneCpu = 1_000;
 
 /** Wraps `run` to cap the CPU limit at the host's capacity and to claim generic resources. */
-export function withMachineShare(runtime: Pick<ContainerRuntime, "info" | "list">, run: Run): Run {
+export function withHostResources(runtime: Pick<ContainerRuntime, "info" | "list">, run: Run): Run {
   // Claims are stored in container labels, so claiming and creating must be serialized.
-  const claiming = new Slots(1);
+  const claimLock = new Slots(1);
   const claimAndRun: Run = async (request, options) => {
-    using _turn = await claiming.take(options);
-    const { equipment } = await runtime.info(options);
-    return await run(withResources(request, equipment, await runtime.list(options)), options);
+    using _permit = await claimLock.take(options);
+    const { equipment: devices } = await runtime.info(options);
+    return await run(withResources(request, devices, await runtime.list(options)), options);
   };
   return async (request, options) => {
     const { template } = request;
     const next = template.genericResources === undefined ? run : claimAndRun;
-    const wanted = template.limits.cpuMillis;
-    if (wanted === undefined) return await next(request, options);
-    const capacity = wanted > oneCpu ? (await runtime.info(options)).cpuMillis : oneCpu;
-    const limits = { ...template.limits, cpuMillis: cpuLimitOn(capacity, wanted) };
+    const requested = template.limits.cpuMillis;
+    if (requested === undefined) return await next(request, options);
+    const capacity = requested > oneCpu ? (await runtime.info(options)).cpuMillis : oneCpu;
+    const limits = { ...template.limits, cpuMillis: cpuLimitOn(capacity, requested) };
     return await next({ ...request, template: { ...template, limits } }, options);
   };
 }
@@ -40,22 +40,22 @@ export function withMachineShare(runtime: Pick<ContainerRuntime, "info" | "list"
  * reads.
  */
 function withResources(
-  { again, ...request }: ContainerRequest,
-  equipment: Equipment | undefined,
+  { reuseId, ...request }: ContainerRequest,
+  devices: Equipment | undefined,
   containers: readonly Container[],
 ): ContainerRequest {
-  const others = containers.filter(({ id }) => id !== again);
+  const others = containers.filter(({ id }) => id !== reuseId);
   const taken = new Set(others.filter(({ state }) => state.kind === "running").flatMap(claimsOf));
   // Assign the resources of stopped containers last, since they need them again if they restart.
-  const missed = new Set(others.flatMap(claimsOf));
+  const claimed = new Set(others.flatMap(claimsOf));
   const environment = { ...request.template.environment };
   const claims: string[] = [];
   for (const { kind, count } of request.template.genericResources ?? []) {
     const claim = (name: string) => `${kind}=${name}`;
-    const names = equipment?.resources
+    const names = devices?.resources
       .find((each) => each.kind === kind)
       ?.names?.filter((name) => !taken.has(claim(name)))
-      .sort((a, b) => Number(missed.has(claim(a))) - Number(missed.has(claim(b))))
+      .sort((a, b) => Number(claimed.has(claim(a))) - Number(claimed.has(claim(b))))
       .slice(0, count);
     if (names !== undefined && names.length < count) {
       throw new CodedError(
@@ -67,10 +67,10 @@ function withResources(
     claims.push(...(names ?? []).map(claim));
     environment[`DOCKER_RESOURCE_${kind.toUpperCase()}`] = names?.join(",") ?? String(count);
   }
-  const had = containers.filter(({ id }) => id === again).flatMap(claimsOf);
+  const previousClaims = containers.filter(({ id }) => id === reuseId).flatMap(claimsOf);
   return {
     ...request,
-    ...(again !== undefined && !had.some((each) => taken.has(each)) && { again }),
+    ...(reuseId !== undefined && !previousClaims.some((each) => taken.has(each)) && { reuseId }),
     template: { ...request.template, environment },
     labels: {
       ...request.labels,

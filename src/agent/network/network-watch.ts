@@ -2,20 +2,20 @@
 
 import { type Clock, type TaskId, Wakeup } from "../../lib/index.ts";
 import type { TaskNetwork } from "../../model/state/index.ts";
-import type { Expectation } from "../expectation.ts";
+import type { PortExpectation } from "../expectation.ts";
 import type { ContainerHealth } from "../health/health.ts";
-import type { SocketLook } from "../health/sockets.ts";
+import type { SocketScanner } from "../health/sockets.ts";
 import type { Container } from "../runtime/index.ts";
-import { NetworkTurns } from "./network-turns.ts";
-import { holderOf } from "./task-network.ts";
-import { type NumberedLook, WatchedNetwork } from "./watched-network.ts";
+import { ScanSchedule } from "./network-turns.ts";
+import { findNetworkHolder } from "./task-network.ts";
+import { type NumberedScan, WatchedNetwork } from "./watched-network.ts";
 
 /** The interval of reads that no fingerprint change triggered. Each walks a kernel-wide table. */
-const blindReadMs = 30_000;
+const forcedReadIntervalMs = 30_000;
 
-type NetworkWatchOptions = {
-  readonly lookAtSockets: (() => SocketLook) | undefined;
-  readonly expectationOf: (container: Container) => Expectation;
+type NetworkMonitorOptions = {
+  readonly createSocketScanner: (() => SocketScanner) | undefined;
+  readonly expectationOf: (container: Container) => PortExpectation;
   readonly clock: Clock;
   readonly onChange: () => void;
 };
@@ -24,24 +24,24 @@ type NetworkWatchOptions = {
  * Polls, because the kernel has no notification for new listeners. Each round compares cheap
  * fingerprints first, and reads the socket tables only where they changed.
  */
-export class NetworkWatch implements AsyncDisposable {
-  readonly #options: NetworkWatchOptions;
+export class NetworkMonitor implements AsyncDisposable {
+  readonly #options: NetworkMonitorOptions;
   readonly #wakeup = new Wakeup();
   readonly #stopping = new AbortController();
   readonly #running: Promise<void>;
   #watched: ReadonlyMap<TaskId, WatchedNetwork> = new Map();
   #byContainer: ReadonlyMap<string, WatchedNetwork> = new Map();
-  readonly #turns = new NetworkTurns();
-  #looks = 0;
+  readonly #schedule = new ScanSchedule();
+  #scanCount = 0;
   #sweptAtMs = 0;
-  #blindAtMs = 0;
+  #forcedReadAtMs = 0;
 
-  constructor(options: NetworkWatchOptions) {
+  constructor(options: NetworkMonitorOptions) {
     this.#options = options;
     this.#running = this.#run();
   }
 
-  of(taskId: TaskId): TaskNetwork | undefined {
+  networkOf(taskId: TaskId): TaskNetwork | undefined {
     return this.#watched.get(taskId)?.network;
   }
 
@@ -59,34 +59,38 @@ export class NetworkWatch implements AsyncDisposable {
     const { expectationOf, clock } = this.#options;
     const watched = new Map<TaskId, WatchedNetwork>();
     const byContainer = new Map<string, WatchedNetwork>();
-    const look = this.#look();
+    const scan = this.#beginScan();
     let isAnyRead = false;
-    for (const [taskId, own] of Map.groupBy(containers, (each) => each.taskId)) {
-      const holder = holderOf(own);
+    for (const [taskId, taskContainers] of Map.groupBy(containers, (each) => each.taskId)) {
+      const holder = findNetworkHolder(taskContainers);
       if (holder === undefined) continue;
       const known = this.#watched.get(taskId);
-      const network = known?.isOf(holder)
+      const network = known?.belongsTo(holder)
         ? known
         : new WatchedNetwork(holder, expectationOf(holder), clock);
       watched.set(taskId, network);
-      for (const { id } of own) byContainer.set(id, network);
-      if (!network.update(own)) continue;
-      await this.#read(network, look);
+      for (const { id } of taskContainers) byContainer.set(id, network);
+      if (!network.update(taskContainers)) continue;
+      await this.#read(network, scan);
       isAnyRead = true;
     }
     this.#watched = watched;
     this.#byContainer = byContainer;
-    this.#turns.keep([...watched.values()]);
+    this.#schedule.setNetworks([...watched.values()]);
     if (isAnyRead) this.#wakeup.wake();
   }
 
   /**
    * Reads the ports of a container's task again, unless a recent read already found `probedPorts`.
    */
-  async refresh(containerId: string, tried: readonly number[] = []): Promise<void> {
+  async refresh(containerId: string, probedPorts: readonly number[] = []): Promise<void> {
     const watched = this.#byContainer.get(containerId);
-    if (watched === undefined || (tried.length > 0 && watched.hasJustShown(tried))) return;
-    await this.#read(watched, this.#look());
+    if (
+      watched === undefined ||
+      (probedPorts.length > 0 && watched.hasRecentlyListened(probedPorts))
+    )
+      return;
+    await this.#read(watched, this.#beginScan());
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -99,44 +103,45 @@ export class NetworkWatch implements AsyncDisposable {
     const { clock } = this.#options;
     const { signal } = this.#stopping;
     while (!signal.aborted) {
-      const atMostMs = this.#turns.pauseMs;
+      const atMostMs = this.#schedule.intervalMs;
       if (atMostMs === Number.POSITIVE_INFINITY) await this.#wakeup.next();
       else await this.#wakeup.wait(clock, { atMostMs, slackMs: atMostMs / 5, signal });
       this.#wakeup.reset();
-      if (!signal.aborted) await this.#round();
+      if (!signal.aborted) await this.#runRound();
     }
   }
 
-  async #round(): Promise<void> {
+  async #runRound(): Promise<void> {
     const { clock, onChange } = this.#options;
-    const look = this.#look();
-    const isSweep = clock.monotonic() - this.#sweptAtMs >= 0.75 * this.#turns.sweepMs;
+    const scan = this.#beginScan();
+    const isSweep = clock.monotonic() - this.#sweptAtMs >= 0.75 * this.#schedule.sweepMs;
     if (isSweep) this.#sweptAtMs = clock.monotonic();
-    const young = this.#turns.young();
-    const old = isSweep ? this.#turns.takeOld() : [];
+    const young = this.#schedule.listYoung();
+    const old = isSweep ? this.#schedule.takeOld() : [];
     const changed = new Set<WatchedNetwork>();
     for (const each of [...young.filter(({ isDue }) => isDue), ...old]) {
-      if (await each.mayHaveChanged(look)) changed.add(each);
+      if (await each.mayHaveChanged(scan)) changed.add(each);
     }
-    if (isSweep) this.#turns.isQuiet = changed.size === 0;
-    const stalest = isSweep && this.#takesBlindRead(young.length > 0) ? this.#stalest() : undefined;
+    if (isSweep) this.#schedule.isQuiet = changed.size === 0;
+    const stalest =
+      isSweep && this.#claimForcedRead(young.length > 0) ? this.#findStalest() : undefined;
     if (stalest !== undefined) changed.add(stalest);
-    let hasNews = false;
-    for (const each of changed) if (await this.#read(each, look)) hasNews = true;
-    if (hasNews) onChange();
+    let hasChanged = false;
+    for (const each of changed) if (await this.#read(each, scan)) hasChanged = true;
+    if (hasChanged) onChange();
   }
 
   /** Whether a forced read is due. A late one does not delay those that follow. */
-  #takesBlindRead(isHurried: boolean): boolean {
+  #claimForcedRead(isUrgent: boolean): boolean {
     const nowMs = this.#options.clock.monotonic();
-    const dueAtMs = this.#blindAtMs + blindReadMs;
-    if (!isHurried && nowMs < dueAtMs) return false;
-    this.#blindAtMs = isHurried ? nowMs : Math.max(dueAtMs, nowMs - blindReadMs);
+    const dueAtMs = this.#forcedReadAtMs + forcedReadIntervalMs;
+    if (!isUrgent && nowMs < dueAtMs) return false;
+    this.#forcedReadAtMs = isUrgent ? nowMs : Math.max(dueAtMs, nowMs - forcedReadIntervalMs);
     return true;
   }
 
   /** Picks the network to read regardless of its fingerprint, which can miss a change. */
-  #stalest(): WatchedNetwork | undefined {
+  #findStalest(): WatchedNetwork | undefined {
     let stalest: WatchedNetwork | undefined;
     for (const each of this.#watched.values()) {
       if (each.owner?.kind !== "network") continue;
@@ -145,14 +150,14 @@ export class NetworkWatch implements AsyncDisposable {
     return stalest;
   }
 
-  async #read(network: WatchedNetwork, look: NumberedLook): Promise<boolean> {
-    const hasNews = await network.read(look);
-    this.#turns.review(network);
-    return hasNews;
+  async #read(network: WatchedNetwork, scan: NumberedScan): Promise<boolean> {
+    const hasChanged = await network.read(scan);
+    this.#schedule.reschedule(network);
+    return hasChanged;
   }
 
-  #look(): NumberedLook {
-    this.#looks += 1;
-    return { number: this.#looks, sockets: this.#options.lookAtSockets?.() };
+  #beginScan(): NumberedScan {
+    this.#scanCount += 1;
+    return { number: this.#scanCount, sockets: this.#options.createSocketScanner?.() };
   }
 }

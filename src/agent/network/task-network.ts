@@ -1,35 +1,37 @@
 // Derives a task's reported address and ports from its containers and their listening sockets.
 
 import { compareText, maxListeningPorts, type TaskNetwork } from "../../model/state/index.ts";
-import type { Listener, SocketOwner } from "../health/sockets.ts";
+import type { ListeningSocket, SocketOwner } from "../health/sockets.ts";
 import type { Container } from "../runtime/index.ts";
 
 /** The start of the ephemeral port range. UDP clients in this range look like servers. */
-export const firstClientPort = 32_768;
+export const firstEphemeralPort = 32_768;
 const anyAddress = "0.0.0.0";
 
 /** The container that owns its task's network namespace. */
-export type Holder = Container & {
+export type NetworkHolder = Container & {
   readonly network: NonNullable<Container["network"]>;
   readonly state: { readonly kind: "running" };
 };
 
 /** A listening socket and the port that clients use for it. */
-export type OpenPort = Listener & { readonly target: number };
+export type OpenPort = ListeningSocket & { readonly target: number };
 
 /**
  * Returns the container that owns a task's network. If several have a network, the first to start
  * wins.
  */
-export function holderOf(containers: readonly Container[]): Holder | undefined {
+export function findNetworkHolder(containers: readonly Container[]): NetworkHolder | undefined {
   return containers
-    .filter((each): each is Holder => each.network !== undefined && each.state.kind === "running")
+    .filter(
+      (each): each is NetworkHolder => each.network !== undefined && each.state.kind === "running",
+    )
     .sort((a, b) => a.state.startedAtMs - b.state.startedAtMs)[0];
 }
 
 /** Returns undefined if the task's processes are not visible. */
-export function ownerOf(
-  { pid, network }: Holder,
+export function findSocketOwner(
+  { pid, network }: NetworkHolder,
   containers: readonly Container[],
 ): SocketOwner | undefined {
   if (pid === undefined) return undefined;
@@ -38,21 +40,25 @@ export function ownerOf(
 }
 
 /** Selects the listening sockets that clients can use. */
-export function openPorts(holder: Holder, listeners: readonly Listener[]): readonly OpenPort[] {
+export function selectOpenPorts(
+  holder: NetworkHolder,
+  listeners: readonly ListeningSocket[],
+): readonly OpenPort[] {
   const bound = holder.hostPorts.map(({ target, hostPort }) => ({ target, port: hostPort }));
-  const given = holder.network.address === undefined ? [...holder.endpoints, ...bound] : [];
+  const assigned = holder.network.address === undefined ? [...holder.endpoints, ...bound] : [];
   return listeners.flatMap(({ protocol, address, port }) => {
-    const endpoint = given.find((each) => each.port === port);
+    const endpoint = assigned.find((each) => each.port === port);
     const open = { protocol, address, port, target: endpoint?.target ?? port };
     // Ignore loopback, except for the ports assigned to a host process.
     if (address.startsWith("127.") && endpoint === undefined) return [];
-    if (protocol === "udp" && port >= firstClientPort && !isDeclared(holder, open)) return [];
+    if (protocol === "udp" && port >= firstEphemeralPort && !isDeclaredPort(holder, open))
+      return [];
     return [open];
   });
 }
 
 /** Returns the declared ports, as a fallback when sockets cannot be inspected. */
-export function declaredPorts({ network, endpoints }: Holder): readonly OpenPort[] {
+export function listDeclaredPorts({ network, endpoints }: NetworkHolder): readonly OpenPort[] {
   return (["tcp", "udp"] as const).flatMap((protocol) =>
     network.declared[protocol].map((target) => ({
       protocol,
@@ -64,23 +70,26 @@ export function declaredPorts({ network, endpoints }: Holder): readonly OpenPort
   );
 }
 
-export function isDeclared({ network }: Holder, { protocol, target }: OpenPort): boolean {
+export function isDeclaredPort(
+  { network }: NetworkHolder,
+  { protocol, target }: OpenPort,
+): boolean {
   return network.declared[protocol].includes(target);
 }
 
 /** Builds the network for the task's status. The result does not depend on the order of `ports`. */
-export function describeNetwork(holder: Holder, ports: readonly OpenPort[]): TaskNetwork {
-  const { declared: _declared, ...place } = holder.network;
-  const [tcp, udp] = [chosen(holder, ports, "tcp"), chosen(holder, ports, "udp")];
+export function describeNetwork(holder: NetworkHolder, ports: readonly OpenPort[]): TaskNetwork {
+  const { declared: _declared, ...location } = holder.network;
+  const [tcp, udp] = [selectSockets(holder, ports, "tcp"), selectSockets(holder, ports, "udp")];
   const sockets = [...tcp, ...udp].map((each) =>
     each.address === anyAddress ? { ...each, address: "127.0.0.1" } : each,
   );
   return {
-    ...place,
+    ...location,
     ...(holder.pid !== undefined && { pid: holder.pid }),
     tcp: tcp.map(({ target }) => target),
     udp: udp.map(({ target }) => target),
-    ...(place.address === undefined && { sockets }),
+    ...(location.address === undefined && { sockets }),
   };
 }
 
@@ -88,10 +97,10 @@ export function describeNetwork(holder: Holder, ports: readonly OpenPort[]): Tas
  * Returns one socket per port, sorted. Over the limit, declared ports are kept first, then the
  * lowest.
  */
-function chosen(
-  holder: Holder,
+function selectSockets(
+  holder: NetworkHolder,
   ports: readonly OpenPort[],
-  protocol: Listener["protocol"],
+  protocol: ListeningSocket["protocol"],
 ): readonly OpenPort[] {
   const declared = new Set(holder.network.declared[protocol]);
   const rank = ({ target }: OpenPort) => (declared.has(target) ? 0 : 1);

@@ -1,23 +1,23 @@
 import { type Abortable, raceAbort, type TaskId } from "../../lib/index.ts";
-import type { ContainerConsole } from "./container-console.ts";
+import type { ContainerSession } from "./container-console.ts";
 
 /** A client that waits to be attached to a container before it starts. */
 export type WaitingClient = {
   /** Aborted when the client disconnects. */
   readonly signal: AbortSignal;
-  connect(console: ContainerConsole): void;
+  connect(session: ContainerSession): void;
   fail(error: unknown): void;
 };
 
 /** Pairs waiting clients with the containers that must not start unattached. */
-export class AttachDesk {
+export class AttachRegistry {
   readonly #clients = new Map<TaskId, WaitingClient>();
   #change = Promise.withResolvers<void>();
 
   /** Resolves just before the task's container starts. At most one client waits per task. */
-  async join(taskId: TaskId, { signal }: Abortable): Promise<ContainerConsole> {
+  async waitForContainer(taskId: TaskId, { signal }: Abortable): Promise<ContainerSession> {
     signal.throwIfAborted();
-    const { promise, resolve, reject } = Promise.withResolvers<ContainerConsole>();
+    const { promise, resolve, reject } = Promise.withResolvers<ContainerSession>();
     const client: WaitingClient = { signal, connect: resolve, fail: reject };
     this.#clients.set(taskId, client);
     this.#change.resolve();
@@ -28,7 +28,7 @@ export class AttachDesk {
   }
 
   /** Waits for the task's client. Returns undefined if the signal aborts first. */
-  async clientOf(taskId: TaskId, { signal }: Abortable): Promise<WaitingClient | undefined> {
+  async waitForClient(taskId: TaskId, { signal }: Abortable): Promise<WaitingClient | undefined> {
     for (;;) {
       const client = this.#clients.get(taskId);
       if (client !== undefined || signal.aborted) return client;

@@ -16,13 +16,13 @@ export type ExecRequest = {
 
 export type TerminalSize = { readonly columns: number; readonly rows: number };
 
-export type ConsoleOutput = {
+export type SessionOutput = {
   readonly stream: "stdout" | "stderr";
   readonly bytes: Uint8Array;
 };
 
 /** The state of a process after its output has ended. */
-export type ConsoleOutcome =
+export type SessionOutcome =
   | { readonly kind: "exited"; readonly exitCode: number }
   /** The process keeps running without this session. */
   | { readonly kind: "detached" };
@@ -31,9 +31,9 @@ export type ConsoleOutcome =
  * The streams of a process in a container. They close when the signal used to open them aborts.
  * Disposing the session releases them and, if the engine allows it, kills a running exec command.
  */
-export interface ContainerConsole extends AsyncDisposable {
+export interface ContainerSession extends AsyncDisposable {
   /** Can be read only once. A slow reader applies backpressure to the process. */
-  output(): AsyncIterable<ConsoleOutput>;
+  output(): AsyncIterable<SessionOutput>;
   /** Resolves when more can be written. Input after the process has exited is dropped. */
   write(bytes: Uint8Array): Promise<void>;
   endInput(): void;
@@ -42,5 +42,5 @@ export interface ContainerConsole extends AsyncDisposable {
   /** Signals the container's main process. Not available for exec commands. */
   signal?(name: string): Promise<void>;
   /** Call after the output has ended. */
-  outcome(): Promise<ConsoleOutcome>;
+  outcome(): Promise<SessionOutcome>;
 }

@@ -3,7 +3,7 @@
 import type { Abortable } from "../../lib/index.ts";
 
 /** Describes a path in a container. */
-export type PathFacts = {
+export type ContainerPathStat = {
   readonly kind: "file" | "folder" | "link" | "other";
   /** For a symlink: the fully resolved absolute path in the container. */
   readonly target?: string | undefined;
@@ -15,7 +15,11 @@ export type PathFacts = {
  */
 export interface ContainerFiles {
   /** Returns undefined if the path does not exist. Does not follow a final symlink. */
-  stat(containerId: string, path: string, options: Abortable): Promise<PathFacts | undefined>;
+  stat(
+    containerId: string,
+    path: string,
+    options: Abortable,
+  ): Promise<ContainerPathStat | undefined>;
   /**
    * Streams a tar archive: `/a/b` as `b`, `b/c`, and `/a/b/.` as `./`, `./c`. Throws if it is
    * truncated.

@@ -17,7 +17,7 @@ export const containerLabels = {
   /** Set by the runtime: the template's exposed ports, without those of the image. */
   exposedPorts: "skein.ports",
   /** Set by the runtime: identifies the data directory of the daemon that created it. */
-  home: "skein.home",
+  dataLocation: "skein.home",
   /** Set by the runtime: it has anonymous volumes that its successor inherits. */
   holdsVolumes: "skein.volumes",
   /** Set by the runtime: it uses the cluster's DNS resolver. */
@@ -25,10 +25,10 @@ export const containerLabels = {
   /** Its task mounts volumes of another service, by `volumes_from`. */
   hasVolumeSources: "skein.volumes-from",
   /** On a volume: it holds synced files, and its daemon deletes it when it is no longer needed. */
-  delivery: "skein.delivery",
+  fileSync: "skein.delivery",
 } as const;
 
-export function makeContainerLabels(of: {
+export function makeContainerLabels(fields: {
   readonly clusterId: string;
   readonly nodeId: NodeId;
   readonly taskId: TaskId;
@@ -40,14 +40,14 @@ export function makeContainerLabels(of: {
   readonly container?: string;
 }): Readonly<Record<string, string>> {
   return {
-    [containerLabels.clusterId]: of.clusterId,
-    [containerLabels.nodeId]: of.nodeId,
-    [containerLabels.taskId]: of.taskId,
-    [containerLabels.service]: of.service,
-    [containerLabels.slot]: String(of.slot),
-    [containerLabels.revision]: String(of.revision),
-    [containerLabels.restarts]: String(of.restarts),
-    ...(of.container ? { [containerLabels.container]: of.container } : {}),
+    [containerLabels.clusterId]: fields.clusterId,
+    [containerLabels.nodeId]: fields.nodeId,
+    [containerLabels.taskId]: fields.taskId,
+    [containerLabels.service]: fields.service,
+    [containerLabels.slot]: String(fields.slot),
+    [containerLabels.revision]: String(fields.revision),
+    [containerLabels.restarts]: String(fields.restarts),
+    ...(fields.container ? { [containerLabels.container]: fields.container } : {}),
   };
 }
 
@@ -57,17 +57,17 @@ type Labels = Readonly<Record<string, string>>;
  * Returns the container's unique name in the engine: `shop-web-3-k3j9x2`, or
  * `shop-web-3-k3j9x2-sidecar` in a pod. The second restart appends `-2`.
  */
-export function engineNameOf(labels: Labels): string {
+export function formatEngineName(labels: Labels): string {
   const restarts = restartsAtCreation(labels);
-  return restarts === 0 ? baseNameOf(labels) : `${baseNameOf(labels)}-${restarts}`;
+  return restarts === 0 ? formatBaseName(labels) : `${formatBaseName(labels)}-${restarts}`;
 }
 
 /**
  * Updates the restart count label from the container's name. Labels are immutable, so a restarted
  * container is renamed instead.
  */
-export function labelsOfNamed(name: string, labels: Labels): Labels {
-  const base = `${baseNameOf(labels)}-`;
+export function withRestartsFromName(name: string, labels: Labels): Labels {
+  const base = `${formatBaseName(labels)}-`;
   const restarts = name.startsWith(base) ? name.slice(base.length) : "";
   if (!/^[1-9]\d{0,8}$/.test(restarts) || Number(restarts) <= restartsAtCreation(labels)) {
     return labels;
@@ -79,7 +79,7 @@ function restartsAtCreation(labels: Labels): number {
   return Number(labels[containerLabels.restarts] ?? 0);
 }
 
-function baseNameOf(labels: Labels): string {
+function formatBaseName(labels: Labels): string {
   return [
     labels[containerLabels.service]?.replace("/", "-"),
     labels[containerLabels.slot],
@@ -92,9 +92,9 @@ function baseNameOf(labels: Labels): string {
 
 /** Merges the user's labels with Skein's, dropping user labels that start with `skein.`. */
 export function mergeContainerLabels(
-  users: Readonly<Record<string, string>>,
-  ours: Readonly<Record<string, string>>,
+  userLabels: Readonly<Record<string, string>>,
+  skeinLabels: Readonly<Record<string, string>>,
 ): Readonly<Record<string, string>> {
-  const allowed = Object.entries(users).filter(([name]) => !name.startsWith("skein."));
-  return { ...Object.fromEntries(allowed), ...ours };
+  const allowed = Object.entries(userLabels).filter(([name]) => !name.startsWith("skein."));
+  return { ...Object.fromEntries(allowed), ...skeinLabels };
 }

@@ -4,7 +4,7 @@ import type { Abortable, ReadableCell, TaskId } from "../../lib/index.ts";
 import type { FailureDetails } from "../../model/reasons/schemas.ts";
 import type { RegistryLogin } from "../../model/spec/images/registry-login.ts";
 import type { Equipment, TaskTemplate } from "../../model/spec/index.ts";
-import type { ContainerConsole, ExecRequest } from "./container-console.ts";
+import type { ContainerSession, ExecRequest } from "./container-console.ts";
 import type { ContainerFiles } from "./container-files.ts";
 import type { ForeignContainers } from "./foreign-containers.ts";
 import type { ImageStore } from "./image-store.ts";
@@ -30,7 +30,7 @@ export type ContainerRequest = {
    * logs, under this request's name and labels. If it is already running, only those are updated.
    * If it cannot be restarted, a new container is created.
    */
-  readonly again?: string;
+  readonly reuseId?: string;
   /**
    * The owner key of its anonymous volumes, including those that the image declares. The next
    * container with the same owner inherits them. If absent, they are deleted with the container.
@@ -39,14 +39,14 @@ export type ContainerRequest = {
   /** The names of those volumes by target, if the cluster has a storage record for them. */
   readonly recordedVolumes?: Readonly<Record<string, string>>;
   /** Service discovery settings. Absent if this node runs no cluster resolver. */
-  readonly names?: {
+  readonly discovery?: {
     /** The container's only name server. */
     readonly resolver: string;
     /**
      * The first search domain of a host-network container. It identifies the client to the
      * resolver.
      */
-    readonly askerDomain: string;
+    readonly clientDomain: string;
     /** The fixed address of its task, for `SKEIN_TASK_ADDRESS`. */
     readonly address?: string | undefined;
   };
@@ -72,7 +72,7 @@ export type Container = {
         readonly finishedAtMs: number;
         readonly isOomKilled: boolean;
         /** It was killed so soon after starting that the engine could have missed an OOM event. */
-        readonly isKilledUnwatched?: true;
+        readonly isKilledEarly?: true;
         /** The engine's error message, such as that the command was not found. */
         readonly error: string;
         /** It exited because the engine or the host stopped, regardless of its exit code. */
@@ -137,7 +137,7 @@ export type EngineDns = {
 };
 
 /** Identifies a container that ran out of memory, with its labels at that time. */
-export type MemoryAlarm = Pick<Container, "id" | "taskId" | "labels">;
+export type OomEvent = Pick<Container, "id" | "taskId" | "labels">;
 
 /** The progress of a pull. Sizes are those of the missing layers, as transferred. */
 export type PullProgress = {
@@ -186,7 +186,7 @@ export type RunOptions = {
 
 export type RemoveOptions = {
   /** Removes the container only if it has exited or never started. */
-  readonly isEnded?: boolean;
+  readonly onlyIfStopped?: boolean;
   /**
    * Keeps its anonymous volumes for the next container of this owner. See {@link ContainerRequest}.
    */
@@ -234,7 +234,7 @@ export interface ContainerRuntime extends AsyncDisposable {
    * Whether the container runs the image that the name currently refers to, or true if that is
    * unknown. For a host process: whether its executable is unchanged since it started.
    */
-  isMadeOf?(containerId: string, image: string, options: Abortable): Promise<boolean>;
+  usesCurrentImage?(containerId: string, image: string, options: Abortable): Promise<boolean>;
   /**
    * Creates and starts a container, and returns its id. On failure, a new container is removed and
    * a reused one is left as it was.
@@ -245,7 +245,7 @@ export interface ContainerRuntime extends AsyncDisposable {
    * host. Each is stopped when a task needs its resources. Absent in runtimes that cannot detect
    * them.
    */
-  leftovers?(options: Abortable): Promise<readonly string[]>;
+  listOrphans?(options: Abortable): Promise<readonly string[]>;
   /** Sends the stop signal, waits for `graceMs`, then kills. */
   stop(
     containerId: string,
@@ -275,12 +275,12 @@ export interface ContainerRuntime extends AsyncDisposable {
     containerId: string,
     request: ExecRequest,
     options: Abortable,
-  ): Promise<ContainerConsole>;
+  ): Promise<ContainerSession>;
   /**
    * Attaches to the main process of a task's container. With `startsAttached`, the container need
    * not exist yet: its start waits for this call, which resolves when it starts.
    */
-  attach(taskId: TaskId, options: Abortable): Promise<ContainerConsole>;
+  attach(taskId: TaskId, options: Abortable): Promise<ContainerSession>;
   /** Streams the container's logs until it exits, it is removed or the signal aborts. */
   logs(containerId: string, options: LogOptions): AsyncIterable<LogLine>;
   /**
@@ -288,5 +288,5 @@ export interface ContainerRuntime extends AsyncDisposable {
    * OOM events are passed as the argument; one kill may produce several. Returns a function that
    * unsubscribes.
    */
-  subscribe(listener: (alarm?: MemoryAlarm) => void): () => void;
+  subscribe(listener: (oomEvent?: OomEvent) => void): () => void;
 }

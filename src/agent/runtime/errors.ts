@@ -22,6 +22,6 @@ export type RuntimeErrorCode =
 
 export class RuntimeError extends CodedError<RuntimeErrorCode, FailureCode, FailureDetails> {}
 
-export function stillRunning(containerId: string): RuntimeError {
+export function stillRunningError(containerId: string): RuntimeError {
   return new RuntimeError("still_running", `The container ${containerId} is still running.`);
 }

@@ -3,7 +3,7 @@
 import type { Abortable } from "../../lib/index.ts";
 
 /** Describes a local image. */
-export type ImageFacts = {
+export type LocalImageInfo = {
   /** The engine's id. It differs between the classic and containerd image stores. */
   readonly id: string;
   /** A hash of the platform, layers and configuration, which is the same in every engine. */
@@ -25,9 +25,9 @@ export type ImageFacts = {
 /** All images on one host, including those that Skein did not pull. */
 export interface ImageStore {
   /** Finds an image by name or id. */
-  find(name: string, options: Abortable): Promise<ImageFacts | undefined>;
+  find(name: string, options: Abortable): Promise<LocalImageInfo | undefined>;
   /** Lists recent images, whose layers a new image may share. */
-  recent(options: Abortable): Promise<readonly Pick<ImageFacts, "id" | "layers">[]>;
+  listRecent(options: Abortable): Promise<readonly Pick<LocalImageInfo, "id" | "layers">[]>;
   /** Whether `load` accepts an archive that omits the base layers of an existing image. */
   reusesLayers(options: Abortable): Promise<boolean>;
   tag(id: string, name: string, options: Abortable): Promise<void>;

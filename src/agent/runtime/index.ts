@@ -1,20 +1,20 @@
 /** The container runtime interface, its errors and labels, and an in-memory implementation. */
 export type {
-  ConsoleOutcome,
-  ConsoleOutput,
-  ContainerConsole,
+  ContainerSession,
   ExecRequest,
+  SessionOutcome,
+  SessionOutput,
   TerminalSize,
 } from "./container-console.ts";
 export type { ContainerFiles } from "./container-files.ts";
-export { containerLabels, engineNameOf, makeContainerLabels } from "./container-labels.ts";
+export { containerLabels, formatEngineName, makeContainerLabels } from "./container-labels.ts";
 export type {
   Container,
   ContainerRequest,
   ContainerRuntime,
   LogLine,
   LogOptions,
-  MemoryAlarm,
+  OomEvent,
   PullOptions,
   RemoveOptions,
   RuntimeInfo,
@@ -22,8 +22,8 @@ export type {
 export type { RuntimeErrorCode } from "./errors.ts";
 export type { MemoryCommand } from "./memory-console.ts";
 export {
-  MemoryMachine,
-  type MemoryMachineOptions,
+  MemoryHost,
+  type MemoryHostOptions,
   type MemoryProcess,
 } from "./memory-machine.ts";
 export { MemoryRuntime, type MemoryRuntimeOptions } from "./memory-runtime.ts";

@@ -1,10 +1,10 @@
 // Simulated exec sessions for the in-memory runtime.
 
 import type {
-  ConsoleOutcome,
-  ConsoleOutput,
-  ContainerConsole,
+  ContainerSession,
   ExecRequest,
+  SessionOutcome,
+  SessionOutput,
   TerminalSize,
 } from "./container-console.ts";
 import { OutputQueue } from "./output-queue.ts";
@@ -13,20 +13,20 @@ import { OutputQueue } from "./output-queue.ts";
 export type MemoryCommand = {
   readonly request: ExecRequest;
   /** Resolves when the reader can accept more. */
-  print(stream: ConsoleOutput["stream"], text: string): Promise<void>;
+  print(stream: SessionOutput["stream"], text: string): Promise<void>;
   exit(exitCode: number): void;
   onInput(handler: (text: string) => void | Promise<void>): void;
   onInputEnd(handler: () => void): void;
   onResize(handler: (size: TerminalSize) => void): void;
   /** Aborted when the session closes or the container exits. */
-  readonly gone: AbortSignal;
+  readonly closed: AbortSignal;
 };
 
 /** The session of a simulated command. */
-export class MemoryConsole implements ContainerConsole {
+export class MemorySession implements ContainerSession {
   readonly #queue = new OutputQueue();
-  readonly #gone = new AbortController();
-  readonly #ended = Promise.withResolvers<ConsoleOutcome>();
+  readonly #closed = new AbortController();
+  readonly #ended = Promise.withResolvers<SessionOutcome>();
   readonly #stop: () => void;
   #onInput: (text: string) => void | Promise<void> = () => undefined;
   #onInputEnd: () => void = () => undefined;
@@ -56,24 +56,24 @@ export class MemoryConsole implements ContainerConsole {
       onResize: (handler) => {
         this.#onResize = handler;
       },
-      gone: this.#gone.signal,
+      closed: this.#closed.signal,
     });
   }
 
   /** Fails the streams. */
   kill(reason: unknown): void {
     this.#queue.fail(reason);
-    this.#gone.abort();
+    this.#closed.abort();
   }
 
   /** Terminates the command because its container has exited. */
   endWithContainer(): void {
     this.#queue.end();
     this.#ended.resolve({ kind: "exited", exitCode: 137 });
-    this.#gone.abort();
+    this.#closed.abort();
   }
 
-  output(): AsyncIterable<ConsoleOutput> {
+  output(): AsyncIterable<SessionOutput> {
     return this.#queue.read();
   }
 
@@ -89,7 +89,7 @@ export class MemoryConsole implements ContainerConsole {
     this.#onResize(size);
   }
 
-  async outcome(): Promise<ConsoleOutcome> {
+  async outcome(): Promise<SessionOutcome> {
     return await this.#ended.promise;
   }
 

@@ -4,7 +4,7 @@ import type { Clock, Wakeup } from "../../lib/index.ts";
 import type { ExecRequest } from "./container-console.ts";
 import type { Container, ContainerRequest, LogLine, RuntimeInfo } from "./container-runtime.ts";
 import { RuntimeError } from "./errors.ts";
-import { type MemoryCommand, MemoryConsole } from "./memory-console.ts";
+import { type MemoryCommand, MemorySession } from "./memory-console.ts";
 
 /** Log lines kept per container. */
 const maxLogLines = 10_000;
@@ -23,7 +23,7 @@ type ExitedState = Extract<Container["state"], { readonly kind: "exited" }>;
 
 export type MemoryExecResult = { readonly exitCode: number; readonly output: string };
 
-export type MemoryMachineOptions = {
+export type MemoryHostOptions = {
   readonly clock: Clock;
   readonly info?: Partial<RuntimeInfo>;
   /** The time from creation to running. Default: 0. */
@@ -45,8 +45,8 @@ export type MemoryContainer = {
   readonly lines: LogLine[];
   /** The number of old lines dropped from `lines`. */
   droppedLines: number;
-  readonly changed: Set<Wakeup>;
-  readonly consoles: Set<MemoryConsole>;
+  readonly waiters: Set<Wakeup>;
+  readonly sessions: Set<MemorySession>;
   state: Container["state"];
   imageHealth?: NonNullable<Container["imageHealth"]>;
   endpoints: Container["endpoints"];
@@ -67,7 +67,7 @@ const defaultInfo: RuntimeInfo = {
  * Holds the simulated containers. They outlive the runtimes opened on this host, as real containers
  * outlive the daemon.
  */
-export class MemoryMachine {
+export class MemoryHost {
   readonly clock: Clock;
   readonly info: RuntimeInfo;
   /** Images that cannot be pulled. */
@@ -76,13 +76,13 @@ export class MemoryMachine {
   readonly takenPorts = new Set<number>();
   /** While false, every call fails with `engine_unreachable`. Containers keep running. */
   isReachable = true;
-  readonly #options: MemoryMachineOptions;
+  readonly #options: MemoryHostOptions;
   readonly #containers = new Map<string, MemoryContainer>();
   readonly #listeners = new Set<() => void>();
   #created = 0;
   #nextPort: number;
 
-  constructor(options: MemoryMachineOptions) {
+  constructor(options: MemoryHostOptions) {
     this.clock = options.clock;
     this.info = { ...defaultInfo, ...options.info };
     this.#options = options;
@@ -101,19 +101,19 @@ export class MemoryMachine {
   crash(
     containerId: string,
     exitCode: number,
-    how: Partial<Pick<ExitedState, "isOomKilled" | "isInterrupted">> = {},
+    flags: Partial<Pick<ExitedState, "isOomKilled" | "isInterrupted">> = {},
   ): void {
     const container = this.#require(containerId);
     if (container.state.kind !== "running") return;
-    this.#end(container, exitCode, how);
-    this.#changed(container);
+    this.#terminate(container, exitCode, flags);
+    this.#notify(container);
   }
 
   /** Sets the result of the image's health check. */
   setImageHealth(containerId: string, health: NonNullable<Container["imageHealth"]>): void {
     const container = this.#require(containerId);
     container.imageHealth = health;
-    this.#changed(container);
+    this.#notify(container);
   }
 
   /** Simulates `docker pause` or `docker unpause`. */
@@ -122,7 +122,7 @@ export class MemoryMachine {
     if (container.state.kind !== "running") return;
     const { startedAtMs } = container.state;
     container.state = { kind: "running", startedAtMs, ...(isPaused ? { isPaused } : {}) };
-    this.#changed(container);
+    this.#notify(container);
   }
 
   /**
@@ -140,28 +140,29 @@ export class MemoryMachine {
       container.lines.shift();
       container.droppedLines += 1;
     }
-    for (const wakeup of container.changed) wakeup.wake();
+    for (const wakeup of container.waiters) wakeup.wake();
   }
 
   /** Simulates `docker rm --force`. */
   remove(containerId: string): void {
     const container = this.#containers.get(containerId);
     if (container === undefined) return;
-    this.#end(container, 137);
+    this.#terminate(container, 137);
     this.#containers.delete(containerId);
-    this.#changed(container);
+    this.#notify(container);
   }
 
   /** Creates a container, which {@link start} then runs. */
   create(request: ContainerRequest): MemoryContainer {
-    if (this.missingImages.has(request.template.image)) throw missingImage(request.template.image);
+    if (this.missingImages.has(request.template.image))
+      throw missingImageError(request.template.image);
     if (this.containers.some((container) => container.request.name === request.name)) {
       throw new RuntimeError(
         "invalid_request",
         `The container name ${request.name} is already in use.`,
       );
     }
-    this.#checkOthers(request);
+    this.#checkDependencies(request);
     this.#created += 1;
     const container: MemoryContainer = {
       id: `memory-${this.#created.toString().padStart(6, "0")}`,
@@ -169,21 +170,21 @@ export class MemoryMachine {
       request,
       lines: [],
       droppedLines: 0,
-      changed: new Set(),
-      consoles: new Set(),
+      waiters: new Set(),
+      sessions: new Set(),
       state: { kind: "created" },
       endpoints: [],
       hostPorts: [],
       onSignal: undefined,
     };
     this.#containers.set(container.id, container);
-    this.#changed(container);
+    this.#notify(container);
     return container;
   }
 
   /** Prepares an exited container to be restarted with a new request. */
-  renew(container: MemoryContainer, request: ContainerRequest): void {
-    this.#checkOthers(request);
+  prepareRestart(container: MemoryContainer, request: ContainerRequest): void {
+    this.#checkDependencies(request);
     container.request = request;
     container.onSignal = undefined;
     // Reinsert it, to keep the map in start order.
@@ -208,7 +209,7 @@ export class MemoryMachine {
       });
     }
     container.state = { kind: "running", startedAtMs: this.clock.now() };
-    this.#changed(container);
+    this.#notify(container);
     this.#options.program?.({
       containerId: id,
       request,
@@ -230,10 +231,10 @@ export class MemoryMachine {
     return this.#options.exec?.(container.request, argv) ?? { exitCode: 0, output: "" };
   }
 
-  openExec(container: MemoryContainer, request: ExecRequest, signal: AbortSignal): MemoryConsole {
-    const opened = new MemoryConsole(request, this.#options.command ?? repeatInput, signal);
-    container.consoles.add(opened);
-    return opened;
+  openExec(container: MemoryContainer, request: ExecRequest, signal: AbortSignal): MemorySession {
+    const session = new MemorySession(request, this.#options.command ?? echoInput, signal);
+    container.sessions.add(session);
+    return session;
   }
 
   subscribe(listener: () => void): () => void {
@@ -243,20 +244,20 @@ export class MemoryMachine {
     };
   }
 
-  #end(
+  #terminate(
     container: MemoryContainer,
     exitCode: number,
-    how: Partial<Pick<ExitedState, "isOomKilled" | "isInterrupted">> = {},
+    flags: Partial<Pick<ExitedState, "isOomKilled" | "isInterrupted">> = {},
   ): void {
     if (container.state.kind === "exited") return;
     const finishedAtMs = this.clock.now();
-    const ended = { exitCode, finishedAtMs, isOomKilled: false, error: "", ...how };
+    const ended = { exitCode, finishedAtMs, isOomKilled: false, error: "", ...flags };
     container.state = { kind: "exited", ...ended };
     delete container.imageHealth;
     container.endpoints = [];
     container.hostPorts = [];
-    for (const each of container.consoles) each.endWithContainer();
-    container.consoles.clear();
+    for (const each of container.sessions) each.endWithContainer();
+    container.sessions.clear();
   }
 
   #bindHostPorts({ template, name }: ContainerRequest): Container["hostPorts"] {
@@ -280,15 +281,15 @@ export class MemoryMachine {
   }
 
   /** Checks the containers whose network or mounts the request shares. */
-  #checkOthers({ name, networkOf, volumesFrom = [] }: ContainerRequest): void {
+  #checkDependencies({ name, networkOf, volumesFrom = [] }: ContainerRequest): void {
     if (networkOf !== undefined && this.find(networkOf)?.state.kind !== "running") {
-      const what = `The container ${name} cannot share the network of ${networkOf}, which is not running.`;
-      throw new RuntimeError("invalid_request", what);
+      const message = `The container ${name} cannot share the network of ${networkOf}, which is not running.`;
+      throw new RuntimeError("invalid_request", message);
     }
     const missing = volumesFrom.find(({ containerId }) => this.find(containerId) === undefined);
     if (missing === undefined) return;
-    const what = `The container ${name} cannot inherit the mounts of ${missing.containerId}, which does not exist.`;
-    throw new RuntimeError("invalid_request", what);
+    const message = `The container ${name} cannot inherit the mounts of ${missing.containerId}, which does not exist.`;
+    throw new RuntimeError("invalid_request", message);
   }
 
   #require(containerId: string): MemoryContainer {
@@ -297,18 +298,18 @@ export class MemoryMachine {
     throw new RuntimeError("not_found", `Container ${containerId} not found on this node.`);
   }
 
-  #changed(container: MemoryContainer): void {
-    for (const wakeup of container.changed) wakeup.wake();
+  #notify(container: MemoryContainer): void {
+    for (const wakeup of container.waiters) wakeup.wake();
     for (const listener of [...this.#listeners]) listener();
   }
 }
 
-function repeatInput({ print, exit, onInput, onInputEnd }: MemoryCommand): void {
+function echoInput({ print, exit, onInput, onInputEnd }: MemoryCommand): void {
   onInput((text) => print("stdout", text));
   onInputEnd(() => exit(0));
 }
 
-export function missingImage(image: string): RuntimeError {
+export function missingImageError(image: string): RuntimeError {
   return new RuntimeError(
     "image_not_found",
     `The image ${image} is not on this machine and cannot be pulled.`,

@@ -1,7 +1,7 @@
 // An in-memory `ContainerRuntime` for tests and the simulator.
 
 import { type Abortable, type NodeId, Wakeup } from "../../lib/index.ts";
-import type { ContainerConsole, ExecRequest } from "./container-console.ts";
+import type { ContainerSession, ExecRequest } from "./container-console.ts";
 import { containerLabels, mergeContainerLabels } from "./container-labels.ts";
 import type {
   Container,
@@ -13,68 +13,68 @@ import type {
   RunOptions,
   RuntimeInfo,
 } from "./container-runtime.ts";
-import { RuntimeError, stillRunning } from "./errors.ts";
-import { type MemoryContainer, type MemoryMachine, missingImage } from "./memory-machine.ts";
+import { RuntimeError, stillRunningError } from "./errors.ts";
+import { type MemoryContainer, type MemoryHost, missingImageError } from "./memory-machine.ts";
 
 /** The fallback polling interval. Every change also wakes the waiter. */
 const resyncMs = 60_000;
 
 export type MemoryRuntimeOptions = {
-  readonly machine: MemoryMachine;
+  readonly host: MemoryHost;
   readonly nodeId: NodeId;
   readonly clusterId: string;
 };
 
 /** Runs simulated containers on a {@link MemoryHost}. */
 export class MemoryRuntime implements ContainerRuntime {
-  readonly #machine: MemoryMachine;
+  readonly #host: MemoryHost;
   readonly #owner: Readonly<Record<string, string>>;
-  readonly #undo = new Set<() => void>();
+  readonly #subscriptions = new Set<() => void>();
   #isClosed = false;
 
-  constructor({ machine, nodeId, clusterId }: MemoryRuntimeOptions) {
-    this.#machine = machine;
+  constructor({ host, nodeId, clusterId }: MemoryRuntimeOptions) {
+    this.#host = host;
     this.#owner = { [containerLabels.nodeId]: nodeId, [containerLabels.clusterId]: clusterId };
   }
 
   async info({ signal }: Abortable): Promise<RuntimeInfo> {
-    this.#enter(signal);
-    return this.#machine.info;
+    this.#assertReachable(signal);
+    return this.#host.info;
   }
 
   async list({ signal }: Abortable): Promise<readonly Container[]> {
-    this.#enter(signal);
-    return this.#machine.containers.filter((each) => this.#isOurs(each)).map(asContainer);
+    this.#assertReachable(signal);
+    return this.#host.containers.filter((each) => this.#isOwned(each)).map(toContainer);
   }
 
   async ensureImage(image: string, { signal }: Abortable): Promise<void> {
-    this.#enter(signal);
-    if (this.#machine.missingImages.has(image)) throw missingImage(image);
+    this.#assertReachable(signal);
+    if (this.#host.missingImages.has(image)) throw missingImageError(image);
   }
 
   async run(request: ContainerRequest, { mayStart, signal }: RunOptions): Promise<string> {
     if (mayStart !== undefined) await mayStart();
-    this.#enter(signal);
+    this.#assertReachable(signal);
     const labels = mergeContainerLabels(request.template.labels, {
       ...request.labels,
       ...this.#owner,
     });
-    const ended = request.again === undefined ? undefined : this.#find(request.again);
-    const described = { ...request, labels };
-    if (ended?.state.kind === "running") {
-      ended.request = described;
-      return ended.id;
+    const reused = request.reuseId === undefined ? undefined : this.#find(request.reuseId);
+    const labelled = { ...request, labels };
+    if (reused?.state.kind === "running") {
+      reused.request = labelled;
+      return reused.id;
     }
-    if (ended !== undefined) this.#machine.renew(ended, described);
-    const container = ended ?? this.#machine.create(described);
+    if (reused !== undefined) this.#host.prepareRestart(reused, labelled);
+    const container = reused ?? this.#host.create(labelled);
     try {
-      const delayMs = this.#machine.startDelayMs(request);
-      if (delayMs > 0) await this.#machine.clock.sleep(delayMs, { signal });
-      this.#enter(signal);
-      this.#machine.start(container);
+      const delayMs = this.#host.startDelayMs(request);
+      if (delayMs > 0) await this.#host.clock.sleep(delayMs, { signal });
+      this.#assertReachable(signal);
+      this.#host.start(container);
       return container.id;
     } catch (error) {
-      if (ended === undefined) this.#machine.remove(container.id);
+      if (reused === undefined) this.#host.remove(container.id);
       throw error;
     }
   }
@@ -88,14 +88,14 @@ export class MemoryRuntime implements ContainerRuntime {
     },
   ): Promise<void> {
     const { signal, graceMs } = options;
-    this.#enter(signal);
+    this.#assertReachable(signal);
     const container = this.#find(containerId);
     if (container?.state.kind !== "running") return;
-    this.#machine.signal(
+    this.#host.signal(
       container,
       options.stopSignal ?? container.request.template.stopSignal ?? "SIGTERM",
     );
-    const { clock } = this.#machine;
+    const { clock } = this.#host;
     const deadline = clock.monotonic() + graceMs;
     await this.#watch(container, async (wakeup) => {
       while (container.state.kind === "running" && clock.monotonic() < deadline) {
@@ -104,14 +104,17 @@ export class MemoryRuntime implements ContainerRuntime {
         signal.throwIfAborted();
       }
     });
-    if (container.state.kind === "running") this.#machine.signal(container, "SIGKILL");
+    if (container.state.kind === "running") this.#host.signal(container, "SIGKILL");
   }
 
-  async remove(containerId: string, { isEnded = false, signal }: RemoveOptions): Promise<void> {
-    this.#enter(signal);
+  async remove(
+    containerId: string,
+    { onlyIfStopped = false, signal }: RemoveOptions,
+  ): Promise<void> {
+    this.#assertReachable(signal);
     const container = this.#find(containerId);
-    if (isEnded && container?.state.kind === "running") throw stillRunning(containerId);
-    if (container !== undefined) this.#machine.remove(containerId);
+    if (onlyIfStopped && container?.state.kind === "running") throw stillRunningError(containerId);
+    if (container !== undefined) this.#host.remove(containerId);
   }
 
   async exec(
@@ -119,9 +122,9 @@ export class MemoryRuntime implements ContainerRuntime {
     argv: readonly string[],
     { signal }: Abortable,
   ): Promise<{ readonly exitCode: number; readonly output: string }> {
-    this.#enter(signal);
+    this.#assertReachable(signal);
     const container = this.#require(containerId);
-    if (container.state.kind === "running") return this.#machine.exec(container, argv);
+    if (container.state.kind === "running") return this.#host.exec(container, argv);
     throw new RuntimeError("invalid_request", `The container ${containerId} is not running.`);
   }
 
@@ -129,11 +132,10 @@ export class MemoryRuntime implements ContainerRuntime {
     containerId: string,
     request: ExecRequest,
     { signal }: Abortable,
-  ): Promise<ContainerConsole> {
-    this.#enter(signal);
+  ): Promise<ContainerSession> {
+    this.#assertReachable(signal);
     const container = this.#require(containerId);
-    if (container.state.kind === "running")
-      return this.#machine.openExec(container, request, signal);
+    if (container.state.kind === "running") return this.#host.openExec(container, request, signal);
     throw new RuntimeError("invalid_request", `The container ${containerId} is not running.`);
   }
 
@@ -146,12 +148,12 @@ export class MemoryRuntime implements ContainerRuntime {
   async *logs(containerId: string, options: LogOptions): AsyncGenerator<LogLine> {
     const { follow, tail, signal } = options;
     if (signal.aborted) return;
-    this.#enter(signal);
+    this.#assertReachable(signal);
     const container = this.#require(containerId);
     const { lines } = container;
     let next = container.droppedLines + Math.max(0, lines.length - (tail ?? lines.length));
     const wakeup = new Wakeup();
-    container.changed.add(wakeup);
+    container.waiters.add(wakeup);
     try {
       while (!signal.aborted) {
         wakeup.reset(); // Reset before reading, so that no new line is missed.
@@ -160,50 +162,50 @@ export class MemoryRuntime implements ContainerRuntime {
           next = Math.max(next, container.droppedLines) + 1;
           yield line;
         } else if (follow && container.state.kind !== "exited") {
-          await wakeup.wait(this.#machine.clock, { atMostMs: resyncMs, signal });
+          await wakeup.wait(this.#host.clock, { atMostMs: resyncMs, signal });
         } else {
           return;
         }
       }
     } finally {
-      container.changed.delete(wakeup);
+      container.waiters.delete(wakeup);
     }
   }
 
   subscribe(listener: () => void): () => void {
-    const undo = this.#machine.subscribe(listener);
-    this.#undo.add(undo);
+    const unsubscribe = this.#host.subscribe(listener);
+    this.#subscriptions.add(unsubscribe);
     return () => {
-      this.#undo.delete(undo);
-      undo();
+      this.#subscriptions.delete(unsubscribe);
+      unsubscribe();
     };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true;
-    for (const undo of this.#undo) undo();
-    this.#undo.clear();
+    for (const unsubscribe of this.#subscriptions) unsubscribe();
+    this.#subscriptions.clear();
   }
 
   async #watch(container: MemoryContainer, work: (wakeup: Wakeup) => Promise<void>): Promise<void> {
     const wakeup = new Wakeup();
-    container.changed.add(wakeup);
+    container.waiters.add(wakeup);
     try {
       await work(wakeup);
     } finally {
-      container.changed.delete(wakeup);
+      container.waiters.delete(wakeup);
     }
   }
 
-  #enter(signal: AbortSignal): void {
+  #assertReachable(signal: AbortSignal): void {
     signal.throwIfAborted();
-    if (this.#machine.isReachable && !this.#isClosed) return;
+    if (this.#host.isReachable && !this.#isClosed) return;
     throw new RuntimeError("engine_unreachable", "The container engine is not responding.");
   }
 
   #find(containerId: string): MemoryContainer | undefined {
-    const container = this.#machine.find(containerId);
-    return container !== undefined && this.#isOurs(container) ? container : undefined;
+    const container = this.#host.find(containerId);
+    return container !== undefined && this.#isOwned(container) ? container : undefined;
   }
 
   #require(containerId: string): MemoryContainer {
@@ -212,18 +214,19 @@ export class MemoryRuntime implements ContainerRuntime {
     throw new RuntimeError("not_found", `Container ${containerId} not found on this node.`);
   }
 
-  #isOurs({ request }: MemoryContainer): boolean {
+  #isOwned({ request }: MemoryContainer): boolean {
     return Object.entries(this.#owner).every(([name, value]) => request.labels[name] === value);
   }
 }
 
-function asContainer(container: MemoryContainer): Container {
+function toContainer(container: MemoryContainer): Container {
   const { id, request, state, imageHealth, endpoints, hostPorts } = container;
   const { taskId, labels } = request;
   const health = imageHealth === undefined ? {} : { imageHealth };
   const { volumeOwner, template } = request;
-  const isUnnamed = template.mounts.some((each) => each.kind === "volume" && !each.source);
-  const volumes = volumeOwner !== undefined && isUnnamed ? ({ holdsVolumes: true } as const) : {};
+  const hasAnonymousVolume = template.mounts.some((each) => each.kind === "volume" && !each.source);
+  const volumes =
+    volumeOwner !== undefined && hasAnonymousVolume ? ({ holdsVolumes: true } as const) : {};
   const network = networkOf(container);
   return { id, taskId, labels, state, ...health, endpoints, hostPorts, ...network, ...volumes };
 }
@@ -237,7 +240,7 @@ function networkOf({ request, state, address }: MemoryContainer): Pick<Container
   return {
     network: {
       ...(networkMode !== "host" && { address }),
-      ...(request.names !== undefined && { hasNames: true }),
+      ...(request.discovery !== undefined && { hasNames: true }),
       declared: { tcp: exposedPorts, udp },
     },
   };

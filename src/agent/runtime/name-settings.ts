@@ -3,9 +3,11 @@
 import type { ContainerRequest } from "./container-runtime.ts";
 
 /** High enough that even `web.shop.svc.cluster.local` is tried with the search domain first. */
-export const askerDots = "ndots:5";
+export const clientDomainNdots = "ndots:5";
 
 /** Returns the environment variable that gives a container its task's address. */
-export function namesEnvironment({ names }: ContainerRequest): Readonly<Record<string, string>> {
-  return names?.address === undefined ? {} : { SKEIN_TASK_ADDRESS: names.address };
+export function discoveryEnvironment({
+  discovery,
+}: ContainerRequest): Readonly<Record<string, string>> {
+  return discovery?.address === undefined ? {} : { SKEIN_TASK_ADDRESS: discovery.address };
 }

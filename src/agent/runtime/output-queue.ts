@@ -1,46 +1,46 @@
 // Buffers a session's output for its reader, with backpressure.
 
-import type { ConsoleOutput } from "./container-console.ts";
+import type { SessionOutput } from "./container-console.ts";
 
 /** The buffer size above which the writer has to wait. */
-const maxWaitingBytes = 256 * 1024;
+const maxBufferedBytes = 256 * 1024;
 
 /** A bounded FIFO queue with a single reader. */
 export class OutputQueue {
-  #waiting: ConsoleOutput[] = [];
-  #waitingBytes = 0;
+  #buffer: SessionOutput[] = [];
+  #bufferedBytes = 0;
   #hasEnded = false;
   #failure: unknown;
   #change = Promise.withResolvers<void>();
 
   /** Resolves when the buffer has space again. */
-  async push(output: ConsoleOutput): Promise<void> {
+  async push(output: SessionOutput): Promise<void> {
     if (this.#hasEnded) return;
-    this.#waiting.push(output);
-    this.#waitingBytes += output.bytes.byteLength;
-    this.#changed();
-    while (this.#waitingBytes > maxWaitingBytes && !this.#hasEnded) await this.#change.promise;
+    this.#buffer.push(output);
+    this.#bufferedBytes += output.bytes.byteLength;
+    this.#notify();
+    while (this.#bufferedBytes > maxBufferedBytes && !this.#hasEnded) await this.#change.promise;
   }
 
   end(): void {
     this.#hasEnded = true;
-    this.#changed();
+    this.#notify();
   }
 
   /** Ends the queue immediately and discards buffered output. */
   fail(reason: unknown): void {
     this.#failure ??= reason;
-    this.#waiting = [];
+    this.#buffer = [];
     this.end();
   }
 
-  async *read(): AsyncIterable<ConsoleOutput> {
+  async *read(): AsyncIterable<SessionOutput> {
     for (;;) {
       if (this.#failure !== undefined) throw this.#failure;
-      const output = this.#waiting.shift();
+      const output = this.#buffer.shift();
       if (output !== undefined) {
-        this.#waitingBytes -= output.bytes.byteLength;
-        this.#changed();
+        this.#bufferedBytes -= output.bytes.byteLength;
+        this.#notify();
         yield output;
       } else if (this.#hasEnded) {
         return;
@@ -50,7 +50,7 @@ export class OutputQueue {
     }
   }
 
-  #changed(): void {
+  #notify(): void {
     this.#change.resolve();
     this.#change = Promise.withResolvers<void>();
   }

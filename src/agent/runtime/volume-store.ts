@@ -2,7 +2,7 @@
 
 import type { Abortable } from "../../lib/index.ts";
 
-type Texts = Readonly<Record<string, string>>;
+type StringMap = Readonly<Record<string, string>>;
 
 /** The immutable settings with which a volume is created. */
 export type VolumeDefinition = {
@@ -10,8 +10,8 @@ export type VolumeDefinition = {
   /** Default: `local`. */
   readonly driver?: string | undefined;
   /** Driver options, which may include a password. */
-  readonly options?: Texts | undefined;
-  readonly labels?: Texts | undefined;
+  readonly options?: StringMap | undefined;
+  readonly labels?: StringMap | undefined;
   /** If true, it does not get this cluster's label and is never pruned. */
   readonly isForeign?: boolean;
 };
@@ -19,8 +19,8 @@ export type VolumeDefinition = {
 export type Volume = {
   readonly name: string;
   readonly driver: string;
-  readonly options: Texts;
-  readonly labels: Texts;
+  readonly options: StringMap;
+  readonly labels: StringMap;
   /** Its directory in the engine's mount namespace, or empty if it has none. */
   readonly mountpoint: string;
 };
@@ -36,7 +36,7 @@ export type VolumeUser = {
   /** Where the container mounts the volume. */
   readonly target: string;
   /** The container's labels. */
-  readonly labels: Texts;
+  readonly labels: StringMap;
 };
 
 /** An existing volume or path. All fields are absent if the daemon cannot see its files. */

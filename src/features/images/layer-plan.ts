@@ -1,6 +1,6 @@
 // Plans which layers of an incoming image can be taken from images already on this node.
 
-import type { ImageFacts } from "../../agent/runtime/image-store.ts";
+import type { LocalImageInfo } from "../../agent/runtime/image-store.ts";
 import type { Layer } from "../../model/spec/parcel.ts";
 
 /** An engine exports only whole images, so for smaller savings the network is cheaper. */
@@ -17,7 +17,7 @@ type LayerPlan = {
 export function planLayers(
   layers: readonly Layer[],
   machine: {
-    readonly images: readonly Pick<ImageFacts, "id" | "layers">[];
+    readonly images: readonly Pick<LocalImageInfo, "id" | "layers">[];
     readonly reusesLayers: boolean;
     readonly hasPiece: (digest: string) => boolean;
   },

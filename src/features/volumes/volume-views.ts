@@ -73,7 +73,7 @@ export function volumeView(state: ClusterState, node: NodeId, local: LocalVolume
     options: shownOptions(options),
     labels,
     // File sync creates and removes its read-only volumes automatically.
-    isOwn: isOwn && !(containerLabels.delivery in labels),
+    isOwn: isOwn && !(containerLabels.fileSync in labels),
     services,
     containers: users
       .filter((user) => !user.isOwn)

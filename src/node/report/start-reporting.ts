@@ -1,6 +1,6 @@
 // Collects this node's statuses, usage and warnings, and starts publishing them as its report.
 
-import { type Agent, startImagesAhead } from "../../agent/index.ts";
+import { type Agent, startImagePrefetch } from "../../agent/index.ts";
 import type { ContainerRuntime, RuntimeInfo } from "../../agent/runtime/index.ts";
 import { abortOnDispose, type ReadableCell } from "../../lib/index.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
@@ -58,7 +58,7 @@ export async function startReporting(
   resources.defer(clockAheadMs.subscribe(() => tokenTime.compared(clockAheadMs.get())));
   const { warnings, troubles } = collectWarnings(context, sources, reachability);
   const { images } = resources.use(
-    startImagesAhead({ self, state, statuses: agent.statuses, runtime: sources, clock, logger }),
+    startImagePrefetch({ self, state, statuses: agent.statuses, runtime: sources, clock, logger }),
   );
   resources.use(
     startReportLoop({
@@ -66,8 +66,8 @@ export async function startReporting(
       fixed: fixedFields(context, info),
       state,
       statuses: agent.statuses,
-      hasLooked: agent.hasLooked,
-      isEngineSilent: agent.isEngineSilent,
+      hasLooked: agent.hasListed,
+      isEngineSilent: agent.isEngineDown,
       eventsHead: sources.eventsHead,
       routesIndex: routes.routesIndex,
       awaited: routes.awaited,
@@ -76,7 +76,7 @@ export async function startReporting(
       portProblems: routes.problems,
       portAddresses: watchPortAddresses(state, { clock, logger, signal }),
       warnings,
-      warnedBy: [agent.isEngineAway, proxy.trouble, clockAheadMs],
+      warnedBy: [agent.isEngineUnreachable, proxy.trouble, clockAheadMs],
       usage: watchUsage({ meter, capacity: info, clock, logger, signal }),
       volumes: sources.volumes,
       upgrade: sources.upgrade,
@@ -122,7 +122,7 @@ function collectWarnings(
     ...(isLeader.get() ? blobWarnings(state.get(), content.lost) : []),
   ];
   const warnings = () => [
-    ...(agent.isEngineAway.get() ? [engineAwayWarning] : []),
+    ...(agent.isEngineUnreachable.get() ? [engineAwayWarning] : []),
     ...troubles(),
     ...discoveryWarnings(),
     // Two dial-out-only nodes can never connect, and any other broken link is reported by its other

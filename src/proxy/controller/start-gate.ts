@@ -65,9 +65,9 @@ export class StartGate {
 
     const resolver = status.get()?.resolver;
     if (resolver === undefined) return await runtime.run(request, { signal });
-    const names = {
+    const discovery = {
       resolver,
-      askerDomain: askerDomain(task.id),
+      clientDomain: askerDomain(task.id),
       address: taskAddress(state.get(), task),
     };
     const placeOf = (seen: Observations) => {
@@ -75,7 +75,7 @@ export class StartGate {
       return network && `${network.address} ${network.pid}`;
     };
     const before = placeOf(observations.get());
-    const id = await runtime.run({ ...request, names }, { mayStart, signal });
+    const id = await runtime.run({ ...request, discovery }, { mayStart, signal });
     if (request.networkOf === undefined && request.template.networkMode === undefined) {
       this.#leaveWhen((seen) => (placeOf(seen) ?? before) !== before, leaving.move());
     }

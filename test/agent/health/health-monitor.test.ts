@@ -71,7 +71,7 @@ t.test("a check of an unexposed port fails with a hint", async (t) => {
   const { clock, monitor } = monitorOf(checked({ kind: "tcp", port: 81 }));
   await clock.advance(0);
   t.equal(
-    monitor.of("a")?.message,
+    monitor.healthOf("a")?.message,
     'Health check port 81 is not exposed. Add it to "expose" in the Compose file.',
   );
 });
@@ -86,7 +86,7 @@ t.test("a failed command's message has its output, truncated to 500 characters",
   ] as const) {
     told.output = output;
     await clock.advance(1_000);
-    t.equal(monitor.of("a")?.message, message);
+    t.equal(monitor.healthOf("a")?.message, message);
   }
 });
 
@@ -95,9 +95,9 @@ t.test("a probe fails at its timeout", async (t) => {
   told.takesMs = 60_000;
   monitor.watch([checked()]);
   await clock.advance(499);
-  t.strictSame(monitor.of("a"), health("starting"));
+  t.strictSame(monitor.healthOf("a"), health("starting"));
   await clock.advance(1);
-  t.equal(monitor.of("a")?.message, "Timed out after 0.5 s.");
+  t.equal(monitor.healthOf("a")?.message, "Timed out after 0.5 s.");
 });
 
 t.test("a cancelled probe does not count as a failure", async (t) => {
@@ -118,7 +118,7 @@ t.test("image health keeps its state across listings", async (t) => {
   const { clock, monitor } = monitorOf(target);
   await clock.advance(5_000);
   monitor.watch([target]);
-  t.strictSame(monitor.of("a"), health("healthy", { healthySinceMs: 1_000_000 }));
+  t.strictSame(monitor.healthOf("a"), health("healthy", { healthySinceMs: 1_000_000 }));
 });
 
 t.test("a closed port is probed with backoff up to 1 s, and notifies once", async (t) => {
@@ -144,7 +144,7 @@ t.test("a port that does not respond within a second counts as closed", async (t
   told.takesMs = 60_000;
   monitor.watch([listening(80)]);
   await clock.advance(1_000);
-  t.strictSame([monitor.of("a")?.health, changedAtMs], ["starting", [1_000]]);
+  t.strictSame([monitor.healthOf("a")?.health, changedAtMs], ["starting", [1_000]]);
 });
 
 for (const [what, target] of [
@@ -157,7 +157,7 @@ for (const [what, target] of [
     await disposed.monitor[Symbol.asyncDispose]();
     for (const { clock, monitor, changedAtMs } of [dropped, disposed]) {
       await clock.advance(0);
-      t.strictSame([monitor.of("a"), clock.sleepers, changedAtMs], [undefined, 0, []]);
+      t.strictSame([monitor.healthOf("a"), clock.sleepers, changedAtMs], [undefined, 0, []]);
     }
   });
 }

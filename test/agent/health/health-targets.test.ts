@@ -1,5 +1,5 @@
 import t from "tap";
-import { healthTargetsOf } from "../../../src/agent/pod.ts";
+import { buildHealthTargets } from "../../../src/agent/pod.ts";
 import type { Container } from "../../../src/agent/runtime/index.ts";
 import { taskId } from "../../../src/lib/index.ts";
 import type { HealthCheckSpec, IngressRule } from "../../../src/model/spec/index.ts";
@@ -18,7 +18,10 @@ function hostAskedFor(ingress: IngressRule[], host?: string): unknown {
   const test = { kind: "http", port: 80, path: "/", ...(host === undefined ? {} : { host }) };
   const times = { intervalMs: 1, timeoutMs: 1, retries: 1, startPeriodMs: 0, startIntervalMs: 1 };
   const healthCheck = { test, ...times } as HealthCheckSpec;
-  const [target] = healthTargetsOf(template({ healthCheck }), [container], { ports: [], ingress });
+  const [target] = buildHealthTargets(template({ healthCheck }), [container], {
+    ports: [],
+    ingress,
+  });
   return target !== undefined && "host" in target ? target.host : undefined;
 }
 

@@ -1,17 +1,17 @@
 import t from "tap";
 import {
+  applyImageHealth,
+  applyProbeResult,
   type ContainerHealth,
-  healthOfImage,
-  nextHealth,
-  probePauseMs,
+  probeDelayMs,
 } from "../../../src/agent/health/health.ts";
 import { health, healthCheck } from "../containers.ts";
 
 const spec = { ...healthCheck, startPeriodMs: 3_000 };
 const failedAt = (now: number, before: ContainerHealth) =>
-  nextHealth(spec, before, { kind: "failed", message: "no" }, { now, startedAtMs: 1_000 });
+  applyProbeResult(spec, before, { kind: "failed", message: "no" }, { now, startedAtMs: 1_000 });
 const passedAt = (now: number, before: ContainerHealth) =>
-  nextHealth(spec, before, { kind: "passed" }, { now, startedAtMs: 1_000 });
+  applyProbeResult(spec, before, { kind: "passed" }, { now, startedAtMs: 1_000 });
 const well = health("healthy", { healthySinceMs: 2_000 });
 
 t.test("failures within the start period do not count", async (t) => {
@@ -39,14 +39,14 @@ t.test(
 );
 
 t.test("tracks the healthy time for the image's check too", async (t) => {
-  t.strictSame(healthOfImage({ status: "healthy", message: "no" }, well, 5_000), well);
-  const sick = healthOfImage({ status: "unhealthy", message: "no" }, well, 5_000);
+  t.strictSame(applyImageHealth({ status: "healthy", message: "no" }, well, 5_000), well);
+  const sick = applyImageHealth({ status: "unhealthy", message: "no" }, well, 5_000);
   t.strictSame(sick, health("unhealthy", { ...failure, wasHealthyForMs: 3_000 }));
-  t.strictSame(healthOfImage({ status: "unhealthy", message: "still" }, sick, 6_000), {
+  t.strictSame(applyImageHealth({ status: "unhealthy", message: "still" }, sick, 6_000), {
     ...sick,
     message: "still",
   });
-  t.strictSame(healthOfImage({ status: "healthy", message: "" }, sick, 2_000), well);
+  t.strictSame(applyImageHealth({ status: "healthy", message: "" }, sick, 2_000), well);
 });
 
 t.test(
@@ -54,10 +54,10 @@ t.test(
   async (t) => {
     const pausesOf = (startIntervalMs: number) =>
       [0, 1, 2, 50].map((failuresInARow) =>
-        probePauseMs({ ...spec, startIntervalMs }, health("starting", { failuresInARow })),
+        probeDelayMs({ ...spec, startIntervalMs }, health("starting", { failuresInARow })),
       );
     t.strictSame(pausesOf(5_000), [250, 500, 1_000, 1_000]);
     t.strictSame(pausesOf(600), [250, 500, 600, 600]);
-    t.equal(probePauseMs(spec, well), 1_000);
+    t.equal(probeDelayMs(spec, well), 1_000);
   },
 );

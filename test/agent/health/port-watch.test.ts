@@ -1,6 +1,6 @@
 import t from "tap";
 import type { ProbeResult } from "../../../src/agent/health/health.ts";
-import { PortWatch } from "../../../src/agent/health/port-watch.ts";
+import { PortReadinessMonitor } from "../../../src/agent/health/port-watch.ts";
 import { task } from "../../builders.ts";
 import { only, Rig } from "../rig.ts";
 import { VirtualClock } from "../virtual-clock.ts";
@@ -19,7 +19,7 @@ function watchOf(
     asked += 1;
     return open.has(port) ? { kind: "passed" } : refused;
   };
-  const watch = new PortWatch({ probes: { tcp }, clock, onChange: () => undefined });
+  const watch = new PortReadinessMonitor({ probes: { tcp }, clock, onChange: () => undefined });
   const ports = targets.map((port) => ({ target: port, address: "127.0.0.1", port }));
   watch.watch([{ containerId: "c1", startedAtMs: clock.now() - ageMs, ports, hasUdp }]);
   return { clock, open, watch, asked: () => asked };
@@ -27,12 +27,12 @@ function watchOf(
 
 t.test("a container is ready once its port accepts connections", async (t) => {
   const { clock, open, watch, asked } = watchOf([80]);
-  t.match(watch.of("c1"), { health: "starting" });
+  t.match(watch.healthOf("c1"), { health: "starting" });
   await clock.advance(12_000);
-  t.match(watch.of("c1"), { health: "starting", message: /does not listen yet on port 80/ });
+  t.match(watch.healthOf("c1"), { health: "starting", message: /does not listen yet on port 80/ });
   open.add(80);
   await clock.advance(1_000);
-  const { health, healthySinceMs = 0 } = watch.of("c1") ?? {};
+  const { health, healthySinceMs = 0 } = watch.healthOf("c1") ?? {};
   t.equal(health, "none");
   t.ok(healthySinceMs > clock.now() - 1_000, "healthySinceMs is that moment");
   const before = asked();
@@ -45,31 +45,31 @@ t.test("ports that open on demand delay readiness by only the grace period", asy
   await clock.advance(30_000);
   open.add(21);
   await clock.advance(5_000);
-  t.match(watch.of("c1"), { health: "starting", message: /port 21100/ });
+  t.match(watch.healthOf("c1"), { health: "starting", message: /port 21100/ });
   await clock.advance(7_000);
-  t.match(watch.of("c1"), { health: "none" });
+  t.match(watch.healthOf("c1"), { health: "none" });
 });
 
 t.test("a container with UDP ports becomes ready without an open TCP port", async (t) => {
   const { clock, watch } = watchOf([53], { hasUdp: true });
   await clock.advance(5_000);
-  t.match(watch.of("c1"), { health: "starting" });
+  t.match(watch.healthOf("c1"), { health: "starting" });
   await clock.advance(7_000);
-  t.match(watch.of("c1"), { health: "none" });
+  t.match(watch.healthOf("c1"), { health: "none" });
 });
 
 t.test("an adopted container keeps its traffic until a probe fails", async (t) => {
   const { clock, watch } = watchOf([80], { ageMs: 60_000 });
-  t.equal(watch.of("c1"), undefined);
+  t.equal(watch.healthOf("c1"), undefined);
   await clock.advance(100);
-  t.match(watch.of("c1"), { health: "starting" });
+  t.match(watch.healthOf("c1"), { health: "starting" });
 });
 
 t.test("an adopted container with an unused port is ready immediately", async (t) => {
   for (const how of [{ listening: [80] }, { hasUdp: true }]) {
     const { clock, watch } = watchOf([80, 443], { ageMs: 60_000, ...how });
     await clock.advance(0);
-    t.match(watch.of("c1"), { health: "none" });
+    t.match(watch.healthOf("c1"), { health: "none" });
   }
 });
 

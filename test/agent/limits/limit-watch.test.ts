@@ -1,5 +1,5 @@
 import t from "tap";
-import { LimitWatch } from "../../../src/agent/limits/limit-watch.ts";
+import { LimitMonitor } from "../../../src/agent/limits/limit-watch.ts";
 import type { Container } from "../../../src/agent/runtime/index.ts";
 import { template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
@@ -16,7 +16,7 @@ function watching(first: Container = running, notes = new Map<string, number>())
   const clock = new VirtualClock();
   const kernel = { kills: 0 as number | undefined, allKills: 7, share: 0 };
   const told: string[] = [];
-  const limits = new LimitWatch({
+  const limits = new LimitMonitor({
     counters: {
       oomKills: () => kernel.allKills,
       groupOf: () => ({
@@ -26,7 +26,7 @@ function watching(first: Container = running, notes = new Map<string, number>())
       }),
     },
     templateOf: () => template({ limits: { memoryBytes: 64 * 2 ** 20, cpuMillis: 500 } }),
-    notes,
+    runCounters: notes,
     clock,
     onIncident: ({ message }) => told.push(message),
     onChange: () => undefined,
@@ -47,7 +47,7 @@ t.test("one OOM kill is reported once, whatever its sources and their order", as
   ]) {
     const { limits, clock, kernel, told } = watching();
     const steps: Record<string, () => unknown> = {
-      alarm: () => limits.alarm(running),
+      alarm: () => limits.handleOomEvent(running),
       count: () => Object.assign(kernel, { kills: 1 }),
       gone: () => Object.assign(kernel, { kills: undefined }),
       flag: () => limits.watch([ended(true)]),
@@ -71,7 +71,7 @@ t.test("an external kill is not an OOM kill, even if the engine's flag is still 
 });
 
 t.test("an OOM kill right after the start is detected from the host's counter", async (t) => {
-  const atOnce = exited(137, { isKilledUnwatched: true });
+  const atOnce = exited(137, { isKilledEarly: true });
   for (const [state, more, expected] of [
     [atOnce, 1, 1],
     [atOnce, 0, 0],
@@ -91,8 +91,8 @@ t.test("an OOM event counts only if the cgroup cannot be read", async (t) => {
     [container("c"), 1],
   ] as const) {
     const { limits, clock, told } = watching(seen);
-    limits.alarm(seen);
-    limits.alarm(seen);
+    limits.handleOomEvent(seen);
+    limits.handleOomEvent(seen);
     await clock.advance(20_000);
     t.equal(told.length, count);
   }
@@ -112,7 +112,7 @@ t.test("a failed check mentions throttling only if it is significant", async (t)
     const { limits, clock, kernel } = watching();
     kernel.share = share;
     await clock.advance(2_000);
-    t.match(limits.explain("c", health("unhealthy", { message: "Late." })), { message });
-    t.equal(limits.explain("c", health("healthy"))?.message, "");
+    t.match(limits.annotateHealth("c", health("unhealthy", { message: "Late." })), { message });
+    t.equal(limits.annotateHealth("c", health("healthy"))?.message, "");
   }
 });

@@ -1,5 +1,5 @@
 import t, { type Test } from "tap";
-import type { Listener, SocketLook } from "../../../src/agent/index.ts";
+import type { ListeningSocket, SocketScanner } from "../../../src/agent/index.ts";
 import { Cell, nodeId, taskId } from "../../../src/lib/index.ts";
 import { maxListeningPorts } from "../../../src/model/state/index.ts";
 import { task } from "../../builders.ts";
@@ -8,17 +8,21 @@ import { reportOf, taskStatus } from "../../model/state/reports.ts";
 import { healthCheck, podOf } from "../containers.ts";
 import { only, Rig } from "../rig.ts";
 
-const tcp = (port: number, address = "0.0.0.0"): Listener => ({ protocol: "tcp", address, port });
-const udp = (port: number): Listener => ({ ...tcp(port), protocol: "udp" });
+const tcp = (port: number, address = "0.0.0.0"): ListeningSocket => ({
+  protocol: "tcp",
+  address,
+  port,
+});
+const udp = (port: number): ListeningSocket => ({ ...tcp(port), protocol: "udp" });
 
 /** A fake scanner. Every task has the same sockets, and their count is the fingerprint. */
-class Kernel implements SocketLook {
-  open: readonly Listener[] | undefined = [];
+class Kernel implements SocketScanner {
+  open: readonly ListeningSocket[] | undefined = [];
   connections = 0;
   reads = 0;
   signs = 0;
 
-  async sign() {
+  async fingerprint() {
     this.signs += 1;
     return this.open && String(this.open.length + this.connections);
   }
@@ -46,7 +50,7 @@ async function start(
     members: new Map(),
     reports: new Map([reportOf("n2", { tasks })]),
   });
-  const { statuses } = await rig.start({ lookAtSockets: () => kernel, observations });
+  const { statuses } = await rig.start({ createSocketScanner: () => kernel, observations });
   const after = async (ms: number, open = kernel.open) => {
     kernel.open = open;
     await rig.clock.advance(ms);
@@ -132,7 +136,7 @@ for (const [port, reads] of [
       kernel.open = [tcp(port)];
       await using rig = new Rig(checks["its served port"]);
       rig.hasProcesses = true;
-      const { statuses } = await rig.start({ lookAtSockets: () => kernel });
+      const { statuses } = await rig.start({ createSocketScanner: () => kernel });
       await rig.clock.advance(0);
       t.strictSame([only(statuses.get()).health, kernel.reads], ["none", reads]);
     },

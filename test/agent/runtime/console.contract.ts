@@ -1,7 +1,7 @@
 import type { Test } from "tap";
 import type {
-  ContainerConsole,
   ContainerRuntime,
+  ContainerSession,
   ExecRequest,
   MemoryCommand,
 } from "../../../src/agent/runtime/index.ts";
@@ -45,7 +45,7 @@ export function runContractCommand(command: MemoryCommand): void {
   }
 }
 
-export async function outputOf(console: ContainerConsole) {
+export async function outputOf(console: ContainerSession) {
   const printed = { stdout: "", stderr: "" };
   for await (const { stream, bytes } of console.output()) {
     printed[stream] += Buffer.from(bytes).toString("latin1");

@@ -5,7 +5,7 @@ import {
   type ContainerRequest,
   type ContainerRuntime,
   containerLabels,
-  engineNameOf,
+  formatEngineName,
   type LogLine,
   type MemoryProcess,
   makeContainerLabels,
@@ -260,12 +260,15 @@ export async function containerRuntimeContract(
   /** Builds the request that restarts a container with this restart count. */
   const again = (request: ContainerRequest, id: string, restarts: number): ContainerRequest => {
     const labels = { ...request.labels, [containerLabels.restarts]: String(restarts) };
-    return { ...request, labels, name: engineNameOf(labels), again: id };
+    return { ...request, labels, name: formatEngineName(labels), reuseId: id };
   };
 
   await t.test("restarts a container with its files and logs", async (t) => {
     const request = shell("countsRuns");
-    const id = await runtime.run({ ...request, name: engineNameOf(request.labels) }, { signal });
+    const id = await runtime.run(
+      { ...request, name: formatEngineName(request.labels) },
+      { signal },
+    );
     t.equal(await exitCodeOf(id), 7);
     for (const restarts of [1, 2]) {
       t.equal(await runtime.run(again(request, id, restarts), { signal }), id);
@@ -342,11 +345,11 @@ export async function containerRuntimeContract(
 
   await t.test("remove with onlyIfStopped keeps a running container", async (t) => {
     const id = await runtime.run(shell("graceful"), { signal });
-    await t.rejects(runtime.remove(id, { isEnded: true, signal }), { code: "still_running" });
+    await t.rejects(runtime.remove(id, { onlyIfStopped: true, signal }), { code: "still_running" });
     const left = (await runtime.list({ signal })).find((container) => container.id === id);
     t.equal(left?.state.kind, "running");
     await runtime.stop(id, { graceMs: 5_000, signal });
-    await runtime.remove(id, { isEnded: true, signal });
+    await runtime.remove(id, { onlyIfStopped: true, signal });
     t.notOk((await runtime.list({ signal })).some((container) => container.id === id));
   });
 

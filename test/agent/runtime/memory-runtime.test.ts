@@ -1,9 +1,5 @@
 import t from "tap";
-import {
-  type MemoryCommand,
-  MemoryMachine,
-  MemoryRuntime,
-} from "../../../src/agent/runtime/index.ts";
+import { type MemoryCommand, MemoryHost, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { consoleContract, runContractCommand } from "./console.contract.ts";
 import {
@@ -16,7 +12,7 @@ import {
 
 t.test("the memory runtime satisfies the contract", async (t) => {
   await containerRuntimeContract(t, async () => {
-    const machine = new MemoryMachine({
+    const machine = new MemoryHost({
       clock: systemClock,
       program: runContractProgram,
       exec: (_request, argv) =>
@@ -25,14 +21,14 @@ t.test("the memory runtime satisfies the contract", async (t) => {
           : { exitCode: 127, output: "" },
     });
     machine.missingImages.add("nowhere");
-    let runtime = new MemoryRuntime({ machine, ...contractOwner });
+    let runtime = new MemoryRuntime({ host: machine, ...contractOwner });
     return {
       runtime,
       image: "shell",
       missingImage: "nowhere",
       async reopen() {
         await runtime[Symbol.asyncDispose]();
-        runtime = new MemoryRuntime({ machine, ...contractOwner });
+        runtime = new MemoryRuntime({ host: machine, ...contractOwner });
         return runtime;
       },
       killFromOutside: async ({ id }) => machine.crash(id, 137),
@@ -44,16 +40,16 @@ t.test("the memory runtime satisfies the contract", async (t) => {
 
 t.test("the memory runtime satisfies the exec session contract", async (t) => {
   const commands = new Map<string, MemoryCommand>();
-  const machine = new MemoryMachine({
+  const machine = new MemoryHost({
     clock: systemClock,
     command: (command) => {
       commands.set(command.request.argv.join(" "), command);
       runContractCommand(command);
     },
   });
-  const runtime = new MemoryRuntime({ machine, ...contractOwner });
+  const runtime = new MemoryRuntime({ host: machine, ...contractOwner });
   const runs = async (_: string, mark: string) =>
-    [...commands].some(([line, { gone }]) => line.includes(mark) && !gone.aborted);
+    [...commands].some(([line, { closed }]) => line.includes(mark) && !closed.aborted);
   await consoleContract(t, { runtime, image: "shell", runs });
 });
 
@@ -64,8 +60,8 @@ t.test("MemoryHost", async (t) => {
   t.test("shows a container as created during its start delay", async (t) => {
     const delay = Promise.withResolvers<void>();
     const clock = { ...systemClock, sleep: async () => await delay.promise };
-    const machine = new MemoryMachine({ clock, startDelayMs: 1_000 });
-    const runtime = new MemoryRuntime({ machine, ...contractOwner });
+    const machine = new MemoryHost({ clock, startDelayMs: 1_000 });
+    const runtime = new MemoryRuntime({ host: machine, ...contractOwner });
     const starting = runtime.run(request, { signal });
     t.equal((await runtime.list({ signal }))[0]?.state.kind, "created");
     delay.resolve();
@@ -74,8 +70,8 @@ t.test("MemoryHost", async (t) => {
   });
 
   t.test("fails with engine_unreachable during an outage, and keeps its containers", async (t) => {
-    const machine = new MemoryMachine({ clock: systemClock });
-    const runtime = new MemoryRuntime({ machine, ...contractOwner });
+    const machine = new MemoryHost({ clock: systemClock });
+    const runtime = new MemoryRuntime({ host: machine, ...contractOwner });
     const id = await runtime.run(request, { signal });
     machine.isReachable = false;
     await t.rejects(runtime.list({ signal }), { code: "engine_unreachable" });
@@ -84,17 +80,17 @@ t.test("MemoryHost", async (t) => {
   });
 
   t.test("stops all containers on reboot", async (t) => {
-    const machine = new MemoryMachine({ clock: systemClock });
-    const runtime = new MemoryRuntime({ machine, ...contractOwner });
+    const machine = new MemoryHost({ clock: systemClock });
+    const runtime = new MemoryRuntime({ host: machine, ...contractOwner });
     await runtime.run(request, { signal });
     machine.reboot();
     t.match((await runtime.list({ signal }))[0]?.state, { kind: "exited", exitCode: 255 });
   });
 
   t.test("hides the containers of other nodes", async (t) => {
-    const machine = new MemoryMachine({ clock: systemClock });
-    const ours = new MemoryRuntime({ machine, ...contractOwner });
-    const others = new MemoryRuntime({ machine, ...contractOwner, clusterId: "another" });
+    const machine = new MemoryHost({ clock: systemClock });
+    const ours = new MemoryRuntime({ host: machine, ...contractOwner });
+    const others = new MemoryRuntime({ host: machine, ...contractOwner, clusterId: "another" });
     const id = await ours.run(request, { signal });
     t.same(await others.list({ signal }), []);
     await others.remove(id, { signal });

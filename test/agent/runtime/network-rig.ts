@@ -1,6 +1,6 @@
 import type { Test } from "tap";
-import { ProcSocketLook } from "../../../src/agent/io/socket-look.ts";
-import { NetworkWatch } from "../../../src/agent/network/network-watch.ts";
+import { ProcSocketScanner } from "../../../src/agent/io/socket-look.ts";
+import { NetworkMonitor } from "../../../src/agent/network/network-watch.ts";
 import type { ContainerRequest, ContainerRuntime } from "../../../src/agent/runtime/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import type { TaskTemplate } from "../../../src/model/spec/index.ts";
@@ -9,7 +9,7 @@ import { containerRequest, taskTemplate } from "./container-runtime.contract.ts"
 /** This resolver is never queried. */
 export const names = {
   resolver: "198.18.0.1",
-  askerDomain: "t1.task.cluster.local",
+  clientDomain: "t1.task.cluster.local",
   address: "198.18.1.7",
 };
 
@@ -19,8 +19,8 @@ export const names = {
  */
 export function networkRig(t: Test, runtime: ContainerRuntime) {
   const signal = AbortSignal.timeout(80_000);
-  const watch = new NetworkWatch({
-    lookAtSockets: () => new ProcSocketLook(),
+  const watch = new NetworkMonitor({
+    createSocketScanner: () => new ProcSocketScanner(),
     expectationOf: () => ({ isInit: false, ports: [] }),
     clock: systemClock,
     onChange: () => undefined,
@@ -33,7 +33,7 @@ export function networkRig(t: Test, runtime: ContainerRuntime) {
   });
   /** Resolves when the program has printed a line. */
   return async (template: Partial<TaskTemplate>, more: Partial<ContainerRequest> = {}) => {
-    const request = { ...containerRequest(taskTemplate(template)), names, ...more };
+    const request = { ...containerRequest(taskTemplate(template)), discovery: names, ...more };
     const id = await runtime.run(request, { signal });
     let printed = "";
     for await (const { text } of runtime.logs(id, { follow: true, signal })) {
@@ -43,6 +43,6 @@ export function networkRig(t: Test, runtime: ContainerRuntime) {
     await watch.watch(await runtime.list({ signal }));
     const shell = async (script: string) =>
       (await runtime.exec(id, ["sh", "-c", script], { signal })).output.trim();
-    return { id, taskId: request.taskId, printed, network: watch.of(request.taskId), shell };
+    return { id, taskId: request.taskId, printed, network: watch.networkOf(request.taskId), shell };
   };
 }

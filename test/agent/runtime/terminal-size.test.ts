@@ -1,15 +1,15 @@
 import { PassThrough } from "node:stream";
 import t from "tap";
 import {
-  DockerConsole,
   type DockerProcess,
+  DockerSession,
 } from "../../../src/agent/runtime/io/docker/streams/docker-console.ts";
 
 t.test("input waits for an earlier resize to finish", async (t) => {
   const stream = new PassThrough();
   const resized = Promise.withResolvers<void>();
   const process = { resize: () => resized.promise } as unknown as DockerProcess;
-  const terminal = new DockerConsole(stream, {
+  const terminal = new DockerSession(stream, {
     tty: true,
     process,
     signal: new AbortController().signal,

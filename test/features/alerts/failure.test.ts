@@ -1,7 +1,7 @@
 import t from "tap";
-import { notFound } from "../../../src/agent/runtime/io/docker/images/docker-images.ts";
+import { imageNotFoundError } from "../../../src/agent/runtime/io/docker/images/docker-images.ts";
 import { resolveArgv } from "../../../src/agent/runtime/io/process/process-command.ts";
-import { endOfExited, newTaskRecord } from "../../../src/agent/task-record.ts";
+import { describeExit, emptyTaskRecord } from "../../../src/agent/task-record.ts";
 import { redactStopReason } from "../../../src/api/views/redact.ts";
 import { isInterruption } from "../../../src/api/views/rollout/replica-failures.ts";
 import { describeFailure } from "../../../src/features/alerts/failure.ts";
@@ -12,10 +12,10 @@ import { template } from "../../builders.ts";
 import { uncoded } from "../../model/reasons/uncoded.ts";
 
 /** Uses the agent's real message, so that a change to it shows up here. */
-function ended(how: Partial<Parameters<typeof endOfExited>[2]>, name = ""): string {
+function ended(how: Partial<Parameters<typeof describeExit>[2]>, name = ""): string {
   const state = { kind: "exited", exitCode: 1, isOomKilled: false, error: "" } as const;
   const end = { ...state, finishedAtMs: 0, lastOutput: "", ...how };
-  return endOfExited(newTaskRecord, { name, role: "main" }, end).failure.message;
+  return describeExit(emptyTaskRecord, { name, role: "main" }, end).failure.message;
 }
 
 function told(message: string, audience?: Audience): readonly string[] {
@@ -54,14 +54,14 @@ t.test("a task's failure message becomes a cause and a remedy", async (t) => {
       "keep being killed because n2 ran out of memory",
     ],
     [
-      notFound("registry.test/web:1", "unauthorized", undefined).message,
+      imageNotFoundError("registry.test/web:1", "unauthorized", undefined).message,
       "image_unavailable",
       "cannot start: the image registry.test/web:1 cannot be pulled: unauthorized",
       "Correct the image name or, if the image is private, add credentials for its registry.",
       "skein registry login registry.test",
     ],
     [
-      notFound("registry.test/web:1", "dial tcp: connection refused", undefined).message,
+      imageNotFoundError("registry.test/web:1", "dial tcp: connection refused", undefined).message,
       "image_unavailable",
       "cannot start: the image registry.test/web:1 cannot be pulled: dial tcp: connection refused",
       "Make the registry reachable from the nodes, or correct the image name and redeploy.",

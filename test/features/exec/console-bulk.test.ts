@@ -1,5 +1,5 @@
 import t from "tap";
-import { MemoryMachine, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
+import { MemoryHost, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
 import { ConsoleLink, consoleChunks } from "../../../src/api/contract/console/index.ts";
 import { Consoles } from "../../../src/features/exec/io/consoles.ts";
 import { Cell, nodeId, silentLogger, whenCell } from "../../../src/lib/index.ts";
@@ -21,10 +21,10 @@ t.test("[D8] data piped through a command on another node returns intact", async
   const request = containerRequest(taskTemplate({ image: "none" }));
   const web = task({ id: request.taskId, nodeId: far.self });
   const state = new Cell<ClusterState>({ ...clusterOf(), tasks: new Map([[web.id, web]]) });
-  const machine = new MemoryMachine({ clock });
+  const machine = new MemoryHost({ clock });
   const consolesOf = (network: Libp2pNetwork) => {
     const { self } = network;
-    const runtime = new MemoryRuntime({ machine, nodeId: self, clusterId: "c1" });
+    const runtime = new MemoryRuntime({ host: machine, nodeId: self, clusterId: "c1" });
     const shared = { state, clock, logger: silentLogger };
     return { runtime, consoles: new Consoles({ self, network, runtime, ...shared }) };
   };

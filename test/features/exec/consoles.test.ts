@@ -2,7 +2,7 @@ import t, { type Test } from "tap";
 import {
   containerLabels,
   type MemoryCommand,
-  MemoryMachine,
+  MemoryHost,
   MemoryRuntime,
 } from "../../../src/agent/runtime/index.ts";
 import {
@@ -38,10 +38,10 @@ async function start(
   const request = containerRequest(taskTemplate({ image: "none" }));
   const web = task({ id: request.taskId, nodeId: nodeId("n2") });
   state.set({ ...state.get(), tasks: new Map([[web.id, web]]) });
-  const machine = new MemoryMachine({ clock, ...options });
+  const machine = new MemoryHost({ clock, ...options });
   const nodes = [nodeId("n1"), nodeId("n2")].map((self) => {
     const network = hub.join(self);
-    const runtime = new MemoryRuntime({ machine, nodeId: self, clusterId });
+    const runtime = new MemoryRuntime({ host: machine, nodeId: self, clusterId });
     const { timing, maxServed } = options;
     const limits = { ...(timing && { timing }), ...(maxServed && { maxServed }) };
     const shared = { state, clock, logger: silentLogger, ...limits };
@@ -122,7 +122,7 @@ t.test("a client disconnect ends the command", async (t) => {
   for (const leave of ["close", "break"] as const) {
     const gone = Promise.withResolvers<void>();
     const { web, connect } = await start(t, {
-      command: (command) => command.gone.addEventListener("abort", () => gone.resolve()),
+      command: (command) => command.closed.addEventListener("abort", () => gone.resolve()),
     });
     const { client, done, pair } = connect();
     const serving = done(exec(web.id));
@@ -161,7 +161,7 @@ t.test("a stalled reader blocks the command, and no output is lost", async (t) =
 t.test("an input error is sent to the client, and ends the command", async (t) => {
   const gone = Promise.withResolvers<void>();
   const { web, n1, n2, connect } = await start(t, {
-    command: ({ onInput, gone: signal }) => {
+    command: ({ onInput, closed: signal }) => {
       signal.addEventListener("abort", () => gone.resolve());
       onInput(() => Promise.reject(new Error("its input broke")));
     },
@@ -225,7 +225,7 @@ t.test("a client without heartbeats times out", async (t) => {
   const gone = Promise.withResolvers<void>();
   const { web, n2 } = await start(t, {
     timing: { aliveEveryMs: 20, silentMs: 100 },
-    command: (command) => command.gone.addEventListener("abort", () => gone.resolve()),
+    command: (command) => command.closed.addEventListener("abort", () => gone.resolve()),
   });
   // The client sends nothing more, as after a power loss.
   const pair = memoryStreamPair(nodeId("client"), nodeId("n2"), async () => undefined);

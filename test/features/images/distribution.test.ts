@@ -38,7 +38,7 @@ function storeOf(names: Map<string, string>): ImageStore {
     },
     tag: async (id, name) => void names.set(name, id),
     remove: async (name) => names.delete(name),
-    ...{ recent: noArchives, reusesLayers: noArchives, save: noArchives, load: noArchives },
+    ...{ listRecent: noArchives, reusesLayers: noArchives, save: noArchives, load: noArchives },
   };
 }
 

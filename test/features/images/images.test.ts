@@ -3,7 +3,10 @@ import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 import t from "tap";
 import { pack } from "tar-stream";
-import { factsOf, identityIn } from "../../../src/agent/runtime/io/inspection.ts";
+import {
+  parseImageIdentity,
+  parseImageInspection,
+} from "../../../src/agent/runtime/io/inspection.ts";
 import { type ImageRecord, overdue, planLayers } from "../../../src/features/images/index.ts";
 import { readArchive, writeArchive } from "../../../src/features/images/io/archive.ts";
 import { openFileStore } from "../../../src/transport/blobs/io/file-store.ts";
@@ -16,7 +19,7 @@ t.test(
   async (t) => {
     const config = { Cmd: ["a", "b"], Labels: { x: "1", y: "2" } };
     const of = (more: object) =>
-      factsOf({
+      parseImageInspection({
         Id: "1",
         Os: "linux",
         Architecture: "amd64",
@@ -36,8 +39,12 @@ t.test(
     };
     t.equal(of({ Id: "2", Config: wordy }), stored);
     t.equal(
-      identityIn({ os: "linux", architecture: "amd64", config, rootfs: { diff_ids: ["l"] } })
-        .fingerprint,
+      parseImageIdentity({
+        os: "linux",
+        architecture: "amd64",
+        config,
+        rootfs: { diff_ids: ["l"] },
+      }).fingerprint,
       stored,
     );
     t.not(of({ Architecture: "arm64" }), stored);

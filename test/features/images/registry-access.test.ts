@@ -1,6 +1,6 @@
 import t from "tap";
 import type { PullOptions } from "../../../src/agent/runtime/container-runtime.ts";
-import { notFound } from "../../../src/agent/runtime/io/docker/images/docker-images.ts";
+import { imageNotFoundError } from "../../../src/agent/runtime/io/docker/images/docker-images.ts";
 import { RegistryAccess } from "../../../src/features/images/io/registry-access.ts";
 import { Cell, nodeId } from "../../../src/lib/index.ts";
 import { type StoredValue, valueKey } from "../../../src/model/state/index.ts";
@@ -32,7 +32,8 @@ function accessWhere(accepted: string, refusal = "denied") {
     open: async ({ name }) => Buffer.from(JSON.stringify({ identitytoken: name })),
     runtime: {
       ensureImage: async (_, options) => {
-        if (!ask(options)) throw notFound(image, `${refusal}: ${tried.at(-1)}`, undefined);
+        if (!ask(options))
+          throw imageNotFoundError(image, `${refusal}: ${tried.at(-1)}`, undefined);
       },
       pinImage: async (_, options) => (ask(options) ? "pinned" : undefined),
     },

@@ -1,5 +1,5 @@
 import t from "tap";
-import { containerLabels, MemoryMachine, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
+import { containerLabels, MemoryHost, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
 import type { LogEntry } from "../../../src/api/contract/index.ts";
 import { TaskLogs } from "../../../src/features/logs/task-logs.ts";
 import { Cell, nodeId, silentLogger, type TaskId, taskId } from "../../../src/lib/index.ts";
@@ -14,8 +14,8 @@ function startNode({
   self = nodeId("n1"),
   hub = createMemoryNetwork(),
 } = {}) {
-  const machine = new MemoryMachine({ clock });
-  const runtime = new MemoryRuntime({ machine, nodeId: self, clusterId: "c1" });
+  const machine = new MemoryHost({ clock });
+  const runtime = new MemoryRuntime({ host: machine, nodeId: self, clusterId: "c1" });
   const network = hub.join(self);
   const state = new Cell<ClusterState>(clusterOf("n1"));
   const logs = new TaskLogs({ self, network, runtime, state, clock, logger });
@@ -110,7 +110,7 @@ t.test("with tail 0, a quiet task's next container is read in full", async (t) =
   const lines = logs.of(() => true, { follow: true, tail: 0, signal })[Symbol.asyncIterator]();
   const next = textsOf(lines, 2);
   // Wait until the log is being followed.
-  while (machine.find(containerId)?.changed.size === 0) {
+  while (machine.find(containerId)?.waiters.size === 0) {
     await new Promise((resolve) => setImmediate(resolve));
   }
   machine.crash(containerId, 1);

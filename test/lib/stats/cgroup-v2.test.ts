@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
-import { LimitWatch } from "../../../src/agent/limits/limit-watch.ts";
-import { containerOfInspection } from "../../../src/agent/runtime/io/docker/containers/docker-container.ts";
-import { readEvent } from "../../../src/agent/runtime/io/docker/docker-events.ts";
+import { LimitMonitor } from "../../../src/agent/limits/limit-watch.ts";
+import { parseContainerInspection } from "../../../src/agent/runtime/io/docker/containers/docker-container.ts";
+import { parseDockerEvent } from "../../../src/agent/runtime/io/docker/docker-events.ts";
 import { assert } from "../../../src/lib/index.ts";
 import { controlGroupOf } from "../../../src/lib/stats/control-group.ts";
 import { health } from "../../agent/containers.ts";
@@ -25,27 +25,27 @@ async function replay(lines: readonly Line[]) {
   const clock = new VirtualClock();
   const told: string[] = [];
   const seen = { files: {} as Files, percent: 0, isOomKilled: false };
-  using limits = new LimitWatch({
+  using limits = new LimitMonitor({
     counters: {
       oomKills: () => 0,
       groupOf: (target) => controlGroupOf(target, (path) => seen.files[path]),
     },
     templateOf: () => template({ limits: { memoryBytes: 16 * 2 ** 20, cpuMillis: 250 } }),
-    ...{ notes: new Map(), clock, onChange: () => undefined },
+    ...{ runCounters: new Map(), clock, onChange: () => undefined },
     onIncident: ({ message }) => told.push(message),
   });
   for (const [index, line] of lines.entries()) {
     // Files were recorded only with inspections, so an event uses those of the next one.
     seen.files = lines.slice(index).find((each) => "files" in each)?.files ?? {};
     if ("event" in line) {
-      const { alarm } = readEvent(JSON.stringify(line.event));
-      if (alarm !== undefined) limits.alarm(alarm);
+      const { oomEvent } = parseDockerEvent(JSON.stringify(line.event));
+      if (oomEvent !== undefined) limits.handleOomEvent(oomEvent);
     } else {
-      const { container, enginePid: pid } = containerOfInspection(line.inspection) ?? {};
+      const { container, enginePid: pid } = parseContainerInspection(line.inspection) ?? {};
       assert(container, "the container has a task label");
       const state = limits.watch([{ ...container, ...(pid && { pid }) }])[0]?.state;
       // A failed check triggers an immediate throttling measurement.
-      limits.explain(container.id, health("unhealthy", { message: "Late." }));
+      limits.annotateHealth(container.id, health("unhealthy", { message: "Late." }));
       if (state?.kind === "exited") seen.isOomKilled = state.isOomKilled;
       else seen.percent = limits.throttledPercentOf(container.id);
     }

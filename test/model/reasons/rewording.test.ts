@@ -1,16 +1,16 @@
 import t from "tap";
 import { z } from "zod";
 import { startingHealth } from "../../../src/agent/health/health.ts";
-import { hookDetails, hookFailure } from "../../../src/agent/hooks.ts";
+import { describeHook, toHookFailure } from "../../../src/agent/hooks.ts";
 import { RuntimeError } from "../../../src/agent/runtime/errors.ts";
-import { notFound } from "../../../src/agent/runtime/io/docker/images/docker-images.ts";
+import { imageNotFoundError } from "../../../src/agent/runtime/io/docker/images/docker-images.ts";
 import { resolveArgv } from "../../../src/agent/runtime/io/process/process-command.ts";
-import { startFailureOf } from "../../../src/agent/start-failure.ts";
+import { toStartFailure } from "../../../src/agent/start-failure.ts";
 import {
-  endOfExited,
-  endOfMissing,
-  endOfUnhealthy,
-  newTaskRecord,
+  describeExit,
+  describeRemoval,
+  describeUnhealthyStop,
+  emptyTaskRecord,
 } from "../../../src/agent/task-record.ts";
 import { decodeConsoleFrame, encodeConsoleFrame } from "../../../src/api/contract/console/index.ts";
 import { problemFrom, problemOf, rejectionError } from "../../../src/api/contract/problem.ts";
@@ -55,23 +55,26 @@ function exited(state: object): TaskFailure {
     finishedAtMs: 0,
     lastOutput: "Bye",
   } as const;
-  return endOfExited(newTaskRecord, { name: "", role: "main" }, { ...usual, ...state }).failure;
+  return describeExit(emptyTaskRecord, { name: "", role: "main" }, { ...usual, ...state }).failure;
 }
 
-const hook = hookDetails("post_start", 0, { command: ["migrate"], environment: {} });
+const hook = describeHook("post_start", 0, { command: ["migrate"], environment: {} });
 
 /** Failures as the agent and the runtimes produce them, each with the alert that it raises. */
 const cases: readonly (readonly [TaskFailure, alert: string])[] = [
   [exited({}), "crash_loop"],
   [exited({ exitCode: 137 }), "crash_loop"],
   [exited({ exitCode: 137, isOomKilled: true }), "out_of_memory"],
-  [endOfMissing(newTaskRecord, "", 0).failure, "crash_loop"],
-  [endOfUnhealthy("", { ...startingHealth, message: "No answer." }).failure, "unhealthy"],
-  [hookFailure(hook, new Error("No."), "Its post_start hook 1 (migrate) failed: No."), "unhealthy"],
-  [startFailureOf(notFound("web:1", "manifest unknown", undefined)), "image_unavailable"],
-  [startFailureOf(new Error("mkdir /a: no space left on device")), "start_failed"],
+  [describeRemoval(emptyTaskRecord, "", 0).failure, "crash_loop"],
+  [describeUnhealthyStop("", { ...startingHealth, message: "No answer." }).failure, "unhealthy"],
   [
-    startFailureOf(
+    toHookFailure(hook, new Error("No."), "Its post_start hook 1 (migrate) failed: No."),
+    "unhealthy",
+  ],
+  [toStartFailure(imageNotFoundError("web:1", "manifest unknown", undefined)), "image_unavailable"],
+  [toStartFailure(new Error("mkdir /a: no space left on device")), "start_failed"],
+  [
+    toStartFailure(
       await resolveArgv(template({ image: "/usr/bin", command: ["no-such"] }), {}).catch(
         (error: unknown) => error,
       ),
@@ -276,7 +279,7 @@ t.test("a reworded start failure is redacted in a log record", async (t) => {
     reason: "command_not_found",
     details: { summary: "hunter2" },
   });
-  const record = redactLogRecord({ msg: "action failed", ...startFailureOf(error) });
+  const record = redactLogRecord({ msg: "action failed", ...toStartFailure(error) });
   t.has(record, { msg: "action failed", reason: "command_not_found" });
   t.notMatch(JSON.stringify(record), "hunter2");
 });

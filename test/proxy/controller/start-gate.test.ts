@@ -51,9 +51,9 @@ t.test(
     t.strictSame(launched, []);
     confirm();
     t.equal(await started, "c1");
-    t.strictSame(launched[0]?.names, {
+    t.strictSame(launched[0]?.discovery, {
       resolver: "198.18.0.1",
-      askerDomain: "web1.task.cluster.local",
+      clientDomain: "web1.task.cluster.local",
       address: "198.18.1.1",
     });
     await new Promise(setImmediate);

@@ -1,14 +1,14 @@
 import t from "tap";
 import {
-  deviceRequestsOf,
-  equipmentOf,
+  buildDeviceRequests,
+  parseEngineDevices,
 } from "../../../src/agent/runtime/io/docker/containers/docker-equipment.ts";
 import { problemsOf, web, webFile } from "../../compose/parse.ts";
 import { planOf } from "../scene.ts";
 
 /** Plans a manifest, given the engine info of n2. n1 has no devices. */
 function planFor(lines: string, info: object, replicas = 1) {
-  const equipment = equipmentOf(info, () => false);
+  const equipment = parseEngineDevices(info, () => false);
   return planOf(
     { replicas, template: web(lines).template },
     {},
@@ -81,7 +81,7 @@ t.test("generic resources are allocated exclusively", async (t) => {
 
 t.test("a device request takes all devices unless the manifest selects some", async (t) => {
   t.strictSame(
-    deviceRequestsOf(
+    buildDeviceRequests(
       web("gpus: [{}, {count: 0}, {driver: nvidia, device_ids: [3], capabilities: [video]}]")
         .template,
     ).DeviceRequests,

@@ -5,7 +5,7 @@ import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { ContainerRuntime } from "../container-runtime.ts";
 import { findOnPath } from "./process/process-command.ts";
 
-const answerTimeoutMs = 2_000;
+const responseTimeoutMs = 2_000;
 
 export type RuntimeChoice = "docker" | "process" | "auto";
 
@@ -53,7 +53,7 @@ export async function chooseRuntime(
     return { runtime, kind: "docker", reason: "The Docker runtime was requested." };
   }
   const runtime = await openDockerRuntime(options);
-  const timeout = timeoutSignal(answerTimeoutMs);
+  const timeout = timeoutSignal(responseTimeoutMs);
   try {
     const info = await runtime.info({ signal: AbortSignal.any([options.signal, timeout]) });
     return { runtime, kind: "docker", reason: `Found a container engine (${info.version}).` };

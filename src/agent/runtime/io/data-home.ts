@@ -7,7 +7,7 @@ import { connect, createServer, type Server } from "node:net";
 import { join, posix } from "node:path";
 import { codeOf, type NodeId } from "../../../lib/index.ts";
 import { createDirectorySync, writeFileAtomic } from "../../../lib/io/atomic-file.ts";
-import { findMount, isWithin, readMounts } from "./mount-table.ts";
+import { findMount, isPathWithin, readMounts } from "./mount-table.ts";
 
 /**
  * The file that names the directory's node. It survives a copy or move, and is replaced when the
@@ -18,7 +18,7 @@ const markerName = "node";
 /**
  * Returns a directory's location as device and path, which is comparable across mount namespaces.
  */
-export async function placeOf(directory: string): Promise<string | undefined> {
+export async function resolveDataLocation(directory: string): Promise<string | undefined> {
   try {
     const path = await realpath(directory);
     const mount = await findMount(path);
@@ -29,32 +29,38 @@ export async function placeOf(directory: string): Promise<string | undefined> {
 }
 
 /** Marks the directory as owned by the node, and returns its location. */
-export async function settleIn(directory: string, nodeId: NodeId): Promise<string | undefined> {
+export async function claimDataDirectory(
+  directory: string,
+  nodeId: NodeId,
+): Promise<string | undefined> {
   createDirectorySync(directory);
   // Write only if it changed, so that a daemon can restart on a full disk.
-  if ((await ownerOf(directory)) !== nodeId)
+  if ((await readOwner(directory)) !== nodeId)
     await writeFileAtomic(join(directory, markerName), nodeId, { mode: 0o644 });
-  return await placeOf(directory);
+  return await resolveDataLocation(directory);
 }
 
 /**
  * Whether a node has certainly abandoned its data directory: the location is visible from here, and
  * is now empty or owned by another node. A stopped daemon does not count.
  */
-export async function hasLeft(nodeId: string, place: string): Promise<boolean> {
+export async function hasAbandonedLocation(nodeId: string, location: string): Promise<boolean> {
   const paths = (await readMounts().catch(() => [])).flatMap(({ device, root, at }) => {
-    const path = place.startsWith(`${device} /`) ? place.slice(device.length + 1) : undefined;
-    return path !== undefined && isWithin(path, root)
+    const path = location.startsWith(`${device} /`) ? location.slice(device.length + 1) : undefined;
+    return path !== undefined && isPathWithin(path, root)
       ? [posix.join(at, posix.relative(root, path))]
       : [];
   });
   if (paths.length === 0) return false;
-  const owners = await Promise.all(paths.map(ownerOf));
-  return owners.every((owner) => owner !== nodeId && owner !== "unknown") && !(await lives(nodeId));
+  const owners = await Promise.all(paths.map(readOwner));
+  return (
+    owners.every((owner) => owner !== nodeId && owner !== "unknown") &&
+    !(await isNodeRunningLocally(nodeId))
+  );
 }
 
 /** Returns an empty string if the directory has no owner. */
-async function ownerOf(path: string): Promise<string> {
+async function readOwner(path: string): Promise<string> {
   try {
     return await readFile(join(path, markerName), "utf8");
   } catch (error) {
@@ -63,24 +69,24 @@ async function ownerOf(path: string): Promise<string> {
 }
 
 /** An abstract socket name, which has no file and disappears with the process. */
-function signOf(nodeId: string): string {
+function livenessSocketName(nodeId: string): string {
   return `\0skein-${createHash("sha256").update(nodeId).digest("hex").slice(0, 32)}`;
 }
 
 /** Shows other daemons on this host that the node is running, even if its data has moved. */
-export async function showLife(nodeId: NodeId): Promise<Disposable> {
+export async function openLivenessSocket(nodeId: NodeId): Promise<Disposable> {
   const { promise, resolve } = Promise.withResolvers<void>();
   const server: Server = createServer((socket) => socket.destroy());
   server.once("listening", resolve).on("error", () => resolve());
-  server.listen(signOf(nodeId)).unref();
+  server.listen(livenessSocketName(nodeId)).unref();
   await promise;
   return { [Symbol.dispose]: () => void server.close() };
 }
 
 /** Whether the node's daemon is running on this host. */
-export async function lives(nodeId: string): Promise<boolean> {
+export async function isNodeRunningLocally(nodeId: string): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>();
-  const socket = connect(signOf(nodeId));
+  const socket = connect(livenessSocketName(nodeId));
   socket.once("connect", () => resolve(true)).once("error", () => resolve(false));
   return await promise.finally(() => socket.destroy());
 }

@@ -2,7 +2,7 @@
 
 import { hash } from "node:crypto";
 import { z } from "zod";
-import type { ImageFacts } from "../image-store.ts";
+import type { LocalImageInfo } from "../image-store.ts";
 
 /**
  * The image settings that affect a container. Fingerprints are stored in service specs, so this
@@ -23,7 +23,7 @@ const settingKeys = [
 /** Omits `StartInterval`, which older engines do not report. */
 const healthKeys = ["Test", "Interval", "Timeout", "StartPeriod", "Retries"];
 
-const texts = z
+const stringListSchema = z
   .array(z.string())
   .nullish()
   .transform((list) => list ?? []);
@@ -37,41 +37,45 @@ const inspectionSchema = z.object({
   Architecture: z.string().default(""),
   Created: z.string().default(""),
   Size: z.number().default(0),
-  RepoTags: texts,
-  RepoDigests: texts,
+  RepoTags: stringListSchema,
+  RepoDigests: stringListSchema,
   Config: settingsSchema,
-  RootFS: z.object({ Layers: texts }),
+  RootFS: z.object({ Layers: stringListSchema }),
 });
 
 const configSchema = z.object({
   os: z.string().default(""),
   architecture: z.string().default(""),
   config: settingsSchema,
-  rootfs: z.object({ diff_ids: texts }),
+  rootfs: z.object({ diff_ids: stringListSchema }),
 });
 
 /** Parses the output of `docker image inspect`. */
-export function factsOf(inspection: unknown): ImageFacts {
-  const said = inspectionSchema.parse(inspection);
+export function parseImageInspection(inspection: unknown): LocalImageInfo {
+  const image = inspectionSchema.parse(inspection);
   return {
-    ...identityOf(`${said.Os || "linux"}/${said.Architecture}`, said.RootFS.Layers, said.Config),
-    id: said.Id,
-    size: said.Size,
-    createdAtMs: Date.parse(said.Created) || 0,
-    tags: said.RepoTags,
-    digests: said.RepoDigests,
+    ...computeIdentity(
+      `${image.Os || "linux"}/${image.Architecture}`,
+      image.RootFS.Layers,
+      image.Config,
+    ),
+    id: image.Id,
+    size: image.Size,
+    createdAtMs: Date.parse(image.Created) || 0,
+    tags: image.RepoTags,
+    digests: image.RepoDigests,
   };
 }
 
-type Identity = Pick<ImageFacts, "fingerprint" | "platform" | "layers">;
+type Identity = Pick<LocalImageInfo, "fingerprint" | "platform" | "layers">;
 
 /** Parses an OCI image configuration. */
-export function identityIn(configuration: unknown): Identity {
+export function parseImageIdentity(configuration: unknown): Identity {
   const { os, architecture, config, rootfs } = configSchema.parse(configuration);
-  return identityOf(`${os || "linux"}/${architecture}`, rootfs.diff_ids, config);
+  return computeIdentity(`${os || "linux"}/${architecture}`, rootfs.diff_ids, config);
 }
 
-function identityOf(
+function computeIdentity(
   platform: string,
   layers: readonly string[],
   settings: z.infer<typeof settingsSchema>,
@@ -80,12 +84,12 @@ function identityOf(
     ...settingKeys.map((key) => settings?.[key]),
     ...healthKeys.map((key) => settings?.Healthcheck?.[key]),
   ];
-  const fingerprint = hash("sha256", JSON.stringify([platform, layers, values.map(canonical)]));
+  const fingerprint = hash("sha256", JSON.stringify([platform, layers, values.map(canonicalize)]));
   return { fingerprint, platform, layers };
 }
 
 /** Normalizes unset values, which are absent, null or empty depending on the engine version. */
-function canonical(value: unknown): unknown {
+function canonicalize(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value || null;
   const items = Array.isArray(value)
     ? value

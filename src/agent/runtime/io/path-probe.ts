@@ -53,9 +53,9 @@ async function inspect(path: string): Promise<Result> {
     const { dev, ino, birthtimeNs } = stats.isFile()
       ? await stat(dirname(real), { bigint: true })
       : stats;
-    const place = `${await bootId}:${dev}:${ino}`;
+    const location = `${await bootId}:${dev}:${ino}`;
     return {
-      shareId: createHash("sha256").update(place).digest("base64url").slice(0, 16),
+      shareId: createHash("sha256").update(location).digest("base64url").slice(0, 16),
       // Other filesystems, such as FAT and FUSE, renumber their inodes at each mount.
       identity: stableTypes.test(type) ? `${ino}:${birthtimeNs}` : type,
       ...(isEmpty && { isEmpty }),

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { readCallers } from "../../../agent/io/socket-tables.ts";
+import { readInboundConnections } from "../../../agent/io/socket-tables.ts";
 import type { WhyView } from "../../../api/contract/index.ts";
 import { type Abortable, withTimeout } from "../../../lib/async.ts";
 import {
@@ -65,7 +65,7 @@ export function startScaling(context: NodeContext, parts: ScalingParts): Explain
   };
   const cpu = new CpuMeter(parts.meter, clock);
   const askFigures = serveUnary({ network, clock }, loadProtocol, (_, wanted) =>
-    measureNode({ ...shared, cpu, readCallers }, wanted),
+    measureNode({ ...shared, cpu, readCallers: readInboundConnections }, wanted),
   );
   resources.use(startWakeLoop(shared));
   const loop = resources.use(

@@ -1,4 +1,4 @@
-import type { Agent, Incident } from "../../../agent/index.ts";
+import type { Agent, TaskIncident } from "../../../agent/index.ts";
 import type { StoreWitness } from "../../../model/state/index.ts";
 import type { LocalContext, NodeContext } from "../../../node/context.ts";
 import type { Scheduling } from "../../../node/start-scheduler.ts";
@@ -56,7 +56,7 @@ export function recordObservations(
 export function recordIncident(
   { self, state, settings }: NodeContext,
   recorder: EventRecorder,
-  { taskId, ...incident }: Incident,
+  { taskId, ...incident }: TaskIncident,
 ): void {
   const { placedAtMs: _, ...task } = aboutTask(state.get(), taskId);
   recorder.note({ ...incident, ...task, node: state.get().nodes.get(self)?.name ?? settings.name });

@@ -1,5 +1,5 @@
 import type { Writable } from "node:stream";
-import type { ContainerConsole } from "../../../agent/runtime/index.ts";
+import type { ContainerSession } from "../../../agent/runtime/index.ts";
 
 /** Wraps plain byte streams as an exec session. A clean end is reported as exit code 0. */
 export function byteConsole(parts: {
@@ -9,7 +9,7 @@ export function byteConsole(parts: {
   /** Awaited after the output ends. A rejection fails the session. */
   readonly ended?: () => Promise<void>;
   readonly release?: () => void;
-}): ContainerConsole {
+}): ContainerSession {
   const { input } = parts;
   // The error surfaces through `output` or `outcome`.
   input?.on("error", () => undefined);

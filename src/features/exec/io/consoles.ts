@@ -1,6 +1,6 @@
 // Serves exec, attach, copy and port-forward sessions locally, or relays them to the task's node.
 
-import type { ContainerConsole } from "../../../agent/runtime/index.ts";
+import type { ContainerSession } from "../../../agent/runtime/index.ts";
 import {
   type ConsoleEnd,
   type ConsoleFrame,
@@ -141,7 +141,7 @@ export class Consoles {
     this.#served[sort] += 1;
     const gone = new AbortController();
     const either = AbortSignal.any([signal, gone.signal]);
-    const opening = Promise.withResolvers<ContainerConsole>();
+    const opening = Promise.withResolvers<ContainerSession>();
     opening.promise.catch(() => undefined);
     // Read from the start, since the client may disconnect before the session is open.
     let failure: unknown;
@@ -227,7 +227,7 @@ export class Consoles {
 }
 
 /** Forwards the client's frames to the session until the client closes. */
-async function takeInput(client: ConsolePort, opening: Promise<ContainerConsole>): Promise<void> {
+async function takeInput(client: ConsolePort, opening: Promise<ContainerSession>): Promise<void> {
   for (let frame = await client.next(); frame !== undefined; frame = await client.next()) {
     switch (frame.kind) {
       case "input":

@@ -1,5 +1,5 @@
 import { PassThrough } from "node:stream";
-import type { ContainerConsole, ContainerFiles } from "../../../agent/runtime/index.ts";
+import type { ContainerFiles, ContainerSession } from "../../../agent/runtime/index.ts";
 import type { ConsoleRequest } from "../../../api/contract/console/index.ts";
 import { byteConsole } from "./byte-console.ts";
 
@@ -8,7 +8,7 @@ export function openFileConsole(
   files: ContainerFiles,
   containerId: string,
   { request, signal }: { readonly request: FileRequest; readonly signal: AbortSignal },
-): ContainerConsole {
+): ContainerSession {
   const { kind, path } = request;
   const over = new AbortController();
   const wanted = { signal: AbortSignal.any([signal, over.signal]) };

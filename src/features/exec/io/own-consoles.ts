@@ -1,6 +1,6 @@
 import {
   type Container,
-  type ContainerConsole,
+  type ContainerSession,
   containerLabels,
 } from "../../../agent/runtime/index.ts";
 import type { ConsoleRequest } from "../../../api/contract/console/index.ts";
@@ -22,7 +22,7 @@ export async function openOwnConsole(
   parts: Parts,
   { task, request }: { readonly task: Task; readonly request: ConsoleRequest },
   signal: AbortSignal,
-): Promise<ContainerConsole> {
+): Promise<ContainerSession> {
   if (request.kind === "attach") return await attach(parts, task, signal);
   const { runtime, state, self } = parts;
   const name = taskName(state.get(), task);
@@ -91,7 +91,7 @@ async function attach(
   { runtime, state }: Parts,
   task: Task,
   signal: AbortSignal,
-): Promise<ContainerConsole> {
+): Promise<ContainerSession> {
   const failed = new AbortController();
   const look = () => {
     const now = state.get().tasks.get(task.id);

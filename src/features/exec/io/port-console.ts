@@ -4,9 +4,9 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { addAbortSignal } from "node:stream";
 import { finished } from "node:stream/promises";
-import { holderOf, ownerOf } from "../../../agent/index.ts";
-import { ProcSocketLook } from "../../../agent/io/socket-look.ts";
-import type { Container, ContainerConsole } from "../../../agent/runtime/index.ts";
+import { findNetworkHolder, findSocketOwner } from "../../../agent/index.ts";
+import { ProcSocketScanner } from "../../../agent/io/socket-look.ts";
+import type { Container, ContainerSession } from "../../../agent/runtime/index.ts";
 import { ApiError } from "../../../api/contract/index.ts";
 import { type Abortable, codeOf, messageOf } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
@@ -30,7 +30,7 @@ export async function openPortConsole(
   place: Place,
   port: number,
   { signal }: Abortable,
-): Promise<ContainerConsole> {
+): Promise<ContainerSession> {
   const inTime = timeoutSignal(connectMs, signal);
   const socket = await socketTo(place, port, inTime).catch((cause: unknown) => {
     signal.throwIfAborted();
@@ -51,7 +51,7 @@ export async function openPortConsole(
 }
 
 async function socketTo({ main, containers }: Place, port: number, signal: AbortSignal) {
-  const holder = holderOf(containers);
+  const holder = findNetworkHolder(containers);
   // The task has only a loopback interface.
   if (holder === undefined) return await connectWithin(main, port, signal);
   const { address } = holder.network;
@@ -71,15 +71,15 @@ async function socketTo({ main, containers }: Place, port: number, signal: Abort
  * this way.
  */
 async function placeOnMachine(
-  holder: NonNullable<ReturnType<typeof holderOf>>,
+  holder: NonNullable<ReturnType<typeof findNetworkHolder>>,
   containers: readonly Container[],
   port: number,
 ): Promise<{ readonly address: string; readonly port: number }> {
   const given = holder.endpoints.find(({ target }) => target === port);
   if (given !== undefined) return given;
   const bound = holder.hostPorts.find((each) => each.target === port && each.protocol === "tcp");
-  const owner = ownerOf(holder, containers);
-  const listeners = owner && (await new ProcSocketLook().listeners(owner));
+  const owner = findSocketOwner(holder, containers);
+  const listeners = owner && (await new ProcSocketScanner().listeners(owner));
   if (listeners === undefined) throw new Error("the daemon cannot see the task's processes");
   const own = listeners.find(
     (each) => each.protocol === "tcp" && each.port === (bound?.hostPort ?? port),

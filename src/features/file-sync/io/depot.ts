@@ -266,7 +266,7 @@ export class Depot {
   async #create(name: string, signal: AbortSignal): Promise<Opened> {
     const { volumes, openFolder, receipts } = this.#options;
     const labels = isReadOnlyCopy(name)
-      ? { [containerLabels.delivery]: "read-only" }
+      ? { [containerLabels.fileSync]: "read-only" }
       : { "skein.namespace": namespaceOfVolume(name) };
     const folder = await openFolder(await volumes.create({ name, labels }, { signal }));
     const receipt = firstReceipt(folder);

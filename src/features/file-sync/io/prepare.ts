@@ -17,7 +17,7 @@ export function prepareDeliveries(self: NodeId, depot: Depot, deliver: Deliver):
       const to = destinationOf(mount, self);
       if (to === undefined) return [mount];
       // A restarting old container must not revert a directory that newer containers use.
-      if (request.again === undefined || to.isFile) await deliver(request.taskId, to, wanted);
+      if (request.reuseId === undefined || to.isFile) await deliver(request.taskId, to, wanted);
       const { target, readOnly } = mount;
       const whole = { kind: "volume", source: to.volume, noCopy: true } as const;
       if (to.within === "") return [{ ...whole, target, readOnly }];

@@ -5,7 +5,7 @@ import { json } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { extract, pack } from "tar-stream";
 import { z } from "zod";
-import { identityIn } from "../../../agent/runtime/io/inspection.ts";
+import { parseImageIdentity } from "../../../agent/runtime/io/inspection.ts";
 import { type Abortable, CodedError } from "../../../lib/index.ts";
 import type { Bytes, Piece } from "../../../lib/piece.ts";
 import { maxDescriptionBytes, type Parcel, piecesOf } from "../../../model/spec/parcel.ts";
@@ -54,7 +54,7 @@ export async function readArchive(
   };
   const [{ Config, Layers }] = manifestSchema.parse(await readJson(file(manifestName), pieces));
   const config = file(Config);
-  const { layers } = identityIn(await readJson(config, pieces));
+  const { layers } = parseImageIdentity(await readJson(config, pieces));
   return {
     config,
     layers: layers.map((diffId, index) => ({ ...file(Layers?.[index] ?? diffId), diffId })),

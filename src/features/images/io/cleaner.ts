@@ -1,6 +1,6 @@
 // Lists this node's images and garbage-collects the unused ones.
 
-import type { ImageFacts } from "../../../agent/runtime/image-store.ts";
+import type { LocalImageInfo } from "../../../agent/runtime/image-store.ts";
 import type { ImageCopy } from "../../../api/contract/index.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import { isPinned, isPinTag } from "../../../model/spec/index.ts";
@@ -99,11 +99,11 @@ async function removeNames(
  * Whether a user has tagged an image that was pulled by digest. Containerd's store would remove
  * both.
  */
-export function isClaimed(name: string, facts: ImageFacts): boolean {
+export function isClaimed(name: string, facts: LocalImageInfo): boolean {
   return isPinned(name) && tagsOf(facts).some((tag) => !isPinTag(tag));
 }
 
 /** Returns the tags without the digest references that containerd's store lists among them. */
-export function tagsOf({ tags }: ImageFacts): readonly string[] {
+export function tagsOf({ tags }: LocalImageInfo): readonly string[] {
   return tags.filter((tag) => !isPinned(tag));
 }

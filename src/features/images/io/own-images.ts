@@ -1,7 +1,7 @@
 // Finds, tags, exports and loads the images of this node's container engine.
 
-import type { ImageFacts, ImageStore } from "../../../agent/runtime/image-store.ts";
-import { identityIn } from "../../../agent/runtime/io/inspection.ts";
+import type { ImageStore, LocalImageInfo } from "../../../agent/runtime/image-store.ts";
+import { parseImageIdentity } from "../../../agent/runtime/io/inspection.ts";
 import { type Abortable, CodedError } from "../../../lib/index.ts";
 import type { Piece } from "../../../lib/piece.ts";
 import { engineTagOf, fingerprintIn, isPinned, withoutPin } from "../../../model/spec/index.ts";
@@ -15,7 +15,7 @@ import { SharedWork } from "./shared-work.ts";
 const maxParcels = 100;
 
 /** A local image, and one of its names in the engine. */
-export type OwnImage = ImageFacts & { readonly name: string };
+export type OwnImage = LocalImageInfo & { readonly name: string };
 
 /** An image manifest adapted to this node's layers, and the blobs that are still missing. */
 type Fitted = {
@@ -114,7 +114,7 @@ export class OwnImages {
   async fit({ config, layers: offered }: Parcel, wanted: Abortable): Promise<Fitted> {
     const { content } = this.#options;
     const { reused, donors } = planLayers(offered, {
-      images: await this.store.recent(wanted),
+      images: await this.store.listRecent(wanted),
       reusesLayers: await this.store.reusesLayers(wanted),
       hasPiece: (digest) => content.has(digest),
     });
@@ -138,7 +138,7 @@ export class OwnImages {
    */
   async load(image: string, { parcel, reused }: Fitted, wanted: Abortable): Promise<OwnImage> {
     const { content } = this.#options;
-    const { fingerprint } = identityIn(await readJson(parcel.config, content));
+    const { fingerprint } = parseImageIdentity(await readJson(parcel.config, content));
     if ((fingerprintIn(image) ?? fingerprint) !== fingerprint) {
       throw new CodedError(
         "invalid",

@@ -2,7 +2,7 @@
 
 import { hash } from "node:crypto";
 import type { Volume, VolumeDefinition } from "../../../agent/runtime/index.ts";
-import { movedInto } from "../../../agent/runtime/io/docker/volumes/tar-entries.ts";
+import { prefixTarEntries } from "../../../agent/runtime/io/docker/volumes/tar-entries.ts";
 import { ApiError } from "../../../api/contract/index.ts";
 import { type Abortable, messageOf } from "../../../lib/index.ts";
 import { storageKind } from "../../../model/spec/index.ts";
@@ -111,7 +111,7 @@ export class VolumeFill {
   ): Promise<void> {
     const [parts, own, name] = [this.#parts, this.#own, this.#name];
     const { content } = parts;
-    const archive = movedInto(".", this.#expected.record(this.#options.archive));
+    const archive = prefixTarEntries(".", this.#expected.record(this.#options.archive));
     const { digest } = await content.put(archive, options);
     await using staged = new AsyncDisposableStack();
     staged.defer(() => content.drop(digest));

@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
 import {
-  plainPathOf,
+  normalizeTarPath,
+  readTarEntries,
   type TarEntry,
-  tarEntries,
-  whole,
+  verifyTarComplete,
 } from "../../../agent/runtime/io/docker/volumes/tar-entries.ts";
 
 const directory = "directory";
@@ -23,7 +23,7 @@ export class Inventory {
 
   /** Passes an archive on unchanged, and adds its entries. */
   record(archive: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
-    return whole(archive, (entry) => this.#add(entry));
+    return verifyTarComplete(archive, (entry) => this.#add(entry));
   }
 
   /** Whether it has anything but directories. */
@@ -55,21 +55,22 @@ export class Inventory {
     // Devices and pipes hold no data, and not every engine may create them.
     const byType: Readonly<Record<string, string | undefined>> = {
       0: path.endsWith("/") ? directory : hash.digest("base64"),
-      1: this.#contents.get(plainPathOf(link)),
+      1: this.#contents.get(normalizeTarPath(link)),
       2: `link to ${link}`,
       5: directory,
     };
     const content = byType[type];
-    if (content !== undefined && isContent(path)) this.#contents.set(plainPathOf(path), content);
+    if (content !== undefined && isContent(path))
+      this.#contents.set(normalizeTarPath(path), content);
   }
 }
 
 /** Reads only as far as the first entry that a new file system would not have. */
 export async function hasEntries(archive: AsyncIterable<Uint8Array>): Promise<boolean> {
-  for await (const { path } of tarEntries(archive)) if (isContent(path)) return true;
+  for await (const { path } of readTarEntries(archive)) if (isContent(path)) return true;
   return false;
 }
 
 function isContent(path: string): boolean {
-  return !["", "lost+found"].includes(plainPathOf(path));
+  return !["", "lost+found"].includes(normalizeTarPath(path));
 }

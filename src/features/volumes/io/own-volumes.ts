@@ -100,7 +100,7 @@ export class OwnVolumes {
       );
     }
     for (const { containerId } of users) {
-      await this.#parts.runtime.remove(containerId, { isEnded: true, signal: wanted.signal });
+      await this.#parts.runtime.remove(containerId, { onlyIfStopped: true, signal: wanted.signal });
     }
   }
 

@@ -1,7 +1,10 @@
 // The peer RPCs that list, remove, read and fill the volumes of another node.
 
 import { z } from "zod";
-import { fingerprintOf, whole } from "../../../agent/runtime/io/docker/volumes/tar-entries.ts";
+import {
+  fingerprintTar,
+  verifyTarComplete,
+} from "../../../agent/runtime/io/docker/volumes/tar-entries.ts";
 import { ApiError } from "../../../api/contract/index.ts";
 import { volumeViewSchema } from "../../../api/contract/storage/volumes.ts";
 import { type Abortable, type NodeId, nodeId } from "../../../lib/index.ts";
@@ -91,13 +94,13 @@ function serveFiles(parts: VolumeParts, own: OwnVolumes) {
     parts,
     volumeProtocols.fingerprint,
     async function* ({ name }, wanted) {
-      yield await fingerprintOf(own.store.read(name, wanted));
+      yield await fingerprintTar(own.store.read(name, wanted));
     },
   );
 
   /** Reads a volume on any node as an archive. */
   function read(node: NodeId, name: string, wanted: Abortable): AsyncIterable<Uint8Array> {
-    if (node === self) return whole(own.store.read(name, wanted));
+    if (node === self) return verifyTarComplete(own.store.read(name, wanted));
     return fetched(node, send(node, { name }, wanted), wanted);
   }
 

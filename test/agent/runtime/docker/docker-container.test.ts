@@ -1,9 +1,9 @@
 import t from "tap";
 import { containerLabels } from "../../../../src/agent/runtime/container-labels.ts";
-import { containerOfInspection } from "../../../../src/agent/runtime/io/docker/containers/docker-container.ts";
+import { parseContainerInspection } from "../../../../src/agent/runtime/io/docker/containers/docker-container.ts";
 
 function stateWhileRemoved(StartedAt: string) {
-  return containerOfInspection({
+  return parseContainerInspection({
     Id: "c1",
     State: { Status: "removing", ExitCode: 0, StartedAt },
     Config: { Labels: { [containerLabels.taskId]: "5ywhjyygymon" } },

@@ -6,7 +6,7 @@ import { inspect } from "node:util";
 import t from "tap";
 import {
   DockerEngine,
-  engineReasonOf,
+  extractEngineMessage,
 } from "../../../../src/agent/runtime/io/docker/docker-engine.ts";
 
 t.test("inspecting the HTTP agent does not print the in-flight requests", async (t) => {
@@ -60,5 +60,5 @@ t.test("engine errors keep the missing executable and redact its arguments", asy
       'exec: "nope": executable file not found in $PATH',
     ],
   ] as const;
-  for (const [said, shown] of cases) t.equal(engineReasonOf(new Error(said)), shown);
+  for (const [said, shown] of cases) t.equal(extractEngineMessage(new Error(said)), shown);
 });

@@ -1,6 +1,6 @@
 import t from "tap";
-import { explainRunFailure } from "../../../../src/agent/runtime/io/docker/docker-failures.ts";
-import { notFound } from "../../../../src/agent/runtime/io/docker/images/docker-images.ts";
+import { translateRunError } from "../../../../src/agent/runtime/io/docker/docker-failures.ts";
+import { imageNotFoundError } from "../../../../src/agent/runtime/io/docker/images/docker-images.ts";
 import { taskId } from "../../../../src/lib/index.ts";
 import { template } from "../../../builders.ts";
 
@@ -23,7 +23,7 @@ t.test("distinguishes engine errors from invalid requests", async (t) => {
     ["mkdir /var/lib/docker/overlay2/a: no space left on device", "engine_failed"],
   ];
   for (const [reason, code] of cases) {
-    t.match(explainRunFailure(request, answer(500, reason)), { code }, reason);
+    t.match(translateRunError(request, answer(500, reason)), { code }, reason);
   }
 });
 
@@ -38,7 +38,7 @@ t.test("extracts the conflicting host port from each engine's message", async (t
   ]) {
     const reason = `driver failed programming external connectivity on endpoint web-1 (0123): ${words}`;
     t.match(
-      explainRunFailure(request, answer(500, reason)),
+      translateRunError(request, answer(500, reason)),
       { code: "port_in_use", message: /^The port 8080 of/ },
       words,
     );
@@ -46,7 +46,7 @@ t.test("extracts the conflicting host port from each engine's message", async (t
 });
 
 t.test("a denied pull suggests skein registry login", async (t) => {
-  const said = (reason: string) => notFound("r.test/a:1", reason, undefined).message;
+  const said = (reason: string) => imageNotFoundError("r.test/a:1", reason, undefined).message;
   t.match(said("no basic auth credentials"), /skein registry login r\.test$/);
   t.notMatch(said("connection refused"), /login/);
 });

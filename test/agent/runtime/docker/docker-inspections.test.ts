@@ -1,7 +1,7 @@
 import type { ContainerInfo } from "dockerode";
 import t from "tap";
 import { type Container, containerLabels } from "../../../../src/agent/runtime/index.ts";
-import { createdContainerOf } from "../../../../src/agent/runtime/io/docker/containers/docker-container.ts";
+import { parseCreatedContainer } from "../../../../src/agent/runtime/io/docker/containers/docker-container.ts";
 import { InspectionCache } from "../../../../src/agent/runtime/io/docker/containers/docker-inspections.ts";
 import { taskId } from "../../../../src/lib/index.ts";
 
@@ -19,15 +19,15 @@ const containerOf = (id: string): Container => ({
 
 function hearing(): InspectionCache {
   const cache = new InspectionCache();
-  cache.setHearing(true);
+  cache.setConnected(true);
   return cache;
 }
 
 /** Simulates an inspection during which `meanwhile` runs. */
 function inspect(cache: InspectionCache, id: string, meanwhile: () => void = () => undefined) {
-  const heardBefore = cache.heard;
+  const heardBefore = cache.sequence;
   meanwhile();
-  cache.remember(summaryOf(id), containerOf(id), { heardBefore });
+  cache.store(summaryOf(id), containerOf(id), { sinceSequence: heardBefore });
 }
 
 t.test("an inspection is cached until its container has an event", async (t) => {
@@ -35,36 +35,36 @@ t.test("an inspection is cached until its container has an event", async (t) => 
   inspect(cache, "a");
   inspect(cache, "b");
   t.match(cache.find(summaryOf("a")), { id: "a" });
-  cache.hear("a");
+  cache.invalidate("a");
   t.equal(cache.find(summaryOf("a")), undefined);
   t.match(cache.find(summaryOf("b")), { id: "b" });
 });
 
 t.test("another container's event during an inspection does not invalidate it", async (t) => {
   const cache = hearing();
-  cache.hear("a");
-  inspect(cache, "a", () => cache.hear("b"));
+  cache.invalidate("a");
+  inspect(cache, "a", () => cache.invalidate("b"));
   t.match(cache.find(summaryOf("a")), { id: "a" });
 });
 
 t.test("a listing is current if each container was inspected after its last event", async (t) => {
   const holdsAfter = (later: (cache: InspectionCache) => void) => {
     const cache = hearing();
-    cache.hear("long gone");
-    const heardBefore = cache.heard;
-    cache.hear("a");
+    cache.invalidate("long gone");
+    const heardBefore = cache.sequence;
+    cache.invalidate("a");
     inspect(cache, "a");
     const listed = [cache.find(summaryOf("a")) ?? []].flat();
     later(cache);
-    return cache.areUpToDate(listed, { heardBefore });
+    return cache.areUpToDate(listed, { sinceSequence: heardBefore });
   };
   t.ok(holdsAfter(() => undefined));
   const spoilers: Readonly<Record<string, (cache: InspectionCache) => void>> = {
-    "it has another event": (cache) => cache.hear("a"),
-    "an unlisted container has an event": (cache) => cache.hear("b"),
-    "the event stream reconnected": (cache) => cache.setHearing(true),
+    "it has another event": (cache) => cache.invalidate("a"),
+    "an unlisted container has an event": (cache) => cache.invalidate("b"),
+    "the event stream reconnected": (cache) => cache.setConnected(true),
     "only a later listing inspected it again": (cache) => {
-      cache.hear("a");
+      cache.invalidate("a");
       inspect(cache, "a");
     },
   };
@@ -73,15 +73,15 @@ t.test("a listing is current if each container was inspected after its last even
 
 t.test("an inspection is not cached if it overlaps an invalidation", async (t) => {
   const cases: Readonly<Record<string, (cache: InspectionCache) => void>> = {
-    "the container had an event": (cache) => cache.hear("a"),
-    "the event stream disconnected": (cache) => cache.setHearing(false),
+    "the container had an event": (cache) => cache.invalidate("a"),
+    "the event stream disconnected": (cache) => cache.setConnected(false),
     "the event stream disconnected and reconnected": (cache) => {
-      cache.setHearing(false);
-      cache.setHearing(true);
+      cache.setConnected(false);
+      cache.setConnected(true);
     },
     "the tracking limit was exceeded": (cache) => {
-      cache.hear("a");
-      for (let i = 0; i < 10_000; i += 1) cache.hear(`other-${i}`);
+      cache.invalidate("a");
+      for (let i = 0; i < 10_000; i += 1) cache.invalidate(`other-${i}`);
     },
   };
   for (const [name, meanwhile] of Object.entries(cases)) {
@@ -102,7 +102,7 @@ t.test("a created container is built from its list entry alone", async (t) => {
   const labels = { [containerLabels.taskId]: "task", "other.label": "kept" };
   const listed = (state: string, known: object = labels): ContainerInfo =>
     ({ ...summaryOf("a", state), Labels: known }) as never;
-  t.strictSame(createdContainerOf(listed("created")), {
+  t.strictSame(parseCreatedContainer(listed("created")), {
     id: "a",
     taskId: "task",
     labels,
@@ -110,7 +110,7 @@ t.test("a created container is built from its list entry alone", async (t) => {
     endpoints: [],
     hostPorts: [],
   });
-  t.equal(createdContainerOf(listed("running")), undefined);
-  t.equal(createdContainerOf(listed("exited")), undefined);
-  t.equal(createdContainerOf(listed("created", {})), undefined, "not Skein's");
+  t.equal(parseCreatedContainer(listed("running")), undefined);
+  t.equal(parseCreatedContainer(listed("exited")), undefined);
+  t.equal(parseCreatedContainer(listed("created", {})), undefined, "not Skein's");
 });

@@ -3,10 +3,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
 import {
-  hasLeft,
-  placeOf,
-  settleIn,
-  showLife,
+  claimDataDirectory,
+  hasAbandonedLocation,
+  openLivenessSocket,
+  resolveDataLocation,
 } from "../../../../src/agent/runtime/io/data-home.ts";
 import { openDockerRuntime } from "../../../../src/agent/runtime/io/docker/docker-runtime.ts";
 import { type NodeId, nodeId, silentLogger } from "../../../../src/lib/index.ts";
@@ -30,18 +30,26 @@ t.test(
   async (t) => {
     const directory = join(root, "with a space", "data");
     const [before, next] = [newNode(), newNode()];
-    const place = (await settleIn(directory, before)) ?? "";
-    t.equal(await placeOf(directory), place);
-    t.equal(await hasLeft(before, place), false, "a stopped daemon may come back");
+    const place = (await claimDataDirectory(directory, before)) ?? "";
+    t.equal(await resolveDataLocation(directory), place);
+    t.equal(await hasAbandonedLocation(before, place), false, "a stopped daemon may come back");
     await rename(directory, `${directory}.away`);
-    t.equal(await hasLeft(before, place), true);
-    await settleIn(directory, next);
-    t.equal(await hasLeft(before, place), true);
-    t.equal(await hasLeft(next, place), false);
-    const sign = await showLife(before);
-    t.equal(await hasLeft(before, place), false, "its daemon is running, wherever its data is");
+    t.equal(await hasAbandonedLocation(before, place), true);
+    await claimDataDirectory(directory, next);
+    t.equal(await hasAbandonedLocation(before, place), true);
+    t.equal(await hasAbandonedLocation(next, place), false);
+    const sign = await openLivenessSocket(before);
+    t.equal(
+      await hasAbandonedLocation(before, place),
+      false,
+      "its daemon is running, wherever its data is",
+    );
     sign[Symbol.dispose]();
-    t.equal(await hasLeft(before, "/dev/elsewhere /data"), false, "the location is not visible");
+    t.equal(
+      await hasAbandonedLocation(before, "/dev/elsewhere /data"),
+      false,
+      "the location is not visible",
+    );
   },
 );
 
@@ -87,7 +95,7 @@ t.test(
     await rename(lost, `${lost}.away`);
     const next = await open(newNode(), lost);
     t.teardown(async () => await next[Symbol.asyncDispose]());
-    t.equal((await next.leftovers?.({ signal }))?.length, 2, "all orphans are listed");
+    t.equal((await next.listOrphans?.({ signal }))?.length, 2, "all orphans are listed");
     await next.run(request("web"), { signal });
     t.ok(await isRunning(writer), "there is no conflict yet");
     await next.run(request("db", { mounts }), { signal });

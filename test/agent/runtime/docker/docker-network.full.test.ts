@@ -1,7 +1,7 @@
 import t from "tap";
-import { dnsSettingsOf } from "../../../../src/agent/runtime/io/docker/docker-names.ts";
+import { buildDnsSettings } from "../../../../src/agent/runtime/io/docker/docker-names.ts";
 import { openDockerRuntime } from "../../../../src/agent/runtime/io/docker/docker-runtime.ts";
-import { withProcess } from "../../../../src/agent/runtime/io/docker/streams/docker-process.ts";
+import { withVerifiedPid } from "../../../../src/agent/runtime/io/docker/streams/docker-process.ts";
 import { silentLogger } from "../../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../../src/lib/io/system.ts";
 import type { EngineOptions } from "../../../../src/model/spec/index.ts";
@@ -18,7 +18,8 @@ const running = (script: string) => ({
 
 t.test("cluster names are resolved before the service's search domains", async (t) => {
   const optionsOf = (engine: EngineOptions, network: string) =>
-    dnsSettingsOf({ ...containerRequest(taskTemplate({ engine })), names }, network)?.DnsOptions;
+    buildDnsSettings({ ...containerRequest(taskTemplate({ engine })), discovery: names }, network)
+      ?.DnsOptions;
   const dnsSearch = ["corp.test"];
   t.strictSame(optionsOf({ dnsSearch }, "bridge"), ["ndots:0"]);
   t.strictSame(
@@ -63,7 +64,7 @@ t.test("container networks", { skip, timeout: 90_000 }, async (t) => {
       });
       t.equal(
         await shell(settings),
-        `nameserver 198.18.0.1\noptions ndots:5\nsearch ${names.askerDomain}`,
+        `nameserver 198.18.0.1\noptions ndots:5\nsearch ${names.clientDomain}`,
       );
       t.strictSame(
         [network?.address, network?.hostname, network?.tcp],
@@ -88,7 +89,7 @@ t.test("container networks", { skip, timeout: 90_000 }, async (t) => {
     const all = await runtime.list({ signal: AbortSignal.timeout(10_000) });
     t.ok(all.length > 0);
     for (const { pid: _pid, ...container } of all) {
-      t.equal((await withProcess({ container, enginePid: process.pid })).pid, undefined);
+      t.equal((await withVerifiedPid({ container, enginePid: process.pid })).pid, undefined);
     }
   });
 });

@@ -1,7 +1,7 @@
 import t from "tap";
-import { createOptionsOf } from "../../../../src/agent/runtime/io/docker/containers/docker-create.ts";
+import { buildCreateOptions } from "../../../../src/agent/runtime/io/docker/containers/docker-create.ts";
 import { openDockerRuntime } from "../../../../src/agent/runtime/io/docker/docker-runtime.ts";
-import { neededLimits } from "../../../../src/agent/runtime/io/docker/streams/docker-log-limits.ts";
+import { requiredLogLimits } from "../../../../src/agent/runtime/io/docker/streams/docker-log-limits.ts";
 import { parseManifest } from "../../../../src/compose/parse-manifest.ts";
 import { containerKeys } from "../../../../src/compose/schema/container-keys.ts";
 import { silentLogger } from "../../../../src/lib/index.ts";
@@ -279,7 +279,7 @@ const placement = { ...contractOwner, network: "bridge", hostAddress: "" };
 
 t.test("kernel-dependent keys are passed to the engine", async (t) => {
   for (const { key, lines, hostConfig } of onlyTranslated) {
-    const options = createOptionsOf(containerRequest(templateOf(lines)), placement);
+    const options = buildCreateOptions(containerRequest(templateOf(lines)), placement);
     t.match(options.HostConfig, hostConfig, key);
   }
 });
@@ -370,16 +370,16 @@ t.test("on a real engine", { skip, timeout: 180_000 }, async (t) => {
 
 t.test("logs get default limits if neither the manifest nor the engine sets any", async (t) => {
   const file = { Type: "json-file", Config: {} };
-  const limits = neededLimits(file);
+  const limits = requiredLogLimits(file);
   t.strictSame(Object.keys(limits).sort(), ["max-file", "max-size"]);
   t.strictSame(
-    neededLimits({ ...file, Config: { "max-size": "1g" } }),
+    requiredLogLimits({ ...file, Config: { "max-size": "1g" } }),
     {},
     "the engine's limit is kept",
   );
-  t.strictSame(neededLimits({ Type: "journald", Config: {} }), {});
+  t.strictSame(requiredLogLimits({ Type: "journald", Config: {} }), {});
   const logOf = (lines: string) =>
-    createOptionsOf(containerRequest(templateOf(lines)), placement, { logLimits: limits })
+    buildCreateOptions(containerRequest(templateOf(lines)), placement, { logLimits: limits })
       .HostConfig?.LogConfig;
   t.strictSame(logOf(""), { Type: "json-file", Config: limits });
   const said = logOf('logging: {options: {max-size: "1g", tag: web}}');

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import t from "tap";
 import { DockerEngine } from "../../../../src/agent/runtime/io/docker/docker-engine.ts";
 import {
-  digestAmong,
   pinDockerImage,
+  pinToRepoDigest,
 } from "../../../../src/agent/runtime/io/docker/images/docker-pins.ts";
 import { shortDirectory } from "../../../e2e/directory.ts";
 
@@ -31,7 +31,7 @@ t.test("[J7] an image is pinned to the digest of its own repository", async (t) 
     ["web:1", ["web@sha256:short", "web"], undefined],
   ];
   for (const [image, digests, expected] of cases) {
-    t.equal(digestAmong(image, digests), expected, image);
+    t.equal(pinToRepoDigest(image, digests), expected, image);
   }
 });
 

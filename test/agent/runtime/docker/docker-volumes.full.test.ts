@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
 import { openDockerRuntime } from "../../../../src/agent/runtime/io/docker/docker-runtime.ts";
-import { mountSettings } from "../../../../src/agent/runtime/io/docker/volumes/docker-mounts.ts";
-import { unnamedTargets } from "../../../../src/agent/runtime/io/docker/volumes/docker-volumes.ts";
+import { buildMountSettings } from "../../../../src/agent/runtime/io/docker/volumes/docker-mounts.ts";
+import { listAnonymousTargets } from "../../../../src/agent/runtime/io/docker/volumes/docker-volumes.ts";
 import { silentLogger } from "../../../../src/lib/index.ts";
 import { systemClock } from "../../../../src/lib/io/system.ts";
 import type { TaskTemplate } from "../../../../src/model/spec/index.ts";
@@ -23,11 +23,15 @@ t.test("anonymous volumes come from the image and from mounts without a source",
     { kind: "tmpfs", target: "/fast/", readOnly: false },
   ];
   const declared = ["/named/", "/scratch", "/fast", "/shared", "/data"];
-  const targets = unnamedTargets(mounts, { declared, taken: ["/shared"] });
+  const targets = listAnonymousTargets(mounts, { declared, taken: ["/shared"] });
   t.strictSame(targets, ["/scratch", "/data"]);
   const kept = targets.map((target) => ({ target, name: `kept${target}`, labels: {} }));
   t.strictSame(
-    mountSettings(mounts, kept).map(({ Source, Target, ReadOnly }) => [Source, Target, ReadOnly]),
+    buildMountSettings(mounts, kept).map(({ Source, Target, ReadOnly }) => [
+      Source,
+      Target,
+      ReadOnly,
+    ]),
     [
       ["named", "/named", false],
       ["kept/scratch", "/scratch", true],
@@ -85,7 +89,7 @@ t.test("volumes that an image declares, in Docker", { skip, timeout: 90_000 }, a
   };
   const end = async (id: string, owner: { readonly volumeOwner?: string } = {}) => {
     await runtime.stop(id, { graceMs: 0, signal });
-    await runtime.remove(id, { isEnded: true, ...owner, signal });
+    await runtime.remove(id, { onlyIfStopped: true, ...owner, signal });
   };
 
   await t.test("are inherited by the next task in the slot", async (t) => {

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { dnsSettingsOf } from "../../../../src/agent/runtime/io/docker/docker-names.ts";
+import { buildDnsSettings } from "../../../../src/agent/runtime/io/docker/docker-names.ts";
 import { readEngineDns } from "../../../../src/agent/runtime/io/docker/engine-dns.ts";
 import { nodeId, taskId } from "../../../../src/lib/index.ts";
 import { knownRules, noObservations } from "../../../../src/model/state/index.ts";
@@ -41,18 +41,18 @@ t.test("DNS defaults come from the engine's command line and the file that it na
 t.test(
   "a container gets the engine's search domains and options unless it has its own",
   async (t) => {
-    const names = {
+    const discovery = {
       resolver: "198.18.0.1",
-      askerDomain: "t1.task.cluster.local",
+      clientDomain: "t1.task.cluster.local",
       address: undefined,
     };
     const settings = (engine: object) =>
-      dnsSettingsOf(
-        { taskId: taskId("t1"), name: "a", labels: {}, names, template: template({ engine }) },
+      buildDnsSettings(
+        { taskId: taskId("t1"), name: "a", labels: {}, discovery, template: template({ engine }) },
         "bridge",
         defaults,
       );
-    const Dns = [names.resolver];
+    const Dns = [discovery.resolver];
     t.strictSame(settings({}), {
       Dns,
       DnsSearch: ["corp.test"],

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { RuntimeError } from "../../../../src/agent/runtime/errors.ts";
 import type { Container } from "../../../../src/agent/runtime/index.ts";
-import { EngineLife } from "../../../../src/agent/runtime/io/docker/engine-life.ts";
+import { EngineRestartDetector } from "../../../../src/agent/runtime/io/docker/engine-life.ts";
 import { silentLogger, taskId } from "../../../../src/lib/index.ts";
 
 const { signal } = new AbortController();
@@ -33,7 +33,7 @@ async function startEngine(t: Test) {
   return {
     socketPath,
     /** Creates a detector as a restarted daemon would, from the same file. */
-    life: () => new EngineLife({ socketPath, file, logger: silentLogger }),
+    life: () => new EngineRestartDetector({ socketPath, file, logger: silentLogger }),
     goDown: close,
     comeUp: async ({ bridge = engine.bridge, hasLiveRestore = false } = {}) => {
       Object.assign(engine, { bridge, hasLiveRestore });
@@ -50,8 +50,8 @@ function container(id: string, finishedAtMs?: number): Container {
   return { id, taskId: taskId(id), labels: {}, state, endpoints: [], hostPorts: [] };
 }
 
-async function interrupted(life: EngineLife, containers: readonly Container[]) {
-  const judged = await life.judge(containers, { signal });
+async function interrupted(life: EngineRestartDetector, containers: readonly Container[]) {
+  const judged = await life.classifyExits(containers, { signal });
   return judged.flatMap(({ id, state }) =>
     state.kind === "exited" && state.isInterrupted === true ? id : [],
   );
@@ -62,8 +62,8 @@ t.test("distinguishes exits caused by an engine restart from normal exits", asyn
   const life = engine.life();
   t.strictSame(await interrupted(life, [container("a", 5), container("b")]), []);
   await engine.goDown();
-  life.doubt();
-  const dying = life.judge([container("a", 5), container("b", 9)], { signal });
+  life.markDisconnected();
+  const dying = life.classifyExits([container("a", 5), container("b", 9)], { signal });
   await t.rejects(
     dying,
     { code: "engine_unreachable" },
@@ -111,11 +111,11 @@ t.test("with live restore, exits during an engine outage are normal exits", asyn
   const life = engine.life();
   t.strictSame(await interrupted(life, [container("a"), container("b")]), []);
   await engine.goDown();
-  life.doubt();
+  life.markDisconnected();
   await engine.comeUp({ hasLiveRestore: true });
   t.strictSame(await interrupted(life, [container("a"), container("b", 9)]), []);
   await engine.goDown();
-  life.doubt();
+  life.markDisconnected();
   await engine.comeUp({ bridge: "b2", hasLiveRestore: true }); // A new bridge, since no container was running.
   t.strictSame(await interrupted(life, [container("a", 12), container("b", 9)]), []);
 });
@@ -123,18 +123,22 @@ t.test("with live restore, exits during an engine outage are normal exits", asyn
 t.test("an error during an engine shutdown becomes engine_unreachable", async (t) => {
   const engine = await startEngine(t);
   const life = engine.life();
-  await life.judge([], { signal });
+  await life.classifyExits([], { signal });
   const refused = new RuntimeError("invalid_request", "no such file or directory");
-  t.equal(await life.explain(refused, { signal }), refused, "a healthy engine's error is kept");
+  t.equal(
+    await life.classifyError(refused, { signal }),
+    refused,
+    "a healthy engine's error is kept",
+  );
   await engine.goDown();
-  t.match(await life.explain(refused, { signal }), { code: "engine_unreachable" });
+  t.match(await life.classifyError(refused, { signal }), { code: "engine_unreachable" });
   await engine.comeUp({ bridge: "b2" });
   t.match(
-    await life.explain(refused, { signal }),
+    await life.classifyError(refused, { signal }),
     { code: "engine_unreachable" },
     "even if the engine is already back",
   );
-  life.doubt();
-  await life.judge([], { signal });
-  t.equal(await life.explain(refused, { signal }), refused, "the new engine's error is kept");
+  life.markDisconnected();
+  await life.classifyExits([], { signal });
+  t.equal(await life.classifyError(refused, { signal }), refused, "the new engine's error is kept");
 });

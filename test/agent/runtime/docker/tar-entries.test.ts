@@ -4,11 +4,11 @@ import { buffer } from "node:stream/consumers";
 import t from "tap";
 import {
   emptyArchive,
-  fingerprintOf,
-  movedInto,
-  ownerOf,
-  rootEntry,
-  whole,
+  encodeRootEntry,
+  fingerprintTar,
+  prefixTarEntries,
+  readTarOwner,
+  verifyTarComplete,
 } from "../../../../src/agent/runtime/io/docker/volumes/tar-entries.ts";
 import { randomBelow, seededRandom } from "../../../../src/lib/index.ts";
 
@@ -29,8 +29,8 @@ async function* inParts(bytes: Buffer): AsyncGenerator<Uint8Array> {
 t.test("ustar, GNU and pax archives stay readable after their entries are prefixed", async (t) => {
   for (const format of ["ustar", "gnu", "pax"]) {
     const archive = tar(`--format=${format}`);
-    t.ok(archive.equals(await buffer(whole(inParts(archive)))));
-    const input = await buffer(movedInto("in", inParts(archive)));
+    t.ok(archive.equals(await buffer(verifyTarComplete(inParts(archive)))));
+    const input = await buffer(prefixTarEntries("in", inParts(archive)));
     t.equal(
       execFileSync("tar", ["-xO", `in/${folder}/${name}`], { input }).toString(),
       "x".repeat(700),
@@ -41,30 +41,35 @@ t.test("ustar, GNU and pax archives stay readable after their entries are prefix
 t.test("rejects truncated and corrupt archives, and paths that escape the volume", async (t) => {
   const archive = tar();
   for (let end = 0; end <= archive.length - 1_024; end += 256) {
-    await t.rejects(buffer(whole(inParts(archive.subarray(0, end)))), /is truncated/);
+    await t.rejects(buffer(verifyTarComplete(inParts(archive.subarray(0, end)))), /is truncated/);
   }
-  await t.rejects(buffer(whole(inParts(archive.fill(1, 520, 521)))), /corrupt at byte 512/);
   await t.rejects(
-    buffer(movedInto("in", inParts(tar("-P", "--transform=s,^,../,")))),
+    buffer(verifyTarComplete(inParts(archive.fill(1, 520, 521)))),
+    /corrupt at byte 512/,
+  );
+  await t.rejects(
+    buffer(prefixTarEntries("in", inParts(tar("-P", "--transform=s,^,../,")))),
     /points outside/,
   );
 });
 
 t.test("the fingerprint changes with the owner, mode or name", async (t) => {
   const archives = [tar(), tar("--owner=:7"), tar("--mode=1"), tar("--transform=s,f,g,")];
-  const prints = await Promise.all(archives.map((each) => fingerprintOf(Readable.from([each]))));
+  const prints = await Promise.all(archives.map((each) => fingerprintTar(Readable.from([each]))));
   t.equal(new Set(prints).size, archives.length);
 });
 
 t.test("the root entry's owner survives a round trip, even with a large id", async (t) => {
   const input = Buffer.concat([
-    rootEntry({ mode: 0o40700, uid: 3_000_000, gid: 70, mtimeMs: 0 }),
+    encodeRootEntry({ mode: 0o40700, uid: 3_000_000, gid: 70, mtimeMs: 0 }),
     emptyArchive(),
   ]);
   t.match(String(execFileSync("tar", ["-tv"], { input })), /^drwx------ 3000000\/70 .* \.\/\n$/);
   for (const archive of [input, tar("--format=gnu", "--owner=:3000000", "--group=:70", ".")]) {
     const owners: object[] = [];
-    await buffer(movedInto(".", inParts(archive), (root) => owners.push(ownerOf(root))));
+    await buffer(
+      prefixTarEntries(".", inParts(archive), (root) => owners.push(readTarOwner(root))),
+    );
     t.strictSame(owners, [{ uid: 3_000_000, gid: 70 }]);
   }
 });

@@ -1,15 +1,15 @@
 import t from "tap";
-import { refuseUnsupported } from "../../../../src/agent/runtime/io/process/process-command.ts";
+import { assertSupportedByProcess } from "../../../../src/agent/runtime/io/process/process-command.ts";
 
 t.test(
   "accepts a disabled TTY and stdin, as once -d sets them, and rejects enabled ones",
   async (t) => {
     t.doesNotThrow(() =>
-      refuseUnsupported({ mounts: [], engine: { tty: false, openStdin: false } }),
+      assertSupportedByProcess({ mounts: [], engine: { tty: false, openStdin: false } }),
     );
-    t.throws(() => refuseUnsupported({ mounts: [], engine: { tty: true } }), /\(tty\)/);
+    t.throws(() => assertSupportedByProcess({ mounts: [], engine: { tty: true } }), /\(tty\)/);
     t.throws(
-      () => refuseUnsupported({ mounts: [], engine: { openStdin: true } }),
+      () => assertSupportedByProcess({ mounts: [], engine: { openStdin: true } }),
       /\(open stdin\)/,
     );
   },

@@ -40,8 +40,8 @@ t.test("programs of a former identity", { skip, timeout: 60_000 }, async (t) => 
       else await rename(join(root, data), join(root, `${data}.away`));
 
       await using next = await open(`${data}-next`, data);
-      const left = async () => (await next.leftovers?.({ signal }))?.filter(isOurs).length;
-      const before = new Set(await next.leftovers?.({ signal }));
+      const left = async () => (await next.listOrphans?.({ signal }))?.filter(isOurs).length;
+      const before = new Set(await next.listOrphans?.({ signal }));
       const isOurs = (id: string) => before.has(id);
       t.ok(before.size >= 2, "both are listed");
       const all = (await left()) ?? 0;

@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { readCallers } from "../../../../src/agent/io/socket-tables.ts";
+import { readInboundConnections } from "../../../../src/agent/io/socket-tables.ts";
 import { openProcessRuntime } from "../../../../src/agent/runtime/io/process/process-runtime.ts";
 import { silentLogger as logger } from "../../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../../src/lib/io/system.ts";
@@ -62,7 +62,7 @@ t.test("a program", { skip }, async (t) => {
         command: ["-c", `${script}; exec sleep 1000`],
         workingDirectory: "/usr",
       });
-      const settings = `nameserver ${names.resolver} search ${names.askerDomain} options ndots:5`;
+      const settings = `nameserver ${names.resolver} search ${names.clientDomain} options ndots:5`;
       t.equal(printed, `${settings} ${names.address} ${process.geteuid?.()} /usr`);
       t.equal(await shell(script), printed);
       t.match(network, { hasNames: true });
@@ -82,7 +82,7 @@ t.test("a connection counts as inbound only at the listener's end", { skip }, as
   const { port } = listener.address() as AddressInfo;
   const client = connect({ port, host: "127.0.0.1", localAddress: "127.0.0.77" });
   await Promise.all([once(listener, "connection"), once(client, "connect")]);
-  const callers = await readCallers(process.pid);
+  const callers = await readInboundConnections(process.pid);
   const own = callers.filter((each) => each.port === port || each.port === client.localPort);
   client.destroy();
   t.strictSame(own, [{ peer: "127.0.0.77", port }]);

@@ -16,7 +16,7 @@ import t from "tap";
 import type { Container, ContainerRuntime } from "../../../../src/agent/runtime/index.ts";
 import { ProcessContainers } from "../../../../src/agent/runtime/io/process/process-containers.ts";
 import { ProcessMonitor } from "../../../../src/agent/runtime/io/process/process-monitor.ts";
-import { PortBook } from "../../../../src/agent/runtime/io/process/process-ports.ts";
+import { ProcessPortAllocator } from "../../../../src/agent/runtime/io/process/process-ports.ts";
 import { readRecord } from "../../../../src/agent/runtime/io/process/process-record.ts";
 import { openProcessRuntime } from "../../../../src/agent/runtime/io/process/process-runtime.ts";
 import { silentLogger } from "../../../../src/lib/index.ts";
@@ -177,14 +177,14 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     await nextStep();
     const id = await run({ image });
     await nextStep();
-    t.equal(await runtime.isMadeOf?.(id, image, { signal }), true);
+    t.equal(await runtime.usesCurrentImage?.(id, image, { signal }), true);
     // Preserve mtime, as copy tools do. Replace the file, since the shell may still be reading it.
     const { mtime } = await stat(program);
     const copy = `${program}.new`;
     await writeFile(copy, "#!/bin/sh\nexec sleep 61\n", { mode: 0o755 });
     await utimes(copy, mtime, mtime);
     await rename(copy, program);
-    t.equal(await runtime.isMadeOf?.(id, image, { signal }), false);
+    t.equal(await runtime.usesCurrentImage?.(id, image, { signal }), false);
   });
 
   await t.test("explains what an image must be", async (t) => {
@@ -386,7 +386,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
       folder: t.testdir(),
       bootId: record.bootId,
       owner: contractOwner,
-      ports: new PortBook({ address: "127.0.0.1", hostAddress: "127.0.0.1" }),
+      ports: new ProcessPortAllocator({ address: "127.0.0.1", hostAddress: "127.0.0.1" }),
       clock: systemClock,
       logger: silentLogger,
       onChange: () => undefined,

@@ -72,20 +72,20 @@ export class DockerEngine implements Disposable {
    * Sends a request. `errorPrefix` starts the error message, as in "Cannot create the container".
    */
   async call<T>(
-    what: string,
+    errorPrefix: string,
     work: (abortSignal: AbortSignal) => Promise<T>,
     { signal, timeoutMs = callTimeoutMs }: EngineCallOptions,
   ): Promise<T> {
     const timeout = timeoutSignal(timeoutMs);
-    const either = AbortSignal.any([signal, timeout, this.#closed.signal]);
+    const combined = AbortSignal.any([signal, timeout, this.#closed.signal]);
     try {
-      either.throwIfAborted();
+      combined.throwIfAborted();
       // The race covers truncated responses, which the client never reports.
-      return await raceAbort(work(either), either);
+      return await raceAbort(work(combined), combined);
     } catch (error) {
       signal.throwIfAborted();
-      if (timeout.aborted) throw this.#unanswered(what, timeoutMs, error);
-      throw this.#translate(what, error);
+      if (timeout.aborted) throw this.#timeoutError(errorPrefix, timeoutMs, error);
+      throw this.#translate(errorPrefix, error);
     }
   }
 
@@ -93,29 +93,29 @@ export class DockerEngine implements Disposable {
    * Opens a stream that lasts until it ends or `signal` aborts. The timeout covers only opening it.
    */
   async stream(
-    what: string,
+    errorPrefix: string,
     open: (abortSignal: AbortSignal) => Promise<unknown>,
     { signal, timeoutMs = callTimeoutMs }: EngineCallOptions,
   ): Promise<Readable> {
-    const late = new AbortController();
+    const expiry = new AbortController();
     const timer = setTimeout(
-      () => late.abort(new Error("timeout")),
+      () => expiry.abort(new Error("timeout")),
       Math.min(timeoutMs, longestTimerMs),
     );
-    const either = AbortSignal.any([signal, late.signal, this.#closed.signal]);
+    const combined = AbortSignal.any([signal, expiry.signal, this.#closed.signal]);
     try {
-      either.throwIfAborted();
-      const stream = await raceAbort(open(either), either);
+      combined.throwIfAborted();
+      const stream = await raceAbort(open(combined), combined);
       if (!(stream instanceof Readable)) throw new TypeError("The engine did not return a stream.");
       // Readers get errors from the iterator. Without a listener, an abort between reads would
       // crash the process.
       stream.on("error", () => undefined);
-      either.addEventListener("abort", () => stream.destroy(), { once: true });
+      combined.addEventListener("abort", () => stream.destroy(), { once: true });
       return stream;
     } catch (error) {
       signal.throwIfAborted();
-      if (late.signal.aborted) throw this.#unanswered(what, timeoutMs, error);
-      throw this.#translate(what, error);
+      if (expiry.signal.aborted) throw this.#timeoutError(errorPrefix, timeoutMs, error);
+      throw this.#translate(errorPrefix, error);
     } finally {
       clearTimeout(timer);
     }
@@ -123,14 +123,17 @@ export class DockerEngine implements Disposable {
 
   /** Like {@link stream}, for a hijacked, bidirectional connection. */
   async duplex(
-    what: string,
+    errorPrefix: string,
     open: (abortSignal: AbortSignal) => Promise<unknown>,
     options: EngineCallOptions,
   ): Promise<Duplex> {
-    const stream = await this.stream(what, open, options);
+    const stream = await this.stream(errorPrefix, open, options);
     if (stream instanceof Duplex) return stream;
     stream.destroy();
-    throw new RuntimeError("engine_failed", `${what}: the engine's connection is not writable.`);
+    throw new RuntimeError(
+      "engine_failed",
+      `${errorPrefix}: the engine's connection is not writable.`,
+    );
   }
 
   [Symbol.dispose](): void {
@@ -138,29 +141,33 @@ export class DockerEngine implements Disposable {
     this.#agent.destroy();
   }
 
-  #unanswered(what: string, timeoutMs: number, cause: unknown): RuntimeError {
+  #timeoutError(errorPrefix: string, timeoutMs: number, cause: unknown): RuntimeError {
     return new RuntimeError(
       "engine_unreachable",
-      `${what}: the container engine at ${this.socketPath} did not respond within ${formatSeconds(timeoutMs)}.`,
+      `${errorPrefix}: the container engine at ${this.socketPath} did not respond within ${formatSeconds(timeoutMs)}.`,
       { cause },
     );
   }
 
-  #translate(what: string, error: unknown): RuntimeError {
+  #translate(errorPrefix: string, error: unknown): RuntimeError {
     if (error instanceof RuntimeError) return error;
     const status = engineStatusOf(error);
     if (status === undefined) {
       const code = codeOf(error);
-      const why =
+      const cause =
         code === "EACCES" || code === "EPERM"
           ? `refuses access to this user (${code}): run the daemon as root, or as a member of the group that owns the socket.`
           : `is not reachable (${code ?? messageOf(error)}). Is it running?`;
-      const message = `${what}: the container engine at ${this.socketPath} ${why}`;
+      const message = `${errorPrefix}: the container engine at ${this.socketPath} ${cause}`;
       return new RuntimeError("engine_unreachable", message, { cause: error });
     }
-    return new RuntimeError(codeOfStatus(status), `${what}: ${engineReasonOf(error)}`, {
-      cause: error,
-    });
+    return new RuntimeError(
+      statusToCode(status),
+      `${errorPrefix}: ${extractEngineMessage(error)}`,
+      {
+        cause: error,
+      },
+    );
   }
 }
 
@@ -180,19 +187,19 @@ const missingPath = /(…": stat \S+)\s.*(?=: (?:no such file|not a directory|fi
  * Removes command arguments from an engine error. Users often pass a whole command line as the
  * executable, and the engine echoes it with any passwords in it.
  */
-export function withoutArguments(text: string): string {
+export function redactArguments(text: string): string {
   return text.replace(missingProgram, "$1 …").replace(missingPath, "$1 …");
 }
 
 /** Returns the engine's error message without the client library's prefix. */
-export function engineReasonOf(error: unknown): string {
+export function extractEngineMessage(error: unknown): string {
   const thrown = error instanceof RuntimeError ? (error.cause ?? error) : error;
-  return withoutArguments(messageOf(thrown))
+  return redactArguments(messageOf(thrown))
     .replace(/^\(HTTP code \d+\) [^-]*- /, "")
     .trim();
 }
 
-function codeOfStatus(status: number): "not_found" | "invalid_request" | "engine_failed" {
+function statusToCode(status: number): "not_found" | "invalid_request" | "engine_failed" {
   if (status === 404) return "not_found";
   return status === 400 || status === 409 ? "invalid_request" : "engine_failed";
 }

@@ -2,8 +2,8 @@
 
 import { z } from "zod";
 import { backoffMs, type Clock, type Logger, messageOf, taskId } from "../../../../lib/index.ts";
-import { containerLabels, labelsOfNamed } from "../../container-labels.ts";
-import type { MemoryAlarm } from "../../container-runtime.ts";
+import { containerLabels, withRestartsFromName } from "../../container-labels.ts";
+import type { OomEvent } from "../../container-runtime.ts";
 import type { DockerEngine } from "./docker-engine.ts";
 import { readLines } from "./streams/docker-lines.ts";
 
@@ -28,10 +28,10 @@ const eventSchema = z.object({
 });
 
 /** The callbacks of {@link followEvents}. */
-export type EventListener = {
+export type DockerEventListener = {
   /** Events may have been missed before this call. */
   onConnect(): void;
-  onEvent(containerId: string, alarm?: MemoryAlarm): void;
+  onEvent(containerId: string, oomEvent?: OomEvent): void;
   onDisconnect(): void;
 };
 
@@ -40,7 +40,7 @@ export async function followEvents(
   engine: DockerEngine,
   options: {
     readonly labels: readonly string[];
-    readonly listener: EventListener;
+    readonly listener: DockerEventListener;
     readonly clock: Clock;
     readonly logger: Logger;
     readonly signal: AbortSignal;
@@ -49,7 +49,7 @@ export async function followEvents(
   const { labels, listener, clock, logger, signal } = options;
   let failures = 0;
   // A new stream replays events that the previous stream or daemon has already handled.
-  let lastAlarmNanos = clock.now() * 1e6;
+  let lastOomNanos = clock.now() * 1e6;
   while (!signal.aborted) {
     try {
       const stream = await engine.stream(
@@ -66,12 +66,12 @@ export async function followEvents(
       failures = 0;
       listener.onConnect();
       // The clock may have been set back in the meantime.
-      const heardNanos = Math.min(lastAlarmNanos, (clock.now() + 1) * 1e6);
+      const handledUntilNanos = Math.min(lastOomNanos, (clock.now() + 1) * 1e6);
       for await (const line of readLines(stream)) {
-        const { id, timeNano, alarm } = readEvent(line);
-        const isAlarm = alarm !== undefined && timeNano > heardNanos;
-        if (isAlarm) lastAlarmNanos = timeNano;
-        listener.onEvent(id, isAlarm ? alarm : undefined);
+        const { id, timeNano, oomEvent } = parseDockerEvent(line);
+        const isNewOom = oomEvent !== undefined && timeNano > handledUntilNanos;
+        if (isNewOom) lastOomNanos = timeNano;
+        listener.onEvent(id, isNewOom ? oomEvent : undefined);
       }
     } catch (error) {
       if (signal.aborted) return;
@@ -86,16 +86,16 @@ export async function followEvents(
 }
 
 /** Parses a line of the event stream. */
-export function readEvent(line: string) {
+export function parseDockerEvent(line: string) {
   const { Action, Actor, timeNano } = eventSchema.parse(JSON.parse(line));
-  return { id: Actor.ID, timeNano, alarm: Action === "oom" ? alarmOf(Actor) : undefined };
+  return { id: Actor.ID, timeNano, oomEvent: Action === "oom" ? toOomEvent(Actor) : undefined };
 }
 
-function alarmOf({
+function toOomEvent({
   ID,
   Attributes,
-}: z.infer<typeof eventSchema>["Actor"]): MemoryAlarm | undefined {
-  const labels = labelsOfNamed(Attributes?.["name"] ?? "", Attributes ?? {});
+}: z.infer<typeof eventSchema>["Actor"]): OomEvent | undefined {
+  const labels = withRestartsFromName(Attributes?.["name"] ?? "", Attributes ?? {});
   const task = labels[containerLabels.taskId];
   return task === undefined ? undefined : { id: ID, taskId: taskId(task), labels };
 }

@@ -3,8 +3,8 @@
 import { askedText, withoutPasswords } from "../../../../model/spec/index.ts";
 import type { ContainerRequest } from "../../container-runtime.ts";
 import { RuntimeError } from "../../errors.ts";
-import { engineReasonOf, engineStatusOf } from "./docker-engine.ts";
-import { notFound } from "./images/docker-images.ts";
+import { engineStatusOf, extractEngineMessage } from "./docker-engine.ts";
+import { imageNotFoundError } from "./images/docker-images.ts";
 
 /**
  * Hints, selected by the kernel error that ends the message. They are prepended, because long
@@ -19,14 +19,14 @@ const mountRemedies: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** Derives the error code that the agent acts on from the engine's HTTP status and message. */
-export function explainRunFailure({ template, name }: ContainerRequest, error: unknown): unknown {
+export function translateRunError({ template, name }: ContainerRequest, error: unknown): unknown {
   const status = engineStatusOf(error);
   if (status === undefined) return error;
   const reason = template.mounts.reduce(
     (text, { driver }) => withoutPasswords(text, driver?.options ?? {}),
-    engineReasonOf(error),
+    extractEngineMessage(error),
   );
-  if (reason !== engineReasonOf(error) || reason.includes("failed to mount local volume")) {
+  if (reason !== extractEngineMessage(error) || reason.includes("failed to mount local volume")) {
     // Omit the cause, which may contain a password.
     const remedy = mountRemedies.find(([end]) => end.test(reason))?.[1] ?? "";
     return new RuntimeError(
@@ -35,18 +35,18 @@ export function explainRunFailure({ template, name }: ContainerRequest, error: u
       { details: { summary: `${remedy}${reason}`, isNodeSpecific: true } },
     );
   }
-  if (isOfEngineItself(reason)) {
+  if (isContainerdUnavailable(reason)) {
     const message = `The container engine cannot reach its runtime: ${reason}`;
     return new RuntimeError("engine_unreachable", message, { cause: error });
   }
   if (isImageMissing(error)) {
-    return notFound(template.image, "it has not been pulled", error);
+    return imageNotFoundError(template.image, "it has not been pulled", error);
   }
   if (/port is already allocated|all ports are allocated|address already in use/i.test(reason)) {
     // The first address is the host's. Docker 28 appends the container's.
     const port = /(?:\d+\.\d+\.\d+\.\d+|\]|\s(?:::)?):(\d+)\b/.exec(reason)?.[1];
-    const wanted = template.hostPorts.map(askedText).join(", ");
-    const summary = `The port ${port ?? wanted} of this machine is taken`;
+    const requested = template.hostPorts.map(askedText).join(", ");
+    const summary = `The port ${port ?? requested} of this machine is taken`;
     const remedy = "free it, or publish another port";
     const ports = port === undefined ? [] : [Number(port)];
     return new RuntimeError(
@@ -55,10 +55,10 @@ export function explainRunFailure({ template, name }: ContainerRequest, error: u
       { cause: error, reason: "port_in_use", details: { ports, summary, remedy } },
     );
   }
-  const isOfTheRequest =
+  const isInvalidRequest =
     status < 500 ||
     /OCI runtime|executable file not found|no such file|network .* not found|mount/i.test(reason);
-  const code = isOfTheRequest ? "invalid_request" : "engine_failed";
+  const code = isInvalidRequest ? "invalid_request" : "engine_failed";
   const command = /exec: ".*?(?=(?:: unknown\.?)?$)/s.exec(reason)?.[0];
   return new RuntimeError(code, `The container ${name} cannot be started: ${reason}`, {
     cause: error,
@@ -68,7 +68,7 @@ export function explainRunFailure({ template, name }: ContainerRequest, error: u
 }
 
 /** Whether the engine cannot reach containerd, which is being upgraded or has shut down first. */
-function isOfEngineItself(reason: string): boolean {
+function isContainerdUnavailable(reason: string): boolean {
   return /containerd\.sock|transport is closing|code = Unavailable|shutting down|ttrpc: closed|context canceled/i.test(
     reason,
   );
@@ -76,5 +76,5 @@ function isOfEngineItself(reason: string): boolean {
 
 /** Whether creating a container failed because its image is missing. */
 export function isImageMissing(error: unknown): boolean {
-  return engineStatusOf(error) !== undefined && /no such image/i.test(engineReasonOf(error));
+  return engineStatusOf(error) !== undefined && /no such image/i.test(extractEngineMessage(error));
 }

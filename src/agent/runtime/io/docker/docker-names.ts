@@ -2,7 +2,7 @@
 
 import type { HostConfig } from "dockerode";
 import type { ContainerRequest, EngineDns } from "../../container-runtime.ts";
-import { askerDots } from "../../name-settings.ts";
+import { clientDomainNdots } from "../../name-settings.ts";
 
 /**
  * The default of every resolver. Setting any option stops the engine from copying the host's
@@ -14,32 +14,32 @@ const neutralOption = "attempts:2";
  * Makes the cluster's resolver the only name server, because musl queries all servers in parallel.
  * Returns undefined if there is no resolver or the container has no network of its own.
  */
-export function dnsSettingsOf(
-  { names, template: { engine }, networkOf }: ContainerRequest,
+export function buildDnsSettings(
+  { discovery, template: { engine }, networkOf }: ContainerRequest,
   network: string,
   defaults: EngineDns = {},
 ): Pick<HostConfig, "Dns" | "DnsSearch" | "DnsOptions"> | undefined {
-  if (names === undefined || networkOf !== undefined || network === "none") return undefined;
+  if (discovery === undefined || networkOf !== undefined || network === "none") return undefined;
   const search = (engine?.dnsSearch ?? defaults.dnsSearch ?? []).filter((domain) => domain !== ".");
   const options = engine?.dnsOptions ?? defaults.dnsOptions ?? [];
   if (network === "host") {
     return {
-      Dns: [names.resolver],
-      DnsSearch: [names.askerDomain, ...search],
-      DnsOptions: [...options.filter((option) => !isDots(option)), askerDots],
+      Dns: [discovery.resolver],
+      DnsSearch: [discovery.clientDomain, ...search],
+      DnsOptions: [...options.filter((option) => !isNdotsOption(option)), clientDomainNdots],
     };
   }
   // Query `db` before `db.example.com`. On other networks the engine does this itself, and stops
   // forwarding single-label names if `ndots` is set.
-  const needsDots = network === "bridge" && search.length > 0 && !options.some(isDots);
-  const all = needsDots ? [...options, "ndots:0"] : options;
+  const needsNdots = network === "bridge" && search.length > 0 && !options.some(isNdotsOption);
+  const all = needsNdots ? [...options, "ndots:0"] : options;
   return {
-    Dns: [names.resolver],
+    Dns: [discovery.resolver],
     DnsSearch: search.length > 0 ? search : ["."],
     DnsOptions: all.length > 0 ? [...all] : [neutralOption],
   };
 }
 
-function isDots(option: string): boolean {
+function isNdotsOption(option: string): boolean {
   return option.startsWith("ndots:");
 }

@@ -10,8 +10,8 @@ import {
   type TaskId,
 } from "../../../../lib/index.ts";
 import type { RegistryLogin } from "../../../../model/spec/images/registry-login.ts";
-import { AttachDesk } from "../../attach-desk.ts";
-import type { ContainerConsole, ExecRequest } from "../../container-console.ts";
+import { AttachRegistry } from "../../attach-desk.ts";
+import type { ContainerSession, ExecRequest } from "../../container-console.ts";
 import { containerLabels } from "../../container-labels.ts";
 import type {
   Container,
@@ -21,36 +21,36 @@ import type {
   LoginCheck,
   LogLine,
   LogOptions,
-  MemoryAlarm,
+  OomEvent,
   PullOptions,
   RemoveOptions,
   RunOptions,
   RuntimeInfo,
 } from "../../container-runtime.ts";
 import { RuntimeError } from "../../errors.ts";
-import { settleIn, showLife } from "../data-home.ts";
-import { equipmentOf } from "./containers/docker-equipment.ts";
+import { claimDataDirectory, openLivenessSocket } from "../data-home.ts";
+import { parseEngineDevices } from "./containers/docker-equipment.ts";
 import { DockerForeignContainers } from "./containers/docker-foreign.ts";
 import { InspectionCache } from "./containers/docker-inspections.ts";
-import { DockerLeftovers, nameOf } from "./containers/docker-leftovers.ts";
-import { OwnDockerContainers } from "./containers/docker-lifecycle.ts";
-import { DockerListings } from "./containers/docker-listings.ts";
-import { DockerStarts } from "./containers/docker-start.ts";
+import { containerDisplayName, DockerOrphans } from "./containers/docker-leftovers.ts";
+import { OwnedDockerContainers } from "./containers/docker-lifecycle.ts";
+import { DockerLister } from "./containers/docker-listings.ts";
+import { DockerStarter } from "./containers/docker-start.ts";
 import { DockerEngine, engineSocketPath } from "./docker-engine.ts";
 import { followEvents } from "./docker-events.ts";
 import { readEngineDns } from "./engine-dns.ts";
-import { EngineLife } from "./engine-life.ts";
+import { EngineRestartDetector } from "./engine-life.ts";
 import { DockerImageStore } from "./images/docker-image-store.ts";
 import { DockerImages } from "./images/docker-images.ts";
 import { checkDockerLogin } from "./images/docker-login.ts";
-import { isMadeOfImage, pinDockerImage } from "./images/docker-pins.ts";
+import { pinDockerImage, usesCurrentDockerImage } from "./images/docker-pins.ts";
 import { attachToDocker } from "./streams/docker-attach.ts";
 import { openDockerExec } from "./streams/docker-console.ts";
 import { execInDocker } from "./streams/docker-exec.ts";
 import { openLogStream, readFrames, readLogLines } from "./streams/docker-logs.ts";
 import { DockerFiles } from "./volumes/docker-files.ts";
 import { DockerVolumeStore } from "./volumes/docker-volume-store.ts";
-import { LeftVolumes } from "./volumes/docker-volumes.ts";
+import { RetainedVolumes } from "./volumes/docker-volumes.ts";
 
 export type DockerRuntimeOptions = {
   readonly nodeId: NodeId;
@@ -74,16 +74,21 @@ export type DockerRuntimeOptions = {
 export async function openDockerRuntime(options: DockerRuntimeOptions): Promise<ContainerRuntime> {
   const socketPath = options.socketPath ?? engineSocketPath(process.env["DOCKER_HOST"]);
   const { nodeId, dataDir } = options;
-  const home = dataDir === undefined ? undefined : await settleIn(dataDir, nodeId);
-  const sign = await showLife(nodeId);
-  return new DockerRuntime(await DockerEngine.open(socketPath), { ...options, home, sign });
+  const dataLocation =
+    dataDir === undefined ? undefined : await claimDataDirectory(dataDir, nodeId);
+  const livenessSocket = await openLivenessSocket(nodeId);
+  return new DockerRuntime(await DockerEngine.open(socketPath), {
+    ...options,
+    dataLocation,
+    livenessSocket,
+  });
 }
 
-type Settled = {
+type NodePresence = {
   /** The location of the data directory. */
-  readonly home: string | undefined;
+  readonly dataLocation: string | undefined;
   /** Shows other daemons that this node is running. */
-  readonly sign: Disposable;
+  readonly livenessSocket: Disposable;
 };
 
 class DockerRuntime implements ContainerRuntime {
@@ -93,58 +98,58 @@ class DockerRuntime implements ContainerRuntime {
   readonly images: DockerImageStore;
   readonly dns: Cell<EngineDns>;
   readonly #engine: DockerEngine;
-  readonly #containers: OwnDockerContainers;
-  readonly #desk = new AttachDesk();
+  readonly #containers: OwnedDockerContainers;
+  readonly #attachRegistry = new AttachRegistry();
   readonly #inspections = new InspectionCache();
-  readonly #life: EngineLife;
+  readonly #restartDetector: EngineRestartDetector;
   readonly #images: DockerImages;
-  readonly #leftovers: DockerLeftovers;
-  readonly #starts: DockerStarts;
-  readonly #sign: Disposable;
-  readonly #listings: DockerListings;
-  readonly #listeners = new Set<(alarm?: MemoryAlarm) => void>();
+  readonly #orphans: DockerOrphans;
+  readonly #starter: DockerStarter;
+  readonly #livenessSocket: Disposable;
+  readonly #lister: DockerLister;
+  readonly #listeners = new Set<(oomEvent?: OomEvent) => void>();
   readonly #closing = new AbortController();
   readonly #following: Promise<void>;
 
-  constructor(engine: DockerEngine, options: DockerRuntimeOptions & Settled) {
+  constructor(engine: DockerEngine, options: DockerRuntimeOptions & NodePresence) {
     const { nodeId, clusterId, network = "bridge", hostAddress = "" } = options;
-    const { dataDir, home, logger, clock } = options;
+    const { dataDir, dataLocation, logger, clock } = options;
     this.#engine = engine;
     this.dns = new Cell(readEngineDns(engine.socketPath));
-    this.#life = new EngineLife({
+    this.#restartDetector = new EngineRestartDetector({
       socketPath: engine.socketPath,
       file: dataDir === undefined ? undefined : join(dataDir, "engine.json"),
       logger,
     });
     this.#images = new DockerImages(engine, options.clock);
-    this.images = new DockerImageStore(engine, (name) => this.#images.forget(name));
-    this.#containers = new OwnDockerContainers(engine, { nodeId, clusterId });
+    this.images = new DockerImageStore(engine, (name) => this.#images.evict(name));
+    this.#containers = new OwnedDockerContainers(engine, { nodeId, clusterId });
     this.files = new DockerFiles(engine, this.#containers);
-    this.#sign = options.sign;
+    this.#livenessSocket = options.livenessSocket;
     const owner = { nodeId, clusterId };
     this.volumes = new DockerVolumeStore(engine, owner);
     this.foreign = new DockerForeignContainers(engine);
-    this.#leftovers = new DockerLeftovers({ engine, owner, clock, logger });
-    this.#starts = new DockerStarts({
+    this.#orphans = new DockerOrphans({ engine, owner, clock, logger });
+    this.#starter = new DockerStarter({
       engine,
       containers: this.#containers,
       images: this.#images,
-      leftovers: this.#leftovers,
-      leftVolumes: new LeftVolumes(dataDir && join(dataDir, "volumes.json"), logger),
-      desk: this.#desk,
-      placement: { nodeId, clusterId, network, hostAddress, home, dns: this.dns },
+      orphans: this.#orphans,
+      retainedVolumes: new RetainedVolumes(dataDir && join(dataDir, "volumes.json"), logger),
+      attachRegistry: this.#attachRegistry,
+      settings: { nodeId, clusterId, network, hostAddress, dataLocation, dns: this.dns },
       logger: options.logger,
     });
     const labels = [
       `${containerLabels.nodeId}=${nodeId}`,
       `${containerLabels.clusterId}=${clusterId}`,
     ];
-    this.#listings = new DockerListings({
+    this.#lister = new DockerLister({
       engine,
       labels,
       containers: this.#containers,
       inspections: this.#inspections,
-      life: this.#life,
+      restartDetector: this.#restartDetector,
       clock,
     });
     this.#following = followEvents(engine, {
@@ -152,19 +157,19 @@ class DockerRuntime implements ContainerRuntime {
       listener: {
         onConnect: () => {
           this.dns.set(readEngineDns(engine.socketPath));
-          this.#inspections.setHearing(true);
-          void this.#leftovers.report({ signal: this.#closing.signal });
-          this.#changed();
+          this.#inspections.setConnected(true);
+          void this.#orphans.report({ signal: this.#closing.signal });
+          this.#notify();
         },
-        onEvent: (containerId, alarm) => {
-          this.#inspections.hear(containerId);
-          this.#changed(alarm);
+        onEvent: (containerId, oomEvent) => {
+          this.#inspections.invalidate(containerId);
+          this.#notify(oomEvent);
         },
         onDisconnect: () => {
-          this.#inspections.setHearing(false);
-          this.#life.doubt();
+          this.#inspections.setConnected(false);
+          this.#restartDetector.markDisconnected();
           // Trigger a listing. Otherwise the outage would go unnoticed until the next resync.
-          this.#changed();
+          this.#notify();
         },
       },
       clock: options.clock,
@@ -179,12 +184,12 @@ class DockerRuntime implements ContainerRuntime {
       () => this.#engine.docker.info(),
       { signal },
     );
-    const equipment = equipmentOf(info);
+    const equipment = parseEngineDevices(info);
     return {
       kind: "docker",
       version: String(info.ServerVersion),
       os: String(info.OSType),
-      arch: platformArchitecture(String(info.Architecture)),
+      arch: toOciArchitecture(String(info.Architecture)),
       cpuMillis: Number(info.NCPU) * 1000,
       memoryBytes: Number(info.MemTotal),
       ...(equipment && { equipment }),
@@ -192,7 +197,7 @@ class DockerRuntime implements ContainerRuntime {
   }
 
   async list(options: Abortable): Promise<readonly Container[]> {
-    return await this.#listings.list(options);
+    return await this.#lister.list(options);
   }
 
   async pinImage(
@@ -202,8 +207,8 @@ class DockerRuntime implements ContainerRuntime {
     return await pinDockerImage(this.#engine, image, options);
   }
 
-  async isMadeOf(containerId: string, image: string, options: Abortable): Promise<boolean> {
-    return await isMadeOfImage(this.#engine, { containerId, image }, options);
+  async usesCurrentImage(containerId: string, image: string, options: Abortable): Promise<boolean> {
+    return await usesCurrentDockerImage(this.#engine, { containerId, image }, options);
   }
 
   async checkLogin(
@@ -214,16 +219,16 @@ class DockerRuntime implements ContainerRuntime {
   }
 
   async ensureImage(image: string, options: PullOptions): Promise<void> {
-    await this.#answered(this.#images.ensure(image, options), options.signal);
+    await this.#detectShutdown(this.#images.ensure(image, options), options.signal);
   }
 
   async run(request: ContainerRequest, options: RunOptions): Promise<string> {
-    using _deed = this.#listings.deed();
-    return await this.#answered(this.#starts.run(request, options), options.signal);
+    using _mutation = this.#lister.trackMutation();
+    return await this.#detectShutdown(this.#starter.run(request, options), options.signal);
   }
 
-  async leftovers(options: Abortable): Promise<readonly string[]> {
-    return (await this.#leftovers.find(options)).map(nameOf);
+  async listOrphans(options: Abortable): Promise<readonly string[]> {
+    return (await this.#orphans.find(options)).map(containerDisplayName);
   }
 
   async stop(
@@ -234,17 +239,17 @@ class DockerRuntime implements ContainerRuntime {
       readonly signal: AbortSignal;
     },
   ): Promise<void> {
-    using _deed = this.#listings.deed();
+    using _mutation = this.#lister.trackMutation();
     await this.#containers.stop(containerId, options);
   }
 
   async remove(containerId: string, options: RemoveOptions): Promise<void> {
-    using _deed = this.#listings.deed();
+    using _mutation = this.#lister.trackMutation();
     const inspected = await this.#containers.inspect(containerId, options);
     if (inspected === undefined) return;
     const { volumeOwner } = options;
     if (volumeOwner !== undefined) {
-      await this.#starts.leftVolumes.leave(volumeOwner, inspected.mounts);
+      await this.#starter.retainedVolumes.retain(volumeOwner, inspected.mounts);
     }
     await this.#containers.remove(containerId, options);
   }
@@ -254,36 +259,39 @@ class DockerRuntime implements ContainerRuntime {
     argv: readonly string[],
     { signal }: Abortable,
   ): Promise<{ readonly exitCode: number; readonly output: string }> {
-    const where = { containers: this.#containers, containerId };
-    return await execInDocker(this.#engine, where, argv, { signal });
+    const target = { containers: this.#containers, containerId };
+    return await execInDocker(this.#engine, target, argv, { signal });
   }
 
   async openExec(
     containerId: string,
     request: ExecRequest,
     { signal }: Abortable,
-  ): Promise<ContainerConsole> {
-    await this.#containers.requireOwn(containerId, { signal });
+  ): Promise<ContainerSession> {
+    await this.#containers.assertOwned(containerId, { signal });
     return await openDockerExec(this.#engine, containerId, request, { signal });
   }
 
-  async attach(taskId: TaskId, { signal }: Abortable): Promise<ContainerConsole> {
+  async attach(taskId: TaskId, { signal }: Abortable): Promise<ContainerSession> {
     // Listing first is safe: a container that waits for its client cannot start in between.
-    const known = (await this.list({ signal })).find((each) => each.taskId === taskId);
-    if (known === undefined || known.state.kind === "created") {
-      return await this.#desk.join(taskId, { signal });
+    const container = (await this.list({ signal })).find((each) => each.taskId === taskId);
+    if (container === undefined || container.state.kind === "created") {
+      return await this.#attachRegistry.waitForContainer(taskId, { signal });
     }
-    if (known.state.kind === "exited") {
+    if (container.state.kind === "exited") {
       throw new RuntimeError("invalid_request", `The container of task ${taskId} has exited.`);
     }
-    const inspected = await this.#containers.inspect(known.id, { signal });
-    return await attachToDocker(this.#engine, known.id, { tty: inspected?.tty ?? false, signal });
+    const inspected = await this.#containers.inspect(container.id, { signal });
+    return await attachToDocker(this.#engine, container.id, {
+      tty: inspected?.tty ?? false,
+      signal,
+    });
   }
 
   async *logs(containerId: string, options: LogOptions): AsyncGenerator<LogLine> {
     const { signal } = options;
     try {
-      await this.#containers.requireOwn(containerId, { signal });
+      await this.#containers.assertOwned(containerId, { signal });
       const stream = await openLogStream(this.#engine, containerId, options);
       try {
         yield* readLogLines(readFrames(stream));
@@ -298,7 +306,7 @@ class DockerRuntime implements ContainerRuntime {
     }
   }
 
-  subscribe(listener: (alarm?: MemoryAlarm) => void): () => void {
+  subscribe(listener: (oomEvent?: OomEvent) => void): () => void {
     this.#listeners.add(listener);
     return () => {
       this.#listeners.delete(listener);
@@ -309,25 +317,25 @@ class DockerRuntime implements ContainerRuntime {
     this.#listeners.clear();
     this.#closing.abort();
     this.#engine[Symbol.dispose]();
-    this.#sign[Symbol.dispose]();
+    this.#livenessSocket[Symbol.dispose]();
     await this.#following;
   }
 
   /** Converts errors from an engine that is shutting down to `engine_unreachable`. */
-  async #answered<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  async #detectShutdown<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
     try {
       return await work;
     } catch (error) {
-      throw await this.#life.explain(error, { signal });
+      throw await this.#restartDetector.classifyError(error, { signal });
     }
   }
 
-  #changed(alarm?: MemoryAlarm): void {
-    for (const listener of [...this.#listeners]) listener(alarm);
+  #notify(oomEvent?: OomEvent): void {
+    for (const listener of [...this.#listeners]) listener(oomEvent);
   }
 }
 
-function platformArchitecture(name: string): string {
+function toOciArchitecture(name: string): string {
   if (name === "x86_64") return "amd64";
   return name === "aarch64" ? "arm64" : name;
 }

@@ -37,8 +37,10 @@ export function readEngineDns(socketPath: string): EngineDns {
 
 function defaultConfigFile(socket: string): string {
   const isRootless = socket.startsWith("/run/user/");
-  const home = isRootless ? process.env["XDG_CONFIG_HOME"] || join(homedir(), ".config") : "/etc";
-  return join(home, "docker/daemon.json");
+  const configDir = isRootless
+    ? process.env["XDG_CONFIG_HOME"] || join(homedir(), ".config")
+    : "/etc";
+  return join(configDir, "docker/daemon.json");
 }
 
 function readConfig(file: string): z.infer<typeof configSchema> {

@@ -16,21 +16,21 @@ import { RuntimeError } from "../../errors.ts";
  * A healthy engine responds in milliseconds. One that is shutting down may hold the connection
  * open.
  */
-const answerTimeoutMs = 5_000;
+const responseTimeoutMs = 5_000;
 
 const networksSchema = z.array(z.object({ Name: z.string(), Id: z.string() }));
 const infoSchema = z.object({ LiveRestoreEnabled: z.boolean().default(false) });
-const notesSchema = z.object({
+const recordSchema = z.object({
   bridge: z.string(),
   bootId: z.string(),
   /** For each container exit: whether the engine or the host caused it. */
   ends: z.record(z.string(), z.boolean()),
 });
 
-type Notes = z.infer<typeof notesSchema>;
+type EngineRecord = z.infer<typeof recordSchema>;
 type ExitedState = Extract<Container["state"], { readonly kind: "exited" }>;
 
-export type EngineLifeOptions = {
+export type EngineRestartDetectorOptions = {
   readonly socketPath: string;
   /** The file that persists the classified exits. If absent, they are kept only in memory. */
   readonly file?: string | undefined;
@@ -46,60 +46,70 @@ export type EngineLifeOptions = {
  * containers, which is always the case without `live-restore`. So a container exited on its own if
  * a new connection afterwards reaches an engine with the same bridge.
  */
-export class EngineLife {
-  readonly #options: EngineLifeOptions;
-  #notes: Notes | undefined;
+export class EngineRestartDetector {
+  readonly #options: EngineRestartDetectorOptions;
+  #record: EngineRecord | undefined;
   #hasRead = false;
   /**
    * Incremented whenever the engine may have restarted. The second field is the last value checked.
    */
-  #doubts = 1;
-  #settledDoubts = 0;
+  #generation = 1;
+  #checkedGeneration = 0;
   /**
    * The containers listed as running when a restart was detected, and the wall-clock time. With
    * systemd socket activation, that listing may have come from the old engine.
    */
-  #outlived: { readonly ids: ReadonlySet<string>; readonly atMs: number } | undefined;
+  #runningAtRestart: { readonly ids: ReadonlySet<string>; readonly atMs: number } | undefined;
 
-  constructor(options: EngineLifeOptions) {
+  constructor(options: EngineRestartDetectorOptions) {
     this.#options = options;
   }
 
   /** Records that the connection to the engine was lost. */
-  doubt(): void {
-    this.#doubts += 1;
+  markDisconnected(): void {
+    this.#generation += 1;
   }
 
   /**
    * Returns the containers with {@link ExitedState.isInterrupted} set where it applies.
    * @throws RuntimeError `engine_unreachable` while the engine is shutting down.
    */
-  async judge(containers: readonly Container[], wanted: Abortable): Promise<readonly Container[]> {
-    const notes = await this.#read();
-    const ended = containers.flatMap((each) =>
+  async classifyExits(
+    containers: readonly Container[],
+    options: Abortable,
+  ): Promise<readonly Container[]> {
+    const record = await this.#read();
+    const exited = containers.flatMap((each) =>
       each.state.kind === "exited" ? [{ ...each, state: each.state }] : [],
     );
-    const isKnown = ended.every((each) => notes?.ends[keyOf(each)] !== undefined);
-    const doubts = this.#doubts;
-    if (doubts !== this.#settledDoubts || !isKnown) {
-      const bridge = await this.#bridge(wanted);
+    const isKnown = exited.every((each) => record?.ends[exitKey(each)] !== undefined);
+    const generation = this.#generation;
+    if (generation !== this.#checkedGeneration || !isKnown) {
+      const bridge = await this.#readBridgeId(options);
       const bootId = await readBootId();
-      const isNew = notes !== undefined && (await this.#isNew(notes, { bridge, bootId }, wanted));
-      if (isNew) {
+      const hasRestarted =
+        record !== undefined && (await this.#hasRestarted(record, { bridge, bootId }, options));
+      if (hasRestarted) {
         const running = containers.filter(({ state }) => state.kind !== "exited");
-        this.#outlived = { ids: new Set(running.map(({ id }) => id)), atMs: systemClock.now() };
+        this.#runningAtRestart = {
+          ids: new Set(running.map(({ id }) => id)),
+          atMs: systemClock.now(),
+        };
       }
-      const { ids, atMs = 0 } = this.#outlived ?? {};
-      const ends = ended.map((each) => {
-        const wasOver = ids?.has(each.id) === true && each.state.finishedAtMs <= atMs;
-        return [keyOf(each), notes?.ends[keyOf(each)] ?? (isNew || wasOver)] as const;
+      const { ids, atMs = 0 } = this.#runningAtRestart ?? {};
+      const ends = exited.map((each) => {
+        const exitedBeforeRestart = ids?.has(each.id) === true && each.state.finishedAtMs <= atMs;
+        return [
+          exitKey(each),
+          record?.ends[exitKey(each)] ?? (hasRestarted || exitedBeforeRestart),
+        ] as const;
       });
       await this.#write({ bridge, bootId, ends: Object.fromEntries(ends) });
-      this.#settledDoubts = doubts;
+      this.#checkedGeneration = generation;
     }
     return containers.map((each) => {
       if (each.state.kind !== "exited") return each;
-      const isInterrupted = this.#notes?.ends[keyOf({ ...each, state: each.state })] === true;
+      const isInterrupted = this.#record?.ends[exitKey({ ...each, state: each.state })] === true;
       return isInterrupted ? { ...each, state: { ...each.state, isInterrupted } } : each;
     });
   }
@@ -108,11 +118,11 @@ export class EngineLife {
    * Converts an error to `engine_unreachable` if the engine was shutting down, since the request
    * did not cause it.
    */
-  async explain(error: unknown, wanted: Abortable): Promise<unknown> {
+  async classifyError(error: unknown, options: Abortable): Promise<unknown> {
     if (!(error instanceof RuntimeError) || error.code === "engine_unreachable") return error;
     try {
-      const bridge = await this.#bridge(wanted);
-      if (this.#notes === undefined || bridge === this.#notes.bridge) return error;
+      const bridge = await this.#readBridgeId(options);
+      if (this.#record === undefined || bridge === this.#record.bridge) return error;
     } catch {
       // The engine is shutting down or has stopped.
     }
@@ -121,37 +131,40 @@ export class EngineLife {
   }
 
   /** Whether an engine restart or a reboot has terminated the running containers. */
-  async #isNew(
-    before: Notes,
-    { bridge, bootId }: Pick<Notes, "bridge" | "bootId">,
-    wanted: Abortable,
+  async #hasRestarted(
+    before: EngineRecord,
+    { bridge, bootId }: Pick<EngineRecord, "bridge" | "bootId">,
+    options: Abortable,
   ): Promise<boolean> {
     if (bootId !== before.bootId) return true;
     if (bridge === before.bridge) return false;
     // With live restore, containers survive the restart. A new bridge then means that all had
     // exited on their own.
-    const info = infoSchema.parse(await this.#ask("/info", wanted));
+    const info = infoSchema.parse(await this.#get("/info", options));
     return !info.LiveRestoreEnabled;
   }
 
   /** Returns the default bridge's id, or an empty string if it is disabled. */
-  async #bridge(wanted: Abortable): Promise<string> {
+  async #readBridgeId(options: Abortable): Promise<string> {
     const filters = encodeURIComponent(JSON.stringify({ name: ["bridge"] }));
-    const networks = networksSchema.parse(await this.#ask(`/networks?filters=${filters}`, wanted));
+    const networks = networksSchema.parse(await this.#get(`/networks?filters=${filters}`, options));
     return networks.find(({ Name }) => Name === "bridge")?.Id ?? "";
   }
 
   /** Uses a new connection, because a stopping engine still responds on existing ones. */
-  async #ask(path: string, { signal }: Abortable): Promise<unknown> {
+  async #get(path: string, { signal }: Abortable): Promise<unknown> {
     const { socketPath } = this.#options;
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
-    const limited = timeoutSignal(answerTimeoutMs, signal);
-    const asking = http.request({ socketPath, path, agent: false, signal: limited }, (response) => {
-      if (response.statusCode === 200) json(response).then(resolve, reject);
-      else reject(new Error(`status ${response.statusCode}`));
-    });
-    asking.on("error", reject);
-    asking.end();
+    const requestSignal = timeoutSignal(responseTimeoutMs, signal);
+    const request = http.request(
+      { socketPath, path, agent: false, signal: requestSignal },
+      (response) => {
+        if (response.statusCode === 200) json(response).then(resolve, reject);
+        else reject(new Error(`status ${response.statusCode}`));
+      },
+    );
+    request.on("error", reject);
+    request.end();
     try {
       return await promise;
     } catch (error) {
@@ -161,24 +174,24 @@ export class EngineLife {
     }
   }
 
-  async #read(): Promise<Notes | undefined> {
+  async #read(): Promise<EngineRecord | undefined> {
     const { file } = this.#options;
-    if (this.#hasRead || file === undefined) return this.#notes;
+    if (this.#hasRead || file === undefined) return this.#record;
     const text = await readFile(file, "utf8").catch(() => undefined);
     this.#hasRead = true;
     // Treat a corrupt file as missing. Exits are then judged by their exit codes.
-    this.#notes = text === undefined ? undefined : notesSchema.safeParse(parsed(text)).data;
-    return this.#notes;
+    this.#record = text === undefined ? undefined : recordSchema.safeParse(tryParseJson(text)).data;
+    return this.#record;
   }
 
-  async #write(notes: Notes): Promise<void> {
-    const isSame = JSON.stringify(notes) === JSON.stringify(this.#notes);
-    this.#notes = notes;
+  async #write(record: EngineRecord): Promise<void> {
+    const isSame = JSON.stringify(record) === JSON.stringify(this.#record);
+    this.#record = record;
     const { file, logger } = this.#options;
     if (isSame || file === undefined) return;
     try {
       createDirectorySync(dirname(file));
-      await writeFileAtomic(file, JSON.stringify(notes));
+      await writeFileAtomic(file, JSON.stringify(record));
     } catch (error) {
       // A full disk must not make listings fail.
       logger.warn({ reason: messageOf(error) }, "cannot save the causes of container exits");
@@ -187,7 +200,7 @@ export class EngineLife {
 }
 
 /** Identifies an exit. A container can exit more than once. */
-function keyOf({ id, state }: { readonly id: string; readonly state: ExitedState }): string {
+function exitKey({ id, state }: { readonly id: string; readonly state: ExitedState }): string {
   return `${id} ${state.finishedAtMs}`;
 }
 
@@ -197,7 +210,7 @@ async function readBootId(): Promise<string> {
   return text.trim();
 }
 
-function parsed(text: string): unknown {
+function tryParseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {

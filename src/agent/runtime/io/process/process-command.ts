@@ -25,7 +25,7 @@ export async function resolveImage(image: string): Promise<ProcessImage> {
     if (await isExecutableFile(image)) return { kind: "program", path: image };
     if (await isFolder(image)) {
       const program =
-        (await firstExecutable([join(image, "run"), join(image, "start")])) ?? undefined;
+        (await findFirstExecutable([join(image, "run"), join(image, "start")])) ?? undefined;
       return { kind: "folder", path: image, program };
     }
   } else if (!image.includes("/")) {
@@ -45,7 +45,7 @@ export async function resolveImage(image: string): Promise<ProcessImage> {
 /**
  * Returns when an image's executable was last replaced, in wall-clock ms, or 0 if it is missing.
  */
-export async function changedAtMs(image: string): Promise<number> {
+export async function readImageChangedAtMs(image: string): Promise<number> {
   try {
     const found = await resolveImage(image);
     const path = found.kind === "folder" ? (found.program ?? found.path) : found.path;
@@ -56,14 +56,14 @@ export async function changedAtMs(image: string): Promise<number> {
   }
 }
 
-export const whyNotAttached =
+export const attachUnsupportedMessage =
   "The process runtime does not support attaching. Add -d and read the logs, or run a container engine.";
 
 /**
  * Rejects options that cannot be ignored safely. The runtime documents those that it does not
  * enforce.
  */
-export function refuseUnsupported({
+export function assertSupportedByProcess({
   mounts,
   user,
   engine,
@@ -75,7 +75,7 @@ export function refuseUnsupported({
   TaskTemplate,
   "mounts" | "user" | "engine" | "volumesFrom" | "volumeSources" | "startsAttached" | "networkMode"
 >): void {
-  if (startsAttached) throw new RuntimeError("invalid_request", whyNotAttached);
+  if (startsAttached) throw new RuntimeError("invalid_request", attachUnsupportedMessage);
   if (networkMode === "none") {
     throw new RuntimeError(
       "invalid_request",
@@ -89,11 +89,11 @@ export function refuseUnsupported({
   const { tty, openStdin, ...others } = engine ?? {};
   const [option] = Object.keys({ ...others, ...(tty && { tty }), ...(openStdin && { openStdin }) });
   if (option !== undefined) {
-    const words = option.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
+    const optionName = option.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
     throw new RuntimeError(
       "invalid_request",
       ...withRemedy(
-        `The process runtime does not support container engine options (${words})`,
+        `The process runtime does not support container engine options (${optionName})`,
         "leave it out, or run a container engine",
       ),
     );
@@ -138,8 +138,8 @@ export async function resolveArgv(
   const found = await resolveImage(image);
   const imageFolder = found.kind === "folder" ? found.path : undefined;
   const ownProgram = found.kind === "folder" ? found.program : found.path;
-  const front = entrypoint ?? (ownProgram === undefined ? [] : [ownProgram]);
-  const [name, ...rest] = [...front, ...command];
+  const executable = entrypoint ?? (ownProgram === undefined ? [] : [ownProgram]);
+  const [name, ...rest] = [...executable, ...command];
   if (name === undefined) {
     throw new RuntimeError(
       "invalid_request",
@@ -164,19 +164,22 @@ async function resolveProgram(
   path: string,
 ): Promise<string | undefined> {
   const inImage = imageFolder === undefined ? [] : [resolve(imageFolder, name)];
-  if (isAbsolute(name)) return await firstExecutable([name]);
-  if (name.includes("/")) return await firstExecutable(inImage);
-  return (await firstExecutable(inImage)) ?? (await findOnPath(name, path));
+  if (isAbsolute(name)) return await findFirstExecutable([name]);
+  if (name.includes("/")) return await findFirstExecutable(inImage);
+  return (await findFirstExecutable(inImage)) ?? (await findOnPath(name, path));
 }
 
 /**
  * Builds a program's environment from the inherited variables, the template and its assigned ports.
  * With `sharesNetwork`, the ports are those of the pod's main program, so `PORT` gets no default.
  */
-export function environmentOf(
+export function buildProcessEnvironment(
   template: TaskTemplate,
   ports: readonly { readonly target: number; readonly port: number }[],
-  { listenAddress, isGuest }: { readonly listenAddress: string; readonly isGuest: boolean },
+  {
+    listenAddress,
+    sharesNetwork,
+  }: { readonly listenAddress: string; readonly sharesNetwork: boolean },
 ): Readonly<Record<string, string>> {
   const base = Object.fromEntries(
     inherited.flatMap((name) => {
@@ -190,11 +193,11 @@ export function environmentOf(
   const environment = { ...base, ...template.environment, ...assigned };
   if (ports.length === 0) return environment;
   // A `PORT` that names an exposed port is mapped to the assigned one. Any other value is kept.
-  const wanted = template.environment["PORT"];
+  const requestedPort = template.environment["PORT"];
   const first =
-    wanted === undefined && !isGuest
+    requestedPort === undefined && !sharesNetwork
       ? ports[0]
-      : ports.find(({ target }) => String(target) === wanted);
+      : ports.find(({ target }) => String(target) === requestedPort);
   const port = first === undefined ? {} : { PORT: String(first.port) };
   return { ...environment, ...port, SKEIN_ADDRESS: listenAddress };
 }
@@ -213,7 +216,7 @@ process.execve(argv[0], argv, environment);
  * Returns the command for the supervisor shell. Shells drop variables with unusual names, and
  * arguments are visible to all users, so in that case the launcher reads them from the record.
  */
-export function launchOf(
+export function buildLaunchCommand(
   { argv, environment }: Pick<ProcessRecord, "argv" | "environment">,
   recordPath: string,
 ): Pick<ProcessRecord, "argv" | "environment"> {
@@ -227,10 +230,10 @@ export function launchOf(
 export async function findOnPath(name: string, path: string): Promise<string | undefined> {
   if (name === "") return undefined;
   const folders = path.split(delimiter).filter((folder) => isAbsolute(folder));
-  return await firstExecutable(folders.map((folder) => join(folder, name)));
+  return await findFirstExecutable(folders.map((folder) => join(folder, name)));
 }
 
-async function firstExecutable(paths: readonly string[]): Promise<string | undefined> {
+async function findFirstExecutable(paths: readonly string[]): Promise<string | undefined> {
   for (const path of paths) if (await isExecutableFile(path)) return path;
   return undefined;
 }

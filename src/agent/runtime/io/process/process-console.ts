@@ -6,14 +6,14 @@ import type { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { codeOf, messageOf, onAbort } from "../../../../lib/index.ts";
 import type {
-  ConsoleOutcome,
-  ConsoleOutput,
-  ContainerConsole,
+  ContainerSession,
   ExecRequest,
+  SessionOutcome,
+  SessionOutput,
 } from "../../container-console.ts";
 import { RuntimeError } from "../../errors.ts";
 import { OutputQueue } from "../../output-queue.ts";
-import { refuseUnsupported } from "./process-command.ts";
+import { assertSupportedByProcess } from "./process-command.ts";
 import { killGroup } from "./process-exec.ts";
 
 const killAfterMs = 2_000;
@@ -26,7 +26,10 @@ const notExecutableExitCode = 126;
  */
 export async function openProcessExec(
   request: ExecRequest,
-  of: { readonly workingDirectory: string; readonly environment: Readonly<Record<string, string>> },
+  container: {
+    readonly workingDirectory: string;
+    readonly environment: Readonly<Record<string, string>>;
+  },
   {
     signal,
     endSignal,
@@ -35,7 +38,7 @@ export async function openProcessExec(
     /** Aborts when the container exits, which kills the command. */
     readonly endSignal: AbortSignal;
   },
-): Promise<ContainerConsole> {
+): Promise<ContainerSession> {
   signal.throwIfAborted();
   if (request.tty) {
     throw new RuntimeError(
@@ -44,31 +47,31 @@ export async function openProcessExec(
     );
   }
   const { user } = request;
-  refuseUnsupported({ mounts: [], ...(user === undefined ? {} : { user }) });
+  assertSupportedByProcess({ mounts: [], ...(user === undefined ? {} : { user }) });
   const [command = "", ...rest] = request.argv;
   const child = spawn(command, rest, {
-    cwd: resolve(of.workingDirectory, request.workingDirectory ?? ""),
-    env: { ...of.environment, ...request.environment },
+    cwd: resolve(container.workingDirectory, request.workingDirectory ?? ""),
+    env: { ...container.environment, ...request.environment },
     detached: true, // A new process group, so that its children are killed with it.
     stdio: [request.stdin ? "pipe" : "ignore", "pipe", "pipe"],
   });
   const { pid } = child;
   const kill = () => pid !== undefined && killGroup(pid, "SIGKILL");
   child.once("exit", onAbort(endSignal, kill)[Symbol.dispose]);
-  return new ProcessConsole(child, signal);
+  return new ProcessSession(child, signal);
 }
 
-class ProcessConsole implements ContainerConsole {
+class ProcessSession implements ContainerSession {
   readonly #child: ChildProcess;
   readonly #queue = new OutputQueue();
-  readonly #ended: Promise<ConsoleOutcome>;
+  readonly #ended: Promise<SessionOutcome>;
 
   constructor(child: ChildProcess, signal: AbortSignal) {
     this.#child = child;
     child.stdin?.on("error", () => undefined); // It may exit without reading its input.
     const abort = () => this.#queue.fail(signal.reason);
     signal.addEventListener("abort", abort, { once: true });
-    const { promise, resolve } = Promise.withResolvers<ConsoleOutcome>();
+    const { promise, resolve } = Promise.withResolvers<SessionOutcome>();
     this.#ended = promise.finally(() => signal.removeEventListener("abort", abort));
     const pumps = Promise.all([
       this.#pump(child.stdout, "stdout"),
@@ -80,8 +83,8 @@ class ProcessConsole implements ContainerConsole {
       this.#queue.end();
       resolve({ kind: "exited", exitCode });
     });
-    child.once("close", (code, by) => {
-      const exitCode = code ?? 128 + (by === "SIGKILL" ? 9 : 15);
+    child.once("close", (code, exitSignal) => {
+      const exitCode = code ?? 128 + (exitSignal === "SIGKILL" ? 9 : 15);
       void pumps.then(() => {
         this.#queue.end();
         resolve({ kind: "exited", exitCode });
@@ -89,7 +92,7 @@ class ProcessConsole implements ContainerConsole {
     });
   }
 
-  output(): AsyncIterable<ConsoleOutput> {
+  output(): AsyncIterable<SessionOutput> {
     return this.#queue.read();
   }
 
@@ -97,12 +100,12 @@ class ProcessConsole implements ContainerConsole {
     const { stdin } = this.#child;
     if (stdin === null || !stdin.writable || stdin.write(bytes)) return;
     const { promise, resolve } = Promise.withResolvers<void>();
-    const goOn = () => resolve();
-    stdin.once("drain", goOn);
-    stdin.once("close", goOn);
+    const resume = () => resolve();
+    stdin.once("drain", resume);
+    stdin.once("close", resume);
     await promise.finally(() => {
-      stdin.off("drain", goOn);
-      stdin.off("close", goOn);
+      stdin.off("drain", resume);
+      stdin.off("close", resume);
     });
   }
 
@@ -114,7 +117,7 @@ class ProcessConsole implements ContainerConsole {
     // There is no terminal.
   }
 
-  async outcome(): Promise<ConsoleOutcome> {
+  async outcome(): Promise<SessionOutcome> {
     return await this.#ended;
   }
 
@@ -128,7 +131,7 @@ class ProcessConsole implements ContainerConsole {
     killGroup(pid, "SIGKILL");
   }
 
-  async #pump(from: Readable | null, stream: ConsoleOutput["stream"]): Promise<void> {
+  async #pump(from: Readable | null, stream: SessionOutput["stream"]): Promise<void> {
     if (from === null) return;
     try {
       for await (const bytes of from) await this.#queue.push({ stream, bytes: bytes as Buffer });

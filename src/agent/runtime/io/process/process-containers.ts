@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { type Clock, type Logger, messageOf, type NodeId } from "../../../../lib/index.ts";
 import { containerLabels } from "../../container-labels.ts";
 import { ProcessMonitor } from "./process-monitor.ts";
-import type { PortBook } from "./process-ports.ts";
+import type { ProcessPortAllocator } from "./process-ports.ts";
 import {
   clearRun,
   listContainerIds,
@@ -27,7 +27,7 @@ export class ProcessContainers implements AsyncDisposable {
   readonly folder: string;
   readonly bootId: string;
   readonly #owner: { readonly nodeId: NodeId; readonly clusterId: string };
-  readonly #ports: PortBook;
+  readonly #ports: ProcessPortAllocator;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #onChange: () => void;
@@ -37,23 +37,23 @@ export class ProcessContainers implements AsyncDisposable {
   readonly #watcher: FSWatcher;
   readonly #polling: Promise<void>;
 
-  constructor(of: {
+  constructor(options: {
     readonly folder: string;
     readonly bootId: string;
     readonly owner: { readonly nodeId: NodeId; readonly clusterId: string };
-    readonly ports: PortBook;
+    readonly ports: ProcessPortAllocator;
     readonly clock: Clock;
     readonly logger: Logger;
     readonly onChange: () => void;
   }) {
-    this.folder = of.folder;
-    this.bootId = of.bootId;
-    this.#owner = of.owner;
-    this.#ports = of.ports;
-    this.#clock = of.clock;
-    this.#logger = of.logger;
-    this.#onChange = of.onChange;
-    this.#watcher = watch(of.folder, { persistent: false }, () => {
+    this.folder = options.folder;
+    this.bootId = options.bootId;
+    this.#owner = options.owner;
+    this.#ports = options.ports;
+    this.#clock = options.clock;
+    this.#logger = options.logger;
+    this.#onChange = options.onChange;
+    this.#watcher = watch(options.folder, { persistent: false }, () => {
       this.refresh().catch((error: unknown) =>
         this.#warn(error, "cannot read the containers directory"),
       );
@@ -84,7 +84,7 @@ export class ProcessContainers implements AsyncDisposable {
       logger: this.#logger,
       signal: this.#closing.signal,
       onChange: () => {
-        if (monitor.isEnded) this.#ports.release(record.id);
+        if (monitor.hasExited) this.#ports.release(record.id);
         this.#onChange();
       },
     });
@@ -96,21 +96,21 @@ export class ProcessContainers implements AsyncDisposable {
   /** Updates the name and labels of a running container. */
   async relabel(
     { record, folder }: ProcessMonitor,
-    described: Pick<ProcessRecord, "name" | "labels">,
+    changes: Pick<ProcessRecord, "name" | "labels">,
   ): Promise<void> {
-    const next = { ...record, ...described };
+    const next = { ...record, ...changes };
     await writeRecord(folder, next);
-    this.#monitors.get(record.id)?.describe(next);
+    this.#monitors.get(record.id)?.setRecord(next);
   }
 
   /** Prepares an exited container for a restart. `writeNewRecord` persists its new record. */
-  async renew(
+  async prepareRestart(
     containerId: string,
-    describe: () => Promise<ProcessRecord>,
+    writeNewRecord: () => Promise<ProcessRecord>,
   ): Promise<ProcessMonitor> {
     const before = this.#monitors.get(containerId);
     await before?.retire(); // Its monitor is still registered, so a concurrent refresh cannot adopt it half-written.
-    const record = await describe();
+    const record = await writeNewRecord();
     await clearRun(join(this.folder, containerId));
     this.#monitors.delete(containerId);
     return this.adopt(record);
@@ -124,17 +124,17 @@ export class ProcessContainers implements AsyncDisposable {
     for (const [id, monitor] of before) {
       if (ids.has(id) || this.#monitors.get(id) !== monitor) continue;
       this.#forget(id);
-      await monitor.vanish();
+      await monitor.handleDeletion();
       this.#onChange();
     }
     for (const id of ids) {
       if (this.#monitors.has(id)) continue;
       const record = await readRecord(join(this.folder, id));
-      const isOurs =
+      const isOwned =
         record?.id === id &&
         record.labels[containerLabels.nodeId] === this.#owner.nodeId &&
         record.labels[containerLabels.clusterId] === this.#owner.clusterId;
-      if (isOurs && !this.#forgottenIds.has(id)) this.adopt(record);
+      if (isOwned && !this.#forgottenIds.has(id)) this.adopt(record);
     }
   }
 
@@ -168,7 +168,7 @@ export class ProcessContainers implements AsyncDisposable {
       await this.#clock.sleep(pollMs, { signal }).catch(() => undefined);
       for (const monitor of this.monitors) {
         if (signal.aborted) return;
-        if (monitor.isEnded) continue;
+        if (monitor.hasExited) continue;
         monitor.log.touch();
         await monitor
           .check()

@@ -9,9 +9,12 @@ const notFoundExitCode = 127;
 const signalExitCode = 128 + 9;
 
 /** Runs a command to completion, with a container's working directory and environment. */
-export async function execBeside(
+export async function execOnHost(
   argv: readonly string[],
-  of: { readonly workingDirectory: string; readonly environment: Readonly<Record<string, string>> },
+  container: {
+    readonly workingDirectory: string;
+    readonly environment: Readonly<Record<string, string>>;
+  },
   { signal }: Abortable,
 ): Promise<{ readonly exitCode: number; readonly output: string }> {
   signal.throwIfAborted();
@@ -21,23 +24,23 @@ export async function execBeside(
     output: string;
   }>();
   const child = spawn(command, rest, {
-    cwd: of.workingDirectory,
-    env: of.environment,
+    cwd: container.workingDirectory,
+    env: container.environment,
     detached: true, // A new process group, so that a hung check is killed with its children.
     stdio: ["ignore", "pipe", "pipe"],
   });
   const kept: Buffer[] = [];
-  let room = maxOutputBytes;
+  let remainingBytes = maxOutputBytes;
   const keep = (chunk: Buffer) => {
-    kept.push(chunk.subarray(0, room));
-    room -= Math.min(room, chunk.length);
+    kept.push(chunk.subarray(0, remainingBytes));
+    remainingBytes -= Math.min(remainingBytes, chunk.length);
   };
   child.stdout.on("data", keep);
   child.stderr.on("data", keep);
   child.once("error", (error) => {
     // These are failures of the command, like an exit code. Other errors are the host's.
-    const isCommand = codeOf(error) === "ENOENT" || codeOf(error) === "EACCES";
-    if (isCommand) resolve({ exitCode: notFoundExitCode, output: messageOf(error) });
+    const isCommandError = codeOf(error) === "ENOENT" || codeOf(error) === "EACCES";
+    if (isCommandError) resolve({ exitCode: notFoundExitCode, output: messageOf(error) });
     else reject(error);
   });
   child.once("close", (exitCode) => {

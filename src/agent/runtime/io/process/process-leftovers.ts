@@ -5,23 +5,23 @@ import { basename, dirname, join } from "node:path";
 import type { Abortable, Clock, Logger } from "../../../../lib/index.ts";
 import { containerLabels } from "../../container-labels.ts";
 import type { ContainerRequest } from "../../container-runtime.ts";
-import { lives } from "../data-home.ts";
+import { isNodeRunningLocally } from "../data-home.ts";
 import { containerIdPattern, readRecord } from "./process-record.ts";
 import {
   isAlive,
   type ProcessIdentity,
   parseStat,
+  parseSupervisorArgv,
   readIfPresent,
   signalGroup,
-  supervisedBy,
 } from "./process-supervisor.ts";
 
 /** How long a search that found no orphans stays valid. */
-const noneForMs = 10_000;
+const emptyResultTtlMs = 10_000;
 const graceMs = 10_000;
-const lookMs = 100;
+const pollMs = 100;
 
-type Leftover = {
+type Orphan = {
   readonly program: ProcessIdentity;
   readonly service: string;
   readonly ports: readonly number[];
@@ -31,10 +31,10 @@ type Leftover = {
  * A program is orphaned when its container directory is gone, so that no daemon can adopt it. If
  * the directory was only moved and its daemon is running, the program is left alone.
  */
-export class ProcessLeftovers {
+export class ProcessOrphans {
   readonly #clock: Clock;
   readonly #logger: Logger;
-  #noneAtMs: number | undefined;
+  #emptyAtMs: number | undefined;
 
   constructor({ clock, logger }: { readonly clock: Clock; readonly logger: Logger }) {
     this.#clock = clock;
@@ -42,34 +42,34 @@ export class ProcessLeftovers {
   }
 
   /** Stops the orphans that hold a requested port or belong to the same service. */
-  async makeRoom(
+  async stopConflicting(
     { template, labels, name }: ContainerRequest,
     { signal }: Abortable,
   ): Promise<void> {
     const { monotonic } = this.#clock;
-    if (this.#noneAtMs !== undefined && monotonic() - this.#noneAtMs < noneForMs) return;
+    if (this.#emptyAtMs !== undefined && monotonic() - this.#emptyAtMs < emptyResultTtlMs) return;
     const found = await this.find();
     const service = labels[containerLabels.service];
-    const wanted = new Set(template.hostPorts.map(({ published }) => published));
-    const inTheWay = found.filter(
-      (each) => each.service === service || each.ports.some((port) => wanted.has(port)),
+    const requestedPorts = new Set(template.hostPorts.map(({ published }) => published));
+    const conflicting = found.filter(
+      (each) => each.service === service || each.ports.some((port) => requestedPorts.has(port)),
     );
-    await Promise.all(inTheWay.map((each) => this.#stop(each, name, { signal })));
+    await Promise.all(conflicting.map((each) => this.#stop(each, name, { signal })));
   }
 
-  async find(): Promise<readonly Leftover[]> {
+  async find(): Promise<readonly Orphan[]> {
     const processes = (await readdir("/proc")).filter((entry) => /^\d+$/.test(entry));
-    const supervisors = await Promise.all(processes.map(lostSupervisor));
-    const lost = new Map(supervisors.flatMap((each) => (each === undefined ? [] : [each])));
-    if (lost.size === 0) {
-      this.#noneAtMs = this.#clock.monotonic();
+    const supervisors = await Promise.all(processes.map(readOrphanedSupervisor));
+    const orphaned = new Map(supervisors.flatMap((each) => (each === undefined ? [] : [each])));
+    if (orphaned.size === 0) {
+      this.#emptyAtMs = this.#clock.monotonic();
       return [];
     }
-    const programs = await Promise.all(processes.map((id) => leftoverOf(id, lost)));
+    const programs = await Promise.all(processes.map((id) => readOrphan(id, orphaned)));
     return programs.flatMap((each) => each ?? []);
   }
 
-  async #stop({ program, service }: Leftover, name: string, { signal }: Abortable): Promise<void> {
+  async #stop({ program, service }: Orphan, name: string, { signal }: Abortable): Promise<void> {
     const { processId } = program;
     this.#logger.warn(
       { processId, service, for: name },
@@ -79,31 +79,31 @@ export class ProcessLeftovers {
     const deadlineMs = this.#clock.monotonic() + graceMs;
     while (await isAlive(program)) {
       if (this.#clock.monotonic() >= deadlineMs) await signalGroup(program, "SIGKILL");
-      await this.#clock.sleep(lookMs, { signal });
+      await this.#clock.sleep(pollMs, { signal });
     }
   }
 }
 
 /** Returns the pid and service if the process is a supervisor whose container directory is gone. */
-async function lostSupervisor(id: string): Promise<readonly [number, string] | undefined> {
+async function readOrphanedSupervisor(id: string): Promise<readonly [number, string] | undefined> {
   const line = await readIfPresent(`/proc/${id}/cmdline`).catch(() => undefined);
-  const supervised = supervisedBy(line?.split("\0") ?? []);
+  const supervised = parseSupervisorArgv(line?.split("\0") ?? []);
   if (supervised === undefined || !containerIdPattern.test(basename(supervised.folder))) return;
   // Use the process's own root, since it may be in a container.
   const record = await readRecord(`/proc/${id}/root${supervised.folder}`).catch(() => "unknown");
   return record === undefined ? [Number(id), supervised.service] : undefined;
 }
 
-async function leftoverOf(
+async function readOrphan(
   id: string,
   supervisors: ReadonlyMap<number, string>,
-): Promise<Leftover | undefined> {
+): Promise<Orphan | undefined> {
   const stat = parseStat(await readIfPresent(`/proc/${id}/stat`).catch(() => undefined));
   const service = stat === undefined ? undefined : supervisors.get(stat.parentId);
   if (stat === undefined || service === undefined) return;
-  const record = await movedRecord(id);
+  const record = await findMovedRecord(id);
   const owner = record?.labels[containerLabels.nodeId];
-  if (owner !== undefined && (await lives(owner))) return;
+  if (owner !== undefined && (await isNodeRunningLocally(owner))) return;
   const environment = await readFile(`/proc/${id}/environ`, "utf8").catch(() => "");
   const ports = [...environment.matchAll(/(?:^|\0)SKEIN_PORT_\d+=(\d+)/g)].map(([, port]) =>
     Number(port),
@@ -118,7 +118,7 @@ async function leftoverOf(
 /**
  * Finds the record of a moved container through its program's output files or working directory.
  */
-async function movedRecord(id: string) {
+async function findMovedRecord(id: string) {
   for (const link of ["fd/1", "fd/2", "cwd"]) {
     const path = await readlink(`/proc/${id}/${link}`).catch(() => "");
     const folder = dirname(path);

@@ -13,15 +13,15 @@ import { readIfPresent } from "./process-supervisor.ts";
 /** The size at which the log is rotated. One rotated file is kept. */
 const maxLogBytes = 4 * 1024 * 1024;
 /** A fully read raw file is truncated above this size, once the program stops writing. */
-const emptyBytes = 1024 * 1024;
-const emptyIdleMs = 200;
+const truncateBytes = 1024 * 1024;
+const truncateIdleMs = 200;
 /** Above this size it is truncated even while the program writes. */
-const emptyBusyBytes = 8 * 1024 * 1024;
+const forceTruncateBytes = 8 * 1024 * 1024;
 /** A larger backlog, as after a long daemon outage, is dropped with a note in the log. */
 const maxBacklogBytes = 16 * 1024 * 1024;
 const chunkBytes = 64 * 1024;
 /** The collection interval under continuous output, and so the latency of a followed log. */
-const pauseMs = 20;
+const collectIntervalMs = 20;
 const resyncMs = 1_000;
 
 const streams = ["stdout", "stderr"] as const;
@@ -108,10 +108,10 @@ export class ProcessLog {
     this.#followers.add(wakeup);
     let { reader, generation } = await this.#openNewest();
     try {
-      yield* await this.#firstLines(reader, tail);
+      yield* await this.#readHistory(reader, tail);
       while (!signal.aborted) {
         wakeup.reset(); // Reset before reading, so that no write is missed.
-        const isLastLook = this.#isFinished;
+        const isLastRead = this.#isFinished;
         const newest = this.#generation;
         for (const line of await reader.readLines()) {
           if (signal.aborted) return;
@@ -123,7 +123,7 @@ export class ProcessLog {
           // rotations behind skips the file in between.
           await reader.close();
           ({ reader, generation } = await this.#openNewest());
-        } else if (!follow || isLastLook) {
+        } else if (!follow || isLastRead) {
           return;
         } else {
           await wakeup.wait(this.#clock, { atMostMs: resyncMs, signal });
@@ -145,7 +145,7 @@ export class ProcessLog {
   }
 
   /** Returns the existing lines of the rotated and the current file, limited to `tail`. */
-  async #firstLines(reader: LineReader, tail: number | undefined): Promise<readonly LogLine[]> {
+  async #readHistory(reader: LineReader, tail: number | undefined): Promise<readonly LogLine[]> {
     const previous = await LineReader.open(join(this.#folder, "log.1"));
     // They are the same file if a rotation happened between the two opens.
     const older = previous.inode === reader.inode ? [] : await previous.readAll();
@@ -160,7 +160,7 @@ export class ProcessLog {
         this.#isDirty = false;
         await this.#collectOnce({ isLast: false });
         if (!this.#isDirty) break;
-        await this.#clock.sleep(pauseMs, { signal: this.#signal }).catch(() => undefined);
+        await this.#clock.sleep(collectIntervalMs, { signal: this.#signal }).catch(() => undefined);
         if (this.#signal.aborted) return;
       }
     } catch (error) {
@@ -211,16 +211,16 @@ export class ProcessLog {
       this.#offsets[stream] += usedBytes;
       await this.#saveOffsets();
     }
-    await this.#emptyWhenRead(stream, file);
+    await this.#truncateIfRead(stream, file);
   }
 
-  async #emptyWhenRead(stream: LogLine["stream"], file: FileHandle): Promise<void> {
+  async #truncateIfRead(stream: LogLine["stream"], file: FileHandle): Promise<void> {
     const offset = this.#offsets[stream];
-    if (offset < emptyBytes) return;
+    if (offset < truncateBytes) return;
     // Synchronous, to minimize the window between the check and the truncation.
     const { size, mtimeMs } = fstatSync(file.fd);
-    const isIdle = elapsedMs(mtimeMs, this.#clock.now()) > emptyIdleMs;
-    if (size !== offset || !(isIdle || size > emptyBusyBytes)) return;
+    const isIdle = elapsedMs(mtimeMs, this.#clock.now()) > truncateIdleMs;
+    if (size !== offset || !(isIdle || size > forceTruncateBytes)) return;
     ftruncateSync(file.fd, 0);
     this.#offsets[stream] = 0;
     await this.#saveOffsets();
@@ -228,8 +228,8 @@ export class ProcessLog {
 
   async #append(stream: LogLine["stream"], texts: readonly string[]): Promise<void> {
     const path = join(this.#folder, "log");
-    const front = `${Math.round(this.#clock.now())} ${stream === "stdout" ? "o" : "e"} `;
-    const lines = texts.map((text) => `${front}${text}\n`).join("");
+    const prefix = `${Math.round(this.#clock.now())} ${stream === "stdout" ? "o" : "e"} `;
+    const lines = texts.map((text) => `${prefix}${text}\n`).join("");
     await writeFile(path, lines, { flag: "a", mode: 0o600 });
     if ((await stat(path)).size > maxLogBytes) {
       await rename(path, join(this.#folder, "log.1"));

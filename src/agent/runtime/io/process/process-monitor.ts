@@ -21,13 +21,13 @@ export class ProcessMonitor {
   readonly #waiting = new Set<Wakeup>();
   #watcher: FSWatcher | undefined;
   #program: ProcessIdentity | undefined;
-  #looking: Promise<Container["state"]> | undefined;
-  #nextLook: Promise<Container["state"]> | undefined;
+  #currentRead: Promise<Container["state"]> | undefined;
+  #nextRead: Promise<Container["state"]> | undefined;
   #lastState: Container["state"] = { kind: "created" };
   readonly #ending = new AbortController();
   #isRetired = false;
 
-  constructor(of: {
+  constructor(options: {
     readonly record: ProcessRecord;
     readonly folder: string;
     readonly bootId: string;
@@ -36,13 +36,13 @@ export class ProcessMonitor {
     readonly signal: AbortSignal;
     readonly onChange: () => void;
   }) {
-    this.#record = of.record;
-    this.folder = of.folder;
-    this.log = new ProcessLog(of.folder, of.clock, of.signal);
-    this.#bootId = of.bootId;
-    this.#clock = of.clock;
-    this.#logger = of.logger;
-    this.#onChange = of.onChange;
+    this.#record = options.record;
+    this.folder = options.folder;
+    this.log = new ProcessLog(options.folder, options.clock, options.signal);
+    this.#bootId = options.bootId;
+    this.#clock = options.clock;
+    this.#logger = options.logger;
+    this.#onChange = options.onChange;
     this.#watch();
   }
 
@@ -51,7 +51,7 @@ export class ProcessMonitor {
   }
 
   /** Replaces the record after a change of name or labels. */
-  describe(record: ProcessRecord): void {
+  setRecord(record: ProcessRecord): void {
     this.#record = record;
   }
 
@@ -60,7 +60,7 @@ export class ProcessMonitor {
     return this.#program?.processId;
   }
 
-  get isEnded(): boolean {
+  get hasExited(): boolean {
     return this.#ending.signal.aborted;
   }
 
@@ -75,37 +75,45 @@ export class ProcessMonitor {
    */
   async check(): Promise<Container["state"]> {
     // Test this first, because the next read begins a few ticks after the last has finished.
-    if (this.#nextLook !== undefined) return await this.#nextLook;
-    if (this.#looking === undefined) return await this.#startLook();
-    this.#nextLook = this.#looking
+    if (this.#nextRead !== undefined) return await this.#nextRead;
+    if (this.#currentRead === undefined) return await this.#startRead();
+    this.#nextRead = this.#currentRead
       .catch(() => undefined)
       .then(() => {
-        this.#nextLook = undefined;
-        return this.#startLook();
+        this.#nextRead = undefined;
+        return this.#startRead();
       });
-    return await this.#nextLook;
+    return await this.#nextRead;
   }
 
   /** Waits for the program to exit. Returns false on timeout. */
-  async whenEnded({
+  async waitForExit({
     atMostMs,
     signal,
   }: {
     readonly atMostMs: number;
     readonly signal: AbortSignal;
   }): Promise<boolean> {
-    return await this.#until(async () => (await this.check()).kind === "exited", atMostMs, signal);
+    return await this.#waitUntil(
+      async () => (await this.check()).kind === "exited",
+      atMostMs,
+      signal,
+    );
   }
 
   /** Waits until the program has started. It may already have exited. */
-  async whenStarted({
+  async waitForStart({
     atMostMs,
     signal,
   }: {
     readonly atMostMs: number;
     readonly signal: AbortSignal;
   }): Promise<boolean> {
-    return await this.#until(async () => (await this.check()).kind !== "created", atMostMs, signal);
+    return await this.#waitUntil(
+      async () => (await this.check()).kind !== "created",
+      atMostMs,
+      signal,
+    );
   }
 
   async signal(name: string): Promise<boolean> {
@@ -121,9 +129,9 @@ export class ProcessMonitor {
   }
 
   /** Kills the program after its directory was deleted, since it could never be found again. */
-  async vanish(): Promise<void> {
+  async handleDeletion(): Promise<void> {
     await this.retire();
-    if (!this.isEnded) await this.signal("SIGKILL");
+    if (!this.hasExited) await this.signal("SIGKILL");
     this.#ending.abort();
     this.#wake();
   }
@@ -135,7 +143,7 @@ export class ProcessMonitor {
   async retire(): Promise<void> {
     this.#isRetired = true;
     this.close();
-    await Promise.allSettled([this.#looking, this.log.abandon()]);
+    await Promise.allSettled([this.#currentRead, this.log.abandon()]);
   }
 
   close(): void {
@@ -143,14 +151,14 @@ export class ProcessMonitor {
     this.#watcher = undefined;
   }
 
-  #startLook(): Promise<Container["state"]> {
-    this.#looking = this.#look().finally(() => {
-      this.#looking = undefined;
+  #startRead(): Promise<Container["state"]> {
+    this.#currentRead = this.#read().finally(() => {
+      this.#currentRead = undefined;
     });
-    return this.#looking;
+    return this.#currentRead;
   }
 
-  async #look(): Promise<Container["state"]> {
+  async #read(): Promise<Container["state"]> {
     if (this.#isRetired) return this.#lastState;
     const state = await readState(this.folder, this.record, this.#bootId);
     if (state.kind === "running") this.#program ??= await readIdentity(this.folder, "program");
@@ -166,7 +174,7 @@ export class ProcessMonitor {
     return state;
   }
 
-  async #until(
+  async #waitUntil(
     test: () => Promise<boolean>,
     atMostMs: number,
     signal: AbortSignal,
@@ -178,9 +186,9 @@ export class ProcessMonitor {
       for (;;) {
         wakeup.reset(); // Reset before checking, so that no change is missed.
         if (await test()) return true;
-        const leftMs = deadlineMs - this.#clock.monotonic();
-        if (leftMs <= 0) return false;
-        await wakeup.wait(this.#clock, { atMostMs: Math.min(leftMs, 1_000), signal });
+        const remainingMs = deadlineMs - this.#clock.monotonic();
+        if (remainingMs <= 0) return false;
+        await wakeup.wait(this.#clock, { atMostMs: Math.min(remainingMs, 1_000), signal });
         signal.throwIfAborted();
       }
     } finally {

@@ -4,16 +4,16 @@ import { chmod, mkdir, realpath, writeFile } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { timeoutSignal } from "../../../../lib/io/system.ts";
 import type { ContainerRequest } from "../../container-runtime.ts";
-import { askerDots } from "../../name-settings.ts";
+import { clientDomainNdots } from "../../name-settings.ts";
 import { defaultPath, findOnPath, isFolder } from "./process-command.ts";
-import { execBeside } from "./process-exec.ts";
+import { execOnHost } from "./process-exec.ts";
 import type { ProcessRecord } from "./process-record.ts";
 import { isAlive, readIdentity, readIfPresent } from "./process-supervisor.ts";
 
-type Names = NonNullable<ContainerRequest["names"]>;
+type DiscoverySettings = NonNullable<ContainerRequest["discovery"]>;
 type Mount = readonly [source: string, target: string];
 
-const trialMs = 5_000;
+const verifyTimeoutMs = 5_000;
 const nsswitchPath = "/etc/nsswitch.conf";
 const nscdFolder = "/var/run/nscd";
 
@@ -28,31 +28,34 @@ shift; exec "$@"
  * namespace. A test run verifies that the host allows this.
  * @throws with the failing tool's output if it does not.
  */
-export async function prepareNames(names: Names, folder: string): Promise<ProcessRecord["names"]> {
+export async function prepareResolverNamespace(
+  discovery: DiscoverySettings,
+  folder: string,
+): Promise<ProcessRecord["names"]> {
   const isRoot = process.geteuid?.() === 0;
-  const mounts = await writeSettings(names, join(folder, "names"));
+  const mounts = await writeSettings(discovery, join(folder, "names"));
   const create = [
-    await tool("unshare"),
+    await findTool("unshare"),
     ...(isRoot ? [] : ["--map-current-user", "--keep-caps"]),
     // Later host mounts propagate in, and nothing propagates out.
     ...["--mount", "--propagation=slave"],
-    ...["/bin/sh", "-c", mountScript, await tool("mount"), ...mounts.flat(), "--"],
-    ...(isRoot ? [] : [await tool("setpriv"), "--ambient-caps=-all", "--inh-caps=-all"]),
+    ...["/bin/sh", "-c", mountScript, await findTool("mount"), ...mounts.flat(), "--"],
+    ...(isRoot ? [] : [await findTool("setpriv"), "--ambient-caps=-all", "--inh-caps=-all"]),
   ];
   const asUser = isRoot ? [] : ["--user", "--preserve-credentials"];
-  const enter = [await tool("nsenter"), "--mount", ...asUser];
-  const env = await tool("env");
-  const { exitCode, output } = await execBeside(
+  const enter = [await findTool("nsenter"), "--mount", ...asUser];
+  const env = await findTool("env");
+  const { exitCode, output } = await execOnHost(
     [...create, env, "--chdir=/", env],
     { workingDirectory: folder, environment: {} },
-    { signal: timeoutSignal(trialMs) },
+    { signal: timeoutSignal(verifyTimeoutMs) },
   );
   if (exitCode !== 0) throw new Error(output.trim());
   return { create, enter, env };
 }
 
 /** Wraps `argv` so that it runs in a running container's mount namespace. */
-export async function withNamesOf(
+export async function wrapInResolverNamespace(
   { record, folder }: { readonly record: ProcessRecord; readonly folder: string },
   argv: readonly string[],
   workingDirectory = "",
@@ -63,14 +66,14 @@ export async function withNamesOf(
     const member = await readIdentity(folder, file);
     if (member === undefined || !(await isAlive(member))) continue;
     const { enter, env } = record.names;
-    const where = `--chdir=${resolve(record.workingDirectory, workingDirectory)}`;
-    return [...enter, `--target=${member.processId}`, env, where, "--", ...argv];
+    const chdir = `--chdir=${resolve(record.workingDirectory, workingDirectory)}`;
+    return [...enter, `--target=${member.processId}`, env, chdir, "--", ...argv];
   }
   return argv;
 }
 
 async function writeSettings(
-  { resolver, askerDomain }: Names,
+  { resolver, clientDomain }: DiscoverySettings,
   folder: string,
 ): Promise<readonly Mount[]> {
   // World-readable regardless of umask, since a program may switch users.
@@ -83,7 +86,7 @@ async function writeSettings(
     return [source, target];
   };
   const real = await realpath("/etc/resolv.conf");
-  const text = `nameserver ${resolver}\nsearch ${askerDomain}\noptions ${askerDots}\n`;
+  const text = `nameserver ${resolver}\nsearch ${clientDomain}\noptions ${clientDomainNdots}\n`;
   const file = await replace(real, text);
   // Network managers replace the file, which would drop a mount on it, so mount the directory.
   const mounts: Mount[] = [dirname(real).startsWith("/run/") ? [folder, dirname(real)] : file];
@@ -96,7 +99,7 @@ async function writeSettings(
 }
 
 /** Returns an absolute path, because the program's PATH can be anything. */
-async function tool(name: string): Promise<string> {
+async function findTool(name: string): Promise<string> {
   const path = await findOnPath(name, `${process.env["PATH"] ?? ""}:${defaultPath}`);
   if (path === undefined) throw new Error(`The command ${name} is missing: install util-linux.`);
   return path;

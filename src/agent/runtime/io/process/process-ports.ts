@@ -27,7 +27,7 @@ export type AssignedPorts = {
  * Reserves ports without holding them open. If another process binds one first, the program fails
  * and is restarted with a new port.
  */
-export class PortBook {
+export class ProcessPortAllocator {
   /** The address of endpoints. */
   readonly #address: string;
   readonly #hostAddress: string;
@@ -59,8 +59,12 @@ export class PortBook {
         // A program has one listener per port, so a host port is also its endpoint.
         const bound = hostPorts.find((each) => each.target === target && each.protocol === "tcp");
         const port = bound?.hostPort ?? (await this.#claimAny(containerId, this.#address, "tcp"));
-        const isElsewhere = bound !== undefined && this.#hostAddress !== "0.0.0.0";
-        endpoints.push({ target, address: isElsewhere ? this.#hostAddress : this.#address, port });
+        const usesHostAddress = bound !== undefined && this.#hostAddress !== "0.0.0.0";
+        endpoints.push({
+          target,
+          address: usesHostAddress ? this.#hostAddress : this.#address,
+          port,
+        });
       }
       return { endpoints, hostPorts };
     } catch (error) {

@@ -5,10 +5,15 @@ import { syncDirectory } from "../../../../lib/io/atomic-file.ts";
 import { containerLabels, mergeContainerLabels } from "../../container-labels.ts";
 import type { ContainerRequest } from "../../container-runtime.ts";
 import { RuntimeError } from "../../errors.ts";
-import { namesEnvironment } from "../../name-settings.ts";
-import { environmentOf, isFolder, refuseUnsupported, resolveArgv } from "./process-command.ts";
-import { prepareNames } from "./process-names.ts";
-import type { AssignedPorts, PortBook } from "./process-ports.ts";
+import { discoveryEnvironment } from "../../name-settings.ts";
+import {
+  assertSupportedByProcess,
+  buildProcessEnvironment,
+  isFolder,
+  resolveArgv,
+} from "./process-command.ts";
+import { prepareResolverNamespace } from "./process-names.ts";
+import type { AssignedPorts, ProcessPortAllocator } from "./process-ports.ts";
 import { type ProcessRecord, writeRecord } from "./process-record.ts";
 
 /**
@@ -17,65 +22,65 @@ import { type ProcessRecord, writeRecord } from "./process-record.ts";
  */
 export async function prepareContainer(
   request: ContainerRequest,
-  of: {
+  options: {
     readonly id: string;
     readonly folder: string;
     readonly bootId: string;
     readonly nodeId: NodeId;
     readonly clusterId: string;
-    readonly ports: PortBook;
+    readonly ports: ProcessPortAllocator;
     readonly logger: Logger;
     /** The ports of the container whose network it shares. */
     readonly sharedPorts: AssignedPorts | undefined;
   },
 ): Promise<ProcessRecord> {
   const { template, name, taskId, labels } = request;
-  refuseUnsupported(template);
-  const isGuest = of.sharedPorts !== undefined;
-  const assigned = of.sharedPorts ?? (await of.ports.assign(of.id, template));
-  const environment = environmentOf(
+  assertSupportedByProcess(template);
+  const sharesNetwork = options.sharedPorts !== undefined;
+  const assigned = options.sharedPorts ?? (await options.ports.assign(options.id, template));
+  const environment = buildProcessEnvironment(
     template,
     [
       ...assigned.endpoints,
       ...assigned.hostPorts.map(({ target, hostPort }) => ({ target, port: hostPort })),
     ],
-    { listenAddress: of.ports.listenAddressOf(assigned), isGuest },
+    { listenAddress: options.ports.listenAddressOf(assigned), sharesNetwork },
   );
   const { argv, imageFolder } = await resolveArgv(template, environment);
-  const ownFolder = join(of.folder, "work");
-  await mkdir(ownFolder, { recursive: true, mode: 0o700 });
-  const names = await namesOf(request, of);
+  const workFolder = join(options.folder, "work");
+  await mkdir(workFolder, { recursive: true, mode: 0o700 });
+  const names = await tryPrepareResolver(request, options);
   const record: ProcessRecord = {
     version: 1,
-    id: of.id,
+    id: options.id,
     name,
     taskId,
     labels: {
       ...mergeContainerLabels(template.labels, labels),
-      [containerLabels.nodeId]: of.nodeId,
-      [containerLabels.clusterId]: of.clusterId,
+      [containerLabels.nodeId]: options.nodeId,
+      [containerLabels.clusterId]: options.clusterId,
     },
-    bootId: of.bootId,
+    bootId: options.bootId,
     argv: [...argv],
-    environment: { ...environment, ...namesEnvironment(request) },
+    environment: { ...environment, ...discoveryEnvironment(request) },
     ...(names !== undefined && { names }),
-    workingDirectory: await workingDirectoryOf(request, imageFolder ?? ownFolder, ownFolder),
+    workingDirectory: await resolveWorkingDirectory(request, imageFolder ?? workFolder, workFolder),
     ...(template.stopSignal !== undefined && { stopSignal: template.stopSignal }),
-    ...(isGuest && { isGuest }),
-    endpoints: isGuest ? [] : [...assigned.endpoints],
-    hostPorts: isGuest ? [] : [...assigned.hostPorts],
+    ...(sharesNetwork && { isGuest: sharesNetwork }),
+    endpoints: sharesNetwork ? [] : [...assigned.endpoints],
+    hostPorts: sharesNetwork ? [] : [...assigned.hostPorts],
   };
-  await writeRecord(of.folder, record);
-  await syncDirectory(dirname(of.folder));
+  await writeRecord(options.folder, record);
+  await syncDirectory(dirname(options.folder));
   return record;
 }
 
-async function namesOf(
-  { names, name }: ContainerRequest,
+async function tryPrepareResolver(
+  { discovery, name }: ContainerRequest,
   { folder, logger }: { readonly folder: string; readonly logger: Logger },
 ): Promise<ProcessRecord["names"]> {
   try {
-    return names && (await prepareNames(names, folder));
+    return discovery && (await prepareResolverNamespace(discovery, folder));
   } catch (error) {
     logger.warn(
       { container: name, reason: messageOf(error) },
@@ -85,12 +90,12 @@ async function namesOf(
   }
 }
 
-async function workingDirectoryOf(
+async function resolveWorkingDirectory(
   { template, name }: ContainerRequest,
   relativeTo: string,
-  otherwise: string,
+  fallback: string,
 ): Promise<string> {
-  if (template.workingDirectory === undefined) return otherwise;
+  if (template.workingDirectory === undefined) return fallback;
   const path = resolve(relativeTo, template.workingDirectory);
   if (await isFolder(path)) return path;
   throw new RuntimeError(

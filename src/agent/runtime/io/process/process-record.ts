@@ -10,7 +10,7 @@ import { isAlive, readIdentity, readIfPresent } from "./process-supervisor.ts";
 
 export const containerIdPattern = /^[0-9a-f]{16}$/;
 export const recordFile = "container.json";
-const lostExitCode = 255;
+const unknownExitCode = 255;
 
 const recordSchema = z.object({
   version: z.literal(1),
@@ -39,17 +39,17 @@ const recordSchema = z.object({
 /** The resolved configuration of a container, written before it starts. */
 export type ProcessRecord = z.infer<typeof recordSchema>;
 
-export function containerOf(
+export function toProcessContainer(
   state: Container["state"],
   { record, processId }: { readonly record: ProcessRecord; readonly processId: number | undefined },
 ): Container {
   const { id, labels, endpoints, hostPorts, isGuest } = record;
-  const known = { id, taskId: taskId(record.taskId), labels, state };
-  if (state.kind !== "running") return { ...known, endpoints: [], hostPorts: [] };
+  const base = { id, taskId: taskId(record.taskId), labels, state };
+  if (state.kind !== "running") return { ...base, endpoints: [], hostPorts: [] };
   const ports = endpoints.map(({ target }) => target);
   const declared = { tcp: ports, udp: ports };
   return {
-    ...known,
+    ...base,
     endpoints,
     hostPorts,
     ...(processId !== undefined && { pid: processId }),
@@ -101,11 +101,11 @@ export async function readState(
   const late = await readExit(folder); // It may have been written since the first read.
   if (late !== undefined) return late;
   try {
-    await writeFile(join(folder, "exit"), `${lostExitCode} lost\n`);
+    await writeFile(join(folder, "exit"), `${unknownExitCode} lost\n`);
   } catch (error) {
     if (codeOf(error) === "ENOENT") return { kind: "created" }; // Removed in the meantime.
     // Probably a full disk. Report the exit anyway, since callers wait for it.
-    return lostExit((await modifiedAtMs(join(folder, "supervisor"))) ?? 0);
+    return unknownExitState((await modifiedAtMs(join(folder, "supervisor"))) ?? 0);
   }
   return (await readExit(folder)) ?? { kind: "created" };
 }
@@ -119,18 +119,18 @@ export async function clearRun(folder: string): Promise<void> {
 }
 
 /** Marks a container as exited again after a failed restart. */
-export async function noteNotStarted(folder: string): Promise<void> {
-  await writeFile(join(folder, "exit"), `${lostExitCode}\n`, { flag: "wx" }).catch(
+export async function markRestartFailed(folder: string): Promise<void> {
+  await writeFile(join(folder, "exit"), `${unknownExitCode}\n`, { flag: "wx" }).catch(
     (error: unknown) => {
       if (codeOf(error) !== "EEXIST") throw error;
     },
   );
 }
 
-function lostExit(finishedAtMs: number): Container["state"] {
+function unknownExitState(finishedAtMs: number): Container["state"] {
   return {
     kind: "exited",
-    exitCode: lostExitCode,
+    exitCode: unknownExitCode,
     finishedAtMs,
     isOomKilled: false,
     error: "The exit code is unknown, because the host rebooted or the supervisor shell died.",
@@ -143,7 +143,7 @@ async function readExit(folder: string): Promise<Container["state"] | undefined>
   const found = /^(\d{1,3})( lost)?\n/.exec((await readIfPresent(path)) ?? "");
   if (found === null) return undefined;
   const finishedAtMs = (await modifiedAtMs(path)) ?? 0;
-  if (found[2] !== undefined) return lostExit(finishedAtMs);
+  if (found[2] !== undefined) return unknownExitState(finishedAtMs);
   return {
     kind: "exited",
     exitCode: Number(found[1]),

@@ -14,7 +14,7 @@ import {
 } from "../../../../lib/index.ts";
 import { createDirectorySync } from "../../../../lib/io/atomic-file.ts";
 import { formatSeconds } from "../../../../lib/units.ts";
-import type { ContainerConsole, ExecRequest } from "../../container-console.ts";
+import type { ContainerSession, ExecRequest } from "../../container-console.ts";
 import { containerLabels } from "../../container-labels.ts";
 import type {
   Container,
@@ -26,30 +26,30 @@ import type {
   RunOptions,
   RuntimeInfo,
 } from "../../container-runtime.ts";
-import { RuntimeError, stillRunning } from "../../errors.ts";
-import { showLife } from "../data-home.ts";
+import { RuntimeError, stillRunningError } from "../../errors.ts";
+import { openLivenessSocket } from "../data-home.ts";
 import {
-  changedAtMs,
+  attachUnsupportedMessage,
+  buildLaunchCommand,
   findOnPath,
-  launchOf,
+  readImageChangedAtMs,
   resolveImage,
-  whyNotAttached,
 } from "./process-command.ts";
 import { openProcessExec } from "./process-console.ts";
 import { ProcessContainers } from "./process-containers.ts";
-import { execBeside } from "./process-exec.ts";
-import { ProcessLeftovers } from "./process-leftovers.ts";
+import { execOnHost } from "./process-exec.ts";
+import { ProcessOrphans } from "./process-leftovers.ts";
 import type { ProcessMonitor } from "./process-monitor.ts";
-import { withNamesOf } from "./process-names.ts";
-import { type AssignedPorts, PortBook } from "./process-ports.ts";
+import { wrapInResolverNamespace } from "./process-names.ts";
+import { type AssignedPorts, ProcessPortAllocator } from "./process-ports.ts";
 import { prepareContainer } from "./process-prepare.ts";
 import {
-  containerOf,
   listContainerIds,
-  noteNotStarted,
+  markRestartFailed,
   type ProcessRecord,
   readRecord,
   recordFile,
+  toProcessContainer,
 } from "./process-record.ts";
 import { spawnSupervisor } from "./process-supervisor.ts";
 
@@ -106,8 +106,13 @@ export async function openProcessRuntime(
     const folder = join(containersFolder, id);
     if ((await readRecord(folder)) === undefined) await rm(folder, { recursive: true });
   }
-  const sign = await showLife(options.nodeId);
-  const runtime = new ProcessRuntime(options, { setsidPath, containersFolder, bootId, sign });
+  const livenessSocket = await openLivenessSocket(options.nodeId);
+  const runtime = new ProcessRuntime(options, {
+    setsidPath,
+    containersFolder,
+    bootId,
+    livenessSocket,
+  });
   await runtime.list({ signal: new AbortController().signal });
   return runtime;
 }
@@ -115,32 +120,32 @@ export async function openProcessRuntime(
 class ProcessRuntime implements ContainerRuntime {
   readonly #options: ProcessRuntimeOptions;
   readonly #setsidPath: string;
-  readonly #ports: PortBook;
+  readonly #ports: ProcessPortAllocator;
   readonly #containers: ProcessContainers;
-  readonly #leftovers: ProcessLeftovers;
-  readonly #sign: Disposable;
+  readonly #orphans: ProcessOrphans;
+  readonly #livenessSocket: Disposable;
   readonly #listeners = new Set<() => void>();
 
   constructor(
     options: ProcessRuntimeOptions,
-    of: {
+    setup: {
       readonly setsidPath: string;
       readonly containersFolder: string;
       readonly bootId: string;
       /** Shows other daemons that this node is running. */
-      readonly sign: Disposable;
+      readonly livenessSocket: Disposable;
     },
   ) {
     const { nodeId, clusterId, clock, logger } = options;
     const { address = "127.0.0.1", hostAddress = "0.0.0.0" } = options;
     this.#options = options;
-    this.#setsidPath = of.setsidPath;
-    this.#sign = of.sign;
-    this.#leftovers = new ProcessLeftovers({ clock, logger });
-    this.#ports = new PortBook({ address, hostAddress });
+    this.#setsidPath = setup.setsidPath;
+    this.#livenessSocket = setup.livenessSocket;
+    this.#orphans = new ProcessOrphans({ clock, logger });
+    this.#ports = new ProcessPortAllocator({ address, hostAddress });
     this.#containers = new ProcessContainers({
-      folder: of.containersFolder,
-      bootId: of.bootId,
+      folder: setup.containersFolder,
+      bootId: setup.bootId,
       owner: { nodeId, clusterId },
       ports: this.#ports,
       clock,
@@ -169,14 +174,14 @@ class ProcessRuntime implements ContainerRuntime {
     await this.#containers.refresh();
     const { monitors } = this.#containers;
     const containers = await Promise.all(
-      monitors.map(async (monitor) => containerOf(await monitor.check(), monitor)),
+      monitors.map(async (monitor) => toProcessContainer(await monitor.check(), monitor)),
     );
     return containers.toSorted((a, b) => (a.id < b.id ? -1 : 1));
   }
 
-  async isMadeOf(containerId: string, image: string): Promise<boolean> {
+  async usesCurrentImage(containerId: string, image: string): Promise<boolean> {
     const state = await this.#containers.find(containerId)?.check();
-    return state?.kind !== "running" || (await changedAtMs(image)) <= state.startedAtMs;
+    return state?.kind !== "running" || (await readImageChangedAtMs(image)) <= state.startedAtMs;
   }
 
   async ensureImage(image: string, { signal }: Abortable): Promise<void> {
@@ -188,10 +193,11 @@ class ProcessRuntime implements ContainerRuntime {
     const { mayStart, signal } = options;
     await mayStart?.();
     signal.throwIfAborted();
-    await this.#leftovers.makeRoom(request, { signal });
-    const ended = request.again === undefined ? undefined : this.#containers.find(request.again);
-    if (ended !== undefined) return await this.#startAgain(request, ended, options);
-    this.#refuseTakenName(request.name);
+    await this.#orphans.stopConflicting(request, { signal });
+    const existing =
+      request.reuseId === undefined ? undefined : this.#containers.find(request.reuseId);
+    if (existing !== undefined) return await this.#restart(request, existing, options);
+    this.#assertNameFree(request.name);
     const id = randomBytes(8).toString("hex");
     try {
       const record = await this.#prepare(request, id);
@@ -205,29 +211,29 @@ class ProcessRuntime implements ContainerRuntime {
     }
   }
 
-  async #startAgain(
+  async #restart(
     request: ContainerRequest,
-    ended: ProcessMonitor,
+    existing: ProcessMonitor,
     { mayStart, signal }: RunOptions,
   ): Promise<string> {
-    const { id } = ended.record;
-    if ((await ended.check()).kind === "running") {
+    const { id } = existing.record;
+    if ((await existing.check()).kind === "running") {
       const { name, labels } = request;
-      await this.#containers.relabel(ended, {
+      await this.#containers.relabel(existing, {
         name,
-        labels: { ...ended.record.labels, ...labels },
+        labels: { ...existing.record.labels, ...labels },
       });
       return id;
     }
-    await ended.preventStart();
+    await existing.preventStart();
     try {
-      const monitor = await this.#containers.renew(id, () => this.#prepare(request, id));
+      const monitor = await this.#containers.prepareRestart(id, () => this.#prepare(request, id));
       await mayStart?.();
       await this.#start(monitor, signal);
       return id;
     } catch (error) {
       await this.#containers.find(id)?.preventStart();
-      await noteNotStarted(ended.folder);
+      await markRestartFailed(existing.folder);
       throw error;
     }
   }
@@ -236,26 +242,26 @@ class ProcessRuntime implements ContainerRuntime {
     const { nodeId, clusterId, logger } = this.#options;
     const { bootId, folder } = this.#containers;
     const sharedPorts = await this.#sharedPorts(request);
-    const of = { id, folder: join(folder, id), bootId, nodeId, clusterId, logger };
-    return await prepareContainer(request, { ...of, ports: this.#ports, sharedPorts });
+    const setup = { id, folder: join(folder, id), bootId, nodeId, clusterId, logger };
+    return await prepareContainer(request, { ...setup, ports: this.#ports, sharedPorts });
   }
 
   async #start(monitor: ProcessMonitor, signal: AbortSignal): Promise<void> {
     const { record, folder } = monitor;
     const { workingDirectory } = record;
-    const launch = launchOf(record, join(folder, recordFile));
+    const launch = buildLaunchCommand(record, join(folder, recordFile));
     const service = record.labels[containerLabels.service] ?? "";
-    const how = { setsidPath: this.#setsidPath, folder, service, workingDirectory };
-    await spawnSupervisor({ ...how, ...launch, wrapper: record.names?.create ?? [] });
-    if (await monitor.whenStarted({ atMostMs: startTimeoutMs, signal })) return;
+    const options = { setsidPath: this.#setsidPath, folder, service, workingDirectory };
+    await spawnSupervisor({ ...options, ...launch, wrapper: record.names?.create ?? [] });
+    if (await monitor.waitForStart({ atMostMs: startTimeoutMs, signal })) return;
     throw new RuntimeError(
       "engine_failed",
       `The container ${record.name} did not start within ${formatSeconds(startTimeoutMs)}.`,
     );
   }
 
-  async leftovers(): Promise<readonly string[]> {
-    const found = await this.#leftovers.find();
+  async listOrphans(): Promise<readonly string[]> {
+    const found = await this.#orphans.find();
     return found.map(({ program }) => String(program.processId));
   }
 
@@ -273,16 +279,19 @@ class ProcessRuntime implements ContainerRuntime {
     if (monitor === undefined || (await monitor.check()).kind !== "running") return;
     const stopSignal = options.stopSignal ?? monitor.record.stopSignal ?? "SIGTERM";
     await monitor.signal(signalName(stopSignal));
-    if (await monitor.whenEnded({ atMostMs: graceMs, signal })) return;
+    if (await monitor.waitForExit({ atMostMs: graceMs, signal })) return;
     await this.#kill(monitor, { signal });
   }
 
-  async remove(containerId: string, { isEnded = false, signal }: RemoveOptions): Promise<void> {
+  async remove(
+    containerId: string,
+    { onlyIfStopped = false, signal }: RemoveOptions,
+  ): Promise<void> {
     signal.throwIfAborted();
     const monitor = this.#containers.find(containerId);
     if (monitor === undefined) return;
     if ((await monitor.check()).kind !== "running") await monitor.preventStart();
-    else if (isEnded) throw stillRunning(containerId);
+    else if (onlyIfStopped) throw stillRunningError(containerId);
     else await this.#kill(monitor, { signal });
     await this.#containers.remove(containerId);
   }
@@ -294,7 +303,9 @@ class ProcessRuntime implements ContainerRuntime {
   ): Promise<{ readonly exitCode: number; readonly output: string }> {
     const monitor = this.#require(containerId);
     if ((await monitor.check()).kind === "running") {
-      return await execBeside(await withNamesOf(monitor, argv), monitor.record, { signal });
+      return await execOnHost(await wrapInResolverNamespace(monitor, argv), monitor.record, {
+        signal,
+      });
     }
     throw new RuntimeError("invalid_request", `The container ${containerId} is not running.`);
   }
@@ -303,10 +314,10 @@ class ProcessRuntime implements ContainerRuntime {
     containerId: string,
     request: ExecRequest,
     { signal }: Abortable,
-  ): Promise<ContainerConsole> {
+  ): Promise<ContainerSession> {
     const monitor = this.#require(containerId);
     if ((await monitor.check()).kind === "running") {
-      const argv = await withNamesOf(monitor, request.argv, request.workingDirectory);
+      const argv = await wrapInResolverNamespace(monitor, request.argv, request.workingDirectory);
       return await openProcessExec({ ...request, argv }, monitor.record, {
         signal,
         endSignal: monitor.endSignal,
@@ -316,7 +327,7 @@ class ProcessRuntime implements ContainerRuntime {
   }
 
   attach(): Promise<never> {
-    return Promise.reject(new RuntimeError("invalid_request", whyNotAttached));
+    return Promise.reject(new RuntimeError("invalid_request", attachUnsupportedMessage));
   }
 
   async *logs(containerId: string, options: LogOptions): AsyncGenerator<LogLine> {
@@ -334,11 +345,11 @@ class ProcessRuntime implements ContainerRuntime {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#listeners.clear();
-    this.#sign[Symbol.dispose]();
+    this.#livenessSocket[Symbol.dispose]();
     await this.#containers[Symbol.asyncDispose]();
   }
 
-  #refuseTakenName(name: string): void {
+  #assertNameFree(name: string): void {
     const owner = this.#containers.monitors.find(({ record }) => record.name === name);
     if (owner === undefined) return;
     throw new RuntimeError(
@@ -369,7 +380,7 @@ class ProcessRuntime implements ContainerRuntime {
 
   async #kill(monitor: ProcessMonitor, { signal }: Abortable): Promise<void> {
     await monitor.signal("SIGKILL");
-    if (await monitor.whenEnded({ atMostMs: killWaitMs, signal })) return;
+    if (await monitor.waitForExit({ atMostMs: killWaitMs, signal })) return;
     throw new RuntimeError(
       "engine_failed",
       `The container ${monitor.record.id} is still running ${formatSeconds(killWaitMs)} after SIGKILL.`,

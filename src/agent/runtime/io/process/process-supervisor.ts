@@ -28,7 +28,7 @@ printf '%s\\n' "$code" >"$folder/exit"
 /**
  * Parses the command line of a supervisor of any version. Returns undefined for other processes.
  */
-export function supervisedBy(
+export function parseSupervisorArgv(
   argv: readonly string[],
 ): { readonly folder: string; readonly service: string } | undefined {
   const [shell, , script = "", , folder] = argv;
@@ -42,7 +42,7 @@ export function supervisedBy(
 export type ProcessIdentity = { readonly processId: number; readonly startTicks: number };
 
 /** Spawns a container's supervisor. Does not wait for the program to start. */
-export async function spawnSupervisor(of: {
+export async function spawnSupervisor(options: {
   readonly setsidPath: string;
   readonly folder: string;
   /** Embedded in the command line, to identify an orphan whose directory is gone. */
@@ -54,12 +54,18 @@ export async function spawnSupervisor(of: {
   readonly workingDirectory: string;
 }): Promise<void> {
   const { promise, resolve, reject } = Promise.withResolvers<void>();
-  const comment = `# ${of.service.replace(/[^\w./-]/g, "")}\n`; // Sanitized, so that it stays a shell comment.
-  const argv = ["-c", supervisorScript + comment, of.setsidPath, of.folder, ...of.argv];
-  const [command = "", ...rest] = [...of.wrapper, "/bin/sh", ...argv];
+  const comment = `# ${options.service.replace(/[^\w./-]/g, "")}\n`; // Sanitized, so that it stays a shell comment.
+  const argv = [
+    "-c",
+    supervisorScript + comment,
+    options.setsidPath,
+    options.folder,
+    ...options.argv,
+  ];
+  const [command = "", ...rest] = [...options.wrapper, "/bin/sh", ...argv];
   const child = spawn(command, rest, {
-    cwd: of.workingDirectory,
-    env: of.environment,
+    cwd: options.workingDirectory,
+    env: options.environment,
     detached: true,
     stdio: "ignore",
   });

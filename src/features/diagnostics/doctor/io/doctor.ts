@@ -195,7 +195,7 @@ export class Doctor {
   async #leftovers(signal: AbortSignal): Promise<readonly string[]> {
     using limit = deadline(this.#options.clock, { timeoutMs: engineMs, signal });
     // An unresponsive engine is reported separately.
-    const names = await this.#options.runtime.leftovers?.(limit).catch(() => []);
+    const names = await this.#options.runtime.listOrphans?.(limit).catch(() => []);
     return (names ?? []).slice(0, maxLeftovers).map((name) => name.slice(0, 256));
   }
 

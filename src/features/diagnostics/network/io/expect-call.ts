@@ -1,6 +1,6 @@
 // Predicts from the discovery table whether a service can connect to a target, and if not, why.
 
-import { firstClientPort } from "../../../../agent/index.ts";
+import { firstEphemeralPort } from "../../../../agent/index.ts";
 import type { Target } from "../../../../api/contract/index.ts";
 import { portTexts } from "../../../../api/views/task-network.ts";
 import { type NodeId, splitServiceKey } from "../../../../lib/index.ts";
@@ -234,11 +234,11 @@ function toTasks(question: Question, entry: Entry, port: number | undefined): Ex
     };
   }
   const able = callable(entry);
-  if (able.length > 0 && protocol === "udp" && port !== undefined && port >= firstClientPort) {
+  if (able.length > 0 && protocol === "udp" && port !== undefined && port >= firstEphemeralPort) {
     return {
       tasks: able,
       cause: "not_listening",
-      message: `No known listener on ${port}/udp of ${name}: UDP ports from ${firstClientPort} up must be declared.`,
+      message: `No known listener on ${port}/udp of ${name}: UDP ports from ${firstEphemeralPort} up must be declared.`,
       remedy: `Add \`expose: ["${port}/udp"]\` to the service.`,
     };
   }

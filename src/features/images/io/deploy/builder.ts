@@ -5,7 +5,7 @@ import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { stripVTControlCharacters } from "node:util";
-import type { ImageFacts } from "../../../../agent/runtime/image-store.ts";
+import type { LocalImageInfo } from "../../../../agent/runtime/image-store.ts";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import type { ParseManifestOptions } from "../../../../compose/parse-manifest.ts";
 import { type BuildSpec, isLocalContext, type Manifest } from "../../../../model/spec/index.ts";
@@ -28,7 +28,7 @@ export class Builder {
     this.#files = files;
   }
 
-  async build(build: BuildSpec, { isQuiet = false } = {}): Promise<ImageFacts> {
+  async build(build: BuildSpec, { isQuiet = false } = {}): Promise<LocalImageInfo> {
     const context = this.#context;
     const { service, image, keys } = build;
     if (isLocalContext(keys.context) && !existsSync(this.#locate(keys.context))) {

@@ -1,6 +1,6 @@
 // The deploy step that builds images, uploads them and pins the services to them.
 
-import type { ImageFacts } from "../../../../agent/runtime/image-store.ts";
+import type { LocalImageInfo } from "../../../../agent/runtime/image-store.ts";
 import type { DeployContext } from "../../../../api/client/deploy-context.ts";
 import type { ParseManifestOptions } from "../../../../compose/parse-manifest.ts";
 import {
@@ -68,7 +68,7 @@ async function judge(
   context: DeployContext,
   { manifest, build }: { readonly manifest: Manifest; readonly build: BuildSpec },
   options: BuildOptions,
-): Promise<{ readonly local: ImageFacts | undefined; readonly isDue: boolean }> {
+): Promise<{ readonly local: LocalImageInfo | undefined; readonly isDue: boolean }> {
   const { client, signal } = context;
   const { image, keys } = build;
   const containers = manifest.services.flatMap(({ name: service, template }) =>
@@ -92,7 +92,7 @@ async function judge(
   return { local, isDue: local === undefined && options.build !== false };
 }
 
-function isFor(platforms: readonly string[], { platform }: ImageFacts): boolean {
+function isFor(platforms: readonly string[], { platform }: LocalImageInfo): boolean {
   return (
     platforms.length === 0 ||
     platforms.some((each) => !each.includes("/") || `${each}/`.startsWith(`${platform}/`))

@@ -1,7 +1,7 @@
 import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { ImageFacts } from "../../../../agent/runtime/image-store.ts";
+import type { LocalImageInfo } from "../../../../agent/runtime/image-store.ts";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import { codeOf } from "../../../../lib/index.ts";
 import { formatBytes } from "../../../../lib/units.ts";
@@ -16,7 +16,7 @@ const progressEveryMs = 2_000;
 export async function deliverImage(
   context: DeployContext,
   name: string,
-  { id, fingerprint, platform, isBuilt }: ImageFacts & { readonly isBuilt: boolean },
+  { id, fingerprint, platform, isBuilt }: LocalImageInfo & { readonly isBuilt: boolean },
 ): Promise<readonly string[]> {
   const { client, signal } = context;
   const image = pinnedByContent(name, fingerprint);

@@ -3,8 +3,8 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
-import type { ImageFacts } from "../../../../agent/runtime/image-store.ts";
-import { factsOf } from "../../../../agent/runtime/io/inspection.ts";
+import type { LocalImageInfo } from "../../../../agent/runtime/image-store.ts";
+import { parseImageInspection } from "../../../../agent/runtime/io/inspection.ts";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import { codeOf } from "../../../../lib/index.ts";
 
@@ -77,9 +77,11 @@ export async function runDocker(
 export async function findLocalImage(
   context: DeployContext,
   image: string,
-): Promise<ImageFacts | undefined> {
+): Promise<LocalImageInfo | undefined> {
   try {
-    return factsOf(JSON.parse(await readDocker(context, ["image", "inspect", image], text))[0]);
+    return parseImageInspection(
+      JSON.parse(await readDocker(context, ["image", "inspect", image], text))[0],
+    );
   } catch (error) {
     if (error instanceof DeployError && /no such image|image not known/i.test(error.message))
       return undefined;

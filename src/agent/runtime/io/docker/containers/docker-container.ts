@@ -3,7 +3,7 @@
 import type { ContainerInfo } from "dockerode";
 import { z } from "zod";
 import { taskId } from "../../../../../lib/index.ts";
-import { containerLabels, labelsOfNamed } from "../../../container-labels.ts";
+import { containerLabels, withRestartsFromName } from "../../../container-labels.ts";
 import type { Container } from "../../../container-runtime.ts";
 
 const checkSchema = z.object({ ExitCode: z.number().int(), Output: z.string() });
@@ -51,7 +51,7 @@ export type InspectedContainer = {
   /** The container's name in the engine. */
   readonly name: string;
   /** Whether its removal is in progress or has failed. */
-  readonly isDoomed: boolean;
+  readonly isBeingRemoved: boolean;
   /**
    * The pid of its init process in the engine's namespace. Undefined if it is stopped or has its
    * own kernel.
@@ -69,40 +69,40 @@ export type ContainerMount = {
 };
 
 /** Parses an inspect response. Returns undefined for a container that Skein did not create. */
-export function containerOfInspection(inspected: unknown): InspectedContainer | undefined {
+export function parseContainerInspection(inspected: unknown): InspectedContainer | undefined {
   const inspection = inspectionSchema.parse(inspected);
   const name = inspection.Name.replace(/^\//, "");
-  const labels = labelsOfNamed(name, inspection.Config.Labels ?? {});
+  const labels = withRestartsFromName(name, inspection.Config.Labels ?? {});
   const task = labels[containerLabels.taskId];
   if (task === undefined) return undefined;
-  const mounts = (inspection.Mounts ?? []).map(mountOf);
+  const mounts = (inspection.Mounts ?? []).map(parseMount);
   const holdsVolumes =
     labels[containerLabels.holdsVolumes] !== undefined ||
     mounts.some(({ anonymousVolume }) => anonymousVolume !== undefined);
-  const state = stateOf(inspection.State);
+  const state = parseState(inspection.State);
   const isRunning = state.kind === "running";
-  const imageHealth = isRunning ? imageHealthOf(inspection.State) : undefined;
-  const network = isRunning ? networkOf(inspection, labels) : undefined;
+  const imageHealth = isRunning ? parseImageHealth(inspection.State) : undefined;
+  const network = isRunning ? parseNetwork(inspection, labels) : undefined;
   const container = {
     id: inspection.Id,
     taskId: taskId(task),
     labels,
     state,
     ...(imageHealth !== undefined && { imageHealth }),
-    endpoints: isRunning ? endpointsOf(inspection, labels) : [],
-    hostPorts: isRunning ? hostPortsOf(inspection) : [],
+    endpoints: isRunning ? parseEndpoints(inspection, labels) : [],
+    hostPorts: isRunning ? parseHostPorts(inspection) : [],
     ...(network !== undefined && { network }),
     ...(holdsVolumes && { holdsVolumes }),
   };
   const { StopSignal: stopSignal, Tty: tty } = inspection.Config;
-  const isDoomed = ["removing", "dead"].includes(inspection.State.Status);
+  const isBeingRemoved = ["removing", "dead"].includes(inspection.State.Status);
   const hasOwnKernel = /runsc|gvisor|kata/.test(inspection.HostConfig.Runtime);
   const enginePid = isRunning && !hasOwnKernel ? inspection.State.Pid : undefined;
-  return { container, name, isDoomed, enginePid, stopSignal, tty, mounts };
+  return { container, name, isBeingRemoved, enginePid, stopSignal, tty, mounts };
 }
 
 /** Engines name anonymous volumes with 64 hex digits. */
-function mountOf({
+function parseMount({
   Type,
   Name,
   Destination: target,
@@ -115,34 +115,35 @@ function mountOf({
  * Converts the list entry of a container that has not started, and returns undefined for others.
  * Inspecting it would block until its start completes.
  */
-export function createdContainerOf({ Id, State, Labels }: ContainerInfo): Container | undefined {
+export function parseCreatedContainer({ Id, State, Labels }: ContainerInfo): Container | undefined {
   const task = Labels[containerLabels.taskId];
   if (State !== "created" || task === undefined) return undefined;
   const state = { kind: "created" } as const;
   return { id: Id, taskId: taskId(task), labels: Labels, state, endpoints: [], hostPorts: [] };
 }
 
-function stateOf(state: Inspection["State"]): Container["state"] {
+function parseState(state: Inspection["State"]): Container["state"] {
   // It never ran, so the reported exit code 0 is meaningless.
-  if (state.Status === "removing" && timeOf(state.StartedAt) === 0) return { kind: "created" };
+  if (state.Status === "removing" && parseTimestamp(state.StartedAt) === 0)
+    return { kind: "created" };
   switch (state.Status) {
     case "created":
     case "configured": // Podman's term.
     case "initialized":
       return { kind: "created" };
     case "paused":
-      return { kind: "running", startedAtMs: timeOf(state.StartedAt), isPaused: true };
+      return { kind: "running", startedAtMs: parseTimestamp(state.StartedAt), isPaused: true };
     case "running":
     case "restarting":
     case "stopping":
-      return { kind: "running", startedAtMs: timeOf(state.StartedAt) };
+      return { kind: "running", startedAtMs: parseTimestamp(state.StartedAt) };
     default:
       return {
         kind: "exited",
         exitCode: state.ExitCode,
-        finishedAtMs: timeOf(state.FinishedAt),
+        finishedAtMs: parseTimestamp(state.FinishedAt),
         isOomKilled: state.OOMKilled,
-        ...(isKilledUnwatched(state) && { isKilledUnwatched: true }),
+        ...(isKilledEarly(state) && { isKilledEarly: true }),
         error: state.Error,
       };
   }
@@ -152,23 +153,27 @@ function stateOf(state: Inspection["State"]): Container["state"] {
  * The engine starts watching for OOM events only once a container runs, so it can miss a kill this
  * early.
  */
-const unwatchedMs = 250;
+const earlyKillMs = 250;
 
-function isKilledUnwatched({
+function isKilledEarly({
   ExitCode,
   OOMKilled,
   StartedAt,
   FinishedAt,
 }: Inspection["State"]): boolean {
-  return ExitCode === 137 && !OOMKilled && timeOf(FinishedAt) - timeOf(StartedAt) < unwatchedMs;
+  return (
+    ExitCode === 137 &&
+    !OOMKilled &&
+    parseTimestamp(FinishedAt) - parseTimestamp(StartedAt) < earlyKillMs
+  );
 }
 
-function imageHealthOf({ Health }: Inspection["State"]): Container["imageHealth"] {
+function parseImageHealth({ Health }: Inspection["State"]): Container["imageHealth"] {
   const last = Health?.Log?.at(-1);
   const result =
     last === undefined || last.ExitCode === 0
       ? { message: "" }
-      : failedCheck(last.ExitCode, last.Output);
+      : describeFailedCheck(last.ExitCode, last.Output);
   switch (Health?.Status) {
     case "starting":
     case "healthy":
@@ -179,39 +184,39 @@ function imageHealthOf({ Health }: Inspection["State"]): Container["imageHealth"
   }
 }
 
-function failedCheck(exitCode: number, printed: string) {
-  const output = printed.replace(/\s+/g, " ").trim();
+function describeFailedCheck(exitCode: number, rawOutput: string) {
+  const output = rawOutput.replace(/\s+/g, " ").trim();
   const message = `The health check of the image ended with exit code ${exitCode}. ${output}`;
   return { message: message.trim(), details: { exitCode }, output };
 }
 
 /** Parses an engine timestamp, truncated to milliseconds. */
-function timeOf(timestamp: string): number {
+function parseTimestamp(timestamp: string): number {
   const timeMs = Date.parse(timestamp);
   // The engine uses the year 1 for an unset time.
   return Number.isNaN(timeMs) || timeMs < 0 ? 0 : timeMs;
 }
 
-function endpointsOf(
+function parseEndpoints(
   inspection: Inspection,
   labels: Readonly<Record<string, string>>,
 ): Container["endpoints"] {
-  const address = addressOf(inspection);
+  const address = findAddress(inspection);
   if (address === undefined) return [];
-  return exposedPortsOf(labels).map((port) => ({ target: port, address, port }));
+  return parseExposedPorts(labels).map((port) => ({ target: port, address, port }));
 }
 
-function exposedPortsOf(labels: Container["labels"]): readonly number[] {
+function parseExposedPorts(labels: Container["labels"]): readonly number[] {
   return (labels[containerLabels.exposedPorts] ?? "").split(",").filter(Boolean).map(Number);
 }
 
-function networkOf(inspection: Inspection, labels: Container["labels"]): Container["network"] {
+function parseNetwork(inspection: Inspection, labels: Container["labels"]): Container["network"] {
   const { Id, Config, HostConfig } = inspection;
-  const address = addressOf(inspection);
+  const address = findAddress(inspection);
   if (address === undefined) return undefined;
   const declared = (protocol: string) => {
     const keys = Object.keys(Config.ExposedPorts ?? {}).filter((key) => key.endsWith(protocol));
-    const ports = [...exposedPortsOf(labels), ...keys.map((key) => Number.parseInt(key, 10))];
+    const ports = [...parseExposedPorts(labels), ...keys.map((key) => Number.parseInt(key, 10))];
     return [...new Set(ports)].filter((port) => port >= 1 && port <= 65_535);
   };
   return {
@@ -222,27 +227,27 @@ function networkOf(inspection: Inspection, labels: Container["labels"]): Contain
   };
 }
 
-function addressOf({ HostConfig, NetworkSettings }: Inspection): string | undefined {
+function findAddress({ HostConfig, NetworkSettings }: Inspection): string | undefined {
   if (HostConfig.NetworkMode === "host") return "127.0.0.1";
   const networks = NetworkSettings.Networks ?? {};
-  const own = networks[HostConfig.NetworkMode] ?? networks["bridge"];
-  if (own?.IPAddress) return own.IPAddress;
+  const primary = networks[HostConfig.NetworkMode] ?? networks["bridge"];
+  if (primary?.IPAddress) return primary.IPAddress;
   return Object.values(networks).find((network) => network.IPAddress)?.IPAddress;
 }
 
-function hostPortsOf({ NetworkSettings }: Inspection): Container["hostPorts"] {
+function parseHostPorts({ NetworkSettings }: Inspection): Container["hostPorts"] {
   const published: Container["hostPorts"][number][] = [];
   for (const [key, bindings] of Object.entries(NetworkSettings.Ports ?? {})) {
     const [target = "", protocol] = key.split("/");
     // IPv4 and IPv6 are two bindings of one port.
     const byPort = Map.groupBy(bindings ?? [], ({ HostPort }) => Number(HostPort));
     for (const [hostPort, [{ HostIp: address = "" } = {}]] of byPort) {
-      const isTelling = byPort.size > 1 && !["", "0.0.0.0", "::"].includes(address);
+      const needsAddress = byPort.size > 1 && !["", "0.0.0.0", "::"].includes(address);
       published.push({
         target: Number(target),
         hostPort,
         protocol: protocol === "udp" ? "udp" : "tcp",
-        ...(isTelling && { address }),
+        ...(needsAddress && { address }),
       });
     }
   }

@@ -6,15 +6,15 @@ import type { TaskTemplate } from "../../../../../model/spec/index.ts";
 import { askedText } from "../../../../../model/spec/index.ts";
 import { containerLabels, mergeContainerLabels } from "../../../container-labels.ts";
 import type { ContainerRequest, ContainerRuntime } from "../../../container-runtime.ts";
-import { namesEnvironment } from "../../../name-settings.ts";
-import { dnsSettingsOf } from "../docker-names.ts";
+import { discoveryEnvironment } from "../../../name-settings.ts";
+import { buildDnsSettings } from "../docker-names.ts";
 import { type LogLimits, withLogLimits } from "../streams/docker-log-limits.ts";
-import { mountSettings, tmpfsSettings } from "../volumes/docker-mounts.ts";
-import type { KeptVolume } from "../volumes/docker-volumes.ts";
-import { configOf, hostConfigOf } from "./docker-engine-options.ts";
-import { deviceRequestsOf } from "./docker-equipment.ts";
+import { buildMountSettings, buildTmpfsSettings } from "../volumes/docker-mounts.ts";
+import type { AnonymousVolume } from "../volumes/docker-volumes.ts";
+import { buildContainerConfig, buildHostConfig } from "./docker-engine-options.ts";
+import { buildDeviceRequests } from "./docker-equipment.ts";
 
-export type DockerPlacement = {
+export type DockerNodeSettings = {
   readonly nodeId: NodeId;
   readonly clusterId: string;
   /** The engine network that containers attach to. */
@@ -22,27 +22,27 @@ export type DockerPlacement = {
   /** The address on which host-mode ports are bound. */
   readonly hostAddress: string;
   /** The location of this daemon's data directory, if known. */
-  readonly home?: string | undefined;
+  readonly dataLocation?: string | undefined;
   readonly dns?: ContainerRuntime["dns"];
 };
 
 /** Builds the create request. The template already has all defaults applied. */
-export function createOptionsOf(
+export function buildCreateOptions(
   request: ContainerRequest,
-  placement: DockerPlacement,
+  settings: DockerNodeSettings,
   {
     keptVolumes = [],
     logLimits = {},
   }: {
-    readonly keptVolumes?: readonly KeptVolume[];
+    readonly keptVolumes?: readonly AnonymousVolume[];
     /** Rotation settings for logs that would otherwise be unbounded. */
     readonly logLimits?: LogLimits;
   } = {},
 ): ContainerCreateOptions {
   const { template, labels, networkOf, volumesFrom = [] } = request;
-  const network = template.networkMode ?? placement.network;
-  const dns = dnsSettingsOf(request, network, placement.dns?.get());
-  const environment = { ...template.environment, ...namesEnvironment(request) };
+  const network = template.networkMode ?? settings.network;
+  const dns = buildDnsSettings(request, network, settings.dns?.get());
+  const environment = { ...template.environment, ...discoveryEnvironment(request) };
   const { entrypoint, command, workingDirectory, user, hostname, stopSignal } = template;
   return {
     Image: template.image,
@@ -52,25 +52,27 @@ export function createOptionsOf(
     ...(user !== undefined && { User: user }),
     ...(hostname !== undefined && { Hostname: hostname }),
     ...(stopSignal !== undefined && { StopSignal: stopSignal }),
-    ...configOf(template.engine),
+    ...buildContainerConfig(template.engine),
     // The service's health check replaces the image's, which the engine would otherwise run.
     ...((template.healthCheck !== undefined || template.isHealthCheckDisabled) && {
       Healthcheck: { Test: ["NONE"] },
     }),
     ...(template.imageHealthTiming !== undefined && {
-      Healthcheck: imageCheckOf(template.imageHealthTiming),
+      Healthcheck: buildHealthTiming(template.imageHealthTiming),
     }),
     // Close stdin when the attached client disconnects.
     ...(template.startsAttached && template.engine?.openStdin && { StdinOnce: true }),
     Env: Object.entries(environment).map(([name, value]) => `${name}=${value}`),
     StopTimeout: Math.ceil(template.stopGracePeriodMs / 1000),
     // The engine rejects ports on a container that shares another's network.
-    ...(networkOf === undefined && { ExposedPorts: portsOf(template) }),
+    ...(networkOf === undefined && { ExposedPorts: buildExposedPorts(template) }),
     Labels: {
       ...mergeContainerLabels(template.labels, labels),
-      [containerLabels.nodeId]: placement.nodeId,
-      [containerLabels.clusterId]: placement.clusterId,
-      ...(placement.home !== undefined && { [containerLabels.home]: placement.home }),
+      [containerLabels.nodeId]: settings.nodeId,
+      [containerLabels.clusterId]: settings.clusterId,
+      ...(settings.dataLocation !== undefined && {
+        [containerLabels.dataLocation]: settings.dataLocation,
+      }),
       [containerLabels.exposedPorts]: template.exposedPorts.join(","),
       ...(dns !== undefined && { [containerLabels.hasNames]: "cluster" }),
       ...(keptVolumes.length > 0 && { [containerLabels.holdsVolumes]: "kept" }),
@@ -79,10 +81,10 @@ export function createOptionsOf(
       NetworkMode: networkOf === undefined ? network : `container:${networkOf}`,
       ...(networkOf === undefined &&
         template.networkMode === undefined && {
-          PortBindings: portBindingsOf(template, placement.hostAddress),
+          PortBindings: buildPortBindings(template, settings.hostAddress),
         }),
-      Mounts: mountSettings(template.mounts, keptVolumes),
-      ...tmpfsSettings(template.mounts),
+      Mounts: buildMountSettings(template.mounts, keptVolumes),
+      ...buildTmpfsSettings(template.mounts),
       ...(volumesFrom.length > 0 && {
         VolumesFrom: volumesFrom.map(
           ({ containerId, readOnly }) => `${containerId}:${readOnly ? "ro" : "rw"}`,
@@ -95,17 +97,17 @@ export function createOptionsOf(
       CapDrop: [...template.capDrop],
       // The agent handles restarts, because only it knows whether the task should still run here.
       RestartPolicy: { Name: "no" },
-      ...amountsOf(template),
-      ...deviceRequestsOf(template),
-      ...hostConfigOf(template.engine),
-      ...sharedWithPod(request),
+      ...buildResourceLimits(template),
+      ...buildDeviceRequests(template),
+      ...buildHostConfig(template.engine),
+      ...buildSharedNamespaces(request),
       ...dns,
       ...withLogLimits(template.engine?.logging, logLimits),
     },
   };
 }
 
-function amountsOf({ limits, reservations }: TaskTemplate) {
+function buildResourceLimits({ limits, reservations }: TaskTemplate) {
   return {
     ...(limits.cpuMillis !== undefined && { NanoCpus: limits.cpuMillis * 1_000_000 }),
     ...(limits.memoryBytes !== undefined && { Memory: limits.memoryBytes }),
@@ -114,7 +116,7 @@ function amountsOf({ limits, reservations }: TaskTemplate) {
 }
 
 /** `service:NAME` refers to the container whose network this one shares. */
-function sharedWithPod({ template: { engine }, networkOf }: ContainerRequest) {
+function buildSharedNamespaces({ template: { engine }, networkOf }: ContainerRequest) {
   return {
     ...(engine?.pid?.startsWith("service:") && { PidMode: `container:${networkOf}` }),
     ...(engine?.ipc?.startsWith("service:") && { IpcMode: `container:${networkOf}` }),
@@ -122,7 +124,7 @@ function sharedWithPod({ template: { engine }, networkOf }: ContainerRequest) {
 }
 
 /** Includes host-mode ports, because the engine ignores the binding of an unexposed port. */
-function portsOf({ exposedPorts, hostPorts }: TaskTemplate): Record<string, object> {
+function buildExposedPorts({ exposedPorts, hostPorts }: TaskTemplate): Record<string, object> {
   const names = [
     ...exposedPorts.map((port) => `${port}/tcp`),
     ...hostPorts.map(({ target, protocol }) => `${target}/${protocol}`),
@@ -130,7 +132,7 @@ function portsOf({ exposedPorts, hostPorts }: TaskTemplate): Record<string, obje
   return Object.fromEntries(names.map((name) => [name, {}]));
 }
 
-function portBindingsOf({ hostPorts }: TaskTemplate, hostAddress: string) {
+function buildPortBindings({ hostPorts }: TaskTemplate, hostAddress: string) {
   const bindings: Record<string, { HostIp: string; HostPort: string }[]> = {};
   for (const port of hostPorts) {
     const { target, protocol, address = hostAddress } = port;
@@ -148,7 +150,7 @@ const nanosecondsPerMs = 1_000_000;
  * Overrides the timing of the image's health check. The engine inherits the test and any zero
  * value.
  */
-function imageCheckOf(timing: NonNullable<TaskTemplate["imageHealthTiming"]>): object {
+function buildHealthTiming(timing: NonNullable<TaskTemplate["imageHealthTiming"]>): object {
   const { intervalMs = 0, timeoutMs = 0, startPeriodMs = 0, retries = 0 } = timing;
   return {
     Interval: intervalMs * nanosecondsPerMs,

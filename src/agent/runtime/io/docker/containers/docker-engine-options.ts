@@ -5,8 +5,10 @@ import type { EngineOptions } from "../../../../../model/spec/index.ts";
 
 type HostConfig = NonNullable<ContainerCreateOptions["HostConfig"]>;
 
-export function configOf(engine: EngineOptions | undefined): Partial<ContainerCreateOptions> {
-  return defined({
+export function buildContainerConfig(
+  engine: EngineOptions | undefined,
+): Partial<ContainerCreateOptions> {
+  return omitUndefined({
     Domainname: engine?.domainName,
     Tty: engine?.tty,
     OpenStdin: engine?.openStdin,
@@ -14,15 +16,19 @@ export function configOf(engine: EngineOptions | undefined): Partial<ContainerCr
 }
 
 /** Omits unset options, so that the engine's defaults apply. */
-export function hostConfigOf(engine: EngineOptions | undefined): Partial<HostConfig> {
+export function buildHostConfig(engine: EngineOptions | undefined): Partial<HostConfig> {
   if (engine === undefined) return {};
-  return defined({
-    ...networkOf(engine),
-    ...processorOf(engine),
-    ...memoryOf(engine),
-    ...blocksOf(engine),
+  return omitUndefined({
+    ...networkFields(engine),
+    ...cpuFields(engine),
+    ...memoryFields(engine),
+    ...blockIoFields(engine),
     GroupAdd: engine.groups,
-    Ulimits: listOf(engine.ulimits, (Name, { soft, hard }) => ({ Name, Soft: soft, Hard: hard })),
+    Ulimits: mapEntries(engine.ulimits, (Name, { soft, hard }) => ({
+      Name,
+      Soft: soft,
+      Hard: hard,
+    })),
     Sysctls: engine.sysctls,
     Devices: engine.devices?.map(({ source, target, permissions }) => ({
       PathOnHost: source,
@@ -49,7 +55,7 @@ export function hostConfigOf(engine: EngineOptions | undefined): Partial<HostCon
   });
 }
 
-function networkOf(engine: EngineOptions) {
+function networkFields(engine: EngineOptions) {
   return {
     Dns: engine.dnsServers,
     DnsOptions: engine.dnsOptions,
@@ -58,7 +64,7 @@ function networkOf(engine: EngineOptions) {
   };
 }
 
-function processorOf(engine: EngineOptions) {
+function cpuFields(engine: EngineOptions) {
   return {
     CpuShares: engine.cpuShares,
     CpuPeriod: engine.cpuPeriodMicros,
@@ -69,7 +75,7 @@ function processorOf(engine: EngineOptions) {
   };
 }
 
-function memoryOf(engine: EngineOptions) {
+function memoryFields(engine: EngineOptions) {
   return {
     ShmSize: engine.shmBytes,
     MemorySwap: engine.memorySwapBytes,
@@ -79,7 +85,7 @@ function memoryOf(engine: EngineOptions) {
   };
 }
 
-function blocksOf(engine: EngineOptions) {
+function blockIoFields(engine: EngineOptions) {
   const rates = (list: EngineOptions["blockReads"]) =>
     list?.map(({ path, rate }) => ({ Path: path, Rate: rate }));
   return {
@@ -95,14 +101,14 @@ function blocksOf(engine: EngineOptions) {
   };
 }
 
-function listOf<Value, Item>(
+function mapEntries<Value, Item>(
   record: Readonly<Record<string, Value>> | undefined,
-  itemOf: (name: string, value: Value) => Item,
+  toItem: (name: string, value: Value) => Item,
 ): Item[] | undefined {
-  return record && Object.entries(record).map(([name, value]) => itemOf(name, value));
+  return record && Object.entries(record).map(([name, value]) => toItem(name, value));
 }
 
-function defined<Values extends object>(
+function omitUndefined<Values extends object>(
   values: Values,
 ): { [Key in keyof Values]?: NonNullable<Values[Key]> } {
   return Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as {

@@ -27,13 +27,16 @@ const infoSchema = z.object({
 /** The engine enables a driver when it finds this program, but does not report it. */
 const driverPrograms = { nvidia: "nvidia-container-runtime-hook", amd: "amd-container-runtime" };
 /** The first engine version in which an empty device list means that there are none. */
-const firstToList = "28.2";
+const deviceListMinVersion = "28.2";
 
 /**
  * Parses the engine's info response. Returns undefined if it has no device drivers or resources.
  */
-export function equipmentOf(answer: unknown, hasProgram = isOnPath): Equipment | undefined {
-  const info = infoSchema.safeParse(answer).data;
+export function parseEngineDevices(
+  response: unknown,
+  hasProgram = isOnPath,
+): Equipment | undefined {
+  const info = infoSchema.safeParse(response).data;
   if (info === undefined) return undefined;
   const devices = (info.DiscoveredDevices ?? []).map(({ ID }) => ID);
   const drivers = Object.entries(driverPrograms)
@@ -45,20 +48,22 @@ export function equipmentOf(answer: unknown, hasProgram = isOnPath): Equipment |
     )
     .map(([name]) => name);
   if (info.CDISpecDirs?.length) drivers.push("cdi");
-  const resources = resourcesOf(info);
+  const resources = parseGenericResources(info);
   if (drivers.length === 0 && resources.length === 0) return undefined;
   const isListed =
     devices.length > 0 ||
-    info.ServerVersion.localeCompare(firstToList, "en", { numeric: true }) >= 0;
+    info.ServerVersion.localeCompare(deviceListMinVersion, "en", { numeric: true }) >= 0;
   return { drivers, ...(isListed && { devices }), resources };
 }
 
-function resourcesOf({ GenericResources }: z.infer<typeof infoSchema>): Equipment["resources"] {
+function parseGenericResources({
+  GenericResources,
+}: z.infer<typeof infoSchema>): Equipment["resources"] {
   const all = GenericResources ?? [];
-  const numbered = all.flatMap((each) => each.DiscreteResourceSpec ?? []);
+  const discrete = all.flatMap((each) => each.DiscreteResourceSpec ?? []);
   const named = all.flatMap((each) => each.NamedResourceSpec ?? []);
   return [
-    ...sumResources(numbered.map(({ Kind, Value }) => ({ kind: Kind, count: Value }))),
+    ...sumResources(discrete.map(({ Kind, Value }) => ({ kind: Kind, count: Value }))),
     ...Map.groupBy(named, ({ Kind }) => Kind)
       .entries()
       .map(([kind, each]) => ({ kind, count: each.length, names: each.map(({ Value }) => Value) })),
@@ -68,11 +73,11 @@ function resourcesOf({ GenericResources }: z.infer<typeof infoSchema>): Equipmen
 function isOnPath(program: string): boolean {
   return (process.env["PATH"] ?? "")
     .split(delimiter)
-    .some((folder) => existsSync(join(folder, program)));
+    .some((directory) => existsSync(join(directory, program)));
 }
 
 /** Converts a template's device requests to the engine's format. */
-export function deviceRequestsOf({ deviceRequests }: TaskTemplate) {
+export function buildDeviceRequests({ deviceRequests }: TaskTemplate) {
   if (deviceRequests === undefined) return {};
   return {
     DeviceRequests: deviceRequests.map(

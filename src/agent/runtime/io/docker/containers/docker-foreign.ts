@@ -6,9 +6,9 @@ import { longestTimerMs } from "../../../../../lib/io/system.ts";
 import { containerLabels } from "../../../container-labels.ts";
 import type { ForeignContainer, ForeignContainers } from "../../../foreign-containers.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
-import { hatchLabel } from "../volumes/docker-hatches.ts";
-import { plainPath } from "../volumes/docker-volumes.ts";
-import { nameOf } from "./docker-leftovers.ts";
+import { helperContainerLabel } from "../volumes/docker-hatches.ts";
+import { normalizeMountPath } from "../volumes/docker-volumes.ts";
+import { containerDisplayName } from "./docker-leftovers.ts";
 
 export class DockerForeignContainers implements ForeignContainers {
   readonly #engine: DockerEngine;
@@ -26,18 +26,20 @@ export class DockerForeignContainers implements ForeignContainers {
     return all
       .map((container) => ({
         id: container.Id,
-        name: nameOf(container),
+        name: containerDisplayName(container),
         isRunning: ["running", "paused", "restarting"].includes(container.State),
         labels: container.Labels ?? {},
         mounts: (container.Mounts ?? [])
           .filter(({ Name, Source }) => Name || Source)
           .map(({ Name, Source, Destination, RW }) => ({
-            source: Name || plainPath(Source),
-            target: plainPath(Destination),
+            source: Name || normalizeMountPath(Source),
+            target: normalizeMountPath(Destination),
             isWritten: RW,
           })),
       }))
-      .filter(({ labels }) => !(containerLabels.nodeId in labels || hatchLabel in labels));
+      .filter(
+        ({ labels }) => !(containerLabels.nodeId in labels || helperContainerLabel in labels),
+      );
   }
 
   async startsAtBoot(id: string, options: Abortable): Promise<boolean> {

@@ -7,7 +7,7 @@ import type { Container } from "../../../container-runtime.ts";
  * Maximum number of containers whose last event is tracked. Clearing the cache costs one inspection
  * each.
  */
-const maxNamed = 10_000;
+const maxTracked = 10_000;
 
 type Entry = { readonly fingerprint: string; readonly container: Container };
 
@@ -18,20 +18,20 @@ type Entry = { readonly fingerprint: string; readonly container: Container };
 export class InspectionCache {
   readonly #entries = new Map<string, Entry>();
   /** The sequence number of each container's last event. */
-  readonly #namedAt = new Map<string, number>();
-  #isHearing = false;
+  readonly #lastEventAt = new Map<string, number>();
+  #isConnected = false;
   /** Incremented on every event and connection change. */
-  #heard = 0;
+  #sequence = 0;
   /** The sequence number at which the cache was last cleared. */
-  #forgottenAt = 0;
+  #clearedAt = 0;
 
   /** Whether the event stream is connected. If so, containers without events are unchanged. */
-  get isHearing(): boolean {
-    return this.#isHearing;
+  get isConnected(): boolean {
+    return this.#isConnected;
   }
 
-  get heard(): number {
-    return this.#heard;
+  get sequence(): number {
+    return this.#sequence;
   }
 
   find(summary: ContainerInfo): Container | undefined {
@@ -43,13 +43,13 @@ export class InspectionCache {
    * Caches an inspection, unless the container has had an event since it began. Events of other
    * containers are ignored, since they are constant while many containers start.
    */
-  remember(
+  store(
     summary: ContainerInfo,
     container: Container,
-    { heardBefore }: { readonly heardBefore: number },
+    { sinceSequence }: { readonly sinceSequence: number },
   ): void {
-    const changedAt = Math.max(this.#forgottenAt, this.#namedAt.get(summary.Id) ?? 0);
-    if (!this.#isHearing || heardBefore < changedAt) return;
+    const changedAt = Math.max(this.#clearedAt, this.#lastEventAt.get(summary.Id) ?? 0);
+    if (!this.#isConnected || sinceSequence < changedAt) return;
     this.#entries.set(summary.Id, { fingerprint: fingerprintOf(summary), container });
   }
 
@@ -59,14 +59,14 @@ export class InspectionCache {
    */
   areUpToDate(
     containers: readonly Container[],
-    { heardBefore }: { readonly heardBefore: number },
+    { sinceSequence }: { readonly sinceSequence: number },
   ): boolean {
-    if (heardBefore === this.#heard) return true;
-    if (heardBefore < this.#forgottenAt) return false;
-    const shown = new Set<Container | undefined>(containers);
-    return this.#namedAt
+    if (sinceSequence === this.#sequence) return true;
+    if (sinceSequence < this.#clearedAt) return false;
+    const listed = new Set<Container | undefined>(containers);
+    return this.#lastEventAt
       .entries()
-      .every(([id, at]) => at <= heardBefore || shown.has(this.#entries.get(id)?.container));
+      .every(([id, at]) => at <= sinceSequence || listed.has(this.#entries.get(id)?.container));
   }
 
   /** Evicts the entries of removed containers. */
@@ -74,24 +74,24 @@ export class InspectionCache {
     for (const id of this.#entries.keys()) if (!containerIds.has(id)) this.#entries.delete(id);
   }
 
-  hear(containerId: string): void {
-    this.#heard += 1;
+  invalidate(containerId: string): void {
+    this.#sequence += 1;
     this.#entries.delete(containerId);
-    if (this.#namedAt.size >= maxNamed) this.#forget();
-    this.#namedAt.set(containerId, this.#heard);
+    if (this.#lastEventAt.size >= maxTracked) this.#clear();
+    this.#lastEventAt.set(containerId, this.#sequence);
   }
 
   /** Records a connection change and clears the cache, because events are missed in either case. */
-  setHearing(isHearing: boolean): void {
-    this.#isHearing = isHearing;
-    this.#heard += 1;
-    this.#forget();
+  setConnected(isConnected: boolean): void {
+    this.#isConnected = isConnected;
+    this.#sequence += 1;
+    this.#clear();
   }
 
-  #forget(): void {
-    this.#forgottenAt = this.#heard;
+  #clear(): void {
+    this.#clearedAt = this.#sequence;
     this.#entries.clear();
-    this.#namedAt.clear();
+    this.#lastEventAt.clear();
   }
 }
 

@@ -10,66 +10,66 @@ import {
 } from "../../../../../lib/index.ts";
 import { containerLabels } from "../../../container-labels.ts";
 import type { ContainerRequest } from "../../../container-runtime.ts";
-import { hasLeft } from "../../data-home.ts";
+import { hasAbandonedLocation } from "../../data-home.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
 
 /** How long a search that found no containers of other nodes stays valid. */
-const noneForMs = 10_000;
+const emptyResultTtlMs = 10_000;
 /**
  * Effectively unlimited: each container has its own grace period, and the caller its own timeout.
  */
-const stopLimitMs = 24 * 3_600_000;
+const stopTimeoutMs = 24 * 3_600_000;
 
 /**
  * Containers are orphaned when a host loses its data directory and joins as a new node. Nothing
  * else would stop them, yet they write to volumes and hold ports that new tasks need. Containers of
  * other daemons on the same engine are left alone, even if those daemons are stopped.
  */
-export class DockerLeftovers {
+export class DockerOrphans {
   readonly #engine: DockerEngine;
   readonly #owner: { readonly nodeId: NodeId; readonly clusterId: string };
   readonly #clock: Clock;
   readonly #logger: Logger;
-  #noneAtMs: number | undefined;
+  #emptyAtMs: number | undefined;
 
-  constructor(of: {
+  constructor(options: {
     readonly engine: DockerEngine;
     readonly owner: { readonly nodeId: NodeId; readonly clusterId: string };
     readonly clock: Clock;
     readonly logger: Logger;
   }) {
-    this.#engine = of.engine;
-    this.#owner = of.owner;
-    this.#clock = of.clock;
-    this.#logger = of.logger;
+    this.#engine = options.engine;
+    this.#owner = options.owner;
+    this.#clock = options.clock;
+    this.#logger = options.logger;
   }
 
   /** Logs any orphaned containers. Never rejects. */
-  async report(wanted: Abortable): Promise<void> {
+  async report(options: Abortable): Promise<void> {
     try {
-      const found = await this.find(wanted);
+      const found = await this.find(options);
       if (found.length === 0) return;
-      const containers = found.map(nameOf);
+      const containers = found.map(containerDisplayName);
       this.#logger.warn({ containers }, "containers of a former identity of this node are running");
     } catch (error) {
-      if (!wanted.signal.aborted)
+      if (!options.signal.aborted)
         this.#logger.debug({ reason: messageOf(error) }, "search for orphaned containers failed");
     }
   }
 
   /** Stops the orphans that conflict with a request. They and their data are not removed. */
-  async makeRoom(request: ContainerRequest, { signal }: Abortable): Promise<void> {
+  async stopConflicting(request: ContainerRequest, { signal }: Abortable): Promise<void> {
     const { monotonic } = this.#clock;
-    if (this.#noneAtMs !== undefined && monotonic() - this.#noneAtMs < noneForMs) return;
+    if (this.#emptyAtMs !== undefined && monotonic() - this.#emptyAtMs < emptyResultTtlMs) return;
     const found = await this.find({ signal });
     const tasks = new Set(
-      found.filter((each) => isInTheWay(each, request)).map((each) => taskOf(each)),
+      found.filter((each) => conflictsWith(each, request)).map((each) => taskKey(each)),
     );
-    const stopping = found.filter((each) => tasks.has(taskOf(each)));
+    const stopping = found.filter((each) => tasks.has(taskKey(each)));
     // Stop a pod's main container last, because the others share its network.
-    const guests = stopping.filter(isGuest);
-    const others = stopping.filter((each) => !isGuest(each));
-    for (const group of [guests, others]) {
+    const sidecars = stopping.filter(sharesNetwork);
+    const others = stopping.filter((each) => !sharesNetwork(each));
+    for (const group of [sidecars, others]) {
       await Promise.all(group.map((each) => this.#stop(each, request, { signal })));
     }
   }
@@ -89,20 +89,21 @@ export class DockerLeftovers {
         Labels[containerLabels.clusterId] === clusterId;
       return !isOurs;
     });
-    if (others.length === 0) this.#noneAtMs = this.#clock.monotonic();
-    const gone = await this.#goneOwners(others);
-    return others.filter(({ Labels }) => gone.has(ownerOf(Labels)));
+    if (others.length === 0) this.#emptyAtMs = this.#clock.monotonic();
+    const abandoned = await this.#findAbandonedOwners(others);
+    return others.filter(({ Labels }) => abandoned.has(ownerKey(Labels)));
   }
 
-  async #goneOwners(containers: readonly ContainerInfo[]): Promise<ReadonlySet<string>> {
-    const owners = new Map(containers.map(({ Labels }) => [ownerOf(Labels), Labels]));
-    const gone = new Set<string>();
+  async #findAbandonedOwners(containers: readonly ContainerInfo[]): Promise<ReadonlySet<string>> {
+    const owners = new Map(containers.map(({ Labels }) => [ownerKey(Labels), Labels]));
+    const abandoned = new Set<string>();
     for (const [owner, labels] of owners) {
       const nodeId = labels[containerLabels.nodeId] ?? "";
-      const home = labels[containerLabels.home];
-      if (home !== undefined && (await hasLeft(nodeId, home))) gone.add(owner);
+      const dataLocation = labels[containerLabels.dataLocation];
+      if (dataLocation !== undefined && (await hasAbandonedLocation(nodeId, dataLocation)))
+        abandoned.add(owner);
     }
-    return gone;
+    return abandoned;
   }
 
   async #stop(
@@ -110,16 +111,16 @@ export class DockerLeftovers {
     { name }: ContainerRequest,
     { signal }: Abortable,
   ): Promise<void> {
-    const what = `Cannot stop container ${nameOf(container)}, which a former identity of this node left running`;
+    const errorPrefix = `Cannot stop container ${containerDisplayName(container)}, which a former identity of this node left running`;
     this.#logger.warn(
-      { container: nameOf(container), for: name },
+      { container: containerDisplayName(container), for: name },
       "stopping a container of a former identity of this node",
     );
     try {
       await this.#engine.call(
-        what,
+        errorPrefix,
         (abortSignal) => this.#engine.docker.getContainer(container.Id).stop({ abortSignal }),
-        { signal, timeoutMs: stopLimitMs },
+        { signal, timeoutMs: stopTimeoutMs },
       );
     } catch (error) {
       const status = engineStatusOf(error);
@@ -129,7 +130,7 @@ export class DockerLeftovers {
 }
 
 /** Returns a container's name for messages. */
-export function nameOf({ Names, Id }: ContainerInfo): string {
+export function containerDisplayName({ Names, Id }: ContainerInfo): string {
   return Names[0]?.replace(/^\//, "") ?? Id.slice(0, 12);
 }
 
@@ -138,15 +139,15 @@ type Labels = ContainerInfo["Labels"];
 /**
  * Includes the data location, since a node's data directory may have moved between two containers.
  */
-function ownerOf(labels: Labels): string {
-  return JSON.stringify([labels[containerLabels.nodeId], labels[containerLabels.home]]);
+function ownerKey(labels: Labels): string {
+  return JSON.stringify([labels[containerLabels.nodeId], labels[containerLabels.dataLocation]]);
 }
 
-function taskOf({ Labels }: ContainerInfo): string {
+function taskKey({ Labels }: ContainerInfo): string {
   return `${Labels[containerLabels.nodeId]} ${Labels[containerLabels.taskId]}`;
 }
 
-function isGuest({ HostConfig }: ContainerInfo): boolean {
+function sharesNetwork({ HostConfig }: ContainerInfo): boolean {
   return HostConfig.NetworkMode.startsWith("container:");
 }
 
@@ -154,7 +155,7 @@ function isGuest({ HostConfig }: ContainerInfo): boolean {
  * Whether an orphan belongs to the same service as the request, or shares a mount or host port with
  * it.
  */
-function isInTheWay(
+function conflictsWith(
   { Labels, Mounts, Ports }: ContainerInfo,
   { template, labels }: ContainerRequest,
 ): boolean {

@@ -5,21 +5,21 @@ import { timeoutSignal } from "../../../../../lib/io/system.ts";
 import { formatSeconds } from "../../../../../lib/units.ts";
 import { containerLabels } from "../../../container-labels.ts";
 import type { RemoveOptions } from "../../../container-runtime.ts";
-import { RuntimeError, stillRunning } from "../../../errors.ts";
-import { type DockerEngine, engineReasonOf, engineStatusOf } from "../docker-engine.ts";
-import { containerOfInspection, type InspectedContainer } from "./docker-container.ts";
+import { RuntimeError, stillRunningError } from "../../../errors.ts";
+import { type DockerEngine, engineStatusOf, extractEngineMessage } from "../docker-engine.ts";
+import { type InspectedContainer, parseContainerInspection } from "./docker-container.ts";
 
 const killWaitMs = 30_000;
 /** Maximum size of the ownership cache. Clearing it costs one inspection per container. */
-const maxKnownIds = 10_000;
+const maxCachedIds = 10_000;
 /** Validated because it becomes part of a request path. */
 const idOrName = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,255}$/;
 
 /** Checks ownership by label, so that containers of other nodes are never touched. */
-export class OwnDockerContainers {
+export class OwnedDockerContainers {
   readonly #engine: DockerEngine;
   readonly #owner: { readonly nodeId: NodeId; readonly clusterId: string };
-  readonly #knownIds = new Set<string>();
+  readonly #ownedIds = new Set<string>();
 
   constructor(
     engine: DockerEngine,
@@ -29,13 +29,13 @@ export class OwnDockerContainers {
     this.#owner = owner;
   }
 
-  async requireOwn(containerId: string, { signal }: Abortable): Promise<void> {
-    if (this.#knownIds.has(containerId)) return;
+  async assertOwned(containerId: string, { signal }: Abortable): Promise<void> {
+    if (this.#ownedIds.has(containerId)) return;
     if ((await this.inspect(containerId, { signal })) === undefined) {
       throw new RuntimeError("not_found", `Container ${containerId} not found on this node.`);
     }
-    if (this.#knownIds.size >= maxKnownIds) this.#knownIds.clear();
-    this.#knownIds.add(containerId);
+    if (this.#ownedIds.size >= maxCachedIds) this.#ownedIds.clear();
+    this.#ownedIds.add(containerId);
   }
 
   /**
@@ -72,7 +72,7 @@ export class OwnDockerContainers {
   ): Promise<InspectedContainer | undefined> {
     if (!idOrName.test(containerIdOrName)) return undefined;
     try {
-      const inspected = containerOfInspection(
+      const inspected = parseContainerInspection(
         await this.#engine.call(
           `Cannot inspect container ${containerIdOrName}`,
           (abortSignal) =>
@@ -81,10 +81,10 @@ export class OwnDockerContainers {
         ),
       );
       const labels = inspected?.container.labels;
-      const isOurs =
+      const isOwned =
         labels?.[containerLabels.nodeId] === this.#owner.nodeId &&
         labels[containerLabels.clusterId] === this.#owner.clusterId;
-      return isOurs ? inspected : undefined;
+      return isOwned ? inspected : undefined;
     } catch (error) {
       if (engineStatusOf(error) === 404) return undefined;
       throw error;
@@ -114,18 +114,18 @@ export class OwnDockerContainers {
     containerId: string,
     { signal, atMostMs }: { readonly signal: AbortSignal; readonly atMostMs: number },
   ): Promise<boolean> {
-    const over = timeoutSignal(atMostMs);
+    const timeout = timeoutSignal(atMostMs);
     try {
       await this.#engine.call(
         `Cannot wait for container ${containerId} to exit`,
         (abortSignal) =>
           this.#engine.docker.getContainer(containerId).wait({ condition, abortSignal }),
-        { signal: AbortSignal.any([signal, over]), timeoutMs: atMostMs + killWaitMs },
+        { signal: AbortSignal.any([signal, timeout]), timeoutMs: atMostMs + killWaitMs },
       );
       return true;
     } catch (error) {
       signal.throwIfAborted();
-      if (over.aborted) return false;
+      if (timeout.aborted) return false;
       if (engineStatusOf(error) === 404) return true;
       throw error;
     }
@@ -134,13 +134,13 @@ export class OwnDockerContainers {
   /** Implements `ContainerRuntime.remove`, without checking ownership. */
   async remove(
     containerId: string,
-    { isEnded = false, volumeOwner, signal }: RemoveOptions,
+    { onlyIfStopped = false, volumeOwner, signal }: RemoveOptions,
   ): Promise<void> {
     try {
       await this.#engine.call(
         `Cannot remove container ${containerId}`,
         (abortSignal) => {
-          const options = { force: !isEnded, v: volumeOwner === undefined, abortSignal };
+          const options = { force: !onlyIfStopped, v: volumeOwner === undefined, abortSignal };
           return this.#engine.docker.getContainer(containerId).remove(options);
         },
         { signal },
@@ -149,9 +149,9 @@ export class OwnDockerContainers {
       const status = engineStatusOf(error);
       if (status === 404) return;
       // If another removal is in progress, wait for it to finish.
-      const isUnderWay = status === 409 && /in progress/i.test(engineReasonOf(error));
-      if (isEnded && status === 409 && !isUnderWay) throw stillRunning(containerId);
-      if (!isUnderWay) throw error;
+      const isInProgress = status === 409 && /in progress/i.test(extractEngineMessage(error));
+      if (onlyIfStopped && status === 409 && !isInProgress) throw stillRunningError(containerId);
+      if (!isInProgress) throw error;
       await this.#waitUntil("removed", containerId, { signal, atMostMs: killWaitMs });
     }
   }

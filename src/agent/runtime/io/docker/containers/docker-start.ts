@@ -2,39 +2,39 @@
 
 import type { Container as DockerContainer } from "dockerode";
 import { type Abortable, type Logger, messageOf } from "../../../../../lib/index.ts";
-import type { AttachDesk } from "../../../attach-desk.ts";
+import type { AttachRegistry } from "../../../attach-desk.ts";
 import { containerLabels } from "../../../container-labels.ts";
 import type { ContainerRequest, RunOptions } from "../../../container-runtime.ts";
 import { RuntimeError } from "../../../errors.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
-import { explainRunFailure, isImageMissing } from "../docker-failures.ts";
+import { isImageMissing, translateRunError } from "../docker-failures.ts";
 import type { DockerImages } from "../images/docker-images.ts";
 import { startWithClient } from "../streams/docker-attach.ts";
-import { type LogLimits, neededLimits } from "../streams/docker-log-limits.ts";
-import { refuseTooNewMounts } from "../volumes/docker-mounts.ts";
+import { type LogLimits, requiredLogLimits } from "../streams/docker-log-limits.ts";
+import { assertMountsSupported } from "../volumes/docker-mounts.ts";
 import {
-  type KeptVolume,
-  keptVolumeOf,
-  type LeftVolumes,
-  plainPath,
-  unnamedTargets,
+  type AnonymousVolume,
+  deriveAnonymousVolume,
+  listAnonymousTargets,
+  normalizeMountPath,
+  type RetainedVolumes,
 } from "../volumes/docker-volumes.ts";
-import { createOptionsOf, type DockerPlacement } from "./docker-create.ts";
-import type { DockerLeftovers } from "./docker-leftovers.ts";
-import type { OwnDockerContainers } from "./docker-lifecycle.ts";
+import { buildCreateOptions, type DockerNodeSettings } from "./docker-create.ts";
+import type { DockerOrphans } from "./docker-leftovers.ts";
+import type { OwnedDockerContainers } from "./docker-lifecycle.ts";
 
 /** Error codes for which recreating the container would not help. */
-const hopeless = new Set(["port_in_use", "engine_unreachable", "image_not_found"]);
+const nonRetryableCodes = new Set(["port_in_use", "engine_unreachable", "image_not_found"]);
 
 /** Restarts an exited container if possible, and otherwise creates a new one. */
-export class DockerStarts {
-  readonly leftVolumes: LeftVolumes;
+export class DockerStarter {
+  readonly retainedVolumes: RetainedVolumes;
   readonly #engine: DockerEngine;
-  readonly #containers: OwnDockerContainers;
+  readonly #containers: OwnedDockerContainers;
   readonly #images: DockerImages;
-  readonly #leftovers: DockerLeftovers;
-  readonly #desk: AttachDesk;
-  readonly #placement: DockerPlacement;
+  readonly #orphans: DockerOrphans;
+  readonly #attachRegistry: AttachRegistry;
+  readonly #settings: DockerNodeSettings;
   readonly #logger: Logger;
   /**
    * The required log limits per requested driver, learned from the first container with that
@@ -42,99 +42,107 @@ export class DockerStarts {
    */
   readonly #logLimits = new Map<string | undefined, LogLimits>();
 
-  constructor(of: {
+  constructor(parts: {
     readonly engine: DockerEngine;
-    readonly containers: OwnDockerContainers;
+    readonly containers: OwnedDockerContainers;
     readonly images: DockerImages;
-    readonly leftovers: DockerLeftovers;
-    readonly leftVolumes: LeftVolumes;
-    readonly desk: AttachDesk;
-    readonly placement: DockerPlacement;
+    readonly orphans: DockerOrphans;
+    readonly retainedVolumes: RetainedVolumes;
+    readonly attachRegistry: AttachRegistry;
+    readonly settings: DockerNodeSettings;
     readonly logger: Logger;
   }) {
-    this.#engine = of.engine;
-    this.#containers = of.containers;
-    this.#images = of.images;
-    this.#leftovers = of.leftovers;
-    this.leftVolumes = of.leftVolumes;
-    this.#desk = of.desk;
-    this.#placement = of.placement;
-    this.#logger = of.logger;
+    this.#engine = parts.engine;
+    this.#containers = parts.containers;
+    this.#images = parts.images;
+    this.#orphans = parts.orphans;
+    this.retainedVolumes = parts.retainedVolumes;
+    this.#attachRegistry = parts.attachRegistry;
+    this.#settings = parts.settings;
+    this.#logger = parts.logger;
   }
 
   /** Implements {@link ContainerRuntime.run}. */
   async run(request: ContainerRequest, options: RunOptions): Promise<string> {
     const { signal } = options;
-    await refuseTooNewMounts(this.#engine, request.template.mounts, { signal });
-    await this.#leftovers.makeRoom(request, { signal });
-    const again = await this.#startAgain(request, options);
-    return again ?? (await this.#startNew(request, options));
+    await assertMountsSupported(this.#engine, request.template.mounts, { signal });
+    await this.#orphans.stopConflicting(request, { signal });
+    const restartedId = await this.#restart(request, options);
+    return restartedId ?? (await this.#startNew(request, options));
   }
 
   /** Returns undefined if there is no container to reuse, or it can no longer start. */
-  async #startAgain(
+  async #restart(
     request: ContainerRequest,
     { mayStart, signal }: RunOptions,
   ): Promise<string | undefined> {
-    if (request.again === undefined || request.template.startsAttached !== undefined) return;
+    if (request.reuseId === undefined || request.template.startsAttached !== undefined) return;
     await mayStart?.();
-    const ended = await this.#containers.inspect(request.again, { signal });
+    const existing = await this.#containers.inspect(request.reuseId, { signal });
     // A rename writes to the directory that the engine is deleting, which would make the removal
     // fail.
-    if (ended === undefined || ended.isDoomed) return;
-    const { id, state } = ended.container;
-    const what = `The container ${request.name} cannot be restarted`;
+    if (existing === undefined || existing.isBeingRemoved) return;
+    const { id, state } = existing.container;
+    const errorPrefix = `The container ${request.name} cannot be restarted`;
     const container = this.#engine.docker.getContainer(id);
     const rename = async (name: string, from: string) => {
       if (name === from) return;
-      await this.#engine.call(what, (abortSignal) => container.rename({ name, abortSignal }), {
-        signal: this.#engine.closedSignal,
-      });
+      await this.#engine.call(
+        errorPrefix,
+        (abortSignal) => container.rename({ name, abortSignal }),
+        {
+          signal: this.#engine.closedSignal,
+        },
+      );
     };
     // Rename first. Otherwise a daemon crash in between would leave a running container with a
     // stale restart count.
-    await rename(request.name, ended.name);
+    await rename(request.name, existing.name);
     if (state.kind === "running") return id;
     // Check again: the permission may have expired during the requests above.
     await mayStart?.();
     try {
-      await this.#engine.call(what, (abortSignal) => container.start({ abortSignal }), { signal });
+      await this.#engine.call(errorPrefix, (abortSignal) => container.start({ abortSignal }), {
+        signal,
+      });
       return id;
     } catch (error) {
       signal.throwIfAborted();
       if (engineStatusOf(error) === 304) return id; // Already running.
-      const failure = explainRunFailure(request, error);
-      if (failure instanceof RuntimeError && hopeless.has(failure.code)) throw failure;
+      const failure = translateRunError(request, error);
+      if (failure instanceof RuntimeError && nonRetryableCodes.has(failure.code)) throw failure;
       // It may refer to networks or containers that have since been recreated.
       this.#logger.warn(
         { containerId: id, reason: messageOf(failure) },
         "restart failed, recreating the container",
       );
-      await rename(ended.name, request.name);
+      await rename(existing.name, request.name);
       return undefined;
     }
   }
 
   async #startNew(request: ContainerRequest, { mayStart, signal }: RunOptions): Promise<string> {
-    const what = `The container ${request.name} cannot be started`;
+    const errorPrefix = `The container ${request.name} cannot be started`;
     let isNameTaken = false;
     try {
-      const created = await this.#create(what, request, { signal }).catch((error: unknown) => {
-        isNameTaken = engineStatusOf(error) === 409;
-        throw error;
-      });
+      const created = await this.#create(errorPrefix, request, { signal }).catch(
+        (error: unknown) => {
+          isNameTaken = engineStatusOf(error) === 409;
+          throw error;
+        },
+      );
       await mayStart?.();
       const start = () =>
-        this.#engine.call(what, (abortSignal) => created.start({ abortSignal }), { signal });
+        this.#engine.call(errorPrefix, (abortSignal) => created.start({ abortSignal }), { signal });
       if (request.template.startsAttached === undefined) await start();
       else {
-        const of = { id: created.id, request, desk: this.#desk };
-        await startWithClient(this.#engine, of, start, { signal });
+        const parts = { id: created.id, request, attachRegistry: this.#attachRegistry };
+        await startWithClient(this.#engine, parts, start, { signal });
       }
       return created.id;
     } catch (error) {
       if (!isNameTaken) await this.#removeFailed(request);
-      throw explainRunFailure(request, error);
+      throw translateRunError(request, error);
     }
   }
 
@@ -143,49 +151,52 @@ export class DockerStarts {
    * container.
    */
   async #create(
-    what: string,
+    errorPrefix: string,
     request: ContainerRequest,
     { signal }: Abortable,
   ): Promise<DockerContainer> {
     const { image, engine } = request.template;
-    const keptVolumes = await this.#volumesOf(request, signal);
+    const keptVolumes = await this.#resolveAnonymousVolumes(request, signal);
     const driver = engine?.logging?.driver;
     // Read once: a concurrent start may set the limits while this container is created without
     // them.
     let logLimits = this.#logLimits.get(driver);
     const create = (abortSignal: AbortSignal) => {
-      const how = { keptVolumes, logLimits: logLimits ?? {} };
+      const extras = { keptVolumes, logLimits: logLimits ?? {} };
       // Pass the body separately, or the client would also encode it in the query string.
-      const _body = createOptionsOf(request, this.#placement, how);
+      const _body = buildCreateOptions(request, this.#settings, extras);
       const options = { _query: { name: request.name }, _body, abortSignal };
       return this.#engine.docker.createContainer(options);
     };
-    const unbounded = { signal: this.#engine.closedSignal };
-    const createOnce = () => this.#engine.call(what, create, unbounded);
+    const uncancellable = { signal: this.#engine.closedSignal };
+    const createOnce = () => this.#engine.call(errorPrefix, create, uncancellable);
     const created = await createOnce().catch(async (error: unknown) => {
-      if (!isImageMissing(error) || !this.#images.forget(image)) throw error;
+      if (!isImageMissing(error) || !this.#images.evict(image)) throw error;
       await this.#images.ensure(image, { signal }); // The image was removed after it was cached as present.
       return await createOnce();
     });
     if (logLimits !== undefined) return created;
     // The engine's default log settings can only be read from a container.
     const { HostConfig } = await this.#engine.call(
-      what,
+      errorPrefix,
       (abortSignal) => created.inspect({ abortSignal }),
-      unbounded,
+      uncancellable,
     );
-    logLimits = neededLimits(HostConfig.LogConfig);
+    logLimits = requiredLogLimits(HostConfig.LogConfig);
     const isNeeded = Object.keys(logLimits).length > 0;
     // A limit from the manifest hides whether the engine has a default, so that result is not
     // cached.
     if (isNeeded || engine?.logging === undefined) this.#logLimits.set(driver, logLimits);
     if (!isNeeded) return created;
-    await this.#containers.remove(created.id, unbounded);
+    await this.#containers.remove(created.id, uncancellable);
     return await createOnce();
   }
 
   /** Resolves the anonymous volumes that the container inherits or passes on to a successor. */
-  async #volumesOf(request: ContainerRequest, signal: AbortSignal): Promise<readonly KeptVolume[]> {
+  async #resolveAnonymousVolumes(
+    request: ContainerRequest,
+    signal: AbortSignal,
+  ): Promise<readonly AnonymousVolume[]> {
     const { template, volumeOwner, volumesFrom = [], recordedVolumes = {} } = request;
     if (volumeOwner === undefined) return [];
     const declared = await this.#images.ensure(template.image, { signal });
@@ -196,13 +207,16 @@ export class DockerStarts {
       volumesFrom.map(({ containerId }) => this.#containers.inspect(containerId, { signal })),
     );
     const taken = others.flatMap((each) => each?.mounts.map(({ target }) => target) ?? []);
-    const volumes: KeptVolume[] = [];
-    for (const target of unnamedTargets(template.mounts, { declared, taken })) {
-      const volume = keptVolumeOf(request, target, this.#placement);
-      const left = await this.leftVolumes.find(volumeOwner, target);
-      volumes.push({ ...volume, name: recordedVolumes[plainPath(target)] ?? left ?? volume.name });
+    const volumes: AnonymousVolume[] = [];
+    for (const target of listAnonymousTargets(template.mounts, { declared, taken })) {
+      const volume = deriveAnonymousVolume(request, target, this.#settings);
+      const existing = await this.retainedVolumes.find(volumeOwner, target);
+      volumes.push({
+        ...volume,
+        name: recordedVolumes[normalizeMountPath(target)] ?? existing ?? volume.name,
+      });
     }
-    const inUse = await this.#inUse(request, volumes, { signal });
+    const inUse = await this.#findVolumesInUse(request, volumes, { signal });
     const busy = Object.values(recordedVolumes).find((name) => inUse.has(name));
     if (busy !== undefined) {
       throw new RuntimeError(
@@ -217,9 +231,9 @@ export class DockerStarts {
    * Finds the volumes that running containers use. Two programs must not unknowingly write to one
    * volume.
    */
-  async #inUse(
+  async #findVolumesInUse(
     { labels }: ContainerRequest,
-    volumes: readonly KeptVolume[],
+    volumes: readonly AnonymousVolume[],
     { signal }: Abortable,
   ): Promise<ReadonlySet<string>> {
     if (volumes.length === 0) return new Set();
@@ -234,10 +248,10 @@ export class DockerStarts {
     );
     // Other services with `volumes_from` share them deliberately.
     const { service, hasVolumeSources } = containerLabels;
-    const rivals = users.filter(
+    const conflicting = users.filter(
       ({ Labels }) => !Labels?.[hasVolumeSources] || Labels[service] === labels[service],
     );
-    return new Set(rivals.flatMap(({ Mounts }) => Mounts.map(({ Name }) => Name ?? "")));
+    return new Set(conflicting.flatMap(({ Mounts }) => Mounts.map(({ Name }) => Name ?? "")));
   }
 
   /**
@@ -247,9 +261,9 @@ export class DockerStarts {
   async #removeFailed({ name, taskId }: ContainerRequest): Promise<void> {
     const signal = this.#engine.closedSignal; // The caller's signal may have aborted.
     try {
-      const left = await this.#containers.inspect(name, { signal });
-      if (left?.container.taskId !== taskId) return;
-      await this.#containers.remove(left.container.id, { signal });
+      const existing = await this.#containers.inspect(name, { signal });
+      if (existing?.container.taskId !== taskId) return;
+      await this.#containers.remove(existing.container.id, { signal });
     } catch {
       // Report the original error instead. The agent's next pass cleans up.
     }

@@ -5,8 +5,8 @@ import { z } from "zod";
 import type { Abortable } from "../../../../../lib/index.ts";
 import { isImageName, repositoryOf } from "../../../../../model/spec/index.ts";
 import { RuntimeError } from "../../../errors.ts";
-import type { ImageFacts, ImageStore } from "../../../image-store.ts";
-import { factsOf } from "../../inspection.ts";
+import type { ImageStore, LocalImageInfo } from "../../../image-store.ts";
+import { parseImageInspection } from "../../inspection.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
 import { readLines } from "../streams/docker-lines.ts";
 
@@ -19,38 +19,38 @@ const loadLineSchema = z.object({ error: z.string().optional(), stream: z.string
 
 export class DockerImageStore implements ImageStore {
   readonly #engine: DockerEngine;
-  readonly #onGone: (name: string) => void;
+  readonly #onMissing: (name: string) => void;
   #layers = new Map<string, readonly string[]>();
 
   /** `onMissing` is called with each name that the engine turns out not to have. */
-  constructor(engine: DockerEngine, onGone: (name: string) => void) {
+  constructor(engine: DockerEngine, onMissing: (name: string) => void) {
     this.#engine = engine;
-    this.#onGone = onGone;
+    this.#onMissing = onMissing;
   }
 
-  async find(name: string, wanted: Abortable): Promise<ImageFacts | undefined> {
+  async find(name: string, options: Abortable): Promise<LocalImageInfo | undefined> {
     // Validated because it becomes part of a request path.
     if (!isImageName(name)) return undefined;
     const inspect = () => this.#engine.docker.getImage(name).inspect();
     try {
-      return factsOf(
-        await this.#engine.call(`The image ${name} cannot be inspected`, inspect, wanted),
+      return parseImageInspection(
+        await this.#engine.call(`The image ${name} cannot be inspected`, inspect, options),
       );
     } catch (error) {
       if (engineStatusOf(error) !== 404) throw error;
-      this.#onGone(name);
+      this.#onMissing(name);
       return undefined;
     }
   }
 
-  async recent(wanted: Abortable): Promise<readonly Pick<ImageFacts, "id" | "layers">[]> {
+  async listRecent(options: Abortable): Promise<readonly Pick<LocalImageInfo, "id" | "layers">[]> {
     const list = (abortSignal: AbortSignal) => this.#engine.docker.listImages({ abortSignal });
-    const all = await this.#engine.call("Cannot list images", list, wanted);
+    const all = await this.#engine.call("Cannot list images", list, options);
     const known = new Map<string, readonly string[]>();
     for (const { Id } of all.sort((a, b) => b.Created - a.Created).slice(0, maxRecent)) {
       // A corrupt image must not block the transfer of others.
       const layers =
-        this.#layers.get(Id) ?? (await this.find(Id, wanted).catch(() => undefined))?.layers;
+        this.#layers.get(Id) ?? (await this.find(Id, options).catch(() => undefined))?.layers;
       if (layers !== undefined) known.set(Id, layers);
     }
     this.#layers = known;
@@ -61,21 +61,21 @@ export class DockerImageStore implements ImageStore {
    * The classic store reads only the layers that it lacks. The containerd store requires all of
    * them.
    */
-  async reusesLayers(wanted: Abortable): Promise<boolean> {
-    const what = "Cannot get the engine's info";
+  async reusesLayers(options: Abortable): Promise<boolean> {
+    const errorPrefix = "Cannot get the engine's info";
     const { DriverStatus } = await this.#engine.call(
-      what,
+      errorPrefix,
       () => this.#engine.docker.info(),
-      wanted,
+      options,
     );
     return !String(DriverStatus).includes("io.containerd.snapshotter");
   }
 
-  async tag(id: string, name: string, wanted: Abortable): Promise<void> {
+  async tag(id: string, name: string, options: Abortable): Promise<void> {
     const repo = repositoryOf(name);
     const tag = () =>
       this.#engine.docker.getImage(id).tag({ repo, tag: name.slice(repo.length + 1) });
-    await this.#engine.call(`The image cannot be tagged as ${name}`, tag, wanted);
+    await this.#engine.call(`The image cannot be tagged as ${name}`, tag, options);
   }
 
   async remove(
@@ -102,22 +102,23 @@ export class DockerImageStore implements ImageStore {
   }
 
   async load(archive: AsyncIterable<Uint8Array>, { signal }: Abortable): Promise<void> {
-    const what = "Cannot load the image into the engine";
-    const broken = new AbortController();
+    const errorPrefix = "Cannot load the image into the engine";
+    const inputFailure = new AbortController();
     const body = Readable.from(archive, { objectMode: false }).on("error", (error) =>
-      broken.abort(error),
+      inputFailure.abort(error),
     );
     try {
-      const answer = await this.#engine.stream(
-        what,
+      const response = await this.#engine.stream(
+        errorPrefix,
         (abortSignal) => this.#engine.docker.loadImage(body, { quiet: true, abortSignal }),
-        { signal: AbortSignal.any([signal, broken.signal]), timeoutMs: archiveTimeoutMs },
+        { signal: AbortSignal.any([signal, inputFailure.signal]), timeoutMs: archiveTimeoutMs },
       );
-      for await (const line of readLines(answer)) {
+      for await (const line of readLines(response)) {
         const { error, stream } = loadLineSchema.parse(JSON.parse(line));
         // The containerd store reports a failure to unpack a layer as progress output.
         const failure = stream?.startsWith("Error") ? stream.trim() : error;
-        if (failure !== undefined) throw new RuntimeError("engine_failed", `${what}: ${failure}`);
+        if (failure !== undefined)
+          throw new RuntimeError("engine_failed", `${errorPrefix}: ${failure}`);
       }
     } finally {
       body.destroy();

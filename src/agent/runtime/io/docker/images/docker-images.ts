@@ -8,9 +8,9 @@ import { registryOf } from "../../../../../model/spec/images/registry-login.ts";
 import { isPinTag, withoutPin } from "../../../../../model/spec/index.ts";
 import type { PullOptions } from "../../../container-runtime.ts";
 import { RuntimeError } from "../../../errors.ts";
-import { type DockerEngine, engineReasonOf, engineStatusOf } from "../docker-engine.ts";
+import { type DockerEngine, engineStatusOf, extractEngineMessage } from "../docker-engine.ts";
 import { readLines } from "../streams/docker-lines.ts";
-import { authOf, isRefusal } from "./docker-login.ts";
+import { buildAuthConfig, isAuthError } from "./docker-login.ts";
 import { PullMeter, pullLineSchema } from "./pull-meter.ts";
 
 const pullTimeoutMs = 15 * 60_000;
@@ -24,16 +24,16 @@ const imageSchema = z.object({
 });
 
 /** Short, so that a removed image is noticed even before a start fails. */
-const seenForMs = 60_000;
-const maxSeen = 1_000;
+const cacheTtlMs = 60_000;
+const maxCached = 1_000;
 
-type SeenImage = { readonly atMs: number; readonly volumes: readonly string[] };
+type CachedImage = { readonly atMs: number; readonly volumes: readonly string[] };
 
 /** Caches which images are present, so that ten replicas cost one inspection. */
 export class DockerImages {
   readonly #engine: DockerEngine;
   readonly #clock: Clock;
-  readonly #seen = new Map<string, SeenImage>();
+  readonly #cache = new Map<string, CachedImage>();
 
   constructor(engine: DockerEngine, clock: Clock) {
     this.#engine = engine;
@@ -42,17 +42,18 @@ export class DockerImages {
 
   /** Pulls an image if needed, and returns the volume paths that it declares. */
   async ensure(image: string, options: PullOptions): Promise<readonly string[]> {
-    const seen = this.#seen.get(image);
-    if (seen !== undefined && this.#clock.monotonic() - seen.atMs < seenForMs) return seen.volumes;
+    const cached = this.#cache.get(image);
+    if (cached !== undefined && this.#clock.monotonic() - cached.atMs < cacheTtlMs)
+      return cached.volumes;
     const volumes = await ensureDockerImage(this.#engine, image, options);
-    if (this.#seen.size >= maxSeen) this.#seen.clear();
-    this.#seen.set(image, { atMs: this.#clock.monotonic(), volumes });
+    if (this.#cache.size >= maxCached) this.#cache.clear();
+    this.#cache.set(image, { atMs: this.#clock.monotonic(), volumes });
     return volumes;
   }
 
   /** Evicts an image from the cache, and returns whether it was cached. */
-  forget(image: string): boolean {
-    return this.#seen.delete(image);
+  evict(image: string): boolean {
+    return this.#cache.delete(image);
   }
 }
 
@@ -64,19 +65,20 @@ async function ensureDockerImage(
 ): Promise<readonly string[]> {
   // Validated because it becomes part of a request path.
   if (!imageReference.test(image) || image.includes("..")) {
-    throw notFound(image, "it is not a valid image reference", undefined);
+    throw imageNotFoundError(image, "it is not a valid image reference", undefined);
   }
-  const present = await volumesOfPresent(engine, image, { signal });
+  const present = await inspectVolumes(engine, image, { signal });
   if (present !== undefined) return present;
-  if (isPinTag(image)) throw notFound(image, "it was removed, and no registry has it", undefined);
+  if (isPinTag(image))
+    throw imageNotFoundError(image, "it was removed, and no registry has it", undefined);
   const timeout = timeoutSignal(pullTimeoutMs);
   const stall = new AbortController();
   const timer = setTimeout(() => stall.abort(), pullStallMs);
-  const either = AbortSignal.any([signal, timeout, stall.signal]);
+  const combined = AbortSignal.any([signal, timeout, stall.signal]);
   try {
     return await pull(engine, image, {
       login,
-      signal: either,
+      signal: combined,
       onProgress: (progress) => {
         timer.refresh();
         onProgress?.(progress);
@@ -85,24 +87,24 @@ async function ensureDockerImage(
   } catch (error) {
     signal.throwIfAborted();
     if (stall.signal.aborted || timeout.aborted) {
-      throw notFound(image, "the registry did not respond in time", error, "timeout");
+      throw imageNotFoundError(image, "the registry did not respond in time", error, "timeout");
     }
     if (error instanceof RuntimeError && error.code === "engine_unreachable") throw error;
-    throw notFound(image, engineReasonOf(error), error);
+    throw imageNotFoundError(image, extractEngineMessage(error), error);
   } finally {
     clearTimeout(timer);
   }
 }
 
 /** Returns the image's declared volume paths, or undefined if it is not present. */
-async function volumesOfPresent(
+async function inspectVolumes(
   engine: DockerEngine,
   image: string,
   { signal }: Abortable,
 ): Promise<readonly string[] | undefined> {
   try {
-    const what = `The image ${image} cannot be inspected`;
-    const found = await engine.call(what, () => engine.docker.getImage(image).inspect(), {
+    const errorPrefix = `The image ${image} cannot be inspected`;
+    const found = await engine.call(errorPrefix, () => engine.docker.getImage(image).inspect(), {
       signal,
     });
     return Object.keys(imageSchema.safeParse(found).data?.Config?.Volumes ?? {});
@@ -119,24 +121,24 @@ async function pull(
 ): Promise<readonly string[]> {
   const stream = await engine.stream(
     `The image ${image} cannot be pulled`,
-    (abortSignal) => engine.docker.pull(image, { ...authOf(image, login), abortSignal }),
+    (abortSignal) => engine.docker.pull(image, { ...buildAuthConfig(image, login), abortSignal }),
     { signal, timeoutMs: pullStallMs },
   );
   const meter = new PullMeter();
   for await (const text of readLines(stream)) {
-    const line = pullLineOf(text);
+    const line = parsePullLine(text);
     // A pull that fails midway still has status 200. The error is in the last line.
     if (line.error !== undefined) throw new Error(line.error);
     onProgress?.(meter.read(line));
   }
   signal.throwIfAborted();
-  const volumes = await volumesOfPresent(engine, image, { signal });
+  const volumes = await inspectVolumes(engine, image, { signal });
   if (volumes === undefined)
     throw new Error("the pull finished, but the engine does not have the image");
   return volumes;
 }
 
-function pullLineOf(text: string): z.infer<typeof pullLineSchema> {
+function parsePullLine(text: string): z.infer<typeof pullLineSchema> {
   try {
     return pullLineSchema.parse(JSON.parse(text));
   } catch (error) {
@@ -146,12 +148,12 @@ function pullLineOf(text: string): z.infer<typeof pullLineSchema> {
 
 /** Classifies the engine's error message for a failed pull. */
 function classifyPull(engineText: string): FailureDetails["imageProblem"] {
-  if (isRefusal(engineText)) return "denied";
+  if (isAuthError(engineText)) return "denied";
   if (/timeout|timed out/i.test(engineText)) return "timeout";
   return engineText.includes("dial tcp") ? "unreachable" : undefined;
 }
 
-export function notFound(
+export function imageNotFoundError(
   image: string,
   reason: string,
   cause: unknown,

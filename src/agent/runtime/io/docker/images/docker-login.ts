@@ -6,19 +6,19 @@ import {
   serverAddressOf,
 } from "../../../../../model/spec/images/registry-login.ts";
 import type { LoginCheck } from "../../../container-runtime.ts";
-import { type DockerEngine, engineReasonOf } from "../docker-engine.ts";
+import { type DockerEngine, extractEngineMessage } from "../docker-engine.ts";
 
 const checkTimeoutMs = 8_000;
 
 /** Builds the credentials for one image request. The engine does not store them. */
-export function authOf(image: string, login: RegistryLogin | undefined) {
+export function buildAuthConfig(image: string, login: RegistryLogin | undefined) {
   return login && { authconfig: { ...login, serveraddress: serverAddressOf(registryOf(image)) } };
 }
 
 /**
  * Matches by text, because engines relay a registry's authentication errors under any HTTP status.
  */
-export function isRefusal(reason: string): boolean {
+export function isAuthError(reason: string): boolean {
   return /denied|unauthori[sz]ed|forbidden|credentials|authentication|incorrect username/i.test(
     reason,
   );
@@ -43,7 +43,7 @@ export async function checkDockerLogin(
     return { verdict: "accepted", reason: "" };
   } catch (error) {
     signal.throwIfAborted();
-    const reason = engineReasonOf(error);
-    return { verdict: isRefusal(reason) ? "refused" : "unknown", reason };
+    const reason = extractEngineMessage(error);
+    return { verdict: isAuthError(reason) ? "refused" : "unknown", reason };
   }
 }

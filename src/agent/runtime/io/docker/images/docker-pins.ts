@@ -11,7 +11,7 @@ import {
 import type { PullOptions } from "../../../container-runtime.ts";
 import type { DockerEngine } from "../docker-engine.ts";
 import { engineStatusOf } from "../docker-engine.ts";
-import { authOf } from "./docker-login.ts";
+import { buildAuthConfig } from "./docker-login.ts";
 
 /** Short, so that an unresponsive registry does not block a deployment. */
 const registryTimeoutMs = 5_000;
@@ -30,37 +30,37 @@ export async function pinDockerImage(
   options: PinOptions,
 ): Promise<string | undefined> {
   if (!isImageName(image)) return undefined;
-  if (options.isFresh) return await askRegistry(engine, image, options);
+  if (options.isFresh) return await queryRegistry(engine, image, options);
   if (isPinned(image)) return undefined;
   try {
     const inspect = () => engine.docker.getImage(image).inspect();
     const { Id, RepoDigests } = localSchema.parse(
       await engine.call(`The image ${image} cannot be inspected`, inspect, options),
     );
-    const pinned = digestAmong(image, RepoDigests ?? []);
+    const pinned = pinToRepoDigest(image, RepoDigests ?? []);
     // The containerd store lists every image's id as a digest, even for local builds, so verify it.
-    return pinned?.endsWith(`@${Id}`) ? await askRegistry(engine, pinned, options) : pinned;
+    return pinned?.endsWith(`@${Id}`) ? await queryRegistry(engine, pinned, options) : pinned;
   } catch (error) {
     options.signal.throwIfAborted();
-    return engineStatusOf(error) === 404 ? await askRegistry(engine, image, options) : undefined;
+    return engineStatusOf(error) === 404 ? await queryRegistry(engine, image, options) : undefined;
   }
 }
 
-async function askRegistry(
+async function queryRegistry(
   engine: DockerEngine,
   image: string,
   { login, signal }: PinOptions,
 ): Promise<string | undefined> {
   try {
-    const told = await engine.call(
+    const response = await engine.call(
       `The image ${image} cannot be looked up`,
-      () => engine.docker.getImage(image).distribution(authOf(image, login)),
+      () => engine.docker.getImage(image).distribution(buildAuthConfig(image, login)),
       {
         signal,
         timeoutMs: registryTimeoutMs,
       },
     );
-    return `${withoutPin(image)}@${remoteSchema.parse(told).Descriptor.digest}`;
+    return `${withoutPin(image)}@${remoteSchema.parse(response).Descriptor.digest}`;
   } catch {
     signal.throwIfAborted();
     return undefined;
@@ -71,16 +71,16 @@ const imageSchema = z.object({ Id: z.string() });
 const containerSchema = z.object({ Image: z.string() });
 
 /** Compares image ids, which change when a tag is rebuilt or pulled again. */
-export async function isMadeOfImage(
+export async function usesCurrentDockerImage(
   engine: DockerEngine,
   { containerId, image }: { readonly containerId: string; readonly image: string },
   { signal }: Abortable,
 ): Promise<boolean> {
-  const what = `Cannot inspect the image of container ${containerId}`;
+  const errorPrefix = `Cannot inspect the image of container ${containerId}`;
   try {
     const [found, container] = await Promise.all([
-      engine.call(what, () => engine.docker.getImage(image).inspect(), { signal }),
-      engine.call(what, () => engine.docker.getContainer(containerId).inspect(), { signal }),
+      engine.call(errorPrefix, () => engine.docker.getImage(image).inspect(), { signal }),
+      engine.call(errorPrefix, () => engine.docker.getContainer(containerId).inspect(), { signal }),
     ]);
     return imageSchema.parse(found).Id === containerSchema.parse(container).Image;
   } catch {
@@ -90,18 +90,18 @@ export async function isMadeOfImage(
 }
 
 /** Pins the image to the `REPOSITORY@DIGEST` entry that matches its repository. */
-export function digestAmong(image: string, digests: readonly string[]): string | undefined {
-  const repository = shortRepository(image);
+export function pinToRepoDigest(image: string, digests: readonly string[]): string | undefined {
+  const repository = normalizeRepository(image);
   for (const each of digests) {
     const [name = "", digest = ""] = each.split("@");
-    const isOwn = shortRepository(name) === repository;
-    if (isOwn && /^sha256:[a-f0-9]{64}$/.test(digest)) return `${image}@${digest}`;
+    const isSameRepository = normalizeRepository(name) === repository;
+    if (isSameRepository && /^sha256:[a-f0-9]{64}$/.test(digest)) return `${image}@${digest}`;
   }
   return undefined;
 }
 
 /** Strips the tag and the implicit Docker Hub prefixes. */
-function shortRepository(image: string): string {
+function normalizeRepository(image: string): string {
   return repositoryOf(image)
     .replace(/^(?:docker\.io|index\.docker\.io)\//, "")
     .replace(/^library\//, "");

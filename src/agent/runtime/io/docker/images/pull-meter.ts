@@ -10,7 +10,7 @@ export const pullLineSchema = z.object({
     .nullish(),
 });
 
-type Layer = { readonly bytes: number; readonly size: number; readonly isThere: boolean };
+type Layer = { readonly bytes: number; readonly size: number; readonly isDownloaded: boolean };
 
 /**
  * Sums the per-layer progress of an image pull. A layer's size is known only once its download
@@ -26,20 +26,23 @@ export class PullMeter {
       case "Pulling fs layer":
       case "Waiting":
       case "Downloading":
-        this.#layers.set(id, { bytes: current, size: total, isThere: false });
+        this.#layers.set(id, { bytes: current, size: total, isDownloaded: false });
         break;
       case "Download complete":
       case "Already exists":
       case "Pull complete":
-        if (before) this.#layers.set(id, { ...before, bytes: sizeOf(before), isThere: true });
+        if (before) this.#layers.set(id, { ...before, bytes: sizeOf(before), isDownloaded: true });
         break;
     }
     const layers = [...this.#layers.values()];
     return {
-      step: layers.length > 0 && layers.every(({ isThere }) => isThere) ? "unpacking" : "pulling",
+      step:
+        layers.length > 0 && layers.every(({ isDownloaded }) => isDownloaded)
+          ? "unpacking"
+          : "pulling",
       bytes: layers.reduce((sum, { bytes }) => sum + bytes, 0),
       totalBytes: layers.reduce((sum, layer) => sum + sizeOf(layer), 0),
-      isTotalOpen: layers.some(({ size, isThere }) => size <= 0 && !isThere),
+      isTotalOpen: layers.some(({ size, isDownloaded }) => size <= 0 && !isDownloaded),
     };
   }
 }

@@ -3,27 +3,27 @@
 import type { Abortable } from "../../../../../lib/index.ts";
 import { timeoutSignal } from "../../../../../lib/io/system.ts";
 import { formatSeconds } from "../../../../../lib/units.ts";
-import type { AttachDesk, WaitingClient } from "../../../attach-desk.ts";
-import type { ConsoleOutcome, ContainerConsole, TerminalSize } from "../../../container-console.ts";
+import type { AttachRegistry, WaitingClient } from "../../../attach-desk.ts";
+import type { ContainerSession, SessionOutcome, TerminalSize } from "../../../container-console.ts";
 import type { ContainerRequest } from "../../../container-runtime.ts";
 import { RuntimeError } from "../../../errors.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
-import { DockerConsole, type DockerProcess } from "./docker-console.ts";
+import { type DockerProcess, DockerSession } from "./docker-console.ts";
 
 /** How long a `startsAttached` container waits for its client. */
 const clientWaitMs = 30_000;
 /** How long to wait for the exit status after the streams have closed. */
-const endWaitMs = 5_000;
+const exitWaitMs = 5_000;
 
 /** Attaches to a container's main process, which need not be running yet. */
 export async function attachToDocker(
   engine: DockerEngine,
   containerId: string,
   { tty, signal }: { readonly tty: boolean; readonly signal: AbortSignal },
-): Promise<ContainerConsole> {
-  const what = "Cannot attach to the container";
+): Promise<ContainerSession> {
+  const errorPrefix = "Cannot attach to the container";
   const stream = await engine.duplex(
-    what,
+    errorPrefix,
     (abortSignal) =>
       engine.docker.getContainer(containerId).attach({
         ...{ stream: true, stdin: true, stdout: true, stderr: true },
@@ -31,7 +31,7 @@ export async function attachToDocker(
       }),
     { signal },
   );
-  return new DockerConsole(stream, { tty, process: new MainProcess(engine, containerId), signal });
+  return new DockerSession(stream, { tty, process: new MainProcess(engine, containerId), signal });
 }
 
 /** Waits for the container's client, attaches it, then starts the container. */
@@ -40,43 +40,43 @@ export async function startWithClient(
   {
     id,
     request,
-    desk,
+    attachRegistry,
   }: {
     readonly id: string;
     readonly request: ContainerRequest;
-    readonly desk: AttachDesk;
+    readonly attachRegistry: AttachRegistry;
   },
   start: () => Promise<void>,
   { signal }: Abortable,
 ): Promise<void> {
-  const waited = timeoutSignal(clientWaitMs, signal);
-  const client = await desk.clientOf(request.taskId, { signal: waited });
+  const timeout = timeoutSignal(clientWaitMs, signal);
+  const client = await attachRegistry.waitForClient(request.taskId, { signal: timeout });
   signal.throwIfAborted();
   if (client === undefined) {
     const message = `The container ${request.name} needs an attached client to start, and none attached within ${formatSeconds(clientWaitMs)}.`;
     throw new RuntimeError("invalid_request", message);
   }
-  await startFor(client, engine, { id, request }, start);
+  await attachAndStart(client, engine, { id, request }, start);
 }
 
-async function startFor(
+async function attachAndStart(
   client: WaitingClient,
   engine: DockerEngine,
   { id, request }: { readonly id: string; readonly request: ContainerRequest },
   start: () => Promise<void>,
 ): Promise<void> {
   const tty = request.template.engine?.tty ?? false;
-  let console: ContainerConsole | undefined;
+  let session: ContainerSession | undefined;
   try {
     // Attach before starting, so that no output is missed.
-    console = await attachToDocker(engine, id, { tty, signal: client.signal });
+    session = await attachToDocker(engine, id, { tty, signal: client.signal });
     await start();
   } catch (error) {
     client.fail(error);
-    await console?.[Symbol.asyncDispose]();
+    await session?.[Symbol.asyncDispose]();
     throw error;
   }
-  client.connect(console);
+  client.connect(session);
 }
 
 class MainProcess implements DockerProcess {
@@ -113,19 +113,19 @@ class MainProcess implements DockerProcess {
       });
   }
 
-  async outcome({ signal }: Abortable): Promise<ConsoleOutcome> {
-    const over = timeoutSignal(endWaitMs);
+  async outcome({ signal }: Abortable): Promise<SessionOutcome> {
+    const timeout = timeoutSignal(exitWaitMs);
     try {
       const { StatusCode } = await this.#engine.call(
         "Cannot wait for the container to exit",
         (abortSignal) => this.#engine.docker.getContainer(this.#containerId).wait({ abortSignal }),
-        { signal: AbortSignal.any([signal, over]) },
+        { signal: AbortSignal.any([signal, timeout]) },
       );
       return { kind: "exited", exitCode: StatusCode };
     } catch (error) {
       signal.throwIfAborted();
       // The detach keys, ctrl-p ctrl-q, close the streams without stopping the container.
-      if (over.aborted) return { kind: "detached" };
+      if (timeout.aborted) return { kind: "detached" };
       throw error;
     }
   }

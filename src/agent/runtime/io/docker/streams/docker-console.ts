@@ -6,10 +6,10 @@ import type { Exec } from "dockerode";
 import { type Abortable, backoffMs } from "../../../../../lib/index.ts";
 import { systemClock as clock } from "../../../../../lib/io/system.ts";
 import type {
-  ConsoleOutcome,
-  ConsoleOutput,
-  ContainerConsole,
+  ContainerSession,
   ExecRequest,
+  SessionOutcome,
+  SessionOutput,
   TerminalSize,
 } from "../../../container-console.ts";
 import { RuntimeError } from "../../../errors.ts";
@@ -19,10 +19,10 @@ import { readFrames } from "./docker-logs.ts";
 
 /** Resizing fails until the engine has fully started the command. */
 const resizeAttempts = 10;
-const resizePauseMs = 50;
+const resizeRetryMs = 50;
 /** The backoff for polling the exit status after the streams have closed. */
-const endPollFirstMs = 10;
-const endPollMaxMs = 1_000;
+const exitPollInitialMs = 10;
+const exitPollMaxMs = 1_000;
 /** The grace period of a command whose client has disconnected. */
 const killAfterMs = 2_000;
 /**
@@ -37,11 +37,11 @@ export async function openDockerExec(
   containerId: string,
   request: ExecRequest,
   { signal }: Abortable,
-): Promise<ContainerConsole> {
+): Promise<ContainerSession> {
   const { argv, environment, workingDirectory, user, tty, stdin } = request;
-  const what = `The command ${argv[0] ?? ""} cannot be run in the container`;
+  const errorPrefix = `The command ${argv[0] ?? ""} cannot be run in the container`;
   const exec = await engine.call(
-    what,
+    errorPrefix,
     (abortSignal) =>
       engine.docker.getContainer(containerId).exec({
         Cmd: [...argv],
@@ -59,18 +59,18 @@ export async function openDockerExec(
     { signal },
   );
   const stream = await engine.duplex(
-    what,
+    errorPrefix,
     (abortSignal) => exec.start({ hijack: true, stdin, Tty: tty, Detach: false, abortSignal }),
     { signal },
   );
   const process = new ExecProcess(engine, containerId, exec, tty);
-  return new DockerConsole(stream, { tty, process, signal });
+  return new DockerSession(stream, { tty, process, signal });
 }
 
 /** The engine operations on a session's process. */
 export interface DockerProcess {
   resize(size: TerminalSize): Promise<void>;
-  outcome(options: Abortable): Promise<ConsoleOutcome>;
+  outcome(options: Abortable): Promise<SessionOutcome>;
   signal?(name: string): Promise<void>;
   /** Called when the client disconnects before the process has exited. */
   abandon(): Promise<void>;
@@ -97,7 +97,7 @@ class ExecProcess implements DockerProcess {
     );
   }
 
-  async outcome({ signal }: Abortable): Promise<ConsoleOutcome> {
+  async outcome({ signal }: Abortable): Promise<SessionOutcome> {
     for (let retry = 0; ; retry += 1) {
       const { Running, ExitCode } = await this.#engine.call(
         "Cannot inspect the exec session",
@@ -105,8 +105,8 @@ class ExecProcess implements DockerProcess {
         { signal },
       );
       if (!Running) return { kind: "exited", exitCode: ExitCode ?? -1 };
-      const pauseMs = backoffMs(retry, { initialMs: endPollFirstMs, maxMs: endPollMaxMs });
-      await clock.sleep(pauseMs, { signal });
+      const delayMs = backoffMs(retry, { initialMs: exitPollInitialMs, maxMs: exitPollMaxMs });
+      await clock.sleep(delayMs, { signal });
     }
   }
 
@@ -123,7 +123,7 @@ class ExecProcess implements DockerProcess {
 }
 
 /** A session over a hijacked engine connection. */
-export class DockerConsole implements ContainerConsole {
+export class DockerSession implements ContainerSession {
   readonly #stream: Duplex;
   readonly #tty: boolean;
   readonly #process: DockerProcess;
@@ -134,19 +134,19 @@ export class DockerConsole implements ContainerConsole {
 
   constructor(
     stream: Duplex,
-    of: {
+    options: {
       readonly tty: boolean;
       readonly process: DockerProcess;
       readonly signal: AbortSignal;
     },
   ) {
     this.#stream = stream;
-    this.#tty = of.tty;
-    this.#process = of.process;
-    this.#signal = of.signal;
+    this.#tty = options.tty;
+    this.#process = options.process;
+    this.#signal = options.signal;
   }
 
-  async *output(): AsyncIterable<ConsoleOutput> {
+  async *output(): AsyncIterable<SessionOutput> {
     try {
       if (this.#tty) {
         for await (const chunk of this.#stream) yield { stream: "stdout", bytes: chunk as Buffer };
@@ -168,12 +168,12 @@ export class DockerConsole implements ContainerConsole {
     const stream = this.#stream;
     if (!stream.writable || stream.write(bytes)) return;
     const { promise, resolve } = Promise.withResolvers<void>();
-    const goOn = () => resolve();
-    stream.once("drain", goOn);
-    stream.once("close", goOn);
+    const resume = () => resolve();
+    stream.once("drain", resume);
+    stream.once("close", resume);
     await promise.finally(() => {
-      stream.off("drain", goOn);
-      stream.off("close", goOn);
+      stream.off("drain", resume);
+      stream.off("close", resume);
     });
   }
 
@@ -194,7 +194,7 @@ export class DockerConsole implements ContainerConsole {
         return;
       } catch {
         // The process has not started yet or has already exited. Neither is an error.
-        await sleep(resizePauseMs);
+        await sleep(resizeRetryMs);
       }
     }
   }
@@ -203,7 +203,7 @@ export class DockerConsole implements ContainerConsole {
     await this.#process.signal?.(name);
   }
 
-  async outcome(): Promise<ConsoleOutcome> {
+  async outcome(): Promise<SessionOutcome> {
     const outcome = await this.#process.outcome({ signal: this.#signal });
     this.#hasEnded = true;
     return outcome;

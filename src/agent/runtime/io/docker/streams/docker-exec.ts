@@ -2,8 +2,8 @@ import { readFile } from "node:fs/promises";
 import type { Exec } from "dockerode";
 import type { Abortable } from "../../../../../lib/index.ts";
 import { RuntimeError } from "../../../errors.ts";
-import type { OwnDockerContainers } from "../containers/docker-lifecycle.ts";
-import { type DockerEngine, withoutArguments } from "../docker-engine.ts";
+import type { OwnedDockerContainers } from "../containers/docker-lifecycle.ts";
+import { type DockerEngine, redactArguments } from "../docker-engine.ts";
 import { readFrames } from "./docker-logs.ts";
 
 const maxExecOutputBytes = 4 * 1024;
@@ -17,54 +17,54 @@ export async function execInDocker(
   {
     containers,
     containerId,
-  }: { readonly containers: OwnDockerContainers; readonly containerId: string },
+  }: { readonly containers: OwnedDockerContainers; readonly containerId: string },
   argv: readonly string[],
   { signal }: Abortable,
 ): Promise<{ readonly exitCode: number; readonly output: string }> {
-  const what = `The command ${argv[0]?.split(/\s/)[0] ?? ""} cannot be run in the container`;
+  const errorPrefix = `The command ${argv[0]?.split(/\s/)[0] ?? ""} cannot be run in the container`;
   const create = async () => {
-    await containers.requireOwn(containerId, { signal });
+    await containers.assertOwned(containerId, { signal });
     const request = { Cmd: [...argv], AttachStdout: true, AttachStderr: true };
     return await engine.call(
-      what,
+      errorPrefix,
       (abortSignal) => engine.docker.getContainer(containerId).exec({ ...request, abortSignal }),
       { signal },
     );
   };
   const exec = await create().catch((error: unknown) => {
-    throw signal.aborted ? tooSlow(what, error) : error;
+    throw signal.aborted ? engineTimeoutError(errorPrefix, error) : error;
   });
   const inspect = (abortSignal: AbortSignal) => exec.inspect({ abortSignal });
   try {
     const stream = await engine.stream(
-      what,
+      errorPrefix,
       (abortSignal) => exec.start({ Detach: false, Tty: false, abortSignal }),
       { signal },
     );
     const kept: Buffer[] = [];
-    let room = maxExecOutputBytes;
+    let remainingBytes = maxExecOutputBytes;
     for await (const { payload } of readFrames(stream)) {
-      if (room === 0) continue;
-      const part = Buffer.from(payload.subarray(0, room));
+      if (remainingBytes === 0) continue;
+      const part = Buffer.from(payload.subarray(0, remainingBytes));
       kept.push(part);
-      room -= part.length;
+      remainingBytes -= part.length;
     }
     signal.throwIfAborted();
-    const { ExitCode } = await engine.call(what, inspect, { signal });
-    const output = withoutArguments(Buffer.concat(kept).toString("utf8"));
+    const { ExitCode } = await engine.call(errorPrefix, inspect, { signal });
+    const output = redactArguments(Buffer.concat(kept).toString("utf8"));
     return { exitCode: ExitCode ?? -1, output };
   } catch (error) {
     if (!signal.aborted) throw error;
-    const { Running } = await engine.call(what, inspect, { signal: engine.closedSignal });
-    if (!Running) throw tooSlow(what, error);
+    const { Running } = await engine.call(errorPrefix, inspect, { signal: engine.closedSignal });
+    if (!Running) throw engineTimeoutError(errorPrefix, error);
     await signalExec(engine, containerId, exec, "SIGKILL");
     throw signal.reason; // Hide the stream error that the abort caused.
   }
 }
 
 /** The error for a command that has not started, or whose exit the engine has not reported. */
-function tooSlow(what: string, cause: unknown): RuntimeError {
-  const message = `${what}: the container engine did not respond in time.`;
+function engineTimeoutError(errorPrefix: string, cause: unknown): RuntimeError {
+  const message = `${errorPrefix}: the container engine did not respond in time.`;
   return new RuntimeError("engine_unreachable", message, { cause });
 }
 
@@ -87,9 +87,9 @@ export async function signalExec(
       { signal },
     );
     if (!Running || !Pid) return false;
-    const groups = await readFile(`/proc/${Pid}/cgroup`, "utf8");
-    if (!groups.includes(containerId)) return false;
-    process.kill((await leadsItsGroup(Pid)) ? -Pid : Pid, name);
+    const cgroups = await readFile(`/proc/${Pid}/cgroup`, "utf8");
+    if (!cgroups.includes(containerId)) return false;
+    process.kill((await isGroupLeader(Pid)) ? -Pid : Pid, name);
     return true;
   } catch {
     // It has exited, or permission was denied.
@@ -97,7 +97,7 @@ export async function signalExec(
   }
 }
 
-async function leadsItsGroup(processId: number): Promise<boolean> {
+async function isGroupLeader(processId: number): Promise<boolean> {
   const status = await readFile(`/proc/${processId}/stat`, "utf8");
   // The name is in parentheses and can contain anything. State, parent and group follow it.
   const group = status.slice(status.lastIndexOf(")") + 2).split(" ")[2];

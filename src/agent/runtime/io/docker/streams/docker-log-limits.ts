@@ -7,19 +7,20 @@ const fileDriver = "json-file";
 
 export type LogLimits = Readonly<Record<string, string>>;
 
-const usualLimits: LogLimits = { "max-size": "10m", "max-file": "3" };
+const defaultLimits: LogLimits = { "max-size": "10m", "max-file": "3" };
 
 /**
  * Returns the limits to add, given the log configuration of a container created without any. Other
  * drivers and the engine's configuration may already set limits.
  */
-export function neededLimits(
+export function requiredLogLimits(
   logConfig:
     | { readonly Type?: string; readonly Config?: Readonly<Record<string, string>> | null }
     | undefined,
 ): LogLimits {
-  const isEndless = logConfig?.Type === fileDriver && logConfig.Config?.["max-size"] === undefined;
-  return isEndless ? usualLimits : {};
+  const isUnbounded =
+    logConfig?.Type === fileDriver && logConfig.Config?.["max-size"] === undefined;
+  return isUnbounded ? defaultLimits : {};
 }
 
 /** Merges the limits with the manifest's logging options, which take precedence. */

@@ -7,7 +7,7 @@ import type { LogLine, LogOptions } from "../../../container-runtime.ts";
 import type { DockerEngine } from "../docker-engine.ts";
 
 /** The engine splits long lines into fragments of this size. */
-const pieceBytes = 16 * 1024;
+const fragmentBytes = 16 * 1024;
 /** Longer lines are emitted in several parts. */
 const maxLineBytes = 256 * 1024;
 const format: FrameFormat = {
@@ -99,23 +99,26 @@ type Line = { readonly timeMs: number; readonly text: string };
  * split can fall inside a character.
  */
 export async function* readLogLines(frames: AsyncIterable<LogFrame>): AsyncGenerator<LogLine> {
-  const open = new Map<LogLine["stream"], Line>();
+  const partial = new Map<LogLine["stream"], Line>();
   const decoders = { stdout: new StringDecoder(), stderr: new StringDecoder() };
   for await (const { stream, payload } of frames) {
     const { timeMs, bytes } = splitTimestamp(payload);
-    const before = open.get(stream);
+    const before = partial.get(stream);
     // In older engines, the `local` driver omits the newline from a line's last fragment.
-    const isLast = bytes.at(-1) === 10 || (before !== undefined && bytes.length < pieceBytes);
-    const text = joined(before?.text ?? "", decoders[stream][isLast ? "end" : "write"](bytes));
+    const isLast = bytes.at(-1) === 10 || (before !== undefined && bytes.length < fragmentBytes);
+    const text = joinFragments(
+      before?.text ?? "",
+      decoders[stream][isLast ? "end" : "write"](bytes),
+    );
     const line = { timeMs: before?.timeMs ?? timeMs, text };
     if (!isLast && text.length < maxLineBytes) {
-      open.set(stream, line);
+      partial.set(stream, line);
       continue;
     }
-    open.delete(stream);
+    partial.delete(stream);
     yield { stream, timeMs: line.timeMs, text: text.replace(/\r?\n$/, "") };
   }
-  for (const [stream, { timeMs, text }] of open)
+  for (const [stream, { timeMs, text }] of partial)
     yield { stream, timeMs, text: text + decoders[stream].end() };
 }
 
@@ -123,7 +126,7 @@ export async function* readLogLines(frames: AsyncIterable<LogFrame>): AsyncGener
  * Joins two fragments. `json-file` stores one U+FFFD per byte of a split character, so these are
  * collapsed.
  */
-function joined(start: string, rest: string): string {
+function joinFragments(start: string, rest: string): string {
   if (!start.endsWith("\ufffd") || !rest.startsWith("\ufffd")) return start + rest;
   return start.replace(/\ufffd{1,3}$/, "") + rest.replace(/^\ufffd{1,3}/, "\ufffd");
 }

@@ -7,69 +7,83 @@ import { z } from "zod";
 import type { Abortable } from "../../../../../lib/index.ts";
 import { longestTimerMs } from "../../../../../lib/io/system.ts";
 import { formatSeconds } from "../../../../../lib/units.ts";
-import type { ContainerFiles, PathFacts } from "../../../container-files.ts";
+import type { ContainerFiles, ContainerPathStat } from "../../../container-files.ts";
 import { RuntimeError } from "../../../errors.ts";
-import type { OwnDockerContainers } from "../containers/docker-lifecycle.ts";
+import type { OwnedDockerContainers } from "../containers/docker-lifecycle.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
-import { emptyArchive, whole } from "./tar-entries.ts";
+import { emptyArchive, verifyTarComplete } from "./tar-entries.ts";
 
 /** The engine locks a container during a copy, which blocks its health checks and its stop. */
-const maxStandstillMs = 60_000;
+const stallTimeoutMs = 60_000;
 
 const statSchema = z.object({ mode: z.number(), linkTarget: z.string().default("") });
 const mountsSchema = z.object({
   Mounts: z.array(z.object({ Type: z.string(), Destination: z.string() })).nullish(),
   HostConfig: z.object({ Tmpfs: z.record(z.string(), z.string()).nullish() }),
 });
-const ofTheKernel = ["/dev", "/proc", "/sys"];
+const kernelMounts = ["/dev", "/proc", "/sys"];
 /** Bits of Go's `FileMode`. `other` covers devices, pipes, sockets and irregular files. */
 const modeBits = { folder: 2 ** 31, link: 2 ** 27, other: 2 ** 26 + 2 ** 25 + 2 ** 24 + 2 ** 19 };
 
 export class DockerFiles implements ContainerFiles {
   readonly #engine: DockerEngine;
-  readonly #containers: OwnDockerContainers;
+  readonly #containers: OwnedDockerContainers;
 
-  constructor(engine: DockerEngine, containers: OwnDockerContainers) {
+  constructor(engine: DockerEngine, containers: OwnedDockerContainers) {
     this.#engine = engine;
     this.#containers = containers;
   }
 
-  async stat(containerId: string, path: string, wanted: Abortable): Promise<PathFacts | undefined> {
-    const container = await this.#own(containerId, path, wanted);
-    const what = `Cannot stat ${path}`;
-    const ask = (method: "infoArchive" | "getArchive") =>
-      this.#engine.stream(what, (abortSignal) => container[method]({ path, abortSignal }), wanted);
+  async stat(
+    containerId: string,
+    path: string,
+    options: Abortable,
+  ): Promise<ContainerPathStat | undefined> {
+    const container = await this.#resolveContainer(containerId, path, options);
+    const errorPrefix = `Cannot stat ${path}`;
+    const send = (method: "infoArchive" | "getArchive") =>
+      this.#engine.stream(
+        errorPrefix,
+        (abortSignal) => container[method]({ path, abortSignal }),
+        options,
+      );
     try {
       // The HEAD response has no body to explain an error, so repeat the request as a GET.
-      const answer = await ask("infoArchive").catch((error: unknown) =>
+      const response = await send("infoArchive").catch((error: unknown) =>
         [undefined, 404].includes(engineStatusOf(error))
           ? Promise.reject(error)
-          : ask("getArchive"),
+          : send("getArchive"),
       );
-      answer.destroy();
-      return factsOf(String((answer as IncomingMessage).headers["x-docker-container-path-stat"]));
+      response.destroy();
+      return parsePathStat(
+        String((response as IncomingMessage).headers["x-docker-container-path-stat"]),
+      );
     } catch (error) {
       if (engineStatusOf(error) === 404) return undefined;
       throw error;
     }
   }
 
-  async *read(containerId: string, path: string, wanted: Abortable): AsyncGenerator<Uint8Array> {
-    const container = await this.#own(containerId, path, wanted);
-    const what = `Cannot read ${path}`;
-    using moving = watchMovement(wanted);
+  async *read(containerId: string, path: string, options: Abortable): AsyncGenerator<Uint8Array> {
+    const container = await this.#resolveContainer(containerId, path, options);
+    const errorPrefix = `Cannot read ${path}`;
+    using stallGuard = createStallGuard(options);
     const stream = await this.#engine.stream(
-      what,
+      errorPrefix,
       (abortSignal) => container.getArchive({ path, abortSignal }),
-      moving,
+      stallGuard,
     );
     try {
-      yield* whole(moving.through(stream));
+      yield* verifyTarComplete(stallGuard.through(stream));
     } catch (cause) {
-      moving.signal.throwIfAborted();
-      throw new RuntimeError("engine_failed", `${what}: the engine ended the transfer early.`, {
-        cause,
-      });
+      stallGuard.signal.throwIfAborted();
+      throw new RuntimeError(
+        "engine_failed",
+        `${errorPrefix}: the engine ended the transfer early.`,
+        {
+          cause,
+        },
+      );
     } finally {
       stream.destroy();
     }
@@ -80,19 +94,19 @@ export class DockerFiles implements ContainerFiles {
     path: string,
     { archive, signal }: Abortable & { readonly archive: AsyncIterable<Uint8Array> },
   ): Promise<void> {
-    const container = await this.#own(containerId, path, { signal });
-    using moving = watchMovement({ signal });
+    const container = await this.#resolveContainer(containerId, path, { signal });
+    using stallGuard = createStallGuard({ signal });
     const put = (body: Buffer | Readable) =>
       this.#engine.call(
         `Cannot write to ${path}`,
         (abortSignal) =>
           container.putArchive(body, { path, noOverwriteDirNonDir: true, abortSignal }),
-        { signal: moving.signal, timeoutMs: longestTimerMs },
+        { signal: stallGuard.signal, timeoutMs: longestTimerMs },
       );
     // Try an empty archive first. On rejection the engine disconnects, and a client still sending
     // loses the error.
     await put(emptyArchive());
-    const input = Readable.from(moving.through(archive), { objectMode: false });
+    const input = Readable.from(stallGuard.through(archive), { objectMode: false });
     try {
       await put(input);
     } finally {
@@ -100,15 +114,15 @@ export class DockerFiles implements ContainerFiles {
     }
   }
 
-  async #own(containerId: string, path: string, wanted: Abortable) {
-    await this.#containers.requireOwn(containerId, wanted);
+  async #resolveContainer(containerId: string, path: string, options: Abortable) {
+    await this.#containers.assertOwned(containerId, options);
     const container = this.#engine.docker.getContainer(containerId);
     const inspected = await this.#engine.call(
       `Cannot stat ${path}`,
       (abortSignal) => container.inspect({ abortSignal }),
-      wanted,
+      options,
     );
-    const mount = unseenMountOf(path, inspected);
+    const mount = findInMemoryMount(path, inspected);
     if (mount === undefined) return container;
     const message = `${mount} is an in-memory filesystem, which the engine cannot copy from or to. Choose another directory, or pipe the file through a command in the container.`;
     throw new RuntimeError("invalid_request", message);
@@ -119,19 +133,19 @@ export class DockerFiles implements ContainerFiles {
  * Finds an in-memory mount that contains the path. The engine would silently use the files hidden
  * beneath it.
  */
-function unseenMountOf(path: string, inspected: unknown): string | undefined {
+function findInMemoryMount(path: string, inspected: unknown): string | undefined {
   const { Mounts, HostConfig } = mountsSchema.parse(inspected);
-  const isSeen = new Map([
-    ...[...ofTheKernel, ...Object.keys(HostConfig.Tmpfs ?? {})].map((at) => [at, false] as const),
+  const isCopyable = new Map([
+    ...[...kernelMounts, ...Object.keys(HostConfig.Tmpfs ?? {})].map((at) => [at, false] as const),
     ...(Mounts ?? []).map(({ Type, Destination }) => [Destination, Type !== "tmpfs"] as const),
   ]);
-  const [innermost] = [...isSeen.keys()]
+  const [innermost] = [...isCopyable.keys()]
     .filter((at) => `${path}/`.startsWith(posix.join(at, "/")))
     .sort((a, b) => b.length - a.length);
-  return innermost === undefined || isSeen.get(innermost) ? undefined : innermost;
+  return innermost === undefined || isCopyable.get(innermost) ? undefined : innermost;
 }
 
-function factsOf(header: string): PathFacts {
+function parsePathStat(header: string): ContainerPathStat {
   const { mode, linkTarget } = statSchema.parse(
     JSON.parse(Buffer.from(header, "base64").toString()),
   );
@@ -141,15 +155,15 @@ function factsOf(header: string): PathFacts {
 }
 
 /** Returns a signal that also aborts when no data has passed `through` for too long. */
-function watchMovement({ signal }: Abortable) {
-  const still = new AbortController();
-  const message = `The copy made no progress for ${formatSeconds(maxStandstillMs)} and was cancelled, because it blocks the container's health checks.`;
+function createStallGuard({ signal }: Abortable) {
+  const stalled = new AbortController();
+  const message = `The copy made no progress for ${formatSeconds(stallTimeoutMs)} and was cancelled, because it blocks the container's health checks.`;
   const timer = setTimeout(
-    () => still.abort(new RuntimeError("invalid_request", message)),
-    maxStandstillMs,
+    () => stalled.abort(new RuntimeError("invalid_request", message)),
+    stallTimeoutMs,
   );
   return {
-    signal: AbortSignal.any([signal, still.signal]),
+    signal: AbortSignal.any([signal, stalled.signal]),
     async *through(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
       for await (const chunk of chunks) {
         timer.refresh();

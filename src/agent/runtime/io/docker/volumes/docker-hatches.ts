@@ -13,17 +13,17 @@ import { emptyArchive } from "./tar-entries.ts";
  * Marks a helper container, with its node's id as the value. Helpers have no task labels, so agents
  * ignore them.
  */
-export const hatchLabel = "skein.hatch";
+export const helperContainerLabel = "skein.hatch";
 const idLabel = "skein.hatch-id";
 export const emptyImage = { repo: "skein-empty", tag: "1" };
 
-type Hatch = AsyncDisposable & { readonly container: Container };
+type HelperContainer = AsyncDisposable & { readonly container: Container };
 
 /**
  * The engine exposes a volume's files only through a container. A helper is never started and uses
  * an empty, locally created image, so it needs neither a registry nor access to the engine's disk.
  */
-export class DockerHatches {
+export class HelperContainers {
   readonly #engine: DockerEngine;
   readonly #nodeId: NodeId;
   /** The ids of the helpers in use, from before their creation until after their removal. */
@@ -39,11 +39,14 @@ export class DockerHatches {
   /**
    * Not cancellable: the engine could finish creating the container after an abort, and leak it.
    */
-  async open(what: string, mounts: Pick<HostConfig, "Mounts" | "Binds">): Promise<Hatch> {
+  async open(
+    errorPrefix: string,
+    mounts: Pick<HostConfig, "Mounts" | "Binds">,
+  ): Promise<HelperContainer> {
     if (this.#mayHaveOrphans) await this.sweep();
     const id = randomUUID();
     this.#open.add(id);
-    const container = await this.#create(what, id, mounts).catch((error: unknown) => {
+    const container = await this.#create(errorPrefix, id, mounts).catch((error: unknown) => {
       this.#open.delete(id);
       this.#mayHaveOrphans ||= engineStatusOf(error) === undefined;
       throw error;
@@ -55,21 +58,21 @@ export class DockerHatches {
     return { container, [Symbol.asyncDispose]: close };
   }
 
-  async #create(what: string, id: string, mounts: Pick<HostConfig, "Mounts" | "Binds">) {
+  async #create(errorPrefix: string, id: string, mounts: Pick<HostConfig, "Mounts" | "Binds">) {
     const _body = {
       Image: `${emptyImage.repo}:${emptyImage.tag}`,
       Cmd: ["/never"],
-      Labels: { [hatchLabel]: this.#nodeId, [idLabel]: id },
+      Labels: { [helperContainerLabel]: this.#nodeId, [idLabel]: id },
       HostConfig: { NetworkMode: "none", ...mounts },
     };
     const create = () =>
-      this.#call(what, (abortSignal) => {
+      this.#call(errorPrefix, (abortSignal) => {
         const options = { _query: {}, _body, abortSignal };
         return this.#engine.docker.createContainer(options);
       });
     return await create().catch(async (error: unknown) => {
       if (!isImageMissing(error)) throw error;
-      await this.#call(what, async () =>
+      await this.#call(errorPrefix, async () =>
         text(await this.#engine.docker.importImage(Readable.from([emptyArchive()]), emptyImage)),
       );
       return await create();
@@ -88,12 +91,12 @@ export class DockerHatches {
   }
 
   async #removeOrphans(): Promise<void> {
-    const filters = { label: [`${hatchLabel}=${this.#nodeId}`] };
-    const left = await this.#call("Cannot list containers", (abortSignal) =>
+    const filters = { label: [`${helperContainerLabel}=${this.#nodeId}`] };
+    const helpers = await this.#call("Cannot list containers", (abortSignal) =>
       this.#engine.docker.listContainers({ all: true, filters, abortSignal }),
     );
     this.#mayHaveOrphans = false;
-    for (const { Id, Labels } of left)
+    for (const { Id, Labels } of helpers)
       if (!this.#open.has(Labels[idLabel] ?? "")) await this.#remove(Id);
   }
 
@@ -106,7 +109,7 @@ export class DockerHatches {
     });
   }
 
-  #call<T>(what: string, work: (abortSignal: AbortSignal) => Promise<T>): Promise<T> {
-    return this.#engine.call(what, work, { signal: this.#engine.closedSignal });
+  #call<T>(errorPrefix: string, work: (abortSignal: AbortSignal) => Promise<T>): Promise<T> {
+    return this.#engine.call(errorPrefix, work, { signal: this.#engine.closedSignal });
   }
 }

@@ -5,22 +5,22 @@ import type { Abortable } from "../../../../../lib/index.ts";
 import { type MountSpec, tmpfsOptionsOf } from "../../../../../model/spec/index.ts";
 import { RuntimeError } from "../../../errors.ts";
 import type { DockerEngine } from "../docker-engine.ts";
-import type { KeptVolume } from "./docker-volumes.ts";
+import type { AnonymousVolume } from "./docker-volumes.ts";
 
 /** Mount features that need a recent engine, newest first. `api` is the minor API version. */
-const novelties: readonly {
-  readonly what: string;
+const versionedFeatures: readonly {
+  readonly feature: string;
   readonly docker: number;
   readonly api: number;
-  readonly isIn: (mount: MountSpec) => boolean;
+  readonly isUsedBy: (mount: MountSpec) => boolean;
 }[] = [
-  { what: "type: image", docker: 28, api: 48, isIn: ({ kind }) => kind === "image" },
-  { what: "subpath", docker: 26, api: 45, isIn: ({ subpath }) => subpath !== undefined },
+  { feature: "type: image", docker: 28, api: 48, isUsedBy: ({ kind }) => kind === "image" },
+  { feature: "subpath", docker: 26, api: 45, isUsedBy: ({ subpath }) => subpath !== undefined },
   {
-    what: "recursive: readonly",
+    feature: "recursive: readonly",
     docker: 25,
     api: 44,
-    isIn: ({ recursive }) => recursive === "readonly",
+    isUsedBy: ({ recursive }) => recursive === "readonly",
   },
 ];
 
@@ -34,19 +34,23 @@ const recursions = {
  * Rejects features that the engine is too old for. It ignores unknown fields, and would mount a
  * whole volume instead of a subpath.
  */
-export async function refuseTooNewMounts(
+export async function assertMountsSupported(
   engine: DockerEngine,
   mounts: readonly MountSpec[],
-  wanted: Abortable,
+  options: Abortable,
 ): Promise<void> {
-  const needed = novelties.find(({ isIn }) => mounts.some(isIn));
+  const needed = versionedFeatures.find(({ isUsedBy }) => mounts.some(isUsedBy));
   if (needed === undefined) return;
-  const what = "Cannot get the engine's version";
-  const { ApiVersion, Version } = await engine.call(what, () => engine.docker.version(), wanted);
+  const errorPrefix = "Cannot get the engine's version";
+  const { ApiVersion, Version } = await engine.call(
+    errorPrefix,
+    () => engine.docker.version(),
+    options,
+  );
   if (ApiVersion.localeCompare(`1.${needed.api}`, "en", { numeric: true }) >= 0) return;
   throw new RuntimeError(
     "invalid_request",
-    `The mount at ${mounts.find(needed.isIn)?.target} uses \`${needed.what}\`, which needs Docker ${needed.docker} (API 1.${needed.api}); this node has ${Version} (API ${ApiVersion}). Upgrade its engine.`,
+    `The mount at ${mounts.find(needed.isUsedBy)?.target} uses \`${needed.feature}\`, which needs Docker ${needed.docker} (API 1.${needed.api}); this node has ${Version} (API ${ApiVersion}). Upgrade its engine.`,
     { details: { isNodeSpecific: true } },
   );
 }
@@ -55,52 +59,52 @@ export async function refuseTooNewMounts(
  * Builds the settings for the manifest's mounts and for anonymous volumes, under their generated
  * names.
  */
-export function mountSettings(
+export function buildMountSettings(
   mounts: readonly MountSpec[],
-  kept: readonly KeptVolume[],
+  anonymous: readonly AnonymousVolume[],
 ): MountSettings[] {
-  const byTarget = new Map(kept.map((volume) => [volume.target, volume]));
-  const own = mounts
+  const byTarget = new Map(anonymous.map((volume) => [volume.target, volume]));
+  const explicit = mounts
     .filter(({ tmpfsOptions }) => tmpfsOptions === undefined)
     .map((mount) => {
       const volume = mount.source === undefined ? byTarget.get(mount.target) : undefined;
       byTarget.delete(mount.target);
-      return settingsOf(mount, volume);
+      return toMountSettings(mount, volume);
     });
   const declared = [...byTarget.values()].map((volume) =>
-    settingsOf({ kind: "volume", target: volume.target, readOnly: false }, volume),
+    toMountSettings({ kind: "volume", target: volume.target, readOnly: false }, volume),
   );
-  return [...own, ...declared];
+  return [...explicit, ...declared];
 }
 
 /**
  * Builds the tmpfs mounts whose options, such as an owner, {@link buildMountSettings} cannot
  * express.
  */
-export function tmpfsSettings(mounts: readonly MountSpec[]): Pick<HostConfig, "Tmpfs"> {
+export function buildTmpfsSettings(mounts: readonly MountSpec[]): Pick<HostConfig, "Tmpfs"> {
   const entries = mounts
     .filter(({ tmpfsOptions }) => tmpfsOptions !== undefined)
     .map((mount) => [mount.target, tmpfsOptionsOf(mount)]);
   return entries.length === 0 ? {} : { Tmpfs: Object.fromEntries(entries) };
 }
 
-function settingsOf(mount: MountSpec, kept: KeptVolume | undefined): MountSettings {
+function toMountSettings(mount: MountSpec, anonymous: AnonymousVolume | undefined): MountSettings {
   const { kind, source, target, readOnly, driver, recursive, subpath } = mount;
   return {
     Type: kind,
-    Source: kept?.name ?? source ?? "",
+    Source: anonymous?.name ?? source ?? "",
     Target: target,
     ReadOnly: readOnly,
-    ...said({
-      BindOptions: said({
+    ...compact({
+      BindOptions: compact({
         Propagation: mount.propagation,
         ...(recursive && recursions[recursive]),
       }),
-      TmpfsOptions: said({ SizeBytes: mount.sizeBytes, Mode: mount.mode }),
-      [kind === "image" ? "ImageOptions" : "VolumeOptions"]: said({
+      TmpfsOptions: compact({ SizeBytes: mount.sizeBytes, Mode: mount.mode }),
+      [kind === "image" ? "ImageOptions" : "VolumeOptions"]: compact({
         Subpath: subpath,
         NoCopy: mount.noCopy || undefined,
-        Labels: said({ ...mount.volumeLabels, ...kept?.labels }),
+        Labels: compact({ ...mount.volumeLabels, ...anonymous?.labels }),
         DriverConfig: driver && { Name: driver.name, Options: driver.options },
       }),
     }),
@@ -111,7 +115,7 @@ function settingsOf(mount: MountSpec, kept: KeptVolume | undefined): MountSettin
  * Omits unset keys, and returns undefined if none is left: engines reject options meant for another
  * mount type.
  */
-function said(values: object): object | undefined {
+function compact(values: object): object | undefined {
   const entries = Object.entries(values).filter(([, value]) => value !== undefined);
   return entries.length === 0 ? undefined : Object.fromEntries(entries);
 }

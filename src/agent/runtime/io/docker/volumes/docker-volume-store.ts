@@ -19,25 +19,25 @@ import type {
   VolumeUser,
 } from "../../../volume-store.ts";
 import { probePath } from "../../path-probe.ts";
-import { type DockerEngine, engineReasonOf, engineStatusOf } from "../docker-engine.ts";
-import { DockerHatches, hatchLabel } from "./docker-hatches.ts";
-import { mountSettings } from "./docker-mounts.ts";
+import { type DockerEngine, engineStatusOf, extractEngineMessage } from "../docker-engine.ts";
+import { HelperContainers, helperContainerLabel } from "./docker-hatches.ts";
+import { buildMountSettings } from "./docker-mounts.ts";
 import { HostPaths } from "./host-paths.ts";
-import { inDockerLayout, isPodman, openPodmanExport, restoreRootOwner } from "./podman-archives.ts";
-import { movedInto, type TarEntry } from "./tar-entries.ts";
+import { isPodman, openPodmanExport, restoreRootOwner, toDockerLayout } from "./podman-archives.ts";
+import { prefixTarEntries, type TarEntry } from "./tar-entries.ts";
 
 /** The directory at which a helper container mounts the volume. */
-const folder = "volume";
+const mountDir = "volume";
 /** Deleting millions of files is slow. */
 const removalTimeoutMs = 30 * 60_000;
-const countTimeoutMs = 10_000;
+const measureTimeoutMs = 10_000;
 
-const texts = z.record(z.string(), z.string()).nullish();
+const stringMapSchema = z.record(z.string(), z.string()).nullish();
 const volumeSchema = z.object({
   Name: z.string(),
   Driver: z.string(),
-  Options: texts,
-  Labels: texts,
+  Options: stringMapSchema,
+  Labels: stringMapSchema,
   Mountpoint: z.string().default(""),
 });
 const usageSchema = z.object({
@@ -46,7 +46,7 @@ const usageSchema = z.object({
 
 export class DockerVolumeStore implements VolumeStore {
   readonly #engine: DockerEngine;
-  readonly #hatches: DockerHatches;
+  readonly #helpers: HelperContainers;
   readonly #paths = new HostPaths((path, options) => this.hasPath(path, options));
   readonly #owner: { readonly nodeId: NodeId; readonly clusterId: string };
   #knownAsPodman: boolean | undefined;
@@ -56,37 +56,39 @@ export class DockerVolumeStore implements VolumeStore {
     owner: { readonly nodeId: NodeId; readonly clusterId: string },
   ) {
     this.#engine = engine;
-    this.#hatches = new DockerHatches(engine, owner.nodeId);
+    this.#helpers = new HelperContainers(engine, owner.nodeId);
     this.#owner = owner;
   }
 
-  async list(wanted: Abortable): Promise<readonly Volume[]> {
+  async list(callOptions: Abortable): Promise<readonly Volume[]> {
     const { Volumes } = await this.#engine.call(
       "Cannot list volumes",
       (abortSignal) => this.#engine.docker.listVolumes({ abortSignal }),
-      wanted,
+      callOptions,
     );
-    return (Volumes ?? []).map(volumeOf);
+    return (Volumes ?? []).map(parseVolume);
   }
 
-  async find(name: string, wanted: Abortable): Promise<Volume | undefined> {
+  async find(name: string, callOptions: Abortable): Promise<Volume | undefined> {
     try {
-      const what = `Cannot inspect volume ${name}`;
-      return volumeOf(await this.#engine.call(what, () => this.#named(name).inspect(), wanted));
+      const errorPrefix = `Cannot inspect volume ${name}`;
+      return parseVolume(
+        await this.#engine.call(errorPrefix, () => this.#getVolume(name).inspect(), callOptions),
+      );
     } catch (error) {
       if (engineStatusOf(error) === 404) return undefined;
       throw error;
     }
   }
 
-  async users(wanted: Abortable): Promise<readonly VolumeUser[]> {
+  async users(callOptions: Abortable): Promise<readonly VolumeUser[]> {
     const containers = await this.#engine.call(
       "Cannot list the containers that use volumes",
       (abortSignal) => this.#engine.docker.listContainers({ all: true, abortSignal }),
-      wanted,
+      callOptions,
     );
     return containers.flatMap(({ Id, Names, State, Labels, Mounts }) => {
-      if (Labels[hatchLabel] !== undefined) return [];
+      if (Labels[helperContainerLabel] !== undefined) return [];
       const user = {
         containerId: Id,
         name: Names[0]?.slice(1) ?? Id,
@@ -100,22 +102,22 @@ export class DockerVolumeStore implements VolumeStore {
   }
 
   async size(name: string, { signal }: Abortable): Promise<number | undefined> {
-    const how = { signal, timeoutMs: countTimeoutMs };
+    const options = { signal, timeoutMs: measureTimeoutMs };
     // The engine measures everything that it stores, and older versions allow only one such request
     // at a time.
     const usage = await this.#engine
-      .call("Cannot measure volumes", () => this.#engine.docker.df(), how)
+      .call("Cannot measure volumes", () => this.#engine.docker.df(), options)
       .catch(() => signal.throwIfAborted());
     const found = usageSchema.safeParse(usage).data?.Volumes.find(({ Name }) => Name === name);
     return found === undefined || found.UsageData.Size < 0 ? undefined : found.UsageData.Size;
   }
 
-  async create(definition: VolumeDefinition, wanted: Abortable): Promise<Volume> {
+  async create(definition: VolumeDefinition, callOptions: Abortable): Promise<Volume> {
     const { name, driver = "local", options = {}, labels } = definition;
-    const earlier = await this.find(name, wanted);
-    if (earlier !== undefined) return earlier;
-    const ours = { [containerLabels.clusterId]: this.#owner.clusterId };
-    const Labels = { ...(!definition.isForeign && ours), ...labels };
+    const existing = await this.find(name, callOptions);
+    if (existing !== undefined) return existing;
+    const clusterLabels = { [containerLabels.clusterId]: this.#owner.clusterId };
+    const Labels = { ...(!definition.isForeign && clusterLabels), ...labels };
     const _body = { Name: name, Driver: driver, DriverOpts: options, Labels };
     await this.#engine
       .call(
@@ -126,61 +128,61 @@ export class DockerVolumeStore implements VolumeStore {
           const request = { _query: {}, _body, abortSignal };
           return this.#engine.docker.createVolume(request);
         },
-        wanted,
+        callOptions,
       )
       .catch((error: unknown) => {
-        if (engineStatusOf(error) !== 404) return failDiscreetly(error, options);
+        if (engineStatusOf(error) !== 404) return throwRedacted(error, options);
         const summary = `This node's engine has no driver ${driver} for the volume ${name}`;
         const remedy = "Install it with `docker plugin install`";
         throw new RuntimeError("invalid_request", `${summary}. ${remedy}.`, {
           details: { summary, remedy, isNodeSpecific: true },
         });
       });
-    return await this.#require(name, wanted);
+    return await this.#require(name, callOptions);
   }
 
-  async probe(source: string, wanted: ProbeOptions): Promise<StorageState | undefined> {
-    if (source.startsWith("/")) return await this.#paths.probe(source, wanted);
-    const volume = await this.find(source, wanted);
+  async probe(source: string, callOptions: ProbeOptions): Promise<StorageState | undefined> {
+    if (source.startsWith("/")) return await this.#paths.probe(source, callOptions);
+    const volume = await this.find(source, callOptions);
     if (volume === undefined) return undefined;
     // Other kinds have their files at the mount point only while a container runs.
     if (storageKind({ name: volume.driver, options: volume.options }) !== "engine") return {};
-    const found = await probePath(volume.mountpoint, wanted);
+    const found = await probePath(volume.mountpoint, callOptions);
     return found === undefined || found === "denied" || found.identity === undefined ? {} : found;
   }
 
   async hasPath(source: string, { signal }: Abortable): Promise<boolean> {
     signal.throwIfAborted();
-    const Mounts = mountSettings(
-      [{ kind: "bind", source, target: `/${folder}`, readOnly: true }],
+    const Mounts = buildMountSettings(
+      [{ kind: "bind", source, target: `/${mountDir}`, readOnly: true }],
       [],
     );
     try {
-      await using _hatch = await this.#hatches.open(`Cannot check whether ${source} exists`, {
+      await using _helper = await this.#helpers.open(`Cannot check whether ${source} exists`, {
         Mounts,
       });
       return true;
     } catch (error) {
-      if (/path does not exist|no such file/.test(engineReasonOf(error))) return false;
+      if (/path does not exist|no such file/.test(extractEngineMessage(error))) return false;
       throw error;
     }
   }
 
-  async makePath(path: string, wanted: Abortable): Promise<void> {
-    const what = `Cannot create directory ${path}`;
+  async makePath(path: string, callOptions: Abortable): Promise<void> {
+    const errorPrefix = `Cannot create directory ${path}`;
     // With the legacy `Binds` syntax, the engine creates a missing source on first access.
-    await using hatch = await this.#hatches.open(what, { Binds: [`${path}:/${folder}`] });
-    const look = (abortSignal: AbortSignal) =>
-      hatch.container.getArchive({ path: `/${folder}`, abortSignal });
-    (await this.#engine.stream(what, look, wanted)).destroy();
+    await using helper = await this.#helpers.open(errorPrefix, { Binds: [`${path}:/${mountDir}`] });
+    const access = (abortSignal: AbortSignal) =>
+      helper.container.getArchive({ path: `/${mountDir}`, abortSignal });
+    (await this.#engine.stream(errorPrefix, access, callOptions)).destroy();
   }
 
   async remove(name: string, { signal }: Abortable): Promise<void> {
-    await this.#hatches.sweep();
+    await this.#helpers.sweep();
     try {
-      const what = `Cannot remove volume ${name}`;
-      const how = { signal, timeoutMs: removalTimeoutMs };
-      await this.#engine.call(what, () => this.#named(name).remove(), how);
+      const errorPrefix = `Cannot remove volume ${name}`;
+      const options = { signal, timeoutMs: removalTimeoutMs };
+      await this.#engine.call(errorPrefix, () => this.#getVolume(name).remove(), options);
     } catch (error) {
       if (engineStatusOf(error) !== 404) throw error;
     }
@@ -190,31 +192,31 @@ export class DockerVolumeStore implements VolumeStore {
     name: string,
     { path, signal }: Abortable & { readonly path?: string },
   ): AsyncGenerator<Uint8Array> {
-    const what = `Cannot read volume ${name}`;
-    await using hatch = await this.#open(what, name, { signal });
+    const errorPrefix = `Cannot read volume ${name}`;
+    await using helper = await this.#open(errorPrefix, name, { signal });
     const isNative = path === undefined && (await this.#isPodman({ signal }));
     const native = isNative
       ? await openPodmanExport(this.#engine, name, { signal }).catch((error: unknown) =>
-          failDiscreetly(error, hatch.options),
+          throwRedacted(error, helper.options),
         )
       : undefined;
     const stream =
       native ??
       (await this.#engine
         .stream(
-          what,
+          errorPrefix,
           (abortSignal) =>
-            hatch.container.getArchive({ path: `/${folder}/${path ?? "."}`, abortSignal }),
+            helper.container.getArchive({ path: `/${mountDir}/${path ?? "."}`, abortSignal }),
           { signal },
         )
-        .catch((error: unknown) => failDiscreetly(error, hatch.options)));
+        .catch((error: unknown) => throwRedacted(error, helper.options)));
     try {
-      yield* native ? inDockerLayout(stream, hatch.mountpoint) : stream;
+      yield* native ? toDockerLayout(stream, helper.mountpoint) : stream;
     } catch (cause) {
       signal.throwIfAborted();
       throw new RuntimeError(
         "engine_unreachable",
-        `${what}: the engine ended the transfer early.`,
+        `${errorPrefix}: the engine ended the transfer early.`,
         { cause },
       );
     } finally {
@@ -222,15 +224,19 @@ export class DockerVolumeStore implements VolumeStore {
     }
   }
 
-  async write(name: string, archive: AsyncIterable<Uint8Array>, wanted: Abortable): Promise<void> {
-    const what = `Cannot write to volume ${name}`;
-    await using hatch = await this.#open(what, name, wanted);
+  async write(
+    name: string,
+    archive: AsyncIterable<Uint8Array>,
+    callOptions: Abortable,
+  ): Promise<void> {
+    const errorPrefix = `Cannot write to volume ${name}`;
+    await using helper = await this.#open(errorPrefix, name, callOptions);
     // Docker ignores the entry for the target directory and rejects symlinks that point outside it,
     // so extract from its parent. Podman cannot reach the volume from there.
-    const onPodman = await this.#isPodman(wanted);
-    const [path, prefix] = onPodman ? [`/${folder}`, "."] : ["/", folder];
+    const onPodman = await this.#isPodman(callOptions);
+    const [path, prefix] = onPodman ? [`/${mountDir}`, "."] : ["/", mountDir];
     let root: TarEntry | undefined;
-    const entries = movedInto(prefix, archive, (entry) => {
+    const entries = prefixTarEntries(prefix, archive, (entry) => {
       root = entry;
     });
     const input = Readable.from(entries, { objectMode: false });
@@ -238,17 +244,17 @@ export class DockerVolumeStore implements VolumeStore {
     input.on("error", (error) => failed.abort(error));
     try {
       await this.#engine.call(
-        what,
-        (abortSignal) => hatch.container.putArchive(input, { path, abortSignal }),
-        { signal: AbortSignal.any([wanted.signal, failed.signal]), timeoutMs: longestTimerMs },
+        errorPrefix,
+        (abortSignal) => helper.container.putArchive(input, { path, abortSignal }),
+        { signal: AbortSignal.any([callOptions.signal, failed.signal]), timeoutMs: longestTimerMs },
       );
     } catch (error) {
-      failDiscreetly(error, hatch.options);
+      throwRedacted(error, helper.options);
     } finally {
       input.destroy();
     }
-    if (onPodman && root !== undefined) await restoreRootOwner(hatch.mountpoint, root);
-    await flush(hatch.mountpoint, wanted);
+    if (onPodman && root !== undefined) await restoreRootOwner(helper.mountpoint, root);
+    await flush(helper.mountpoint, callOptions);
   }
 
   async #isPodman(options: Abortable): Promise<boolean> {
@@ -256,21 +262,21 @@ export class DockerVolumeStore implements VolumeStore {
     return this.#knownAsPodman;
   }
 
-  async #open(what: string, source: string, wanted: Abortable) {
-    const { options, mountpoint } = await this.#require(source, wanted); // Otherwise the engine would create it.
-    const mount = { source, target: `/${folder}`, readOnly: false, noCopy: true };
-    const Mounts = mountSettings([{ kind: "volume", ...mount }], []);
-    return { ...(await this.#hatches.open(what, { Mounts })), options, mountpoint };
+  async #open(errorPrefix: string, source: string, callOptions: Abortable) {
+    const { options, mountpoint } = await this.#require(source, callOptions); // Otherwise the engine would create it.
+    const mount = { source, target: `/${mountDir}`, readOnly: false, noCopy: true };
+    const Mounts = buildMountSettings([{ kind: "volume", ...mount }], []);
+    return { ...(await this.#helpers.open(errorPrefix, { Mounts })), options, mountpoint };
   }
 
-  async #require(name: string, wanted: Abortable): Promise<Volume> {
-    const volume = await this.find(name, wanted);
+  async #require(name: string, callOptions: Abortable): Promise<Volume> {
+    const volume = await this.find(name, callOptions);
     if (volume !== undefined) return volume;
     throw new RuntimeError("not_found", `Volume ${name} not found on this node.`);
   }
 
   /** Validates the name, because it becomes part of a request path. */
-  #named(name: string) {
+  #getVolume(name: string) {
     if (name !== "" && !name.split("/").some((part) => /^\.\.?$/.test(part))) {
       return this.#engine.docker.getVolume(encodeURIComponent(name));
     }
@@ -290,12 +296,12 @@ async function flush(mountpoint: string, { signal }: Abortable): Promise<void> {
  * Rethrows without passwords: engines echo the options of a volume that they cannot create or
  * mount.
  */
-function failDiscreetly(error: unknown, options: Volume["options"]): never {
+function throwRedacted(error: unknown, options: Volume["options"]): never {
   if (!(error instanceof RuntimeError)) throw error;
   throw new RuntimeError(error.code, withoutPasswords(error.message, options));
 }
 
-function volumeOf(answer: unknown): Volume {
-  const { Name, Driver, Options, Labels, Mountpoint: mountpoint } = volumeSchema.parse(answer);
+function parseVolume(response: unknown): Volume {
+  const { Name, Driver, Options, Labels, Mountpoint: mountpoint } = volumeSchema.parse(response);
   return { name: Name, driver: Driver, options: Options ?? {}, labels: Labels ?? {}, mountpoint };
 }

@@ -14,14 +14,14 @@ import type { ContainerMount } from "../containers/docker-container.ts";
  * An anonymous volume, declared by the image or by a mount without a source. Its name is derived
  * from its owner, so that the owner's next container inherits it.
  */
-export type KeptVolume = {
+export type AnonymousVolume = {
   readonly target: string;
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
 };
 
 /** Lists the mount targets of a container's anonymous volumes. */
-export function unnamedTargets(
+export function listAnonymousTargets(
   mounts: readonly MountSpec[],
   others: {
     /** The volume paths that the image declares. */
@@ -30,25 +30,29 @@ export function unnamedTargets(
     readonly taken: readonly string[];
   },
 ): readonly string[] {
-  const own = mounts.filter(({ kind, source }) => kind === "volume" && source === undefined);
-  const taken = new Set([...mounts.map(({ target }) => target), ...others.taken].map(plainPath));
-  const declared = others.declared.filter((path) => !taken.has(plainPath(path)));
-  return [...own.map(({ target }) => target), ...declared];
+  const explicit = mounts.filter(({ kind, source }) => kind === "volume" && source === undefined);
+  const taken = new Set(
+    [...mounts.map(({ target }) => target), ...others.taken].map(normalizeMountPath),
+  );
+  const declared = others.declared.filter((path) => !taken.has(normalizeMountPath(path)));
+  return [...explicit.map(({ target }) => target), ...declared];
 }
 
-export function keptVolumeOf(
+export function deriveAnonymousVolume(
   { volumeOwner = "", labels }: ContainerRequest,
   target: string,
   { nodeId, clusterId }: { readonly nodeId: NodeId; readonly clusterId: string },
-): KeptVolume {
+): AnonymousVolume {
   // Daemons that share an engine must get different names.
-  const whose = JSON.stringify([clusterId, nodeId, volumeOwner, plainPath(target)]);
-  const digest = createHash("sha256").update(whose).digest("hex").slice(0, 12);
-  const words = `${volumeOwner}${plainPath(target)}`.replace(/[^a-zA-Z0-9]+/g, "-").slice(0, 100);
+  const ownerKey = JSON.stringify([clusterId, nodeId, volumeOwner, normalizeMountPath(target)]);
+  const digest = createHash("sha256").update(ownerKey).digest("hex").slice(0, 12);
+  const prefix = `${volumeOwner}${normalizeMountPath(target)}`
+    .replace(/[^a-zA-Z0-9]+/g, "-")
+    .slice(0, 100);
   const service = labels[containerLabels.service];
   return {
     target,
-    name: `${words}-${digest}`,
+    name: `${prefix}-${digest}`,
     labels: {
       [anonymousLabel]: "",
       [containerLabels.clusterId]: clusterId,
@@ -58,14 +62,14 @@ export function keptVolumeOf(
   };
 }
 
-const leftSchema = z.record(z.string(), z.string());
+const fileSchema = z.record(z.string(), z.string());
 
 /**
  * Records the owners of engine-named anonymous volumes, which predate derived names. Once their
  * container is removed nothing else identifies the owner, and the daemon may restart before the
  * successor starts.
  */
-export class LeftVolumes {
+export class RetainedVolumes {
   readonly #file: string | undefined;
   readonly #logger: Logger;
   readonly #names: Promise<Map<string, string>>;
@@ -78,7 +82,7 @@ export class LeftVolumes {
     this.#names = this.#read();
   }
 
-  async leave(owner: string, mounts: readonly ContainerMount[]): Promise<void> {
+  async retain(owner: string, mounts: readonly ContainerMount[]): Promise<void> {
     const names = await this.#names;
     for (const { target, anonymousVolume } of mounts) {
       if (anonymousVolume === undefined) continue;
@@ -95,7 +99,7 @@ export class LeftVolumes {
   async #read(): Promise<Map<string, string>> {
     if (this.#file === undefined) return new Map();
     try {
-      const names = leftSchema.parse(JSON.parse(await readFile(this.#file, "utf8")));
+      const names = fileSchema.parse(JSON.parse(await readFile(this.#file, "utf8")));
       return new Map(Object.entries(names));
     } catch (error) {
       if (codeOf(error) !== "ENOENT") {
@@ -123,9 +127,9 @@ export class LeftVolumes {
 }
 
 function keyOf(owner: string, target: string): string {
-  return JSON.stringify([owner, plainPath(target)]);
+  return JSON.stringify([owner, normalizeMountPath(target)]);
 }
 
-export function plainPath(path: string): string {
+export function normalizeMountPath(path: string): string {
   return posix.join("/", path, ".").replace(/(?<=.)\/$/, "");
 }

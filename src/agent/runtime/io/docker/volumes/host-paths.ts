@@ -17,7 +17,7 @@ type EngineLookup = (path: string, options: Abortable) => Promise<boolean>;
  */
 export class HostPaths {
   readonly #engineHas: EngineLookup;
-  readonly #answers = new Map<string, { readonly exists: boolean; readonly atMs: number }>();
+  readonly #cache = new Map<string, { readonly exists: boolean; readonly atMs: number }>();
   #seesHost: boolean | undefined;
 
   constructor(engineHas: EngineLookup) {
@@ -30,13 +30,13 @@ export class HostPaths {
     if (this.#seesHost && local !== "denied") return local;
     // The daemon's container has this path mounted from the same file server.
     if (local !== "denied" && local?.shareId === networkShareId) return local;
-    let answer = options.allowsCached ? this.#answers.get(path) : undefined;
-    if (answer === undefined || performance.now() - answer.atMs > maxAgeMs) {
-      answer = { exists: await this.#engineHas(path, options), atMs: performance.now() };
-      if (this.#answers.size >= maxCached) this.#answers.clear();
-      this.#answers.set(path, answer);
+    let entry = options.allowsCached ? this.#cache.get(path) : undefined;
+    if (entry === undefined || performance.now() - entry.atMs > maxAgeMs) {
+      entry = { exists: await this.#engineHas(path, options), atMs: performance.now() };
+      if (this.#cache.size >= maxCached) this.#cache.clear();
+      this.#cache.set(path, entry);
     }
-    return answer.exists ? {} : undefined;
+    return entry.exists ? {} : undefined;
   }
 
   /** Returns undefined if the test cannot run, as on a full disk. */

@@ -6,7 +6,7 @@ import { chown, stat } from "node:fs/promises";
 import type { Readable } from "node:stream";
 import type { Abortable } from "../../../../../lib/index.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
-import { movedInto, ownerOf, rootEntry, type TarEntry } from "./tar-entries.ts";
+import { encodeRootEntry, prefixTarEntries, readTarOwner, type TarEntry } from "./tar-entries.ts";
 
 export async function isPodman(engine: DockerEngine, options: Abortable): Promise<boolean> {
   const { Components } = await engine.call(
@@ -46,17 +46,17 @@ export async function openPodmanExport(
 }
 
 /** Converts an export to Docker's layout: `./`, `./a`, `./a/b`. */
-export async function* inDockerLayout(
+export async function* toDockerLayout(
   archive: AsyncIterable<Uint8Array>,
   mountpoint: string,
 ): AsyncGenerator<Uint8Array> {
   const root = await statRoot(mountpoint);
-  if (root !== undefined) yield rootEntry(root);
-  yield* movedInto(".", archive);
+  if (root !== undefined) yield encodeRootEntry(root);
+  yield* prefixTarEntries(".", archive);
 }
 
 export async function restoreRootOwner(mountpoint: string, root: TarEntry): Promise<void> {
-  const { uid, gid } = ownerOf(root);
+  const { uid, gid } = readTarOwner(root);
   if (await statRoot(mountpoint)) await chown(mountpoint, uid, gid);
 }
 

@@ -28,18 +28,23 @@ export type TarEntry = {
  * Reads ustar, pax and GNU archives.
  * @throws RuntimeError if the archive is corrupt or truncated.
  */
-export async function* tarEntries(archive: AsyncIterable<Uint8Array>): AsyncGenerator<TarEntry> {
-  await using input = new Input(archive);
+export async function* readTarEntries(
+  archive: AsyncIterable<Uint8Array>,
+): AsyncGenerator<TarEntry> {
+  await using input = new TarInput(archive);
   let records = new Map<string, string>();
   for (let header = await input.header(); header !== undefined; header = await input.header()) {
     const type = textAt(header, 156, 1) || "0";
-    const size = "123456".includes(type) ? 0 : sizeOf(header, "xgLK".includes(type) ? [] : records);
+    const size = "123456".includes(type)
+      ? 0
+      : parseSize(header, "xgLK".includes(type) ? [] : records);
     const end = input.offset + size;
     if ("xgLK".includes(type)) {
-      if (size > maxExtensionBytes) throw badArchive("has a name or attribute larger than 1 MiB");
-      for (const record of recordsOf(type, await input.take(size))) records.set(...record);
+      if (size > maxExtensionBytes)
+        throw invalidArchiveError("has a name or attribute larger than 1 MiB");
+      for (const record of parseRecords(type, await input.take(size))) records.set(...record);
     } else {
-      const path = records.get("path") ?? pathOf(header);
+      const path = records.get("path") ?? parsePath(header);
       const link = records.get("linkpath") ?? textAt(header, 157, 100);
       yield { header, type, path, link, size, records, body: input.upTo(end) };
       records = new Map();
@@ -50,17 +55,17 @@ export async function* tarEntries(archive: AsyncIterable<Uint8Array>): AsyncGene
 }
 
 /** Rewrites an archive so that all its entries are under `prefix`. */
-export async function* movedInto(
-  folder: string,
+export async function* prefixTarEntries(
+  prefix: string,
   archive: AsyncIterable<Uint8Array>,
   onRoot?: (entry: TarEntry) => void,
 ): AsyncGenerator<Uint8Array> {
-  for await (const entry of tarEntries(archive)) {
-    refuseUnfit(entry);
-    if (plainPathOf(entry.path) === "") onRoot?.(entry);
-    const records = new Map(entry.records).set("path", `${folder}/${entry.path}`);
-    if (entry.type === "1") records.set("linkpath", `${folder}/${entry.link}`);
-    yield Buffer.concat([extensionOf(records), entry.header]);
+  for await (const entry of readTarEntries(archive)) {
+    validateEntry(entry);
+    if (normalizeTarPath(entry.path) === "") onRoot?.(entry);
+    const records = new Map(entry.records).set("path", `${prefix}/${entry.path}`);
+    if (entry.type === "1") records.set("linkpath", `${prefix}/${entry.link}`);
+    yield Buffer.concat([encodePaxHeader(records), entry.header]);
     yield* entry.body;
     if (paddingOf(entry.size) > 0) yield Buffer.alloc(paddingOf(entry.size));
   }
@@ -71,18 +76,18 @@ export async function* movedInto(
  * Passes an archive through, and throws if it is truncated. An engine that cannot read a file
  * silently ends its archive.
  */
-export async function* whole(
+export async function* verifyTarComplete(
   archive: AsyncIterable<Uint8Array>,
   readBody = (entry: TarEntry) => entry.body,
 ): AsyncGenerator<Uint8Array> {
   const read: Uint8Array[] = [];
-  async function* tapped() {
+  async function* tap() {
     for await (const chunk of archive) {
       read.push(chunk);
       yield chunk;
     }
   }
-  for await (const entry of tarEntries(tapped())) {
+  for await (const entry of readTarEntries(tap())) {
     yield* read.splice(0);
     for await (const _ of readBody(entry)) yield* read.splice(0);
   }
@@ -90,9 +95,9 @@ export async function* whole(
 }
 
 /** Hashes names, types, links, modes, owners and contents. Omits times, which filesystems round. */
-export async function fingerprintOf(archive: AsyncIterable<Uint8Array>): Promise<string> {
+export async function fingerprintTar(archive: AsyncIterable<Uint8Array>): Promise<string> {
   const hash = createHash("sha256");
-  for await (const { header, type, path, link, size, records, body } of tarEntries(archive)) {
+  for await (const { header, type, path, link, size, records, body } of readTarEntries(archive)) {
     const mode = Number.parseInt(textAt(header, 100, 8), 8) & 0o7777;
     const owner = [header.toString("latin1", 108, 124), records.get("uid"), records.get("gid")];
     hash.update(JSON.stringify([type, path, link, size, mode, owner]));
@@ -106,14 +111,14 @@ export function emptyArchive(): Buffer {
 }
 
 /** Returns `a/b` for `./a//b/`, and an empty string for the root. */
-export function plainPathOf(path: string): string {
+export function normalizeTarPath(path: string): string {
   return path
     .split("/")
     .filter((part) => part !== "" && part !== ".")
     .join("/");
 }
 
-export function ownerOf({ header, records }: TarEntry) {
+export function readTarOwner({ header, records }: TarEntry) {
   return {
     uid: Number(records.get("uid") ?? numberAt(header, 108, 8)),
     gid: Number(records.get("gid") ?? numberAt(header, 116, 8)),
@@ -121,7 +126,7 @@ export function ownerOf({ header, records }: TarEntry) {
 }
 
 /** Encodes the entry `./` exactly as engines do, so that fingerprints match. */
-export function rootEntry(
+export function encodeRootEntry(
   stats: Readonly<Record<"mode" | "uid" | "gid" | "mtimeMs", number>>,
 ): Buffer {
   const header = Buffer.alloc(blockBytes);
@@ -141,23 +146,23 @@ export function rootEntry(
   write(Math.max(0, Math.floor(stats.mtimeMs / 1_000)), 136, 11);
   header.write("5", 156);
   header.write("ustar\u000000", 257);
-  write(checksumOf(header), 148, 6);
-  return Buffer.concat([extensionOf(records), header]);
+  write(computeChecksum(header), 148, 6);
+  return Buffer.concat([encodePaxHeader(records), header]);
 }
 
-function refuseUnfit({ type, path, link, records }: TarEntry): void {
-  const shown = () => JSON.stringify(Buffer.from(path, "latin1").toString());
+function validateEntry({ type, path, link, records }: TarEntry): void {
+  const quotePath = () => JSON.stringify(Buffer.from(path, "latin1").toString());
   if ([path, type === "1" ? link : ""].some((each) => each.split("/").includes(".."))) {
-    throw badArchive(`contains ${shown()}, which points outside the volume`);
+    throw invalidArchiveError(`contains ${quotePath()}, which points outside the volume`);
   }
   if (!"0123456".includes(type) || records.keys().some((key) => key.startsWith("GNU.sparse."))) {
-    throw badArchive(
-      `contains ${shown()} in a format that engines cannot read: create it without --sparse or --incremental`,
+    throw invalidArchiveError(
+      `contains ${quotePath()} in a format that engines cannot read: create it without --sparse or --incremental`,
     );
   }
 }
 
-class Input implements AsyncDisposable {
+class TarInput implements AsyncDisposable {
   offset = 0;
   readonly #chunks: AsyncIterator<Uint8Array>;
   #rest: Uint8Array = new Uint8Array();
@@ -170,7 +175,7 @@ class Input implements AsyncDisposable {
     while (this.offset < end) {
       if (this.#rest.length === 0) {
         const next = await this.#chunks.next();
-        if (next.done) throw badArchive(`is truncated after ${this.offset} bytes`);
+        if (next.done) throw invalidArchiveError(`is truncated after ${this.offset} bytes`);
         this.#rest = next.value;
       }
       const part = this.#rest.subarray(0, end - this.offset);
@@ -189,8 +194,8 @@ class Input implements AsyncDisposable {
     const at = this.offset;
     const header = await this.take(blockBytes);
     if (header.every((byte) => byte === 0)) return undefined;
-    if (Number.parseInt(textAt(header, 148, 8), 8) === checksumOf(header)) return header;
-    throw badArchive(at === 0 ? "is not a tar file" : `is corrupt at byte ${at}`);
+    if (Number.parseInt(textAt(header, 148, 8), 8) === computeChecksum(header)) return header;
+    throw invalidArchiveError(at === 0 ? "is not a tar file" : `is corrupt at byte ${at}`);
   }
 
   /** Reads to the end, where a source such as gzip reports checksum errors. */
@@ -203,10 +208,10 @@ class Input implements AsyncDisposable {
   }
 }
 
-function sizeOf(header: Buffer, records: Iterable<readonly [string, string]>): number {
+function parseSize(header: Buffer, records: Iterable<readonly [string, string]>): number {
   const size = Number(new Map(records).get("size") ?? numberAt(header, 124, 12));
   if (!Number.isSafeInteger(size) || size < 0)
-    throw badArchive("has an entry with an invalid size");
+    throw invalidArchiveError("has an entry with an invalid size");
   return size;
 }
 
@@ -217,23 +222,24 @@ function numberAt(header: Buffer, start: number, length: number): number {
     : Number.parseInt(textAt(header, start, length), 8);
 }
 
-function pathOf(header: Buffer): string {
+function parsePath(header: Buffer): string {
   const prefix = textAt(header, 257, 6) === "ustar" ? textAt(header, 345, 155) : "";
   return `${prefix}${prefix === "" ? "" : "/"}${textAt(header, 0, 100)}`;
 }
 
-function* recordsOf(type: string, body: Buffer): Generator<readonly [string, string]> {
+function* parseRecords(type: string, body: Buffer): Generator<readonly [string, string]> {
   if (type === "L") yield ["path", textAt(body, 0, body.length)];
   if (type === "K") yield ["linkpath", textAt(body, 0, body.length)];
   for (let rest = type === "x" ? body.toString("latin1") : ""; rest !== ""; ) {
     const [start = "", length = "0", key = ""] = /^(\d+) ([^=]+)=/.exec(rest) ?? [];
-    if (Number(length) <= start.length) throw badArchive("has a corrupt name or attribute");
+    if (Number(length) <= start.length)
+      throw invalidArchiveError("has a corrupt name or attribute");
     yield [key, rest.slice(start.length, Number(length) - 1)];
     rest = rest.slice(Number(length));
   }
 }
 
-function extensionOf(records: ReadonlyMap<string, string>): Buffer {
+function encodePaxHeader(records: ReadonlyMap<string, string>): Buffer {
   const lines = [...records].map(([key, value]) => {
     const line = ` ${key}=${value}\n`;
     // The length includes its own digits.
@@ -245,13 +251,13 @@ function extensionOf(records: ReadonlyMap<string, string>): Buffer {
   blocks.write(text.length.toString(8).padStart(11, "0"), 124);
   blocks.write("x", 156);
   blocks.write("ustar\u000000", 257);
-  blocks.write(checksumOf(blocks).toString(8).padStart(6, "0"), 148);
+  blocks.write(computeChecksum(blocks).toString(8).padStart(6, "0"), 148);
   blocks.write(text, blockBytes, "latin1");
   return blocks;
 }
 
 /** The checksum field itself counts as spaces. */
-function checksumOf(header: Buffer): number {
+function computeChecksum(header: Buffer): number {
   const block = header.subarray(0, blockBytes);
   return block.reduce((sum, byte, at) => sum + (at >= 148 && at < 156 ? 0x20 : byte), 0);
 }
@@ -264,6 +270,6 @@ function paddingOf(size: number): number {
   return (blockBytes - (size % blockBytes)) % blockBytes;
 }
 
-function badArchive(what: string): RuntimeError {
-  return new RuntimeError("invalid_request", `The archive ${what}.`);
+function invalidArchiveError(problem: string): RuntimeError {
+  return new RuntimeError("invalid_request", `The archive ${problem}.`);
 }
