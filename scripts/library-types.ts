@@ -24,7 +24,7 @@ export async function libraryTypes(typesPath: string): Promise<string> {
 }
 
 function routeOf(
-  { params, query, body, answer, isStream }: RouteShape,
+  { params, query, body, response, isStream }: RouteShape,
   writer: TypeWriter,
 ): string {
   const parts = Object.entries({ params, query }).filter(
@@ -38,7 +38,7 @@ function routeOf(
   const indent = "    ";
   return `{
     request: ${writer.typeOf(request, { isInput: true, indent })};
-    answer: ${writer.typeOf(answer, { isInput: false, indent })};
+    answer: ${writer.typeOf(response, { isInput: false, indent })};
     isStream: ${isStream};
   }`;
 }

@@ -1,4 +1,4 @@
-import type { Attention } from "../../src/api/contract/index.ts";
+import type { Alert } from "../../src/api/contract/index.ts";
 import type { Shop } from "./shop.ts";
 
 /** A screenshot scenario: an incident in the sample shop, and the views that show it. */
@@ -13,7 +13,7 @@ export type Scene = {
   readonly end?: (shop: Shop) => Promise<unknown>;
 };
 
-const about = (object: string) => (all: readonly Attention[]) =>
+const about = (object: string) => (all: readonly Alert[]) =>
   all.some((each) => each.object === object);
 
 /** Lists all views, using this service and node for those that need one. */

@@ -66,6 +66,6 @@ function startApiFeatures(context: NodeContext, started: Started) {
     recordAudit: audit.note,
     facts,
     metrics,
-    consoles: { open: startExec(context, audit.note), clock: context.clock },
+    exec: { open: startExec(context, audit.note), clock: context.clock },
   };
 }

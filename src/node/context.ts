@@ -2,7 +2,7 @@
 
 import type { ContainerRuntime } from "../agent/runtime/index.ts";
 import type { ChosenRuntime, chooseRuntime } from "../agent/runtime/io/choose-runtime.ts";
-import type { Trial } from "../api/contract/cluster/upgrade.ts";
+import type { UpgradeVerification } from "../api/contract/cluster/upgrade.ts";
 import type { Gossip, GossipOptions } from "../gossip/index.ts";
 import type { Abortable, Cell, Clock, Logger, NodeId, Random, ReadableCell } from "../lib/index.ts";
 import type { NodeWarning } from "../model/reasons/schemas.ts";
@@ -36,7 +36,7 @@ export type DaemonOptions = {
   /** The program's entry point, which also starts the proxy process. */
   readonly mainPath: string;
   /** Set while an upgrade is verifying this version. */
-  readonly trial?: Trial | undefined;
+  readonly trial?: UpgradeVerification | undefined;
   /** Stops the daemon as SIGTERM does, and launches it again in this process. */
   readonly relaunch: () => void;
   readonly logger: Logger;

@@ -1,21 +1,21 @@
 // Builds the snapshot of desired, observed and Raft state from which API views are computed.
 
-import type { Facts } from "../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../api/views/views-of-state.ts";
 import { validityOf } from "../transport/io/pki/credentials.ts";
 import type { NodeContext } from "./context.ts";
 import type { Scheduling } from "./start-scheduler.ts";
 
 export type FactsSource = {
   /** Returns the current snapshot. */
-  readonly facts: () => Facts;
+  readonly facts: () => ClusterFacts;
 };
 
 export function createFacts(
   context: NodeContext,
   sources: Pick<Scheduling, "pending"> & {
-    readonly warnings: () => NonNullable<Facts["warnings"]>;
+    readonly warnings: () => NonNullable<ClusterFacts["warnings"]>;
   },
-): () => Facts {
+): () => ClusterFacts {
   const { self, version, state, observations, raft, trust, clock } = context;
   return () => ({
     self,
@@ -37,7 +37,7 @@ export function createFacts(
 function pendingReasons(
   { self, raft, observations }: NodeContext,
   pending: Scheduling["pending"],
-): Facts["pending"] {
+): ClusterFacts["pending"] {
   const { leader, hasQuorum } = raft.status.get();
   // Without a quorum, the last scheduler's reasons are stale.
   if (!hasQuorum) return new Map();

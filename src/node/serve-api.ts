@@ -9,11 +9,11 @@ import { pathsOf, systemDataDirectory } from "./paths.ts";
 import { TokenAccess } from "./pki/token-access.ts";
 
 type ServerOptions = Parameters<typeof startApiServer>[0];
-type Api = Omit<ServerOptions, "socketPath" | "content" | "ending" | "logger">;
+type Api = Omit<ServerOptions, "socketPath" | "content" | "shutdownSignal" | "logger">;
 /** Creates the dashboard's front end from the function that checks a browser's token. */
 type CreateFront = (
   refusalOf: (bearer: string | undefined) => string | undefined,
-) => NonNullable<ServerOptions["front"]>;
+) => NonNullable<ServerOptions["interceptor"]>;
 
 /** Serves the API on the local socket and, for clients with a token, on the cluster port. */
 export async function serveApi(
@@ -23,16 +23,16 @@ export async function serveApi(
 ): Promise<void> {
   const { self, state, paths, content, tokenTime, clock, resources } = context;
   const logger = context.logger.child({ part: "api" });
-  const serving = { ...api, content, ending: endOfMembership(context), logger };
+  const serving = { ...api, content, shutdownSignal: endOfMembership(context), logger };
   const access = new TokenAccess({ self, state, now: (tokenId) => tokenTime.now(tokenId), clock });
-  const front = createFront((bearer) => access.refusalOf(bearer)?.summary);
+  const interceptor = createFront((bearer) => access.checkToken(bearer)?.summary);
   resources.use(
     await startApiServer({
       ...serving,
       socketPath: paths.remoteApiSocket,
       clientsSocketPath: paths.clientsSocket,
       access,
-      front,
+      interceptor,
     }),
   );
   resources.use(await startApiServer({ ...serving, socketPath: paths.apiSocket }));

@@ -4,7 +4,7 @@ import { isIP } from "node:net";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { z } from "zod";
-import { quotesInput, validationText } from "../api/contract/validation-text.ts";
+import { formatValidationError, quotesInput } from "../api/contract/validation-text.ts";
 import { CodedError, logLevels } from "../lib/index.ts";
 import { invalidDuration, parseDuration } from "../lib/units.ts";
 import { isAddressRange, rangeShapes } from "../model/spec/index.ts";
@@ -196,7 +196,7 @@ export function readSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv)
     logLevel: from(flags.logLevel, "SKEIN_LOG_LEVEL", "info"),
   });
   if (parsed.success) return parsed.data;
-  throw new SettingsError("usage", validationText(parsed.error));
+  throw new SettingsError("usage", formatValidationError(parsed.error));
 }
 
 /**

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import t from "tap";
 import { z } from "zod";
 import { createApiClient } from "../../src/api/client/io/create-client.ts";
-import { parseOptionsFor, validationText } from "../../src/api/contract/validation-text.ts";
+import { formatValidationError, parseOptionsFor } from "../../src/api/contract/validation-text.ts";
 import { readBackup } from "../../src/cli/backup/backup-file.ts";
 import { readToken } from "../../src/cli/session/connection.ts";
 import { readTextFile } from "../../src/cli/session/text-file.ts";
@@ -47,7 +47,7 @@ t.test(
       const { error } = z
         .array(z.string())
         .safeParse(Array(count).fill(0), parseOptionsFor(2 * count));
-      return error && validationText(error).split("\n");
+      return error && formatValidationError(error).split("\n");
     };
     t.equal(faults(1_000_000)?.length, 1);
     t.equal(faults(60)?.at(-1), "and 10 more");

@@ -2,9 +2,9 @@ import { memoryUsage } from "node:process";
 import { Packr } from "msgpackr";
 import t from "tap";
 import {
-  type ConsoleFrame,
-  decodeConsoleFrame,
-  encodeConsoleFrame,
+  decodeExecFrame,
+  type ExecFrame,
+  encodeExecFrame,
 } from "../../src/api/contract/console/index.ts";
 import {
   decodeIndirect,
@@ -134,7 +134,7 @@ const sealedJoin = seal(
 );
 const text = (value: string) => Buffer.from(value, "latin1");
 
-const consoleFrames: readonly ConsoleFrame[] = [
+const consoleFrames: readonly ExecFrame[] = [
   {
     kind: "request",
     request: {
@@ -224,8 +224,8 @@ const cases: readonly Case[] = [
   },
   {
     name: "exec frames",
-    samples: consoleFrames.map(encodeConsoleFrame),
-    decode: decodeConsoleFrame,
+    samples: consoleFrames.map(encodeExecFrame),
+    decode: decodeExecFrame,
   },
   {
     name: "proxy control frames",

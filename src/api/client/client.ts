@@ -2,9 +2,9 @@
 
 import type { Abortable } from "../../lib/index.ts";
 import type { Bytes, Piece } from "../../lib/piece.ts";
-import type { ConsoleStream } from "../contract/console/link.ts";
-import { maxRequestBytes, piecesPath } from "../contract/http.ts";
-import { ApiError, isProblem, problemFrom, problemStatus } from "../contract/problem.ts";
+import type { ExecStream } from "../contract/console/link.ts";
+import { blobsPath, maxRequestBytes } from "../contract/http.ts";
+import { ApiError, isProblem, parseProblem, problemStatus } from "../contract/problem.ts";
 import type { Endpoint } from "../contract/route-contract.ts";
 import type {
   PlainRouteName,
@@ -29,33 +29,35 @@ export interface ApiTransport {
     readonly isAsViewer?: boolean;
     /** Called once the request has been written. */
     readonly onSent: () => void;
-  }): Promise<Answer>;
+  }): Promise<TransportResponse>;
   /** Opens a stream for an exec session. @throws ApiError if the daemon refuses it. */
-  openConsole?(options: Abortable): Promise<ConsoleStream>;
+  openExecStream?(options: Abortable): Promise<ExecStream>;
 }
 
 /** A raw response. Read the body once, as either `lines` or `bytes`. */
-export type Answer = {
+export type TransportResponse = {
   readonly status: number;
   readonly lines: AsyncIterable<string>;
   /** Absent if the transport supports only text. */
   readonly bytes?: AsyncIterable<Uint8Array>;
 };
 
-type Wanted<Name extends RouteName> = Partial<RouteInput<Name>> & Abortable;
+type CallOptions<Name extends RouteName> = Partial<RouteInput<Name>> & Abortable;
 
 /** Response length, in characters, from which compiling the schema makes validation faster. */
-const worthCompilingFor = 100_000;
+const jitThresholdLength = 100_000;
 
-type Check = { parse(document: unknown, how?: { readonly jitless: boolean }): unknown };
+type ResponseParser = {
+  parse(document: unknown, options?: { readonly jitless: boolean }): unknown;
+};
 
 type RouteIndex = {
   readonly endpoints: Readonly<Record<RouteName, Endpoint>>;
   /** Without it, responses are not validated. The dashboard omits it to stay free of zod. */
-  readonly loadContract?: (name: RouteName) => Promise<{ readonly response: Check }>;
+  readonly loadContract?: (name: RouteName) => Promise<{ readonly response: ResponseParser }>;
 };
 
-const unchecked: Check = { parse: (document) => document };
+const passThroughParser: ResponseParser = { parse: (document) => document };
 
 /** The API as typed functions. `createApiClient` builds one that validates responses. */
 export class ApiClient {
@@ -70,63 +72,64 @@ export class ApiClient {
   /** @throws ApiError with the problem's code, or what the transport throws. */
   async call<Name extends PlainRouteName>(
     name: Name,
-    wanted: Wanted<Name>,
+    options: CallOptions<Name>,
   ): Promise<RouteResponse<Name>> {
-    const { lines, schema } = await this.#open(name, wanted);
-    const text = await joined(lines);
-    const jitless = text.length < worthCompilingFor;
+    const { lines, schema } = await this.#open(name, options);
+    const text = await joinLines(lines);
+    const jitless = text.length < jitThresholdLength;
     return schema.parse(JSON.parse(text), { jitless }) as RouteResponse<Name>;
   }
 
   /** Yields documents until the server ends the stream or `signal` aborts. */
   async *stream<Name extends StreamRouteName>(
     name: Name,
-    wanted: Wanted<Name>,
+    options: CallOptions<Name>,
   ): AsyncIterable<RouteResponse<Name>> {
-    const { lines, schema } = await this.#open(name, wanted);
+    const { lines, schema } = await this.#open(name, options);
     for await (const line of lines) {
       if (line === "") continue;
       const document: unknown = JSON.parse(line);
-      if (isProblem(document)) throw problemFrom(0, line);
+      if (isProblem(document)) throw parseProblem(0, line);
       yield schema.parse(document) as RouteResponse<Name>;
     }
   }
 
   /** Opens a stream for an exec session. @throws ApiError, or the transport's error. */
-  async openConsole(options: Abortable): Promise<ConsoleStream> {
-    const stream = await this.transport.openConsole?.(options);
+  async openExecStream(options: Abortable): Promise<ExecStream> {
+    const stream = await this.transport.openExecStream?.(options);
     if (stream === undefined)
       throw new ApiError("internal", "This transport does not support exec sessions.");
     return stream;
   }
 
   /** Uploads a blob to the connected node, which verifies it. */
-  async upload(piece: Piece, body: Bytes, { signal }: Abortable): Promise<void> {
-    await joined((await this.#carry(piece, { method: "PUT", body, signal })).lines);
+  async upload(blob: Piece, body: Bytes, { signal }: Abortable): Promise<void> {
+    await joinLines((await this.#sendBlobRequest(blob, { method: "PUT", body, signal })).lines);
   }
 
   /** Downloads a blob that any node of the cluster holds. */
-  async *download(piece: Piece, { signal }: Abortable): AsyncIterable<Uint8Array> {
-    const { bytes } = await this.#carry(piece, { method: "GET", body: undefined, signal });
+  async *download(blob: Piece, { signal }: Abortable): AsyncIterable<Uint8Array> {
+    const { bytes } = await this.#sendBlobRequest(blob, { method: "GET", body: undefined, signal });
     if (bytes === undefined)
       throw new ApiError("internal", "This transport does not support binary responses.");
     yield* bytes;
   }
 
-  async #carry(
+  async #sendBlobRequest(
     { digest, size }: Piece,
     request: Omit<Parameters<ApiTransport["send"]>[0], "path" | "onSent">,
-  ): Promise<Answer> {
-    const path = pathOf(`${piecesPath}/:digest`, { digest }, { size });
-    const answer = await this.transport.send({ ...request, path, onSent: () => undefined });
-    if (answer.status !== 200) throw problemFrom(answer.status, await joined(answer.lines));
-    return answer;
+  ): Promise<TransportResponse> {
+    const path = buildPath(`${blobsPath}/:digest`, { digest }, { size });
+    const response = await this.transport.send({ ...request, path, onSent: () => undefined });
+    if (response.status !== 200)
+      throw parseProblem(response.status, await joinLines(response.lines));
+    return response;
   }
 
   async #open<Name extends RouteName>(
     name: Name,
-    { params, query, body, signal }: Wanted<Name>,
-  ): Promise<{ readonly lines: AsyncIterable<string>; readonly schema: Check }> {
+    { params, query, body, signal }: CallOptions<Name>,
+  ): Promise<{ readonly lines: AsyncIterable<string>; readonly schema: ResponseParser }> {
     const { method, path } = this.#routes.endpoints[name];
     const text = body === undefined ? undefined : JSON.stringify(body);
     // The daemon closes the connection on an oversized body, which would look like an outage.
@@ -137,14 +140,14 @@ export class ApiClient {
         `The request is too large: ${size} bytes, and the limit is ${maxRequestBytes}. Split it into several projects.`,
       );
     }
-    let loading: Promise<{ readonly response: Check }> | undefined;
+    let loading: Promise<{ readonly response: ResponseParser }> | undefined;
     const loadSchema = async () => {
       loading ??= this.#routes.loadContract?.(name);
-      return (await loading)?.response ?? unchecked;
+      return (await loading)?.response ?? passThroughParser;
     };
     const { status, lines } = await this.transport.send({
       method,
-      path: pathOf(path, params ?? {}, query ?? {}),
+      path: buildPath(path, params ?? {}, query ?? {}),
       body: text,
       signal,
       // Load the schema while the daemon works, so that it adds no latency.
@@ -153,11 +156,11 @@ export class ApiClient {
     if (status >= 200 && status < 300 && status !== problemStatus.queued) {
       return { lines, schema: await loadSchema() };
     }
-    throw problemFrom(status, await joined(lines));
+    throw parseProblem(status, await joinLines(lines));
   }
 }
 
-function pathOf(pattern: string, params: object, query: object): string {
+function buildPath(pattern: string, params: object, query: object): string {
   const values = new Map<string, unknown>(Object.entries(params));
   const path = pattern.replace(/:(\w+)/g, (_, name: string) => {
     const value = values.get(name);
@@ -170,7 +173,7 @@ function pathOf(pattern: string, params: object, query: object): string {
   return `${path}?${pairs.map(([key, value]) => `${key}=${encodeURIComponent(String(value))}`).join("&")}`;
 }
 
-async function joined(lines: AsyncIterable<string>): Promise<string> {
+async function joinLines(lines: AsyncIterable<string>): Promise<string> {
   const parts: string[] = [];
   for await (const line of lines) parts.push(line);
   return parts.join("\n");

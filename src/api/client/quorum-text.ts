@@ -1,7 +1,7 @@
 import type { StatusView } from "../contract/index.ts";
 
 /** Describes a cluster that has no known leader, with or without a quorum, and the remedy. */
-export function withoutQuorum({ voters, votersAlive }: StatusView["quorum"]): string {
+export function describeMissingLeader({ voters, votersAlive }: StatusView["quorum"]): string {
   const reachable = `${votersAlive} of ${voters} voters`;
   return votersAlive > voters / 2
     ? `${reachable}, but no leader; changes wait until one is elected. If this persists: skein doctor`

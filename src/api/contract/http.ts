@@ -4,16 +4,16 @@
 export const maxRequestBytes = 4 * 1024 * 1024;
 
 /** `PUT` and `GET` on `/DIGEST?size=BYTES` under this path transfer a blob. */
-export const piecesPath = "/v1/content/pieces";
+export const blobsPath = "/v1/content/pieces";
 
 /** Prometheus endpoints: this node's metrics, and the list of all nodes as scrape targets. */
 export const metricsPaths = { own: "/metrics", targets: "/metrics/targets" } as const;
 
 /** An exec session starts with an HTTP `Upgrade` to `execProtocol` on this path. */
-export const consolePath = "/v1/console";
-export const consoleProtocol = "skein-console/1";
+export const execPath = "/v1/console";
+export const execProtocol = "skein-console/1";
 /** Maximum size of an exec frame. It allows for a request with many arguments. */
-export const maxConsoleFrameBytes = 256 * 1024;
+export const maxExecFrameBytes = 256 * 1024;
 
 /** With the value `viewer`, this header limits a request to that role. */
 export const roleHeader = "skein-role";

@@ -4,30 +4,30 @@
  */
 
 export {
-  consoleSubprotocol,
-  type Door,
+  execSubprotocol,
   keyHeader,
   keySubprotocol,
-  proofText,
+  type SignInMethod,
   sessionPath,
+  tokenProofPayload,
 } from "./browser-session.ts";
 export type { Backup } from "./cluster/backup.ts";
 export type { StatusView } from "./cluster/cluster.ts";
 export type { NodeDetail, NodeView } from "./cluster/nodes.ts";
-export type { IntentView } from "./cluster/offline-queue.ts";
+export type { QueuedChangeView } from "./cluster/offline-queue.ts";
 export type { RecoveryView } from "./cluster/recovery.ts";
 export type { CreatedToken, TokenView, Whoami } from "./cluster/tokens.ts";
 export type { AppliedChanges, Change } from "./common/changes.ts";
-export { consolePath, maxRequestBytes, metricsPaths } from "./http.ts";
-export type { NetworkView, ReachView, Target } from "./network/connectivity.ts";
+export { execPath, maxRequestBytes, metricsPaths } from "./http.ts";
+export type { NetworkView, ReachTarget, ReachView } from "./network/connectivity.ts";
 export type { FirewallView, OpenPort } from "./network/firewall.ts";
 export type { RouteView, UrlView } from "./network/ingress.ts";
-export type { Action, Attention } from "./observability/alerts.ts";
-export type { AuditRecord, AuditView } from "./observability/audit.ts";
+export type { Alert, AlertAction } from "./observability/alerts.ts";
+export type { AuditRecordView, AuditView } from "./observability/audit.ts";
 export type { BundleFile, LogLevelsView } from "./observability/debug.ts";
 export type { DoctorLink, DoctorNode, DoctorView, Finding } from "./observability/doctor.ts";
 export type {
-  AskerView,
+  ActorView,
   EventsView,
   EventView,
   PastTaskView,
@@ -35,23 +35,23 @@ export type {
 } from "./observability/events.ts";
 export { lineMatcher, maxMatchLength } from "./observability/log-match.ts";
 export type { LogEntry } from "./observability/logs.ts";
-export type { FigureHistory, Figures, FiguresView } from "./observability/metrics.ts";
+export type { MetricHistory, MetricsView, MetricValues } from "./observability/metrics.ts";
 export type {
   LiveCluster,
-  LiveIntent,
   LiveNode,
+  LiveQueuedChange,
   LiveService,
   LiveTask,
   Topic,
   WatchDocument,
 } from "./observability/watch.ts";
-export { ApiError, type ProblemCode, problemFrom, problemOf } from "./problem.ts";
+export { ApiError, createProblem, type ProblemCode, parseProblem } from "./problem.ts";
 export type { RouteName, RouteResponse } from "./routes.ts";
-export type { CheckedDelivery, DeliveriesView, Obstacles } from "./storage/file-sync.ts";
+export type { FileSyncView, SyncCheckResult, SyncFindings } from "./storage/file-sync.ts";
 export type { ImageCopy, ImageTransfer } from "./storage/images.ts";
-export type { ValueView } from "./storage/secrets.ts";
+export type { StoredValueView } from "./storage/secrets.ts";
 export type { VolumeList, VolumeStep, VolumeView } from "./storage/volumes.ts";
-export type { KeptVolume, NamespaceView, Removed } from "./workloads/namespaces.ts";
+export type { KeptVolume, NamespaceView, RemovalResult } from "./workloads/namespaces.ts";
 export type { PendingView, WhyView } from "./workloads/placement.ts";
 export type { WhatIfView } from "./workloads/plan.ts";
 export type { RevisionView } from "./workloads/rollouts.ts";

@@ -65,20 +65,20 @@ const titles: Readonly<Record<ProblemCode, string>> = {
 };
 
 /** Converts an error response to an `ApiError`. */
-export function problemFrom(status: number, text: string): ApiError {
-  const unknown = withoutProblem(status, text);
+export function parseProblem(status: number, text: string): ApiError {
+  const fallback = errorFromStatus(status, text);
   try {
     const { code, detail, reason, details } = Object(JSON.parse(text)) as Readonly<
       Record<string, unknown>
     >;
-    if (typeof code !== "string" || typeof detail !== "string") return unknown;
-    if (!isProblemCode(code)) return unknown;
+    if (typeof code !== "string" || typeof detail !== "string") return fallback;
+    if (!isProblemCode(code)) return fallback;
     if (typeof reason === "string")
       return new ApiError(code, detail, { reason, details } as ErrorFields);
     const { message, ...fields } = parseLegacyError(code, detail);
     return new ApiError(code, message, fields);
   } catch {
-    return unknown;
+    return fallback;
   }
 }
 
@@ -86,7 +86,7 @@ export function problemFrom(status: number, text: string): ApiError {
  * Handles a response that is not a problem document. If the daemon is down, the node's proxy
  * responds with 503 and gives the reason on the second line.
  */
-function withoutProblem(status: number, text: string): ApiError {
+function errorFromStatus(status: number, text: string): ApiError {
   if (status !== problemStatus.unreachable) {
     return new ApiError("internal", `The daemon responded with status ${status}.`);
   }
@@ -118,7 +118,7 @@ export function isProblem(document: unknown): boolean {
   return typeof type === "string" && type.startsWith(typePrefix);
 }
 
-export function problemOf(
+export function createProblem(
   code: ProblemCode,
   detail: string,
   { reason, details }: ErrorFields = {},

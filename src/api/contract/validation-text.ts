@@ -15,7 +15,7 @@ export function parseOptionsFor(bytes: number): z.core.ParseContextInternal<z.co
 }
 
 /** Formats one line per issue. */
-export function validationText({ issues }: z.ZodError): string {
+export function formatValidationError({ issues }: z.ZodError): string {
   const more = issues.length - maxListedIssues;
   return issues
     .slice(0, maxListedIssues)

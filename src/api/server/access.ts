@@ -9,9 +9,9 @@ export type TokenUse = { readonly isForMetrics: boolean };
 /** Authenticates remote API clients. */
 export interface ApiAccess {
   /** Returns why the bearer token is rejected, or undefined if it is valid. */
-  refusalOf(bearer: string | undefined, use?: TokenUse): TokenRefusal | undefined;
+  checkToken(bearer: string | undefined, use?: TokenUse): TokenRefusal | undefined;
   /** Returns the token's permissions, or undefined if the token no longer exists. */
-  grantOf(tokenId: string): Grant | undefined;
+  findGrant(tokenId: string): Grant | undefined;
   /**
    * Calls `onEnd` when a valid token becomes invalid, so that its open streams can be closed.
    * Returns a function that unsubscribes.

@@ -1,9 +1,9 @@
 // Records API actions that bypass the Raft log in the audit log.
 
 import type { Deed } from "../../model/state/index.ts";
-import { type AnyHandler, type Asking, mapResponses } from "./handler.ts";
+import { type AnyHandler, type CallerContext, mapResponses } from "./handler.ts";
 
-export type NoteDeed = (deed: Deed, asking: Omit<Asking, "signal">) => void;
+export type AuditRecorder = (record: Deed, caller: Omit<CallerContext, "signal">) => void;
 
 export const auditedCluster = { kind: "cluster", name: "cluster" } as const;
 
@@ -17,7 +17,7 @@ export function auditEntry(
 }
 
 /** Wraps a handler so that it records the entry that its `audit` function returns. */
-export function withAuditLog(handler: AnyHandler, record: NoteDeed): AnyHandler {
+export function withAuditLog(handler: AnyHandler, record: AuditRecorder): AnyHandler {
   const { audit } = handler;
   if (typeof audit !== "function") return handler;
   return mapResponses(handler, (response, request, index) => {

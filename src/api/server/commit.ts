@@ -1,20 +1,22 @@
 import type { Command, Outcome } from "../../model/state/index.ts";
 import { rejectionError } from "../contract/problem.ts";
-import type { Asking } from "./handler.ts";
+import type { CallerContext } from "./handler.ts";
 
 /** Submits a command, or queues it if there is no quorum. @throws CodedError `queued`, `no_quorum` */
 export type SubmitOrQueue = (
   command: Command,
-  options: Asking & { readonly mayQueue: boolean },
+  options: CallerContext & { readonly mayQueue: boolean },
 ) => Promise<Outcome>;
 
-export type QueueableRequest = Asking & { readonly query: { readonly queue: "true" | "false" } };
+export type QueueableRequest = CallerContext & {
+  readonly query: { readonly queue: "true" | "false" };
+};
 
 /** Commits a command on behalf of the caller and returns its Raft index. */
 export async function commit(
-  submit: (command: Command, options: Asking) => Promise<Outcome>,
+  submit: (command: Command, options: CallerContext) => Promise<Outcome>,
   command: Command,
-  { author, from, signal }: Asking,
+  { author, from, signal }: CallerContext,
 ): Promise<number> {
   return acceptedIndex(await submit(command, { author, from, signal }));
 }

@@ -6,32 +6,32 @@ import { redactFailure } from "../../model/reasons/redact.ts";
 import { failureSchema } from "../../model/reasons/schemas.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import type { ClusterState } from "../../model/state/index.ts";
-import { shownText, shownValue } from "../views/secret-looks.ts";
-import { specWithoutValues } from "./rbac/without-values.ts";
+import { maskSecretsInText, maskSecretVariable } from "../views/secret-looks.ts";
+import { maskSpecValues } from "./rbac/without-values.ts";
 
-export { masked, specWithoutValues } from "./rbac/without-values.ts";
+export { maskSpecValues, maskValues } from "./rbac/without-values.ts";
 
-const tokens = /\bskein1_[\w-]+/g;
+const tokenPattern = /\bskein1_[\w-]+/g;
 
 /** Match a whole value in a sentence, and a long value embedded in a word such as a URL. */
-const wordShapes = [/[^\s"'=,;()]{5,}[^\s"'=,;().:]/g, /\w{12,}/g];
+const wordPatterns = [/[^\s"'=,;()]{5,}[^\s"'=,;().:]/g, /\w{12,}/g];
 
 /**
  * Creates a function that redacts a document for readers outside the cluster. It masks container
  * output, text that looks like a secret, and the sensitive values of service specs wherever they
  * occur.
  */
-export function forStrangers(state: ClusterState): (document: unknown) => unknown {
-  const values = valuesOf(state);
-  const cleaned = (text: string) => {
-    const told = maskLoggedQuotations(text).replace(tokens, mask);
-    return wordShapes.reduce(
-      (rest, shape) => rest.replace(shape, (word) => (values.has(word) ? mask : word)),
-      shownText(told),
+export function createRedactor(state: ClusterState): (document: unknown) => unknown {
+  const sensitiveWords = collectSensitiveWords(state);
+  const redactText = (text: string) => {
+    const masked = maskLoggedQuotations(text).replace(tokenPattern, mask);
+    return wordPatterns.reduce(
+      (rest, pattern) => rest.replace(pattern, (word) => (sensitiveWords.has(word) ? mask : word)),
+      maskSecretsInText(masked),
     );
   };
   const walk = (value: unknown): unknown => {
-    if (typeof value === "string") return value === mask ? value : cleaned(value);
+    if (typeof value === "string") return value === mask ? value : redactText(value);
     if (Array.isArray(value)) return value.map(walk);
     if (typeof value !== "object" || value === null) return value;
     return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, walk(part)]));
@@ -46,31 +46,35 @@ export function redactLogRecord(record: object): object {
 }
 
 /** Masks the settings whose names suggest a secret. */
-export function settingsForStrangers(settings: object): object {
+export function redactSettings(settings: object): object {
   return Object.fromEntries(
     Object.entries(settings).map(([name, value]) => [
       name,
-      typeof value === "string" ? shownValue(name, value) : value,
+      typeof value === "string" ? maskSecretVariable(name, value) : value,
     ]),
   );
 }
 
 /** Collects the words that, in any revision, occur only in fields hidden from viewers. */
-function valuesOf({ services, nodes }: ClusterState): ReadonlySet<string> {
+function collectSensitiveWords({ services, nodes }: ClusterState): ReadonlySet<string> {
   const specs: readonly ServiceSpec[] = [...services.values()].flatMap(({ spec, templates }) => [
     spec,
     ...templates.values().map((template) => ({ ...spec, template })),
   ]);
-  const wordsOf = (text: string) => wordShapes.flatMap((shape) => text.match(shape) ?? []);
-  const open = textsOf([specs.map(specWithoutValues), [...nodes.values()]]).flatMap(wordsOf);
-  // Skip the lower-case words of a command, which also occur in ordinary sentences.
-  const all = textsOf(specs).flatMap((text) =>
-    wordsOf(text).filter((word) => word === text || /[^a-z]/.test(word)),
+  const splitWords = (text: string) => wordPatterns.flatMap((pattern) => text.match(pattern) ?? []);
+  const publicWords = collectStrings([specs.map(maskSpecValues), [...nodes.values()]]).flatMap(
+    splitWords,
   );
-  return new Set(all).difference(new Set(open));
+  // Skip the lower-case words of a command, which also occur in ordinary sentences.
+  const all = collectStrings(specs).flatMap((text) =>
+    splitWords(text).filter((word) => word === text || /[^a-z]/.test(word)),
+  );
+  return new Set(all).difference(new Set(publicWords));
 }
 
-function textsOf(value: unknown): readonly string[] {
+function collectStrings(value: unknown): readonly string[] {
   if (typeof value === "string") return [value];
-  return typeof value === "object" && value !== null ? Object.values(value).flatMap(textsOf) : [];
+  return typeof value === "object" && value !== null
+    ? Object.values(value).flatMap(collectStrings)
+    : [];
 }

@@ -3,7 +3,7 @@
 
 import type { Audience } from "../../model/reasons/redact.ts";
 import type { Deed, Grant } from "../../model/state/index.ts";
-import type { AuditRecord } from "../contract/observability/audit.ts";
+import type { AuditRecordView } from "../contract/observability/audit.ts";
 import type {
   Contracts,
   ResourceName,
@@ -23,7 +23,7 @@ export type RouteRequest<Name extends RouteName> = RouteInput<Name> & {
   /** The token's namespaces, for handlers that filter at the source. Absent means all. */
   readonly within?: readonly string[];
   /** Set with `within`. Covers secrets and volumes, which a namespace owns but does not contain. */
-  readonly mayRead?: (record: AuditRecord) => boolean;
+  readonly mayRead?: (record: AuditRecordView) => boolean;
   /** Set if the response is redacted, for handlers that compose text from failures or warnings. */
   readonly audience?: Audience;
   /** Aborted when the client disconnects. */
@@ -31,7 +31,7 @@ export type RouteRequest<Name extends RouteName> = RouteInput<Name> & {
 };
 
 /** The identity of the caller and the lifetime of its request. */
-export type Asking = Pick<RouteRequest<"status">, "author" | "from" | "signal">;
+export type CallerContext = Pick<RouteRequest<"status">, "author" | "from" | "signal">;
 
 /**
  * The lowest role that may use a route. A route that is open to more than admins must state how it
@@ -88,12 +88,12 @@ type HandlerResult = Promise<unknown> | AsyncIterable<unknown>;
 export type AnyHandler = {
   readonly permission: {
     readonly role: Grant["role"];
-    readonly authorize?: (request: Asking, scope: Scope, deps?: unknown) => void;
+    readonly authorize?: (request: CallerContext, scope: Scope, deps?: unknown) => void;
     readonly filter?: (response: unknown, scope: Scope) => unknown;
     readonly redact?: (response: unknown, audience: Audience) => unknown;
   };
-  readonly audit?: string | ((request: Asking, response: unknown) => Deed | false);
-  readonly handle: (request: Asking, deps?: unknown) => HandlerResult;
+  readonly audit?: string | ((request: CallerContext, response: unknown) => Deed | false);
+  readonly handle: (request: CallerContext, deps?: unknown) => HandlerResult;
   readonly forLegacyClient?: (response: unknown) => unknown;
 };
 
@@ -121,9 +121,9 @@ export function bindHandlers<Resource extends ResourceName, Deps>(
 /** Wraps a handler so that its response, or each document of its stream, passes through `map`. */
 export function mapResponses(
   handler: AnyHandler,
-  map: (response: unknown, request: Asking, index: number) => unknown,
+  map: (response: unknown, request: CallerContext, index: number) => unknown,
 ): AnyHandler {
-  async function* mapStream(documents: AsyncIterable<unknown>, request: Asking) {
+  async function* mapStream(documents: AsyncIterable<unknown>, request: CallerContext) {
     let index = 0;
     for await (const document of documents) {
       yield map(document, request, index);

@@ -1,7 +1,7 @@
 import type { Backend } from "../../proxy/index.ts";
 
 /** Describes a backend's load balancing policy, in order of precedence. */
-export function balancingText({ balancing = {} }: Backend): string {
+export function formatBalancing({ balancing = {} }: Backend): string {
   const { affinity, canary, isPerRequest, strategy } = balancing;
   return [
     affinity && `by ${affinity}`,

@@ -14,7 +14,7 @@ import type { Change } from "../contract/common/changes.ts";
 type Services = ReadonlyMap<ServiceKey, Service>;
 
 /** Compares a submitted spec with the existing service. */
-export function changeOf(
+export function diffService(
   before: Pick<Service, "spec"> | undefined,
   after: ServiceSpec,
   options: DifferenceOptions = {},
@@ -29,19 +29,19 @@ export function changeOf(
 }
 
 /** Describes the rollback at a Raft index, including the revision that it restored. */
-export function changeBack(before: Service, after: Service, index: number): Change {
-  const change = changeOf(before, after.spec);
+export function diffRollback(before: Service, after: Service, index: number): Change {
+  const change = diffService(before, after.spec);
   const source = after.revisions?.find((record) => record.index === index)?.source;
   return source === undefined ? change : { ...change, source };
 }
 
 /** Compares with the current replica count, which differs from the spec under autoscaling. */
-export function changeOfReplicas(before: Service, wanted: number): Change {
-  const having = (replicas: number): ServiceSpec => ({
+export function diffReplicas(before: Service, desired: number): Change {
+  const withReplicas = (replicas: number): ServiceSpec => ({
     ...before.spec,
     mode: { kind: "replicated", replicas },
   });
-  return changeOf({ spec: having(replicasOf(before)) }, having(wanted));
+  return diffService({ spec: withReplicas(replicasOf(before)) }, withReplicas(desired));
 }
 
 /** Adds the service's revision as of a Raft index, ignoring later changes. */
@@ -59,7 +59,10 @@ export function withRevision(
  * it is renamed or deleted in its manifest. One-off jobs, such as those of `skein run`, belong to
  * no manifest and are excluded.
  */
-export function othersThan(submitted: readonly ServiceSpec[], services: Services): string[] {
+export function findOrphanedServices(
+  submitted: readonly ServiceSpec[],
+  services: Services,
+): string[] {
   const namespaces = new Set(submitted.map(({ namespace }) => namespace));
   const keys = new Set(submitted.map(keyOf));
   return [...services.values()]

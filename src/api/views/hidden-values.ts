@@ -5,7 +5,7 @@ import { mask } from "../../model/reasons/mask.ts";
 import { type ServiceSpec, shownOption } from "../../model/spec/index.ts";
 import { type ClusterState, keyOf } from "../../model/state/index.ts";
 import { ApiError } from "../contract/problem.ts";
-import { shownText, shownValue } from "./secret-looks.ts";
+import { maskSecretsInText, maskSecretVariable } from "./secret-looks.ts";
 
 type Path = readonly string[];
 
@@ -16,12 +16,12 @@ const freeText = new Set([
 ]);
 
 /** Views are rebuilt on every cluster change, but specs rarely change. */
-const shown = new WeakMap<ServiceSpec, ServiceSpec>();
+const cache = new WeakMap<ServiceSpec, ServiceSpec>();
 
 /** Returns a spec that is safe for a screen, a log or a bug report. */
 export function withSecretsHidden(spec: ServiceSpec): ServiceSpec {
-  const hidden = shown.get(spec) ?? mapTexts(spec, shownAt);
-  shown.set(spec, hidden);
+  const hidden = cache.get(spec) ?? mapStrings(spec, maskField);
+  cache.set(spec, hidden);
   return hidden;
 }
 
@@ -36,10 +36,10 @@ export function withSecretsRestored(
   return specs.map((spec) => {
     if (!JSON.stringify(spec).includes(mask)) return spec;
     const stored = services.get(keyOf(spec))?.spec;
-    return mapTexts(spec, (text, path) => {
+    return mapStrings(spec, (text, path) => {
       if (!text.includes(mask)) return text;
-      const before = path.reduce(partOf, stored);
-      if (typeof before === "string" && shownAt(before, path) === text) return before;
+      const before = path.reduce(findChild, stored);
+      if (typeof before === "string" && maskField(before, path) === text) return before;
       throw new ApiError(
         "invalid",
         `${path.join(".")} of service ${keyOf(spec)} contains "${mask}", the placeholder for a hidden secret. Use the real value, which this command shows: skein export ${spec.namespace}`,
@@ -48,35 +48,37 @@ export function withSecretsRestored(
   });
 }
 
-function shownAt(text: string, path: Path): string {
-  if (path[0] === "ingress") return shownInRoute(text, path);
+function maskField(text: string, path: Path): string {
+  if (path[0] === "ingress") return maskIngressField(text, path);
   if (path.at(-3) === "driver") return shownOption(path.at(-1) ?? "", text, mask);
-  if (path.at(-2) === "environment") return shownValue(path.at(-1) ?? "", text);
-  return path.some((key) => freeText.has(key)) ? shownText(text) : text;
+  if (path.at(-2) === "environment") return maskSecretVariable(path.at(-1) ?? "", text);
+  return path.some((key) => freeText.has(key)) ? maskSecretsInText(text) : text;
 }
 
-function shownInRoute(text: string, path: Path): string {
+function maskIngressField(text: string, path: Path): string {
   if (path.at(-1) === "hash") return mask;
   if (path.at(-1) !== "value") return text;
-  return path.at(-3) === "requestHeaders" ? shownValue(path.at(-2) ?? "", text) : text;
+  return path.at(-3) === "requestHeaders" ? maskSecretVariable(path.at(-2) ?? "", text) : text;
 }
 
 /** List items are keyed by name if they have one, like the containers of a pod. */
-function partsOf(value: unknown): readonly (readonly [string, unknown])[] {
+function listChildren(value: unknown): readonly (readonly [string, unknown])[] {
   if (Array.isArray(value))
     return value.map((item, i) => [typeof item?.name === "string" ? item.name : `${i}`, item]);
   return typeof value === "object" && value !== null ? Object.entries(value) : [];
 }
 
-function partOf(value: unknown, wanted: string): unknown {
-  return partsOf(value).find(([key]) => key === wanted)?.[1];
+function findChild(value: unknown, name: string): unknown {
+  return listChildren(value).find(([key]) => key === name)?.[1];
 }
 
-function mapTexts(spec: ServiceSpec, change: (text: string, path: Path) => string): ServiceSpec {
+function mapStrings(spec: ServiceSpec, change: (text: string, path: Path) => string): ServiceSpec {
   const walk = (value: unknown, path: Path): unknown => {
     if (typeof value === "string") return change(value, path);
     if (typeof value !== "object" || value === null) return value;
-    const parts = partsOf(value).map(([key, part]) => [key, walk(part, [...path, key])] as const);
+    const parts = listChildren(value).map(
+      ([key, part]) => [key, walk(part, [...path, key])] as const,
+    );
     return Array.isArray(value) ? parts.map(([, part]) => part) : Object.fromEntries(parts);
   };
   return walk(spec, []) as ServiceSpec;

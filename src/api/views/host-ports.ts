@@ -2,17 +2,17 @@ import { atAddress, isHttpPort, type TaskTemplate } from "../../model/spec/index
 import type { NodeReport, TaskStatus } from "../../model/state/index.ts";
 
 /** Formats each host port of a task as `[ADDRESS:]8080->80/tcp`. */
-export function hostPortTexts(
+export function formatHostPorts(
   template: TaskTemplate | undefined,
   status: TaskStatus | undefined,
   node: Pick<NodeReport, "httpPort"> | undefined,
 ): string[] {
-  const asked = template?.hostPorts ?? [];
-  const shared = asked
+  const requested = template?.hostPorts ?? [];
+  const shared = requested
     .filter((port) => status?.phase === "running" && isHttpPort(port, node?.httpPort))
     .map(({ published: hostPort = 0, target, protocol }) => ({ hostPort, target, protocol }));
   const texts = [...shared, ...(status?.hostPorts ?? [])].flatMap((bound) =>
-    addressesOf(bound, asked).map((address) =>
+    findBindAddresses(bound, requested).map((address) =>
       atAddress(address, `${bound.hostPort}->${bound.target}/${bound.protocol}`),
     ),
   );
@@ -20,19 +20,19 @@ export function hostPortTexts(
 }
 
 /** Returns the addresses as written in the template. Undefined means all addresses. */
-function addressesOf(
+function findBindAddresses(
   { hostPort, target, protocol, address }: TaskStatus["hostPorts"][number],
-  asked: TaskTemplate["hostPorts"],
+  requested: TaskTemplate["hostPorts"],
 ): readonly (string | undefined)[] {
-  const fitting = asked.filter(
+  const matching = requested.filter(
     (port) =>
       port.target === target &&
       port.protocol === protocol &&
       (port.published ?? hostPort) === hostPort,
   );
-  const addresses = fitting.map((port) => port.address);
-  if (fitting.length === 0) return [undefined];
-  if (fitting.every(({ published }) => published !== undefined)) return addresses;
+  const addresses = matching.map((port) => port.address);
+  if (matching.length === 0) return [undefined];
+  if (matching.every(({ published }) => published !== undefined)) return addresses;
   // The engine chose the port, so its number does not identify the template's entry.
   if (addresses.includes(address)) return [address];
   return addresses.includes(undefined) ? [undefined] : addresses;

@@ -4,21 +4,21 @@ import type { IngressRule } from "../../model/spec/index.ts";
 import { redirectsToHttps, servesHttps } from "../../model/state/certificates/views.ts";
 import { type ClusterState, memberStatus, type Observations } from "../../model/state/index.ts";
 
-type Known = {
+type UrlContext = {
   readonly state: ClusterState;
   readonly observations: Observations;
   readonly nowMs?: number;
 };
 
-export const usualPorts = { http: 80, https: 443 } as const;
-type Scheme = keyof typeof usualPorts;
+export const defaultSchemePorts = { http: 80, https: 443 } as const;
+type Scheme = keyof typeof defaultSchemePorts;
 
 /** Lists a rule's URLs, with HTTPS last. Omits those that only redirect to HTTPS. */
-export function urlsOfRule(facts: Known, rule: IngressRule): string[] {
+export function listIngressUrls(facts: UrlContext, rule: IngressRule): string[] {
   const { state, nowMs = 0 } = facts;
   const urls = (scheme: Scheme) =>
     servingPorts(facts, scheme).map((port) => {
-      const authority = port === usualPorts[scheme] ? rule.host : `${rule.host}:${port}`;
+      const authority = port === defaultSchemePorts[scheme] ? rule.host : `${rule.host}:${port}`;
       return `${scheme}://${authority}${rule.path === "/" ? "" : rule.path}`;
     });
   const secure = servesHttps(state, rule, nowMs) ? urls("https") : [];
@@ -28,7 +28,10 @@ export function urlsOfRule(facts: Known, rule: IngressRule): string[] {
 }
 
 /** Lists the ingress ports of live nodes. Usually there is one, but each node may set its own. */
-export function servingPorts({ state, observations }: Known, scheme: Scheme): readonly number[] {
+export function servingPorts(
+  { state, observations }: UrlContext,
+  scheme: Scheme,
+): readonly number[] {
   const ports = [...state.nodes.keys()].flatMap((id) => {
     const status = memberStatus(observations, id);
     const report = observations.reports.get(id);
@@ -39,6 +42,6 @@ export function servingPorts({ state, observations }: Known, scheme: Scheme): re
     );
     return isClosed ? [] : (report.httpsPort ?? []);
   });
-  if (ports.length === 0 && scheme === "http") return [usualPorts.http];
+  if (ports.length === 0 && scheme === "http") return [defaultSchemePorts.http];
   return [...new Set(ports)].sort((a, b) => a - b);
 }

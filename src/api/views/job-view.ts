@@ -21,9 +21,9 @@ export function jobView(
   const { mode, schedule } = service.spec;
   if (!isJobMode(mode)) return null;
   const runs = (service.runs ?? []).map((run) => runView(run, tasks));
-  const wanted = mode.kind === "replicated-job" ? mode.completions : null;
+  const completions = mode.kind === "replicated-job" ? mode.completions : null;
   return {
-    completions: wanted,
+    completions,
     retries: mode.retries,
     schedule: schedule === undefined ? null : { ...schedule },
     nextDueAt: nextDue(state, service, nowMs),

@@ -16,19 +16,19 @@ import {
   templateOf,
 } from "../../model/state/index.ts";
 import type { NodeDetail, NodeTask, NodeView } from "../contract/cluster/nodes.ts";
-import { isWanted } from "./rollout/replica-failures.ts";
-import { type Facts, pendingFields, taskView } from "./views-of-state.ts";
+import { shouldRun } from "./rollout/replica-failures.ts";
+import { type ClusterFacts, pendingFields, taskView } from "./views-of-state.ts";
 
-export function nodeViews(facts: Facts): NodeView[] {
+export function nodeViews(facts: ClusterFacts): NodeView[] {
   const { state } = facts;
-  const tasks = Map.groupBy(state.tasks.values().filter(isWanted), ({ nodeId }) => nodeId);
+  const tasks = Map.groupBy(state.tasks.values().filter(shouldRun), ({ nodeId }) => nodeId);
   return [...state.nodes.values()]
     .sort((a, b) => compareText(a.name, b.name))
     .map((node) => nodeView(facts, node.id, tasks.get(node.id) ?? []));
 }
 
 function nodeView(
-  { self, state, observations, log }: Facts,
+  { self, state, observations, log }: ClusterFacts,
   id: NodeId,
   tasks: readonly Task[],
 ): NodeView {
@@ -36,14 +36,14 @@ function nodeView(
   if (node === undefined) throw new Error(`unknown node ${id}`);
   const report = observations.reports.get(id);
   const status = observations.members.get(id)?.status;
-  const reserved = reservedBy(state, tasks);
+  const reserved = sumReservations(state, tasks);
   const usage = report?.usage;
   return {
     id,
     name: node.name,
     status: status === undefined ? "unknown" : status === "alive" ? "ready" : status,
     eligibility: node.eligibility,
-    role: roleOf(log, id),
+    role: raftRole(log, id),
     isSelf: id === self,
     tasks: tasks.length,
     cpu: {
@@ -70,7 +70,7 @@ function nodeView(
   };
 }
 
-function reservedBy(
+function sumReservations(
   state: ClusterState,
   tasks: readonly Task[],
 ): { readonly cpuMillis: number; readonly memoryBytes: number } {
@@ -86,26 +86,26 @@ function reservedBy(
   return { cpuMillis, memoryBytes };
 }
 
-function roleOf({ leader, voters, learners }: LogStatus, id: NodeId): NodeView["role"] {
+function raftRole({ leader, voters, learners }: LogStatus, id: NodeId): NodeView["role"] {
   if (leader === id) return "leader";
   if (voters.includes(id)) return "voter";
   return learners.includes(id) ? "learner" : "follower";
 }
 
 /** Builds the detailed view of one node. */
-export function nodeDetail(facts: Facts, id: NodeId, nowMs: number): NodeDetail {
+export function nodeDetail(facts: ClusterFacts, id: NodeId, nowMs: number): NodeDetail {
   const { self, state, observations, log } = facts;
-  const own = [...state.tasks.values()].filter((task) => task.nodeId === id);
-  const view = nodeView(facts, id, own.filter(isWanted));
+  const tasks = [...state.tasks.values()].filter((task) => task.nodeId === id);
+  const view = nodeView(facts, id, tasks.filter(shouldRun));
   const report = observations.reports.get(id);
   const member = observations.members.get(id);
-  const feeder = id === self ? log.feeder : report?.feeder;
-  const present = own.filter((task) => isPresent(observations, task));
+  const replicationSource = id === self ? log.feeder : report?.feeder;
+  const present = tasks.filter((task) => isPresent(observations, task));
   const lastSeenMs = member?.status === "alive" ? nowMs : member?.sinceMs;
   return {
     ...view,
     lastSeenAt: lastSeenMs === undefined ? null : timeText(lastSeenMs),
-    feeder: feeder === undefined ? null : nodeName(state, feeder),
+    feeder: replicationSource === undefined ? null : nodeName(state, replicationSource),
     isDialOutOnly: report?.isDialOutOnly ?? false,
     logIndex: report?.logIndex ?? null,
     digest:
@@ -115,7 +115,7 @@ export function nodeDetail(facts: Facts, id: NodeId, nowMs: number): NodeDetail 
     taskList: present
       .map((task) => nodeTask(facts, task))
       .sort((a, b) => compareText(a.namespace, b.namespace) || compareText(a.name, b.name)),
-    ...pendingFields(view.eligibility === "drain" ? reasonsOf(facts, present) : []),
+    ...pendingFields(view.eligibility === "drain" ? collectPendingReasons(facts, present) : []),
   };
 }
 
@@ -126,7 +126,7 @@ function isPresent(observations: Observations, task: Task): boolean {
   return status !== undefined && !isFinal(status);
 }
 
-function nodeTask(facts: Facts, task: Task): NodeTask {
+function nodeTask(facts: ClusterFacts, task: Task): NodeTask {
   const view = taskView(facts, task);
   const { id, namespace, name, desired, status, health, restarts, exitCode, message, failure } =
     view;
@@ -144,7 +144,7 @@ function nodeTask(facts: Facts, task: Task): NodeTask {
   };
 }
 
-function reasonsOf({ pending }: Facts, tasks: readonly Task[]): PendingReason[] {
+function collectPendingReasons({ pending }: ClusterFacts, tasks: readonly Task[]): PendingReason[] {
   const services = new Set<ServiceKey>(tasks.map(({ service }) => service));
   return [...services].sort(compareText).flatMap((service) => pending.get(service) ?? []);
 }

@@ -20,7 +20,7 @@ type PromotionOptions = {
  * `isWhole`, an existing target gets only the images. It always keeps its replicas, autoscaling,
  * ports, host names and networks, since a name such as `db` depends on the namespace.
  */
-export function promotedSpec(
+export function buildPromotedSpec(
   source: Service,
   target: Service | undefined,
   { namespace, isWhole }: PromotionOptions,
@@ -39,12 +39,12 @@ export function promotedSpec(
     );
   }
   if (target !== undefined && !isWhole) {
-    return { ...target.spec, template: withImagesOf(spec.template, target.spec.template) };
+    return { ...target.spec, template: copyImages(spec.template, target.spec.template) };
   }
   const { network, autoscale } = (target ?? source).spec;
-  const moved = withValuesOf(withVolumesOf(spec, namespace), namespace);
+  const moved = renameStoredValues(renameVolumes(spec, namespace), namespace);
   return {
-    ...(target ? withPortsOf(target.spec, moved) : moved),
+    ...(target ? keepTargetPorts(target.spec, moved) : moved),
     mode: (target ?? source).spec.mode,
     ...(network && { network }),
     ...(autoscale && { autoscale }),
@@ -53,23 +53,23 @@ export function promotedSpec(
 }
 
 /** If only the target has host ports, it also keeps its update strategy, which allows for them. */
-function withPortsOf(target: ServiceSpec, spec: ServiceSpec): ServiceSpec {
+function keepTargetPorts(target: ServiceSpec, spec: ServiceSpec): ServiceSpec {
   const { ports, ingress } = target;
   const { hostPorts } = target.template;
-  const reached = [...ports, ...hostPorts]
+  const targetPorts = [...ports, ...hostPorts]
     .map((port) => port.target)
     .concat(ingress.map(({ port }) => port));
-  const kept = target.template.exposedPorts.filter((port) => reached.includes(port));
+  const kept = target.template.exposedPorts.filter((port) => targetPorts.includes(port));
   const exposedPorts = [...new Set([...spec.template.exposedPorts, ...kept])].sort((a, b) => a - b);
-  const holdsMore = hostPorts.length > 0 && spec.template.hostPorts.length === 0;
-  const { update, rollback } = holdsMore && spec.update.order === "start-first" ? target : spec;
+  const addsHostPorts = hostPorts.length > 0 && spec.template.hostPorts.length === 0;
+  const { update, rollback } = addsHostPorts && spec.update.order === "start-first" ? target : spec;
   const { rollback: _rollback, ...rest } = spec;
   const template = { ...spec.template, hostPorts, exposedPorts };
   return { ...rest, template, ports, ingress, update, ...(rollback && { rollback }) };
 }
 
 /** A container of a pod that the source does not have keeps its image. */
-function withImagesOf(source: TaskTemplate, target: TaskTemplate): TaskTemplate {
+function copyImages(source: TaskTemplate, target: TaskTemplate): TaskTemplate {
   const images = new Map(source.pod?.others.map(({ name, image }) => [name, image]));
   const pod = target.pod && {
     ...target.pod,
@@ -82,18 +82,21 @@ function withImagesOf(source: TaskTemplate, target: TaskTemplate): TaskTemplate 
 }
 
 /** Replaces the source namespace's prefix in volume names with the target's. */
-function withVolumesOf(spec: ServiceSpec, namespace: string): ServiceSpec {
+function renameVolumes(spec: ServiceSpec, namespace: string): ServiceSpec {
   const prefix = `${spec.namespace}_`;
-  const renamed = (name: string) =>
+  const rename = (name: string) =>
     name.startsWith(prefix) ? `${namespace}_${name.slice(prefix.length)}` : name;
   const moved = (mounts: readonly MountSpec[]) =>
     mounts.map((mount) =>
       mount.kind === "volume" && mount.source !== undefined
-        ? { ...mount, source: renamed(mount.source) }
+        ? { ...mount, source: rename(mount.source) }
         : mount,
     );
-  const cares = Object.entries(spec.volumes ?? {}).map(([name, care]) => [renamed(name), care]);
-  const volumes = spec.volumes && { volumes: Object.fromEntries(cares) };
+  const policies = Object.entries(spec.volumes ?? {}).map(([name, policy]) => [
+    rename(name),
+    policy,
+  ]);
+  const volumes = spec.volumes && { volumes: Object.fromEntries(policies) };
   const { mounts, pod } = spec.template;
   const others = pod?.others.map((each) => ({ ...each, mounts: moved(each.mounts) })) ?? [];
   const own = { mounts: moved(mounts), ...(pod && { pod: { ...pod, others } }) };
@@ -101,7 +104,7 @@ function withVolumesOf(spec: ServiceSpec, namespace: string): ServiceSpec {
 }
 
 /** Does the same for configs and secrets, and unpins them, so test passwords are not promoted. */
-function withValuesOf(spec: ServiceSpec, namespace: string): ServiceSpec {
+function renameStoredValues(spec: ServiceSpec, namespace: string): ServiceSpec {
   const prefix = `${spec.namespace}_`;
   return mapValueUses(spec, ({ version: _version, name, ...use }) => ({
     ...use,

@@ -36,10 +36,10 @@ export function redactPendingView(view: PendingView): PendingView {
 }
 
 export function redactService(view: ServiceView, audience: Audience): ServiceView {
-  const { troubles, job } = view;
+  const { troubles: problems, job } = view;
   return {
     ...redactPendingList(view),
-    ...(troubles && { troubles: troubles.map((each) => redactMessage(each, audience)) }),
+    ...(problems && { troubles: problems.map((each) => redactMessage(each, audience)) }),
     job: job && { ...job, runs: job.runs.map((run) => redactMessage(run, audience)) },
   };
 }

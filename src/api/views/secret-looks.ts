@@ -8,11 +8,12 @@ const secretParts =
 const secretWords =
   /\b(?:PASS|PWD?|KEYS?|SALT|PEPPER|PSK|PIN|JWT|COOKIE|DSN|WEBHOOK|AUTHORIZATION)\b|AUTH$/;
 /** Matches names that give a secret's location or settings rather than its value. */
-const aboutSecrets = /\b(?:FILE|PATH|DIR|ENABLED?|LENGTH|TTL|EXPIRY|ALGORITHM|TYPE)$|\bPUBLIC KEY$/;
-const switches = /^(?:|true|false|yes|no|on|off)$/i;
+const secretMetadata =
+  /\b(?:FILE|PATH|DIR|ENABLED?|LENGTH|TTL|EXPIRY|ALGORITHM|TYPE)$|\bPUBLIC KEY$/;
+const booleanValues = /^(?:|true|false|yes|no|on|off)$/i;
 
 /** The first group is kept. Each pattern starts with fixed text, so long values stay cheap. */
-const secretShapes: readonly RegExp[] = [
+const secretPatterns: readonly RegExp[] = [
   // scheme://user:password@host; users often leave `/` and `@` unescaped in passwords.
   /(:\/\/[^\s:/]{0,256}:)(?!\d{1,5}\/)[^\s"]{1,512}(?=@)/g,
   // https://token@host
@@ -29,19 +30,19 @@ const secretShapes: readonly RegExp[] = [
 ];
 
 /** Masks a variable's whole value if its name suggests a secret, otherwise only suspect parts. */
-export function shownValue(name: string, value: string): string {
+export function maskSecretVariable(name: string, value: string): string {
   const words = name
     .replace(/(?<=[a-z])(?=[A-Z])|[\W_\d]+/g, " ")
     .trim()
     .toUpperCase();
   const isSecret =
-    (secretParts.test(words) || secretWords.test(words)) && !aboutSecrets.test(words);
-  return isSecret && !switches.test(value) ? mask : shownText(value);
+    (secretParts.test(words) || secretWords.test(words)) && !secretMetadata.test(words);
+  return isSecret && !booleanValues.test(value) ? mask : maskSecretsInText(value);
 }
 
 /** Masks the parts of a text that look like secrets. */
-export function shownText(text: string): string {
+export function maskSecretsInText(text: string): string {
   // Use NUL as a placeholder: specs never contain it, and later patterns cannot match a part of it.
-  const marked = secretShapes.reduce((rest, shape) => rest.replace(shape, "$1\0"), text);
+  const marked = secretPatterns.reduce((rest, pattern) => rest.replace(pattern, "$1\0"), text);
   return marked === text ? text : marked.replaceAll("\0", mask);
 }

@@ -19,9 +19,9 @@ import {
 import type { StatusView } from "../contract/cluster/cluster.ts";
 import type { TaskView } from "../contract/workloads/tasks.ts";
 import { redactMessage, redactService } from "./redact.ts";
-import { isWanted } from "./rollout/replica-failures.ts";
+import { shouldRun } from "./rollout/replica-failures.ts";
 import {
-  type Facts,
+  type ClusterFacts,
   hasCompleted,
   isServingNow,
   serviceViews,
@@ -29,14 +29,14 @@ import {
 } from "./views-of-state.ts";
 
 /** With an `audience`, messages are built from redacted failures and warnings. */
-export function statusView(facts: Facts, audience?: Audience): StatusView {
+export function statusView(facts: ClusterFacts, audience?: Audience): StatusView {
   const closed = closedPorts(facts, audience);
   const { state, observations, log, self } = facts;
   const nodes = [...state.nodes.keys()];
-  const statusOfNode = (node: NodeId) => memberStatus(observations, node);
-  const isAlive = (node: NodeId) => statusOfNode(node) === "alive";
-  const wanted = [...state.tasks.values()].filter(
-    (task) => isWanted(task) && !hasCompleted(facts, task),
+  const nodeStatus = (node: NodeId) => memberStatus(observations, node);
+  const isAlive = (node: NodeId) => nodeStatus(node) === "alive";
+  const desired = [...state.tasks.values()].filter(
+    (task) => shouldRun(task) && !hasCompleted(facts, task),
   );
   const asleep = [...state.services.values()].filter(isAsleep).length;
   return {
@@ -53,21 +53,21 @@ export function statusView(facts: Facts, audience?: Audience): StatusView {
     nodes: {
       total: nodes.length,
       alive: nodes.filter(isAlive).length,
-      suspect: nodes.filter((node) => statusOfNode(node) === "suspect").length,
+      suspect: nodes.filter((node) => nodeStatus(node) === "suspect").length,
       // A node that has never reported counts as failed, as it does elsewhere.
-      failed: nodes.filter((node) => statusOfNode(node) === "failed").length,
-      left: nodes.filter((node) => statusOfNode(node) === "left").length,
+      failed: nodes.filter((node) => nodeStatus(node) === "failed").length,
+      left: nodes.filter((node) => nodeStatus(node) === "left").length,
       draining: [...state.nodes.values()]
         .filter(({ eligibility }) => eligibility === "drain")
         .map(({ name }) => name)
         .sort(compareText),
     },
     warnings: [
-      ...(facts.warnings ?? []).map((warning) => warningText(warning, audience)),
+      ...(facts.warnings ?? []).map((warning) => formatWarning(warning, audience)),
       ...closed.map(({ node, message }) => `${node}: ${message}`),
-      ...othersWarnings(facts, audience),
-      ...silentEngines(facts),
-      ...fullDisks(facts),
+      ...peerWarnings(facts, audience),
+      ...engineWarnings(facts),
+      ...diskWarnings(facts),
     ],
     closedPorts: closed,
     ...portAddresses(facts),
@@ -77,13 +77,13 @@ export function statusView(facts: Facts, audience?: Audience): StatusView {
     services: state.services.size,
     ...(asleep > 0 && { asleep }),
     tasks: {
-      desired: wanted.length,
-      running: wanted.filter((task) => isServingNow(facts, task)).length,
+      desired: desired.length,
+      running: desired.filter((task) => isServingNow(facts, task)).length,
     },
   };
 }
 
-export function quorumView({ state, observations, log }: Facts): StatusView["quorum"] {
+export function quorumView({ state, observations, log }: ClusterFacts): StatusView["quorum"] {
   return {
     hasQuorum: log.hasQuorum,
     votersAlive: log.voters.filter((node) => memberStatus(observations, node) === "alive").length,
@@ -92,40 +92,54 @@ export function quorumView({ state, observations, log }: Facts): StatusView["quo
   };
 }
 
-function unsettledServices(facts: Facts, audience: Audience | undefined): StatusView["unsettled"] {
+function unsettledServices(
+  facts: ClusterFacts,
+  audience: Audience | undefined,
+): StatusView["unsettled"] {
   return serviceViews(facts)
     .filter(
-      ({ running, desired, rollout, pending, troubles }) =>
-        running < desired || rollout !== "normal" || pending.length > 0 || troubles !== undefined,
+      ({ running, desired, rollout, pending, troubles: problems }) =>
+        running < desired || rollout !== "normal" || pending.length > 0 || problems !== undefined,
     )
     .map((view) => (audience ? redactService(view, audience) : view))
-    .map(({ namespace, name, running, desired, rollout, pauseCause, pending, troubles = [] }) => {
-      const service = serviceKey(namespace, name);
-      const halted = rolloutText(service, { rollout, pauseCause });
-      // Missing replicas need their own explanation, whatever the outcome of the last update.
-      const isExplained = pending.length > 0 || running >= desired;
-      const tasks = isExplained ? [] : notServing(facts, service);
-      const named = tasks
-        .slice(0, maxNamedTasks)
-        .map((task) => taskView(facts, task))
-        .map((view) => (audience ? redactMessage(view, audience) : view));
-      const more = tasks.length - named.length;
-      const missing = [
-        ...pending,
-        ...named.map(taskLine),
-        ...(more > 0 ? [`and ${more} more`] : []),
-      ];
-      const causes = troubles
-        .filter(({ message }) => !named.some((task) => task.message === message))
-        .map(({ task, node, message }) => `${task} on ${node}: ${message}`);
-      const remedies = new Set(troubles.flatMap(({ remedy }) => remedy ?? []));
-      const reasons = [...(halted === "" ? [] : [halted]), ...missing, ...causes, ...remedies];
-      return { service, running, desired, reasons };
-    });
+    .map(
+      ({
+        namespace,
+        name,
+        running,
+        desired,
+        rollout,
+        pauseCause,
+        pending,
+        troubles: problems = [],
+      }) => {
+        const service = serviceKey(namespace, name);
+        const halted = describeHaltedRollout(service, { rollout, pauseCause });
+        // Missing replicas need their own explanation, whatever the outcome of the last update.
+        const isExplained = pending.length > 0 || running >= desired;
+        const tasks = isExplained ? [] : findUnreadyTasks(facts, service);
+        const named = tasks
+          .slice(0, maxNamedTasks)
+          .map((task) => taskView(facts, task))
+          .map((view) => (audience ? redactMessage(view, audience) : view));
+        const more = tasks.length - named.length;
+        const missing = [
+          ...pending,
+          ...named.map(formatTask),
+          ...(more > 0 ? [`and ${more} more`] : []),
+        ];
+        const causes = problems
+          .filter(({ message }) => !named.some((task) => task.message === message))
+          .map(({ task, node, message }) => `${task} on ${node}: ${message}`);
+        const remedies = new Set(problems.flatMap(({ remedy }) => remedy ?? []));
+        const reasons = [...(halted === "" ? [] : [halted]), ...missing, ...causes, ...remedies];
+        return { service, running, desired, reasons };
+      },
+    );
 }
 
 /** Explains why a rollout was paused or rolled back. Empty if it was not. */
-export function rolloutText(
+export function describeHaltedRollout(
   key: ServiceKey,
   {
     rollout,
@@ -134,29 +148,30 @@ export function rolloutText(
 ): string {
   if (rollout === "rolled_back") return "the update was rolled back: new tasks failed";
   if (rollout !== "paused") return "";
-  const goOn = `skein rollout resume ${key}`;
+  const resumeCommand = `skein rollout resume ${key}`;
   if (pauseCause === "canary")
-    return `the update is paused after its canary; check the canary, then run: ${goOn}`;
-  if (pauseCause === "asked") return `the update was paused manually; resume it with: ${goOn}`;
+    return `the update is paused after its canary; check the canary, then run: ${resumeCommand}`;
+  if (pauseCause === "asked")
+    return `the update was paused manually; resume it with: ${resumeCommand}`;
   return "the update was paused: new tasks failed";
 }
 
 const maxNamedTasks = 3;
 
-function notServing(facts: Facts, key: ServiceKey): readonly Task[] {
+function findUnreadyTasks(facts: ClusterFacts, key: ServiceKey): readonly Task[] {
   return tasksOf(facts.state, key).filter(
-    (task) => isWanted(task) && !isServingNow(facts, task) && !hasCompleted(facts, task),
+    (task) => shouldRun(task) && !isServingNow(facts, task) && !hasCompleted(facts, task),
   );
 }
 
-function taskLine({ name, node, status, health, message, restarts }: TaskView): string {
+function formatTask({ name, node, status, health, message, restarts }: TaskView): string {
   const isBetweenStarts = status === "preparing" && restarts > 0;
   const phase = isBetweenStarts ? "waiting to restart" : status;
   const state = health === "unhealthy" ? "unhealthy" : phase;
   return `${name} on ${node} is ${state}${message === "" ? "" : `: ${message}`}`;
 }
 
-function warningText(
+function formatWarning(
   warning: WarningFields & { readonly message: string },
   audience: Audience | undefined,
 ): string {
@@ -164,20 +179,23 @@ function warningText(
 }
 
 /** Lists the warnings of the other nodes, so that the status is complete on any node. */
-function othersWarnings(facts: Facts, audience: Audience | undefined): string[] {
-  return reporting(facts)
+function peerWarnings(facts: ClusterFacts, audience: Audience | undefined): string[] {
+  return liveReports(facts)
     .filter(({ report }) => report.nodeId !== facts.self)
     .flatMap(({ name, report }) =>
-      (report.warnings ?? []).map((warning) => `${name}: ${warningText(warning, audience)}`),
+      (report.warnings ?? []).map((warning) => `${name}: ${formatWarning(warning, audience)}`),
     );
 }
 
-function closedPorts(facts: Facts, audience: Audience | undefined): StatusView["closedPorts"] {
-  return reporting(facts).flatMap(({ name, report }) =>
+function closedPorts(
+  facts: ClusterFacts,
+  audience: Audience | undefined,
+): StatusView["closedPorts"] {
+  return liveReports(facts).flatMap(({ name, report }) =>
     (report.portProblems ?? []).map(({ reason, details: _, ...problem }) => ({
       node: name,
       ...problem,
-      message: warningText({ ...problem, reason }, audience),
+      message: formatWarning({ ...problem, reason }, audience),
       isHttp: problem.port === report.httpPort && !problem.protocol && !problem.address,
       ...(problem.port === report.httpsPort &&
         !problem.protocol &&
@@ -186,8 +204,8 @@ function closedPorts(facts: Facts, audience: Audience | undefined): StatusView["
   );
 }
 
-function portAddresses(facts: Facts): Pick<StatusView, "portAddresses"> {
-  const nodes = reporting(facts).map(({ name, report }) => ({
+function portAddresses(facts: ClusterFacts): Pick<StatusView, "portAddresses"> {
+  const nodes = liveReports(facts).map(({ name, report }) => ({
     name,
     has: report.portAddresses ?? {},
   }));
@@ -198,7 +216,7 @@ function portAddresses(facts: Facts): Pick<StatusView, "portAddresses"> {
 }
 
 /** Lists the reports of live nodes, sorted by name. Those of other nodes may be stale. */
-function reporting({ state, observations }: Facts) {
+function liveReports({ state, observations }: ClusterFacts) {
   return [...state.nodes.values()]
     .sort((a, b) => compareText(a.name, b.name))
     .flatMap(({ id, name }) => {
@@ -209,8 +227,8 @@ function reporting({ state, observations }: Facts) {
     });
 }
 
-function silentEngines(facts: Facts): string[] {
-  return reporting(facts)
+function engineWarnings(facts: ClusterFacts): string[] {
+  return liveReports(facts)
     .filter(({ report }) => report.isEngineSilent === true)
     .map(
       ({ name }) =>
@@ -218,8 +236,8 @@ function silentEngines(facts: Facts): string[] {
     );
 }
 
-function fullDisks(facts: Facts): string[] {
-  return reporting(facts).flatMap(({ name, report }) => {
+function diskWarnings(facts: ClusterFacts): string[] {
+  return liveReports(facts).flatMap(({ name, report }) => {
     const percent = fullDiskPercent(report);
     if (percent === undefined) return [];
     return [

@@ -15,11 +15,11 @@ export function taskNetworkView(
   const address = taskAddress(state, task);
   return {
     ...(address && { address }),
-    ...(network && { listens: portTexts(network), hasNames: network.hasNames === true }),
+    ...(network && { listens: formatListeningPorts(network), hasNames: network.hasNames === true }),
   };
 }
 
 /** Formats ports as `80/tcp` or `53/udp`. */
-export function portTexts({ tcp, udp }: Pick<TaskNetwork, "tcp" | "udp">): string[] {
+export function formatListeningPorts({ tcp, udp }: Pick<TaskNetwork, "tcp" | "udp">): string[] {
   return [...tcp.map((port) => `${port}/tcp`), ...udp.map((port) => `${port}/udp`)];
 }

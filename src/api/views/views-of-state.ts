@@ -34,16 +34,16 @@ import {
 import type { ServiceView } from "../contract/workloads/services.ts";
 import type { TaskView } from "../contract/workloads/tasks.ts";
 import { withSecretsHidden } from "./hidden-values.ts";
-import { hostPortTexts } from "./host-ports.ts";
-import { urlsOfRule } from "./ingress-urls.ts";
+import { formatHostPorts } from "./host-ports.ts";
+import { listIngressUrls } from "./ingress-urls.ts";
 import { jobView } from "./job-view.ts";
-import { isWanted } from "./rollout/replica-failures.ts";
+import { shouldRun } from "./rollout/replica-failures.ts";
 import { serviceStatus } from "./rollout/service-status.ts";
 import { containerViews } from "./task-containers.ts";
 import { taskNetworkView } from "./task-network.ts";
 
 /** The snapshot of the cluster that all views are built from. */
-export type Facts = {
+export type ClusterFacts = {
   readonly self: NodeId;
   readonly version: string;
   readonly state: ClusterState;
@@ -59,7 +59,7 @@ export type Facts = {
   readonly certificateExpiresAtMs?: number;
 };
 
-export function serviceViews(facts: Facts, namespace?: string): ServiceView[] {
+export function serviceViews(facts: ClusterFacts, namespace?: string): ServiceView[] {
   return [...facts.state.services]
     .filter(([, { spec }]) => namespace === undefined || spec.namespace === namespace)
     .sort(([a], [b]) => compareText(a, b))
@@ -67,31 +67,31 @@ export function serviceViews(facts: Facts, namespace?: string): ServiceView[] {
 }
 
 export function serviceView(
-  facts: Facts,
+  facts: ClusterFacts,
   key: ServiceKey,
   service: Service,
   tasks: readonly Task[] = tasksOf(facts.state, key),
 ): ServiceView {
   const { state, observations } = facts;
   const { spec } = service;
-  const wanted = tasks.filter(isWanted);
-  const able = wanted.filter((task) => isServingNow(facts, task));
-  const serving = able.filter((task) => getsTraffic(service, task.revision));
+  const desired = tasks.filter(shouldRun);
+  const ready = desired.filter((task) => isServingNow(facts, task));
+  const serving = ready.filter((task) => getsTraffic(service, task.revision));
   const address = serviceAddress(state, key);
   const isJob = isJobMode(spec.mode);
-  const completed = wanted.filter(
+  const completed = desired.filter(
     (task) => hasCompleted(facts, task) && isAlike(service, task.revision, service.revision),
   ).length;
   const view: ServiceView = {
     namespace: spec.namespace,
     name: spec.name,
     mode: spec.mode.kind,
-    desired: isJob ? wanted.length : Math.max(0, desiredCount(facts, service) - completed),
+    desired: isJob ? desired.length : Math.max(0, desiredCount(facts, service) - completed),
     ...(isAsleep(service) && { isAsleep: true }),
     running: serving.length,
     // Compare templates, not numbers: after a rollback, the old tasks are up to date again.
     updated: serving.filter((task) => isAlike(service, task.revision, service.revision)).length,
-    standby: able.length - serving.length,
+    standby: ready.length - serving.length,
     completed: isJob ? 0 : completed,
     stopping: tasks.filter((task) => task.desired === "stopped" && hasContainer(observations, task))
       .length,
@@ -101,7 +101,7 @@ export function serviceView(
     pauseCause: service.rollout === "paused" ? (service.pauseCause ?? "failed") : null,
     image: spec.template.image,
     ...(address && { address }),
-    endpoints: endpointsOf(facts, service),
+    endpoints: listEndpoints(facts, service),
     ...pendingFields(facts.pending.get(key) ?? []),
     createdAt: timeText(service.createdAtMs),
     updatedAt: timeText(service.updatedAtMs),
@@ -122,24 +122,24 @@ export function pendingFields(
   };
 }
 
-function desiredCount({ state, observations }: Facts, service: Service): number {
+function desiredCount({ state, observations }: ClusterFacts, service: Service): number {
   const { spec } = service;
   if (spec.isStopped === true) return 0;
   if (spec.mode.kind === "replicated") return replicasOf(service);
-  const isHost = (node: ClusterNode) =>
+  const isEligible = (node: ClusterNode) =>
     memberStatus(observations, node.id) !== "failed" &&
     node.eligibility === "active" &&
     unmetConstraint(spec, { node, report: observations.reports.get(node.id) }) === undefined;
-  return [...state.nodes.values()].filter(isHost).length;
+  return [...state.nodes.values()].filter(isEligible).length;
 }
 
-function endpointsOf(facts: Facts, { spec }: Service): string[] {
+function listEndpoints(facts: ClusterFacts, { spec }: Service): string[] {
   const ports = spec.ports.map(endpointText);
-  return [...ports, ...spec.ingress.flatMap((rule) => urlsOfRule(facts, rule))];
+  return [...ports, ...spec.ingress.flatMap((rule) => listIngressUrls(facts, rule))];
 }
 
 export function taskViews(
-  facts: Facts,
+  facts: ClusterFacts,
   filter: { readonly namespace?: string | undefined; readonly service?: string | undefined },
 ): TaskView[] {
   const views: TaskView[] = [];
@@ -159,13 +159,13 @@ export function taskViews(
   );
 }
 
-export function taskView(facts: Facts, task: Task): TaskView {
+export function taskView(facts: ClusterFacts, task: Task): TaskView {
   const { state, observations } = facts;
   const { namespace, name } = splitServiceKey(task.service);
   const service = state.services.get(task.service);
   const status = statusOf(observations, task);
   const isReachable = isWithinReach(facts.observations, task.nodeId, facts.nowMs ?? 0);
-  const shown = statusText(task, isReachable, status);
+  const shown = displayStatus(task, isReachable, status);
   const failure =
     reportedFailure(isReachable ? status : undefined) ??
     decodeStoredFailure(task.stopReason || task.result?.message);
@@ -180,14 +180,14 @@ export function taskView(facts: Facts, task: Task): TaskView {
     desired: task.desired,
     status: shown,
     ...(shown === "stopping" && isGone(observations, task, status) && { hasStopped: true }),
-    phase: phaseText(task, isReachable, status),
+    phase: displayPhase(task, isReachable, status),
     run: task.run ?? null,
     placement: task.placement ?? "",
     createdAtIndex: task.createdAtIndex ?? null,
     health: status?.health ?? "none",
     isStandby: service !== undefined && !getsTraffic(service, task.revision),
     hasUnnamedVolumes: status?.holdsVolumes === true,
-    ...(isReachable && hindrancesOf(status)),
+    ...(isReachable && impairmentFields(status)),
     restarts: status?.restarts ?? 0,
     node: nodeName(state, task.nodeId),
     nodeId: task.nodeId,
@@ -195,13 +195,13 @@ export function taskView(facts: Facts, task: Task): TaskView {
     containerId: status?.containerId ?? null,
     containers: containerViews(templateOf(state, task), status),
     ...taskNetworkView(state, task, isReachable ? status?.network : undefined),
-    ports: hostPortTexts(
+    ports: formatHostPorts(
       templateOf(state, task),
       status,
       facts.observations.reports.get(task.nodeId),
     ),
     exitCode: task.result?.exitCode ?? status?.exitCode ?? null,
-    message: messageText(facts, task, isReachable ? status : undefined),
+    message: taskMessage(facts, task, isReachable ? status : undefined),
     ...(failure && { failure }),
     reason: task.reason,
     createdAt: timeText(task.createdAtMs),
@@ -218,7 +218,7 @@ function isGone(
   return (reports.get(nodeId)?.appliedIndex ?? 0) >= stoppedAtIndex;
 }
 
-function hindrancesOf({
+function impairmentFields({
   isPaused,
   isInStartGrace,
   throttledPercent,
@@ -231,8 +231,8 @@ function hindrancesOf({
 }
 
 /** Explains a task's status. Omit `status` for an unreachable node, since it may be stale. */
-function messageText(
-  { state, observations }: Facts,
+function taskMessage(
+  { state, observations }: ClusterFacts,
   { nodeId, stopReason, result }: Task,
   status: TaskStatus | undefined,
 ): string {
@@ -248,7 +248,7 @@ function messageText(
  * A committed result holds even if the node is unreachable, but only the node can confirm that a
  * stopped task is gone.
  */
-function statusText(
+function displayStatus(
   { result, desired, stopReason }: Task,
   isReachable: boolean,
   status: TaskStatus | undefined,
@@ -264,12 +264,12 @@ function statusText(
 }
 
 /** Maps the status to the five pod phases of Kubernetes. */
-function phaseText(
+function displayPhase(
   task: Task,
   isReachable: boolean,
   status: TaskStatus | undefined,
 ): TaskView["phase"] {
-  switch (statusText(task, isReachable, status)) {
+  switch (displayStatus(task, isReachable, status)) {
     case "running":
     case "stopping":
       return "Running";
@@ -285,7 +285,7 @@ function phaseText(
 }
 
 /** Whether a task is serving. One whose status is shown as unknown does not count. */
-export function isServingNow(facts: Facts, task: Task): boolean {
+export function isServingNow(facts: ClusterFacts, task: Task): boolean {
   const status = statusOf(facts.observations, task);
   return (
     status !== undefined &&
@@ -295,7 +295,7 @@ export function isServingNow(facts: Facts, task: Task): boolean {
 }
 
 /** Whether a task exited successfully and will not be restarted. */
-export function hasCompleted({ observations }: Facts, task: Task): boolean {
+export function hasCompleted({ observations }: ClusterFacts, task: Task): boolean {
   return statusOf(observations, task)?.phase === "completed";
 }
 

@@ -3,7 +3,7 @@
 import { isUtf8 } from "node:buffer";
 import { buffer } from "node:stream/consumers";
 import { z } from "zod";
-import type { ValueView } from "../../api/contract/index.ts";
+import type { StoredValueView } from "../../api/contract/index.ts";
 import { savedHttpsSchema } from "../../api/contract/network/certificate-backup.ts";
 import { readValueBytes } from "../../features/secrets/io/deploy/value-bytes.ts";
 import { keysOfPassphrase, type Lock } from "../../features/secrets/io/passphrase.ts";
@@ -79,7 +79,7 @@ export async function saveValues(
 
 async function bodyOf(
   { client, signal }: Session,
-  { kind, name, version, piece }: ValueView & ValueView["versions"][number],
+  { kind, name, version, piece }: StoredValueView & StoredValueView["versions"][number],
   lock: Lock | undefined,
 ): Promise<SavedValue["body"] | undefined> {
   if (piece) return (await buffer(client.download(piece, { signal }))).toString("base64");
@@ -88,7 +88,7 @@ async function bodyOf(
   return await client.call("backupValue", { params: { kind, name }, body, signal });
 }
 
-export async function allValues({ client, signal }: Session): Promise<readonly ValueView[]> {
+export async function allValues({ client, signal }: Session): Promise<readonly StoredValueView[]> {
   return await client.call("listValues", { signal }).catch((error: unknown) => {
     // An older daemon lacks the route.
     if (codeOf(error) === "not_found") return [];

@@ -1,8 +1,8 @@
 import type { ApiClient } from "../../api/client/client.ts";
 import {
-  ConsoleLink,
-  type ConsoleRequest,
-  consoleChunks,
+  ExecLink,
+  type ExecSessionRequest,
+  splitExecChunks,
 } from "../../api/contract/console/index.ts";
 import { ApiError } from "../../api/contract/index.ts";
 import type { Abortable } from "../../lib/index.ts";
@@ -11,12 +11,12 @@ import { refuseOldDaemon } from "../session/too-old.ts";
 
 /** An exec stream for raw bytes, used by `cp` and `port-forward`. It has no TTY or exit code. */
 export class ByteConsole implements AsyncDisposable {
-  readonly #link: ConsoleLink;
+  readonly #link: ExecLink;
   readonly #signal: AbortSignal;
   readonly #abort = () => this.#link.abort(this.#signal.reason);
   #hasEnded = false;
 
-  private constructor(link: ConsoleLink, signal: AbortSignal) {
+  private constructor(link: ExecLink, signal: AbortSignal) {
     this.#link = link;
     this.#signal = signal;
     signal.addEventListener("abort", this.#abort, { once: true });
@@ -29,10 +29,10 @@ export class ByteConsole implements AsyncDisposable {
    */
   static async open(
     client: ApiClient,
-    request: ConsoleRequest,
+    request: ExecSessionRequest,
     { signal }: Abortable,
   ): Promise<ByteConsole> {
-    const link = new ConsoleLink(await client.openConsole({ signal }), systemClock);
+    const link = new ExecLink(await client.openExecStream({ signal }), systemClock);
     const console = new ByteConsole(link, signal);
     try {
       await link.send({ kind: "request", request }, { signal });
@@ -48,13 +48,13 @@ export class ByteConsole implements AsyncDisposable {
   async send(bytes: AsyncIterable<Uint8Array>): Promise<void> {
     const wanted = { signal: this.#signal };
     // If the remote end stopped reading, it reports the reason in the output.
-    const isSent = (frame: Parameters<ConsoleLink["send"]>[0]) =>
+    const isSent = (frame: Parameters<ExecLink["send"]>[0]) =>
       this.#link.send(frame, wanted).then(
         () => true,
         () => false,
       );
     for await (const run of bytes) {
-      for (const chunk of consoleChunks(run)) {
+      for (const chunk of splitExecChunks(run)) {
         if (this.#hasEnded || !(await isSent({ kind: "input", bytes: chunk }))) return;
       }
     }

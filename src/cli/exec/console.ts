@@ -6,11 +6,11 @@ import type { Readable, Writable } from "node:stream";
 import { ReadStream, WriteStream } from "node:tty";
 import type { ApiClient } from "../../api/client/client.ts";
 import {
-  type ConsoleEnd,
-  ConsoleLink,
-  type ConsoleRequest,
-  type ConsoleSize,
-  consoleChunks,
+  type ExecEndFrame,
+  ExecLink,
+  type ExecSessionRequest,
+  type ExecTerminalSize,
+  splitExecChunks,
 } from "../../api/contract/console/index.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
 import { systemClock } from "../../lib/io/system.ts";
@@ -57,7 +57,7 @@ function isPipedIn(): boolean {
 /** Runs an exec session until the process or the client ends. */
 export async function runConsole(
   client: ApiClient,
-  request: ConsoleRequest,
+  request: ExecSessionRequest,
   {
     terminal,
     tty,
@@ -73,9 +73,9 @@ export async function runConsole(
     /** Called once the process runs. From then on it outlives this client. */
     readonly onStart?: () => void;
   },
-): Promise<ConsoleEnd> {
+): Promise<ExecEndFrame> {
   const { stdin, stdout } = terminal;
-  const link = new ConsoleLink(await client.openConsole({ signal }), systemClock);
+  const link = new ExecLink(await client.openExecStream({ signal }), systemClock);
   const over = new AbortController();
   const either = AbortSignal.any([signal, over.signal]);
   const abort = () => link.abort(new CliError("interrupted", "Interrupted."));
@@ -126,10 +126,10 @@ export async function runConsole(
 }
 
 async function showOutput(
-  link: ConsoleLink,
+  link: ExecLink,
   { stdout, stderr }: Terminal,
   onReady: () => void,
-): Promise<ConsoleEnd> {
+): Promise<ExecEndFrame> {
   for (let frame = await link.next(); frame !== undefined; frame = await link.next()) {
     switch (frame.kind) {
       case "output":
@@ -150,9 +150,9 @@ async function showOutput(
   return { kind: "error", code: "unreachable", message };
 }
 
-async function sendInput(stdin: Readable, link: ConsoleLink, signal: AbortSignal): Promise<void> {
+async function sendInput(stdin: Readable, link: ExecLink, signal: AbortSignal): Promise<void> {
   for await (const chunk of stdin) {
-    for (const bytes of consoleChunks(chunk as Buffer)) {
+    for (const bytes of splitExecChunks(chunk as Buffer)) {
       await link.send({ kind: "input", bytes }, { signal });
     }
   }
@@ -171,7 +171,7 @@ async function write(stream: Writable, bytes: Uint8Array): Promise<void> {
   });
 }
 
-function sizeOf(stdout: Writable): ConsoleSize | undefined {
+function sizeOf(stdout: Writable): ExecTerminalSize | undefined {
   if (!(stdout instanceof WriteStream) || stdout.columns < 1 || stdout.rows < 1) return undefined;
   return { columns: stdout.columns, rows: stdout.rows };
 }
@@ -188,9 +188,9 @@ export function makeRaw(stdin: Readable): () => void {
 /** Sets the exit code to that of the remote process, or to 125 if there is none. */
 export async function passExitCode(
   session: Session,
-  work: () => Promise<ConsoleEnd>,
+  work: () => Promise<ExecEndFrame>,
 ): Promise<void> {
-  const end = await work().catch(async (error: unknown): Promise<ConsoleEnd> => {
+  const end = await work().catch(async (error: unknown): Promise<ExecEndFrame> => {
     if (session.signal.aborted || codeOf(error) === "usage") throw error;
     const message = messageOf((await session.explain?.(error)) ?? error);
     return { kind: "error", code: "internal", message };

@@ -1,7 +1,7 @@
 // Starts the one-off task of `skein run` or `skein once`, and attaches to it.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ConsoleEnd } from "../../api/contract/console/index.ts";
+import type { ExecEndFrame } from "../../api/contract/console/index.ts";
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
 import { codeOf, messageOf, taskId } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
@@ -90,13 +90,13 @@ async function runHere(
   session: Session,
   oneOff: OneOff,
   { tty, interactive: stdin, rm }: Launch,
-): Promise<ConsoleEnd> {
+): Promise<ExecEndFrame> {
   const { client, signal, now } = session;
   // A terminal in raw mode needs an explicit carriage return.
   const note = (line: string) => process.stderr.write(visible(line) + (tty ? "\r" : ""));
   using transfers = watchTransfers({ client, signal, now, note }, oneOff);
   let hasStarted = false;
-  let end: ConsoleEnd | undefined;
+  let end: ExecEndFrame | undefined;
   try {
     const task = await waitForTask(session, oneOff, () => true);
     end = await runConsole(

@@ -1,8 +1,8 @@
-import type { Attention } from "../../api/contract/index.ts";
+import type { Alert } from "../../api/contract/index.ts";
 import { age, factsText } from "./table.ts";
 
 /** Formats alerts with the daemon's text, which the dashboard and the terminal UI also show. */
-export function attentionText(attention: readonly Attention[], nowMs: number): string {
+export function attentionText(attention: readonly Alert[], nowMs: number): string {
   const count = attention.length;
   if (count === 0) return "No alerts.\n";
   const things = attention.map(({ severity, object, since, cause, remedy, actions }) =>

@@ -1,11 +1,11 @@
-import type { Removed, VolumeView } from "../../api/contract/index.ts";
+import type { RemovalResult, VolumeView } from "../../api/contract/index.ts";
 
-type Kept = NonNullable<Removed["storage"]>[number];
+type Kept = NonNullable<RemovalResult["storage"]>[number];
 
 /** Describes where removed services left their data, and how to use it with Compose. */
 export function describeKeptStorage(
-  answers: readonly Removed[],
-  volumes: Removed["volumes"],
+  answers: readonly RemovalResult[],
+  volumes: RemovalResult["volumes"],
   outdatedCopies: readonly VolumeView[] = [],
 ): string {
   const storage = answers.flatMap((each) => each.storage ?? []);
@@ -55,7 +55,7 @@ export function describeKeptStorage(
 function describeOutdatedStart(
   node: string,
   copies: readonly VolumeView[],
-  current: Removed["volumes"],
+  current: RemovalResult["volumes"],
 ): string[] {
   const warning = `warning: on ${node}, Compose would start with outdated data.`;
   const source = current.find(

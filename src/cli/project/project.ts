@@ -1,6 +1,6 @@
 import { existsSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
-import { refuseOtherCluster } from "../../api/client/right-cluster.ts";
+import { checkTargetCluster } from "../../api/client/right-cluster.ts";
 import { codeOf } from "../../lib/index.ts";
 import { readFileBounded } from "../../lib/io/bounded-file.ts";
 import type { Session } from "../session/session.ts";
@@ -46,7 +46,7 @@ export async function checkClusterOfProject(session: Session, flags: ManifestFla
     const { outlineHere } = await import("./manifest-files.ts");
     return (await outlineHere(placeOf(session), flags))?.context;
   });
-  await refuseOtherCluster(session, wanted);
+  await checkTargetCluster(session, wanted);
 }
 
 /**

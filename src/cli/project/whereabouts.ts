@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { clusterText, refuseOtherCluster } from "../../api/client/right-cluster.ts";
+import { checkTargetCluster, describeCluster } from "../../api/client/right-cluster.ts";
 import type { ServiceView } from "../../api/contract/index.ts";
 import type { ParseManifestOptions } from "../../compose/parse-manifest.ts";
 import type { Manifest } from "../../model/spec/index.ts";
@@ -25,9 +25,9 @@ export async function tellWhereabouts(
 ): Promise<Whereabouts> {
   const { client, signal, workingDirectory, note } = session;
   const { namespace } = manifest;
-  await refuseOtherCluster(session, manifest.context);
+  await checkTargetCluster(session, manifest.context);
   const status = await client.call("status", { signal });
-  const cluster = clusterText(status);
+  const cluster = describeCluster(status);
   const paths = files.map(({ name }) =>
     name === "-" ? "standard input" : resolve(workingDirectory, name),
   );

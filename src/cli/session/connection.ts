@@ -151,7 +151,7 @@ function madeWhenUsed(make: () => Promise<HttpTransport>): HttpTransport {
   };
   return {
     send: async (request) => (await transport()).send(request),
-    openConsole: async (options) => (await transport()).openConsole(options),
+    openExecStream: async (options) => (await transport()).openExecStream(options),
   };
 }
 

@@ -1,4 +1,4 @@
-import { clusterText } from "../../api/client/right-cluster.ts";
+import { describeCluster } from "../../api/client/right-cluster.ts";
 import type { ServiceView } from "../../api/contract/index.ts";
 import { counted } from "../../lib/index.ts";
 import { confirm, type YesFlag } from "./confirm.ts";
@@ -19,7 +19,7 @@ export async function confirmHarm(
   const lines = (await what()).map((line) => `  ${line}\n`);
   if (lines.length === 0) return;
   const status = await session.client.call("status", { signal: session.signal });
-  const would = `In ${clusterText(status)} this ${does}:\n${lines.join("")}`;
+  const would = `In ${describeCluster(status)} this ${does}:\n${lines.join("")}`;
   await confirm(session, { would, question: "Continue?" });
 }
 

@@ -1,5 +1,5 @@
 import type { ApiClient } from "../../api/client/client.ts";
-import { withoutQuorum } from "../../api/client/quorum-text.ts";
+import { describeMissingLeader } from "../../api/client/quorum-text.ts";
 import type { ServiceView } from "../../api/contract/index.ts";
 import { CliError } from "./cli-error.ts";
 import { namesOf } from "./companions.ts";
@@ -54,7 +54,7 @@ export async function warnWithoutQuorum(session: Session): Promise<void> {
     );
     return;
   }
-  session.note(`degraded: ${withoutQuorum(quorum)}\n`);
+  session.note(`degraded: ${describeMissingLeader(quorum)}\n`);
 }
 
 /**

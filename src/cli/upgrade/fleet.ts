@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
-import { claimMs, startWithinMs } from "../../api/contract/cluster/upgrade.ts";
+import { upgradeClaimTtlMs, upgradeStartTimeoutMs } from "../../api/contract/cluster/upgrade.ts";
 import type { NodeView } from "../../api/contract/index.ts";
 import { upload } from "../../features/file-sync/io/deploy/upload.ts";
 import type { LoadedPiece } from "../../features/file-sync/io/parcel.ts";
@@ -37,7 +37,7 @@ export async function reach(
       );
     }
     let ask = named(name, overCluster(session, name));
-    let standing = await patiently(session, { withinMs: startWithinMs }, (wanted) =>
+    let standing = await patiently(session, { withinMs: upgradeStartTimeoutMs }, (wanted) =>
       ask({ kind: "look" }, wanted).catch(unlessOlder),
     );
     const via = standing === undefined ? "ssh" : "cluster";
@@ -90,7 +90,7 @@ export async function claim(session: Session, { ask }: Reached): Promise<Claim> 
   await renew();
   const keep = async () => {
     for (;;) {
-      await clock.sleep(claimMs / 6, { signal });
+      await clock.sleep(upgradeClaimTtlMs / 6, { signal });
       // Renewal fails while that node restarts. A lost lease is detected before the next node.
       await renew().catch(() => undefined);
     }

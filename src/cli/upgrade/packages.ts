@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
-import type { Parcel, Standing, Version } from "../../api/contract/cluster/upgrade.ts";
+import type { ReleasePackage, UpgradeStatus, Version } from "../../api/contract/cluster/upgrade.ts";
 import type { LoadedPiece } from "../../features/file-sync/io/parcel.ts";
 import { nodePackage, parseManifest, pinnedNode } from "../../features/upgrade/io/package.ts";
 import { filesOf } from "../../features/upgrade/io/tarball.ts";
@@ -23,13 +23,13 @@ const maxTarballBytes = 160 * 2 ** 20;
 const maxManifestBytes = 2 ** 20;
 
 /** A release descriptor and its blobs, starting with the package. */
-export type Shipment = { readonly parcel: Parcel; readonly pieces: readonly LoadedPiece[] };
+export type Shipment = { readonly parcel: ReleasePackage; readonly pieces: readonly LoadedPiece[] };
 
 export type Package = {
   readonly version: Version;
   readonly piece: LoadedPiece;
   /** Includes the pinned Node runtime if the node has a different one. */
-  readonly shipmentFor: (machine: Pick<Standing, "node" | "arch">) => Promise<Shipment>;
+  readonly shipmentFor: (machine: Pick<UpgradeStatus, "node" | "arch">) => Promise<Shipment>;
 };
 
 /** Reads a package without running any of it. The name includes its digest, so builds differ. */

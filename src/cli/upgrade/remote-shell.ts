@@ -2,9 +2,9 @@
 
 import { execFile } from "node:child_process";
 import {
-  type Question,
-  type Standing,
-  standingSchema,
+  type UpgradeRequest,
+  type UpgradeStatus,
+  upgradeStatusSchema,
 } from "../../api/contract/cluster/upgrade.ts";
 import type { NodeView } from "../../api/contract/index.ts";
 import type { LoadedPiece } from "../../features/file-sync/io/parcel.ts";
@@ -13,9 +13,9 @@ import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 
 export type Ask = (
-  question: Question,
+  question: UpgradeRequest,
   options: { readonly signal: AbortSignal; readonly pieces?: readonly LoadedPiece[] },
-) => Promise<Standing>;
+) => Promise<UpgradeStatus>;
 
 /** The exit code of ssh for its own errors. */
 const sshFailed = 255;
@@ -78,7 +78,7 @@ export async function enter(
       [runtime, standIn, "answer", root, pid, data, JSON.stringify(question)],
       options,
     );
-    return standingSchema.parse(JSON.parse(said));
+    return upgradeStatusSchema.parse(JSON.parse(said));
   };
 }
 

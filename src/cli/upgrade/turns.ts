@@ -1,10 +1,10 @@
 // Switches one node to another version, and waits for its verification and the cluster's health.
 
 import {
-  type Question,
-  type Standing,
-  startWithinMs,
-  trialMs,
+  maxVerificationMs,
+  type UpgradeRequest,
+  type UpgradeStatus,
+  upgradeStartTimeoutMs,
 } from "../../api/contract/cluster/upgrade.ts";
 import type { NodeView } from "../../api/contract/index.ts";
 import { type Move, whyUnwell } from "../../features/upgrade/index.ts";
@@ -22,7 +22,7 @@ export function whenWell(session: Session, withinMs: number): Promise<readonly N
   let awaited: string | undefined;
   const patience = {
     withinMs,
-    graceMs: () => (awaited === undefined ? 0 : 2 * startWithinMs),
+    graceMs: () => (awaited === undefined ? 0 : 2 * upgradeStartTimeoutMs),
   };
   return patiently(session, patience, async (wanted) => {
     const nodes = await session.client.call("listNodes", wanted);
@@ -45,8 +45,11 @@ export async function afterTrial(
   session: Session,
   machine: Reached,
   watchMs: number,
-): Promise<Standing> {
-  const patience = { withinMs: trialMs(watchMs) + startWithinMs, everyMs: pollMs[machine.via] };
+): Promise<UpgradeStatus> {
+  const patience = {
+    withinMs: maxVerificationMs(watchMs) + upgradeStartTimeoutMs,
+    everyMs: pollMs[machine.via],
+  };
   const standing = await patiently(session, patience, async (wanted) => {
     const now = await machine.ask({ kind: "look" }, wanted);
     if (now.onTrial !== undefined) throw new Error("Its verification has not finished.");
@@ -57,7 +60,7 @@ export async function afterTrial(
 }
 
 function untilSeen(session: Session, machine: Reached, version: string): Promise<void> {
-  return patiently(session, { withinMs: startWithinMs }, async (wanted) => {
+  return patiently(session, { withinMs: upgradeStartTimeoutMs }, async (wanted) => {
     const nodes = await session.client.call("listNodes", wanted);
     const node = nodes.find(({ name }) => name === machine.name);
     if (node?.status !== "ready" || node.version !== version)
@@ -79,7 +82,7 @@ function notBack({ name }: Reached) {
 export async function takeTurn(
   session: Session,
   { machine, to }: Move<Reached>,
-  question: Extract<Question, { watchMs: number }>,
+  question: Extract<UpgradeRequest, { watchMs: number }>,
 ): Promise<void> {
   await machine.ask(question, session).catch((error: unknown) => {
     // The daemon may have started the switch and exited before responding.

@@ -1,6 +1,6 @@
 // Detects a lost quorum, a missing leader, and queued changes that were rejected.
 
-import { isWanted } from "../../api/views/rollout/replica-failures.ts";
+import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
 import { counted, type NodeId } from "../../lib/index.ts";
 import { compareText, memberStatus, nodeName } from "../../model/state/index.ts";
 import { doctor, startDaemon, typed } from "./actions.ts";
@@ -110,7 +110,7 @@ function noQuorum(scene: Scene): Finding {
 /** Names the fenced services, which do not keep running without a quorum. */
 function fenced({ state, sightings }: Scene): string {
   const keys = [...sightings].flatMap(([key, all]) =>
-    state.services.get(key)?.spec.failover?.isFenced && all.some(({ task }) => isWanted(task))
+    state.services.get(key)?.spec.failover?.isFenced && all.some(({ task }) => shouldRun(task))
       ? [key]
       : [],
   );
@@ -125,7 +125,7 @@ function fenced({ state, sightings }: Scene): string {
 function outOfReach({ sightings, observations, self }: Scene): string {
   const answers = (id: NodeId) => id === self || memberStatus(observations, id) === "alive";
   const keys = [...sightings].flatMap(([key, all]) => {
-    const wanted = all.filter(({ task }) => isWanted(task));
+    const wanted = all.filter(({ task }) => shouldRun(task));
     return wanted.length === 0 || wanted.some(({ task }) => answers(task.nodeId)) ? [] : [key];
   });
   if (keys.length === 0) return "";

@@ -3,8 +3,8 @@
 import {
   findReplicaFailures,
   isInterruption,
-  isWanted,
   type ReplicaFailure,
+  shouldRun,
 } from "../../api/views/rollout/replica-failures.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import { nodeName, type TaskStatus, templateOf } from "../../model/state/index.ts";
@@ -43,7 +43,7 @@ function describe(
   if (reason === "start_slow") return slowStart(status, node);
   // In an unhealthy pod, the status may hold another container's failure, or none.
   const isProbe =
-    isWanted(task) && status?.health === "unhealthy" && failure.reason !== "hook_failed";
+    shouldRun(task) && status?.health === "unhealthy" && failure.reason !== "hook_failed";
   return describeFailure(isProbe ? { ...failure, reason: "probe_failed" } : failure, context);
 }
 

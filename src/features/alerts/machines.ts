@@ -1,4 +1,4 @@
-import { isWanted } from "../../api/views/rollout/replica-failures.ts";
+import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
 import { counted } from "../../lib/index.ts";
 import { truncateTexts } from "../../model/reasons/failure.ts";
 import { redactWarning } from "../../model/reasons/redact.ts";
@@ -48,7 +48,7 @@ function lost(scene: Scene, node: ClusterNode, sinceMs: number): Finding {
   const { state, observations } = scene;
   const { id, name, eligibility } = node;
   const member = observations.members.get(id);
-  const left = [...state.tasks.values()].filter((task) => task.nodeId === id && isWanted(task));
+  const left = [...state.tasks.values()].filter((task) => task.nodeId === id && shouldRun(task));
   const movable = left.filter(({ service }) => {
     const mode = state.services.get(service)?.spec.mode;
     return mode !== undefined && !runsPerNode(mode);

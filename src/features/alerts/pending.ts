@@ -1,7 +1,7 @@
 // Detects tasks that cannot be scheduled, blocked drains, and dependencies that will not become
 // ready.
 
-import { isWanted } from "../../api/views/rollout/replica-failures.ts";
+import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
 import { counted, type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { conditionTexts } from "../../model/reasons/codes.ts";
 import { isJobMode } from "../../model/spec/index.ts";
@@ -156,7 +156,7 @@ export function dependencyFindings(
   const other = serviceKey(service.spec.namespace, name);
   const hindrance = hindranceOf(scene, other, broken);
   if (hindrance === undefined) return [];
-  const isUpdate = sightings.some(({ task }) => isWanted(task));
+  const isUpdate = sightings.some(({ task }) => shouldRun(task));
   return [
     {
       ...ofService(key, "dependency"),
@@ -203,7 +203,7 @@ function tenantsOf(
 ): readonly Sighting[] {
   return sightings.filter(
     ({ task }) =>
-      isWanted(task) &&
+      shouldRun(task) &&
       (only === undefined ? task.slot === slot : nodeName(state, task.nodeId) === only),
   );
 }

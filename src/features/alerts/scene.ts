@@ -1,4 +1,4 @@
-import { isWanted } from "../../api/views/rollout/replica-failures.ts";
+import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
 import { elapsedMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
 import type { Audience } from "../../model/reasons/redact.ts";
 import type { NodeWarning, TaskFailure } from "../../model/reasons/schemas.ts";
@@ -85,7 +85,7 @@ function placesOf({ state, observations }: Scene, service: Service): number {
 /** Whether any desired task has yet to be replaced by the current revision. */
 export function isUpdating({ service, sightings }: Case): boolean {
   return sightings.some(
-    ({ task }) => isWanted(task) && !isAlike(service, task.revision, service.revision),
+    ({ task }) => shouldRun(task) && !isAlike(service, task.revision, service.revision),
   );
 }
 

@@ -1,6 +1,6 @@
 // Detects failing tasks, paused or rolled-back rollouts, and failed job runs.
 
-import { isWanted } from "../../api/views/rollout/replica-failures.ts";
+import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
 import { counted, elapsedMs } from "../../lib/index.ts";
 import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
@@ -117,7 +117,7 @@ type Told = Pick<Finding, "cause" | "remedy" | "actions">;
 function failedUpdate({ key, service, sightings }: Case, { what, isFailing, back }: Failed): Told {
   const old = sightings.filter(
     ({ task, status, isHeard }) =>
-      isWanted(task) &&
+      shouldRun(task) &&
       isHeard &&
       status !== undefined &&
       isServing(status) &&
@@ -202,7 +202,7 @@ function wayOutOf(scene: Scene, found: Case, failure: Failure | undefined): read
   if (revision === undefined) return [];
   const serves = found.sightings.some(
     ({ task, isWell }) =>
-      isWell && isWanted(task) && isAlike(found.service, task.revision, revision),
+      isWell && shouldRun(task) && isAlike(found.service, task.revision, revision),
   );
   const before = serves ? undefined : recalled(scene, found, revision);
   return before !== undefined && before.reason === failure?.reason ? [] : [rollBack(found.key)];

@@ -1,6 +1,6 @@
 // Decides whether an alert should suggest a rollback, by simulating it.
 
-import { isWanted } from "../../api/views/rollout/replica-failures.ts";
+import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
 import { apply, isAlike, type Service } from "../../model/state/index.ts";
 import { wouldFindPlace } from "../../scheduler/index.ts";
 import { type Action, rollBack } from "./actions.ts";
@@ -23,7 +23,8 @@ export class WaysBack {
     const revision = after.state.services.get(key)?.revisions?.at(-1)?.source;
     if (after.outcome.kind !== "accepted" || revision === undefined) return undefined;
     const hasPlace = sightings.some(
-      ({ task, isHeard }) => isHeard && isWanted(task) && isAlike(service, task.revision, revision),
+      ({ task, isHeard }) =>
+        isHeard && shouldRun(task) && isAlike(service, task.revision, revision),
     );
     if (hasPlace) return revision;
     const from = [state.nodes, observations.members, observations.reports.size];

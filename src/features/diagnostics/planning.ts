@@ -5,8 +5,8 @@ import {
   type WhyView,
 } from "../../api/contract/index.ts";
 import { rejectionError } from "../../api/contract/problem.ts";
-import { rolloutText } from "../../api/views/status-view.ts";
-import { type Facts, taskViews } from "../../api/views/views-of-state.ts";
+import { describeHaltedRollout } from "../../api/views/status-view.ts";
+import { type ClusterFacts, taskViews } from "../../api/views/views-of-state.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../lib/index.ts";
 import { formatDuration } from "../../lib/units.ts";
 import { wasStoppedAsFailed } from "../../model/reasons/legacy/state.ts";
@@ -31,7 +31,7 @@ import { type SupposedLoad, supposeLoad } from "../autoscale/index.ts";
 /** Dry runs of the scheduler, for `skein why` and `skein plan`. */
 
 export function whyView(
-  facts: Facts,
+  facts: ClusterFacts,
   key: ServiceKey,
   now: number,
 ): Omit<WhyView, "events" | "unreachable"> {
@@ -55,7 +55,7 @@ export function whyView(
     revision: service.revision,
     index: state.index,
     leader: log.leader === undefined ? null : nodeName(state, log.leader),
-    rollout: rolloutText(key, service) || delayText(explained.delayedUntilMs, now),
+    rollout: describeHaltedRollout(key, service) || delayText(explained.delayedUntilMs, now),
     tasks,
     pending: explained.pending.map(pendingView),
     nodes: byName(explained.nodes).map(({ nodeName, fits, message }) => {
@@ -82,7 +82,7 @@ type Supposed = {
  * changes.
  */
 export function whatIfView(
-  facts: Facts,
+  facts: ClusterFacts,
   { load = [], ...wanted }: Supposed & { readonly load?: readonly SupposedLoad[] },
   now: number,
 ): Omit<WhatIfView, "changes" | "others"> {
@@ -107,7 +107,7 @@ function stateAfter(before: ClusterState, command: Command): ClusterState {
 }
 
 function outcomeView(
-  facts: Facts,
+  facts: ClusterFacts,
   wanted: Supposed,
   now: number,
 ): Omit<WhatIfView, "changes" | "others"> {
@@ -136,7 +136,7 @@ function outcomeView(
 }
 
 /** The planner ignores voters, so a loss of quorum is detected here. Empty if the quorum holds. */
-function whyUndecided({ observations, log }: Facts, killed: ReadonlySet<NodeId>): string {
+function whyUndecided({ observations, log }: ClusterFacts, killed: ReadonlySet<NodeId>): string {
   const { voters } = log;
   if (!voters.some((voter) => killed.has(voter))) return "";
   const left = voters.filter((voter) => {

@@ -1,10 +1,10 @@
 // API handlers that list and follow events, and reconstruct past state from them.
 
-import { listOf } from "../../api/contract/common/queries.ts";
+import { splitCommaList } from "../../api/contract/common/queries.ts";
 import {
   type EventsView,
   type EventView,
-  isCommonEvent,
+  isClusterWideEvent,
   type PastView,
 } from "../../api/contract/observability/events.ts";
 import type { RouteInput, RouteResponse } from "../../api/contract/routes.ts";
@@ -92,7 +92,9 @@ function filterPast(view: RouteResponse<"whyThen">, scope: Scope): RouteResponse
 }
 
 function isOwnEvent({ namespace, reason }: EventView, scope: Scope): boolean {
-  return namespace === null ? scope.isWholeCluster || isCommonEvent(reason) : scope.has(namespace);
+  return namespace === null
+    ? scope.isWholeCluster || isClusterWideEvent(reason)
+    : scope.has(namespace);
 }
 
 type Selection = RouteInput<"listEvents">["query"];
@@ -101,8 +103,8 @@ function queryOf(selection: Selection): EventQuery {
   const { namespace, object, reason, type, since, until, limit } = selection;
   return {
     namespace,
-    objects: listOf(object),
-    reasons: listOf(reason),
+    objects: splitCommaList(object),
+    reasons: splitCommaList(reason),
     types: type === undefined ? [] : [type],
     sinceMs: msOf(since) ?? 0,
     untilMs: msOf(until),

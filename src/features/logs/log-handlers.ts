@@ -1,6 +1,6 @@
 // The API handler for `skein logs`: validates the requested objects and selects their tasks.
 
-import { listOf } from "../../api/contract/common/queries.ts";
+import { splitCommaList } from "../../api/contract/common/queries.ts";
 import type { LogEntry } from "../../api/contract/observability/logs.ts";
 import { ApiError } from "../../api/contract/problem.ts";
 import type { Handlers } from "../../api/server/handler.ts";
@@ -42,7 +42,8 @@ export const logHandlers: Handlers<"logs", Deps> = {
       role: "viewer",
       authorize: (request, scope) => {
         checkQueryNamespace(request, scope);
-        for (const object of listOf(request.query.object)) scope.need(object.split("/", 1)[0]);
+        for (const object of splitCommaList(request.query.object))
+          scope.requireNamespace(object.split("/", 1)[0]);
       },
       // The handler selects tasks by `within`.
       filter: unfiltered,
@@ -50,7 +51,7 @@ export const logHandlers: Handlers<"logs", Deps> = {
     handle: ({ query, within, signal }, deps) => {
       const { namespace, object, follow, tail, since, until, match, container } = query;
       const state = deps.state.get();
-      const named = listOf(object).map(namedBy);
+      const named = splitCommaList(object).map(namedBy);
       for (const each of named) {
         checkThere(state, each);
         checkContainer(state, each.service, container);

@@ -1,15 +1,15 @@
 // API handlers for the cluster's status, name and voter limit.
 
-import type { Attention } from "../../api/contract/observability/alerts.ts";
+import type { Alert } from "../../api/contract/observability/alerts.ts";
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import { commit } from "../../api/server/commit.ts";
 import type { Handlers, RouteRequest } from "../../api/server/handler.ts";
 import { anyRequest } from "../../api/server/rbac/checks.ts";
-import { ofOwnServices } from "../../api/server/rbac/filters.ts";
+import { filterByService } from "../../api/server/rbac/filters.ts";
 import type { Scope } from "../../api/server/rbac/scope.ts";
 import { keepMessages } from "../../api/views/redact.ts";
 import { statusView } from "../../api/views/status-view.ts";
-import type { Facts } from "../../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../api/views/views-of-state.ts";
 import { covers } from "../../model/spec/index.ts";
 import type { ClusterState } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
@@ -18,7 +18,7 @@ import type { FactsSource } from "../../node/facts.ts";
 /** Lists the alerts of the namespaces that the caller may see. */
 export type ListAlerts = (
   request: Pick<RouteRequest<"status">, "within" | "audience" | "signal">,
-) => Promise<Attention[]>;
+) => Promise<Alert[]>;
 
 type Deps = FactsSource & Pick<NodeContext, "submit"> & { readonly attention: ListAlerts };
 
@@ -62,7 +62,7 @@ function filterStatus(view: RouteResponse<"status">, scope: Scope): RouteRespons
   return {
     ...rest,
     ...{ services, tasks, ...(asleep && { asleep }) },
-    unsettled: ofOwnServices(view.unsettled, scope),
+    unsettled: filterByService(view.unsettled, scope),
     // Warnings are for cluster operators, and may mention any namespace.
     warnings: [],
     closedPorts: view.closedPorts.filter(
@@ -73,7 +73,7 @@ function filterStatus(view: RouteResponse<"status">, scope: Scope): RouteRespons
 }
 
 /** Restricts the services and tasks to the caller's namespaces. */
-function ownFacts(scope: Scope): Facts {
+function ownFacts(scope: Scope): ClusterFacts {
   const { facts } = scope;
   const state: ClusterState = {
     ...facts.state,

@@ -9,7 +9,7 @@ import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import type { Scope } from "../../api/server/rbac/scope.ts";
 import { nodeDetail, nodeViews } from "../../api/views/node-views-of-state.ts";
 import { redactMessage, redactPendingList } from "../../api/views/redact.ts";
-import { type Facts, pendingFields } from "../../api/views/views-of-state.ts";
+import { type ClusterFacts, pendingFields } from "../../api/views/views-of-state.ts";
 import type { Audience } from "../../model/reasons/redact.ts";
 import {
   type ClusterNode,
@@ -93,7 +93,7 @@ function filterNode(view: RouteResponse<"getNode">, scope: Scope): RouteResponse
  * @throws ApiError `not_found`
  */
 export function supposedEligibility(
-  facts: Facts,
+  facts: ClusterFacts,
   { drain = [], resume = [] }: Partial<Record<"drain" | "resume", readonly string[] | undefined>>,
 ): readonly Command[] {
   const set = (names: readonly string[], eligibility: ClusterNode["eligibility"]) =>
@@ -111,7 +111,7 @@ export function supposedEligibility(
  * Finds a node by name or full id.
  * @throws ApiError `not_found`
  */
-function findNode({ state }: Facts, text: string): ClusterNode {
+function findNode({ state }: ClusterFacts, text: string): ClusterNode {
   for (const node of state.nodes.values()) {
     if (node.name === text || node.id === text) return node;
   }

@@ -1,5 +1,5 @@
 import { ApiError } from "../../api/contract/problem.ts";
-import type { Facts } from "../../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../api/views/views-of-state.ts";
 import { counted } from "../../lib/index.ts";
 import {
   type ClusterNode,
@@ -16,7 +16,7 @@ import {
  * @throws ApiError `not_found`, or `conflict` with the steps to take first
  */
 export function removableNode(
-  facts: Facts,
+  facts: ClusterFacts,
   text: string,
   { isForced, mayBeSelf }: { readonly isForced: boolean; readonly mayBeSelf?: boolean },
 ): ClusterNode {
@@ -34,7 +34,7 @@ export function removableNode(
 
 /** The other live voters must form a quorum without it. */
 function voteRefusal(
-  { state, observations, log }: Facts,
+  { state, observations, log }: ClusterFacts,
   { id, name }: ClusterNode,
 ): string | undefined {
   if (state.nodes.size === 1) {
@@ -53,7 +53,7 @@ function voteRefusal(
 }
 
 /** A daemon exits when it learns of its removal, so it could not send the response. */
-function selfRefusal({ self }: Facts, { id, name }: ClusterNode): string | undefined {
+function selfRefusal({ self }: ClusterFacts, { id, name }: ClusterNode): string | undefined {
   if (id !== self) return undefined;
   return `${name} is the node that serves this request, and cannot remove itself. Log in on another one, and run: \`skein node rm ${name}\``;
 }
@@ -62,7 +62,7 @@ function selfRefusal({ self }: Facts, { id, name }: ClusterNode): string | undef
  * Checked before tasks, since neither draining nor waiting moves a task whose data is on the node.
  */
 function volumeRefusal(
-  { state, observations }: Facts,
+  { state, observations }: ClusterFacts,
   { id, name }: ClusterNode,
 ): string | undefined {
   const volumes = neededVolumesOn(state, [id], observations);
@@ -85,7 +85,7 @@ function volumeRefusal(
 }
 
 function useRefusal(
-  { state, observations }: Facts,
+  { state, observations }: ClusterFacts,
   { id, name, eligibility }: ClusterNode,
 ): string | undefined {
   const status = memberStatus(observations, id);

@@ -3,7 +3,7 @@
 import type { CreatedToken } from "../../api/contract/cluster/tokens.ts";
 import { ApiError } from "../../api/contract/problem.ts";
 import { commit } from "../../api/server/commit.ts";
-import type { Asking, Handlers, RouteRequest } from "../../api/server/handler.ts";
+import type { CallerContext, Handlers, RouteRequest } from "../../api/server/handler.ts";
 import { anyRequest, unfiltered } from "../../api/server/rbac/checks.ts";
 import { tokenView } from "../../api/views/token-view.ts";
 import { timeText } from "../../lib/time-text.ts";
@@ -13,7 +13,7 @@ import type { WantedToken } from "../../node/pki/issue-token.ts";
 
 type Deps = Pick<NodeContext, "state" | "submit"> & {
   readonly tokenTime: Pick<NodeContext["tokenTime"], "now">;
-  readonly createToken: (wanted: WantedToken, caller: Asking) => Promise<CreatedToken>;
+  readonly createToken: (wanted: WantedToken, caller: CallerContext) => Promise<CreatedToken>;
 };
 
 export const tokenHandlers: Handlers<"tokens", Deps> = {

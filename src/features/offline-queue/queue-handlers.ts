@@ -1,24 +1,24 @@
 // API handlers that list, cancel and retry queued changes.
 
-import type { IntentView } from "../../api/contract/cluster/offline-queue.ts";
+import type { QueuedChangeView } from "../../api/contract/cluster/offline-queue.ts";
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import { auditEntry } from "../../api/server/audit.ts";
-import type { Asking, Handlers, RouteRequest } from "../../api/server/handler.ts";
+import type { CallerContext, Handlers, RouteRequest } from "../../api/server/handler.ts";
 import { anyRequest, unfiltered } from "../../api/server/rbac/checks.ts";
-import { Refusal, type Scope } from "../../api/server/rbac/scope.ts";
+import { ForbiddenError, type Scope } from "../../api/server/rbac/scope.ts";
 import { keepMessages } from "../../api/views/redact.ts";
 import type { Deed } from "../../model/state/index.ts";
 
 /** The changes that wait for a quorum on this node. */
 export type QueuedChanges = {
-  views(): readonly IntentView[];
+  views(): readonly QueuedChangeView[];
   /** @throws CodedError `not_found`, `conflict` */
-  cancel(number: number): Promise<IntentView>;
+  cancel(number: number): Promise<QueuedChangeView>;
   /**
    * Retries a change, and returns it if it is still queued. @throws CodedError `not_found`,
    * `conflict`
    */
-  apply(number: number, options: Asking): Promise<IntentView | undefined>;
+  apply(number: number, options: CallerContext): Promise<QueuedChangeView | undefined>;
 };
 
 export const queueHandlers: Handlers<"offlineQueue", QueuedChanges> = {
@@ -58,7 +58,7 @@ function checkOwnIntent(
 ) {
   const intent = queue.views().find(({ number }) => number === params.number);
   if (intent === undefined || intent.author === author) return;
-  throw new Refusal(
+  throw new ForbiddenError(
     `Only an admin can apply or cancel change ${params.number}, because another user submitted it.`,
   );
 }

@@ -1,8 +1,8 @@
-import { expecting } from "../../api/contract/common/expecting.ts";
+import { versionPrecondition } from "../../api/contract/common/expecting.ts";
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import { commitOrQueue, type SubmitOrQueue } from "../../api/server/commit.ts";
-import type { Asking, RouteRequest } from "../../api/server/handler.ts";
-import { changeOf, othersThan } from "../../api/views/changes.ts";
+import type { CallerContext, RouteRequest } from "../../api/server/handler.ts";
+import { diffService, findOrphanedServices } from "../../api/views/changes.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { type Command, keyOf } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
@@ -33,14 +33,14 @@ export async function applyServices(
   if (body.remove !== undefined && !body.dryRun) await deps.raft.barrier({ signal });
   const { specs, going, notices } = await prepare(request, deps);
   const before = deps.facts().state.services;
-  const changes = specs.map((spec) => changeOf(before.get(keyOf(spec)), spec));
+  const changes = specs.map((spec) => diffService(before.get(keyOf(spec)), spec));
   const isDone =
     changes.every(({ action }) => action === "none") &&
     // A queued change may be about to modify these services.
     !body.services.some(({ namespace }) => deps.hasQueuedChanges(namespace));
   const { onlyNew = false } = body;
   const isNew = onlyNew ? { onlyNew } : {};
-  const seen = expecting(body.versions);
+  const seen = versionPrecondition(body.versions);
   const command: Command = {
     kind: "put_services",
     specs,
@@ -55,7 +55,7 @@ export async function applyServices(
       command,
       going,
     );
-    const others = othersThan([...specs, ...going], state.services);
+    const others = findOrphanedServices([...specs, ...going], state.services);
     if (body.dryRun) return { index: state.index, changes, others, notices };
     const index = await takeSteps(steps, deps, request);
     await acceptRollbacks(deps, specs, request);
@@ -65,13 +65,13 @@ export async function applyServices(
   if (body.dryRun || (isDone && !onlyNew)) {
     if (!body.dryRun) await acceptRollbacks(deps, specs, request);
     const { state } = deps.facts();
-    const others = othersThan(specs, state.services);
+    const others = findOrphanedServices(specs, state.services);
     return { index: state.index, changes, others, notices };
   }
   const index = await commitOrQueue(deps.change, command, request);
   await acceptRollbacks(deps, specs, request);
   const { services } = deps.facts().state;
-  const others = othersThan(specs, services);
+  const others = findOrphanedServices(specs, services);
   return { index, changes: withRevisions(deps.facts(), index, ...changes), others, notices };
 }
 
@@ -112,7 +112,7 @@ async function prepare({ body, signal, within }: RouteRequest<"applyServices">, 
 async function acceptRollbacks(
   { facts, submit }: ApplyDeps,
   specs: readonly ServiceSpec[],
-  { author, from, signal }: Asking,
+  { author, from, signal }: CallerContext,
 ) {
   const { state, log } = facts();
   const command = log.hasQuorum ? acceptanceOfRollbacks(state, specs) : undefined;

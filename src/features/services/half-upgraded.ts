@@ -1,5 +1,5 @@
 import { ApiError } from "../../api/contract/problem.ts";
-import type { Facts } from "../../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../api/views/views-of-state.ts";
 import {
   needsNames,
   type ServiceSpec,
@@ -15,7 +15,7 @@ import { namesRules, rulesOf, upgradeNeeded, upgradeRemedy } from "../../model/s
  */
 export function fittedToRules(
   wanted: readonly ServiceSpec[],
-  facts: Pick<Facts, "state" | "observations">,
+  facts: Pick<ClusterFacts, "state" | "observations">,
 ): { readonly specs: readonly ServiceSpec[]; readonly notices: readonly string[] } {
   if (rulesOf(facts.state) >= namesRules) return { specs: wanted, notices: [] };
   const specs = (withoutNames(wanted) ?? wanted).map(withoutStorageHints);

@@ -6,10 +6,10 @@ import type { Handlers } from "../../api/server/handler.ts";
 import { anyRequest, checkQueryNamespace } from "../../api/server/rbac/checks.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import type { Scope } from "../../api/server/rbac/scope.ts";
-import { balancingText } from "../../api/views/balancing-text.ts";
+import { formatBalancing } from "../../api/views/balancing-text.ts";
 import { withSecretsHidden } from "../../api/views/hidden-values.ts";
-import { servingPorts, urlsOfRule, usualPorts } from "../../api/views/ingress-urls.ts";
-import type { Facts } from "../../api/views/views-of-state.ts";
+import { defaultSchemePorts, listIngressUrls, servingPorts } from "../../api/views/ingress-urls.ts";
+import type { ClusterFacts } from "../../api/views/views-of-state.ts";
 import { nearest } from "../../lib/nearest.ts";
 import { mask } from "../../model/reasons/mask.ts";
 import { isHttpPort, routeKeys } from "../../model/spec/index.ts";
@@ -44,7 +44,7 @@ export const ingressHandlers: Handlers<"ingress", FactsSource> = {
 
 function filterRoutes<View extends RouteView>(views: readonly View[], scope: Scope): View[] {
   return filterByNamespace(views, scope).map((view) => {
-    const hidden = privateRouteKeys.filter((key) => !scope.seesValues && key in view.keys);
+    const hidden = privateRouteKeys.filter((key) => !scope.canReadValues && key in view.keys);
     return {
       ...view,
       keys: { ...view.keys, ...Object.fromEntries(hidden.map((key) => [key, mask])) },
@@ -63,7 +63,7 @@ function filterUrl(view: RouteResponse<"whyUrl">, scope: Scope): RouteResponse<"
 const privateRouteKeys = ["basic_auth", "request_headers"];
 
 /** Lists routes from the same route table that this node's proxy gets. */
-function listed(facts: Facts): readonly Listed[] {
+function listed(facts: ClusterFacts): readonly Listed[] {
   const { state, nowMs = 0 } = facts;
   const certificates =
     servingPorts(facts, "https").length === 0 ? undefined : certificateViews(state, nowMs);
@@ -81,12 +81,12 @@ function listed(facts: Facts): readonly Listed[] {
       namespace: spec.namespace,
       service: spec.name,
       port: rule.port,
-      urls: urlsOfRule(facts, rule),
+      urls: listIngressUrls(facts, rule),
       keys: routeKeys(spec, rule),
       replicas: tasks
         .sort((a, b) => a.slot - b.slot)
         .map((task) => ({ task: taskName(state, task), node: nodeName(state, task.nodeId) })),
-      balancing: balancingText(backend),
+      balancing: formatBalancing(backend),
       isAsleep: isAsleep(service),
       certificate: certificates?.get(host),
     };
@@ -95,10 +95,10 @@ function listed(facts: Facts): readonly Listed[] {
 }
 
 /** Evaluates a URL with the proxy's own router and middleware, without sending a request. */
-export function explainUrl(facts: Facts, url: URL): UrlView {
+export function explainUrl(facts: ClusterFacts, url: URL): UrlView {
   const all = listed(facts);
   const scheme = url.protocol === "https:" ? "https" : "http";
-  const port = Number(url.port) || usualPorts[scheme];
+  const port = Number(url.port) || defaultSchemePorts[scheme];
   const ports = servingPorts(facts, scheme);
   const elsewhere =
     ports.length === 0 || ports.includes(port)
@@ -127,7 +127,7 @@ export function explainUrl(facts: Facts, url: URL): UrlView {
 }
 
 /** Returns undefined if no service publishes the port. */
-function atPublishedPort({ state, observations }: Facts, url: URL, port: number) {
+function atPublishedPort({ state, observations }: ClusterFacts, url: URL, port: number) {
   const claims = [...state.services].flatMap(([key, service]) =>
     [...service.spec.ports, ...service.spec.template.hostPorts]
       .filter((each) => isHttpPort(each, port))

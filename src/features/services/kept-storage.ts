@@ -1,4 +1,4 @@
-import type { Removed } from "../../api/contract/index.ts";
+import type { RemovalResult } from "../../api/contract/index.ts";
 import type { ServiceKey } from "../../lib/index.ts";
 import { isTakenOver } from "../../model/spec/compose-origin.ts";
 import {
@@ -10,13 +10,13 @@ import {
   tasksOf,
 } from "../../model/state/index.ts";
 
-type Kept = NonNullable<Removed["storage"]>[number];
+type Kept = NonNullable<RemovalResult["storage"]>[number];
 
 /** The data that services leave behind outside their named volumes. */
 export function keptStorage(
   state: ClusterState,
   keys: readonly ServiceKey[],
-): Pick<Removed, "storage" | "isFromCompose"> {
+): Pick<RemovalResult, "storage" | "isFromCompose"> {
   const specs = keys.flatMap((key) => state.services.get(key)?.spec ?? []);
   const storage = specs.flatMap((spec) =>
     storageMounts(spec, spec.template, 1).flatMap(

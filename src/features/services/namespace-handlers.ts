@@ -1,6 +1,6 @@
 // API handlers that list namespaces, set quotas, and remove namespaces and services.
 
-import { expecting } from "../../api/contract/common/expecting.ts";
+import { versionPrecondition } from "../../api/contract/common/expecting.ts";
 import { ApiError } from "../../api/contract/problem.ts";
 import type { KeptVolume, NamespaceView } from "../../api/contract/workloads/namespaces.ts";
 import {
@@ -13,7 +13,7 @@ import type { Handlers } from "../../api/server/handler.ts";
 import { anyRequest, namespaceDeployer, unfiltered } from "../../api/server/rbac/checks.ts";
 import { checkAdmission } from "../../api/server/rbac/deployable.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
-import type { Facts } from "../../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../api/views/views-of-state.ts";
 import { type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { mountsOf } from "../../model/spec/index.ts";
 import {
@@ -81,7 +81,7 @@ export const namespaceHandlers: Handlers<"namespaces", Deps> = {
       if (!deps.facts().state.services.has(key)) {
         throw new ApiError("not_found", `Service ${key} not found. See: skein ls`);
       }
-      const seen = expecting({ [key]: request.query.version });
+      const seen = versionPrecondition({ [key]: request.query.version });
       return await remove(
         deps,
         { kind: "remove_services", services: [key], ...seen },
@@ -94,7 +94,7 @@ export const namespaceHandlers: Handlers<"namespaces", Deps> = {
     permission: {
       role: "deploy",
       authorize: ({ body }, scope) => {
-        for (const { namespace } of body.services) scope.need(namespace);
+        for (const { namespace } of body.services) scope.requireNamespace(namespace);
       },
       filter: unfiltered,
     },
@@ -107,7 +107,7 @@ export const namespaceHandlers: Handlers<"namespaces", Deps> = {
       if (services.length === 0) {
         throw new ApiError("not_found", `None of these services exists: ${wanted.join(", ")}`);
       }
-      const seen = expecting(request.body.versions);
+      const seen = versionPrecondition(request.body.versions);
       return await remove(deps, { kind: "remove_services", services, ...seen }, services, request);
     },
   },
@@ -174,7 +174,7 @@ function volumesOf(state: ClusterState, keys: readonly ServiceKey[]): KeptVolume
 }
 
 function nodesWithUnnamedVolumes(
-  { state, observations }: Facts,
+  { state, observations }: ClusterFacts,
   keys: readonly ServiceKey[],
 ): string[] {
   const names = keys

@@ -1,7 +1,7 @@
 // Validates the published ports of submitted services and assigns the dynamic ones.
 
 import { ApiError } from "../../api/contract/problem.ts";
-import type { Facts } from "../../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../api/views/views-of-state.ts";
 import {
   covers,
   type PortSpec,
@@ -30,7 +30,7 @@ const maxRounds = 200;
  */
 export async function withSettledPorts(
   wanted: readonly ServiceSpec[],
-  facts: Facts,
+  facts: ClusterFacts,
   isTaken: IsPortTaken,
   /** Services that are about to be removed, whose ports are available. */
   going: readonly ServiceSpec[] = [],
@@ -66,7 +66,7 @@ type OwnPort = { readonly number: number; readonly node: string; readonly isHttp
  * Lists Skein's own ports on all nodes. They may differ, and a published port must work on every
  * node.
  */
-function ownPorts({ state, observations }: Facts): readonly OwnPort[] {
+function ownPorts({ state, observations }: ClusterFacts): readonly OwnPort[] {
   return [...state.nodes.values()]
     .sort((a, b) => compareText(a.name, b.name))
     .flatMap(({ id, name: node, address }) => [

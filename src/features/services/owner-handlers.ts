@@ -4,8 +4,8 @@ import { ApiError } from "../../api/contract/problem.ts";
 import { commit } from "../../api/server/commit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { checkQueryNamespace, unfiltered } from "../../api/server/rbac/checks.ts";
-import { checkOwn } from "../../api/server/rbac/deployable.ts";
-import { ownKeys } from "../../api/server/rbac/filters.ts";
+import { checkOwnership } from "../../api/server/rbac/deployable.ts";
+import { filterServiceKeys } from "../../api/server/rbac/filters.ts";
 import { parsePort } from "../../model/state/admission/overlap.ts";
 import { ownersOf, usersOf } from "../../model/state/admission/owners.ts";
 import type { Resource } from "../../model/state/admission/resource.ts";
@@ -21,7 +21,7 @@ export const ownerHandlers: Handlers<"owners", Pick<NodeContext, "state" | "subm
       filter: (rows, scope) =>
         rows
           .filter(({ namespace }) => scope.has(namespace))
-          .map((row) => ({ ...row, usedBy: ownKeys(row.usedBy, scope) })),
+          .map((row) => ({ ...row, usedBy: filterServiceKeys(row.usedBy, scope) })),
     },
     handle: async ({ query }, { state }) =>
       [...ownersOf(state.get())]
@@ -43,7 +43,7 @@ export const ownerHandlers: Handlers<"owners", Pick<NodeContext, "state" | "subm
   releaseOwner: {
     permission: {
       role: "deploy",
-      authorize: ({ body }, scope) => checkOwn(scope, parseResource(body)),
+      authorize: ({ body }, scope) => checkOwnership(scope, parseResource(body)),
       filter: unfiltered,
     },
     audit: "raft-log",

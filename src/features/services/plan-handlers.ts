@@ -4,9 +4,9 @@ import type { RouteResponse } from "../../api/contract/routes.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { checkValueAccess, namespaceDeployer } from "../../api/server/rbac/checks.ts";
 import { checkSpec } from "../../api/server/rbac/deployable.ts";
-import { ofOwnServices } from "../../api/server/rbac/filters.ts";
-import { Refusal, type Scope } from "../../api/server/rbac/scope.ts";
-import { changeOf, changeOfReplicas, othersThan } from "../../api/views/changes.ts";
+import { filterByService } from "../../api/server/rbac/filters.ts";
+import { ForbiddenError, type Scope } from "../../api/server/rbac/scope.ts";
+import { diffReplicas, diffService, findOrphanedServices } from "../../api/views/changes.ts";
 import { redactPendingView } from "../../api/views/redact.ts";
 import { serviceKey } from "../../lib/index.ts";
 import { apply, type Command, keyOf, supposedValues } from "../../model/state/index.ts";
@@ -35,13 +35,14 @@ export const planHandlers: Handlers<"plan", Deps> = {
     permission: {
       role: "viewer",
       authorize: ({ query, body }, scope) => {
-        if (body.takeover) scope.need(body.takeover.namespace);
+        if (body.takeover) scope.requireNamespace(body.takeover.namespace);
         if (body.takeover?.adoptions.length)
-          throw new Refusal("Planning a takeover requires a token with the admin role.");
+          throw new ForbiddenError("Planning a takeover requires a token with the admin role.");
         // Learning that a spec would change nothing reveals the service's hidden values.
         checkValueAccess(scope, query.values === "true" || body.services.length > 0);
         checkSpec(scope, ...body.services);
-        for (const { namespace } of [...body.scale, ...(body.load ?? [])]) scope.need(namespace);
+        for (const { namespace } of [...body.scale, ...(body.load ?? [])])
+          scope.requireNamespace(namespace);
       },
       filter: filterPlan,
       redact: (view) => ({ ...view, pending: view.pending.map(redactPendingView) }),
@@ -71,15 +72,15 @@ export const planHandlers: Handlers<"plan", Deps> = {
       ];
       const before = deps.facts().state.services;
       const changes = [
-        ...specs.map((spec) => changeOf(before.get(keyOf(spec)), spec, options)),
-        ...scaled.map((each) => changeOfReplicas(each.before, each.replicas)),
+        ...specs.map((spec) => diffService(before.get(keyOf(spec)), spec, options)),
+        ...scaled.map((each) => diffReplicas(each.before, each.replicas)),
       ];
       const { kill, addNodes } = body;
       const load = body.load?.map(({ namespace, name, ...amounts }) => ({
         service: serviceKey(namespace, name),
         ...amounts,
       }));
-      const others = othersThan(specs, before);
+      const others = findOrphanedServices(specs, before);
       const adopted = adoptions.reduce(
         (state, command) => apply(state, state.index + 1, command).state,
         deps.facts().state,
@@ -97,5 +98,9 @@ export const planHandlers: Handlers<"plan", Deps> = {
 
 function filterPlan(view: RouteResponse<"whatIf">, scope: Scope): RouteResponse<"whatIf"> {
   const { services: moved, pending } = view;
-  return { ...view, services: ofOwnServices(moved, scope), pending: ofOwnServices(pending, scope) };
+  return {
+    ...view,
+    services: filterByService(moved, scope),
+    pending: filterByService(pending, scope),
+  };
 }

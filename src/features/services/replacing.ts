@@ -2,7 +2,7 @@
 
 import { rejectionError } from "../../api/contract/problem.ts";
 import type { SubmitOrQueue } from "../../api/server/commit.ts";
-import type { Asking, RouteRequest } from "../../api/server/handler.ts";
+import type { CallerContext, RouteRequest } from "../../api/server/handler.ts";
 import { serviceKey } from "../../lib/index.ts";
 import { covers, ingressValuesOf, type ServiceSpec } from "../../model/spec/index.ts";
 import { emptied } from "../../model/state/admission/admit.ts";
@@ -83,7 +83,7 @@ function separateSteps(
 export async function takeSteps(
   steps: readonly Command[],
   log: { readonly change: SubmitOrQueue },
-  { author, from, signal }: Asking,
+  { author, from, signal }: CallerContext,
 ): Promise<number> {
   let putAt = 0;
   for (const [place, step] of steps.entries()) {

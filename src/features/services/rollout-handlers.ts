@@ -1,6 +1,6 @@
 // API handlers that scale, start, stop, roll back and promote services, and control their rollouts.
 
-import { expecting } from "../../api/contract/common/expecting.ts";
+import { versionPrecondition } from "../../api/contract/common/expecting.ts";
 import { ApiError } from "../../api/contract/problem.ts";
 import { commit, commitOrQueue, type SubmitOrQueue } from "../../api/server/commit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
@@ -11,9 +11,9 @@ import {
   unfiltered,
 } from "../../api/server/rbac/checks.ts";
 import { checkPromotion, checkRollback } from "../../api/server/rbac/deployable.ts";
-import { changeBack, changeOf, changeOfReplicas } from "../../api/views/changes.ts";
+import { diffReplicas, diffRollback, diffService } from "../../api/views/changes.ts";
 import { historyView } from "../../api/views/history-view.ts";
-import { promotedSpec } from "../../api/views/promotion.ts";
+import { buildPromotedSpec } from "../../api/views/promotion.ts";
 import { serviceKey } from "../../lib/index.ts";
 import { isPinned } from "../../model/spec/index.ts";
 import { type Command, withValueVersions } from "../../model/state/index.ts";
@@ -34,13 +34,13 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
       const service = serviceKey(params.namespace, params.name);
       const before = findService(facts(), service);
       const { replicas } = body;
-      const seen = expecting({ [service]: body.version });
+      const seen = versionPrecondition({ [service]: body.version });
       const index = await commitOrQueue(
         change,
         { kind: "scale_service", service, replicas, ...seen, nowMs: clock.now() },
         request,
       );
-      return { index, changes: [changeOfReplicas(before, replicas)] };
+      return { index, changes: [diffReplicas(before, replicas)] };
     },
   },
   steerService: {
@@ -51,7 +51,11 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
       const service = serviceKey(params.namespace, params.name);
       const before = findService(facts(), service);
       const { action } = body;
-      const about = { service, nowMs: clock.now(), ...expecting({ [service]: body.version }) };
+      const about = {
+        service,
+        nowMs: clock.now(),
+        ...versionPrecondition({ [service]: body.version }),
+      };
       const index = await commitOrQueue(
         change,
         { kind: "steer_service", ...about, action },
@@ -62,7 +66,7 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
         changes: withRevisions(
           facts(),
           index,
-          changeOf(before, findService(facts(), service).spec),
+          diffService(before, findService(facts(), service).spec),
         ),
       };
     },
@@ -75,7 +79,11 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
       const service = serviceKey(params.namespace, params.name);
       findService(facts(), service);
       const { action } = body;
-      const about = { service, nowMs: clock.now(), ...expecting({ [service]: body.version }) };
+      const about = {
+        service,
+        nowMs: clock.now(),
+        ...versionPrecondition({ [service]: body.version }),
+      };
       return { index: await commit(submit, { kind: "steer_rollout", ...about, action }, request) };
     },
   },
@@ -106,7 +114,11 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
       const before = findService(facts(), service);
       const { revision } = body;
       const chosen = revision === undefined ? {} : { revision };
-      const about = { service, nowMs: clock.now(), ...expecting({ [service]: body.version }) };
+      const about = {
+        service,
+        nowMs: clock.now(),
+        ...versionPrecondition({ [service]: body.version }),
+      };
       const index = await commitOrQueue(
         change,
         { kind: "roll_back_service", ...about, ...chosen },
@@ -117,7 +129,7 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
         changes: withRevisions(
           facts(),
           index,
-          changeBack(before, findService(facts(), service), index),
+          diffRollback(before, findService(facts(), service), index),
         ),
       };
     },
@@ -138,10 +150,10 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
         throw new ApiError("conflict", `${what} Run the command again.`);
       }
       const target = facts().state.services.get(serviceKey(to, params.name));
-      const promoted = promotedSpec(source, target, { namespace: to, isWhole });
+      const promoted = buildPromotedSpec(source, target, { namespace: to, isWhole });
       refuseSharedDirectory(facts().state, params.namespace, promoted);
       const spec = withValueVersions(facts().state, promoted);
-      const changes = [changeOf(target, spec)];
+      const changes = [diffService(target, spec)];
       const { image } = spec.template;
       const shown = { changes, version: source.version, image, isPinned: isPinned(image) };
       const command: Command = { kind: "put_services", specs: [spec], nowMs: clock.now() };

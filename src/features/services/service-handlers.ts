@@ -6,7 +6,7 @@ import { checkQueryNamespace, namespaceViewer, unfiltered } from "../../api/serv
 import { checkSpec } from "../../api/server/rbac/deployable.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import type { Scope } from "../../api/server/rbac/scope.ts";
-import { specWithoutValues } from "../../api/server/rbac/without-values.ts";
+import { maskSpecValues } from "../../api/server/rbac/without-values.ts";
 import { redactEach, redactService } from "../../api/views/redact.ts";
 import { serviceView, serviceViews } from "../../api/views/views-of-state.ts";
 import { serviceKey } from "../../lib/index.ts";
@@ -55,7 +55,7 @@ export const serviceHandlers: Handlers<"services", Deps> = {
       role: "deploy",
       authorize: ({ body }, scope) => {
         checkSpec(scope, ...body.services);
-        for (const { namespace } of body.remove ?? []) scope.need(namespace);
+        for (const { namespace } of body.remove ?? []) scope.requireNamespace(namespace);
       },
       filter: unfiltered,
     },
@@ -90,7 +90,7 @@ async function* watch<T>(
 }
 
 function filterService(view: ServiceView, scope: Scope): ServiceView {
-  return scope.seesValues ? view : { ...view, spec: specWithoutValues(view.spec) };
+  return scope.canReadValues ? view : { ...view, spec: maskSpecValues(view.spec) };
 }
 
 function filterServices(views: readonly ServiceView[], scope: Scope): ServiceView[] {

@@ -4,7 +4,7 @@ import type { Change } from "../../api/contract/common/changes.ts";
 import { ApiError } from "../../api/contract/problem.ts";
 import { acceptedIndex } from "../../api/server/commit.ts";
 import { withRevision } from "../../api/views/changes.ts";
-import type { Facts } from "../../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../api/views/views-of-state.ts";
 import type { ServiceKey } from "../../lib/index.ts";
 import {
   apply,
@@ -15,7 +15,7 @@ import {
 } from "../../model/state/index.ts";
 
 /** @throws ApiError `not_found` */
-export function findService({ state }: Facts, key: ServiceKey): Service {
+export function findService({ state }: ClusterFacts, key: ServiceKey): Service {
   const service = state.services.get(key);
   if (service === undefined) {
     throw new ApiError("not_found", `Service ${key} not found. See: skein ls`);
@@ -25,7 +25,7 @@ export function findService({ state }: Facts, key: ServiceKey): Service {
 
 /** Adds the revisions created at `index`, so that a client follows its own rollout and no later one. */
 export function withRevisions(
-  { state: { services } }: Facts,
+  { state: { services } }: ClusterFacts,
   index: number,
   ...changes: readonly Change[]
 ): Change[] {

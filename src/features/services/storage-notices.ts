@@ -1,6 +1,6 @@
 // Collects the warnings about abandoned and split storage that a deploy prints.
 
-import type { Facts } from "../../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../api/views/views-of-state.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { keyOf } from "../../model/state/index.ts";
 import {
@@ -22,7 +22,7 @@ type Options = {
 
 /** The warnings about storage for a deploy of `specs`. */
 export function noticeStorage(
-  facts: Pick<Facts, "state" | "observations">,
+  facts: Pick<ClusterFacts, "state" | "observations">,
   specs: readonly ServiceSpec[],
   { removed = [], within, isPartial }: Options,
 ): string[] {
@@ -40,7 +40,7 @@ export function noticeStorage(
 
 /** The warnings for a deployed namespace or service, including those that only a rollout reveals. */
 export function noticeDeployedStorage(
-  facts: Pick<Facts, "state" | "observations">,
+  facts: Pick<ClusterFacts, "state" | "observations">,
   { namespace, service }: { readonly namespace: string; readonly service?: string | undefined },
   within?: Options["within"],
 ): string[] {

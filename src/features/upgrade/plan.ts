@@ -1,10 +1,10 @@
 // Plans a rolling upgrade or rollback of Skein: which nodes change version, and in what order.
 
-import type { Standing, Version } from "../../api/contract/cluster/upgrade.ts";
+import type { UpgradeStatus, Version } from "../../api/contract/cluster/upgrade.ts";
 import { refuseOlderRules } from "./rules.ts";
 
 /** `status` is undefined for a daemon that predates `skein upgrade`, until its shim is running. */
-export type Machine = { readonly name: string; readonly standing: Standing | undefined };
+export type Machine = { readonly name: string; readonly standing: UpgradeStatus | undefined };
 export type Move<M> = { readonly machine: M; readonly to: Version };
 
 /** In upgrade order: the least critical role first. */

@@ -1,6 +1,6 @@
 // The API handler that forwards an upgrade step to a node.
 
-import type { Question, Standing } from "../../api/contract/cluster/upgrade.ts";
+import type { UpgradeRequest, UpgradeStatus } from "../../api/contract/cluster/upgrade.ts";
 import { auditEntry } from "../../api/server/audit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import type { Abortable, NodeId } from "../../lib/index.ts";
@@ -9,7 +9,7 @@ import { UpgradeError } from "./errors.ts";
 
 type Deps = Pick<NodeContext, "state"> & {
   /** Runs an upgrade step on a node, which may be this one. */
-  readonly ask: (node: NodeId, step: Question, options: Abortable) => Promise<Standing>;
+  readonly ask: (node: NodeId, step: UpgradeRequest, options: Abortable) => Promise<UpgradeStatus>;
 };
 
 export const upgradeHandlers: Handlers<"upgrade", Deps> = {

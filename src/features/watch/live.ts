@@ -1,8 +1,8 @@
 // Serves the alert list and the watch stream from one alert evaluator.
 
-import type { IntentView } from "../../api/contract/cluster/offline-queue.ts";
-import type { Attention, WatchDocument } from "../../api/contract/index.ts";
-import type { Facts } from "../../api/views/views-of-state.ts";
+import type { QueuedChangeView } from "../../api/contract/cluster/offline-queue.ts";
+import type { Alert, WatchDocument } from "../../api/contract/index.ts";
+import type { ClusterFacts } from "../../api/views/views-of-state.ts";
 import {
   type Clock,
   type Logger,
@@ -30,7 +30,7 @@ const recallMs = 500;
 export type LiveOptions = {
   readonly backend: FactsSource &
     Pick<EventsBackend, "events" | "followEvents"> & {
-      readonly intents: { views(): readonly IntentView[] };
+      readonly intents: { views(): readonly QueuedChangeView[] };
     };
   /** A change in any of these may change the facts. */
   readonly cells: readonly ReadableCell<unknown>[];
@@ -63,7 +63,7 @@ export class Live {
     this.#recollection = new Recollection({ history: backend, clock, onFound, signal });
   }
 
-  async listAttention(asking: Asking): Promise<Attention[]> {
+  async listAttention(asking: Asking): Promise<Alert[]> {
     const { backend, clock } = this.#options;
     let outlook = this.#look(backend.facts());
     const { answered } = this.#recollection;
@@ -91,7 +91,7 @@ export class Live {
     }
   }
 
-  #look(facts: Facts, options?: { readonly looksAgain: boolean }): Outlook {
+  #look(facts: ClusterFacts, options?: { readonly looksAgain: boolean }): Outlook {
     const { backend, own, clock } = this.#options;
     const { self, state, observations, log, nowMs = clock.now() } = facts;
     const { recall } = this.#recollection;

@@ -1,5 +1,5 @@
 import type { Topic } from "../../api/contract/index.ts";
-import { isCommonEvent } from "../../api/contract/observability/events.ts";
+import { isClusterWideEvent } from "../../api/contract/observability/events.ts";
 import { topics } from "../../api/contract/observability/watch.ts";
 import type { Reason } from "../alerts/index.ts";
 import type { Rows } from "./tables.ts";
@@ -50,5 +50,5 @@ export function isShown(reader: Reader, topic: Topic, row: Rows[Topic]): boolean
   if (!("namespace" in row)) return true;
   if (row.namespace !== null) return reader.sees(row.namespace);
   const reason = "reason" in row ? row.reason : "";
-  return reader.maySeeAll || commonConcerns.has(reason) || isCommonEvent(reason);
+  return reader.maySeeAll || commonConcerns.has(reason) || isClusterWideEvent(reason);
 }

@@ -1,5 +1,5 @@
 import type {
-  Attention,
+  Alert,
   LiveNode,
   LiveService,
   LiveTask,
@@ -8,7 +8,7 @@ import type {
 } from "../../api/contract/index.ts";
 import { nodeViews } from "../../api/views/node-views-of-state.ts";
 import { quorumView } from "../../api/views/status-view.ts";
-import { type Facts, serviceView, taskView } from "../../api/views/views-of-state.ts";
+import { type ClusterFacts, serviceView, taskView } from "../../api/views/views-of-state.ts";
 import type { ServiceKey } from "../../lib/index.ts";
 import { timeText } from "../../lib/time-text.ts";
 import { earlierRevisions, nodeName, type Service } from "../../model/state/index.ts";
@@ -25,7 +25,7 @@ export class RowMaker {
   readonly #allTasks = new Memo<readonly LiveTask[]>();
   readonly #nodes = new Memo<readonly LiveNode[]>();
 
-  rows(facts: Facts, outlook: Outlook): Contents {
+  rows(facts: ClusterFacts, outlook: Outlook): Contents {
     const { state, log } = facts;
     const machines = machinesText(facts);
     // A service's endpoints depend on the nodes, and on the time because certificates expire.
@@ -62,7 +62,7 @@ export class RowMaker {
     };
   }
 
-  #taskRows(facts: Facts, key: ServiceKey, list: readonly Sighting[]): readonly LiveTask[] {
+  #taskRows(facts: ClusterFacts, key: ServiceKey, list: readonly Sighting[]): readonly LiveTask[] {
     const from = [facts.state.services.get(key)];
     return memoOf(this.#tasksOfService, list).of(from, () =>
       list.map((sighting) =>
@@ -72,12 +72,12 @@ export class RowMaker {
   }
 }
 
-export function attentionRow({ sinceMs, actions, ...told }: Concern): Attention {
+export function attentionRow({ sinceMs, actions, ...told }: Concern): Alert {
   return { ...told, since: timeText(sinceMs), actions: [...actions] };
 }
 
 function serviceRow(
-  facts: Facts,
+  facts: ClusterFacts,
   of: {
     readonly key: ServiceKey;
     readonly service: Service;
@@ -127,7 +127,7 @@ function pick<View, Key extends keyof View>(view: View, keys: readonly Key[]): P
 }
 
 /** Encodes the report fields that appear in rows. Reports change for many other reasons. */
-function machinesText({ state, observations }: Facts): string {
+function machinesText({ state, observations }: ClusterFacts): string {
   let text = "";
   for (const id of state.nodes.keys()) {
     text += `${observations.members.get(id)?.status};`;

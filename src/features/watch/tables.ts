@@ -1,11 +1,11 @@
 // Holds the current rows of each watch topic, and a numbered backlog of changes.
 
 import type {
-  Attention,
+  Alert,
   EventView,
   LiveCluster,
-  LiveIntent,
   LiveNode,
+  LiveQueuedChange,
   LiveService,
   LiveTask,
   Topic,
@@ -15,11 +15,11 @@ import { sameValue } from "../../model/state/index.ts";
 /** The row type of each topic. `attention` holds alerts, and `intents` queued changes. */
 export type Rows = {
   readonly cluster: LiveCluster;
-  readonly attention: Attention;
+  readonly attention: Alert;
   readonly services: LiveService;
   readonly tasks: LiveTask;
   readonly nodes: LiveNode;
-  readonly intents: LiveIntent;
+  readonly intents: LiveQueuedChange;
   readonly events: EventView;
 };
 

@@ -20,13 +20,13 @@ export class TokenAccess implements ApiAccess {
     this.#options = options;
   }
 
-  refusalOf(bearer: string | undefined, use?: TokenUse): TokenRefusal | undefined {
+  checkToken(bearer: string | undefined, use?: TokenUse): TokenRefusal | undefined {
     const { self, state, now } = this.#options;
     const [tokenId = ""] = bearer?.split(".") ?? [];
     return apiRefusal(state.get(), bearer, { self, nowMs: now(tokenId), ...use });
   }
 
-  grantOf(tokenId: string): Grant | undefined {
+  findGrant(tokenId: string): Grant | undefined {
     return grantOf(this.#options.state.get().tokens.get(tokenId));
   }
 

@@ -1,7 +1,11 @@
 // Generates token secrets, and verifies join tokens and API tokens.
 
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
-import { forMetrics, isProved, publicKeyOf } from "../../api/client/io/token-proof.ts";
+import {
+  deriveTokenPublicKey,
+  metricsProofAudience,
+  verifyTokenProof,
+} from "../../api/client/io/token-proof.ts";
 import type { TokenUse } from "../../api/server/access.ts";
 import type { NodeId } from "../../lib/index.ts";
 import {
@@ -28,7 +32,7 @@ export function newSecret({ isKey }: { readonly isKey: boolean }): {
 } {
   const secret = randomBytes(isKey ? 32 : 24).toString("base64url");
   const known = { id: randomBytes(8).toString("hex"), secretHash: hashSecret(secret) };
-  return { secret, known: isKey ? { ...known, publicKey: publicKeyOf(secret) } : known };
+  return { secret, known: isKey ? { ...known, publicKey: deriveTokenPublicKey(secret) } : known };
 }
 
 function isSecretOf(token: Token, secretHash: string): boolean {
@@ -38,7 +42,7 @@ function isSecretOf(token: Token, secretHash: string): boolean {
 }
 
 function isProof({ id, publicKey }: Token, given: string, nodeId: string): boolean {
-  return publicKey !== undefined && isProved(publicKey, { tokenId: id, nodeId }, given);
+  return publicKey !== undefined && verifyTokenProof(publicKey, { tokenId: id, nodeId }, given);
 }
 
 /** Returns why a node may not join with this token, or undefined if it may. */
@@ -78,9 +82,9 @@ export function apiRefusal(
   // Reveal nothing about a token to a client without its secret.
   const isHolder = (of: Token) =>
     isSecretOf(of, hashSecret(secret)) ||
-    (isForMetrics && isProof(of, secret, forMetrics)) ||
+    (isForMetrics && isProof(of, secret, metricsProofAudience)) ||
     isProof(of, secret, self);
-  if (token !== undefined && !isForMetrics && isProof(token, secret, forMetrics))
+  if (token !== undefined && !isForMetrics && isProof(token, secret, metricsProofAudience))
     return { summary: "The token is valid for /metrics only.", mayBeAdmin: true };
   if (token === undefined || !isHolder(token)) {
     return { summary: "The token is not known to this cluster, or was revoked.", mayBeAdmin: true };

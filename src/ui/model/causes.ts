@@ -1,6 +1,6 @@
 // Relates alerts to the services and tasks that they affect, and merges repeated doctor findings.
 
-import type { Attention, DoctorView, LiveService, LiveTask } from "../../api/contract/index.ts";
+import type { Alert, DoctorView, LiveService, LiveTask } from "../../api/contract/index.ts";
 import type { Mirror } from "./mirror.ts";
 import { isUnheard, serviceOf } from "./objects.ts";
 
@@ -9,7 +9,7 @@ export function needsOf(
   service: string,
   mirror: Mirror,
   tasks: readonly LiveTask[] = mirror.tasksOf(service),
-): readonly Attention[] {
+): readonly Alert[] {
   const silent = new Set(tasks.filter(isUnheard).map(({ node }) => node));
   const causes = [...silent].flatMap((node) => {
     const own = mirror.attentionOf(`node/${node}`);
@@ -21,7 +21,7 @@ export function needsOf(
 }
 
 /** Port alerts belong to the nodes that cannot open the port. */
-export function closedPortsOf(service: string, mirror: Mirror): readonly Attention[] {
+export function closedPortsOf(service: string, mirror: Mirror): readonly Alert[] {
   return mirror.attention.all.filter(
     ({ id, reason }) => reason === "port_closed" && id.endsWith(`:${service}`),
   );
@@ -44,7 +44,7 @@ export function isNotListening(task: LiveTask, mirror: Mirror): boolean {
   return isTold && task.status === "running" && task.message !== "";
 }
 
-function toldAs(reason: string, object: string, mirror: Mirror): Attention | undefined {
+function toldAs(reason: string, object: string, mirror: Mirror): Alert | undefined {
   return mirror.attentionOf(object).find((each) => each.reason === reason);
 }
 

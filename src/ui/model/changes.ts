@@ -1,7 +1,7 @@
 import type {
-  Action,
-  LiveIntent,
+  AlertAction,
   LiveNode,
+  LiveQueuedChange,
   LiveService,
   Whoami,
 } from "../../api/contract/index.ts";
@@ -76,13 +76,13 @@ export function changesOfMachine({ name: node, eligibility }: LiveNode): readonl
   ];
 }
 
-export function changesOfWaiting({ number, state }: LiveIntent): readonly Change[] {
+export function changesOfWaiting({ number, state }: LiveQueuedChange): readonly Change[] {
   const cancel: Change = { kind: "cancel_queued", number };
   return state === "refused" ? [{ kind: "apply_queued", number }, cancel] : [cancel];
 }
 
 /** Maps an alert action to a change or a route. With neither, the UI shows its command. */
-export function meaningOf({ kind, target, replicas }: Action): {
+export function meaningOf({ kind, target, replicas }: AlertAction): {
   readonly change?: Change;
   readonly place?: Place;
 } {

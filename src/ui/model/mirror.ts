@@ -1,11 +1,11 @@
 // The client-side copy of the watch rows, sorted and indexed for display.
 
 import type {
-  Attention,
+  Alert,
   EventView,
   LiveCluster,
-  LiveIntent,
   LiveNode,
+  LiveQueuedChange,
   LiveService,
   LiveTask,
   WatchDocument,
@@ -23,7 +23,7 @@ const taskOrder: Order<LiveTask> = (a, b) =>
   byName(a.name, b.name) ||
   byText(a.createdAt, b.createdAt);
 
-const attentionOrder: Order<Attention> = (a, b) =>
+const attentionOrder: Order<Alert> = (a, b) =>
   byText(a.severity, b.severity) || byName(a.object, b.object);
 
 /**
@@ -42,18 +42,18 @@ export class Mirror {
   );
   readonly #tasks = new SortedRows(taskOrder);
   readonly #nodes = new SortedRows<LiveNode>((a, b) => byName(a.name, b.name));
-  readonly #intents = new SortedRows<LiveIntent>((a, b) => a.number - b.number);
+  readonly #intents = new SortedRows<LiveQueuedChange>((a, b) => a.number - b.number);
   readonly #events = new SortedRows<EventView>(newestFirst);
   readonly #attentionByObject = new GroupedRows(({ object }) => object, attentionOrder);
   readonly #tasksByService = new GroupedRows(serviceOf, taskOrder);
   readonly #tasksByNode = new GroupedRows(({ node }) => node, taskOrder);
 
   /** Sorted by severity, worst first. */
-  readonly attention: Rows<Attention> = this.#attention;
+  readonly attention: Rows<Alert> = this.#attention;
   readonly services: Rows<LiveService> = this.#services;
   readonly tasks: Rows<LiveTask> = this.#tasks;
   readonly nodes: Rows<LiveNode> = this.#nodes;
-  readonly intents: Rows<LiveIntent> = this.#intents;
+  readonly intents: Rows<LiveQueuedChange> = this.#intents;
   /** Newest first. */
   readonly events: Rows<EventView> = this.#events;
 
@@ -68,7 +68,7 @@ export class Mirror {
   }
 
   /** Takes `service/shop/web`, `node/n1` or `cluster`. */
-  attentionOf(object: string): readonly Attention[] {
+  attentionOf(object: string): readonly Alert[] {
     return this.#attentionByObject.of(object);
   }
 

@@ -1,6 +1,6 @@
 // Aggregates services and alerts into one row per namespace.
 
-import type { Attention, LiveService } from "../../api/contract/index.ts";
+import type { Alert, LiveService } from "../../api/contract/index.ts";
 import type { Mirror } from "./mirror.ts";
 
 export type NamespaceRow = {
@@ -14,7 +14,7 @@ export type NamespaceRow = {
   readonly running: number;
   readonly desired: number;
   /** Worst first. */
-  readonly needs: readonly Attention[];
+  readonly needs: readonly Alert[];
 };
 
 export function namespaceRows({ services, attention }: Mirror): readonly NamespaceRow[] {

@@ -1,6 +1,6 @@
 // Polls the API for the UIs, and indexes the latest metrics.
 
-import type { Figures, FiguresView, LiveTask } from "../../api/contract/index.ts";
+import type { LiveTask, MetricsView, MetricValues } from "../../api/contract/index.ts";
 import { backoffMs, messageOf } from "../../lib/index.ts";
 import { msOf, percentText } from "./formats.ts";
 import { objectName } from "./objects.ts";
@@ -56,7 +56,7 @@ export function failedShare(failures?: number | null, requests?: number | null):
 
 /** The latest metrics by object. Empty if there is no response. */
 export class FigureIndex {
-  readonly #rows: ReadonlyMap<string, Figures>;
+  readonly #rows: ReadonlyMap<string, MetricValues>;
   /** Nodes whose metrics are missing. */
   readonly unreachable: readonly string[];
   /**
@@ -64,7 +64,7 @@ export class FigureIndex {
    */
   readonly failing: ReadonlyMap<string, string>;
 
-  constructor(view?: FiguresView) {
+  constructor(view?: MetricsView) {
     this.#rows = new Map(view?.rows.map((row) => [row.taskId ?? row.object, row]));
     this.unreachable = view?.unreachable ?? [];
     this.failing = new Map(
@@ -81,12 +81,12 @@ export class FigureIndex {
   }
 
   /** `service/shop/web`, `node/n1` or `route/shop.example/api`. */
-  of(object: string): Figures | undefined {
+  of(object: string): MetricValues | undefined {
     return this.#rows.get(object);
   }
 
   /** Looks up by id, since two tasks share a name during an update. */
-  ofTask({ id }: Pick<LiveTask, "id">): Figures | undefined {
+  ofTask({ id }: Pick<LiveTask, "id">): MetricValues | undefined {
     return this.#rows.get(id);
   }
 }
@@ -96,7 +96,7 @@ export class FigureIndex {
  * shown.
  */
 export function pollFigures(
-  ask: (signal: AbortSignal) => Promise<FiguresView>,
+  ask: (signal: AbortSignal) => Promise<MetricsView>,
   tell: (figures: FigureIndex) => void,
   lasting: Lasting,
 ): Promise<void> {

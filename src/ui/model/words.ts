@@ -1,6 +1,6 @@
 // The status labels and colours that both UIs show for the cluster, services, tasks and nodes.
 
-import type { Attention, LiveNode, LiveService, LiveTask } from "../../api/contract/index.ts";
+import type { Alert, LiveNode, LiveService, LiveTask } from "../../api/contract/index.ts";
 import { counted } from "../../lib/index.ts";
 import { clockText } from "../../lib/time-text.ts";
 import { closedPortsOf, isNotListening, loopingTasks } from "./causes.ts";
@@ -202,7 +202,7 @@ const briefly: Readonly<Record<string, string>> = {
   job_failed: "last run failed",
 };
 
-function inBrief({ reason, severity }: Attention): Phrase {
+function inBrief({ reason, severity }: Alert): Phrase {
   return { text: briefly[reason] ?? "has an alert", tone: severity };
 }
 

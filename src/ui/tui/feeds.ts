@@ -1,7 +1,7 @@
 // Fetches what a screen needs besides the watch: metrics, events, logs and polled requests.
 
 import type { ApiClient } from "../../api/client/client.ts";
-import type { EventView, FigureHistory } from "../../api/contract/index.ts";
+import type { EventView, MetricHistory } from "../../api/contract/index.ts";
 import { type Clock, messageOf } from "../../lib/index.ts";
 import {
   FigureIndex,
@@ -82,7 +82,7 @@ export class Feeds {
     return this.#feeds.get("metrics")?.value as FigureIndex | undefined;
   }
 
-  history(object: string): FigureHistory | undefined {
+  history(object: string): MetricHistory | undefined {
     return this.polled(
       "metric history",
       (client, signal) => client.call("figureHistory", { query: { object }, signal }),

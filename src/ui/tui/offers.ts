@@ -1,4 +1,4 @@
-import type { Action, LiveNode, LiveTask } from "../../api/contract/index.ts";
+import type { AlertAction, LiveNode, LiveTask } from "../../api/contract/index.ts";
 import {
   bindings,
   type Change,
@@ -98,7 +98,7 @@ export function offersOfObject(object: string, mirror: Mirror): readonly Offer[]
 }
 
 /** Undefined for an action that needs the CLI. */
-export function offerOfAction(action: Action): Offer | undefined {
+export function offerOfAction(action: AlertAction): Offer | undefined {
   const { change, place } = meaningOf(action);
   const label = action.label.toLowerCase();
   if (change !== undefined) return { ...asksFor(change), label };

@@ -35,7 +35,7 @@ async function machines(t: Test, ways: (RequestListener | undefined)[], patience
     t.teardown(() => server.close().closeAllConnections());
   }
   const named = hosts.map((name) => ({ name, open: () => socketTransport(name) }));
-  return { client: createApiClient(failoverTransport(named, { patienceMs })), changes };
+  return { client: createApiClient(failoverTransport(named, { timeoutMs: patienceMs })), changes };
 }
 
 t.test(

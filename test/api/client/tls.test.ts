@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
 import { tlsTransport } from "../../../src/api/client/io/http-transport.ts";
-import { isProved } from "../../../src/api/client/io/token-proof.ts";
+import { verifyTokenProof } from "../../../src/api/client/io/token-proof.ts";
 import { newSecret } from "../../../src/node/pki/tokens.ts";
 import { credentialsOf, self, startEdge } from "../edge.ts";
 
@@ -36,7 +36,7 @@ t.test(
     t.equal(await ask(edge, secret), 200);
     const proof = heard.pop()?.slice("Bearer a1.".length) ?? "";
     t.ok(
-      isProved(known.publicKey ?? "", { tokenId: "a1", nodeId: self }, proof),
+      verifyTokenProof(known.publicKey ?? "", { tokenId: "a1", nodeId: self }, proof),
       "a key is sent only as a proof",
     );
 

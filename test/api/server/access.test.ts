@@ -4,7 +4,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { tlsTransport } from "../../../src/api/client/io/http-transport.ts";
-import { ConsoleLink } from "../../../src/api/contract/console/index.ts";
+import { ExecLink } from "../../../src/api/contract/console/index.ts";
 import { ApiError } from "../../../src/api/contract/index.ts";
 import type { ApiAccess } from "../../../src/api/server/access.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
@@ -28,8 +28,8 @@ async function start(t: Test) {
   const socketPath = join(directory, "api.sock");
   const watching = new Map<(reason: TokenRefusal) => void, string>();
   const access: ApiAccess = {
-    refusalOf: () => undefined,
-    grantOf: () => ({ role: "admin" }),
+    checkToken: () => undefined,
+    findGrant: () => ({ role: "admin" }),
     watch: (tokenId, onEnd) => {
       watching.set(onEnd, tokenId);
       return () => watching.delete(onEnd);
@@ -48,8 +48,8 @@ async function start(t: Test) {
     },
   });
   const server = await startApiServer({
-    ...{ handlers, socketPath, access, ending: ending.signal, logger: silentLogger },
-    consoles: {
+    ...{ handlers, socketPath, access, shutdownSignal: ending.signal, logger: silentLogger },
+    exec: {
       clock,
       open: async (_, client, { signal: life }) => {
         await client.send({ kind: "ready" }, { signal });
@@ -77,7 +77,7 @@ const selection = { object: "", reason: "", limit: 1 };
 async function openAll({ client, begun }: Started) {
   const question = client.call("status", { signal });
   const stream = client.stream("watchEvents", { query: selection, signal })[Symbol.asyncIterator]();
-  const link = new ConsoleLink(await client.openConsole({ signal }), clock);
+  const link = new ExecLink(await client.openExecStream({ signal }), clock);
   const target = { taskId: taskId("t1"), stdin: false };
   await link.send({ kind: "request", request: { kind: "attach", ...target } }, { signal });
   await Promise.all([begun, stream.next(), link.next()]);

@@ -9,7 +9,7 @@ import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { EventsView } from "../../../src/api/contract/index.ts";
 import { bindHandlers } from "../../../src/api/server/handler.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
-import type { Facts } from "../../../src/api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../src/api/views/views-of-state.ts";
 import { removeNodes } from "../../../src/cli/commands/deploy/change.ts";
 import { up } from "../../../src/cli/commands/deploy/up.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
@@ -107,7 +107,7 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
   const directory = mkdtempSync(join(tmpdir(), "skein-api-"));
   const state = new Cell<ClusterState>(clusterOf("n1", "n2"));
   const members = new Map([[nodeId("n1"), { status: "alive", sinceMs: 0 } as const]]);
-  const facts = (): Facts => ({
+  const facts = (): ClusterFacts => ({
     self: nodeId("n1"),
     version: "0.0.0",
     state: state.get(),
@@ -190,8 +190,9 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
     socketPath,
     logger: silentLogger,
     access: {
-      refusalOf: (bearer) => (bearer === options.bearer ? undefined : { summary: "Give a token." }),
-      grantOf: () => ({ role: "admin" }),
+      checkToken: (bearer) =>
+        bearer === options.bearer ? undefined : { summary: "Give a token." },
+      findGrant: () => ({ role: "admin" }),
       watch: () => () => undefined,
     },
   });

@@ -6,18 +6,18 @@ import t, { type Test } from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import {
-  type ConsoleFrame,
-  ConsoleLink,
-  type ConsoleRequest,
-  decodeConsoleFrame,
-  encodeConsoleFrame,
+  decodeExecFrame,
+  type ExecFrame,
+  ExecLink,
+  type ExecSessionRequest,
+  encodeExecFrame,
 } from "../../../src/api/contract/console/index.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { silentLogger, taskId } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
 
 const { signal } = new AbortController();
-const request: ConsoleRequest = {
+const request: ExecSessionRequest = {
   ...{ kind: "exec", taskId: taskId("t1"), command: ["sh"], environment: {} },
   ...{ tty: false, stdin: true },
 };
@@ -26,16 +26,16 @@ const request: ConsoleRequest = {
 async function start(t: Test, refusal?: string) {
   const directory = mkdtempSync(join(tmpdir(), "skein-console-"));
   const socketPath = join(directory, "api.sock");
-  const requests: ConsoleRequest[] = [];
+  const requests: ExecSessionRequest[] = [];
   const server = await startApiServer({
     handlers: {},
     socketPath,
     access: {
-      refusalOf: () => (refusal === undefined ? undefined : { summary: refusal }),
-      grantOf: () => ({ role: "admin" }),
+      checkToken: () => (refusal === undefined ? undefined : { summary: refusal }),
+      findGrant: () => ({ role: "admin" }),
       watch: () => () => undefined,
     },
-    consoles: {
+    exec: {
       clock,
       open: async (wanted, client) => {
         requests.push(wanted);
@@ -55,7 +55,7 @@ async function start(t: Test, refusal?: string) {
     rmSync(directory, { recursive: true });
   });
   const client = createApiClient(socketTransport(socketPath));
-  const openLink = async () => new ConsoleLink(await client.openConsole({ signal }), clock);
+  const openLink = async () => new ExecLink(await client.openExecStream({ signal }), clock);
   return { socketPath, requests, client, openLink, server };
 }
 
@@ -71,7 +71,7 @@ t.test("an exec session streams both ways over an upgraded connection until exit
     await link.send({ kind: "input_end" }, { signal });
   })();
   const parts: Uint8Array[] = [];
-  let last: ConsoleFrame | undefined;
+  let last: ExecFrame | undefined;
   for (let frame = await link.next(); frame !== undefined; frame = await link.next()) {
     if (frame.kind === "output") parts.push(frame.bytes);
     last = frame;
@@ -85,7 +85,7 @@ t.test("an exec session streams both ways over an upgraded connection until exit
 
 t.test("an exec session requires a token", async (t) => {
   const { client } = await start(t, "Give a token.");
-  await t.rejects(client.openConsole({ signal }), {
+  await t.rejects(client.openExecStream({ signal }), {
     code: "unauthorized",
     message: /Give a token/,
   });
@@ -131,7 +131,7 @@ t.test("stopping the server ends its exec sessions", async (t) => {
 });
 
 t.test("exec frames round-trip, and oversized or invalid ones are rejected", async (t) => {
-  const frames: readonly ConsoleFrame[] = [
+  const frames: readonly ExecFrame[] = [
     {
       kind: "request",
       request: { ...request, container: "web", size: { columns: 1, rows: 65_535 } },
@@ -142,14 +142,14 @@ t.test("exec frames round-trip, and oversized or invalid ones are rejected", asy
     { kind: "signal", name: "SIGUSR1" },
     ...(["input_end", "alive", "ready", "detached"] as const).map((kind) => ({ kind })),
   ];
-  for (const frame of frames) t.same(decodeConsoleFrame(encodeConsoleFrame(frame)), frame);
+  for (const frame of frames) t.same(decodeExecFrame(encodeExecFrame(frame)), frame);
   const input = { kind: "input", bytes: new Uint8Array(64 * 1024 + 1) } as const;
-  t.throws(() => decodeConsoleFrame(encodeConsoleFrame(input)), { code: "invalid" });
+  t.throws(() => decodeExecFrame(encodeExecFrame(input)), { code: "invalid" });
   const resize = { kind: "resize", size: { columns: 0, rows: 5 } } as const;
-  t.throws(() => decodeConsoleFrame(encodeConsoleFrame(resize)), { code: "invalid" });
-  t.throws(() => decodeConsoleFrame(new Uint8Array(300_000).fill(1)), { code: "invalid" });
+  t.throws(() => decodeExecFrame(encodeExecFrame(resize)), { code: "invalid" });
+  t.throws(() => decodeExecFrame(new Uint8Array(300_000).fill(1)), { code: "invalid" });
   const none = { ...request, command: [] };
-  t.throws(() => decodeConsoleFrame(encodeConsoleFrame({ kind: "request", request: none })), {
+  t.throws(() => decodeExecFrame(encodeExecFrame({ kind: "request", request: none })), {
     code: "invalid",
   });
 });

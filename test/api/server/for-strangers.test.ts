@@ -1,5 +1,5 @@
 import t from "tap";
-import { forStrangers, settingsForStrangers } from "../../../src/api/server/for-strangers.ts";
+import { createRedactor, redactSettings } from "../../../src/api/server/for-strangers.ts";
 import { mask } from "../../../src/model/reasons/mask.ts";
 import { applyAll, clusterOf, serviceSpec, template } from "../../builders.ts";
 
@@ -22,7 +22,7 @@ const state = applyAll(
 );
 
 t.test("the redactor masks spec values wherever they occur, and keeps names", async (t) => {
-  const clean = forStrangers(state);
+  const clean = createRedactor(state);
   const cases = {
     'It does not know "blueberry".': `It does not know "${mask}".`,
     "earlier, t0p.s3cret.": `${mask}, ${mask}.`,
@@ -35,7 +35,7 @@ t.test("the redactor masks spec values wherever they occur, and keeps names", as
 });
 
 t.test("redactSettings masks the token, but not the path of its file", async (t) => {
-  t.strictSame(settingsForStrangers({ token: "a", tokenFile: "/t", httpPort: 80 }), {
+  t.strictSame(redactSettings({ token: "a", tokenFile: "/t", httpPort: 80 }), {
     token: mask,
     tokenFile: "/t",
     httpPort: 80,

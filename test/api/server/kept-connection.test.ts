@@ -23,15 +23,15 @@ async function start(t: Test) {
   const server = await startApiServer({
     ...{ handlers, socketPath, logger: silentLogger },
     access: {
-      refusalOf: (bearer) =>
+      checkToken: (bearer) =>
         bearer?.endsWith(".secret") ? undefined : { summary: "Give a token." },
-      grantOf: () => ({ role: "admin" }),
+      findGrant: () => ({ role: "admin" }),
       watch: (_, onEnd) => {
         watched.add(onEnd);
         return () => watched.delete(onEnd);
       },
     },
-    consoles: { clock, open: async (_, client) => await client.close() },
+    exec: { clock, open: async (_, client) => await client.close() },
   });
   t.teardown(async () => {
     await server[Symbol.asyncDispose]();

@@ -6,7 +6,7 @@ import { type AnyHandler, bindHandlers } from "../../../src/api/server/handler.t
 import { Guard } from "../../../src/api/server/rbac/guard.ts";
 import { redactError, redactResponse } from "../../../src/api/server/rbac/redaction.ts";
 import { Scope } from "../../../src/api/server/rbac/scope.ts";
-import type { Facts } from "../../../src/api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../src/api/views/views-of-state.ts";
 import { readEvent } from "../../../src/features/events/index.ts";
 import { eventsBackend } from "../../../src/features/events/io/events-backend.ts";
 import { startLive } from "../../../src/features/watch/io/start-live.ts";
@@ -28,7 +28,7 @@ const declared = await declaredHandlers();
  * A cluster in which `text` is every task's failure, a stop reason, a run's message, a warning, a port
  * problem and a pending reason. Without `fields` its nodes report as those of 0.2 do.
  */
-function failingCluster(text: string, fields: FailureFields): Facts {
+function failingCluster(text: string, fields: FailureFields): ClusterFacts {
   const world = new World(["n1", "n2", "n3"]);
   world.put();
   world.put({

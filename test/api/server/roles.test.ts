@@ -1,9 +1,13 @@
 import t from "tap";
-import type { IntentView } from "../../../src/api/contract/index.ts";
+import type { QueuedChangeView } from "../../../src/api/contract/index.ts";
 import type { RouteName } from "../../../src/api/contract/routes.ts";
-import { type AnyHandler, type Asking, bindHandlers } from "../../../src/api/server/handler.ts";
+import {
+  type AnyHandler,
+  bindHandlers,
+  type CallerContext,
+} from "../../../src/api/server/handler.ts";
 import { Guard } from "../../../src/api/server/rbac/guard.ts";
-import type { Facts } from "../../../src/api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../src/api/views/views-of-state.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
 import { codeOf, messageOf, nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import { parseLegacyFailure } from "../../../src/model/reasons/legacy/failures.ts";
@@ -32,17 +36,21 @@ const params = { namespace: "shop", name: "web" };
 
 const declared = await declaredHandlers();
 
-function guardOf(before: readonly Command[], grant = ofShop, intents: readonly IntentView[] = []) {
+function guardOf(
+  before: readonly Command[],
+  grant = ofShop,
+  intents: readonly QueuedChangeView[] = [],
+) {
   const state = applyAll(before, { ...clusterOf("n1"), rules: 4 });
   const reports = new Map([reportOf("n1", { httpsPort: 443 })]);
   const facts = { self: nodeId("n1"), state, observations: { ...noObservations, reports } };
-  const guard = new Guard(grant, () => facts as unknown as Facts);
+  const guard = new Guard(grant, () => facts as unknown as ClusterFacts);
   const handlers = bindHandlers(declared, { views: () => intents } as never);
   /** Runs `respond` behind the permission of a route. */
   const call = (name: RouteName, request: object, respond: () => unknown) =>
     guard.call(
       { ...(handlers[name] as AnyHandler), handle: async () => respond() },
-      request as Asking,
+      request as CallerContext,
     );
   /** Returns the rejection, or an empty string if the handler is reached. */
   const verdict = (name: RouteName, request: object) =>
@@ -218,7 +226,10 @@ t.test(
     ];
     const { guard, verdict } = guardOf(before);
     t.equal(await verdict("scaleService", { params }), "");
-    t.throws(() => guard.checkEntry(taskId("t1")), { code: "forbidden", message: /may exec into/ });
+    t.throws(() => guard.checkExecAccess(taskId("t1")), {
+      code: "forbidden",
+      message: /may exec into/,
+    });
     t.match(await verdict("putValue", { params: secret }), /may change what shop\/web reads/);
 
     const tamed = guardOf([...before, put(plain)]);
@@ -226,13 +237,17 @@ t.test(
       await tamed.verdict("rollBackService", { params, body: {} }),
       /may roll shop\/web back/,
     );
-    t.throws(() => tamed.guard.checkEntry(taskId("t1")), { code: "forbidden" }, "its old task");
+    t.throws(
+      () => tamed.guard.checkExecAccess(taskId("t1")),
+      { code: "forbidden" },
+      "its old task",
+    );
     const gone = guardOf([
       ...before,
       { kind: "remove_services", services: [serviceKey("shop", "web")] },
     ]);
     t.throws(
-      () => gone.guard.checkEntry(taskId("t1")),
+      () => gone.guard.checkExecAccess(taskId("t1")),
       { code: "forbidden" },
       "its task after removal",
     );
@@ -249,7 +264,7 @@ t.test(
   async (t) => {
     const quota: Command = { kind: "set_quota", namespace: "shop", quota: { tasks: 9 } };
     const intents = ["local", "token t1"].map(
-      (author, at) => ({ number: at + 1, author }) as IntentView,
+      (author, at) => ({ number: at + 1, author }) as QueuedChangeView,
     );
     const { verdict } = guardOf([quota], ofShop, intents);
     t.match(await verdict("removeNamespace", { params }), /also removes its quota/);

@@ -1,5 +1,5 @@
 import t from "tap";
-import { othersThan } from "../../../src/api/views/changes.ts";
+import { findOrphanedServices } from "../../../src/api/views/changes.ts";
 import { applyAll, serviceSpec } from "../../builders.ts";
 
 const job = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
@@ -24,7 +24,7 @@ t.test(
     ];
     const { services } = applyAll([{ kind: "put_services", specs, nowMs: 0 }]);
     const names = ["old", "nightly"].map((name) => `${web.namespace}/${name}`);
-    t.strictSame(othersThan([web], services).toSorted(), names.toSorted());
-    t.strictSame(othersThan([], services), [], "an empty submission has no orphans");
+    t.strictSame(findOrphanedServices([web], services).toSorted(), names.toSorted());
+    t.strictSame(findOrphanedServices([], services), [], "an empty submission has no orphans");
   },
 );

@@ -1,5 +1,5 @@
 import t from "tap";
-import { type Facts, serviceViews } from "../../../src/api/views/views-of-state.ts";
+import { type ClusterFacts, serviceViews } from "../../../src/api/views/views-of-state.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import { type Member, type NodeReport, noObservations } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec } from "../../builders.ts";
@@ -18,7 +18,7 @@ function endpointsWith(
   statuses: readonly Member["status"][] = [],
 ): readonly string[] | undefined {
   const names = ports.map((_, i) => `n${i + 1}`);
-  const facts: Facts = {
+  const facts: ClusterFacts = {
     self: nodeId("n1"),
     version: "1",
     state: applyAll([{ kind: "put_services", specs: [spec], nowMs: 0 }], clusterOf(...names)),

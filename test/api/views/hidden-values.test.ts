@@ -1,6 +1,6 @@
 import t from "tap";
 import { withSecretsHidden, withSecretsRestored } from "../../../src/api/views/hidden-values.ts";
-import { shownValue } from "../../../src/api/views/secret-looks.ts";
+import { maskSecretVariable } from "../../../src/api/views/secret-looks.ts";
 import { mask } from "../../../src/model/reasons/mask.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { put, stateAfter } from "../../model/state/states.ts";
@@ -9,7 +9,7 @@ t.test("a variable is masked if its name suggests a secret", async (t) => {
   const hidden = (names: string) =>
     names
       .split(" ")
-      .filter((name) => shownValue(name, "x") === mask)
+      .filter((name) => maskSecretVariable(name, "x") === mask)
       .join(" ");
   const secret =
     "PGPASSWORD DB_PASS MYSQL_PWD SECRET_KEY_BASE apiKey db.password2 TS_AUTHKEY AUTH_SALT";
@@ -18,7 +18,7 @@ t.test("a variable is masked if its name suggests a secret", async (t) => {
     hidden("PATH DB_PASSWORD_FILE KEYCLOAK_URL PASSIVE_PORT AUTH_URL PUBLIC_KEY TOKENIZER"),
     "",
   );
-  t.equal(shownValue("ALLOW_EMPTY_PASSWORD", "yes"), "yes");
+  t.equal(maskSecretVariable("ALLOW_EMPTY_PASSWORD", "yes"), "yes");
 });
 
 t.test("a part of a value is masked if it looks like a secret", async (t) => {
@@ -35,7 +35,7 @@ t.test("a part of a value is masked if it looks like a secret", async (t) => {
     "http://a.test:8080/@user",
     "ssh://git@a.test:22",
   ]) {
-    t.equal(shownValue("A", marked.replace(/[«»]/g, "")), marked.replace(/«.*»/s, mask));
+    t.equal(maskSecretVariable("A", marked.replace(/[«»]/g, "")), marked.replace(/«.*»/s, mask));
   }
 });
 

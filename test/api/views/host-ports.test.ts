@@ -1,5 +1,5 @@
 import t from "tap";
-import { hostPortTexts } from "../../../src/api/views/host-ports.ts";
+import { formatHostPorts } from "../../../src/api/views/host-ports.ts";
 import type { TaskStatus } from "../../../src/model/state/index.ts";
 import { template } from "../../builders.ts";
 
@@ -12,7 +12,7 @@ t.test("each port that the engine has chosen is shown at its own address", async
       { ...port, hostPort: 32769, address },
       { ...port, hostPort: 32770, address: "127.0.0.1" },
     ];
-    return hostPortTexts(asked, { hostPorts } as unknown as TaskStatus, undefined);
+    return formatHostPorts(asked, { hostPorts } as unknown as TaskStatus, undefined);
   };
   const expected = ["32769->80/tcp", "127.0.0.1:32770->80/tcp"];
   t.strictSame(shown(), expected);

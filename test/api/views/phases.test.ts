@@ -1,6 +1,10 @@
 import t from "tap";
 import { statusView } from "../../../src/api/views/status-view.ts";
-import { type Facts, serviceViews, taskViews } from "../../../src/api/views/views-of-state.ts";
+import {
+  type ClusterFacts,
+  serviceViews,
+  taskViews,
+} from "../../../src/api/views/views-of-state.ts";
 import { listTasks } from "../../../src/cli/commands/observe/see.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
@@ -17,7 +21,7 @@ const companion = {
 };
 const spec = serviceSpec({ template: template({ pod: { main: "web", others: [companion] } }) });
 
-function facts(status: Partial<TaskStatus> | undefined, member: Member["status"]): Facts {
+function facts(status: Partial<TaskStatus> | undefined, member: Member["status"]): ClusterFacts {
   const state = {
     ...applyAll([{ kind: "put_services", specs: [spec], nowMs: 0 }], clusterOf("n1")),
     tasks: new Map([[taskId("t1"), task()]]),
@@ -62,20 +66,23 @@ function facts(status: Partial<TaskStatus> | undefined, member: Member["status"]
       members: new Map([[n1, { status: member, sinceMs: 0 }]]),
       reports: new Map([[n1, report]]),
     },
-    log: log as unknown as Facts["log"],
+    log: log as unknown as ClusterFacts["log"],
     pending: new Map(),
   };
 }
 
 /** Returns the services with the given replica count. */
-function servicesWith(replicas: number, { state }: Facts): Facts["state"]["services"] {
+function servicesWith(
+  replicas: number,
+  { state }: ClusterFacts,
+): ClusterFacts["state"]["services"] {
   const mode = { kind: "replicated", replicas } as const;
   const wanted = serviceSpec({ ...spec, mode });
   return applyAll([{ kind: "put_services", specs: [wanted], nowMs: 0 }], state).services;
 }
 
 /** Returns the output of `skein ps`. */
-async function printed(of: Facts): Promise<string> {
+async function printed(of: ClusterFacts): Promise<string> {
   let text = "";
   const session = {
     output: "text",
@@ -181,7 +188,7 @@ t.test("[D2] a stopped task without a container is not shown as pending", async 
 t.test(
   "a task has stopped once its node has applied the stop and no longer reports it",
   async (t) => {
-    const hasStopped = (of: Facts, appliedIndex: number) => {
+    const hasStopped = (of: ClusterFacts, appliedIndex: number) => {
       const stopped = task({ desired: "stopped", stoppedAtIndex: 5 });
       const state = { ...of.state, tasks: new Map([[stopped.id, stopped]]) };
       const reports = new Map(

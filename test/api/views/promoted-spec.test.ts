@@ -1,5 +1,5 @@
 import t from "tap";
-import { promotedSpec } from "../../../src/api/views/promotion.ts";
+import { buildPromotedSpec } from "../../../src/api/views/promotion.ts";
 import { valid } from "../../compose/parse.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { put, webAfter } from "../../model/state/states.ts";
@@ -9,7 +9,7 @@ t.test("promotion keeps the target's networks and external names", async (t) => 
     externals: { db: `${name}.example` },
   }));
   const into = (target?: ReturnType<typeof webAfter>) =>
-    promotedSpec(webAfter(put({ network: staging })), target, {
+    buildPromotedSpec(webAfter(put({ network: staging })), target, {
       namespace: "live",
       isWhole: true,
     }).network;
@@ -25,7 +25,7 @@ t.test("promotion keeps the target's autoscaling settings", async (t) => {
   const scaled = (min: number) =>
     webOf({ web: { image: "web", "x-autoscale": { min, max: 9, cpu: "50%" } } });
   const into = (target?: ReturnType<typeof webAfter>) =>
-    promotedSpec(scaled(0), target, { namespace: "live", isWhole: true }).autoscale?.min;
+    buildPromotedSpec(scaled(0), target, { namespace: "live", isWhole: true }).autoscale?.min;
   t.strictSame([into(scaled(3)), into(webAfter(put())), into()], [3, undefined, 0]);
 });
 
@@ -34,9 +34,9 @@ t.test("promotion keeps the target's host ports and a compatible update order", 
     webOf({ web: { image: "web", ports: [{ target: 80, published, mode: "host" }] } });
   const plain = webOf({ web: { image: "web" } });
   const whole = { namespace: "live", isWhole: true };
-  matchWhole(t, promotedSpec(on(8080), on(80), whole).template.hostPorts, [{ published: 80 }]);
-  t.strictSame(promotedSpec(on(8080), plain, whole).template.hostPorts, []);
-  matchWhole(t, promotedSpec(plain, on(80), whole), {
+  matchWhole(t, buildPromotedSpec(on(8080), on(80), whole).template.hostPorts, [{ published: 80 }]);
+  t.strictSame(buildPromotedSpec(on(8080), plain, whole).template.hostPorts, []);
+  matchWhole(t, buildPromotedSpec(plain, on(80), whole), {
     template: { hostPorts: [{ published: 80 }], exposedPorts: [80] },
     update: { order: "stop-first" },
   });
@@ -44,7 +44,7 @@ t.test("promotion keeps the target's host ports and a compatible update order", 
 
 t.test("promotion copies the images of a pod by container name", async (t) => {
   const beside = (image: string) => ({ image, network_mode: "service:web" });
-  const { image, pod } = promotedSpec(
+  const { image, pod } = buildPromotedSpec(
     webOf({ web: { image: "web:2" }, debug: beside("debug:2"), php: beside("php:2") }),
     webOf({ web: { image: "web:1" }, php: beside("php:1"), stats: beside("stats:1") }),
     { namespace: "live", isWhole: false },

@@ -1,6 +1,6 @@
 import t from "tap";
 import { statusView } from "../../../src/api/views/status-view.ts";
-import type { Facts } from "../../../src/api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../src/api/views/views-of-state.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import type { MemberStatus, NodeReport } from "../../../src/model/state/index.ts";
 import { clusterOf } from "../../builders.ts";
@@ -13,7 +13,7 @@ function viewOf(
   reports: Readonly<Record<string, Partial<NodeReport>>>,
   { n2 = "alive" }: { readonly n2?: MemberStatus } = {},
 ) {
-  const facts: Facts = {
+  const facts: ClusterFacts = {
     self: nodeId("n1"),
     version: "1",
     state: clusterOf(...names),

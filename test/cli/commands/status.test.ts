@@ -1,7 +1,7 @@
 import t from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
-import type { Attention } from "../../../src/api/contract/index.ts";
-import { figuresSchema } from "../../../src/api/contract/observability/metrics.ts";
+import type { Alert } from "../../../src/api/contract/index.ts";
+import { metricValuesSchema } from "../../../src/api/contract/observability/metrics.ts";
 import { status } from "../../../src/cli/commands/observe/status.ts";
 import { quietSession, statusWith } from "../views.ts";
 
@@ -39,7 +39,7 @@ const older = {
 };
 
 t.test("status prints each alert once, with the daemon's text", async (t) => {
-  const item: Attention = {
+  const item: Alert = {
     ...{ id: "1", severity: "broken", reason: "no_place", tasks: 1 },
     ...{ object: "service/shop/big", namespace: "shop", since: new Date(-180_000).toISOString() },
     cause: "Its task is pending.",
@@ -72,7 +72,9 @@ t.test("status counts replicas without a task, like the dashboard", async (t) =>
 });
 
 t.test("status reports failing requests like the dashboard", async (t) => {
-  const unknown = Object.fromEntries(Object.keys(figuresSchema.shape).map((key) => [key, null]));
+  const unknown = Object.fromEntries(
+    Object.keys(metricValuesSchema.shape).map((key) => [key, null]),
+  );
   const rows = Object.entries({ api: 0.5, web: 9 }).map(([name, failuresPerSecond]) => ({
     ...unknown,
     ...{ object: `service/shop/${name}`, namespace: "shop" },

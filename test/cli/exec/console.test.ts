@@ -2,7 +2,7 @@ import { createReadStream } from "node:fs";
 import { PassThrough } from "node:stream";
 import t from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
-import type { ConsoleRequest } from "../../../src/api/contract/console/index.ts";
+import type { ExecSessionRequest } from "../../../src/api/contract/console/index.ts";
 import { runConsole } from "../../../src/cli/exec/console.ts";
 import { nodeId, taskId } from "../../../src/lib/index.ts";
 import { memoryStreamPair } from "../../../src/transport/memory-stream.ts";
@@ -13,7 +13,7 @@ t.test("unreadable input ends the exec session with the cause", async (t) => {
   const pair = memoryStreamPair(nodeId("client"), nodeId("n1"), async () => undefined);
   const client = createApiClient({
     send: () => Promise.reject(new Error("unexpected request")),
-    openConsole: async () => pair.opener,
+    openExecStream: async () => pair.opener,
   });
   const terminal = {
     // A directory, as in `skein exec -i web cat < /`.
@@ -21,7 +21,7 @@ t.test("unreadable input ends the exec session with the cause", async (t) => {
     stdout: new PassThrough(),
     stderr: new PassThrough(),
   };
-  const request: ConsoleRequest = {
+  const request: ExecSessionRequest = {
     kind: "exec",
     taskId: taskId("t1"),
     command: ["cat"],

@@ -1,5 +1,5 @@
 import t from "tap";
-import { withoutQuorum } from "../../../src/api/client/quorum-text.ts";
+import { describeMissingLeader } from "../../../src/api/client/quorum-text.ts";
 import { age, table } from "../../../src/cli/output/table.ts";
 import { parseDurationFlag } from "../../../src/cli/session/duration.ts";
 import { exitCodeOf } from "../../../src/cli/session/exit-code.ts";
@@ -28,7 +28,7 @@ t.test("CPUs, sizes and ages are formatted compactly", async (t) => {
 
 t.test("recover is not suggested while a quorum of voters is alive", async (t) => {
   const told = (votersAlive: number) =>
-    withoutQuorum({ hasQuorum: false, voters: 3, maxVoters: 3, votersAlive });
+    describeMissingLeader({ hasQuorum: false, voters: 3, maxVoters: 3, votersAlive });
   t.match(told(1), /^1 of 3 voters, no quorum; .* skein recover$/);
   t.match(told(2), /^2 of 3 voters, but no leader;/);
   t.notMatch(told(3), /recover/);

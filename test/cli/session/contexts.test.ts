@@ -1,7 +1,7 @@
 import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { refuseOtherCluster } from "../../../src/api/client/right-cluster.ts";
+import { checkTargetCluster } from "../../../src/api/client/right-cluster.ts";
 import {
   addContext,
   listContexts,
@@ -130,7 +130,7 @@ t.test(
     const isRefused = (wanted: string, clusterName: string | undefined, context?: string) => {
       const status = { clusterId: "c1", clusterName, node: { name: "n1" }, nodes: { total: 1 } };
       const session = { context, client: { call: async () => status } } as unknown as Session;
-      return refuseOtherCluster(session, wanted).then(
+      return checkTargetCluster(session, wanted).then(
         () => false,
         ({ code }) => code === "conflict",
       );

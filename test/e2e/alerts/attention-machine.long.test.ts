@@ -2,7 +2,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import manifest from "../../../package.json" with { type: "json" };
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
-import type { Attention, StatusView } from "../../../src/api/contract/index.ts";
+import type { Alert, StatusView } from "../../../src/api/contract/index.ts";
 import { notLong } from "../../tier.ts";
 import { type DebianMachine, DebianMachines } from "../debian-machine.ts";
 import { shortDirectory } from "../directory.ts";
@@ -40,13 +40,13 @@ function packed(): Promise<string> {
 
 const listed = (reason: string) => `skein status --json >status && grep -q '"${reason}"' status`;
 
-async function toldOf(machine: DebianMachine, reason: string): Promise<Attention | undefined> {
+async function toldOf(machine: DebianMachine, reason: string): Promise<Alert | undefined> {
   await machine.eventually(listed(reason));
   const { attention = [] } = JSON.parse(await machine.must("cat status")) as StatusView;
   return attention.find((each) => each.reason === reason);
 }
 
-async function mend(t: Test, machine: DebianMachine, item: Attention | undefined): Promise<void> {
+async function mend(t: Test, machine: DebianMachine, item: Alert | undefined): Promise<void> {
   const { command = "false" } = item?.actions[0] ?? {};
   t.comment(`${command}: ${await machine.must(`script -qec '${command}' /dev/null <<<y`)}`);
   await machine.eventually(`skein status --json >status && ! grep -q '"${item?.reason}"' status`);

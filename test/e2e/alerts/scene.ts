@@ -5,7 +5,7 @@ import type { Test } from "tap";
 import { capture, DemoNode, skein } from "../../../scripts/demo/cluster.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
-import type { Attention, StatusView } from "../../../src/api/contract/index.ts";
+import type { Alert, StatusView } from "../../../src/api/contract/index.ts";
 import { Mirror } from "../../features/watch/mirror.ts";
 
 const patienceMs = 150_000;
@@ -14,7 +14,7 @@ const patienceMs = 150_000;
 export type Expected = {
   readonly object: string;
   readonly reason: string;
-  readonly severity?: Attention["severity"];
+  readonly severity?: Alert["severity"];
   readonly cause: RegExp;
   readonly remedy?: RegExp;
   /**
@@ -37,7 +37,7 @@ export class Scene implements AsyncDisposable {
   readonly directory: string;
   readonly nodes: DemoNode[] = [];
   /** Every alert that the watch has sent. */
-  readonly shown: Attention[] = [];
+  readonly shown: Alert[] = [];
   readonly #mirror = new Mirror();
   readonly #ending = new AbortController();
   readonly #namespaces = new Set<string>();
@@ -104,7 +104,7 @@ export class Scene implements AsyncDisposable {
   }
 
   /** Runs the command of an alert action. With `input`, it runs on a terminal. */
-  async act({ actions }: Attention, label: RegExp, answer?: string): Promise<void> {
+  async act({ actions }: Alert, label: RegExp, answer?: string): Promise<void> {
     const action = actions.find((each) => label.test(each.label));
     if (action === undefined) throw new Error(`no ${label} among ${JSON.stringify(actions)}`);
     // The test user has access to the engine.
@@ -113,7 +113,7 @@ export class Scene implements AsyncDisposable {
   }
 
   /** Runs the alert's doctor action, which must report the same problem. */
-  async examine(t: Test, { actions }: Attention, finding: RegExp): Promise<void> {
+  async examine(t: Test, { actions }: Alert, finding: RegExp): Promise<void> {
     const { command = "false" } = actions.find(({ kind }) => kind === "doctor") ?? {};
     t.match(await this.type(command, { statuses: [0, 1] }), finding);
   }
@@ -127,7 +127,7 @@ export class Scene implements AsyncDisposable {
   }
 
   /** Waits for the alert in the watch and in `skein status`, then runs its read-only actions. */
-  async tells(t: Test, expected: Expected): Promise<Attention> {
+  async tells(t: Test, expected: Expected): Promise<Alert> {
     const { object, cause, remedy = /./, askedOn = this.node(this.nodes.length) } = expected;
     const item = await this.until(
       `the watch and status have an alert for ${object} matching ${cause}`,
@@ -157,7 +157,7 @@ export class Scene implements AsyncDisposable {
     return item;
   }
 
-  async isOver(t: Test, item: Pick<Attention, "object" | "reason">): Promise<void> {
+  async isOver(t: Test, item: Pick<Alert, "object" | "reason">): Promise<void> {
     await this.until(`the alert for ${item.object} clears`, () => this.#find(item).length === 0);
     t.pass("the alert clears");
   }
@@ -209,7 +209,7 @@ export class Scene implements AsyncDisposable {
     });
   }
 
-  #find({ object, reason }: Pick<Attention, "object" | "reason">): readonly Attention[] {
+  #find({ object, reason }: Pick<Alert, "object" | "reason">): readonly Alert[] {
     return this.#mirror
       .rows("attention")
       .filter((each) => each.object === object && each.reason === reason);

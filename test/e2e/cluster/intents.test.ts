@@ -4,8 +4,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import type {
-  IntentView,
   NodeView,
+  QueuedChangeView,
   StatusView,
   TaskView,
 } from "../../../src/api/contract/index.ts";
@@ -66,7 +66,7 @@ t.test("two of three daemons are lost", { skip, timeout: 380_000 }, async (t) =>
   };
   const hasQuorum = async (node: DemoNode) =>
     (await node.get<StatusView>("/v1/status"))?.quorum.hasQuorum;
-  const queue = async () => (await survivor.get<IntentView[]>("/v1/intents")) ?? [];
+  const queue = async () => (await survivor.get<QueuedChangeView[]>("/v1/intents")) ?? [];
   const file = (name: string, replicas: number) => {
     const path = join(directory, `${name}.yaml`);
     const command = ["/bin/sh", "-c", "sleep 3600 & wait"];

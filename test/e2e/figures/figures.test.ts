@@ -3,7 +3,7 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { capture, request, skein } from "../../../scripts/demo/cluster.ts";
-import type { FigureHistory, FiguresView } from "../../../src/api/contract/index.ts";
+import type { MetricHistory, MetricsView } from "../../../src/api/contract/index.ts";
 import type { Row } from "../../../src/cli/commands/observe/top/columns.ts";
 import { kernelCounters } from "../../../src/lib/stats/io/control-groups.ts";
 import { matchWhole } from "../../match-whole.ts";
@@ -34,7 +34,7 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
     ({ length }) => length > 0,
   );
   matchWhole(t, await Promise.all(["/", "/slow", "/fail"].map(visit)), ["1", "1", /500/]);
-  const history = (object: string) => n2.get<FigureHistory>(`/v1/figures/history?object=${object}`);
+  const history = (object: string) => n2.get<MetricHistory>(`/v1/figures/history?object=${object}`);
   const before = await eventually(
     () => history("service/shop/web"),
     ({ series }) => series.failuresPerSecond?.some(Boolean) && series.memoryBytes,
@@ -44,7 +44,7 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
 
   await t.test("[N1] top shows the usage of containers and processes", { timeout }, async (t) => {
     const [busy, web] = await eventually(
-      async () => (await n2.get<FiguresView>("/v1/figures?of=tasks"))?.rows,
+      async () => (await n2.get<MetricsView>("/v1/figures?of=tasks"))?.rows,
       (rows) => rows.length === 2 && rows[0]?.throttledPercent && rows[1]?.memoryBytes,
     );
     t.has(busy, { object: "task/shop/busy.1", node: "n1", cpuLimitMillis: 100 });

@@ -5,7 +5,7 @@ import t from "tap";
 import { capture, skein } from "../../../scripts/demo/cluster.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport, tlsTransport } from "../../../src/api/client/io/http-transport.ts";
-import { ConsoleLink, type ConsoleRequest } from "../../../src/api/contract/console/index.ts";
+import { ExecLink, type ExecSessionRequest } from "../../../src/api/contract/console/index.ts";
 import { metricsPaths } from "../../../src/api/contract/http.ts";
 import type { CreatedToken, ServiceView } from "../../../src/api/contract/index.ts";
 import { endpoints, loadContract, routeNames } from "../../../src/api/contract/io/route-index.ts";
@@ -304,8 +304,8 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
       { kind: "download", path: "/data" },
       { kind: "connect", port: 80 },
     ] as const;
-    const enter = async ({ client }: Holder, request: ConsoleRequest) => {
-      const link = new ConsoleLink(await client.openConsole({ signal }), systemClock);
+    const enter = async ({ client }: Holder, request: ExecSessionRequest) => {
+      const link = new ExecLink(await client.openExecStream({ signal }), systemClock);
       await link.send({ kind: "request", request }, { signal });
       const first = await link.next();
       link.abort(new Error("seen enough"));
@@ -320,7 +320,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
         [theirs, !isKept],
       ] as const) {
         const target = { taskId: taskId(task?.id ?? ""), stdin: false };
-        const requests = kinds.map((kind) => ({ ...kind, ...target }) as ConsoleRequest);
+        const requests = kinds.map((kind) => ({ ...kind, ...target }) as ExecSessionRequest);
         const ends = await Promise.all(requests.map((request) => enter(holder, request)));
         const wanted = role !== "viewer" && isOwn ? "ready" : "forbidden";
         t.strictSame(

@@ -5,7 +5,7 @@ import { connect } from "node:tls";
 import t from "tap";
 import { capture, DemoNode, skein } from "../../../scripts/demo/cluster.ts";
 import type {
-  AuditRecord,
+  AuditRecordView,
   AuditView,
   CreatedToken,
   EventView,
@@ -125,7 +125,7 @@ t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
         "n1 has all records",
         async () => (await auditOf(n1, `since=${beganAt}`)).length === 3,
       );
-      const [up, exec, label] = await n1.json<AuditRecord[]>("audit", "--since", beganAt);
+      const [up, exec, label] = await n1.json<AuditRecordView[]>("audit", "--since", beganAt);
       const by = { tokenId: ci.id, tokenName: "ci", from: "127.0.0.1", node: "n3" };
       t.hasStrict(up, { version: 1, by, action: "up", object: "service/shop/web" });
       t.strictSame(up?.details, ["environment PLAIN changed", "revision 1 -> 2"]);

@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { capture } from "../../../scripts/demo/cluster.ts";
-import type { NodeView, TaskView, ValueView } from "../../../src/api/contract/index.ts";
+import type { NodeView, StoredValueView, TaskView } from "../../../src/api/contract/index.ts";
 import { testImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
 import { filesHolding, holds, logEntries } from "../needles.ts";
@@ -123,7 +123,7 @@ t.test("Configs and secrets on Docker", { skip, timeout: 240_000 }, async (t) =>
     await skein("down", "-n", "kinds");
     await one.until("the files are gone", 30_000, async () => !existsSync(memory));
     await skein("secret", "rm", "kinds_db");
-    t.strictSame(await node.get<ValueView[]>("/v1/values"), []);
+    t.strictSame(await node.get<StoredValueView[]>("/v1/values"), []);
   });
 
   await t.test("a backup brings each service back with the version that it had", async (t) => {

@@ -1,5 +1,5 @@
 import t from "tap";
-import type { Facts } from "../../../src/api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../src/api/views/views-of-state.ts";
 import { whatIfView, whyView } from "../../../src/features/diagnostics/planning.ts";
 import { nodeId, serviceKey } from "../../../src/lib/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../../builders.ts";
@@ -20,7 +20,7 @@ t.test("why explains a paused rollout", async (t) => {
   const answer = (state: typeof running) => {
     const observations = { members: new Map(), reports: new Map() };
     const facts = { state, observations, log: {}, pending: new Map() };
-    return whyView(facts as unknown as Facts, web, 0).rollout;
+    return whyView(facts as unknown as ClusterFacts, web, 0).rollout;
   };
   t.equal(answer(running), "");
   t.match(answer(applyAll([pause], running)), /paused manually.*skein rollout resume shop\/web$/);
@@ -33,7 +33,7 @@ t.test("why reports the remaining update delay", async (t) => {
       { a: { revision: 2, ...upFor(servedMs) }, b: { slot: 2 } },
     );
     const facts = { state, observations, log: {}, pending: new Map() };
-    return whyView(facts as unknown as Facts, web, sceneNow);
+    return whyView(facts as unknown as ClusterFacts, web, sceneNow);
   };
   t.equal(
     answer(18_000).rollout,
@@ -50,7 +50,7 @@ t.test("a what-if plan that loses the quorum reschedules nothing", async (t) => 
   world.run(3_000);
   const { state, observations, now } = world;
   const log = { voters: ["n1", "n2", "n3"].map(nodeId) };
-  const facts = { state, observations, log, pending: new Map() } as unknown as Facts;
+  const facts = { state, observations, log, pending: new Map() } as unknown as ClusterFacts;
   const without = (...kill: string[]) =>
     whatIfView(facts, { commands: [], kill, addNodes: [] }, now);
   matchWhole(t, without("n2"), { services: [{ before: 3, after: 3 }], undecided: "" });
@@ -64,7 +64,7 @@ t.test("a what-if plan rejects a command for the same reason as the cluster", as
   const put = { kind: "put_services", specs: [serviceSpec({ mode })], nowMs: 0 } as const;
   const state = applyAll([put], clusterOf("n1"));
   const observations = { members: new Map(), reports: new Map() };
-  const facts = { state, observations, log: {}, pending: new Map() } as unknown as Facts;
+  const facts = { state, observations, log: {}, pending: new Map() } as unknown as ClusterFacts;
   const scale = { kind: "scale_service", service: web, replicas: 3, nowMs: 0 } as const;
   t.throws(() => whatIfView(facts, { commands: [scale], kill: [], addNodes: [] }, 0), {
     code: "invalid",

@@ -1,6 +1,6 @@
 import t from "tap";
 import { MemoryHost, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
-import { ConsoleLink, consoleChunks } from "../../../src/api/contract/console/index.ts";
+import { ExecLink, splitExecChunks } from "../../../src/api/contract/console/index.ts";
 import { Consoles } from "../../../src/features/exec/io/consoles.ts";
 import { Cell, nodeId, silentLogger, whenCell } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
@@ -30,15 +30,15 @@ t.test("[D8] data piped through a command on another node returns intact", async
   };
   await consolesOf(far).runtime.run(request, { signal });
   const pair = memoryStreamPair(nodeId("client"), near.self, async () => undefined);
-  const client = new ConsoleLink(pair.opener, clock);
+  const client = new ExecLink(pair.opener, clock);
   const serving = consolesOf(near).consoles.open(
     { kind: "exec", taskId: web.id, command: ["cat"], stdin: true, tty: false, environment: {} },
-    new ConsoleLink(pair.answerer, clock),
+    new ExecLink(pair.answerer, clock),
     { signal },
   );
   const sent = Buffer.alloc(20_000_000, "0123456789abcdef\n");
   const sending = (async () => {
-    for (const bytes of consoleChunks(sent))
+    for (const bytes of splitExecChunks(sent))
       await client.send({ kind: "input", bytes }, { signal });
     await client.send({ kind: "input_end" }, { signal });
   })();

@@ -6,11 +6,11 @@ import {
   MemoryRuntime,
 } from "../../../src/agent/runtime/index.ts";
 import {
-  type ConsoleFrame,
-  ConsoleLink,
-  type ConsolePort,
-  type ConsoleRequest,
-  type ConsoleStream,
+  type ExecChannel,
+  type ExecFrame,
+  ExecLink,
+  type ExecSessionRequest,
+  type ExecStream,
 } from "../../../src/api/contract/console/index.ts";
 import { Consoles } from "../../../src/features/exec/io/consoles.ts";
 import { Cell, nodeId, silentLogger } from "../../../src/lib/index.ts";
@@ -29,7 +29,7 @@ async function start(
   t: Test,
   options: {
     readonly command?: (command: MemoryCommand) => void;
-    readonly timing?: { readonly aliveEveryMs: number; readonly silentMs: number };
+    readonly timing?: { readonly heartbeatIntervalMs: number; readonly heartbeatTimeoutMs: number };
     readonly maxServed?: number;
   } = {},
 ) {
@@ -55,8 +55,8 @@ async function start(
   const container = await n2.runtime.run(request, { signal });
   const connect = (to = n1) => {
     const pair = memoryStreamPair(nodeId("client"), nodeId("n1"), async () => undefined);
-    const link = (stream: ConsoleStream) => new ConsoleLink(stream, clock, options.timing);
-    const done = (wanted: ConsoleRequest) =>
+    const link = (stream: ExecStream) => new ExecLink(stream, clock, options.timing);
+    const done = (wanted: ExecSessionRequest) =>
       to.consoles.open(wanted, link(pair.answerer), { signal });
     return { client: link(pair.opener), done, pair };
   };
@@ -64,22 +64,22 @@ async function start(
 }
 
 function exec(
-  taskId: ConsoleRequest["taskId"],
-  more: Partial<Extract<ConsoleRequest, { kind: "exec" }>> = {},
-): ConsoleRequest {
+  taskId: ExecSessionRequest["taskId"],
+  more: Partial<Extract<ExecSessionRequest, { kind: "exec" }>> = {},
+): ExecSessionRequest {
   const streams = { stdin: true, tty: false, environment: {} };
   return { kind: "exec", taskId, command: ["do"], ...streams, ...more };
 }
 
-async function restOf(client: ConsolePort): Promise<readonly ConsoleFrame[]> {
-  const frames: ConsoleFrame[] = [];
+async function restOf(client: ExecChannel): Promise<readonly ExecFrame[]> {
+  const frames: ExecFrame[] = [];
   for (let frame = await client.next(); frame !== undefined; frame = await client.next()) {
     frames.push(frame);
   }
   return frames;
 }
 
-const text = (frames: readonly ConsoleFrame[]) =>
+const text = (frames: readonly ExecFrame[]) =>
   frames
     .map((frame) => (frame.kind === "output" ? Buffer.from(frame.bytes).toString() : ""))
     .join("");
@@ -191,13 +191,13 @@ t.test("losing the node during a command sends an unreachable error", async (t) 
 
 t.test("close waits for a slow reader only while it sends heartbeats", async (t) => {
   // A wide margin, so that a busy test host causes no timeout.
-  const timing = { aliveEveryMs: 20, silentMs: 1_500 };
+  const timing = { heartbeatIntervalMs: 20, heartbeatTimeoutMs: 1_500 };
   for (const isThere of [true, false]) {
     const pair = memoryStreamPair(nodeId("client"), nodeId("n2"), async () => undefined);
-    const server = new ConsoleLink(pair.answerer, clock, timing);
-    const client = new ConsoleLink(pair.opener, clock, {
+    const server = new ExecLink(pair.answerer, clock, timing);
+    const client = new ExecLink(pair.opener, clock, {
       ...timing,
-      ...(isThere ? {} : { aliveEveryMs: 3_600_000 }),
+      ...(isThere ? {} : { heartbeatIntervalMs: 3_600_000 }),
     });
     await server.send({ kind: "output", stream: "stdout", bytes: Buffer.from("last") }, { signal });
     await server.send({ kind: "exited", exitCode: 3 }, { signal });
@@ -211,7 +211,7 @@ t.test("close waits for a slow reader only while it sends heartbeats", async (t)
       client.abort(new Error("done"));
       continue;
     }
-    await clock.sleep(2 * timing.silentMs, { signal });
+    await clock.sleep(2 * timing.heartbeatTimeoutMs, { signal });
     t.notOk(isClosed);
     const frames = await restOf(client);
     t.equal(text(frames), "last");
@@ -224,12 +224,15 @@ t.test("close waits for a slow reader only while it sends heartbeats", async (t)
 t.test("a client without heartbeats times out", async (t) => {
   const gone = Promise.withResolvers<void>();
   const { web, n2 } = await start(t, {
-    timing: { aliveEveryMs: 20, silentMs: 100 },
+    timing: { heartbeatIntervalMs: 20, heartbeatTimeoutMs: 100 },
     command: (command) => command.closed.addEventListener("abort", () => gone.resolve()),
   });
   // The client sends nothing more, as after a power loss.
   const pair = memoryStreamPair(nodeId("client"), nodeId("n2"), async () => undefined);
-  const link = new ConsoleLink(pair.answerer, clock, { aliveEveryMs: 20, silentMs: 100 });
+  const link = new ExecLink(pair.answerer, clock, {
+    heartbeatIntervalMs: 20,
+    heartbeatTimeoutMs: 100,
+  });
   const serving = n2.consoles.open(exec(web.id), link, { signal });
   await gone.promise;
   await serving;
@@ -237,10 +240,11 @@ t.test("a client without heartbeats times out", async (t) => {
 });
 
 t.test("an idle command keeps running while both sides send heartbeats", async (t) => {
-  const timing = { aliveEveryMs: 20, silentMs: 1_000 };
+  const timing = { heartbeatIntervalMs: 20, heartbeatTimeoutMs: 1_000 };
   const { web, connect } = await start(t, {
     timing,
-    command: ({ exit }) => void clock.sleep(timing.silentMs * 1.5, { signal }).then(() => exit(3)),
+    command: ({ exit }) =>
+      void clock.sleep(timing.heartbeatTimeoutMs * 1.5, { signal }).then(() => exit(3)),
   });
   const { client, done } = connect();
   const serving = done(exec(web.id));
@@ -254,7 +258,7 @@ t.test("invalid requests are rejected with a code and a message", async (t) => {
     command: () => undefined,
     maxServed: 1,
   });
-  const refusalOf = async (wanted: ConsoleRequest) => {
+  const refusalOf = async (wanted: ExecSessionRequest) => {
     const { client, done } = connect();
     const serving = done(wanted);
     const frame = await client.next();

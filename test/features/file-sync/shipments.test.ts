@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import type { DeliveriesView } from "../../../src/api/contract/index.ts";
+import type { FileSyncView } from "../../../src/api/contract/index.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
 import { shipmentsOf, withShipments } from "../../../src/features/file-sync/io/deploy/shipments.ts";
@@ -28,7 +28,7 @@ function parse(text: string, others: Readonly<Record<string, object>> = {}) {
 function projectOf(t: Test, files: Files) {
   const home = shortDirectory(t);
   const project = writeFiles(join(home, "project"), files);
-  const known: DeliveriesView = { mounts: [], volumes: [] };
+  const known: FileSyncView = { mounts: [], volumes: [] };
   function up(mounts: Readonly<Record<string, readonly string[]>>) {
     const services = Object.entries(mounts).map(([name, volumes]) => [
       name,

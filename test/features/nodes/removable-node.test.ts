@@ -1,5 +1,5 @@
 import t from "tap";
-import type { Facts } from "../../../src/api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../src/api/views/views-of-state.ts";
 import { removableNode } from "../../../src/features/nodes/removable-node.ts";
 import { nodeId, serviceKey } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
@@ -20,7 +20,7 @@ type Case = {
   readonly refusal?: RegExp;
 };
 
-function factsOf(given: Case): Facts {
+function factsOf(given: Case): ClusterFacts {
   const names = given.nodes ?? ["n1", "n2", "n3", "n4"];
   const target = clusterNode(given.node ?? "n4", {
     eligibility: given.isDrained ? "drain" : "active",

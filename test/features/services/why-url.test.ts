@@ -1,5 +1,5 @@
 import t from "tap";
-import type { Facts } from "../../../src/api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../src/api/views/views-of-state.ts";
 import { explainUrl } from "../../../src/features/services/ingress-handlers.ts";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import { type NodeReport, noObservations } from "../../../src/model/state/index.ts";
@@ -18,7 +18,7 @@ const facts = {
   self: nodeId("n1"),
   state: stateAfter(put(spec)),
   observations: noObservations,
-} as Facts;
+} as ClusterFacts;
 const explain = (url: string) => explainUrl(facts, new URL(url));
 
 t.test("explainUrl describes how a URL is routed, with a remedy", async (t) => {

@@ -1,5 +1,5 @@
 import t from "tap";
-import type { Question, Standing } from "../../../src/api/contract/cluster/upgrade.ts";
+import type { UpgradeRequest, UpgradeStatus } from "../../../src/api/contract/cluster/upgrade.ts";
 import { upgrade } from "../../../src/cli/commands/cluster/upgrade.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { nodeDetail, quietSession, statusWith } from "../../cli/views.ts";
@@ -11,12 +11,15 @@ const installed = (name: string) => ({ name, rules: 3, isInstalled: true });
 function cluster(onB: string, overrides: Partial<Session> = {}) {
   const usual = { staged: [], node: "26", arch: "x64" };
   const current = { name: "0.3.0+1a2b3c4d", rules: 3 };
-  const standings = new Map<string, Standing>([
+  const standings = new Map<string, UpgradeStatus>([
     ["a", { ...usual, current, previous: installed("0.2.0"), round: 1 }],
     ["b", { ...usual, current: installed(onB), round: 0 }],
   ]);
   const asked = new Set<string>();
-  const call = async (route: string, request: { params: { node: string }; body: Question }) => {
+  const call = async (
+    route: string,
+    request: { params: { node: string }; body: UpgradeRequest },
+  ) => {
     if (route === "status") return statusWith({ hasQuorum: true });
     if (route === "listNodes") {
       return [...standings].map(([name, { current }]) =>

@@ -1,6 +1,6 @@
 import t from "tap";
 import { root } from "../../../scripts/run.ts";
-import type { Standing } from "../../../src/api/contract/cluster/upgrade.ts";
+import type { UpgradeStatus } from "../../../src/api/contract/cluster/upgrade.ts";
 import {
   inTurn,
   type Machine,
@@ -16,7 +16,7 @@ const version = (name: string, rules = 3) => ({ name, rules });
 const told = (moves: readonly Move<Machine>[]) =>
   moves.map(({ machine, to }) => `${machine.name} ${to.name}`);
 
-function machine(name: string, more: Partial<Standing> = {}): Machine {
+function machine(name: string, more: Partial<UpgradeStatus> = {}): Machine {
   const usual = { current: version("2"), previous: version("1"), round: 1, rulesInForce: 3 };
   return { name, standing: { ...usual, staged: [], node: "26", arch: "x64", ...more } };
 }

@@ -4,7 +4,7 @@ import {
   liveTaskSchema,
   watchDocumentSchema,
 } from "../../../src/api/contract/observability/watch.ts";
-import { type Facts, taskViews } from "../../../src/api/views/views-of-state.ts";
+import { type ClusterFacts, taskViews } from "../../../src/api/views/views-of-state.ts";
 import { signOfLifeMs } from "../../../src/features/watch/feed.ts";
 import { keptMs, Live } from "../../../src/features/watch/live.ts";
 import { Cell, nodeId, randomBelow, seededRandom, silentLogger } from "../../../src/lib/index.ts";
@@ -41,7 +41,7 @@ class Rig {
     this.live = this.newLive(backlog);
   }
 
-  get facts(): Facts {
+  get facts(): ClusterFacts {
     const known = { state: this.world.state, observations: this.#observations.get() };
     const own = { self: nodeId("n1"), version: "1", log: leading, pending: new Map() };
     return { ...known, ...own, nowMs: this.clock.now() };

@@ -12,12 +12,12 @@ import {
   describeUnhealthyStop,
   emptyTaskRecord,
 } from "../../../src/agent/task-record.ts";
-import { decodeConsoleFrame, encodeConsoleFrame } from "../../../src/api/contract/console/index.ts";
-import { problemFrom, problemOf, rejectionError } from "../../../src/api/contract/problem.ts";
-import { quotesInput, validationText } from "../../../src/api/contract/validation-text.ts";
+import { decodeExecFrame, encodeExecFrame } from "../../../src/api/contract/console/index.ts";
+import { createProblem, parseProblem, rejectionError } from "../../../src/api/contract/problem.ts";
+import { formatValidationError, quotesInput } from "../../../src/api/contract/validation-text.ts";
 import { tokenError } from "../../../src/api/server/access.ts";
 import { redactLogRecord } from "../../../src/api/server/for-strangers.ts";
-import { changeOf } from "../../../src/api/views/changes.ts";
+import { diffService } from "../../../src/api/views/changes.ts";
 import { describeChanges } from "../../../src/cli/output/changes-text.ts";
 import { typedHere } from "../../../src/cli/session/typed-here.ts";
 import { nodeId } from "../../../src/lib/index.ts";
@@ -175,7 +175,7 @@ t.test("a reworded API error reaches the client with its reason", async (t) => {
   if (outcome.kind !== "rejected") throw new Error("The rollback was accepted.");
   const error = rejectionError(outcome);
   t.equal(
-    problemFrom(409, JSON.stringify(problemOf(error.code, "Reworded.", error))).reason,
+    parseProblem(409, JSON.stringify(createProblem(error.code, "Reworded.", error))).reason,
     "revision_current",
   );
 });
@@ -226,8 +226,12 @@ t.test("an alert names the node of a reworded warning, and of one from 0.2", asy
 
 t.test("a token refusal has its summary, reworded or from 0.2", async (t) => {
   const summary = "The token was revoked.";
-  const problem = problemOf("unauthorized", "Reworded.", tokenError({ summary, mayBeAdmin: true }));
-  t.strictSame(problemFrom(401, JSON.stringify(problem)).details, { summary });
+  const problem = createProblem(
+    "unauthorized",
+    "Reworded.",
+    tokenError({ summary, mayBeAdmin: true }),
+  );
+  t.strictSame(parseProblem(401, JSON.stringify(problem)).details, { summary });
   t.strictSame(uncodedProblem("unauthorized", `${summary} ${legacyAdminRemedy}`).details, {
     summary,
   });
@@ -248,8 +252,8 @@ t.test("an exec error has its reason, reworded or from 0.2", async (t) => {
     { message: "Reworded.", reason },
     { message: "kind: Invalid input" },
   ] as const) {
-    const bytes = encodeConsoleFrame({ kind: "error", code: "invalid", ...fields });
-    t.has(decodeConsoleFrame(bytes), { reason });
+    const bytes = encodeExecFrame({ kind: "error", code: "invalid", ...fields });
+    t.has(decodeExecFrame(bytes), { reason });
   }
 });
 
@@ -260,13 +264,13 @@ t.test("a validation issue omits its path only if it is marked", async (t) => {
       b: z.custom(() => false, '"2" is bad'),
     })
     .safeParse({ a: 1, b: 2 });
-  t.equal(error && validationText(error), 'Bad value 1\nb: "2" is bad');
+  t.equal(error && formatValidationError(error), 'Bad value 1\nb: "2" is bad');
 });
 
 t.test("a stop is recognized in a spec diff, reworded or from 0.2", async (t) => {
   const service = running().world.state.services.get(web);
   if (service === undefined) throw new Error("The service is missing.");
-  const change = changeOf(service, { ...service.spec, isStopped: true });
+  const change = diffService(service, { ...service.spec, isStopped: true });
   for (const each of [
     { ...change, details: ["reworded"] },
     { ...change, details: ["stopped added: true"], fields: undefined },

@@ -1,4 +1,4 @@
-import { type ApiError, problemFrom } from "../../../src/api/contract/problem.ts";
+import { type ApiError, parseProblem } from "../../../src/api/contract/problem.ts";
 
 /** A failure, pending reason or warning for tests in which its code does not matter. */
 export function uncoded(message: string) {
@@ -7,5 +7,5 @@ export function uncoded(message: string) {
 
 /** The error that a client makes of a problem document without `reason`, as 0.2 sends it. */
 export function uncodedProblem(code: string, detail: string): ApiError {
-  return problemFrom(409, JSON.stringify({ code, detail }));
+  return parseProblem(409, JSON.stringify({ code, detail }));
 }

@@ -1,5 +1,5 @@
 import t from "tap";
-import { promotedSpec } from "../../../src/api/views/promotion.ts";
+import { buildPromotedSpec } from "../../../src/api/views/promotion.ts";
 import { randomBelow, seededRandom } from "../../../src/lib/index.ts";
 import { valueUsesOf } from "../../../src/model/spec/index.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
@@ -128,7 +128,7 @@ t.test("stored value commands round-trip and require cluster version 3", async (
 });
 
 t.test("a promoted service gets the secrets of its new namespace", async (t) => {
-  const spec = promotedSpec(webAfter(set(1), use(1)), undefined, {
+  const spec = buildPromotedSpec(webAfter(set(1), use(1)), undefined, {
     namespace: "prod",
     isWhole: true,
   });

@@ -46,9 +46,9 @@ t.test("a node whose clock is behind rejects an expired token", async (t) => {
   const { right, access, put, store, clock } = startNode(t, { behindMs: 30 * dayMs });
   put(60_000);
   await right.advance(59_000);
-  t.equal(access.refusalOf("a1.secret"), undefined);
+  t.equal(access.checkToken("a1.secret"), undefined);
   await right.advance(2_000);
-  t.match(access.refusalOf("a1.secret")?.summary, /has expired/);
+  t.match(access.checkToken("a1.secret")?.summary, /has expired/);
 
   const restarted = new ClusterStore();
   restarted.restore(store.snapshot(), store.state.get().index);
@@ -68,7 +68,7 @@ t.test(
     put(60_000);
     apply({ kind: "set_max_voters", maxVoters: 3 }, right.now() + 60_000);
     apply({ kind: "set_max_voters", maxVoters: 5 }, clock.now());
-    t.match(access.refusalOf("a1.secret")?.summary, /has expired/);
+    t.match(access.checkToken("a1.secret")?.summary, /has expired/);
   },
 );
 
@@ -77,9 +77,9 @@ t.test("an entry from a clock that was ahead does not affect later tokens", asyn
   apply({ kind: "set_max_voters", maxVoters: 3 }, right.now() + 900 * dayMs);
   t.equal(time.now(), right.now(), "they get the correct time");
   put(60_000);
-  t.equal(access.refusalOf("a1.secret"), undefined);
+  t.equal(access.checkToken("a1.secret"), undefined);
   await right.advance(60_000);
-  t.match(access.refusalOf("a1.secret")?.summary, /has expired/);
+  t.match(access.checkToken("a1.secret")?.summary, /has expired/);
 });
 
 t.test("a node whose clock is behind rejects an expired join token", async (t) => {
@@ -155,7 +155,7 @@ t.test("the remedy for a refused token does not add --host to its command", asyn
   const { access, put } = startNode(t);
   put(0);
   for (const bearer of [undefined, "a1.wrong", "a1.secret"]) {
-    const refusal = access.refusalOf(bearer);
+    const refusal = access.checkToken(bearer);
     const shown = refusal && typedHere(tokenError(refusal).message, { host: "n1" });
     t.match(shown, /on a member with: `skein token create/);
   }
@@ -166,7 +166,7 @@ t.test("a token survives an entry whose timestamp is far ahead of all clocks", a
   put(60_000);
   time.compared(0);
   apply({ kind: "set_max_voters", maxVoters: 3 }, right.now() + 900 * dayMs);
-  t.equal(access.refusalOf("a1.secret"), undefined);
+  t.equal(access.checkToken("a1.secret"), undefined);
   await right.advance(60_000);
-  t.match(access.refusalOf("a1.secret")?.summary, /has expired/);
+  t.match(access.checkToken("a1.secret")?.summary, /has expired/);
 });

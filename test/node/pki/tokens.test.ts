@@ -1,5 +1,5 @@
 import t from "tap";
-import { prove } from "../../../src/api/client/io/token-proof.ts";
+import { signTokenProof } from "../../../src/api/client/io/token-proof.ts";
 import { tokenError } from "../../../src/api/server/access.ts";
 import { type NodeId, nodeId } from "../../../src/lib/index.ts";
 import {
@@ -42,13 +42,13 @@ t.test("a proof of a token is valid only for the node that it was made for", asy
   const [n1, n2] = [nodeId("n1"), nodeId("n2")];
   const at = (self: NodeId, proof: string) =>
     refusalText(apiRefusal(state, `${known.id}.${proof}`, { self, nowMs: 0 }));
-  const proof = prove(secret, { tokenId: known.id, nodeId: n1 });
+  const proof = signTokenProof(secret, { tokenId: known.id, nodeId: n1 });
   t.notOk(proof.includes(secret));
   t.equal(at(n1, proof), undefined);
   t.match(at(n2, proof), /not known/, "replaying it to another node fails");
-  t.match(at(n1, prove(secret, { tokenId: "a2", nodeId: n1 })), /not known/);
+  t.match(at(n1, signTokenProof(secret, { tokenId: "a2", nodeId: n1 })), /not known/);
   t.match(
-    at(n1, prove(newSecret({ isKey: true }).secret, { tokenId: known.id, nodeId: n1 })),
+    at(n1, signTokenProof(newSecret({ isKey: true }).secret, { tokenId: known.id, nodeId: n1 })),
     /not/,
   );
   t.match(at(n1, known.publicKey ?? ""), /not known/);

@@ -1,5 +1,5 @@
 import t from "tap";
-import type { Attention } from "../../../src/api/contract/index.ts";
+import type { Alert } from "../../../src/api/contract/index.ts";
 import { scale } from "../../../src/features/alerts/actions.ts";
 import { asRemedied, mergedFindings, needsOf, shownState } from "../../../src/ui/model/index.ts";
 import { attention, mirrorOf, put, task } from "./rows.ts";
@@ -11,7 +11,7 @@ t.test("a service's alerts include those of its tasks' unreachable nodes", async
     task("web.3", { node: "n3", status: "unknown" }),
     task("web.4", { node: "n4", status: "unknown", desired: "stopped" }),
   );
-  const told = (...all: Attention[]) =>
+  const told = (...all: Alert[]) =>
     needsOf("shop/web", mirrorOf({ tasks, attention: put(...all) })).map(({ object }) => object);
   const objects = ["node/n1", "node/n2", "node/n4", "service/shop/web"];
   t.strictSame(told(...objects.map((each) => attention(each))), ["service/shop/web", "node/n2"]);
@@ -45,7 +45,7 @@ t.test("findings that differ only by node are merged", async (t) => {
 t.test("a task that awaits its port is starting, and failing once it has an alert", async (t) => {
   const waiting = task("web.1", { health: "starting", message: "Nothing listens on port 80." });
   const all = [waiting, task("web.2"), { ...waiting, service: "db" }];
-  const marksWith = (...needs: Attention[]) =>
+  const marksWith = (...needs: Alert[]) =>
     all.map((each) => shownState(each, mirrorOf({ attention: put(...needs) })).mark);
   t.strictSame(marksWith(), ["starting", "running", "starting"]);
   const notListening = attention("service/shop/web", { reason: "not_listening" });
@@ -54,7 +54,7 @@ t.test("a task that awaits its port is starting, and failing once it has an aler
 
 t.test("scaling presets the count that the service's own alert suggests", async (t) => {
   const change = { kind: "scale", service: "shop/web", replicas: 4 } as const;
-  const proposed = (...actions: Attention["actions"]) =>
+  const proposed = (...actions: Alert["actions"]) =>
     asRemedied(change, mirrorOf({ attention: put(attention("service/shop/web", { actions })) }));
   const action = (service: string) => scale(service as Parameters<typeof scale>[0], 3);
   t.match(proposed(action("shop/web")), { replicas: 3 });

@@ -1,8 +1,8 @@
 import t, { type Test } from "tap";
 import {
   ApiError,
-  type FiguresView,
   type LogEntry,
+  type MetricsView,
   type WatchDocument,
 } from "../../../src/api/contract/index.ts";
 import {
@@ -96,7 +96,7 @@ t.test("a failed poll clears the metrics", async (t) => {
   const view: unknown = { time: now, rows: [{ object: "node/n1", cpuMillis: 5 }], unreachable: [] };
   const told: unknown[] = [];
   void pollFigures(
-    async () => (told.length === 1 ? Promise.reject(new Error("no")) : (view as FiguresView)),
+    async () => (told.length === 1 ? Promise.reject(new Error("no")) : (view as MetricsView)),
     (figures) => told.push(figures.of("node/n1")?.cpuMillis),
     { clock, signal },
   );

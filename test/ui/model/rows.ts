@@ -1,6 +1,6 @@
 import type { ApiClient } from "../../../src/api/client/client.ts";
 import type {
-  Attention,
+  Alert,
   LiveNode,
   LiveService,
   LiveTask,
@@ -47,7 +47,7 @@ export function node(name: string, more: Partial<LiveNode> = {}): LiveNode {
   };
 }
 
-export function attention(object: string, more: Partial<Attention> = {}): Attention {
+export function attention(object: string, more: Partial<Alert> = {}): Alert {
   return {
     ...{ id: object, object, severity: "broken", reason: "no_place", namespace: "shop", tasks: 1 },
     ...{ since: ago(300), cause: "It is broken.", remedy: "Fix it.", actions: [] },

@@ -9,9 +9,9 @@ import { gunzipSync } from "node:zlib";
 import t, { type Test } from "tap";
 import { WebSocket } from "ws";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
-import { decodeConsoleFrame, encodeConsoleFrame } from "../../../src/api/contract/console/index.ts";
+import { decodeExecFrame, encodeExecFrame } from "../../../src/api/contract/console/index.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
-import type { Facts } from "../../../src/api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../src/api/views/views-of-state.ts";
 import { silentLogger, taskId } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
 import { BrowserDoor } from "../../../src/ui/server/io/browser-door.ts";
@@ -25,7 +25,7 @@ async function startApi(t: Test, { hasDoor }: { readonly hasDoor: boolean }) {
   const directory = mkdtempSync(join(tmpdir(), "skein-web-"));
   const socketPath = join(directory, "api.sock");
   const good = new Set(["a1.proof"]);
-  const refusalOf = (bearer = "") =>
+  const checkToken = (bearer = "") =>
     good.has(bearer) ? undefined : { summary: "The token is not known." };
   const handlers = fakeHandlers({
     listTokens: async ({ author }: { readonly author: string }) => [author],
@@ -38,15 +38,15 @@ async function startApi(t: Test, { hasDoor }: { readonly hasDoor: boolean }) {
   const server = await startApiServer({
     ...{ handlers, socketPath, logger: silentLogger },
     // Role checks do not read the facts.
-    facts: () => ({}) as Facts,
+    facts: () => ({}) as ClusterFacts,
     ...(hasDoor && {
-      access: { refusalOf, grantOf: () => ({ role: "admin" }), watch: () => () => undefined },
-      front: new BrowserDoor({
+      access: { checkToken, findGrant: () => ({ role: "admin" }), watch: () => () => undefined },
+      interceptor: new BrowserDoor({
         door: { takes: "token", nodeId: "n1" },
-        refusalOf: (bearer) => refusalOf(bearer)?.summary,
+        refusalOf: (bearer) => checkToken(bearer)?.summary,
       }),
     }),
-    consoles: {
+    exec: {
       clock,
       open: async (_, client, { signal }) => {
         const frame = await client.next();
@@ -90,10 +90,10 @@ function visitor(place: RequestOptions, origin: string, consoleUrl: string) {
       const socket = new WebSocket(consoleUrl, protocols, { headers: { host, ...headers } });
       await once(socket, "open");
       const request = { kind: "attach", taskId: taskId("t1"), stdin: true } as const;
-      socket.send(encodeConsoleFrame({ kind: "request", request }));
-      socket.send(encodeConsoleFrame({ kind: "input", bytes: Buffer.from("hello") }));
+      socket.send(encodeExecFrame({ kind: "request", request }));
+      socket.send(encodeExecFrame({ kind: "input", bytes: Buffer.from("hello") }));
       const [[message]] = await Promise.all([once(socket, "message"), once(socket, "close")]);
-      const frame = decodeConsoleFrame(message);
+      const frame = decodeExecFrame(message);
       return frame.kind === "output" ? Buffer.from(frame.bytes).toString() : frame.kind;
     },
   };

@@ -15,7 +15,7 @@ export type Host = {
   readonly open: () => HttpTransport;
 };
 
-const usualPatienceMs = 5_000;
+const defaultProbeTimeoutMs = 5_000;
 
 /**
  * Uses the first host that responds to a read-only probe. A write is sent once, to one host,
@@ -24,7 +24,7 @@ const usualPatienceMs = 5_000;
  */
 export function failoverTransport(
   hosts: readonly Host[],
-  { patienceMs = usualPatienceMs }: { readonly patienceMs?: number } = {},
+  { timeoutMs = defaultProbeTimeoutMs }: { readonly timeoutMs?: number } = {},
 ): HttpTransport {
   let chosen: { readonly host: Host; readonly transport: HttpTransport } | undefined;
 
@@ -34,7 +34,7 @@ export function failoverTransport(
     for (const host of new Set([...(last ? [last.host] : []), ...hosts])) {
       const transport = host === last?.host ? last.transport : host.open();
       try {
-        await probe(host, transport, { signal, patienceMs });
+        await probe(host, transport, { signal, timeoutMs });
         chosen = { host, transport };
         return transport;
       } catch (error) {
@@ -43,36 +43,39 @@ export function failoverTransport(
       }
     }
     chosen = undefined;
-    const isStrange = failures.every((error) => codeOf(error) === "not_trusted");
+    const isUntrusted = failures.every((error) => codeOf(error) === "not_trusted");
     throw new TransportError(
-      isStrange ? "not_trusted" : "unreachable",
+      isUntrusted ? "not_trusted" : "unreachable",
       ["Cannot use any of the hosts:", ...failures.map(messageOf)].join("\n  "),
     );
   }
 
   return {
-    openConsole: async (wanted) => await (await choose(wanted)).openConsole(wanted),
+    openExecStream: async (options) => await (await choose(options)).openExecStream(options),
     send: async (request) => {
       if (request.method === "GET" && chosen !== undefined) {
         const { host, transport } = chosen;
-        const answer = await transport.send(request).catch((error: unknown) => {
+        const response = await transport.send(request).catch((error: unknown) => {
           if (codeOf(error) !== "unreachable") throw error;
           return undefined;
         });
-        if (answer !== undefined && answer.status !== problemStatus.unreachable) return answer;
+        if (response !== undefined && response.status !== problemStatus.unreachable)
+          return response;
         const next = await choose(request);
         // The daemon passed the probe, so the 503 is its own response.
-        if (answer !== undefined && chosen?.host === host) return answer;
-        if (answer !== undefined) await Array.fromAsync(answer.lines).catch(() => undefined);
+        if (response !== undefined && chosen?.host === host) return response;
+        if (response !== undefined) await Array.fromAsync(response.lines).catch(() => undefined);
         return await next.send(request);
       }
       const isUpload = typeof request.body === "object";
       const transport = (isUpload ? chosen?.transport : undefined) ?? (await choose(request));
       return await transport.send(request).catch((error: unknown) => {
         if (request.method === "GET" || isUpload || codeOf(error) !== "unreachable") throw error;
-        const doubt =
+        const warning =
           "The change may have been applied, so it was not retried. Check its result before you repeat it.";
-        throw new TransportError("unreachable", `${messageOf(error)}\n${doubt}`, { cause: error });
+        throw new TransportError("unreachable", `${messageOf(error)}\n${warning}`, {
+          cause: error,
+        });
       });
     },
   };
@@ -82,14 +85,14 @@ export function failoverTransport(
 async function probe(
   { name }: Host,
   transport: HttpTransport,
-  { signal, patienceMs }: Abortable & { readonly patienceMs: number },
+  { signal, timeoutMs }: Abortable & { readonly timeoutMs: number },
 ): Promise<void> {
-  const late = timeoutSignal(patienceMs);
+  const timeout = timeoutSignal(timeoutMs);
   try {
     const { status, lines } = await transport.send({
       ...endpoints.whoami,
       body: undefined,
-      signal: AbortSignal.any([signal, late]),
+      signal: AbortSignal.any([signal, timeout]),
       onSent: () => undefined,
     });
     await Array.fromAsync(lines);
@@ -99,10 +102,10 @@ async function probe(
       `${name} is reachable, but its daemon is not accepting requests.`,
     );
   } catch (error) {
-    if (!late.aborted) throw error;
+    if (!timeout.aborted) throw error;
     throw new TransportError(
       "unreachable",
-      `${name} did not respond within ${formatSeconds(patienceMs)}.`,
+      `${name} did not respond within ${formatSeconds(timeoutMs)}.`,
     );
   }
 }

@@ -1,25 +1,25 @@
 import type { Duplex } from "node:stream";
 import { encodeFrame, type FrameFormat, FrameReader } from "../../../lib/frames.ts";
 import { type Abortable, messageOf, raceAbort } from "../../../lib/index.ts";
-import type { ConsoleStream } from "../../contract/console/link.ts";
-import { maxConsoleFrameBytes } from "../../contract/http.ts";
+import type { ExecStream } from "../../contract/console/link.ts";
+import { maxExecFrameBytes } from "../../contract/http.ts";
 import { ApiError } from "../../contract/problem.ts";
 import { TransportError } from "./transport-error.ts";
 
 const format: FrameFormat = {
   lengthBytes: 4,
   limit: {
-    maxBytes: maxConsoleFrameBytes,
+    maxBytes: maxExecFrameBytes,
     error: (length) =>
       new ApiError(
         "invalid",
-        `The exec stream announced a frame of ${length} bytes; the limit is ${maxConsoleFrameBytes}.`,
+        `The exec stream announced a frame of ${length} bytes; the limit is ${maxExecFrameBytes}.`,
       ),
   },
 };
 
 /** An exec stream that sends length-prefixed frames over a socket. */
-export class FrameSocket implements ConsoleStream {
+export class FrameSocket implements ExecStream {
   readonly #socket: Duplex;
   #failure: Error | undefined;
 
@@ -34,16 +34,16 @@ export class FrameSocket implements ConsoleStream {
   async send(frame: Uint8Array, { signal }: Abortable): Promise<void> {
     signal.throwIfAborted();
     const socket = this.#socket;
-    if (!socket.writable) throw this.#broken("it was closed");
+    if (!socket.writable) throw this.#connectionError("it was closed");
     if (socket.write(encodeFrame(format, frame))) return;
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const drained = () => resolve();
-    const closed = () => reject(this.#broken("it was closed"));
-    socket.once("drain", drained);
-    socket.once("close", closed);
+    const onDrain = () => resolve();
+    const onClose = () => reject(this.#connectionError("it was closed"));
+    socket.once("drain", onDrain);
+    socket.once("close", onClose);
     await raceAbort(promise, signal).finally(() => {
-      socket.off("drain", drained);
-      socket.off("close", closed);
+      socket.off("drain", onDrain);
+      socket.off("close", onClose);
     });
   }
 
@@ -54,9 +54,11 @@ export class FrameSocket implements ConsoleStream {
         for (const { payload } of reader.push(chunk)) yield payload;
       }
     } catch (error) {
-      throw this.#failure === undefined && error instanceof ApiError ? error : this.#broken(error);
+      throw this.#failure === undefined && error instanceof ApiError
+        ? error
+        : this.#connectionError(error);
     }
-    if (reader.pendingBytes > 0) throw this.#broken("it ended in the middle of a frame");
+    if (reader.pendingBytes > 0) throw this.#connectionError("it ended in the middle of a frame");
   }
 
   async close(): Promise<void> {
@@ -73,7 +75,7 @@ export class FrameSocket implements ConsoleStream {
     this.#socket.destroy();
   }
 
-  #broken(cause: unknown): Error {
+  #connectionError(cause: unknown): Error {
     if (this.#failure instanceof ApiError) return this.#failure;
     return new TransportError(
       "unreachable",

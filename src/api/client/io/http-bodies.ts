@@ -7,10 +7,14 @@ import type { Bytes } from "../../../lib/piece.ts";
 import { ApiError } from "../../contract/problem.ts";
 
 /** Sends `body` until it ends or the daemon has responded. `onError` receives read errors. */
-export function pour(body: Bytes, outgoing: ClientRequest, fail: (error: Error) => void): void {
+export function pipeRequestBody(
+  body: Bytes,
+  outgoing: ClientRequest,
+  onError: (error: Error) => void,
+): void {
   const source = Readable.from(body, { objectMode: false });
   source.on("error", (error) => {
-    fail(error);
+    onError(error);
     outgoing.destroy();
   });
   outgoing.once("response", (response) => {
@@ -22,7 +26,7 @@ export function pour(body: Bytes, outgoing: ClientRequest, fail: (error: Error) 
   source.pipe(outgoing);
 }
 
-export async function* bytesOf(
+export async function* readResponseBytes(
   response: IncomingMessage,
   { where, signal }: { readonly where: string; readonly signal: AbortSignal },
 ): AsyncGenerator<Uint8Array> {
@@ -30,8 +34,8 @@ export async function* bytesOf(
     yield* response;
   } catch (cause) {
     if (signal.aborted) throw signal.reason;
-    const what = `Lost the connection to the daemon at ${where} before its response was complete.`;
-    throw new ApiError("unreachable", what, { cause });
+    const message = `Lost the connection to the daemon at ${where} before its response was complete.`;
+    throw new ApiError("unreachable", message, { cause });
   }
 }
 
@@ -40,7 +44,9 @@ export async function* bytesOf(
  * after the consumer has stopped, as in a cancelled watch. That unhandled error would end the
  * process.
  */
-export async function* linesOf(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+export async function* splitResponseLines(
+  bytes: AsyncIterable<Uint8Array>,
+): AsyncGenerator<string> {
   const decoder = new StringDecoder("utf8");
   let parts: string[] = [];
   for await (const chunk of bytes) {

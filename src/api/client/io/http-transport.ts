@@ -5,22 +5,22 @@ import type { RequestOptions } from "node:https";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { type Abortable, codeOf, messageOf, raceAbort } from "../../../lib/index.ts";
 import { http } from "../../../lib/io/http.ts";
-import type { ConsoleStream } from "../../contract/console/link.ts";
-import { consolePath, consoleProtocol, roleHeader } from "../../contract/http.ts";
-import { problemFrom } from "../../contract/problem.ts";
-import type { Answer, ApiTransport } from "../client.ts";
+import type { ExecStream } from "../../contract/console/link.ts";
+import { execPath, execProtocol, roleHeader } from "../../contract/http.ts";
+import { parseProblem } from "../../contract/problem.ts";
+import type { ApiTransport, TransportResponse } from "../client.ts";
 import { FrameSocket } from "./frame-socket.ts";
-import { bytesOf, linesOf, pour } from "./http-bodies.ts";
-import { isKey, prove } from "./token-proof.ts";
+import { pipeRequestBody, readResponseBytes, splitResponseLines } from "./http-bodies.ts";
+import { isSigningSecret, signTokenProof } from "./token-proof.ts";
 import { TransportError } from "./transport-error.ts";
 
-export type HttpTransport = ApiTransport & Required<Pick<ApiTransport, "openConsole">>;
+export type HttpTransport = ApiTransport & Required<Pick<ApiTransport, "openExecStream">>;
 
-const isItRunning =
+const defaultRemedy =
   'Is "skein daemon" running on this host? Use --host to select another node, or the socket in your own data directory.';
 
 /** Connects to the local Unix socket. `remedy` is added to the error if no daemon responds. */
-export function socketTransport(socketPath: string, remedy = isItRunning): HttpTransport {
+export function socketTransport(socketPath: string, remedy = defaultRemedy): HttpTransport {
   const describe = (error: Error): TransportError =>
     new TransportError("unreachable", describeSocketError(socketPath, error, remedy), {
       cause: error,
@@ -28,8 +28,9 @@ export function socketTransport(socketPath: string, remedy = isItRunning): HttpT
   // Without `servername`, Node derives one, which costs 5 % of a command's run time.
   const connection: RequestOptions = { socketPath, servername: "" };
   return {
-    send: (request) => sendWith(http.request, connection, request, { where: socketPath, describe }),
-    openConsole: (options) => upgradeWith(http.request, connection, options, describe),
+    send: (request) =>
+      sendHttpRequest(http.request, connection, request, { where: socketPath, describe }),
+    openExecStream: (options) => upgradeToExecStream(http.request, connection, options, describe),
   };
 }
 
@@ -61,11 +62,11 @@ export function tlsTransport(options: {
           },
         );
   let ca: Promise<string> | undefined;
-  const connectionOf = async (signal: AbortSignal): Promise<RequestOptions> => {
+  const openConnection = async (signal: AbortSignal): Promise<RequestOptions> => {
     ca ??= fetchPinnedCa(options, signal);
     try {
-      const socket = await connectTo({ host, port, ca: await ca }, signal);
-      const authorization = `Bearer ${bearerFor(options, socket)}`;
+      const socket = await connectTls({ host, port, ca: await ca }, signal);
+      const authorization = `Bearer ${createBearerToken(options, socket)}`;
       return { host, port, createConnection: () => socket, headers: { authorization } };
     } catch (error) {
       throw signal.aborted ? signal.reason : describe(error as Error);
@@ -73,28 +74,33 @@ export function tlsTransport(options: {
   };
   return {
     send: async (request) =>
-      await sendWith(http.request, await connectionOf(request.signal), request, {
+      await sendHttpRequest(http.request, await openConnection(request.signal), request, {
         where,
         describe,
       }),
-    openConsole: async (wanted) =>
-      await upgradeWith(http.request, await connectionOf(wanted.signal), wanted, describe),
+    openExecStream: async (options) =>
+      await upgradeToExecStream(
+        http.request,
+        await openConnection(options.signal),
+        options,
+        describe,
+      ),
   };
 }
 
 /** Creates a bearer credential that proves possession of the token to the connected node only. */
-function bearerFor(
+function createBearerToken(
   { tokenId, secret }: { readonly tokenId: string; readonly secret: string },
   socket: TLSSocket,
 ): string {
   // Older clusters store only a hash of the secret, so the secret itself must be sent.
-  if (!isKey(secret)) return `${tokenId}.${secret}`;
+  if (!isSigningSecret(secret)) return `${tokenId}.${secret}`;
   const { CN } = socket.getPeerCertificate().subject;
-  return `${tokenId}.${prove(secret, { tokenId, nodeId: String(CN) })}`;
+  return `${tokenId}.${signTokenProof(secret, { tokenId, nodeId: String(CN) })}`;
 }
 
 /** Connects to a node whose certificate is signed by the cluster's CA. */
-async function connectTo(
+async function connectTls(
   { host, port, ca }: { readonly host: string; readonly port: number; readonly ca: string },
   signal: AbortSignal,
 ): Promise<TLSSocket> {
@@ -144,9 +150,9 @@ async function fetchPinnedCa(
   socket.on("error", reject);
   socket.on("timeout", () => reject(new Error("no response within 5 s")));
   socket.on("secureConnect", () => {
-    for (const certificate of chainOf(socket.getPeerCertificate(true))) {
+    for (const certificate of collectChain(socket.getPeerCertificate(true))) {
       const fingerprint = certificate.fingerprint256.replaceAll(":", "").toLowerCase();
-      if (fingerprint === caFingerprint.toLowerCase()) resolve(pemOf(certificate.raw));
+      if (fingerprint === caFingerprint.toLowerCase()) resolve(encodePem(certificate.raw));
     }
     reject(
       new TransportError(
@@ -158,7 +164,7 @@ async function fetchPinnedCa(
   return await raceAbort(promise, signal).finally(() => socket.destroy());
 }
 
-function chainOf(first: DetailedPeerCertificate): readonly DetailedPeerCertificate[] {
+function collectChain(first: DetailedPeerCertificate): readonly DetailedPeerCertificate[] {
   const chain: DetailedPeerCertificate[] = [];
   let next: DetailedPeerCertificate | undefined = first;
   while (next?.raw !== undefined && !chain.includes(next) && chain.length < 8) {
@@ -168,17 +174,17 @@ function chainOf(first: DetailedPeerCertificate): readonly DetailedPeerCertifica
   return chain;
 }
 
-function pemOf(der: Buffer): string {
+function encodePem(der: Buffer): string {
   const lines = der.toString("base64").match(/.{1,64}/g) ?? [];
   return `-----BEGIN CERTIFICATE-----\n${lines.join("\n")}\n-----END CERTIFICATE-----\n`;
 }
 
 /** One request per connection, unless the transport brings its own socket or agent. */
-function unpooled({ createConnection, agent = false }: RequestOptions): RequestOptions {
+function agentOptions({ createConnection, agent = false }: RequestOptions): RequestOptions {
   return createConnection === undefined ? { agent } : {};
 }
 
-export async function sendWith(
+export async function sendHttpRequest(
   request: typeof http.request,
   connection: RequestOptions,
   { method, path, body, isAsViewer, signal, onSent }: Parameters<ApiTransport["send"]>[0],
@@ -186,7 +192,7 @@ export async function sendWith(
     where,
     describe,
   }: { readonly where: string; readonly describe: (error: Error) => TransportError },
-): Promise<Answer> {
+): Promise<TransportResponse> {
   const headers = {
     ...connection.headers,
     // Without it a daemon answers as to a client of version 0.1.
@@ -204,33 +210,33 @@ export async function sendWith(
   };
   const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
   const outgoing = request(
-    { ...connection, method, path, headers, signal, ...unpooled(connection) },
+    { ...connection, method, path, headers, signal, ...agentOptions(connection) },
     resolve,
   );
   outgoing.on("error", (error) => reject(signal.aborted ? signal.reason : describe(error)));
   outgoing.on("finish", onSent);
-  if (typeof body === "object") pour(body, outgoing, reject);
+  if (typeof body === "object") pipeRequestBody(body, outgoing, reject);
   else outgoing.end(body);
   const response = await promise;
-  const bytes = bytesOf(response, { where, signal });
-  return { status: response.statusCode ?? 0, bytes, lines: linesOf(bytes) };
+  const bytes = readResponseBytes(response, { where, signal });
+  return { status: response.statusCode ?? 0, bytes, lines: splitResponseLines(bytes) };
 }
 
 /** Upgrades an HTTP connection to a bidirectional exec stream, which the caller then owns. */
-export async function upgradeWith(
+export async function upgradeToExecStream(
   request: typeof http.request,
   connection: RequestOptions,
   { signal }: Abortable,
   describe: (error: Error) => TransportError,
-): Promise<ConsoleStream> {
-  const headers = { ...connection.headers, connection: "Upgrade", upgrade: consoleProtocol };
-  const { promise, resolve, reject } = Promise.withResolvers<ConsoleStream>();
+): Promise<ExecStream> {
+  const headers = { ...connection.headers, connection: "Upgrade", upgrade: execProtocol };
+  const { promise, resolve, reject } = Promise.withResolvers<ExecStream>();
   const outgoing = request({
     ...connection,
     method: "POST",
-    path: consolePath,
+    path: execPath,
     headers,
-    ...unpooled(connection),
+    ...agentOptions(connection),
   });
   const abort = () => outgoing.destroy();
   signal.addEventListener("abort", abort, { once: true });
@@ -242,7 +248,7 @@ export async function upgradeWith(
   outgoing.on("response", (response) => {
     response.setEncoding("utf8");
     response.toArray().then(
-      (parts) => reject(problemFrom(response.statusCode ?? 0, parts.join(""))),
+      (parts) => reject(parseProblem(response.statusCode ?? 0, parts.join(""))),
       (error: Error) => reject(describe(error)),
     );
   });

@@ -5,7 +5,7 @@ import type { ClientRequestArgs } from "node:http";
 import type { Socket } from "node:net";
 import { type Abortable, messageOf, quoted, raceAbort } from "../../../lib/index.ts";
 import { http } from "../../../lib/io/http.ts";
-import { type HttpTransport, sendWith, upgradeWith } from "./http-transport.ts";
+import { type HttpTransport, sendHttpRequest, upgradeToExecStream } from "./http-transport.ts";
 import { TransportError } from "./transport-error.ts";
 
 /** An `ssh://` URL and its parts. An empty part is left to the SSH configuration, or to the node. */
@@ -64,8 +64,10 @@ export function sshTransport(target: SshTarget, environment: NodeJS.ProcessEnv):
       cause,
     });
   return {
-    send: (request) => sendWith(http.request, optionsFor(request), request, { where, describe }),
-    openConsole: (options) => upgradeWith(http.request, optionsFor(options), options, describe),
+    send: (request) =>
+      sendHttpRequest(http.request, optionsFor(request), request, { where, describe }),
+    openExecStream: (options) =>
+      upgradeToExecStream(http.request, optionsFor(options), options, describe),
   };
 }
 

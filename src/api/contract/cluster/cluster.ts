@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { contextName, contextNameRule } from "../../../model/spec/service-name.ts";
 import { voterCounts } from "../../../model/state/voter-counts.ts";
-import { decidedSchema } from "../common/changes.ts";
-import { attentionSchema } from "../observability/alerts.ts";
+import { committedSchema } from "../common/changes.ts";
+import { alertSchema } from "../observability/alerts.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
 /** API contract for the cluster's status, name and voter count. */
@@ -28,7 +28,7 @@ export const statusViewSchema = z.object({
   /** The replication source of a log follower. */
   feeder: z.string().nullable().default(null),
   /** Alerts, most severe first. Absent from older daemons. */
-  attention: z.array(attentionSchema).optional(),
+  attention: z.array(alertSchema).optional(),
   /** Warnings for the operator. */
   warnings: z.array(z.string()).default([]),
   /** Ports that a node cannot serve, for example because another process has bound them. */
@@ -96,13 +96,13 @@ export const routes = {
     path: "/v1/voters",
     summary: "Set the maximum number of Raft voters",
     body: z.strictObject({ maxVoters: z.literal(voterCounts) }),
-    response: decidedSchema,
+    response: committedSchema,
   },
   nameCluster: {
     method: "POST",
     path: "/v1/name",
     summary: "Set the cluster name, which x-context in a manifest refers to",
     body: z.strictObject({ name: z.string().regex(contextName, `must be ${contextNameRule}`) }),
-    response: decidedSchema,
+    response: committedSchema,
   },
 } as const satisfies RouteContracts;

@@ -84,7 +84,7 @@ export const neededVolumeSchema = z.object({
 });
 
 /** Recorded data on nodes that leave. Absent before cluster version 7. */
-export const leftStorageSchema = z
+export const abandonedStorageSchema = z
   .array(
     z.object({
       name: z.string(),
@@ -103,7 +103,7 @@ export const removedNodeSchema = z.object({
   name: z.string(),
   /** Volumes whose data stays on the removed node. */
   volumes: z.array(neededVolumeSchema).readonly().default([]),
-  storage: leftStorageSchema,
+  storage: abandonedStorageSchema,
 });
 
 /** A node's name or full id. */

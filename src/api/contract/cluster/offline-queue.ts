@@ -4,7 +4,7 @@
 import { z } from "zod";
 import type { RouteContracts } from "../route-contract.ts";
 
-export const intentViewSchema = z.object({
+export const queuedChangeViewSchema = z.object({
   /** Sequence number on the node that queued the change. */
   number: z.number(),
   node: z.string(),
@@ -21,35 +21,35 @@ export const intentViewSchema = z.object({
   refusal: z.string().optional(),
 });
 
-export const appliedIntentSchema = z.object({
+export const retriedChangeSchema = z.object({
   /** The change if it is still in the queue. Null if it was committed. */
-  left: intentViewSchema.nullable(),
+  left: queuedChangeViewSchema.nullable(),
 });
 
-export type IntentView = z.infer<typeof intentViewSchema>;
+export type QueuedChangeView = z.infer<typeof queuedChangeViewSchema>;
 
-const intentParams = z.object({ number: z.coerce.number().int().positive() });
+const queuedChangeParams = z.object({ number: z.coerce.number().int().positive() });
 
 export const routes = {
   listIntents: {
     method: "GET",
     path: "/v1/intents",
     summary: "List the changes queued on this node",
-    response: z.array(intentViewSchema),
+    response: z.array(queuedChangeViewSchema),
   },
   cancelIntent: {
     method: "DELETE",
     path: "/v1/intents/:number",
     summary: "Cancel a queued change",
-    params: intentParams,
-    response: intentViewSchema,
+    params: queuedChangeParams,
+    response: queuedChangeViewSchema,
   },
   applyIntent: {
     method: "POST",
     path: "/v1/intents/:number/apply",
     summary: "Retry a rejected change, even if its services have changed since",
-    params: intentParams,
+    params: queuedChangeParams,
     body: z.strictObject({}),
-    response: appliedIntentSchema,
+    response: retriedChangeSchema,
   },
 } as const satisfies RouteContracts;

@@ -1,9 +1,9 @@
 // API contract for recovering from a lost quorum.
 
 import { z } from "zod";
-import { decidedSchema } from "../common/changes.ts";
+import { committedSchema } from "../common/changes.ts";
 import type { RouteContracts } from "../route-contract.ts";
-import { leftStorageSchema, neededVolumeSchema } from "./nodes.ts";
+import { abandonedStorageSchema, neededVolumeSchema } from "./nodes.ts";
 
 /** The state of a cluster that has lost its quorum. */
 export const recoveryViewSchema = z.object({
@@ -22,7 +22,7 @@ export const recoveryViewSchema = z.object({
   ),
   /** Volumes that would be lost with the unreachable nodes, as far as this node knows. */
   volumes: z.array(neededVolumeSchema).readonly().default([]),
-  storage: leftStorageSchema,
+  storage: abandonedStorageSchema,
   /** Why the responding node cannot recover the cluster. Null if it can. */
   refusal: z.string().nullable(),
 });
@@ -44,6 +44,6 @@ export const routes = {
       /** Ids of the nodes to remove: those that `recovery` listed as unreachable. */
       lost: z.array(z.string()).max(10_000),
     }),
-    response: decidedSchema,
+    response: committedSchema,
   },
 } as const satisfies RouteContracts;

@@ -1,7 +1,7 @@
 // API contract for join tokens and API tokens.
 
 import { z } from "zod";
-import { decidedSchema } from "../common/changes.ts";
+import { committedSchema } from "../common/changes.ts";
 import { namespaceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
@@ -73,7 +73,7 @@ export const routes = {
     path: "/v1/tokens/:id",
     summary: "Revoke a token",
     params: z.object({ id: z.string().max(64) }),
-    response: decidedSchema,
+    response: committedSchema,
   },
   whoami: {
     method: "GET",

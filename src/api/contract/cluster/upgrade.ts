@@ -5,14 +5,14 @@ import { pieceSchema } from "../../../lib/piece.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
 /** A claim expires unless it is renewed, so a killed command does not hold it forever. */
-export const claimMs = 60_000;
+export const upgradeClaimTtlMs = 60_000;
 /** Time allowed for a version under verification to start and catch up with the cluster. */
-export const startWithinMs = 30_000;
+export const upgradeStartTimeoutMs = 30_000;
 export const watchMaxMs = 3_600_000;
 
 /** Returns the longest verification: the daemon's start, the watch period, the proxy's start. */
-export function trialMs(watchMs: number): number {
-  return 2 * startWithinMs + watchMs;
+export function maxVerificationMs(watchMs: number): number {
+  return 2 * upgradeStartTimeoutMs + watchMs;
 }
 
 /** A version name, which is also used as a directory name. */
@@ -31,7 +31,7 @@ export const versionSchema = z.object({
   isMute: z.boolean().optional(),
 });
 
-const parcelSchema = z.object({
+const releasePackageSchema = z.object({
   name,
   package: pieceSchema,
   /** The package of the pinned Node.js version, for a host that has a different one. */
@@ -46,17 +46,17 @@ const watchMs = z.number().min(0).max(watchMaxMs);
  * An upgrade step for one node, sent by peer RPC or through a remote shell. `look` only reads the
  * status, and `back` rolls back.
  */
-export const questionSchema = z.discriminatedUnion("kind", [
+export const upgradeRequestSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("look") }),
   z.object({ kind: z.literal("claim"), run, by: z.string().max(300) }),
   z.object({ kind: z.literal("release"), run }),
-  z.object({ kind: z.literal("stage"), parcel: parcelSchema }),
+  z.object({ kind: z.literal("stage"), parcel: releasePackageSchema }),
   z.object({ kind: z.literal("switch"), name, round: z.int(), watchMs }),
   z.object({ kind: z.literal("back"), watchMs }),
 ]);
 
 /** The response to every upgrade request. `onTrial` is the version under verification. */
-export const standingSchema = z.object({
+export const upgradeStatusSchema = z.object({
   current: versionSchema,
   /** Absent if the node was never upgraded, or was rolled back. */
   previous: versionSchema.optional(),
@@ -74,26 +74,28 @@ export const standingSchema = z.object({
 });
 
 export type Version = z.infer<typeof versionSchema>;
-export type Parcel = z.infer<typeof parcelSchema>;
-export type Question = z.infer<typeof questionSchema>;
-export type Standing = z.infer<typeof standingSchema>;
+export type ReleasePackage = z.infer<typeof releasePackageSchema>;
+export type UpgradeRequest = z.infer<typeof upgradeRequestSchema>;
+export type UpgradeStatus = z.infer<typeof upgradeStatusSchema>;
 
 /** `rules` is the highest cluster version that the fallback version supports. */
-export const termsSchema = z.object({ watchMs: z.number(), rules: z.int() });
+export const verificationOptionsSchema = z.object({ watchMs: z.number(), rules: z.int() });
 
 /** A report from the daemon under verification. `well` and `unwell` mean healthy and unhealthy. */
-export const wordSchema = z.discriminatedUnion("kind", [
+export const verificationMessageSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("started") }),
   z.object({ kind: z.literal("alive") }),
   z.object({ kind: z.literal("well"), rulesInForce: z.int() }),
   z.object({ kind: z.literal("unwell"), reason: z.string() }),
 ]);
 
-export type Terms = z.infer<typeof termsSchema>;
+export type VerificationOptions = z.infer<typeof verificationOptionsSchema>;
 
-export type Word = z.infer<typeof wordSchema>;
+export type VerificationMessage = z.infer<typeof verificationMessageSchema>;
 
-export type Trial = Terms & { readonly say: (word: Word) => void };
+export type UpgradeVerification = VerificationOptions & {
+  readonly report: (message: VerificationMessage) => void;
+};
 
 export const routes = {
   askUpgrade: {
@@ -101,7 +103,7 @@ export const routes = {
     path: "/v1/nodes/:node/upgrade",
     summary: "Run one upgrade step on a node; not_found if its daemon predates upgrades",
     params: z.object({ node: z.string().max(63) }),
-    body: questionSchema,
-    response: standingSchema,
+    body: upgradeRequestSchema,
+    response: upgradeStatusSchema,
   },
 } as const satisfies RouteContracts;

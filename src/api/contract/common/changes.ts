@@ -29,7 +29,7 @@ export const appliedSchema = z.object({
 });
 
 /** The response to a change that has no other result. */
-export const decidedSchema = z.object({
+export const committedSchema = z.object({
   /** The Raft index of the change. */
   index: z.number(),
 });

@@ -6,15 +6,17 @@ import type { ExpectedVersions } from "../../../model/state/index.ts";
  * when the change is applied, the change fails with `conflict`, unless the service already matches
  * the request.
  */
-export const seenVersion: z.ZodOptional<z.ZodInt> = z.int().nonnegative().optional();
+export const expectedVersionSchema: z.ZodOptional<z.ZodInt> = z.int().nonnegative().optional();
 
 /** Expected versions by `NAMESPACE/NAME`. A requested service without an entry must not exist. */
-export const seenVersions: z.ZodOptional<z.ZodRecord<z.ZodString, z.ZodInt>> = z
+export const expectedVersionsSchema: z.ZodOptional<z.ZodRecord<z.ZodString, z.ZodInt>> = z
   .record(z.string().regex(/^[^/]{1,127}\/[^/]{1,127}$/, "must be NAMESPACE/NAME"), z.int().min(0))
   .optional();
 
 /** Returns the `expected` field of a command, or nothing if the request gives no version. */
-export function expecting(versions: Readonly<Record<string, number | undefined>> | undefined): {
+export function versionPrecondition(
+  versions: Readonly<Record<string, number | undefined>> | undefined,
+): {
   readonly expected?: ExpectedVersions;
 } {
   const entries = Object.entries(versions ?? {});

@@ -4,8 +4,8 @@ import { quotesInput } from "../validation-text.ts";
 
 /** Schemas for namespace and service names, shared by all routes. */
 
-export const namespaceName: z.ZodString = z.string().superRefine(checkedBy(namespaceProblem));
-export const serviceName: z.ZodString = z.string().superRefine(checkedBy(serviceNameProblem));
+export const namespaceName: z.ZodString = z.string().superRefine(toRefinement(namespaceProblem));
+export const serviceName: z.ZodString = z.string().superRefine(toRefinement(serviceNameProblem));
 
 /** Also accepts names that earlier versions allowed, so that those namespaces can be removed. */
 export const anyNamespace: z.ZodString = z.string().min(1).max(128);
@@ -15,11 +15,11 @@ export const serviceParams: z.ZodObject<{ namespace: z.ZodString; name: z.ZodStr
   name: serviceName,
 });
 
-function checkedBy(
-  problemOf: (text: string) => string | undefined,
+function toRefinement(
+  findProblem: (text: string) => string | undefined,
 ): (text: string, context: z.RefinementCtx<string>) => void {
   return (text, context) => {
-    const message = problemOf(text);
+    const message = findProblem(text);
     if (message !== undefined) context.addIssue({ code: "custom", message, ...quotesInput });
   };
 }

@@ -14,7 +14,7 @@ export const queueQuery: z.ZodObject<{
 }> = z.object({ queue: z.enum(["true", "false"]).default("true") });
 
 /** Splits a comma-separated list into at most 100 items. */
-export function listOf(text: string): readonly string[] {
+export function splitCommaList(text: string): readonly string[] {
   return text
     .split(",")
     .map((each) => each.trim())

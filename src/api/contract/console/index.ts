@@ -1,18 +1,18 @@
 /** The exec protocol, which connects a client to a process in a container. */
 
-export { decodeConsoleFrame } from "./frame.ts";
+export { decodeExecFrame } from "./frame.ts";
 export {
-  ConsoleLink,
-  type ConsolePort,
-  type ConsoleStream,
-  type ConsoleTiming,
-  consoleTiming,
+  defaultExecTiming,
+  type ExecChannel,
+  ExecLink,
+  type ExecStream,
+  type ExecTiming,
 } from "./link.ts";
 export {
-  type ConsoleEnd,
-  type ConsoleFrame,
-  consoleChunks,
-  encodeConsoleFrame,
-  octetOf,
+  type ExecEndFrame,
+  type ExecFrame,
+  encodeExecFrame,
+  execFrameTypes,
+  splitExecChunks,
 } from "./octets.ts";
-export { type ConsoleRequest, type ConsoleSize, pathFactsSchema } from "./request.ts";
+export { type ExecSessionRequest, type ExecTerminalSize, pathStatSchema } from "./request.ts";

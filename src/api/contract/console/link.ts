@@ -3,11 +3,11 @@
 import type { Abortable, Clock } from "../../../lib/index.ts";
 import { formatSeconds } from "../../../lib/units.ts";
 import { ApiError } from "../problem.ts";
-import { decodeConsoleFrame } from "./frame.ts";
-import { type ConsoleFrame, encodeConsoleFrame } from "./octets.ts";
+import { decodeExecFrame } from "./frame.ts";
+import { type ExecFrame, encodeExecFrame } from "./octets.ts";
 
 /** Transports encoded exec frames, over a client's connection or a stream between nodes. */
-export interface ConsoleStream {
+export interface ExecStream {
   /** Resolves when the stream can accept more data. */
   send(frame: Uint8Array, options: Abortable): Promise<void>;
   /** Iterate only once. Ends when the peer closes, and throws if the stream breaks. */
@@ -18,60 +18,63 @@ export interface ConsoleStream {
 }
 
 /** Sends and receives decoded exec frames. */
-export interface ConsolePort {
-  send(frame: ConsoleFrame, options: Abortable): Promise<void>;
+export interface ExecChannel {
+  send(frame: ExecFrame, options: Abortable): Promise<void>;
   /** Returns the next frame, or undefined at the end. Throws on an abort or an invalid frame. */
-  next(): Promise<ConsoleFrame | undefined>;
+  next(): Promise<ExecFrame | undefined>;
   close(): Promise<void>;
   abort(reason: Error): void;
 }
 
-export type ConsoleTiming = {
-  readonly aliveEveryMs: number;
+export type ExecTiming = {
+  readonly heartbeatIntervalMs: number;
   /** The peer is considered dead after sending nothing for this long. */
-  readonly silentMs: number;
+  readonly heartbeatTimeoutMs: number;
 };
 
-export const consoleTiming: ConsoleTiming = { aliveEveryMs: 15_000, silentMs: 60_000 };
+export const defaultExecTiming: ExecTiming = {
+  heartbeatIntervalMs: 15_000,
+  heartbeatTimeoutMs: 60_000,
+};
 
 /**
  * An `ExecChannel` over an `ExecStream`. Both sides send heartbeats, so the sessions of a host that
  * loses power end without any other cleanup.
  */
-export class ConsoleLink implements ConsolePort {
-  readonly #stream: ConsoleStream;
+export class ExecLink implements ExecChannel {
+  readonly #stream: ExecStream;
   readonly #clock: Clock;
-  readonly #timing: ConsoleTiming;
+  readonly #timing: ExecTiming;
   readonly #frames: AsyncIterator<Uint8Array>;
-  readonly #watching = new AbortController();
+  readonly #heartbeats = new AbortController();
   #failure: Error | undefined;
   #isReading = false;
   #isClosing = false;
-  #heardAtMs: number;
+  #lastReceivedAtMs: number;
 
-  constructor(stream: ConsoleStream, clock: Clock, timing: ConsoleTiming = consoleTiming) {
+  constructor(stream: ExecStream, clock: Clock, timing: ExecTiming = defaultExecTiming) {
     this.#stream = stream;
     this.#clock = clock;
     this.#timing = timing;
     this.#frames = stream.frames()[Symbol.asyncIterator]();
-    this.#heardAtMs = clock.monotonic();
-    void this.#watch();
+    this.#lastReceivedAtMs = clock.monotonic();
+    void this.#runHeartbeats();
   }
 
-  async send(frame: ConsoleFrame, { signal }: Abortable): Promise<void> {
-    await this.#stream.send(encodeConsoleFrame(frame), { signal });
+  async send(frame: ExecFrame, { signal }: Abortable): Promise<void> {
+    await this.#stream.send(encodeExecFrame(frame), { signal });
   }
 
-  async next(): Promise<ConsoleFrame | undefined> {
+  async next(): Promise<ExecFrame | undefined> {
     // Time spent not reading does not count towards the heartbeat timeout.
-    this.#heardAtMs = this.#clock.monotonic();
+    this.#lastReceivedAtMs = this.#clock.monotonic();
     this.#isReading = true;
     try {
       for (;;) {
         const result = await this.#frames.next();
         if (result.done === true) return undefined;
-        this.#heardAtMs = this.#clock.monotonic();
-        const frame = decodeConsoleFrame(result.value);
+        this.#lastReceivedAtMs = this.#clock.monotonic();
+        const frame = decodeExecFrame(result.value);
         if (frame.kind !== "alive") return frame;
       }
     } catch (error) {
@@ -87,45 +90,46 @@ export class ConsoleLink implements ConsolePort {
    */
   async close(): Promise<void> {
     this.#isClosing = true;
-    this.#heardAtMs = this.#clock.monotonic();
-    const dropped = this.#drop().catch(() => undefined);
-    await this.#stream.close({ signal: this.#watching.signal });
-    await dropped;
-    this.#watching.abort();
+    this.#lastReceivedAtMs = this.#clock.monotonic();
+    const drained = this.#drain().catch(() => undefined);
+    await this.#stream.close({ signal: this.#heartbeats.signal });
+    await drained;
+    this.#heartbeats.abort();
   }
 
-  async #drop(): Promise<void> {
-    while ((await this.#frames.next()).done !== true) this.#heardAtMs = this.#clock.monotonic();
+  async #drain(): Promise<void> {
+    while ((await this.#frames.next()).done !== true)
+      this.#lastReceivedAtMs = this.#clock.monotonic();
   }
 
   abort(reason: Error): void {
     this.#failure ??= reason;
-    this.#watching.abort();
+    this.#heartbeats.abort();
     this.#stream.abort(reason);
   }
 
-  async #watch(): Promise<void> {
-    const { signal } = this.#watching;
-    const { aliveEveryMs, silentMs } = this.#timing;
-    let isSaying = false;
+  async #runHeartbeats(): Promise<void> {
+    const { signal } = this.#heartbeats;
+    const { heartbeatIntervalMs, heartbeatTimeoutMs } = this.#timing;
+    let isSending = false;
     while (!signal.aborted) {
-      await this.#clock.sleep(aliveEveryMs, { signal }).catch(() => undefined);
+      await this.#clock.sleep(heartbeatIntervalMs, { signal }).catch(() => undefined);
       if (signal.aborted) return;
-      const silentForMs = this.#clock.monotonic() - this.#heardAtMs;
-      if ((this.#isReading || this.#isClosing) && silentForMs > silentMs) {
-        const message = `The exec session timed out: no heartbeat from the other side for ${formatSeconds(silentMs)}.`;
+      const silentForMs = this.#clock.monotonic() - this.#lastReceivedAtMs;
+      if ((this.#isReading || this.#isClosing) && silentForMs > heartbeatTimeoutMs) {
+        const message = `The exec session timed out: no heartbeat from the other side for ${formatSeconds(heartbeatTimeoutMs)}.`;
         this.abort(new ApiError("timed_out", message));
         return;
       }
       // Keep at most one heartbeat in flight: another would only queue behind it.
-      if (isSaying || this.#isClosing) continue;
-      isSaying = true;
+      if (isSending || this.#isClosing) continue;
+      isSending = true;
       void this.send({ kind: "alive" }, { signal })
         .catch((error: unknown) => {
           if (!this.#isClosing) this.abort(asError(error));
         })
         .finally(() => {
-          isSaying = false;
+          isSending = false;
         });
     }
   }

@@ -1,20 +1,20 @@
 import type { ErrorFields } from "../../../model/reasons/codes.ts";
 import type { ProblemCode } from "../problem.ts";
-import type { ConsoleRequest, ConsoleSize } from "./request.ts";
+import type { ExecSessionRequest, ExecTerminalSize } from "./request.ts";
 
 /** The frames of an exec session and their binary encoding. Also runs in browsers. */
 
 /** Maximum payload of an input or output frame. */
-export const maxConsoleChunkBytes = 64 * 1024;
+export const maxExecChunkBytes = 64 * 1024;
 export const maxMessageLength = 4_000;
 
 /** A message between the client and a process in a container. */
-export type ConsoleFrame =
+export type ExecFrame =
   /** The client's first frame. Sent only once. */
-  | { readonly kind: "request"; readonly request: ConsoleRequest }
+  | { readonly kind: "request"; readonly request: ExecSessionRequest }
   | { readonly kind: "input"; readonly bytes: Uint8Array }
   | { readonly kind: "input_end" }
-  | { readonly kind: "resize"; readonly size: ConsoleSize }
+  | { readonly kind: "resize"; readonly size: ExecTerminalSize }
   | { readonly kind: "signal"; readonly name: string }
   /** A heartbeat, sent by both sides so that an idle session does not time out. */
   | { readonly kind: "alive" }
@@ -27,10 +27,10 @@ export type ConsoleFrame =
     }
   /** Only for `connect`: the remote end has stopped sending, but may still read. */
   | { readonly kind: "output_end" }
-  | ConsoleEnd;
+  | ExecEndFrame;
 
 /** The last frame of an exec session. */
-export type ConsoleEnd =
+export type ExecEndFrame =
   | { readonly kind: "exited"; readonly exitCode: number }
   /** The process keeps running without this session. */
   | { readonly kind: "detached" }
@@ -43,7 +43,7 @@ export type ConsoleEnd =
       readonly exitCode?: number;
     });
 
-export const octetOf = {
+export const execFrameTypes = {
   request: 0x01,
   input: 0x02,
   input_end: 0x03,
@@ -62,45 +62,51 @@ export const octetOf = {
 const utf8 = new TextEncoder();
 
 /** Encodes a frame as one type byte followed by its payload. */
-export function encodeConsoleFrame(frame: ConsoleFrame): Uint8Array<ArrayBuffer> {
+export function encodeExecFrame(frame: ExecFrame): Uint8Array<ArrayBuffer> {
   switch (frame.kind) {
     case "request":
-      return withOctet(octetOf.request, utf8.encode(JSON.stringify(frame.request)));
+      return prependType(execFrameTypes.request, utf8.encode(JSON.stringify(frame.request)));
     case "input":
-      return withOctet(octetOf.input, frame.bytes);
+      return prependType(execFrameTypes.input, frame.bytes);
     case "output":
-      return withOctet(octetOf[frame.stream], frame.bytes);
+      return prependType(execFrameTypes[frame.stream], frame.bytes);
     case "resize": {
       const { columns, rows } = frame.size;
-      return Uint8Array.of(octetOf.resize, columns >> 8, columns & 0xff, rows >> 8, rows & 0xff);
+      return Uint8Array.of(
+        execFrameTypes.resize,
+        columns >> 8,
+        columns & 0xff,
+        rows >> 8,
+        rows & 0xff,
+      );
     }
     case "signal":
-      return withOctet(octetOf.signal, utf8.encode(frame.name));
+      return prependType(execFrameTypes.signal, utf8.encode(frame.name));
     case "exited": {
-      const bytes = Uint8Array.of(octetOf.exited, 0, 0, 0, 0);
+      const bytes = Uint8Array.of(execFrameTypes.exited, 0, 0, 0, 0);
       new DataView(bytes.buffer).setInt32(1, frame.exitCode);
       return bytes;
     }
     case "error": {
       const { code, message, exitCode, reason, details } = frame;
       const body = { code, message: message.slice(0, maxMessageLength), exitCode, reason, details };
-      return withOctet(octetOf.error, utf8.encode(JSON.stringify(body)));
+      return prependType(execFrameTypes.error, utf8.encode(JSON.stringify(body)));
     }
     default:
-      return Uint8Array.of(octetOf[frame.kind]);
+      return Uint8Array.of(execFrameTypes[frame.kind]);
   }
 }
 
-function withOctet(octet: number, body: Uint8Array): Uint8Array<ArrayBuffer> {
+function prependType(type: number, body: Uint8Array): Uint8Array<ArrayBuffer> {
   const bytes = new Uint8Array(1 + body.byteLength);
-  bytes[0] = octet;
+  bytes[0] = type;
   bytes.set(body, 1);
   return bytes;
 }
 
 /** Splits bytes into chunks that each fit in a frame. */
-export function* consoleChunks(bytes: Uint8Array): Iterable<Uint8Array> {
-  for (let start = 0; start < bytes.byteLength; start += maxConsoleChunkBytes) {
-    yield bytes.subarray(start, start + maxConsoleChunkBytes);
+export function* splitExecChunks(bytes: Uint8Array): Iterable<Uint8Array> {
+  for (let start = 0; start < bytes.byteLength; start += maxExecChunkBytes) {
+    yield bytes.subarray(start, start + maxExecChunkBytes);
   }
 }

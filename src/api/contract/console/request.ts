@@ -5,7 +5,7 @@ import { taskId } from "../../../lib/index.ts";
 
 const maxArguments = 4_096;
 
-export const sizeSchema = z.object({
+export const terminalSizeSchema = z.object({
   columns: z.number().int().min(1).max(65_535),
   rows: z.number().int().min(1).max(65_535),
 });
@@ -16,10 +16,10 @@ const target = {
   container: z.string().min(1).max(255).optional(),
   stdin: z.boolean(),
   /** The size of the client's terminal, if it has one. */
-  size: sizeSchema.optional(),
+  size: terminalSizeSchema.optional(),
 };
 
-export const requestSchema = z.discriminatedUnion("kind", [
+export const execRequestSchema = z.discriminatedUnion("kind", [
   /** Runs a command in a running container. */
   z.object({
     kind: z.literal("exec"),
@@ -46,7 +46,7 @@ export const requestSchema = z.discriminatedUnion("kind", [
 ]);
 
 /** The JSON output of `stat`. Null if the path does not exist. */
-export const pathFactsSchema = z
+export const pathStatSchema = z
   .object({
     kind: z.enum(["file", "folder", "link", "other"]),
     /** The absolute path that a symbolic link resolves to. */
@@ -54,5 +54,5 @@ export const pathFactsSchema = z
   })
   .nullable();
 
-export type ConsoleSize = z.infer<typeof sizeSchema>;
-export type ConsoleRequest = z.infer<typeof requestSchema>;
+export type ExecTerminalSize = z.infer<typeof terminalSizeSchema>;
+export type ExecSessionRequest = z.infer<typeof execRequestSchema>;

@@ -1,7 +1,7 @@
 // API contract for the TLS certificates of ingress hosts.
 
 import { z } from "zod";
-import { decidedSchema } from "../common/changes.ts";
+import { committedSchema } from "../common/changes.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
 const text = z.string();
@@ -28,7 +28,7 @@ export const routes = {
     path: "/v1/certificates/renew",
     summary: "Renew a certificate now, skipping any backoff",
     body: z.strictObject({ host: z.string().min(1).max(300) }),
-    response: decidedSchema,
+    response: committedSchema,
   },
   localAuthority: {
     method: "POST",

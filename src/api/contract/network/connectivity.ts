@@ -49,13 +49,13 @@ export type NetworkView = z.infer<typeof networkViewSchema>;
 export type ReachView = z.infer<typeof reachViewSchema>;
 
 /** The destination of a connectivity test: a host name or an IPv4 address. */
-export const targetSchema = z.object({
+export const reachTargetSchema = z.object({
   host: z.string().regex(/^\w[\w.-]{0,253}$/, "must be a host name or an IPv4 address"),
   port: z.int().min(1).max(65_535).optional(),
   protocol: z.enum(["tcp", "udp"]).default("tcp"),
 });
 
-export type Target = z.infer<typeof targetSchema>;
+export type ReachTarget = z.infer<typeof reachTargetSchema>;
 
 export const routes = {
   serviceNetwork: {
@@ -71,7 +71,7 @@ export const routes = {
     summary: "Test a real connection from a service to a target",
     params: serviceParams,
     /** `task` is the id of the source task. Default: one task on each node. */
-    body: z.strictObject({ ...targetSchema.shape, task: z.string().max(64).optional() }),
+    body: z.strictObject({ ...reachTargetSchema.shape, task: z.string().max(64).optional() }),
     response: reachViewSchema,
   },
   nameless: {

@@ -31,7 +31,7 @@ export const firewallViewSchema = z.object({
 
 export type FirewallView = z.infer<typeof firewallViewSchema>;
 
-const words = z.array(z.string().max(64)).max(200).default([]);
+const entries = z.array(z.string().max(64)).max(200).default([]);
 
 export const routes = {
   getFirewall: {
@@ -44,7 +44,7 @@ export const routes = {
     method: "POST",
     path: "/v1/firewall",
     summary: "Enable this node's firewall; it reverts after a minute unless confirmed",
-    body: z.strictObject({ allow: words, trust: words }),
+    body: z.strictObject({ allow: entries, trust: entries }),
     response: firewallViewSchema,
   },
   confirmFirewall: {

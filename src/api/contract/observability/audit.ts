@@ -3,18 +3,18 @@
 import { z } from "zod";
 import { namespaceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
-import { askerViewSchema } from "./events.ts";
+import { actorViewSchema } from "./events.ts";
 
 const time = z.string();
 
-export const auditRecordSchema = z.object({
+export const auditRecordViewSchema = z.object({
   /** The format version. Adding a field does not change it. */
   version: z.literal(1),
   /** Identical on every node. */
   id: z.string(),
   time,
   /** The actor. Null if the audit log itself reports records that it could not write. */
-  by: askerViewSchema.nullable(),
+  by: actorViewSchema.nullable(),
   action: z.string(),
   /** `service/shop/web`, `secret/shop_db`, `node/n1`, `cluster`. */
   object: z.string(),
@@ -29,14 +29,14 @@ export const auditRecordSchema = z.object({
 
 export const auditViewSchema = z.object({
   /** Oldest first. */
-  records: z.array(auditRecordSchema),
+  records: z.array(auditRecordViewSchema),
   /** Whether older records were omitted. */
   isCut: z.boolean(),
   /** False while the responding node still has to fetch records from its peers. */
   isWhole: z.boolean(),
 });
 
-export type AuditRecord = z.infer<typeof auditRecordSchema>;
+export type AuditRecordView = z.infer<typeof auditRecordViewSchema>;
 export type AuditView = z.infer<typeof auditViewSchema>;
 
 const timestamp = z.iso.datetime({ offset: true });

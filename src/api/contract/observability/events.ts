@@ -8,7 +8,7 @@ import type { RouteContracts } from "../route-contract.ts";
 const time = z.string();
 
 /** The actor behind a change. Without a token, it is a user of the local socket of `node`. */
-export const askerViewSchema = z.object({
+export const actorViewSchema = z.object({
   tokenId: z.string().nullable(),
   tokenName: z.string().nullable(),
   /** The client's IP address; null on the local socket, and behind a proxy of version 0.1. */
@@ -41,7 +41,7 @@ export const eventViewSchema = z.object({
   /** True if the event was committed through Raft, false if one node observed it. */
   isAgreed: z.boolean(),
   /** Absent unless a user requested the change. */
-  by: askerViewSchema.optional(),
+  by: actorViewSchema.optional(),
 });
 
 export const eventsViewSchema = z.object({
@@ -80,7 +80,7 @@ export const pastViewSchema = z.object({
   unreachable: z.array(z.string()),
 });
 
-export type AskerView = z.infer<typeof askerViewSchema>;
+export type ActorView = z.infer<typeof actorViewSchema>;
 export type EventView = z.infer<typeof eventViewSchema>;
 export type EventsView = z.infer<typeof eventsViewSchema>;
 export type PastTaskView = z.infer<typeof pastTaskViewSchema>;
@@ -91,7 +91,7 @@ const timestamp = z.iso.datetime({ offset: true });
 /** A comma-separated list. */
 const names = z.string().max(4_000).default("");
 
-const selection = z.object({
+const eventQuery = z.object({
   namespace: namespaceName.optional(),
   /** `web`, `web.2`, `shop/web`, `node/n1`. A service includes its tasks. */
   object: names,
@@ -107,7 +107,7 @@ const selection = z.object({
  * Whether an event is about nodes or the quorum. Such events explain why tasks move, and disclose
  * nothing about any namespace.
  */
-export function isCommonEvent(reason: string): boolean {
+export function isClusterWideEvent(reason: string): boolean {
   return /^(?:Node|Quorum|LeaderChanged$|VotersChanged$|DaemonStarted$)/.test(reason);
 }
 
@@ -127,14 +127,14 @@ export const routes = {
     method: "GET",
     path: "/v1/events",
     summary: "List events",
-    query: selection,
+    query: eventQuery,
     response: eventsViewSchema,
   },
   watchEvents: {
     method: "GET",
     path: "/v1/watch/events",
     summary: "Stream past events, then new ones, in batches",
-    query: selection,
+    query: eventQuery,
     response: eventsViewSchema,
     stream: true,
   },

@@ -9,6 +9,6 @@ export const maxMatchLength = 256;
  */
 export function lineMatcher(match: string): (text: string) => boolean {
   // Use upper case, because the lower case of a Greek sigma depends on the next character.
-  const sought = match.toUpperCase();
-  return (text) => text.toUpperCase().includes(sought);
+  const needle = match.toUpperCase();
+  return (text) => text.toUpperCase().includes(needle);
 }

@@ -8,27 +8,27 @@ import type { RouteContracts } from "../route-contract.ts";
  */
 
 const time = z.string();
-const figure = z.number().nullable();
+const metric = z.number().nullable();
 
-export const figuresSchema = z.object({
-  cpuMillis: figure,
-  memoryBytes: figure,
-  receivedBytesPerSecond: figure,
-  sentBytesPerSecond: figure,
+export const metricValuesSchema = z.object({
+  cpuMillis: metric,
+  memoryBytes: metric,
+  receivedBytesPerSecond: metric,
+  sentBytesPerSecond: metric,
   /** Throttling caused by the CPU limit. */
-  throttledPercent: figure,
+  throttledPercent: metric,
   /** HTTP requests through the proxies. A failure is a status of 500 or above, or no response. */
-  requestsPerSecond: figure,
-  failuresPerSecond: figure,
-  p50Ms: figure,
-  p95Ms: figure,
-  p99Ms: figure,
+  requestsPerSecond: metric,
+  failuresPerSecond: metric,
+  p50Ms: metric,
+  p95Ms: metric,
+  p99Ms: metric,
 });
 
-export const figuresViewSchema = z.object({
+export const metricsViewSchema = z.object({
   time,
   rows: z.array(
-    figuresSchema.extend({
+    metricValuesSchema.extend({
       /** `task/shop/web.2`, `service/shop/web`, `node/n1`, `route/shop.example/api` or `route/:8080`. */
       object: z.string(),
       namespace: z.string().nullable(),
@@ -47,19 +47,19 @@ export const figuresViewSchema = z.object({
   uncounted: z.array(z.string()).optional(),
 });
 
-export const figureHistorySchema = z.object({
+export const metricHistorySchema = z.object({
   object: z.string(),
   /** The time of the first sample in each series. Samples are `stepMs` apart. */
   from: time,
   stepMs: z.number(),
   /** Omits metrics that have no samples. */
-  series: z.partialRecord(figuresSchema.keyof(), z.array(figure)),
+  series: z.partialRecord(metricValuesSchema.keyof(), z.array(metric)),
   unreachable: z.array(z.string()),
 });
 
-export type Figures = z.infer<typeof figuresSchema>;
-export type FiguresView = z.infer<typeof figuresViewSchema>;
-export type FigureHistory = z.infer<typeof figureHistorySchema>;
+export type MetricValues = z.infer<typeof metricValuesSchema>;
+export type MetricsView = z.infer<typeof metricsViewSchema>;
+export type MetricHistory = z.infer<typeof metricHistorySchema>;
 
 const kind = "(?:tasks|services|nodes|routes)";
 
@@ -81,7 +81,7 @@ export const routes = {
       /** A node's name or full id. Selects its tasks and the requests that it receives. */
       node: z.string().max(128).optional(),
     }),
-    response: figuresViewSchema,
+    response: metricsViewSchema,
   },
   figureHistory: {
     method: "GET",
@@ -98,6 +98,6 @@ export const routes = {
       /** Counts only the tasks and routes of this namespace. */
       namespace: namespaceName.optional(),
     }),
-    response: figureHistorySchema,
+    response: metricHistorySchema,
   },
 } as const satisfies RouteContracts;

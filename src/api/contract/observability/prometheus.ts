@@ -3,7 +3,7 @@
 import { z } from "zod";
 import type { RouteContracts } from "../route-contract.ts";
 
-export const scrapingSchema = z.object({
+export const scrapeSettingsSchema = z.object({
   /** The cluster's CA. `serverName` is a name in every node's certificate. */
   caPem: z.string(),
   serverName: z.string(),
@@ -16,6 +16,6 @@ export const routes = {
     method: "GET",
     path: "/v1/scraping",
     summary: "Get the settings that Prometheus needs to trust the nodes",
-    response: scrapingSchema,
+    response: scrapeSettingsSchema,
   },
 } as const satisfies RouteContracts;

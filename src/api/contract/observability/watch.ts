@@ -1,12 +1,12 @@
 import { z } from "zod";
 import { quorumViewSchema } from "../cluster/cluster.ts";
 import { nodeViewSchema } from "../cluster/nodes.ts";
-import { intentViewSchema } from "../cluster/offline-queue.ts";
+import { queuedChangeViewSchema } from "../cluster/offline-queue.ts";
 import { namespaceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
 import { serviceViewSchema } from "../workloads/services.ts";
 import { taskViewSchema } from "../workloads/tasks.ts";
-import { attentionSchema } from "./alerts.ts";
+import { alertSchema } from "./alerts.ts";
 import { eventViewSchema } from "./events.ts";
 
 /**
@@ -98,10 +98,10 @@ export const liveNodeSchema = nodeViewSchema
     memory: nodeViewSchema.shape.memory.omit({ usedBytes: true }),
   });
 
-export const liveIntentSchema = intentViewSchema.extend({ id: z.string() });
+export const liveQueuedChangeSchema = queuedChangeViewSchema.extend({ id: z.string() });
 
 /** `put` holds new and changed rows, and `gone` the ids of deleted ones. */
-const changesOf = <Row extends z.ZodType>(row: Row) =>
+const deltaSchema = <Row extends z.ZodType>(row: Row) =>
   z.object({ put: z.array(row), gone: z.array(z.string()) }).optional();
 
 export const watchDocumentSchema = z.object({
@@ -115,13 +115,13 @@ export const watchDocumentSchema = z.object({
   /** By the responding node's clock. */
   time,
   cluster: liveClusterSchema.optional(),
-  attention: changesOf(attentionSchema),
-  services: changesOf(liveServiceSchema),
-  tasks: changesOf(liveTaskSchema),
-  nodes: changesOf(liveNodeSchema),
-  intents: changesOf(liveIntentSchema),
+  attention: deltaSchema(alertSchema),
+  services: deltaSchema(liveServiceSchema),
+  tasks: deltaSchema(liveTaskSchema),
+  nodes: deltaSchema(liveNodeSchema),
+  intents: deltaSchema(liveQueuedChangeSchema),
   /** The latest 100 events. */
-  events: changesOf(eventViewSchema),
+  events: deltaSchema(eventViewSchema),
 });
 
 export type WatchDocument = z.infer<typeof watchDocumentSchema>;
@@ -130,7 +130,7 @@ export type LiveCluster = z.infer<typeof liveClusterSchema>;
 export type LiveService = z.infer<typeof liveServiceSchema>;
 export type LiveTask = z.infer<typeof liveTaskSchema>;
 export type LiveNode = z.infer<typeof liveNodeSchema>;
-export type LiveIntent = z.infer<typeof liveIntentSchema>;
+export type LiveQueuedChange = z.infer<typeof liveQueuedChangeSchema>;
 
 /** `attention` holds alerts, and `intents` holds queued changes. */
 export const topics = [

@@ -7,7 +7,7 @@ import { taskTemplateSchema } from "../../../model/spec/service-spec.ts";
 import { namespaceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
-export const deliveriesViewSchema = z.object({
+export const fileSyncViewSchema = z.object({
   mounts: z.array(
     z.object({ service: z.string(), mount: taskTemplateSchema.shape.mounts.element }),
   ),
@@ -17,31 +17,31 @@ export const deliveriesViewSchema = z.object({
   inPlace: z.array(z.string()).optional(),
 });
 
-const somePaths = z.object({ first: z.array(z.string()), count: z.int() });
+const pathSampleSchema = z.object({ first: z.array(z.string()), count: z.int() });
 
-export const obstaclesSchema = z.object({
+export const syncFindingsSchema = z.object({
   /** Changed on both sides. */
-  conflicts: somePaths,
+  conflicts: pathSampleSchema,
   /** Should be deleted, but the node's daemon cannot delete them. */
-  stuck: somePaths,
+  stuck: pathSampleSchema,
   /** Possibly the only copy: deleted or replaced only with `overwrite`. Version 0.2 omits these three. */
-  withheld: somePaths.optional(),
+  withheld: pathSampleSchema.optional(),
   /** Deleted without approval, since a rollback restores them. */
-  deleted: somePaths.optional(),
+  deleted: pathSampleSchema.optional(),
   /** Replaced by a local edit, in a volume that has no revision to roll back to. */
-  replaced: somePaths.optional(),
+  replaced: pathSampleSchema.optional(),
 });
 
-export const checkedDeliverySchema = z.object({
-  answers: z.array(obstaclesSchema.extend({ node: z.string() })),
+export const syncCheckResultSchema = z.object({
+  answers: z.array(syncFindingsSchema.extend({ node: z.string() })),
   silent: z.array(z.object({ node: z.string(), reason: z.string() })),
 });
 
-export type DeliveriesView = z.infer<typeof deliveriesViewSchema>;
-export type Obstacles = z.infer<typeof obstaclesSchema>;
-export type CheckedDelivery = z.infer<typeof checkedDeliverySchema>;
+export type FileSyncView = z.infer<typeof fileSyncViewSchema>;
+export type SyncFindings = z.infer<typeof syncFindingsSchema>;
+export type SyncCheckResult = z.infer<typeof syncCheckResultSchema>;
 
-export const deliveryCheckSchema = z.strictObject({
+export const syncCheckRequestSchema = z.strictObject({
   volume: z.string().min(1).max(255),
   /** The destination of the listing inside the volume. */
   within: z.string().max(4_096),
@@ -50,7 +50,7 @@ export const deliveryCheckSchema = z.strictObject({
   overwrite: z.boolean(),
 });
 
-export type DeliveryCheck = z.infer<typeof deliveryCheckSchema>;
+export type SyncCheckRequest = z.infer<typeof syncCheckRequestSchema>;
 
 export const routes = {
   listDeliveries: {
@@ -58,13 +58,13 @@ export const routes = {
     path: "/v1/namespaces/:namespace/deliveries",
     summary: "List the files synced to the services of a namespace",
     params: z.object({ namespace: namespaceName }),
-    response: deliveriesViewSchema,
+    response: fileSyncViewSchema,
   },
   checkDelivery: {
     method: "POST",
     path: "/v1/deliveries/check",
     summary: "Check a file listing for conflicts on the nodes that have a volume",
-    body: deliveryCheckSchema,
-    response: checkedDeliverySchema,
+    body: syncCheckRequestSchema,
+    response: syncCheckResultSchema,
   },
 } as const satisfies RouteContracts;

@@ -64,7 +64,7 @@ export type ImageTransfer = z.infer<typeof imageTransferSchema>;
 const image = z
   .string()
   .refine(isImageName, "must be the name of an image, such as example/web:1.2");
-const byContent = image.refine(
+const contentAddressedImage = image.refine(
   (text) => fingerprintIn(text) !== undefined,
   "must end in @content: and a fingerprint",
 );
@@ -94,14 +94,18 @@ export const routes = {
     method: "POST",
     path: "/v1/images/offer",
     summary: "Check whether the cluster has an image, and retain it if so",
-    body: z.strictObject({ image: byContent, platform: z.string().max(100), isBuilt: z.boolean() }),
+    body: z.strictObject({
+      image: contentAddressedImage,
+      platform: z.string().max(100),
+      isBuilt: z.boolean(),
+    }),
     response: offeredImageSchema,
   },
   loadImage: {
     method: "POST",
     path: "/v1/images/load",
     summary: "Load an image from uploaded blobs, or list the missing blobs",
-    body: z.strictObject({ image: byContent, parcel: parcelSchema }),
+    body: z.strictObject({ image: contentAddressedImage, parcel: parcelSchema }),
     response: loadedImageSchema,
   },
   pushImage: {

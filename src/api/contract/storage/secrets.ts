@@ -3,11 +3,11 @@
 
 import { z } from "zod";
 import { valueKinds } from "../../../model/spec/storage/value-spec.ts";
-import { appliedSchema, decidedSchema } from "../common/changes.ts";
+import { appliedSchema, committedSchema } from "../common/changes.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
 /** The metadata of a secret, config or registry credential. */
-export const valueViewSchema = z.object({
+export const storedValueViewSchema = z.object({
   kind: z.enum(valueKinds),
   name: z.string(),
   labels: z.record(z.string(), z.string()),
@@ -30,20 +30,20 @@ export const valueViewSchema = z.object({
   ),
 });
 
-export const storedValueSchema = appliedSchema.extend({
+export const putValueResultSchema = appliedSchema.extend({
   version: z.number(),
   /** Whether this request created the version. */
   isNew: z.boolean(),
   /** The previous metadata. Absent if the request created the object. */
-  before: valueViewSchema.optional(),
+  before: storedValueViewSchema.optional(),
 });
 
 export const envelopeSchema = z.object({ key: z.string(), box: z.string() });
 
-export type ValueView = z.infer<typeof valueViewSchema>;
+export type StoredValueView = z.infer<typeof storedValueViewSchema>;
 
 const kind = z.enum(valueKinds);
-const named = z.object({ kind, name: z.string().min(1).max(400) });
+const valueParams = z.object({ kind, name: z.string().min(1).max(400) });
 const flag = z.boolean().optional();
 const maxLabelsLength = 8_192;
 
@@ -53,20 +53,20 @@ export const routes = {
     path: "/v1/values",
     summary: "List secrets, configs and registry credentials, without their content",
     query: z.object({ kind: kind.optional() }),
-    response: z.array(valueViewSchema),
+    response: z.array(storedValueViewSchema),
   },
   getValue: {
     method: "GET",
     path: "/v1/values/:kind/:name",
     summary: "Get the metadata of a secret, config or registry credential",
-    params: named,
-    response: valueViewSchema,
+    params: valueParams,
+    response: storedValueViewSchema,
   },
   putValue: {
     method: "POST",
     path: "/v1/values/:kind/:name",
     summary: "Store a secret, config or credential; new content updates its services",
-    params: named,
+    params: valueParams,
     body: z.strictObject({
       data: z.base64(),
       /** If `labels` or `isTemplate` is absent, it keeps its previous value. */
@@ -90,20 +90,20 @@ export const routes = {
         .optional(),
       dryRun: flag,
     }),
-    response: storedValueSchema,
+    response: putValueResultSchema,
   },
   removeValue: {
     method: "DELETE",
     path: "/v1/values/:kind/:name",
     summary: "Remove a secret, config or registry credential",
-    params: named,
-    response: decidedSchema,
+    params: valueParams,
+    response: committedSchema,
   },
   backupValue: {
     method: "POST",
     path: "/v1/values/:kind/:name/backup",
     summary: "Export one version, sealed to a backup key (Ed25519); voters only",
-    params: named,
+    params: valueParams,
     body: z.strictObject({ version: z.int().positive(), publicKey: z.base64url().length(43) }),
     response: envelopeSchema,
   },

@@ -1,7 +1,7 @@
 // API contract for triggering jobs and suspending their schedules.
 
 import { z } from "zod";
-import { decidedSchema } from "../common/changes.ts";
+import { committedSchema } from "../common/changes.ts";
 import { serviceParams } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
@@ -22,6 +22,6 @@ export const routes = {
     summary: "Suspend or resume the schedule of a job",
     params: serviceParams,
     body: z.strictObject({ isSuspended: z.boolean() }),
-    response: decidedSchema,
+    response: committedSchema,
   },
 } as const satisfies RouteContracts;

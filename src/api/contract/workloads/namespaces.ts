@@ -1,7 +1,7 @@
 // API contract for namespaces, their quotas, and removing services.
 
 import { z } from "zod";
-import { seenVersions } from "../common/expecting.ts";
+import { expectedVersionsSchema } from "../common/expecting.ts";
 import { anyNamespace, namespaceName, serviceParams } from "../common/names.ts";
 import { queueQuery } from "../common/queries.ts";
 import { quotaSchema } from "../common/quota.ts";
@@ -20,7 +20,7 @@ export const namespaceViewSchema = z.object({
 /** A volume whose data stays when the services that used it are removed. */
 const keptVolumeSchema = z.object({ volume: z.string(), nodes: z.array(z.string()) });
 
-export const removedSchema = z.object({
+export const removalResultSchema = z.object({
   index: z.number(),
   removed: z.array(z.string()),
   volumes: z.array(keptVolumeSchema).default([]),
@@ -45,7 +45,7 @@ export const removedSchema = z.object({
 
 export type NamespaceView = z.infer<typeof namespaceViewSchema>;
 export type KeptVolume = z.infer<typeof keptVolumeSchema>;
-export type Removed = z.infer<typeof removedSchema>;
+export type RemovalResult = z.infer<typeof removalResultSchema>;
 
 export const routes = {
   listNamespaces: {
@@ -68,7 +68,7 @@ export const routes = {
     summary: "Remove all services of a namespace, and its quota",
     params: z.object({ namespace: anyNamespace }),
     query: queueQuery,
-    response: removedSchema,
+    response: removalResultSchema,
   },
   removeServices: {
     method: "POST",
@@ -77,9 +77,9 @@ export const routes = {
     query: queueQuery,
     body: z.strictObject({
       services: z.array(serviceParams).min(1).max(1_000),
-      versions: seenVersions,
+      versions: expectedVersionsSchema,
     }),
-    response: removedSchema,
+    response: removalResultSchema,
   },
   removeService: {
     method: "DELETE",
@@ -88,6 +88,6 @@ export const routes = {
     params: serviceParams,
     /** `version` is the expected version, as in `scaleService`. */
     query: queueQuery.extend({ version: z.coerce.number().int().nonnegative().optional() }),
-    response: removedSchema,
+    response: removalResultSchema,
   },
 } as const satisfies RouteContracts;

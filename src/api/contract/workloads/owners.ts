@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { ownershipSchema, resourceSchema } from "../../../model/state/admission/owner-commands.ts";
-import { decidedSchema } from "../common/changes.ts";
+import { committedSchema } from "../common/changes.ts";
 import { namespaceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
@@ -24,13 +24,13 @@ export const routes = {
         .min(1)
         .max(1_000),
     }),
-    response: decidedSchema,
+    response: committedSchema,
   },
   releaseOwner: {
     method: "POST",
     path: "/v1/owners/release",
     summary: "Release an unused resource, so that another namespace can claim it",
     body: resourceSchema.strict(),
-    response: decidedSchema,
+    response: committedSchema,
   },
 } as const satisfies RouteContracts;

@@ -7,7 +7,7 @@ import { valuesQuery } from "../common/queries.ts";
 import type { RouteContracts } from "../route-contract.ts";
 import { adoptionSchema } from "../storage/takeover.ts";
 import { pendingViewSchema } from "./placement.ts";
-import { describedService } from "./services.ts";
+import { requestedServiceSchema } from "./services.ts";
 
 export const whatIfViewSchema = z.object({
   /** The changes to the submitted and scaled services. */
@@ -45,7 +45,7 @@ export const routes = {
     summary: "Simulate changes and failures without applying them",
     query: valuesQuery,
     body: z.strictObject({
-      services: z.array(describedService).max(1_000).default([]),
+      services: z.array(requestedServiceSchema).max(1_000).default([]),
       /** Existing data that a takeover would adopt first. Only for admins. */
       takeover: z
         .strictObject({ namespace: namespaceName, adoptions: z.array(adoptionSchema).max(1_000) })

@@ -1,8 +1,8 @@
 // API contract for scaling, restarting, rolling back and promoting services.
 
 import { z } from "zod";
-import { appliedSchema, decidedSchema, fieldChangeSchema } from "../common/changes.ts";
-import { seenVersion } from "../common/expecting.ts";
+import { appliedSchema, committedSchema, fieldChangeSchema } from "../common/changes.ts";
+import { expectedVersionSchema } from "../common/expecting.ts";
 import { namespaceName, serviceParams } from "../common/names.ts";
 import { queueQuery, valuesQuery } from "../common/queries.ts";
 import type { RouteContracts } from "../route-contract.ts";
@@ -47,7 +47,10 @@ export const routes = {
     summary: "Set the replica count of a service",
     params: serviceParams,
     query: queueQuery,
-    body: z.strictObject({ replicas: z.number().int().min(0).max(10_000), version: seenVersion }),
+    body: z.strictObject({
+      replicas: z.number().int().min(0).max(10_000),
+      version: expectedVersionSchema,
+    }),
     response: appliedSchema,
   },
   steerService: {
@@ -56,7 +59,10 @@ export const routes = {
     summary: "Restart, stop or start a service",
     params: serviceParams,
     query: queueQuery,
-    body: z.strictObject({ action: z.enum(["restart", "stop", "start"]), version: seenVersion }),
+    body: z.strictObject({
+      action: z.enum(["restart", "stop", "start"]),
+      version: expectedVersionSchema,
+    }),
     response: appliedSchema,
   },
   steerRollout: {
@@ -64,8 +70,8 @@ export const routes = {
     path: "/v1/services/:namespace/:name/rollout",
     summary: "Pause or resume a rollout",
     params: serviceParams,
-    body: z.strictObject({ action: z.enum(["pause", "resume"]), version: seenVersion }),
-    response: decidedSchema,
+    body: z.strictObject({ action: z.enum(["pause", "resume"]), version: expectedVersionSchema }),
+    response: committedSchema,
   },
   serviceHistory: {
     method: "GET",
@@ -83,7 +89,7 @@ export const routes = {
     query: queueQuery,
     body: z.strictObject({
       revision: z.number().int().positive().optional(),
-      version: seenVersion,
+      version: expectedVersionSchema,
     }),
     response: appliedSchema,
   },

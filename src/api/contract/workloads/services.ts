@@ -2,7 +2,7 @@ import { z } from "zod";
 import { failureSchema, pendingReasonSchema } from "../../../model/reasons/schemas.ts";
 import { serviceSpecSchema, submittedServiceSchema } from "../../../model/spec/service-spec.ts";
 import { submittedSchema } from "../common/changes.ts";
-import { seenVersions } from "../common/expecting.ts";
+import { expectedVersionsSchema } from "../common/expecting.ts";
 import { serviceParams } from "../common/names.ts";
 import { namespaceQuery, queueQuery } from "../common/queries.ts";
 import type { RouteContracts } from "../route-contract.ts";
@@ -114,14 +114,13 @@ export type RunView = z.infer<typeof runViewSchema>;
 export type JobView = z.infer<typeof jobViewSchema>;
 
 /** A service spec in a request, with its namespace and name validated. */
-export const describedService: typeof submittedServiceSchema = submittedServiceSchema.superRefine(
-  ({ namespace, name }, context) => {
+export const requestedServiceSchema: typeof submittedServiceSchema =
+  submittedServiceSchema.superRefine(({ namespace, name }, context) => {
     const { error } = serviceParams.safeParse({ namespace, name });
     for (const { path, message } of error?.issues ?? []) {
       context.addIssue({ code: "custom", path: [...path], message, ...quotesInput });
     }
-  },
-);
+  });
 
 export const routes = {
   listServices: {
@@ -145,7 +144,7 @@ export const routes = {
     summary: "Create or update services",
     query: queueQuery,
     body: z.strictObject({
-      services: z.array(describedService).min(1).max(1_000),
+      services: z.array(requestedServiceSchema).min(1).max(1_000),
       /** Reports the changes without applying them. */
       dryRun: z.boolean(),
       /** Fails if any of the services already exists. */
@@ -157,7 +156,7 @@ export const routes = {
       remove: z.array(serviceParams).max(1_000).optional(),
       /** Overrides the services' pull policies for this request. */
       pull: z.enum(["always", "missing", "never"]).optional(),
-      versions: seenVersions,
+      versions: expectedVersionsSchema,
     }),
     response: submittedSchema,
   },

@@ -4,29 +4,29 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { ErrorFields } from "../../../model/reasons/codes.ts";
 import { FrameSocket } from "../../client/io/frame-socket.ts";
-import type { ConsoleStream } from "../../contract/console/link.ts";
-import { consolePath, consoleProtocol } from "../../contract/http.ts";
-import { type ProblemCode, problemOf, problemStatus } from "../../contract/problem.ts";
+import type { ExecStream } from "../../contract/console/link.ts";
+import { execPath, execProtocol } from "../../contract/http.ts";
+import { createProblem, type ProblemCode, problemStatus } from "../../contract/problem.ts";
 
 /** The CLI upgrades to the exec protocol. Browsers can only upgrade to a WebSocket. */
-export function isConsoleUpgrade({ url, headers }: IncomingMessage): boolean {
+export function isExecUpgrade({ url, headers }: IncomingMessage): boolean {
   const protocol = headers.upgrade?.toLowerCase();
-  return url === consolePath && (protocol === consoleProtocol || protocol === "websocket");
+  return url === execPath && (protocol === execProtocol || protocol === "websocket");
 }
 
 /** Completes the upgrade. Rejects if the client has disconnected or its handshake is invalid. */
-export async function acceptConsole(
+export async function acceptExecStream(
   request: IncomingMessage,
   socket: Duplex,
   head: Buffer,
-): Promise<ConsoleStream> {
-  if (request.headers.upgrade?.toLowerCase() !== consoleProtocol) {
+): Promise<ExecStream> {
+  if (request.headers.upgrade?.toLowerCase() !== execProtocol) {
     const { acceptWebSocket } = await import("./frame-web-socket.ts");
     return await acceptWebSocket(request, socket, head);
   }
   if (head.byteLength > 0) socket.unshift(head);
   socket.write(
-    `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${consoleProtocol}\r\n\r\n`,
+    `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${execProtocol}\r\n\r\n`,
   );
   return new FrameSocket(socket);
 }
@@ -37,7 +37,7 @@ export function refuseUpgrade(
   detail: string,
   fields?: ErrorFields,
 ): void {
-  const body = JSON.stringify(problemOf(code, detail, fields));
+  const body = JSON.stringify(createProblem(code, detail, fields));
   socket.end(
     `HTTP/1.1 ${problemStatus[code]} Refused\r\nContent-Type: application/problem+json\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n${body}`,
   );

@@ -10,21 +10,23 @@ const headerTimeoutMs = 10_000;
  * Strips the PROXY header and passes on the client's address. This needs a separate socket: on the
  * one that an older proxy uses, a client could forge the header.
  */
-export function serveAnnounced(take: (socket: Socket, from: string | undefined) => void): Server {
+export function createProxyProtocolServer(
+  onConnection: (socket: Socket, from: string | undefined) => void,
+): Server {
   return createServer({ allowHalfOpen: true }, (socket) => {
-    const giveUp = () => socket.destroy();
+    const destroy = () => socket.destroy();
     let bytes = Buffer.alloc(0);
     const read = (chunk: Buffer) => {
       bytes = Buffer.concat([bytes, chunk]);
       const header = readProxyHeader(bytes);
-      if (header.kind === "malformed") giveUp();
+      if (header.kind === "malformed") destroy();
       if (header.kind !== "header") return;
-      socket.pause().off("data", read).off("end", giveUp).setTimeout(0).off("timeout", giveUp);
+      socket.pause().off("data", read).off("end", destroy).setTimeout(0).off("timeout", destroy);
       socket.unshift(bytes.subarray(header.length));
-      take(socket, header.ends?.source.address);
+      onConnection(socket, header.ends?.source.address);
       socket.resume();
     };
-    socket.on("error", giveUp).on("end", giveUp).on("data", read);
-    socket.setTimeout(headerTimeoutMs, giveUp);
+    socket.on("error", destroy).on("end", destroy).on("data", read);
+    socket.setTimeout(headerTimeoutMs, destroy);
   });
 }

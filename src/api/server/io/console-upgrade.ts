@@ -4,45 +4,48 @@ import type { EventEmitter } from "node:events";
 import type { IncomingMessage, Server } from "node:http";
 import type { Duplex } from "node:stream";
 import { type Clock, codeOf, messageOf } from "../../../lib/index.ts";
-import { ConsoleLink, type ConsolePort, type ConsoleStream } from "../../contract/console/link.ts";
-import type { ConsoleRequest } from "../../contract/console/request.ts";
+import { type ExecChannel, ExecLink, type ExecStream } from "../../contract/console/link.ts";
+import type { ExecSessionRequest } from "../../contract/console/request.ts";
 import { ApiError, errorFieldsOf, isProblemCode } from "../../contract/problem.ts";
-import type { Asking } from "../handler.ts";
-import { acceptConsole, isConsoleUpgrade, refuseUpgrade } from "./accept-console.ts";
-import type { Gate } from "./gate.ts";
+import type { CallerContext } from "../handler.ts";
+import { acceptExecStream, isExecUpgrade, refuseUpgrade } from "./accept-console.ts";
+import type { Authenticator } from "./gate.ts";
 
 /** Maximum number of concurrent sessions per API server. */
-const maxConsoles = 256;
+const maxSessions = 256;
 /** Time allowed for the client's request frame. */
 const requestTimeoutMs = 10_000;
 /** Time allowed for a client to read why its session was terminated. */
-const farewellMs = 2_000;
+const closeGraceMs = 2_000;
 
 /** Connects a client to a process in a container until either side ends. */
-export type OpenConsole = (
-  request: ConsoleRequest,
-  client: ConsolePort,
-  options: Asking,
+export type OpenExecSession = (
+  request: ExecSessionRequest,
+  client: ExecChannel,
+  options: CallerContext,
 ) => Promise<void>;
 
 /** Creates a signal that aborts when a request's connection closes or its token becomes invalid. */
-export type LifeOf = (request: IncomingMessage, connection: EventEmitter) => AbortSignal;
+export type RequestSignalFactory = (
+  request: IncomingMessage,
+  connection: EventEmitter,
+) => AbortSignal;
 
 type UpgradeOptions = {
-  readonly open: OpenConsole;
-  readonly gate: Gate;
-  readonly lifeOf: LifeOf;
+  readonly open: OpenExecSession;
+  readonly authenticator: Authenticator;
+  readonly requestSignal: RequestSignalFactory;
   readonly clock: Clock;
   /** Aborts all open sessions. */
   readonly signal: AbortSignal;
 };
 
 /** Handles the server's upgrade requests as exec sessions. */
-export function serveConsoles(server: Server, options: UpgradeOptions): void {
+export function serveExecSessions(server: Server, options: UpgradeOptions): void {
   let count = 0;
   server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) => {
     socket.on("error", () => undefined);
-    const refusal = refusalOf(request, options, count);
+    const refusal = checkUpgrade(request, options, count);
     if (refusal !== undefined) {
       refuseUpgrade(socket, refusal.code, refusal.message, refusal);
       return;
@@ -51,24 +54,24 @@ export function serveConsoles(server: Server, options: UpgradeOptions): void {
     socket.once("close", () => {
       count -= 1;
     });
-    const life = options.lifeOf(request, socket);
-    acceptConsole(request, socket, head)
-      .then((stream) => serve(stream, { request, life }, options))
+    const lifetime = options.requestSignal(request, socket);
+    acceptExecStream(request, socket, head)
+      .then((stream) => runSession(stream, { request, lifetime }, options))
       .catch(() => socket.destroy());
   });
 }
 
-function refusalOf(
+function checkUpgrade(
   request: IncomingMessage,
-  { gate }: UpgradeOptions,
+  { authenticator }: UpgradeOptions,
   count: number,
 ): ApiError | undefined {
-  const unauthorized = gate.whyUnauthorized(request);
+  const unauthorized = authenticator.authenticate(request);
   if (unauthorized !== undefined) return unauthorized;
-  if (!isConsoleUpgrade(request)) {
+  if (!isExecUpgrade(request)) {
     return new ApiError("not_found", `There is no upgrade endpoint at ${request.url} in this API.`);
   }
-  return count < maxConsoles
+  return count < maxSessions
     ? undefined
     : new ApiError(
         "busy",
@@ -76,22 +79,22 @@ function refusalOf(
       );
 }
 
-async function serve(
-  stream: ConsoleStream,
-  { request, life }: { readonly request: IncomingMessage; readonly life: AbortSignal },
-  { open, gate, clock, signal }: UpgradeOptions,
+async function runSession(
+  stream: ExecStream,
+  { request, lifetime }: { readonly request: IncomingMessage; readonly lifetime: AbortSignal },
+  { open, authenticator, clock, signal }: UpgradeOptions,
 ): Promise<void> {
-  const link = new ConsoleLink(stream, clock);
-  const end = () => link.abort(new Error("The daemon is stopping."));
-  signal.addEventListener("abort", end, { once: true });
-  let leaving: NodeJS.Timeout | undefined;
-  const leave = () => {
-    leaving = setTimeout(
+  const link = new ExecLink(stream, clock);
+  const onShutdown = () => link.abort(new Error("The daemon is stopping."));
+  signal.addEventListener("abort", onShutdown, { once: true });
+  let closeTimer: NodeJS.Timeout | undefined;
+  const scheduleClose = () => {
+    closeTimer = setTimeout(
       () => link.abort(new Error("The exec session was terminated.")),
-      farewellMs,
+      closeGraceMs,
     );
   };
-  life.addEventListener("abort", leave, { once: true });
+  lifetime.addEventListener("abort", scheduleClose, { once: true });
   const timer = setTimeout(
     () => link.abort(new Error("Timed out waiting for the request frame.")),
     requestTimeoutMs,
@@ -100,8 +103,8 @@ async function serve(
     const first = await link.next().finally(() => clearTimeout(timer));
     if (first?.kind !== "request")
       throw new ApiError("invalid", "An exec session must start with a request frame.");
-    (await gate.guardOf(request))?.checkEntry(first.request.taskId);
-    await open(first.request, link, { ...gate.whoAsks(request), signal: life });
+    (await authenticator.createGuard(request))?.checkExecAccess(first.request.taskId);
+    await open(first.request, link, { ...authenticator.identifyCaller(request), signal: lifetime });
   } catch (error) {
     const code = codeOf(error);
     const problem = isProblemCode(code) ? code : "internal";
@@ -113,8 +116,8 @@ async function serve(
       .catch(() => undefined);
   } finally {
     await link.close();
-    clearTimeout(leaving);
-    life.removeEventListener("abort", leave);
-    signal.removeEventListener("abort", end);
+    clearTimeout(closeTimer);
+    lifetime.removeEventListener("abort", scheduleClose);
+    signal.removeEventListener("abort", onShutdown);
   }
 }

@@ -5,9 +5,9 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
 import { raceAbort } from "../../../lib/index.ts";
-import { consoleSubprotocol } from "../../contract/browser-session.ts";
-import type { ConsoleStream } from "../../contract/console/link.ts";
-import { maxConsoleFrameBytes } from "../../contract/http.ts";
+import { execSubprotocol } from "../../contract/browser-session.ts";
+import type { ExecStream } from "../../contract/console/link.ts";
+import { maxExecFrameBytes } from "../../contract/http.ts";
 
 /** Number of unread frames at which the connection is paused. */
 const maxUnread = 16;
@@ -15,8 +15,8 @@ const maxUnread = 16;
 const handshakes = new WebSocketServer({
   noServer: true,
   clientTracking: false,
-  maxPayload: maxConsoleFrameBytes,
-  handleProtocols: (offered) => offered.has(consoleSubprotocol) && consoleSubprotocol,
+  maxPayload: maxExecFrameBytes,
+  handleProtocols: (offered) => offered.has(execSubprotocol) && execSubprotocol,
 });
 
 /** Completes the WebSocket handshake. Each frame is one binary message. */
@@ -24,16 +24,16 @@ export async function acceptWebSocket(
   request: IncomingMessage,
   socket: Duplex,
   head: Buffer,
-): Promise<ConsoleStream> {
-  const { promise, resolve, reject } = Promise.withResolvers<ConsoleStream>();
-  const gone = () => reject(new Error("The client disconnected."));
-  if (socket.destroyed) gone();
-  socket.once("close", gone);
-  handshakes.handleUpgrade(request, socket, head, (webSocket) => resolve(streamOf(webSocket)));
+): Promise<ExecStream> {
+  const { promise, resolve, reject } = Promise.withResolvers<ExecStream>();
+  const onClose = () => reject(new Error("The client disconnected."));
+  if (socket.destroyed) onClose();
+  socket.once("close", onClose);
+  handshakes.handleUpgrade(request, socket, head, (webSocket) => resolve(toExecStream(webSocket)));
   return await promise;
 }
 
-function streamOf(webSocket: WebSocket): ConsoleStream {
+function toExecStream(webSocket: WebSocket): ExecStream {
   // The next read or send reports the error.
   webSocket.on("error", () => undefined);
   const messages = on(webSocket, "message", { close: ["close"], highWaterMark: maxUnread });

@@ -3,21 +3,21 @@ import type { Socket } from "node:net";
 import { type Asked, authorOf, type Grant } from "../../../model/state/index.ts";
 import { roleHeader } from "../../contract/http.ts";
 import { ApiError } from "../../contract/problem.ts";
-import type { Facts } from "../../views/views-of-state.ts";
+import type { ClusterFacts } from "../../views/views-of-state.ts";
 import { type ApiAccess, type TokenUse, tokenError } from "../access.ts";
 import type { DiscoverOwners, Guard } from "../rbac/guard.ts";
 
 /** Authenticates the requests of one API server, and creates their RBAC guards. */
-export class Gate {
+export class Authenticator {
   readonly #access: ApiAccess | undefined;
-  readonly #facts: (() => Facts) | undefined;
+  readonly #facts: (() => ClusterFacts) | undefined;
   readonly #discoverOwners: DiscoverOwners | undefined;
   readonly #addresses = new WeakMap<Socket, string>();
 
   /** Without `access`, no token is required and every caller is an admin. */
   constructor(options: {
     readonly access?: ApiAccess;
-    readonly facts?: () => Facts;
+    readonly facts?: () => ClusterFacts;
     readonly discoverOwners?: DiscoverOwners;
   }) {
     this.#discoverOwners = options.discoverOwners;
@@ -26,12 +26,12 @@ export class Gate {
   }
 
   /** Records the client address that the proxy reported for a connection. */
-  noteAddress(socket: Socket, from: string | undefined): void {
+  setClientAddress(socket: Socket, from: string | undefined): void {
     if (from !== undefined) this.#addresses.set(socket, from);
   }
 
-  whyUnauthorized({ headers }: IncomingMessage, use?: TokenUse): ApiError | undefined {
-    const refusal = this.#access?.refusalOf(
+  authenticate({ headers }: IncomingMessage, use?: TokenUse): ApiError | undefined {
+    const refusal = this.#access?.checkToken(
       /^Bearer (\S+)$/.exec(headers.authorization ?? "")?.[1],
       use,
     );
@@ -44,7 +44,7 @@ export class Gate {
     return /^Bearer ([^.\s]{1,64})\./.exec(headers.authorization ?? "")?.[1];
   }
 
-  whoAsks(request: IncomingMessage): Asked {
+  identifyCaller(request: IncomingMessage): Asked {
     const from = this.#addresses.get(request.socket);
     return { author: authorOf(this.tokenIdOf(request)), ...(from !== undefined && { from }) };
   }
@@ -52,8 +52,8 @@ export class Gate {
   /**
    * Returns undefined for an admin, so a daemon with only admin clients never loads the RBAC code.
    */
-  async guardOf(request: IncomingMessage): Promise<Guard | undefined> {
-    const grant = this.#grantOf(request);
+  async createGuard(request: IncomingMessage): Promise<Guard | undefined> {
+    const grant = this.#resolveGrant(request);
     if (grant.role === "admin") return undefined;
     if (this.#facts === undefined)
       throw new ApiError("forbidden", "This request requires the admin role.");
@@ -61,12 +61,12 @@ export class Gate {
     return new Guard(grant, this.#facts, this.#discoverOwners);
   }
 
-  #grantOf(request: IncomingMessage): Grant {
-    const own: Grant | undefined =
+  #resolveGrant(request: IncomingMessage): Grant {
+    const grant: Grant | undefined =
       this.#access === undefined
         ? { role: "admin" }
-        : this.#access.grantOf(this.tokenIdOf(request) ?? "");
-    if (own === undefined) throw new ApiError("unauthorized", "The token was revoked.");
-    return request.headers[roleHeader] === "viewer" ? { ...own, role: "viewer" } : own;
+        : this.#access.findGrant(this.tokenIdOf(request) ?? "");
+    if (grant === undefined) throw new ApiError("unauthorized", "The token was revoked.");
+    return request.headers[roleHeader] === "viewer" ? { ...grant, role: "viewer" } : grant;
   }
 }

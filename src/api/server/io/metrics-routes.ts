@@ -4,19 +4,23 @@ import type { FastifyInstance } from "fastify";
 import type { Abortable } from "../../../lib/index.ts";
 import { metricsPaths } from "../../contract/http.ts";
 import { rawEndpoints } from "../rbac/checks.ts";
-import type { LifeOf } from "./console-upgrade.ts";
+import type { RequestSignalFactory } from "./console-upgrade.ts";
 
 /** Supplies metrics and scrape targets in the formats of Prometheus. */
-export interface Metrics {
+export interface PrometheusSource {
   scrape(options: Abortable): Promise<{ readonly type: string; readonly text: string }>;
   /** Lists all nodes for `http_sd_configs`. */
   targets(): Promise<unknown>;
 }
 
-export function serveMetrics(app: FastifyInstance, metrics: Metrics, lifeOf: LifeOf): void {
+export function serveMetrics(
+  app: FastifyInstance,
+  metrics: PrometheusSource,
+  requestSignal: RequestSignalFactory,
+): void {
   const route = { config: { access: rawEndpoints.metrics } } as const;
   app.get(metricsPaths.own, route, async (request, reply) => {
-    const { type, text } = await metrics.scrape({ signal: lifeOf(request.raw, reply.raw) });
+    const { type, text } = await metrics.scrape({ signal: requestSignal(request.raw, reply.raw) });
     reply.type(type);
     return text;
   });

@@ -15,28 +15,32 @@ import { maxRequestBytes } from "../../contract/http.ts";
 import { endpoints, loadContract } from "../../contract/io/route-index.ts";
 import {
   ApiError,
+  createProblem,
   isProblemCode,
   type ProblemCode,
-  problemOf,
   problemStatus,
 } from "../../contract/problem.ts";
 import type { RouteName } from "../../contract/routes.ts";
 import {
+  formatValidationError,
   parseOptionsFor,
   validationFields,
-  validationText,
 } from "../../contract/validation-text.ts";
-import type { Facts } from "../../views/views-of-state.ts";
+import type { ClusterFacts } from "../../views/views-of-state.ts";
 import { type ApiAccess, tokenError } from "../access.ts";
-import { type NoteDeed, withAuditLog } from "../audit.ts";
+import { type AuditRecorder, withAuditLog } from "../audit.ts";
 import { type AnyHandler, type Handlers, handlerEntries, mapResponses } from "../handler.ts";
 import { type EndpointAccess, rawEndpoints } from "../rbac/checks.ts";
 import type { DiscoverOwners } from "../rbac/guard.ts";
-import { serveAnnounced } from "./announced-clients.ts";
-import { type LifeOf, type OpenConsole, serveConsoles } from "./console-upgrade.ts";
-import { Gate } from "./gate.ts";
-import { type Metrics, serveMetrics } from "./metrics-routes.ts";
-import { servePieceRoutes } from "./piece-routes.ts";
+import { createProxyProtocolServer } from "./announced-clients.ts";
+import {
+  type OpenExecSession,
+  type RequestSignalFactory,
+  serveExecSessions,
+} from "./console-upgrade.ts";
+import { Authenticator } from "./gate.ts";
+import { type PrometheusSource, serveMetrics } from "./metrics-routes.ts";
+import { serveBlobRoutes } from "./piece-routes.ts";
 
 declare module "fastify" {
   interface FastifyContextConfig {
@@ -46,20 +50,20 @@ declare module "fastify" {
 }
 
 /** Time allowed for clients to read why the server is shutting down. */
-const farewellMs = 1_000;
+const shutdownGraceMs = 1_000;
 
 /** Runs before token authentication. It serves the dashboard and authenticates browsers. */
-export interface Front {
+export interface RequestInterceptor {
   /** Adds the `Authorization` header that a browser signed in with to its request. */
-  vouch(request: IncomingMessage): void;
+  addAuthorization(request: IncomingMessage): void;
   /** Returns true if it has responded to the request itself. */
-  answer(request: IncomingMessage, response: ServerResponse): Promise<boolean>;
+  handle(request: IncomingMessage, response: ServerResponse): Promise<boolean>;
 }
 
 type ServerOptions = {
   readonly handlers: Partial<Handlers>;
   /** Records the entries that the handlers' `audit` functions return. */
-  readonly recordAudit?: NoteDeed;
+  readonly recordAudit?: AuditRecorder;
   /** The Unix socket to listen on. A stale socket file is removed. */
   readonly socketPath: string;
   /** A second socket, for connections that start with a PROXY header. */
@@ -67,21 +71,21 @@ type ServerOptions = {
   /** Absent on the local socket, where file permissions control access. */
   readonly access?: ApiAccess;
   /** The state that RBAC checks use. Without it, only admins are served. */
-  readonly facts?: () => Facts;
+  readonly facts?: () => ClusterFacts;
   readonly discoverOwners?: DiscoverOwners;
   /** Aborts all open requests. If its reason is an `ApiError`, clients receive it. */
-  readonly ending?: AbortSignal;
+  readonly shutdownSignal?: AbortSignal;
   /** Absent if the server has no containers to exec into. */
-  readonly consoles?: { readonly open: OpenConsole; readonly clock: Clock };
+  readonly exec?: { readonly open: OpenExecSession; readonly clock: Clock };
   readonly content?: Content;
-  readonly metrics?: Metrics;
-  readonly front?: Front;
+  readonly metrics?: PrometheusSource;
+  readonly interceptor?: RequestInterceptor;
   readonly logger: Logger;
 };
 
 /** Serves the API on a unix socket. Disposing it ends open streams. */
 export async function startApiServer(options: ServerOptions): Promise<AsyncDisposable> {
-  const { handlers, recordAudit, socketPath, access, consoles, logger } = options;
+  const { handlers, recordAudit, socketPath, access, exec, logger } = options;
   const app = fastify({
     bodyLimit: maxRequestBytes,
     // Without these stubs, Fastify loads its own schema compilers, which would only waste memory.
@@ -89,69 +93,72 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
       compilersFactory: { buildValidator: refuseSchemas, buildSerializer: refuseSchemas },
     },
   });
-  if (options.front !== undefined) putInFront(app, options.front);
+  if (options.interceptor !== undefined) addInterceptor(app, options.interceptor);
   const closing = new AbortController();
   const { signal } = closing;
-  const ending = options.ending === undefined ? signal : AbortSignal.any([signal, options.ending]);
+  const shutdown =
+    options.shutdownSignal === undefined
+      ? signal
+      : AbortSignal.any([signal, options.shutdownSignal]);
 
-  const gate = new Gate(options);
+  const authenticator = new Authenticator(options);
   const open = new Set<Promise<void>>();
-  const lifeOf: LifeOf = (request, connection) => {
-    const over = new AbortController();
+  const requestSignal: RequestSignalFactory = (request, connection) => {
+    const lifetime = new AbortController();
     const closed = Promise.withResolvers<void>();
     open.add(closed.promise);
-    const tokenId = gate.tokenIdOf(request);
+    const tokenId = authenticator.tokenIdOf(request);
     const stop =
       tokenId === undefined
         ? undefined
-        : access?.watch(tokenId, (reason) => over.abort(tokenError(reason)));
+        : access?.watch(tokenId, (reason) => lifetime.abort(tokenError(reason)));
     connection.once("close", () => {
       stop?.();
-      over.abort();
+      lifetime.abort();
       closed.resolve();
       open.delete(closed.promise);
     });
-    return AbortSignal.any([over.signal, ending]);
+    return AbortSignal.any([lifetime.signal, shutdown]);
   };
-  app.addHook("onRequest", (request) => checkCaller(gate, request));
-  if (consoles !== undefined) {
-    serveConsoles(app.server, { ...consoles, gate, lifeOf, signal });
+  app.addHook("onRequest", (request) => checkCaller(authenticator, request));
+  if (exec !== undefined) {
+    serveExecSessions(app.server, { ...exec, authenticator, requestSignal, signal });
   }
   for (const [name, handler] of handlerEntries(handlers)) {
     addRoute(app, name, recordAudit ? withAuditLog(handler, recordAudit) : handler, {
-      gate,
-      lifeOf,
+      authenticator,
+      requestSignal,
     });
   }
   app.setNotFoundHandler((request, reply) =>
-    fail(reply, "not_found", `There is no ${request.method} ${request.url} in this API.`, {
+    sendProblem(reply, "not_found", `There is no ${request.method} ${request.url} in this API.`, {
       reason: "unknown_route",
     }),
   );
   app.setErrorHandler(async (error, request, reply) => {
-    const code = problemCodeOf(error);
+    const code = toProblemCode(error);
     // A request that was aborted because its client disconnected is not a failure.
     if (code === "internal" && !reply.raw.destroyed) {
       logger.error({ error: messageOf(error), url: request.url }, "request failed");
     }
-    const detail = error instanceof z.ZodError ? validationText(error) : messageOf(error);
-    await fail(reply, code, detail, reasonOf(error));
+    const detail = error instanceof z.ZodError ? formatValidationError(error) : messageOf(error);
+    await sendProblem(reply, code, detail, toErrorFields(error));
   });
 
-  if (options.content !== undefined) servePieceRoutes(app, options.content, lifeOf);
-  if (options.metrics !== undefined) serveMetrics(app, options.metrics, lifeOf);
+  if (options.content !== undefined) serveBlobRoutes(app, options.content, requestSignal);
+  if (options.metrics !== undefined) serveMetrics(app, options.metrics, requestSignal);
 
   await rm(socketPath, { force: true });
   app.addHook("preClose", async () => app.server.closeAllConnections());
   await app.ready();
   await listenPrivately(app.server, socketPath);
-  const announced = serveAnnounced((socket, from) => {
-    gate.noteAddress(socket, from);
+  const proxied = createProxyProtocolServer((socket, from) => {
+    authenticator.setClientAddress(socket, from);
     app.server.emit("connection", socket);
   });
   if (options.clientsSocketPath !== undefined) {
     await rm(options.clientsSocketPath, { force: true });
-    await listenPrivately(announced, options.clientsSocketPath).catch(async (error: unknown) => {
+    await listenPrivately(proxied, options.clientsSocketPath).catch(async (error: unknown) => {
       await app.close();
       throw error;
     });
@@ -159,29 +166,30 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
   return {
     [Symbol.asyncDispose]: async () => {
       // Let clients read the reason for the shutdown.
-      if (options.ending?.aborted) await Promise.race([Promise.all(open), sleep(farewellMs)]);
+      if (options.shutdownSignal?.aborted)
+        await Promise.race([Promise.all(open), sleep(shutdownGraceMs)]);
       closing.abort();
-      announced.close();
+      proxied.close();
       await app.close();
     },
   };
 }
 
 /** Checks the token and its role before the request body is read. */
-async function checkCaller(gate: Gate, request: FastifyRequest): Promise<void> {
+async function checkCaller(authenticator: Authenticator, request: FastifyRequest): Promise<void> {
   const { access } = request.routeOptions.config;
-  const refusal = gate.whyUnauthorized(request.raw, {
+  const refusal = authenticator.authenticate(request.raw, {
     isForMetrics: access === rawEndpoints.metrics,
   });
   if (refusal !== undefined) throw refusal;
-  if (!request.is404) (await gate.guardOf(request.raw))?.checkAccess(access);
+  if (!request.is404) (await authenticator.createGuard(request.raw))?.checkAccess(access);
 }
 
-function putInFront(app: FastifyInstance, front: Front): void {
-  app.server.on("upgrade", (request: IncomingMessage) => front.vouch(request));
+function addInterceptor(app: FastifyInstance, interceptor: RequestInterceptor): void {
+  app.server.on("upgrade", (request: IncomingMessage) => interceptor.addAuthorization(request));
   app.addHook("onRequest", async ({ raw }, reply) => {
-    if (await front.answer(raw, reply.raw)) reply.hijack();
-    else front.vouch(raw);
+    if (await interceptor.handle(raw, reply.raw)) reply.hijack();
+    else interceptor.addAuthorization(raw);
   });
 }
 
@@ -189,7 +197,10 @@ function addRoute(
   app: FastifyInstance,
   name: RouteName,
   current: AnyHandler,
-  { gate, lifeOf }: { readonly gate: Gate; readonly lifeOf: LifeOf },
+  {
+    authenticator,
+    requestSignal,
+  }: { readonly authenticator: Authenticator; readonly requestSignal: RequestSignalFactory },
 ): void {
   const { method, path } = endpoints[name];
   const legacy = current.forLegacyClient ? mapResponses(current, current.forLegacyClient) : current;
@@ -198,7 +209,7 @@ function addRoute(
     url: path,
     config: { access: current.permission },
     handler: async (request, reply) => {
-      const signal = lifeOf(request.raw, reply.raw);
+      const signal = requestSignal(request.raw, reply.raw);
       // Loaded on first use: an idle daemon would hold megabytes of schemas.
       const route = await loadContract(name);
       const bodyBytes = Number(request.headers["content-length"] ?? maxRequestBytes);
@@ -206,28 +217,31 @@ function addRoute(
         params: route.params?.parse(request.params) ?? {},
         query: route.query?.parse(request.query) ?? {},
         body: route.body?.parse(request.body, parseOptionsFor(bodyBytes)),
-        ...gate.whoAsks(request.raw),
+        ...authenticator.identifyCaller(request.raw),
         signal,
       };
       // Clients of version 0.1 send no User-Agent.
       const handler = request.headers["user-agent"] === undefined ? legacy : current;
-      const guard = await gate.guardOf(request.raw);
+      const guard = await authenticator.createGuard(request.raw);
       if (!route.stream) {
-        const answer = async () => await (guard?.call(handler, checked) ?? handler.handle(checked));
-        return await orEnded(answer, signal);
+        const handle = async () => await (guard?.call(handler, checked) ?? handler.handle(checked));
+        return await preferAbortReason(handle, signal);
       }
       const documents = ((await guard?.stream(handler, checked)) ??
         handler.handle(checked)) as AsyncIterable<unknown>;
       reply.type("application/x-ndjson");
-      const all = linesOf(documents, signal);
-      const lines = route.stalledMs ? unlessStalled(all, reply.raw, route.stalledMs) : all;
+      const all = encodeNdjson(documents, signal);
+      const lines = route.stalledMs ? withStallTimeout(all, reply.raw, route.stalledMs) : all;
       return Readable.from(lines, { objectMode: false, highWaterMark: 64 * 1024 });
     },
   });
 }
 
 /** If the request was aborted with an `ApiError`, throws that instead of the resulting error. */
-async function orEnded<Result>(work: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
+async function preferAbortReason<Result>(
+  work: () => Promise<Result>,
+  signal: AbortSignal,
+): Promise<Result> {
   try {
     return await work();
   } catch (error) {
@@ -242,7 +256,7 @@ function refuseSchemas(): never {
 /**
  * Encodes a stream as NDJSON. The status is already sent, so an `ApiError` becomes the last line.
  */
-async function* linesOf(
+async function* encodeNdjson(
   documents: AsyncIterable<unknown>,
   signal: AbortSignal,
 ): AsyncIterable<string> {
@@ -261,12 +275,12 @@ async function* linesOf(
   if (signal.reason instanceof ApiError) failure = signal.reason;
   if (failure !== undefined) {
     const { code, message } = failure;
-    yield `${JSON.stringify(problemOf(code, message, failure))}\n`;
+    yield `${JSON.stringify(createProblem(code, message, failure))}\n`;
   }
 }
 
 /** Disconnects a client that reads nothing for `stalledMs` after all buffers have filled. */
-async function* unlessStalled(
+async function* withStallTimeout(
   lines: AsyncIterable<string>,
   response: ServerResponse,
   stalledMs: number,
@@ -281,7 +295,7 @@ async function* unlessStalled(
   }
 }
 
-function problemCodeOf(error: unknown): ProblemCode {
+function toProblemCode(error: unknown): ProblemCode {
   if (error instanceof z.ZodError) return "invalid";
   const code = codeOf(error);
   if (isProblemCode(code)) return code;
@@ -290,12 +304,12 @@ function problemCodeOf(error: unknown): ProblemCode {
   return "internal";
 }
 
-function reasonOf(error: unknown): ErrorFields {
+function toErrorFields(error: unknown): ErrorFields {
   if (error instanceof ApiError) return error;
   return error instanceof z.ZodError ? validationFields(error) : {};
 }
 
-async function fail(
+async function sendProblem(
   reply: FastifyReply,
   code: ProblemCode,
   detail: string,
@@ -304,5 +318,5 @@ async function fail(
   await reply
     .status(problemStatus[code])
     .type("application/problem+json")
-    .send(JSON.stringify(problemOf(code, detail, fields)));
+    .send(JSON.stringify(createProblem(code, detail, fields)));
 }

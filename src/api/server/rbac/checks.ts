@@ -1,7 +1,7 @@
 /** Building blocks for the `permission` of a route. */
 
 import type { Grant } from "../../../model/state/index.ts";
-import { Refusal, type Scope } from "./scope.ts";
+import { ForbiddenError, type Scope } from "./scope.ts";
 
 /** Authorizes a request that refers to nothing in a namespace. */
 export const anyRequest = (): void => undefined;
@@ -13,22 +13,22 @@ export function checkPathNamespace(
   { params }: { readonly params: { readonly namespace: string } },
   scope: Scope,
 ) {
-  scope.need(params.namespace);
+  scope.requireNamespace(params.namespace);
 }
 
-type Selecting = { readonly query: { readonly namespace?: string | undefined } };
+type NamespaceQuery = { readonly query: { readonly namespace?: string | undefined } };
 
-export function checkQueryNamespace({ query }: Selecting, scope: Scope) {
-  scope.need(query.namespace);
+export function checkQueryNamespace({ query }: NamespaceQuery, scope: Scope) {
+  scope.requireNamespace(query.namespace);
 }
 
 export function checkClusterWide(_: unknown, scope: Scope) {
-  if (!scope.isWholeCluster) throw scope.refusal("but this request needs cluster-wide access");
+  if (!scope.isWholeCluster) throw scope.forbidden("but this request needs cluster-wide access");
 }
 
-export function checkValueAccess(scope: Scope, isAsked: boolean) {
-  if (isAsked && !scope.seesValues) {
-    throw new Refusal(
+export function checkValueAccess(scope: Scope, isRequested: boolean) {
+  if (isRequested && !scope.canReadValues) {
+    throw new ForbiddenError(
       "A viewer token cannot read values. Use a token with the role deploy or admin.",
     );
   }

@@ -6,9 +6,9 @@ import { checkReach, type Denial } from "../../../model/state/admission/policies
 import type { Ownable } from "../../../model/state/admission/tenant.ts";
 import type { Command } from "../../../model/state/index.ts";
 import { rejectionError } from "../../contract/problem.ts";
-import { promotedSpec } from "../../views/promotion.ts";
+import { buildPromotedSpec } from "../../views/promotion.ts";
 import type { RouteRequest } from "../handler.ts";
-import { Refusal, type Scope } from "./scope.ts";
+import { ForbiddenError, type Scope } from "./scope.ts";
 
 /**
  * Admission when a request arrives, before its handler pulls images or stores data. It also covers
@@ -36,39 +36,39 @@ export function checkPromotion(
   scope: Scope,
   { params, body: { to, isWhole } }: RouteRequest<"promoteService">,
 ): void {
-  scope.need(params.namespace);
-  scope.need(to);
+  scope.requireNamespace(params.namespace);
+  scope.requireNamespace(to);
   const { services } = scope.facts.state;
   const source = services.get(serviceKey(params.namespace, params.name));
   const target = services.get(serviceKey(to, params.name));
-  if (source) checkSpec(scope, promotedSpec(source, target, { namespace: to, isWhole }));
+  if (source) checkSpec(scope, buildPromotedSpec(source, target, { namespace: to, isWhole }));
 }
 
 /** Authorizes an exec session, which gives the caller every privilege of the container. */
-export function checkEntry(scope: Scope, taskId: TaskId): void {
+export function checkExecAccess(scope: Scope, taskId: TaskId): void {
   const { tasks, services } = scope.facts.state;
   const task = tasks.get(taskId);
   if (task === undefined) return;
-  if (!scope.hasKey(task.service)) throw scope.refusal(`not for the task ${taskId}`);
+  if (!scope.hasKey(task.service)) throw scope.forbidden(`not for the task ${taskId}`);
   const service = services.get(task.service);
   const template = service?.templates.get(task.revision);
   if (service === undefined || template === undefined) {
-    throw new Refusal(
+    throw new ForbiddenError(
       `Cannot exec into a task of ${task.service}: the service was removed, so this requires the admin role.`,
     );
   }
   enforce(checkReach(`exec into ${task.service}`, reachOf(service.spec, template)));
 }
 
-export function checkValue(scope: Scope, value: ValueName): void {
+export function checkStoredValue(scope: Scope, value: ValueName): void {
   enforce(checkValueChange(scope, value));
 }
 
-export function checkOwn(scope: Scope, resource: Ownable): void {
+export function checkOwnership(scope: Scope, resource: Ownable): void {
   enforce(checkOwner(scope, resource));
 }
 
 function enforce(denial: Denial | undefined): void {
   if (denial === undefined) return;
-  throw denial.code === "forbidden" ? new Refusal(denial.message) : rejectionError(denial);
+  throw denial.code === "forbidden" ? new ForbiddenError(denial.message) : rejectionError(denial);
 }

@@ -1,5 +1,5 @@
 import { valueKinds } from "../../../model/spec/storage/value-spec.ts";
-import type { AuditRecord } from "../../contract/observability/audit.ts";
+import type { AuditRecordView } from "../../contract/observability/audit.ts";
 import type { Scope } from "./scope.ts";
 
 /**
@@ -14,11 +14,11 @@ export function filterByNamespace<Row extends { readonly namespace: string }>(
   return rows.filter(({ namespace }) => scope.has(namespace));
 }
 
-export function ownKeys(keys: readonly string[], scope: Scope): string[] {
+export function filterServiceKeys(keys: readonly string[], scope: Scope): string[] {
   return keys.filter((key) => scope.hasKey(key));
 }
 
-export function ofOwnServices<Row extends { readonly service: string }>(
+export function filterByService<Row extends { readonly service: string }>(
   rows: readonly Row[],
   scope: Scope,
 ): Row[] {
@@ -32,9 +32,9 @@ export function isOwnHost(host: string, scope: Scope): boolean {
   );
 }
 
-export function isOwnRecord({ namespace, object }: AuditRecord, scope: Scope): boolean {
+export function isOwnRecord({ namespace, object }: AuditRecordView, scope: Scope): boolean {
   if (namespace !== null || scope.isWholeCluster) return scope.has(namespace ?? "");
-  const [, named, name = ""] = /^(\w+)\/(.*)/.exec(object) ?? [];
-  const kind = ([...valueKinds, "volume"] as const).find((each) => each === named);
+  const [, prefix, name = ""] = /^(\w+)\/(.*)/.exec(object) ?? [];
+  const kind = ([...valueKinds, "volume"] as const).find((each) => each === prefix);
   return kind !== undefined && scope.owns({ kind, name });
 }

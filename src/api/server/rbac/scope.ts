@@ -4,10 +4,10 @@ import type { Ownership } from "../../../model/state/admission/resource.ts";
 import { Tenant } from "../../../model/state/admission/tenant.ts";
 import type { Grant } from "../../../model/state/index.ts";
 import { ApiError } from "../../contract/problem.ts";
-import type { Facts } from "../../views/views-of-state.ts";
+import type { ClusterFacts } from "../../views/views-of-state.ts";
 
 /** An RBAC denial. Its message quotes only the client's own input, so it is not redacted. */
-export class Refusal extends ApiError {
+export class ForbiddenError extends ApiError {
   constructor(message: string) {
     super("forbidden", message);
   }
@@ -15,22 +15,22 @@ export class Refusal extends ApiError {
 
 /** A token's permissions, evaluated against one snapshot of the cluster. */
 export class Scope extends Tenant {
-  readonly facts: Facts;
-  readonly seesValues: boolean;
+  readonly facts: ClusterFacts;
+  readonly canReadValues: boolean;
 
-  constructor(grant: Grant, facts: Facts, discovered: readonly Ownership[] = []) {
+  constructor(grant: Grant, facts: ClusterFacts, discovered: readonly Ownership[] = []) {
     super(grant, facts.state, discovered);
     this.facts = facts;
-    this.seesValues = grant.role !== "viewer";
+    this.canReadValues = grant.role !== "viewer";
   }
 
   /** Does not reveal whether the namespace exists. @throws ForbiddenError */
-  need(namespace: string | undefined): void {
+  requireNamespace(namespace: string | undefined): void {
     if (namespace === undefined || this.has(namespace)) return;
-    throw this.refusal(`not for "${namespace}"`);
+    throw this.forbidden(`not for "${namespace}"`);
   }
 
-  refusal(rest: string): Refusal {
-    return new Refusal(this.describeLimit(rest));
+  forbidden(rest: string): ForbiddenError {
+    return new ForbiddenError(this.describeLimit(rest));
   }
 }

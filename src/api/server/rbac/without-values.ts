@@ -11,51 +11,51 @@ import type {
 type Texts = Readonly<Record<string, string>>;
 type Container = Omit<TaskTemplate, "pod" | "startsAttached" | "networkMode">;
 
-export function masked(texts: Texts): Record<string, string> {
+export function maskValues(texts: Texts): Record<string, string> {
   return Object.fromEntries(Object.keys(texts).map((name) => [name, mask]));
 }
 
-export function specWithoutValues(spec: ServiceSpec): ServiceSpec {
+export function maskSpecValues(spec: ServiceSpec): ServiceSpec {
   const { extensions: _own, containerExtensions: _others, template, network, ...rest } = spec;
   const { pod } = template;
-  const attachments = network?.attachments?.map((on) => ({
-    ...on,
-    ...(on.labels && { labels: masked(on.labels) }),
+  const attachments = network?.attachments?.map((attachment) => ({
+    ...attachment,
+    ...(attachment.labels && { labels: maskValues(attachment.labels) }),
   }));
   return {
     ...rest,
-    labels: masked(spec.labels),
+    labels: maskValues(spec.labels),
     template: {
-      ...containerWithoutValues(template),
-      ...(pod && { pod: { ...pod, others: pod.others.map(containerWithoutValues) } }),
+      ...maskContainer(template),
+      ...(pod && { pod: { ...pod, others: pod.others.map(maskContainer) } }),
     },
-    ingress: spec.ingress.map(ruleWithoutValues),
+    ingress: spec.ingress.map(maskIngressRule),
     ...(network && { network: { ...network, ...(attachments && { attachments }) } }),
   };
 }
 
-function containerWithoutValues<Some extends Container>(container: Some): Some {
+function maskContainer<Some extends Container>(container: Some): Some {
   const { command, entrypoint, healthCheck, postStart, preStop, engine } = container;
   const { logging, storageOptions } = engine ?? {};
   return {
     ...container,
-    environment: masked(container.environment),
-    labels: masked(container.labels),
+    environment: maskValues(container.environment),
+    labels: maskValues(container.labels),
     ...(command && { command: [mask] }),
     ...(entrypoint && { entrypoint: [mask] }),
-    ...(healthCheck && { healthCheck: { ...healthCheck, test: probeOf(healthCheck.test) } }),
-    ...(postStart && { postStart: postStart.map(hookWithoutValues) }),
-    ...(preStop && { preStop: preStop.map(hookWithoutValues) }),
+    ...(healthCheck && { healthCheck: { ...healthCheck, test: maskProbe(healthCheck.test) } }),
+    ...(postStart && { postStart: postStart.map(maskHook) }),
+    ...(preStop && { preStop: preStop.map(maskHook) }),
     mounts: container.mounts.map(({ driver, volumeLabels, ...mount }) => ({
       ...mount,
-      ...(driver && { driver: { ...driver, options: masked(driver.options) } }),
-      ...(volumeLabels && { volumeLabels: masked(volumeLabels) }),
+      ...(driver && { driver: { ...driver, options: maskValues(driver.options) } }),
+      ...(volumeLabels && { volumeLabels: maskValues(volumeLabels) }),
     })),
     ...(engine && {
       engine: {
         ...engine,
-        ...(logging && { logging: { ...logging, options: masked(logging.options) } }),
-        ...(storageOptions && { storageOptions: masked(storageOptions) }),
+        ...(logging && { logging: { ...logging, options: maskValues(logging.options) } }),
+        ...(storageOptions && { storageOptions: maskValues(storageOptions) }),
       },
     }),
   };
@@ -63,16 +63,16 @@ function containerWithoutValues<Some extends Container>(container: Some): Some {
 
 type Probe = NonNullable<Container["healthCheck"]>["test"];
 
-function probeOf(test: Probe): Probe {
+function maskProbe(test: Probe): Probe {
   if (test.kind === "command") return { ...test, argv: [mask] };
   return test.kind === "http" ? { ...test, path: test.path.replace(/\?.*/s, `?${mask}`) } : test;
 }
 
-function hookWithoutValues(hook: HookSpec): HookSpec {
-  return { ...hook, command: [mask], environment: masked(hook.environment) };
+function maskHook(hook: HookSpec): HookSpec {
+  return { ...hook, command: [mask], environment: maskValues(hook.environment) };
 }
 
-function ruleWithoutValues(rule: IngressRule): IngressRule {
+function maskIngressRule(rule: IngressRule): IngressRule {
   if (rule.options === undefined) return rule;
   const { users, requestHeaders } = rule.options;
   const options = {

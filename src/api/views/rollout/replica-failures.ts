@@ -104,20 +104,20 @@ export function findReplicaFailures(
   const { service, tasks, slots, unplaced } = replicas;
   const suspects = tasks.filter((each) => !runsCleanly(each));
   if (suspects.length === 0) return [];
-  const slotsOf = (some: readonly ObservedTask[]) =>
-    new Set(some.map(({ task }) => placeOf(service, task)));
+  const collectSlots = (some: readonly ObservedTask[]) =>
+    new Set(some.map(({ task }) => slotKeyOf(service, task)));
   const unplacedNames = new Set(unplaced.map(({ details }) => details.task));
   const isPlaceable = ({ task }: ObservedTask) =>
     !unplacedNames.has(fullTaskName(cluster.state, task));
-  const filled = slotsOf(tasks.filter(({ task }) => isWanted(task)));
+  const filled = collectSlots(tasks.filter(({ task }) => shouldRun(task)));
   // Failed tasks stay in the state even after scaling down removed their slot.
-  const empty = slotsOf(suspects.filter(isPlaceable)).difference(filled);
+  const empty = collectSlots(suspects.filter(isPlaceable)).difference(filled);
   const vacant = new Set(empty.values().take(Math.max(0, slots - filled.size - unplaced.length)));
-  const suspected = slotsOf(suspects).intersection(filled.union(vacant));
+  const suspected = collectSlots(suspects).intersection(filled.union(vacant));
   const sorted = tasks
-    .filter(({ task }) => suspected.has(placeOf(service, task)))
+    .filter(({ task }) => suspected.has(slotKeyOf(service, task)))
     .sort(({ task: a }, { task: b }) => a.slot - b.slot || b.createdAtMs - a.createdAtMs);
-  const bySlot = Map.groupBy(sorted, ({ task }) => placeOf(service, task));
+  const bySlot = Map.groupBy(sorted, ({ task }) => slotKeyOf(service, task));
   return [...bySlot.values()].flatMap((slot) => diagnoseSlot(cluster, service, slot) ?? []);
 }
 
@@ -134,12 +134,12 @@ export function runsCleanly({ task, status, isHeard }: ObservedTask): boolean {
 }
 
 /** Returns a key that is equal for tasks that replace each other. */
-export function placeOf({ spec }: Service, { slot, nodeId }: Task): number | NodeId {
+export function slotKeyOf({ spec }: Service, { slot, nodeId }: Task): number | NodeId {
   return runsPerNode(spec.mode) ? nodeId : slot;
 }
 
 /** Whether it should be running now; a job's task that has ended should not. */
-export function isWanted({ desired, run, result }: Task): boolean {
+export function shouldRun({ desired, run, result }: Task): boolean {
   return desired === "running" && (run === undefined || result === undefined);
 }
 
@@ -157,12 +157,12 @@ function diagnoseSlot(
       wasStoppedAsFailed(task) &&
       isCurrent(task),
   );
-  const wanted = slot.filter(({ task }) => isWanted(task));
-  const diagnoses = wanted.map((each) => {
+  const desired = slot.filter(({ task }) => shouldRun(task));
+  const diagnoses = desired.map((each) => {
     const predecessors = failed.filter(({ task }) => task.revision === each.task.revision);
     return diagnoseTask(cluster, each, diagnosePredecessors(cluster, predecessors));
   });
-  const isServed = wanted.some(
+  const isServed = desired.some(
     ({ status, isHeard }, i) =>
       isHeard &&
       status !== undefined &&
@@ -170,7 +170,7 @@ function diagnoseSlot(
       (diagnoses[i]?.isMild ?? !diagnoses[i]),
   );
   // Between a failed task and its successor, the slot backs off.
-  const hasSuccessor = wanted.some(({ task }) => task.revision === failed[0]?.task.revision);
+  const hasSuccessor = desired.some(({ task }) => task.revision === failed[0]?.task.revision);
   const diagnosis =
     diagnoses.find((each) => each !== undefined) ??
     (hasSuccessor ? undefined : diagnosePredecessors(cluster, failed));

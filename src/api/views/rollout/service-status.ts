@@ -24,14 +24,14 @@ import {
   type ClusterSnapshot,
   findReplicaFailures,
   hasCurrentProblem,
-  isWanted,
   type ObservedTask,
   type ReplicaFailure,
+  shouldRun,
   taskOnset,
 } from "./replica-failures.ts";
 import { failureGraceMs, pendingGraceMs, rolloutVerdict, type Stall } from "./verdict.ts";
 
-const maxTroubles = 3;
+const maxProblems = 3;
 const runOnceRemedy =
   'The container is restarted whenever it exits; to run it once, set: restart: "no"';
 
@@ -55,15 +55,15 @@ export function serviceStatus(
     status: statusOf(observations, task),
     isHeard: isWithinReach(observations, task.nodeId, nowMs),
   }));
-  const wanted = tasks.filter(({ task }) => isWanted(task));
+  const desired = tasks.filter(({ task }) => shouldRun(task));
   const failures = findReplicaFailures(cluster, {
     service,
     tasks,
     slots: view.desired + view.completed,
     unplaced: pendingReasons.filter(({ reason }) => reason === "unplaceable"),
   });
-  const times = measureStall(cluster, service, wanted);
-  const isStalled = view.updated < view.desired && wanted.every(hasKnownState);
+  const times = measureStall(cluster, service, desired);
+  const isStalled = view.updated < view.desired && desired.every(hasKnownState);
   const verdict = rolloutVerdict(view, {
     unstable: failures.flatMap((each) => unstableTasks(each, nowMs)).map(viewTask),
     failedJobs: new Set(
@@ -72,9 +72,9 @@ export function serviceStatus(
     pending: times.stalledMs < pendingGraceMs ? [] : pendingReasons.flatMap(withCause),
     stall: isStalled ? { ...times, tasks: all.map(viewTask) } : undefined,
   });
-  const troubles = listTroubles(cluster, service, wanted);
+  const problems = listProblems(cluster, service, desired);
   return {
-    ...(troubles.length > 0 && { troubles }),
+    ...(problems.length > 0 && { troubles: problems }),
     conditions: formatConditions(view, verdict, failures),
   };
 }
@@ -83,11 +83,11 @@ export function serviceStatus(
 function unstableTasks(failure: ReplicaFailure, nowMs: number): readonly Task[] {
   const { task, predecessor, isNew, isMild, sinceMs } = failure;
   if (!isNew || isMild) return [];
-  const own = isWanted(task) ? [task] : [];
+  const own = shouldRun(task) ? [task] : [];
   if (predecessor === undefined) return own;
   // A start that failed on one node may well succeed on the next.
-  const isExcused = stopCodeOf(predecessor) === "not_started" && nowMs - sinceMs < failureGraceMs;
-  return isExcused ? own : [...own, predecessor];
+  const isInGrace = stopCodeOf(predecessor) === "not_started" && nowMs - sinceMs < failureGraceMs;
+  return isInGrace ? own : [...own, predecessor];
 }
 
 /** False on an unreachable node, and until a restarted daemon has probed its containers again. */
@@ -100,7 +100,7 @@ function hasKnownState({ status, isHeard }: ObservedTask): boolean {
 function measureStall(
   cluster: ClusterSnapshot,
   service: Service,
-  wanted: readonly ObservedTask[],
+  desired: readonly ObservedTask[],
 ): Omit<Stall, "tasks"> {
   const { nowMs } = cluster;
   const sinceLatest = (times: readonly number[]) => {
@@ -109,12 +109,12 @@ function measureStall(
   };
   const progress = [
     service.updatedAtMs,
-    ...wanted.flatMap(({ task }) => [
+    ...desired.flatMap(({ task }) => [
       task.createdAtMs,
       taskOnset(cluster, task)?.sinceMs ?? task.createdAtMs,
     ]),
   ];
-  const stages = wanted.flatMap(({ status }) => status?.sinceMs ?? []);
+  const stages = desired.flatMap(({ status }) => status?.sinceMs ?? []);
   return { stalledMs: sinceLatest(progress), inStageMs: sinceLatest([...progress, ...stages]) };
 }
 
@@ -123,29 +123,29 @@ function withCause({ reason, message, details }: PendingReason) {
 }
 
 /** The current problems of the newest revision's tasks, each message once. */
-function listTroubles(
+function listProblems(
   { state, observations, nowMs }: ClusterSnapshot,
   service: Service,
-  wanted: readonly ObservedTask[],
+  desired: readonly ObservedTask[],
 ) {
-  const troubles: NonNullable<ServiceView["troubles"]> = [];
-  for (const { task, status } of wanted) {
+  const problems: NonNullable<ServiceView["troubles"]> = [];
+  for (const { task, status } of desired) {
     if (status === undefined || !hasCurrentProblem(status, nowMs)) continue;
     const { message } = status;
     const isCurrent =
       isAlike(service, task.revision, service.revision) &&
       memberStatus(observations, task.nodeId) === "alive";
-    if (!isCurrent || troubles.some((each) => each.message === message)) continue;
-    troubles.push({
+    if (!isCurrent || problems.some((each) => each.message === message)) continue;
+    problems.push({
       task: taskName(state, task),
       node: nodeName(state, task.nodeId),
       message,
       failure: reportedFailure(status),
       ...(keepsExitingCleanly(service, status) && { remedy: runOnceRemedy }),
     });
-    if (troubles.length === maxTroubles) break;
+    if (problems.length === maxProblems) break;
   }
-  return troubles;
+  return problems;
 }
 
 function keepsExitingCleanly({ spec }: Service, status: TaskStatus): boolean {

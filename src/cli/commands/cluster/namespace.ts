@@ -1,6 +1,6 @@
 // Implements `skein ns`: lists and removes namespaces, and sets their quotas.
 
-import type { NamespaceView, Removed, VolumeView } from "../../../api/contract/index.ts";
+import type { NamespaceView, RemovalResult, VolumeView } from "../../../api/contract/index.ts";
 import { formatBytesCompact, formatCpusCompact, parseBytes } from "../../../lib/units.ts";
 import { readCpuMillis } from "../../../model/spec/values.ts";
 import { describeKeptStorage } from "../../output/kept-storage-text.ts";
@@ -127,7 +127,7 @@ export async function emptyNamespace(
   session: Session,
   namespace: string,
   flags: QueueFlags,
-): Promise<Removed> {
+): Promise<RemovalResult> {
   const done = await session.client.call("removeNamespace", {
     params: { namespace },
     query: queueQuery(flags),
@@ -138,7 +138,10 @@ export async function emptyNamespace(
 }
 
 /** Prints the removed services and the data that was kept. Returns the number of kept volumes. */
-export async function showRemoved(session: Session, answers: readonly Removed[]): Promise<number> {
+export async function showRemoved(
+  session: Session,
+  answers: readonly RemovalResult[],
+): Promise<number> {
   const removed = answers.flatMap((each) => each.removed).sort();
   const volumes = answers.flatMap((each) => each.volumes);
   const unnamedOn = new Set(answers.flatMap((each) => each.unnamedVolumesOn));
@@ -174,7 +177,10 @@ export async function showRemoved(session: Session, answers: readonly Removed[])
 }
 
 /** Narrows the possible locations in the replicated state to the volumes that nodes report. */
-function asFound(kept: Removed["volumes"], existing: readonly VolumeView[]): Removed["volumes"] {
+function asFound(
+  kept: RemovalResult["volumes"],
+  existing: readonly VolumeView[],
+): RemovalResult["volumes"] {
   const copies = Map.groupBy(existing, ({ name }) => name);
   return kept.flatMap(({ volume }) => {
     const nodes = copies.get(volume)?.map(({ node }) => node);

@@ -1,6 +1,6 @@
 // Implements `skein queue`, for changes that wait on a node until there is a quorum.
 
-import { ApiError, type IntentView } from "../../../api/contract/index.ts";
+import { ApiError, type QueuedChangeView } from "../../../api/contract/index.ts";
 import { codeOf, messageOf } from "../../../lib/index.ts";
 import { age, table } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -51,7 +51,7 @@ export async function showQueued(session: Session): Promise<void> {
   if (shown.length > 0) session.print(`\n${queueTable(shown, session.now())}`);
 }
 
-function queueTable(intents: readonly IntentView[], nowMs: number): string {
+function queueTable(intents: readonly QueuedChangeView[], nowMs: number): string {
   return table(
     ["QUEUED", "NODE", "CHANGE", "BY", "AGE", "STATE"],
     intents.map(({ number, node, change, author, takenAt, message }) => [

@@ -1,7 +1,7 @@
 // Implements `skein upgrade`: a rolling upgrade or rollback of Skein itself, one node at a time.
 
-import { clusterText } from "../../../api/client/right-cluster.ts";
-import { startWithinMs, watchMaxMs } from "../../../api/contract/cluster/upgrade.ts";
+import { describeCluster } from "../../../api/client/right-cluster.ts";
+import { upgradeStartTimeoutMs, watchMaxMs } from "../../../api/contract/cluster/upgrade.ts";
 import type { NodeView } from "../../../api/contract/index.ts";
 import {
   inTurn,
@@ -53,7 +53,7 @@ export async function upgrade(
     source === undefined
       ? undefined
       : await loadPackage(session, source, options.nodePackage ?? []);
-  const cluster = clusterText(await session.client.call("status", { signal: session.signal }));
+  const cluster = describeCluster(await session.client.call("status", { signal: session.signal }));
   const nodes = await whenWell(session, firstPatienceMs);
   // Without a tarball this changes nothing. Planning an upgrade needs no remote shell.
   const seen = await reach(session, nodes, {
@@ -186,7 +186,7 @@ async function carryOut(
     if (given) for (const { machine } of moves) await bring(session, machine, given);
     for (;;) {
       // Reorder each time, because the leader may have changed.
-      const [move, ...rest] = inTurn(left, await whenWell(session, startWithinMs));
+      const [move, ...rest] = inTurn(left, await whenWell(session, upgradeStartTimeoutMs));
       if (move === undefined) return;
       await held.renew();
       const { name } = move.to;

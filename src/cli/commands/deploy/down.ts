@@ -1,6 +1,6 @@
 // Implements `skein down`, which removes a project's services and optionally their volumes.
 
-import type { Removed, ServiceView, VolumeView } from "../../../api/contract/index.ts";
+import type { RemovalResult, ServiceView, VolumeView } from "../../../api/contract/index.ts";
 import { isOfAFile, orphansAmong } from "../../../features/services/io/deploy/orphans.ts";
 import { originOf, type ServiceSpec } from "../../../model/spec/index.ts";
 import { namedServices } from "../../project/chosen-services.ts";
@@ -145,12 +145,12 @@ async function removeInOrder(
   session: Session,
   services: readonly ServiceSpec[],
   options: QueueFlags,
-): Promise<readonly Removed[]> {
+): Promise<readonly RemovalResult[]> {
   if (services.length === 0) return [];
   const { quorum } = await session.client.call("status", { signal: session.signal });
   // Without a quorum there is nothing to wait for: queue the whole file as one change.
   const groups = quorum.hasQuorum ? dependentsFirst(services) : [services];
-  const answers: Removed[] = [];
+  const answers: RemovalResult[] = [];
   for (const group of groups) {
     const services = group.map(({ namespace, name }) => ({ namespace, name }));
     const done = await session.client.call("removeServices", {
@@ -178,7 +178,7 @@ async function deleteVolumes(
 }
 
 /** Drops the deleted volumes from those that the daemon reported as kept. */
-function without(deleted: readonly VolumeView[], answer: Removed): Removed {
+function without(deleted: readonly VolumeView[], answer: RemovalResult): RemovalResult {
   const unnamed = deleted.filter(({ labels }) => "skein.service" in labels);
   return {
     ...answer,

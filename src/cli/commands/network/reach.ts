@@ -1,4 +1,4 @@
-import type { ReachView, Target } from "../../../api/contract/index.ts";
+import type { ReachTarget, ReachView } from "../../../api/contract/index.ts";
 import { codeOf } from "../../../lib/index.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
@@ -29,7 +29,7 @@ export async function whyTo(session: Session, from: string, to: string): Promise
   await warnWithoutQuorum(session);
 }
 
-function targetOf(text: string): Target {
+function targetOf(text: string): ReachTarget {
   const [, host, port, protocol] =
     /^(\w[\w.-]{0,253})(?::([1-9]\d*))?(?:\/(tcp|udp))?$/.exec(text) ?? [];
   if (host === undefined || Number(port) > 65_535) {

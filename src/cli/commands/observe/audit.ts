@@ -1,6 +1,6 @@
 // Implements `skein audit`, which lists the records of the audit log.
 
-import type { AuditRecord } from "../../../api/contract/index.ts";
+import type { AuditRecordView } from "../../../api/contract/index.ts";
 import { clockText } from "../../../lib/time-text.ts";
 import { askerText } from "../../output/asker-text.ts";
 import { parseSinceMs } from "../../output/clock-text.ts";
@@ -63,7 +63,7 @@ export async function audit(
 }
 
 /** Prints each changed field on its own line, so that none is truncated. */
-function auditTable(records: readonly AuditRecord[], nowMs: number): string {
+function auditTable(records: readonly AuditRecordView[], nowMs: number): string {
   const rows = records.flatMap(({ time, by, action, object, details, queuedAt }) => {
     const waited = queuedAt === null ? [] : [`queued at ${clockText(queuedAt, nowMs)}`];
     const [first = "", ...others] = [...details, ...waited];

@@ -1,7 +1,7 @@
 // Implements `skein prometheus`, which writes a scrape job, the CA certificate and a token.
 
 import { resolve } from "node:path";
-import { proveForMetrics } from "../../../api/client/io/token-proof.ts";
+import { signMetricsProof } from "../../../api/client/io/token-proof.ts";
 import { metricsPaths } from "../../../api/contract/index.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { createDirectorySync, writeFileInPlaceSync } from "../../../lib/io/atomic-file.ts";
@@ -41,7 +41,7 @@ export async function prometheus(
   const created = await client.call("createToken", { body, signal });
   const { tokenId, secret } = decodeToken(created.token);
   // Only the proof for metrics is stored. The secret is discarded, so it grants nothing else.
-  write(names.token, `${tokenId}.${proveForMetrics(secret, tokenId)}\n`, 0o600);
+  write(names.token, `${tokenId}.${signMetricsProof(secret, tokenId)}\n`, 0o600);
   const files = Object.values(names).map(pathOf);
   show(
     session,

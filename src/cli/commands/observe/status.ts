@@ -1,6 +1,6 @@
 // Implements `skein status`, which prints the cluster's health and its alerts.
 
-import { withoutQuorum } from "../../../api/client/quorum-text.ts";
+import { describeMissingLeader } from "../../../api/client/quorum-text.ts";
 import type { StatusView } from "../../../api/contract/index.ts";
 import { counted } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
@@ -87,7 +87,7 @@ function missingReplicas({ unsettled }: StatusView): number {
 }
 
 function healthText({ quorum }: StatusView): string {
-  if (!quorum.hasQuorum) return `degraded: ${withoutQuorum(quorum)}`;
+  if (!quorum.hasQuorum) return `degraded: ${describeMissingLeader(quorum)}`;
   const voters = `${quorum.votersAlive} of ${quorum.voters} voters`;
   return quorum.votersAlive < quorum.voters ? `degraded: ${voters}` : `healthy: ${voters}`;
 }

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from "node:buffer";
 import { buffer } from "node:stream/consumers";
-import type { ValueView } from "../../../api/contract/index.ts";
+import type { StoredValueView } from "../../../api/contract/index.ts";
 import { refuseBlankValues } from "../../../features/secrets/io/deploy/blank-values.ts";
 import { readValueBytes } from "../../../features/secrets/io/deploy/value-bytes.ts";
 import { formatBytes } from "../../../lib/units.ts";
@@ -110,11 +110,11 @@ function isTemplating(driver: string): boolean {
 export async function listValues(session: Session, kind: ValueKind): Promise<void> {
   const { namespace } = session;
   const all = await valuesOf(session, kind);
-  const isWanted = ({ name, usedBy }: ValueView) =>
+  const isWanted = ({ name, usedBy }: StoredValueView) =>
     namespace === undefined ||
     name.startsWith(`${namespace}_`) ||
     usedBy.some((service) => service.startsWith(`${namespace}/`));
-  const rowOf = (view: ValueView) => {
+  const rowOf = (view: StoredValueView) => {
     const current = currentOf(view);
     const since = current === undefined ? "-" : age(current.createdAt, session.now());
     return [view.name, String(current?.version ?? "staged"), since, listed(view.usedBy)];
@@ -190,16 +190,19 @@ export async function removeValues(
 async function valuesOf(
   { client, signal }: Session,
   kind: ValueName["kind"],
-): Promise<readonly ValueView[]> {
+): Promise<readonly StoredValueView[]> {
   return await client.call("listValues", { query: { kind }, signal });
 }
 
-async function findValue(session: Session, { kind, name: text }: ValueName): Promise<ValueView> {
+async function findValue(
+  session: Session,
+  { kind, name: text }: ValueName,
+): Promise<StoredValueView> {
   const name = await nameInProject(session, text, await valuesOf(session, kind));
   return await session.client.call("getValue", { params: { kind, name }, signal: session.signal });
 }
 
-function currentOf({ versions }: ValueView) {
+function currentOf({ versions }: StoredValueView) {
   return versions.find(({ state }) => state === "current");
 }
 

@@ -1,6 +1,6 @@
 import { posix } from "node:path";
 import { buffer } from "node:stream/consumers";
-import { pathFactsSchema } from "../../../api/contract/console/index.ts";
+import { pathStatSchema } from "../../../api/contract/console/index.ts";
 import type { TaskView } from "../../../api/contract/index.ts";
 import { taskId } from "../../../lib/index.ts";
 import type { Session } from "../../session/session.ts";
@@ -42,7 +42,7 @@ export class TaskFiles {
 
   async #stat(path: string) {
     await using console = await this.#open("stat", path);
-    return pathFactsSchema.parse(JSON.parse(String(await buffer(console.output()))));
+    return pathStatSchema.parse(JSON.parse(String(await buffer(console.output()))));
   }
 
   #open(kind: "stat" | "download" | "upload", path: string): Promise<ByteConsole> {

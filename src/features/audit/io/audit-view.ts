@@ -1,5 +1,5 @@
-import { listOf } from "../../../api/contract/common/queries.ts";
-import type { AuditRecord, AuditView } from "../../../api/contract/index.ts";
+import { splitCommaList } from "../../../api/contract/common/queries.ts";
+import type { AuditRecordView, AuditView } from "../../../api/contract/index.ts";
 import type { RouteRequest } from "../../../api/server/handler.ts";
 import { timeText } from "../../../lib/time-text.ts";
 import { msOf } from "../../events/event-handlers.ts";
@@ -16,9 +16,9 @@ export async function auditView(
   const selection: AuditSelection = {
     namespace: query.namespace,
     within,
-    objects: listOf(query.object),
-    reasons: listOf(query.action),
-    askers: listOf(query.by),
+    objects: splitCommaList(query.object),
+    reasons: splitCommaList(query.action),
+    askers: splitCommaList(query.by),
     types: [],
     sinceMs: msOf(query.since) ?? 0,
     untilMs: msOf(query.until),
@@ -36,7 +36,7 @@ export async function auditView(
   return { records: newest.list().map(recordView), isCut: newest.isCut, isWhole };
 }
 
-function recordView(record: ClusterEvent): AuditRecord {
+function recordView(record: ClusterEvent): AuditRecordView {
   const { timeMs, asker, reason, object, message, details = [message], key, by, index } = record;
   return {
     version: 1,

@@ -35,7 +35,7 @@ export const certificateHandlers: Handlers<"certificates", Deps> = {
     permission: {
       role: "deploy",
       authorize: ({ body: { host } }, scope) => {
-        if (!isOwnHost(host.toLowerCase(), scope)) throw scope.refusal(`not for ${host}`);
+        if (!isOwnHost(host.toLowerCase(), scope)) throw scope.forbidden(`not for ${host}`);
       },
       filter: unfiltered,
     },

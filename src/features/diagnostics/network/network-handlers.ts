@@ -1,13 +1,17 @@
 // API handlers that show a service's addresses and network policy, and test its connectivity.
 
-import type { NetworkView, ReachView, Target } from "../../../api/contract/network/connectivity.ts";
+import type {
+  NetworkView,
+  ReachTarget,
+  ReachView,
+} from "../../../api/contract/network/connectivity.ts";
 import { ApiError } from "../../../api/contract/problem.ts";
 import type { RouteResponse } from "../../../api/contract/routes.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
 import { namespaceDeployer, namespaceViewer } from "../../../api/server/rbac/checks.ts";
-import { ownKeys } from "../../../api/server/rbac/filters.ts";
+import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
 import type { Scope } from "../../../api/server/rbac/scope.ts";
-import type { Facts } from "../../../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../api/views/views-of-state.ts";
 import {
   type Abortable,
   type ServiceKey,
@@ -30,7 +34,7 @@ export interface NamesBackend {
   /** @throws ApiError `not_found`, `conflict` */
   reach(
     from: { readonly service: ServiceKey; readonly task?: string | undefined },
-    target: Target,
+    target: ReachTarget,
     options: Abortable,
   ): Promise<ReachView>;
   nameless(namespace: string, options: Abortable): Promise<string[]>;
@@ -63,7 +67,11 @@ function filterNetwork(
   view: RouteResponse<"serviceNetwork">,
   scope: Scope,
 ): RouteResponse<"serviceNetwork"> {
-  return { ...view, callers: ownKeys(view.callers, scope), callees: ownKeys(view.callees, scope) };
+  return {
+    ...view,
+    callers: filterServiceKeys(view.callers, scope),
+    callees: filterServiceKeys(view.callees, scope),
+  };
 }
 
 type Listed = { readonly directory: Directory; readonly service: NamedService };
@@ -73,7 +81,7 @@ type Listed = { readonly directory: Directory; readonly service: NamedService };
  * @throws ApiError `not_found`, `conflict`
  */
 export function findInDirectory(
-  facts: Pick<Facts, "state" | "observations" | "self">,
+  facts: Pick<ClusterFacts, "state" | "observations" | "self">,
   key: ServiceKey,
 ): Listed {
   if (!facts.state.services.has(key)) {

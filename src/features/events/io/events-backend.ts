@@ -1,8 +1,8 @@
 // Validates event queries, runs them against the cluster's journals, and builds the API views.
 
 import {
+  type ActorView,
   ApiError,
-  type AskerView,
   type EventsView,
   type EventView,
   type WhyView,
@@ -230,7 +230,7 @@ function eventView(event: ClusterEvent): EventView {
   };
 }
 
-export function askerView({ tokenId, tokenName, from, node }: Asker): AskerView {
+export function askerView({ tokenId, tokenName, from, node }: Asker): ActorView {
   return {
     tokenId: tokenId ?? null,
     tokenName: tokenName ?? null,

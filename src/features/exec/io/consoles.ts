@@ -2,14 +2,14 @@
 
 import type { ContainerSession } from "../../../agent/runtime/index.ts";
 import {
-  type ConsoleEnd,
-  type ConsoleFrame,
-  ConsoleLink,
-  type ConsolePort,
-  type ConsoleRequest,
-  type ConsoleTiming,
-  consoleChunks,
-  consoleTiming,
+  defaultExecTiming,
+  type ExecChannel,
+  type ExecEndFrame,
+  type ExecFrame,
+  ExecLink,
+  type ExecSessionRequest,
+  type ExecTiming,
+  splitExecChunks,
 } from "../../../api/contract/console/index.ts";
 import { ApiError } from "../../../api/contract/index.ts";
 import { errorFieldsOf } from "../../../api/contract/problem.ts";
@@ -31,7 +31,7 @@ import { containersOf, openOwnConsole, StartError } from "./own-consoles.ts";
 const version1: DuplexProtocol = { id: "/skein/console/1" };
 const version2: DuplexProtocol = { id: "/skein/console/2" };
 /** A node that is too old for a request kind rejects its protocol. */
-export const consoleProtocols: Readonly<Record<ConsoleRequest["kind"], DuplexProtocol>> = {
+export const consoleProtocols: Readonly<Record<ExecSessionRequest["kind"], DuplexProtocol>> = {
   exec: version1,
   attach: version1,
   stat: version2,
@@ -54,7 +54,7 @@ type ConsolesOptions = Pick<
   NodeContext,
   "self" | "state" | "network" | "clock" | "logger" | "runtime"
 > & {
-  readonly timing?: ConsoleTiming;
+  readonly timing?: ExecTiming;
   readonly maxServed?: number;
 };
 
@@ -73,8 +73,8 @@ export class Consoles {
 
   /** Serves a client until either side ends, then sends the result. Never rejects. */
   readonly open = async (
-    request: ConsoleRequest,
-    client: ConsolePort,
+    request: ExecSessionRequest,
+    client: ExecChannel,
     { signal }: Abortable,
   ): Promise<void> => {
     try {
@@ -91,8 +91,8 @@ export class Consoles {
   };
 
   async #answer(stream: PeerStream): Promise<void> {
-    const { clock, timing = consoleTiming } = this.#options;
-    const client = new ConsoleLink(stream, clock, timing);
+    const { clock, timing = defaultExecTiming } = this.#options;
+    const client = new ExecLink(stream, clock, timing);
     const { signal } = new AbortController();
     const first = await withTimeout(clock, { timeoutMs: requestMs, signal }, async (late) => {
       using _abort = onAbort(late, () =>
@@ -113,7 +113,7 @@ export class Consoles {
     await client.close();
   }
 
-  #findTask({ taskId, container }: ConsoleRequest): Task {
+  #findTask({ taskId, container }: ExecSessionRequest): Task {
     const task = this.#options.state.get().tasks.get(taskId);
     if (task === undefined) {
       throw new ApiError("not_found", `Task ${taskId} not found. See: skein ps`);
@@ -127,7 +127,11 @@ export class Consoles {
     return task;
   }
 
-  async #serve(request: ConsoleRequest, client: ConsolePort, signal: AbortSignal): Promise<void> {
+  async #serve(
+    request: ExecSessionRequest,
+    client: ExecChannel,
+    signal: AbortSignal,
+  ): Promise<void> {
     const isConnection = request.kind === "connect";
     const sort = isConnection ? "connections" : "commands";
     if (
@@ -157,7 +161,7 @@ export class Consoles {
       await client.send({ kind: "ready" }, { signal: either });
       if (request.size !== undefined) void console.resize(request.size);
       for await (const { stream, bytes } of console.output()) {
-        for (const chunk of consoleChunks(bytes)) {
+        for (const chunk of splitExecChunks(bytes)) {
           await client.send({ kind: "output", stream, bytes: chunk }, { signal: either });
         }
       }
@@ -177,11 +181,11 @@ export class Consoles {
 
   async #relay(
     { nodeId }: Task,
-    request: ConsoleRequest,
-    client: ConsolePort,
+    request: ExecSessionRequest,
+    client: ExecChannel,
     signal: AbortSignal,
   ): Promise<void> {
-    const { state, clock, timing = consoleTiming } = this.#options;
+    const { state, clock, timing = defaultExecTiming } = this.#options;
     if (this.#relayed >= maxRelayed) {
       throw new ApiError(
         "busy",
@@ -190,13 +194,13 @@ export class Consoles {
     }
     this.#relayed += 1;
     const name = nodeName(state.get(), nodeId);
-    let peer: ConsoleLink | undefined;
+    let peer: ExecLink | undefined;
     using _stop = onAbort(signal, () => peer?.abort(new Error("this node is stopping")));
     try {
       using opening = deadline(clock, { timeoutMs: openStreamMs, signal });
       const protocol = consoleProtocols[request.kind];
       const stream = await openDuplex(this.#options, protocol, nodeId, opening);
-      peer = new ConsoleLink(stream, clock, timing);
+      peer = new ExecLink(stream, clock, timing);
       await peer.send({ kind: "request", request }, opening);
       // When the client disconnects, abort the peer stream too.
       const gone = (error?: unknown) =>
@@ -227,7 +231,7 @@ export class Consoles {
 }
 
 /** Forwards the client's frames to the session until the client closes. */
-async function takeInput(client: ConsolePort, opening: Promise<ContainerSession>): Promise<void> {
+async function takeInput(client: ExecChannel, opening: Promise<ContainerSession>): Promise<void> {
   for (let frame = await client.next(); frame !== undefined; frame = await client.next()) {
     switch (frame.kind) {
       case "input":
@@ -250,11 +254,11 @@ async function takeInput(client: ConsolePort, opening: Promise<ContainerSession>
 
 /** Forwards all frames in one direction, and returns the last one. */
 async function carry(
-  from: ConsolePort,
-  to: ConsolePort,
+  from: ExecChannel,
+  to: ExecChannel,
   signal: AbortSignal,
-): Promise<ConsoleFrame | undefined> {
-  let last: ConsoleFrame | undefined;
+): Promise<ExecFrame | undefined> {
+  let last: ExecFrame | undefined;
   for (let frame = await from.next(); frame !== undefined; frame = await from.next()) {
     last = frame;
     await to.send(frame, { signal });
@@ -262,11 +266,11 @@ async function carry(
   return last;
 }
 
-function isEnd(frame: ConsoleFrame | undefined): frame is ConsoleEnd {
+function isEnd(frame: ExecFrame | undefined): frame is ExecEndFrame {
   return frame !== undefined && ["exited", "detached", "error"].includes(frame.kind);
 }
 
-function endOfFailure(error: unknown): ConsoleEnd {
+function endOfFailure(error: unknown): ExecEndFrame {
   const exitCode = error instanceof StartError ? error.exitCode : undefined;
   const said = exitCode === undefined ? {} : { exitCode };
   return {
@@ -278,7 +282,7 @@ function endOfFailure(error: unknown): ConsoleEnd {
   };
 }
 
-function problemCodeOf(error: unknown): Extract<ConsoleEnd, { kind: "error" }>["code"] {
+function problemCodeOf(error: unknown): Extract<ExecEndFrame, { kind: "error" }>["code"] {
   if (error instanceof ApiError) return error.code;
   switch (codeOf(error)) {
     case "not_found":

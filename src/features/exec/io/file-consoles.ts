@@ -1,6 +1,6 @@
 import { PassThrough } from "node:stream";
 import type { ContainerFiles, ContainerSession } from "../../../agent/runtime/index.ts";
-import type { ConsoleRequest } from "../../../api/contract/console/index.ts";
+import type { ExecSessionRequest } from "../../../api/contract/console/index.ts";
 import { byteConsole } from "./byte-console.ts";
 
 /** Opens a session for `skein cp`: a download or stat is its output, and an upload its input. */
@@ -22,4 +22,4 @@ export function openFileConsole(
   return byteConsole({ input, output: output(), release: () => over.abort() });
 }
 
-type FileRequest = Extract<ConsoleRequest, { readonly path: string }>;
+type FileRequest = Extract<ExecSessionRequest, { readonly path: string }>;

@@ -3,7 +3,7 @@ import {
   type ContainerSession,
   containerLabels,
 } from "../../../agent/runtime/index.ts";
-import type { ConsoleRequest } from "../../../api/contract/console/index.ts";
+import type { ExecSessionRequest } from "../../../api/contract/console/index.ts";
 import { ApiError } from "../../../api/contract/index.ts";
 import { codeOf, messageOf, raceAbort, splitServiceKey } from "../../../lib/index.ts";
 import {
@@ -20,7 +20,7 @@ type Parts = Pick<NodeContext, "self" | "state" | "runtime">;
 /** Opens an exec, attach, file or port session to a task on this node. */
 export async function openOwnConsole(
   parts: Parts,
-  { task, request }: { readonly task: Task; readonly request: ConsoleRequest },
+  { task, request }: { readonly task: Task; readonly request: ExecSessionRequest },
   signal: AbortSignal,
 ): Promise<ContainerSession> {
   if (request.kind === "attach") return await attach(parts, task, signal);

@@ -1,13 +1,13 @@
-import type { ConsoleRequest } from "../../../api/contract/console/request.ts";
-import { auditEntry, type NoteDeed } from "../../../api/server/audit.ts";
-import type { OpenConsole } from "../../../api/server/io/console-upgrade.ts";
+import type { ExecSessionRequest } from "../../../api/contract/console/request.ts";
+import { type AuditRecorder, auditEntry } from "../../../api/server/audit.ts";
+import type { OpenExecSession } from "../../../api/server/io/console-upgrade.ts";
 import { splitServiceKey } from "../../../lib/index.ts";
 import { type ClusterState, type Deed, taskName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { Consoles } from "./consoles.ts";
 
 /** Serves exec sessions. Returns the function that audits and opens one for a client. */
-export function startExec(context: NodeContext, recordAudit: NoteDeed): OpenConsole {
+export function startExec(context: NodeContext, recordAudit: AuditRecorder): OpenExecSession {
   const consoles = new Consoles({ ...context, logger: context.logger.child({ part: "api" }) });
   return async (request, client, caller) => {
     const entry = consoleDeed(context.state.get(), request);
@@ -20,7 +20,7 @@ export function startExec(context: NodeContext, recordAudit: NoteDeed): OpenCons
  * Returns the audit record of a request, or undefined for an unknown task or a `stat`. Command
  * arguments are not recorded.
  */
-export function consoleDeed(state: ClusterState, request: ConsoleRequest): Deed | undefined {
+export function consoleDeed(state: ClusterState, request: ExecSessionRequest): Deed | undefined {
   const task = state.tasks.get(request.taskId);
   if (task === undefined) return undefined;
   const { namespace, name: service } = splitServiceKey(task.service);

@@ -1,8 +1,11 @@
 // The peer RPC that previews a file sync on a node and reports its conflicts.
 
-import type { Obstacles } from "../../../api/contract/index.ts";
-import type { DeliveryCheck } from "../../../api/contract/storage/file-sync.ts";
-import { deliveryCheckSchema, obstaclesSchema } from "../../../api/contract/storage/file-sync.ts";
+import type { SyncFindings } from "../../../api/contract/index.ts";
+import type { SyncCheckRequest } from "../../../api/contract/storage/file-sync.ts";
+import {
+  syncCheckRequestSchema,
+  syncFindingsSchema,
+} from "../../../api/contract/storage/file-sync.ts";
 import type { Abortable } from "../../../lib/async.ts";
 import type { NodeId } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
@@ -11,8 +14,8 @@ import { type Depot, emptyPreview } from "./depot.ts";
 
 export const deliveryCheckProtocol = unaryProtocol({
   id: "/skein/delivery-check/1",
-  request: deliveryCheckSchema,
-  response: obstaclesSchema,
+  request: syncCheckRequestSchema,
+  response: syncFindingsSchema,
   // A node may have to hash all files of the synced path.
   timeoutMs: 60_000,
 });
@@ -21,9 +24,9 @@ const maxNamedPaths = 20;
 
 export type CheckOnNode = (
   node: NodeId,
-  check: DeliveryCheck,
+  check: SyncCheckRequest,
   options: Abortable,
-) => Promise<Obstacles>;
+) => Promise<SyncFindings>;
 
 /**
  * Serves the check that `skein up` runs before it submits. `store` is absent if this node has no
@@ -53,6 +56,6 @@ export function serveChecks(
   };
 }
 
-function someOf(paths: readonly string[]): Obstacles["conflicts"] {
+function someOf(paths: readonly string[]): SyncFindings["conflicts"] {
   return { first: paths.slice(0, maxNamedPaths), count: paths.length };
 }

@@ -1,10 +1,10 @@
 // API handlers that list a namespace's synced mounts and preview a sync.
 
-import type { DeliveriesView } from "../../../api/contract/index.ts";
+import type { FileSyncView } from "../../../api/contract/index.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
 import { namespaceDeployer, unfiltered } from "../../../api/server/rbac/checks.ts";
-import { checkOwn } from "../../../api/server/rbac/deployable.ts";
+import { checkOwnership } from "../../../api/server/rbac/deployable.ts";
 import { messageOf, type NodeId } from "../../../lib/index.ts";
 import { mountsOf } from "../../../model/spec/index.ts";
 import {
@@ -39,7 +39,7 @@ export const deliveryHandlers: Handlers<"fileSync", Deps> = {
   checkDelivery: {
     permission: {
       role: "deploy",
-      authorize: ({ body }, scope) => checkOwn(scope, { kind: "volume", name: body.volume }),
+      authorize: ({ body }, scope) => checkOwnership(scope, { kind: "volume", name: body.volume }),
       filter: unfiltered,
     },
     audit: ({ body }) =>
@@ -62,7 +62,7 @@ export const deliveryHandlers: Handlers<"fileSync", Deps> = {
   },
 };
 
-function deliveriesOf(state: ClusterState, namespace: string): DeliveriesView {
+function deliveriesOf(state: ClusterState, namespace: string): FileSyncView {
   const specs = [...state.services.values()].filter(({ spec }) => spec.namespace === namespace);
   const mounts = specs.flatMap(({ spec }) =>
     mountsOf(spec.template).flatMap((mount) =>

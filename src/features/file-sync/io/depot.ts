@@ -1,7 +1,7 @@
 // Creates, updates and cleans up the synced volumes of this node.
 
 import { containerLabels, type Volume, type VolumeStore } from "../../../agent/runtime/index.ts";
-import type { DeliveryCheck, Obstacles } from "../../../api/contract/storage/file-sync.ts";
+import type { SyncCheckRequest, SyncFindings } from "../../../api/contract/storage/file-sync.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import type { Piece } from "../../../lib/piece.ts";
 import { Slots } from "../../../lib/slots.ts";
@@ -35,7 +35,7 @@ type Part = Pick<Destination, "volume" | "within">;
 
 /** The paths that a sync leaves unchanged; see `obstaclesSchema`. */
 type Undelivered = Pick<SyncPreview, "conflicts" | "stuck" | "withheld">;
-type SyncPreview = Readonly<Record<keyof Obstacles, readonly string[]>>;
+type SyncPreview = Readonly<Record<keyof SyncFindings, readonly string[]>>;
 
 type DepotOptions = Pick<NodeContext, "content"> & {
   readonly volumes: VolumeStore;
@@ -108,7 +108,7 @@ export class Depot {
   }
 
   /** Previews {@link sync}, and records what it is approved to overwrite. */
-  async check(check: DeliveryCheck, { signal }: Abortable): Promise<SyncPreview> {
+  async check(check: SyncCheckRequest, { signal }: Abortable): Promise<SyncPreview> {
     const { volume, within, listing, overwrite } = check;
     const { receipts, isMounted } = this.#options;
     using _turn = await this.#turn(check, signal);

@@ -5,8 +5,8 @@ import type { RouteResponse } from "../../../api/contract/routes.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
 import { anyRequest, checkQueryNamespace, unfiltered } from "../../../api/server/rbac/checks.ts";
-import { checkOwn } from "../../../api/server/rbac/deployable.ts";
-import { ownKeys } from "../../../api/server/rbac/filters.ts";
+import { checkOwnership } from "../../../api/server/rbac/deployable.ts";
+import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
 import type { Scope } from "../../../api/server/rbac/scope.ts";
 import { type Abortable, codeOf } from "../../../lib/index.ts";
 import { runsOn } from "../../../model/spec/images/platform.ts";
@@ -115,7 +115,7 @@ export const imageHandlers: Handlers<"images", ImageParts> = {
 
 function checkOwnImage({ body }: { readonly body: { readonly image: string } }, scope: Scope) {
   const image = normalize({ kind: "image", name: body.image });
-  if (!scope.mayUse(image)) checkOwn(scope, image);
+  if (!scope.mayUse(image)) checkOwnership(scope, image);
 }
 
 async function copiesOf(
@@ -137,8 +137,8 @@ function filterImages(
 ): RouteResponse<"listImages"> {
   const rows = view.images.map((row) => ({
     ...row,
-    services: ownKeys(row.services, scope),
-    rollbacks: ownKeys(row.rollbacks, scope),
+    services: filterServiceKeys(row.services, scope),
+    rollbacks: filterServiceKeys(row.rollbacks, scope),
   }));
   const isUsed = (row: (typeof rows)[number]) => row.services.length + row.rollbacks.length > 0;
   return { ...view, images: scope.isWholeCluster ? rows : rows.filter(isUsed) };

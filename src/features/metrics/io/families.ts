@@ -1,7 +1,7 @@
 // Defines the Prometheus metric families: name, help, labels and samples.
 
 import type { NodeView, ServiceView } from "../../../api/contract/index.ts";
-import type { Facts } from "../../../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../api/views/views-of-state.ts";
 import { splitServiceKey } from "../../../lib/index.ts";
 import {
   type Entry,
@@ -16,7 +16,7 @@ export type Labels = Readonly<Record<string, string>>;
 
 /** The inputs of one scrape. */
 export type Scrape = {
-  readonly facts: Facts;
+  readonly facts: ClusterFacts;
   readonly node: NodeView;
   readonly machine: MachineUsage | undefined;
   readonly transferred: Transferred | undefined;

@@ -1,6 +1,6 @@
 // Aggregates the nodes' current samples into rows per task, service, node or route.
 
-import type { Figures, FiguresView } from "../../../api/contract/index.ts";
+import type { MetricsView, MetricValues } from "../../../api/contract/index.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import {
   type Entry,
@@ -22,7 +22,7 @@ import { countedRoutesOf } from "../../../proxy/index.ts";
 import { limitsOf } from "../task-limits.ts";
 import type { Present } from "./recorder.ts";
 
-type Row = FiguresView["rows"][number];
+type Row = MetricsView["rows"][number];
 
 export type RowFacts = {
   readonly state: ClusterState;
@@ -34,9 +34,9 @@ export type RowFacts = {
 };
 
 /** Computes metrics and rounds them to significant digits, which halves the response size. */
-export function figuresOf(usage: Usage | undefined, traffic: Traffic | undefined): Figures {
+export function figuresOf(usage: Usage | undefined, traffic: Traffic | undefined): MetricValues {
   const figures = { ...usageFigures(usage), ...trafficFigures(traffic) };
-  for (const name of Object.keys(figures) as (keyof Figures)[]) {
+  for (const name of Object.keys(figures) as (keyof MetricValues)[]) {
     const value = figures[name];
     if (value !== null) figures[name] = value >= 1_000 ? Math.round(value) : +value.toPrecision(3);
   }

@@ -1,4 +1,4 @@
-import type { FigureHistory, Figures } from "../../../api/contract/index.ts";
+import type { MetricHistory, MetricValues } from "../../../api/contract/index.ts";
 import {
   historySteps,
   type Point,
@@ -16,7 +16,7 @@ import type { Past } from "./shares.ts";
 export function seriesOf(
   shares: readonly Past[],
   { atMs, isRouted }: { readonly atMs: number; readonly isRouted: boolean },
-): Pick<FigureHistory, "series"> & { readonly fromMs: number } {
+): Pick<MetricHistory, "series"> & { readonly fromMs: number } {
   const placed = shares
     .filter(({ points }) => points.length > 0)
     .map(({ ageMs, points }) => {
@@ -36,15 +36,15 @@ export function seriesOf(
       hasTraffic,
     ),
   );
-  const series: FigureHistory["series"] = {};
-  for (const name of Object.keys(steps[0] ?? {}) as (keyof Figures)[]) {
+  const series: MetricHistory["series"] = {};
+  for (const name of Object.keys(steps[0] ?? {}) as (keyof MetricValues)[]) {
     const values = steps.map((figures) => figures[name]);
     if (values.some((value) => value !== null)) series[name] = values;
   }
   return { fromMs: first * stepMs, series };
 }
 
-function merged(points: readonly Point[], hasTraffic: boolean): Figures {
+function merged(points: readonly Point[], hasTraffic: boolean): MetricValues {
   const usage = points.map((point) => point.usage).filter((row) => row !== undefined);
   const traffic = points.map((point) => point.traffic).filter((row) => row !== undefined);
   const isCounted = hasTraffic && traffic.length > 0;

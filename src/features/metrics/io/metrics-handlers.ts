@@ -24,12 +24,12 @@ function checkOwnFigures(request: RouteRequest<"figureHistory">, scope: Scope) {
   checkQueryNamespace(request, scope);
   const { object, namespace } = request.query;
   const [kind, first = ""] = object.split("/");
-  if (kind === "task" || kind === "service") scope.need(first);
+  if (kind === "task" || kind === "service") scope.requireNamespace(first);
   if (kind !== "route" || namespace !== undefined || scope.isWholeCluster) return;
   const isShared = scope.othersSpecs.some(({ ingress }) =>
     ingress.some(({ host }) => host === first),
   );
-  if (isShared || !isOwnHost(first, scope)) throw scope.refusal("so name one of them");
+  if (isShared || !isOwnHost(first, scope)) throw scope.forbidden("so name one of them");
 }
 
 function filterFigures(

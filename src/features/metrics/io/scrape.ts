@@ -1,6 +1,6 @@
 import { ApiError } from "../../../api/contract/index.ts";
 import { nodeViews } from "../../../api/views/node-views-of-state.ts";
-import { type Facts, serviceViews } from "../../../api/views/views-of-state.ts";
+import { type ClusterFacts, serviceViews } from "../../../api/views/views-of-state.ts";
 import { splitServiceKey } from "../../../lib/index.ts";
 import { certificateViews } from "../../../model/state/certificates/views.ts";
 import { compareText, taskName } from "../../../model/state/index.ts";
@@ -9,7 +9,7 @@ import type { Scrape } from "./families.ts";
 import type { Readings } from "./start-figures.ts";
 
 /** Collects this node's data for a Prometheus scrape. */
-export function scrapeOf(facts: Facts, { totals, ...readings }: Readings): Scrape {
+export function scrapeOf(facts: ClusterFacts, { totals, ...readings }: Readings): Scrape {
   const { self, state, observations, log, nowMs = 0 } = facts;
   const node = nodeViews(facts).find(({ isSelf }) => isSelf);
   if (node === undefined)
@@ -50,7 +50,7 @@ export function scrapeOf(facts: Facts, { totals, ...readings }: Readings): Scrap
 /**
  * Lists all nodes as scrape targets, including failed ones, so that Prometheus can alert on them.
  */
-export function targetsOf({ state }: Facts): unknown {
+export function targetsOf({ state }: ClusterFacts): unknown {
   return [...state.nodes.values()]
     .sort((a, b) => compareText(a.name, b.name))
     .map(({ name, address }) => ({ targets: [address], labels: { instance: name } }));

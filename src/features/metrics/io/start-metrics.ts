@@ -1,5 +1,5 @@
 import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
-import type { Metrics } from "../../../api/server/io/metrics-routes.ts";
+import type { PrometheusSource } from "../../../api/server/io/metrics-routes.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { FactsSource } from "../../../node/facts.ts";
 import { prometheusHandlers } from "./prometheus-handlers.ts";
@@ -9,7 +9,7 @@ import type { Measuring } from "./start-figures.ts";
 export function startMetrics(
   { credentials }: NodeContext,
   { facts, figures }: FactsSource & { readonly figures: Measuring },
-): Metrics & { readonly handlers: Handlers<"prometheus"> } {
+): PrometheusSource & { readonly handlers: Handlers<"prometheus"> } {
   return {
     scrape: async (wanted) => {
       const [{ scrapeOf }, { expose }, readings] = await Promise.all([

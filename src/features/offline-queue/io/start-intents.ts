@@ -1,5 +1,5 @@
-import { ApiError, type IntentView } from "../../../api/contract/index.ts";
-import type { NoteDeed } from "../../../api/server/audit.ts";
+import { ApiError, type QueuedChangeView } from "../../../api/contract/index.ts";
+import type { AuditRecorder } from "../../../api/server/audit.ts";
 import type { SubmitOrQueue } from "../../../api/server/commit.ts";
 import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
 import { timeText } from "../../../lib/time-text.ts";
@@ -27,7 +27,7 @@ import { openIntentQueue } from "./intent-file.ts";
 export function startIntents(
   context: NodeContext,
   events: EventRecorder,
-  noteDeed: NoteDeed,
+  noteDeed: AuditRecorder,
 ): {
   readonly handlers: Handlers<"offlineQueue">;
   readonly change: SubmitOrQueue;
@@ -60,7 +60,7 @@ export function startIntents(
       note: (draft) => events.note(draft),
     }),
   );
-  const viewOf = (intent: Intent): IntentView => ({
+  const viewOf = (intent: Intent): QueuedChangeView => ({
     number: intent.number,
     node: nodeName(state.get(), self),
     change: describe(intent.command),
@@ -117,7 +117,7 @@ function toldOf({ number, command, refusal }: Intent): ToldIntent {
   return { number, change: describe(command), services, refusal: refusal?.message };
 }
 
-function queuedText({ number, node, change }: IntentView): string {
+function queuedText({ number, node, change }: QueuedChangeView): string {
   return [
     `Queued: no quorum. "${change}" is stored on ${node} as change ${number}`,
     "and is applied once quorum returns; if the voters are permanently lost: skein recover.",

@@ -3,7 +3,7 @@ import { ApiError, type Change } from "../../../api/contract/index.ts";
 import { rejectionError } from "../../../api/contract/problem.ts";
 import type { RouteResponse } from "../../../api/contract/routes.ts";
 import type { RouteRequest } from "../../../api/server/handler.ts";
-import { changeOf, withRevision } from "../../../api/views/changes.ts";
+import { diffService, withRevision } from "../../../api/views/changes.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import {
   isValueName,
@@ -149,5 +149,5 @@ function digestOf(bytes: Uint8Array): string {
 function changesBetween(before: ClusterState, after: ClusterState): Change[] {
   return [...after.services]
     .filter(([key, service]) => before.services.get(key) !== service)
-    .map(([key, { spec }]) => changeOf(before.services.get(key), spec));
+    .map(([key, { spec }]) => diffService(before.services.get(key), spec));
 }

@@ -1,14 +1,14 @@
 // API handlers that list, store, remove and back up secrets, configs and registry credentials.
 
-import { ApiError, type ValueView } from "../../../api/contract/index.ts";
+import { ApiError, type StoredValueView } from "../../../api/contract/index.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
 import { commit } from "../../../api/server/commit.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
 import { anyRequest, unfiltered } from "../../../api/server/rbac/checks.ts";
-import { checkOwn, checkValue } from "../../../api/server/rbac/deployable.ts";
-import { ownKeys } from "../../../api/server/rbac/filters.ts";
+import { checkOwnership, checkStoredValue } from "../../../api/server/rbac/deployable.ts";
+import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
 import type { Scope } from "../../../api/server/rbac/scope.ts";
-import { masked } from "../../../api/server/rbac/without-values.ts";
+import { maskValues } from "../../../api/server/rbac/without-values.ts";
 import { timeText } from "../../../lib/time-text.ts";
 import {
   compareText,
@@ -37,7 +37,7 @@ export const valueHandlers: Handlers<"secrets", ValueParts> = {
     permission: {
       role: "viewer",
       authorize: ({ params }, scope) => {
-        if (!scope.mayUse(params)) checkOwn(scope, params);
+        if (!scope.mayUse(params)) checkOwnership(scope, params);
       },
       filter: filterValue,
     },
@@ -50,7 +50,7 @@ export const valueHandlers: Handlers<"secrets", ValueParts> = {
   putValue: {
     permission: {
       role: "deploy",
-      authorize: ({ params }, scope) => checkValue(scope, params),
+      authorize: ({ params }, scope) => checkStoredValue(scope, params),
       filter: unfiltered,
     },
     audit: "raft-log",
@@ -63,7 +63,7 @@ export const valueHandlers: Handlers<"secrets", ValueParts> = {
   removeValue: {
     permission: {
       role: "deploy",
-      authorize: ({ params }, scope) => checkValue(scope, params),
+      authorize: ({ params }, scope) => checkStoredValue(scope, params),
       filter: unfiltered,
     },
     audit: "raft-log",
@@ -87,25 +87,25 @@ export const valueHandlers: Handlers<"secrets", ValueParts> = {
   },
 };
 
-function filterValue(view: ValueView, scope: Scope): ValueView {
+function filterValue(view: StoredValueView, scope: Scope): StoredValueView {
   return {
     ...view,
-    labels: scope.seesValues ? view.labels : masked(view.labels),
-    usedBy: ownKeys(view.usedBy, scope),
+    labels: scope.canReadValues ? view.labels : maskValues(view.labels),
+    usedBy: filterServiceKeys(view.usedBy, scope),
     // A config's digest would let the caller verify a guess at its content.
     versions: view.versions.map(({ piece, ...version }) => ({
       ...version,
-      usedBy: ownKeys(version.usedBy, scope),
-      ...(piece && scope.seesValues && { piece }),
+      usedBy: filterServiceKeys(version.usedBy, scope),
+      ...(piece && scope.canReadValues && { piece }),
     })),
   };
 }
 
-function filterValues(views: readonly ValueView[], scope: Scope): ValueView[] {
+function filterValues(views: readonly StoredValueView[], scope: Scope): StoredValueView[] {
   return views.filter((view) => scope.mayUse(view)).map((view) => filterValue(view, scope));
 }
 
-function valueView(value: StoredValue, all: ReturnType<typeof valueUsers>): ValueView {
+function valueView(value: StoredValue, all: ReturnType<typeof valueUsers>): StoredValueView {
   const { kind, name, labels, current, goesWithUsers = false } = value;
   const users = all.get(valueKey(value)) ?? [];
   const namesOf = (some: typeof users) => [...new Set(some.map(({ service }) => service))];
@@ -126,7 +126,7 @@ function valueView(value: StoredValue, all: ReturnType<typeof valueUsers>): Valu
 function stateOf(
   { version, body }: ValueVersion,
   current: number,
-): ValueView["versions"][number]["state"] {
+): StoredValueView["versions"][number]["state"] {
   if (body === undefined) return "erased";
   if (version === current) return "current";
   return version > current ? "staged" : "kept";

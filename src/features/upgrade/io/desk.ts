@@ -3,10 +3,10 @@
 import { existsSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import {
-  claimMs,
-  type Parcel,
-  type Question,
-  type Standing,
+  type ReleasePackage,
+  type UpgradeRequest,
+  type UpgradeStatus,
+  upgradeClaimTtlMs,
 } from "../../../api/contract/cluster/upgrade.ts";
 import { createDirectorySync, writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { formatSeconds } from "../../../lib/units.ts";
@@ -34,7 +34,7 @@ export class Desk {
     this.#versions = options.versions;
   }
 
-  async answer(question: Question): Promise<Standing> {
+  async answer(question: UpgradeRequest): Promise<UpgradeStatus> {
     // Fail now: the launcher makes the same check, but only after the daemon has stopped.
     if (question.kind !== "look") this.#versions.refuseOpen();
     switch (question.kind) {
@@ -67,7 +67,7 @@ export class Desk {
     return this.standing();
   }
 
-  standing(): Standing {
+  standing(): UpgradeStatus {
     const { current, previous, round, trial, failure } = this.#versions.read();
     return {
       current,
@@ -85,7 +85,7 @@ export class Desk {
   /**
    * Stages one package at a time. A caller that joins the staging of another package has to retry.
    */
-  #stage(parcel: Parcel): Promise<void> {
+  #stage(parcel: ReleasePackage): Promise<void> {
     const { current, previous, trial } = this.#versions.read();
     this.#staging ??= stage(parcel, {
       directory: this.#versions.directory,
@@ -121,7 +121,7 @@ export class Desk {
 
   #holder() {
     const path = this.#claimPath;
-    if (!existsSync(path) || Math.abs(Date.now() - statSync(path).mtimeMs) > claimMs)
+    if (!existsSync(path) || Math.abs(Date.now() - statSync(path).mtimeMs) > upgradeClaimTtlMs)
       return undefined;
     const [run, by] = readFileSync(path, "utf8").split("\n");
     return { run, by };
@@ -132,7 +132,7 @@ export class Desk {
     if (holder !== undefined && holder.run !== run) {
       throw new UpgradeError(
         "conflict",
-        `Another upgrade is in progress, started by ${holder.by}. Wait for it to finish; if it was killed, its lock expires within ${formatSeconds(claimMs)}.`,
+        `Another upgrade is in progress, started by ${holder.by}. Wait for it to finish; if it was killed, its lock expires within ${formatSeconds(upgradeClaimTtlMs)}.`,
       );
     }
     createDirectorySync(this.#versions.directory);

@@ -3,7 +3,7 @@
 import { realpathSync } from "node:fs";
 import { dirname } from "node:path";
 import { parseArgs } from "node:util";
-import type { Trial } from "../../../api/contract/cluster/upgrade.ts";
+import type { UpgradeVerification } from "../../../api/contract/cluster/upgrade.ts";
 import { codeOf, messageOf } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
 import { ownDirectory } from "../../../node/identity/own-directory.ts";
@@ -33,7 +33,7 @@ export function failedTrial(): string | undefined {
 export async function launchDaemon(
   root: string,
   args: readonly string[],
-): Promise<Trial | undefined> {
+): Promise<UpgradeVerification | undefined> {
   const trial = ownTrial();
   if (trial !== undefined) return trial;
   const note = (text: string) => process.stderr.write(`skein: ${text}\n`);

@@ -1,6 +1,6 @@
 // The health checks that a new daemon runs on itself during upgrade verification.
 
-import type { Trial } from "../../../api/contract/cluster/upgrade.ts";
+import type { UpgradeVerification } from "../../../api/contract/cluster/upgrade.ts";
 import { type Cell, messageOf, type ReadableCell, whenCell } from "../../../lib/index.ts";
 import { rulesOf } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
@@ -22,12 +22,12 @@ export type Vitals = {
  */
 export async function proveWell(
   context: NodeContext,
-  parts: Vitals & { readonly trial: Trial; readonly news: Cell<UpgradeNews> },
+  parts: Vitals & { readonly trial: UpgradeVerification; readonly news: Cell<UpgradeNews> },
 ): Promise<void> {
   const { signal, paths, state, proxy, clock } = context;
   const { trial, news } = parts;
   await untilAtWork(context, parts);
-  trial.say({ kind: "started" });
+  trial.report({ kind: "started" });
   await clock.sleep(trial.watchMs / 2, { signal });
   const closed = new Set((await proxy.problems({ signal })).map(({ port }) => port));
   const how = await renewProxy(context).catch((cause: unknown) => {
@@ -43,7 +43,7 @@ export async function proveWell(
     throw new Error(`its proxy exited (see ${paths.proxyLog})`);
   const problem = (await proxy.problems({ signal })).find(({ port }) => !closed.has(port));
   if (problem !== undefined) throw new Error(`its proxy does not serve port ${problem.port}`);
-  trial.say({ kind: "well", rulesInForce: rulesOf(state.get()) });
+  trial.report({ kind: "well", rulesInForce: rulesOf(state.get()) });
 }
 
 /**

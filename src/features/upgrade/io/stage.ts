@@ -13,7 +13,7 @@ import {
   writeFile,
 } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import type { Parcel } from "../../../api/contract/cluster/upgrade.ts";
+import type { ReleasePackage } from "../../../api/contract/cluster/upgrade.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { createAtomic, createDirectorySync } from "../../../lib/io/atomic-file.ts";
 import type { Bytes, Piece } from "../../../lib/piece.ts";
@@ -31,7 +31,7 @@ export type ReadPiece = (piece: Piece) => Bytes;
  * A version appears under its name only once it is complete, durable and has run `--version`.
  */
 export async function stage(
-  parcel: Parcel,
+  parcel: ReleasePackage,
   {
     directory,
     kept,

@@ -1,6 +1,6 @@
 import { join, resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
-import { questionSchema } from "../../../api/contract/cluster/upgrade.ts";
+import { upgradeRequestSchema } from "../../../api/contract/cluster/upgrade.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { Desk } from "./desk.ts";
 import { become } from "./launch.ts";
@@ -30,7 +30,7 @@ async function run([verb, first = "", ...rest]: readonly string[]): Promise<stri
 }
 
 async function answer(root: string, [pid, data = "", text = ""]: readonly string[]) {
-  const question = questionSchema.parse(JSON.parse(text));
+  const question = upgradeRequestSchema.parse(JSON.parse(text));
   const versions = new Versions(data, root);
   const input = await buffer(process.stdin);
   const packageDigest = question.kind === "stage" && question.parcel.package.digest;

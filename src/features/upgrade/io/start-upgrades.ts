@@ -1,9 +1,9 @@
 // Starts the upgrade feature on a node: its peer RPC, API handler and post-start checks.
 
 import {
-  type Question,
-  questionSchema,
-  standingSchema,
+  type UpgradeRequest,
+  upgradeRequestSchema,
+  upgradeStatusSchema,
 } from "../../../api/contract/cluster/upgrade.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
 import { bindHandlers } from "../../../api/server/handler.ts";
@@ -38,8 +38,8 @@ import { Versions } from "./versions.ts";
 
 export const upgradeProtocol = unaryProtocol({
   id: "/skein/upgrade/1",
-  request: questionSchema,
-  response: standingSchema,
+  request: upgradeRequestSchema,
+  response: upgradeStatusSchema,
 });
 
 /**
@@ -94,7 +94,7 @@ export function startUpgrades(
     return desk.standing();
   });
 
-  const ask = async (node: NodeId, body: Question, { signal }: Abortable) => {
+  const ask = async (node: NodeId, body: UpgradeRequest, { signal }: Abortable) => {
     // Every daemon that supports upgrades reports its proxy's pid.
     const report = context.observations.get().reports.get(node);
     if (node !== network.self && report !== undefined && report.proxyPid === undefined) {
@@ -114,7 +114,7 @@ export function startUpgrades(
   const onError = (error: unknown) => {
     if (signal.aborted) return;
     logger.warn({ error: messageOf(error) }, "failed to activate this version");
-    trial?.say({ kind: "unwell", reason: messageOf(error) });
+    trial?.report({ kind: "unwell", reason: messageOf(error) });
   };
   whenCell(context.hasStarted, Boolean, { signal }).then(settleIn).catch(onError);
   return { handlers: bindHandlers(upgradeHandlers, { state: context.state, ask }), news };

@@ -3,13 +3,13 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import {
-  startWithinMs,
-  type Terms,
-  type Trial,
-  termsSchema,
-  trialMs,
-  type Word,
-  wordSchema,
+  maxVerificationMs,
+  type UpgradeVerification,
+  upgradeStartTimeoutMs,
+  type VerificationMessage,
+  type VerificationOptions,
+  verificationMessageSchema,
+  verificationOptionsSchema,
 } from "../../../api/contract/cluster/upgrade.ts";
 import { type Clock, messageOf } from "../../../lib/index.ts";
 import { formatSeconds } from "../../../lib/units.ts";
@@ -25,13 +25,15 @@ const lastWordsMs = 500;
 const pulseMs = 1_000;
 /** Even with the stop and the next start, this stays well within the leader's grace period. */
 const silenceMs = 20_000;
-export type Verdict = Exclude<Word, { kind: "started" | "alive" }> | { readonly kind: "stopped" };
+export type Verdict =
+  | Exclude<VerificationMessage, { kind: "started" | "alive" }>
+  | { readonly kind: "stopped" };
 
 /** Runs a daemon as a child until it passes or fails. The child has exited when this resolves. */
 export async function tryDaemon(options: {
   readonly program: string;
   readonly args: readonly string[];
-  readonly terms: Terms;
+  readonly terms: VerificationOptions;
   readonly clock: Clock;
   readonly onSpawned: (pid: number | undefined) => void;
 }): Promise<Verdict> {
@@ -72,17 +74,18 @@ export async function tryDaemon(options: {
     void after(silenceMs, () => hasStarted && pulses === last && fail("it stopped responding"));
   };
   child.on("message", (message) => {
-    const word = wordSchema.safeParse(message).data;
+    const word = verificationMessageSchema.safeParse(message).data;
     if (word?.kind === "started") hasStarted = true;
     else if (word?.kind === "alive") hearPulse();
     else if (word !== undefined) resolve(word);
   });
   void after(
-    startWithinMs,
+    upgradeStartTimeoutMs,
     () =>
-      hasStarted || fail(`it did not rejoin the cluster within ${formatSeconds(startWithinMs)}`),
+      hasStarted ||
+      fail(`it did not rejoin the cluster within ${formatSeconds(upgradeStartTimeoutMs)}`),
   );
-  void after(trialMs(terms.watchMs), () => fail("it stopped responding"));
+  void after(maxVerificationMs(terms.watchMs), () => fail("it stopped responding"));
 
   let stoppedBy: NodeJS.Signals | undefined;
   for (const name of ["SIGTERM", "SIGINT", "SIGHUP", "SIGUSR2"] as const) {
@@ -105,14 +108,14 @@ export async function tryDaemon(options: {
 }
 
 /** Returns the child's side of a verification, or undefined if there is none. Call it only once. */
-export function ownTrial(): Trial | undefined {
+export function ownTrial(): UpgradeVerification | undefined {
   const terms = process.env[variable];
   if (terms === undefined) return undefined;
   delete process.env[variable];
   // Killing the parent is meant to kill the daemon.
   process.once("disconnect", () => process.exit(1));
   process.channel?.unref();
-  const say = (word: Word) => void process.send?.(word);
+  const say = (word: VerificationMessage) => void process.send?.(word);
   setInterval(() => say({ kind: "alive" }), pulseMs).unref();
-  return { ...termsSchema.parse(JSON.parse(terms)), say };
+  return { ...verificationOptionsSchema.parse(JSON.parse(terms)), report: say };
 }

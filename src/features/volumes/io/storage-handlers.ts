@@ -5,9 +5,9 @@ import { rejectionError } from "../../../api/contract/problem.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
 import type { Handlers, RouteRequest } from "../../../api/server/handler.ts";
 import { anyRequest, unfiltered } from "../../../api/server/rbac/checks.ts";
-import { checkOwn } from "../../../api/server/rbac/deployable.ts";
-import { ownKeys } from "../../../api/server/rbac/filters.ts";
-import { Refusal, type Scope } from "../../../api/server/rbac/scope.ts";
+import { checkOwnership } from "../../../api/server/rbac/deployable.ts";
+import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
+import { ForbiddenError, type Scope } from "../../../api/server/rbac/scope.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import {
   allStorageMounts,
@@ -38,7 +38,7 @@ export const storageHandlers: Handlers<"storage", VolumeDesk> = {
             ...record,
             locations: record.locations.map((each) => ({
               ...each,
-              services: ownKeys(each.services, scope),
+              services: filterServiceKeys(each.services, scope),
             })),
           })),
     },
@@ -63,9 +63,9 @@ function checkOwnStorage(
   scope: Scope,
 ) {
   if (name.startsWith("/"))
-    throw new Refusal(`${name} is a host path, which requires a token with the admin role.`);
-  if (name.includes("/")) scope.need(name.slice(0, name.indexOf("/")));
-  else checkOwn(scope, { kind: "volume", name });
+    throw new ForbiddenError(`${name} is a host path, which requires a token with the admin role.`);
+  if (name.includes("/")) scope.requireNamespace(name.slice(0, name.indexOf("/")));
+  else checkOwnership(scope, { kind: "volume", name });
 }
 
 function listRecords(desk: VolumeDesk) {

@@ -8,10 +8,10 @@ import type { RouteResponse } from "../../../api/contract/routes.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
 import type { Handlers, RouteRequest } from "../../../api/server/handler.ts";
 import { anyRequest, unfiltered } from "../../../api/server/rbac/checks.ts";
-import { checkOwn } from "../../../api/server/rbac/deployable.ts";
-import { ownKeys } from "../../../api/server/rbac/filters.ts";
+import { checkOwnership } from "../../../api/server/rbac/deployable.ts";
+import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
 import type { Scope } from "../../../api/server/rbac/scope.ts";
-import { masked } from "../../../api/server/rbac/without-values.ts";
+import { maskValues } from "../../../api/server/rbac/without-values.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { portions } from "../../../lib/portions.ts";
 import {
@@ -100,7 +100,7 @@ function checkOwnVolume(
   { params }: { readonly params: { readonly volume: string } },
   scope: Scope,
 ) {
-  checkOwn(scope, { kind: "volume", name: params.volume });
+  checkOwnership(scope, { kind: "volume", name: params.volume });
 }
 
 function filterVolumes(
@@ -112,9 +112,12 @@ function filterVolumes(
       .filter(({ name }) => scope.mayUse({ kind: "volume", name }))
       .map((row) => ({
         ...row,
-        services: ownKeys(row.services, scope),
+        services: filterServiceKeys(row.services, scope),
         ...(!scope.isWholeCluster && { containers: [] }),
-        ...(!scope.seesValues && { options: masked(row.options), labels: masked(row.labels) }),
+        ...(!scope.canReadValues && {
+          options: maskValues(row.options),
+          labels: maskValues(row.labels),
+        }),
       }));
   return {
     ...view,
@@ -127,7 +130,7 @@ function filterVolumeStep(
   view: RouteResponse<"copyVolume">,
   scope: Scope,
 ): RouteResponse<"copyVolume"> {
-  return { ...view, ...(view.services && { services: ownKeys(view.services, scope) }) };
+  return { ...view, ...(view.services && { services: filterServiceKeys(view.services, scope) }) };
 }
 
 async function removeVolume(request: RouteRequest<"removeVolume">, desk: VolumeDesk) {

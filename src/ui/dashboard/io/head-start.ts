@@ -1,6 +1,6 @@
 // The data that the inline bootstrap script passes to the main bundle.
 
-import type { Door } from "../../../api/contract/index.ts";
+import type { SignInMethod } from "../../../api/contract/index.ts";
 
 /** A request that was started before the main bundle loaded. */
 export type AskedAhead = { readonly answer: Promise<Response>; readonly over: AbortController };
@@ -11,7 +11,7 @@ export type HeadStart = {
   readonly key: string | undefined;
   /** Why the ticket in the URL was rejected, or empty. */
   readonly refusal: string;
-  readonly door: Promise<Door>;
+  readonly door: Promise<SignInMethod>;
   /** GET requests made with that key, by path. Each is consumed once. */
   readonly asked: Map<string, AskedAhead>;
 };

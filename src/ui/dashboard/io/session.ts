@@ -2,11 +2,11 @@
 
 import {
   ApiError,
-  type Door,
   keyHeader,
-  problemFrom,
-  proofText,
+  parseProblem,
+  type SignInMethod,
   sessionPath,
+  tokenProofPayload,
 } from "../../../api/contract/index.ts";
 
 /**
@@ -18,8 +18,8 @@ export function storedKey(): string | undefined {
   return localStorage.getItem(keyName) ?? undefined;
 }
 
-export async function findDoor(): Promise<Door> {
-  return await ask<Door>("GET", {});
+export async function findDoor(): Promise<SignInMethod> {
+  return await ask<SignInMethod>("GET", {});
 }
 
 /**
@@ -40,7 +40,7 @@ export async function signInWithToken(text: string, nodeId: string): Promise<str
   const { tokenId, secret } = read(text.trim());
   // Older clusters know a token only by its hash, so its secret has to be sent.
   const isKey = secret.length === 43;
-  const proof = isKey ? await sign(secret, proofText(tokenId, nodeId)) : secret;
+  const proof = isKey ? await sign(secret, tokenProofPayload(tokenId, nodeId)) : secret;
   return await signIn(`${tokenId}.${proof}`);
 }
 
@@ -61,7 +61,7 @@ async function ask<Answer>(method: string, headers: Record<string, string>): Pro
   const response = await fetch(sessionPath, { method, headers }).catch((cause: unknown) => {
     throw new ApiError("unreachable", `${location.host} is not responding.`, { cause });
   });
-  if (!response.ok) throw problemFrom(response.status, await response.text());
+  if (!response.ok) throw parseProblem(response.status, await response.text());
   return (await response.json()) as Answer;
 }
 

@@ -1,13 +1,13 @@
 import { FitAddon } from "@xterm/addon-fit";
 import { Terminal } from "@xterm/xterm";
 import {
-  type ConsoleFrame,
-  consoleChunks,
-  consoleTiming,
-  encodeConsoleFrame,
-  octetOf,
+  defaultExecTiming,
+  type ExecFrame,
+  encodeExecFrame,
+  execFrameTypes,
+  splitExecChunks,
 } from "../../../api/contract/console/index.ts";
-import { consolePath, consoleSubprotocol, keySubprotocol } from "../../../api/contract/index.ts";
+import { execPath, execSubprotocol, keySubprotocol } from "../../../api/contract/index.ts";
 import { taskId } from "../../../lib/index.ts";
 import type { RunShell, Shell } from "../page.ts";
 
@@ -50,7 +50,7 @@ export async function runShell(
   terminal.onWriteParsed(onOutput);
   terminal.focus();
 
-  const socket = new WebSocket(consolePath, [consoleSubprotocol, keySubprotocol + key]);
+  const socket = new WebSocket(execPath, [execSubprotocol, keySubprotocol + key]);
   signal.addEventListener("abort", () => {
     socket.close();
     observer.disconnect();
@@ -63,11 +63,11 @@ export async function runShell(
 /** Pipes data both ways until the shell ends. Resolves with a status message. */
 function join(socket: WebSocket, terminal: Terminal, { task, container }: Shell): Promise<string> {
   const { promise, resolve } = Promise.withResolvers<string>();
-  const send = (frame: ConsoleFrame) => {
-    if (socket.readyState === WebSocket.OPEN) socket.send(encodeConsoleFrame(frame));
+  const send = (frame: ExecFrame) => {
+    if (socket.readyState === WebSocket.OPEN) socket.send(encodeExecFrame(frame));
   };
   const type = (all: Uint8Array) => {
-    for (const bytes of consoleChunks(all)) send({ kind: "input", bytes });
+    for (const bytes of splitExecChunks(all)) send({ kind: "input", bytes });
   };
   const size = () => ({ columns: terminal.cols, rows: terminal.rows });
   terminal.onData((text) => type(new TextEncoder().encode(text)));
@@ -85,16 +85,19 @@ function join(socket: WebSocket, terminal: Terminal, { task, container }: Shell)
   let saidAliveMs = 0;
   socket.onmessage = ({ data, timeStamp }: MessageEvent<ArrayBuffer>) => {
     // Heartbeats are sent on receipt, because a hidden tab's timers run only once a minute.
-    if (timeStamp - saidAliveMs > consoleTiming.aliveEveryMs / 2) {
+    if (timeStamp - saidAliveMs > defaultExecTiming.heartbeatIntervalMs / 2) {
       saidAliveMs = timeStamp;
       send({ kind: "alive" });
     }
     const view = new DataView(data);
     const octet = view.getUint8(0);
     const body = new Uint8Array(data, 1);
-    if (octet === octetOf.exited) resolve(`The shell exited with code ${view.getInt32(1)}.`);
-    if (octet === octetOf.error) resolve(JSON.parse(new TextDecoder().decode(body)).message);
-    if ((octet === octetOf.stdout || octet === octetOf.stderr) && unshownBytes < maxUnshownBytes) {
+    if (octet === execFrameTypes.exited) resolve(`The shell exited with code ${view.getInt32(1)}.`);
+    if (octet === execFrameTypes.error) resolve(JSON.parse(new TextDecoder().decode(body)).message);
+    if (
+      (octet === execFrameTypes.stdout || octet === execFrameTypes.stderr) &&
+      unshownBytes < maxUnshownBytes
+    ) {
       unshownBytes += body.byteLength;
       terminal.write(body, () => {
         unshownBytes -= body.byteLength;

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { Action, Attention } from "../../../api/contract/index.ts";
+import type { Alert, AlertAction } from "../../../api/contract/index.ts";
 import { mayChange, meaningOf, objectName, placeOfObject } from "../../model/index.ts";
 import { addressOf } from "../address.ts";
 import { focusView } from "../keyboard.ts";
@@ -11,7 +11,7 @@ const mostAtFirst = 6;
 
 /** Lists alerts with their suggested actions. Renders nothing if there are none. */
 export function Needs(props: {
-  readonly all: readonly Attention[];
+  readonly all: readonly Alert[];
   /** Extra detail for the first alert. */
   readonly children?: ComponentChildren;
 }) {
@@ -60,7 +60,7 @@ export function Needs(props: {
   );
 }
 
-function ActionButton({ action }: { readonly action: Action }) {
+function ActionButton({ action }: { readonly action: AlertAction }) {
   const page = usePage();
   const { label, command, target } = action;
   const { change, place } = meaningOf(action);

@@ -1,7 +1,7 @@
 // Fetches the metric history of a service, task or node, and charts it.
 
 import { useMemo } from "preact/hooks";
-import type { FigureHistory, Figures, LiveNode } from "../../../api/contract/index.ts";
+import type { LiveNode, MetricHistory, MetricValues } from "../../../api/contract/index.ts";
 import {
   cpuUseText,
   failedShare,
@@ -20,7 +20,7 @@ import { Chart, type ChartProps, type Moment } from "./chart.tsx";
 /** The time axis starts at the first known value, but spans at least this many steps. */
 const leastSteps = 18;
 
-type SeriesOf = (name: keyof Figures) => Pick<ChartProps, "values" | "now">;
+type SeriesOf = (name: keyof MetricValues) => Pick<ChartProps, "values" | "now">;
 type Drawn = Omit<ChartProps, "fromMs" | "stepMs">;
 
 type ChartsProps = {
@@ -66,7 +66,7 @@ export function Charts({ object, taskId, moments = [], isAlone, charts }: Charts
   );
 }
 
-function trimmed({ series, from, stepMs }: FigureHistory, now: Figures | undefined) {
+function trimmed({ series, from, stepMs }: MetricHistory, now: MetricValues | undefined) {
   const lists = Object.values(series);
   const length = Math.max(0, ...lists.map((list) => list.length));
   const firsts = lists.map((list) => list.findIndex((value) => value !== null));

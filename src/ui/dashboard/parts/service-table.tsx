@@ -1,6 +1,6 @@
 // The table of services, with their status, traffic and resource usage.
 
-import type { Figures, LiveService } from "../../../api/contract/index.ts";
+import type { LiveService, MetricValues } from "../../../api/contract/index.ts";
 import {
   failedShare,
   imageText,
@@ -90,7 +90,7 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
   );
 }
 
-function failedText(figures: Figures | undefined): string {
+function failedText(figures: MetricValues | undefined): string {
   return percentText(failedShare(figures?.failuresPerSecond, figures?.requestsPerSecond));
 }
 

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useMemo } from "preact/hooks";
-import type { Figures } from "../../../api/contract/index.ts";
+import type { MetricValues } from "../../../api/contract/index.ts";
 import { cpuUseText, filterOf, sizeText } from "../../model/index.ts";
 import { type Screen, update, usePage } from "../page.ts";
 import { Icon, Key, Nothing } from "./bits.tsx";
@@ -103,7 +103,7 @@ function Heading<Row>({ column }: { readonly column: Column<Row> }) {
   );
 }
 
-type FiguresOf<Row> = (row: Row) => Figures | undefined;
+type FiguresOf<Row> = (row: Row) => MetricValues | undefined;
 
 export function usageColumns<Row>(figuresOf: FiguresOf<Row>): readonly Column<Row>[] {
   const kind = "numeric medium";

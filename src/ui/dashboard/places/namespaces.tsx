@@ -1,4 +1,4 @@
-import type { Figures } from "../../../api/contract/index.ts";
+import type { MetricValues } from "../../../api/contract/index.ts";
 import { counted } from "../../../lib/index.ts";
 import {
   cpuUseText,
@@ -18,7 +18,7 @@ export function Namespaces() {
   const { live, figures } = usePage();
   useLive(({ mirror }) => [mirror.services.all, mirror.attention.all]);
   const rows = namespaceRows(live.mirror);
-  const summed = (title: string, name: keyof Figures, format: typeof rateText) =>
+  const summed = (title: string, name: keyof MetricValues, format: typeof rateText) =>
     ({
       ...{ title, class: "numeric medium" },
       cell: ({ services }) => {

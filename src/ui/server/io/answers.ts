@@ -1,7 +1,7 @@
 // Writes JSON and error responses for browsers.
 
 import type { ServerResponse } from "node:http";
-import { type ProblemCode, problemOf } from "../../../api/contract/index.ts";
+import { createProblem, type ProblemCode } from "../../../api/contract/index.ts";
 
 /** API responses must never be cached, or sniffed as HTML. */
 export const dataHeaders = {
@@ -15,7 +15,7 @@ export function sendJson(response: ServerResponse, value: unknown): void {
 }
 
 export function sendProblem(response: ServerResponse, code: ProblemCode, detail: string): void {
-  const problem = problemOf(code, detail);
+  const problem = createProblem(code, detail);
   response
     .writeHead(problem.status, { ...dataHeaders, "content-type": "application/problem+json" })
     .end(JSON.stringify(problem));

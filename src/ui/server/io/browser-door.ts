@@ -2,13 +2,18 @@
 
 import { hash, randomBytes } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { type Door, keyHeader, keySubprotocol, sessionPath } from "../../../api/contract/index.ts";
+import {
+  keyHeader,
+  keySubprotocol,
+  type SignInMethod,
+  sessionPath,
+} from "../../../api/contract/index.ts";
 import { type Session, Sessions } from "../sessions.ts";
 import { sendJson, sendProblem } from "./answers.ts";
 import { isPagePath, sendPageFile } from "./page-files.ts";
 
 type DoorOptions = {
-  readonly door: Door;
+  readonly door: SignInMethod;
   /** Returns why a credential is rejected, or undefined if it is valid. */
   readonly refusalOf: (bearer: string | undefined) => string | undefined;
   readonly onSignIn?: () => void;
@@ -27,7 +32,7 @@ export class BrowserDoor {
   }
 
   /** Handles requests for dashboard files and the session. Returns false for any other. */
-  async answer(request: IncomingMessage, response: ServerResponse): Promise<boolean> {
+  async handle(request: IncomingMessage, response: ServerResponse): Promise<boolean> {
     const { method, url = "" } = request;
     const [path = ""] = url.split("?");
     const isReading = method === "GET" || method === "HEAD";
@@ -41,7 +46,7 @@ export class BrowserDoor {
   }
 
   /** Sets a signed-in browser's `Authorization` header to the credential that it signed in with. */
-  vouch(request: IncomingMessage): void {
+  addAuthorization(request: IncomingMessage): void {
     const session = this.sessionOf(request);
     if (session !== undefined) request.headers.authorization = `Bearer ${session.bearer}`;
   }

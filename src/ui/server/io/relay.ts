@@ -8,11 +8,11 @@ import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { ApiTransport } from "../../../api/client/client.ts";
-import type { ConsoleStream } from "../../../api/contract/console/index.ts";
+import type { ExecStream } from "../../../api/contract/console/index.ts";
 import { ApiError, maxRequestBytes, type ProblemCode } from "../../../api/contract/index.ts";
 import {
-  acceptConsole,
-  isConsoleUpgrade,
+  acceptExecStream,
+  isExecUpgrade,
   refuseUpgrade,
 } from "../../../api/server/io/accept-console.ts";
 import { messageOf } from "../../../lib/index.ts";
@@ -58,7 +58,7 @@ export async function startRelay(options: RelayOptions): Promise<AsyncDisposable
   };
   const handle = async (request: IncomingMessage, response: ServerResponse) => {
     checkHost(request);
-    if (await door.answer(request, response)) return;
+    if (await door.handle(request, response)) return;
     admit(request);
     await passOn(request, response, options);
   };
@@ -148,11 +148,11 @@ async function passConsoleOn(
   transport: ApiTransport,
 ): Promise<void> {
   const signal = untilClosed(socket);
-  const daemon = isConsoleUpgrade(request) ? await transport.openConsole?.({ signal }) : undefined;
+  const daemon = isExecUpgrade(request) ? await transport.openExecStream?.({ signal }) : undefined;
   if (daemon === undefined)
     throw new ApiError("not_found", `No WebSocket endpoint at ${request.url}.`);
   try {
-    const browser = await acceptConsole(request, socket, head);
+    const browser = await acceptExecStream(request, socket, head);
     await Promise.all([carry(browser, daemon, signal), carry(daemon, browser, signal)]);
   } catch {
     socket.destroy();
@@ -161,7 +161,7 @@ async function passConsoleOn(
   }
 }
 
-async function carry(from: ConsoleStream, to: ConsoleStream, signal: AbortSignal): Promise<void> {
+async function carry(from: ExecStream, to: ExecStream, signal: AbortSignal): Promise<void> {
   for await (const frame of from.frames()) await to.send(frame, { signal });
   await to.close({ signal });
 }

@@ -1,4 +1,4 @@
-import type { Attention } from "../../../api/contract/index.ts";
+import type { Alert } from "../../../api/contract/index.ts";
 import { ageText, objectName } from "../../model/index.ts";
 import { severityMark } from "../glyphs.ts";
 import { blank, bold, flowed, quiet, type Span, span } from "../line.ts";
@@ -7,7 +7,7 @@ import { type Offer, type Row, rowsOf } from "../sheet.ts";
 import type { Scene } from "../visit.ts";
 
 /** Renders alerts with their cause, remedy, and suggested keys or commands. */
-export function attentionRows(all: readonly Attention[], scene: Scene): readonly Row[] {
+export function attentionRows(all: readonly Alert[], scene: Scene): readonly Row[] {
   const { mirror, nowMs, width, typedHere } = scene;
   return all.flatMap((attention): readonly Row[] => {
     const { id, object, severity, since, cause, remedy } = attention;
@@ -38,7 +38,7 @@ export function attentionRows(all: readonly Attention[], scene: Scene): readonly
  * Binds each action to a key if possible. Otherwise shows its CLI command, unless the remedy has
  * it.
  */
-function helpOf({ actions, remedy }: Attention, { allows, visit }: Scene) {
+function helpOf({ actions, remedy }: Alert, { allows, visit }: Scene) {
   const offers: Offer[] = [];
   const cliLines: string[] = [];
   for (const action of actions) {

@@ -1,6 +1,6 @@
 // Renders an object's metric history as sparklines.
 
-import type { FigureHistory, Figures } from "../../../api/contract/index.ts";
+import type { MetricHistory, MetricValues } from "../../../api/contract/index.ts";
 import { formatDurationCompact } from "../../../lib/units.ts";
 import {
   cpuUseText,
@@ -17,7 +17,7 @@ import { blank, quiet, span } from "../line.ts";
 import { type Row, row, section } from "../sheet.ts";
 
 type Chart = {
-  readonly figure: keyof Figures;
+  readonly figure: keyof MetricValues;
   readonly label: string;
   readonly text: (value: number | null | undefined) => string;
   /** Hides the chart while all values are 0, and otherwise sets its colour. */
@@ -44,7 +44,7 @@ const lead = 22;
 
 /** The newest value is at the right. Each column shows the maximum of its steps. */
 export function chartRows(
-  history: FigureHistory | undefined,
+  history: MetricHistory | undefined,
   {
     width,
     changedAt,
@@ -53,7 +53,7 @@ export function chartRows(
     readonly width: number;
     readonly changedAt?: string;
     /** Current values, to match the rest of the screen. The last step is only an average. */
-    readonly now?: Partial<Figures>;
+    readonly now?: Partial<MetricValues>;
   },
 ): readonly Row[] {
   if (history === undefined) return [];

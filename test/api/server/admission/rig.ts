@@ -1,7 +1,7 @@
 import type { RouteName } from "../../../../src/api/contract/routes.ts";
-import type { AnyHandler, Asking } from "../../../../src/api/server/handler.ts";
+import type { AnyHandler, CallerContext } from "../../../../src/api/server/handler.ts";
 import { type DiscoverOwners, Guard } from "../../../../src/api/server/rbac/guard.ts";
-import type { Facts } from "../../../../src/api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../../src/api/views/views-of-state.ts";
 import { codeOf, messageOf, nodeId } from "../../../../src/lib/index.ts";
 import type { MountSpec, PortSpec, ServiceSpec } from "../../../../src/model/spec/index.ts";
 import { ownersOf } from "../../../../src/model/state/admission/owners.ts";
@@ -79,12 +79,14 @@ export class Rig {
   /** The verdict of the API, before the route's handler runs. */
   async request(route: RouteName, request: object): Promise<string> {
     const facts = { self: nodeId("n1"), state: this.state, observations: this.observations };
-    const guard = new Guard(grant, () => facts as unknown as Facts, this.discover);
+    const guard = new Guard(grant, () => facts as unknown as ClusterFacts, this.discover);
     const permission = { ...(handlers[route] as AnyHandler).permission, filter: () => ({}) };
-    return await guard.call({ permission, handle: async () => ({}) }, request as Asking).then(
-      () => "",
-      (error: unknown) => `${codeOf(error)}: ${messageOf(error)}`,
-    );
+    return await guard
+      .call({ permission, handle: async () => ({}) }, request as CallerContext)
+      .then(
+        () => "",
+        (error: unknown) => `${codeOf(error)}: ${messageOf(error)}`,
+      );
   }
 
   ownerOf(key: string): string | null | undefined {

@@ -16,13 +16,13 @@ export function refTo(name: string): Schema {
 }
 
 /** Converts a schema's wire form, in which fields with defaults are optional. */
-export function jsonSchemaOf(schema: z.ZodType): Schema {
+export function toJsonSchema(schema: z.ZodType): Schema {
   const { $schema: _, $defs = {}, ...rest } = z.toJSONSchema(schema, { io: "input" });
   for (const [name, definition] of Object.entries($defs)) {
     const isJson = JSON.stringify(definition).replaceAll(name, "") === jsonDefinition();
     assert(isJson, "JSON must be the only recursive schema in the API");
   }
-  return plain(rest);
+  return simplify(rest);
 }
 
 function jsonDefinition(): string {
@@ -32,19 +32,19 @@ function jsonDefinition(): string {
 }
 
 /** Drops redundant keywords, and `readOnly`, which in OpenAPI means "never sent in a request". */
-function plain(schema: Schema): Schema {
+function simplify(schema: Schema): Schema {
   if (schema.$ref !== undefined) return { ...schema, ...refTo("Json") };
-  const isIdle = ([key, value]: [string, unknown]) =>
+  const isRedundant = ([key, value]: [string, unknown]) =>
     key === "readOnly" ||
     (key === "pattern" && schema.format === "date-time") ||
     (key === "propertyNames" && JSON.stringify(value) === '{"type":"string"}') ||
     (["minimum", "maximum"].includes(key) && Math.abs(Number(value)) === Number.MAX_SAFE_INTEGER);
-  const kept = Object.entries(schema).filter((entry) => !isIdle(entry));
-  return mapParts(Object.fromEntries(kept), plain);
+  const kept = Object.entries(schema).filter((entry) => !isRedundant(entry));
+  return mapSubschemas(Object.fromEntries(kept), simplify);
 }
 
 /** Maps the direct subschemas. `key` is the property that a subschema describes, if any. */
-function mapParts(schema: Schema, change: (part: Schema, key: string) => Schema): Schema {
+function mapSubschemas(schema: Schema, change: (part: Schema, key: string) => Schema): Schema {
   const part = (value: unknown, key = ""): unknown => {
     if (Array.isArray(value)) return value.map((each) => part(each));
     return typeof value === "object" ? change(value as Schema, key) : value;
@@ -67,42 +67,42 @@ export class Components {
 
   constructor(all: readonly Schema[], named: Readonly<Record<string, Schema>>) {
     for (const schema of all) this.#count(schema);
-    for (const [name, schema] of Object.entries(named)) this.#names.set(textOf(schema), name);
-    for (const [name, schema] of Object.entries(named)) this.shared(schema, name);
+    for (const [name, schema] of Object.entries(named)) this.#names.set(schemaKey(schema), name);
+    for (const [name, schema] of Object.entries(named)) this.extract(schema, name);
   }
 
   /** Replaces shared parts with references. An unnamed component is named after its first use. */
-  shared(schema: Schema, place: string): Schema {
-    const text = textOf(schema);
+  extract(schema: Schema, fallbackName: string): Schema {
+    const text = schemaKey(schema);
     const isCommon = (this.#uses.get(text) ?? 0) > 1 && text.length >= minSharedLength;
-    const within = (name: string) => (part: Schema, key: string) =>
-      this.shared(part, name + pascalCase(key));
+    const extractUnder = (name: string) => (part: Schema, key: string) =>
+      this.extract(part, name + pascalCase(key));
     if (!this.#names.has(text) && !(isCommon && schema.properties !== undefined)) {
-      return mapParts(schema, within(place));
+      return mapSubschemas(schema, extractUnder(fallbackName));
     }
-    const name = this.#names.getOrInsertComputed(text, () => this.#unused(place));
-    const { default: usual, ...shape } = schema;
-    this.schemas[name] ??= mapParts(shape, within(name));
-    return { ...refTo(name), ...(usual !== undefined && { default: usual }) };
+    const name = this.#names.getOrInsertComputed(text, () => this.#uniqueName(fallbackName));
+    const { default: defaultValue, ...shape } = schema;
+    this.schemas[name] ??= mapSubschemas(shape, extractUnder(name));
+    return { ...refTo(name), ...(defaultValue !== undefined && { default: defaultValue }) };
   }
 
   #count(schema: Schema): Schema {
-    const text = textOf(schema);
+    const text = schemaKey(schema);
     const uses = this.#uses.get(text) ?? 0;
     this.#uses.set(text, uses + 1);
     const isWrittenOnce = uses > 0 && schema.properties !== undefined;
-    return isWrittenOnce ? schema : mapParts(schema, (part) => this.#count(part));
+    return isWrittenOnce ? schema : mapSubschemas(schema, (part) => this.#count(part));
   }
 
-  #unused(place: string): string {
+  #uniqueName(fallbackName: string): string {
     const taken = new Set(this.#names.values());
-    let name = place;
-    for (let number = 2; taken.has(name); number += 1) name = `${place}${number}`;
+    let name = fallbackName;
+    for (let number = 2; taken.has(name); number += 1) name = `${fallbackName}${number}`;
     return name;
   }
 }
 
-function textOf({ default: _, ...shape }: Schema): string {
+function schemaKey({ default: _, ...shape }: Schema): string {
   return JSON.stringify(shape);
 }
 

@@ -6,10 +6,10 @@ import { failureSchema, pendingReasonSchema } from "../../../../model/reasons/sc
 import { serviceSpecSchema, taskTemplateSchema } from "../../../../model/spec/service-spec.ts";
 import { statusViewSchema } from "../../../contract/cluster/cluster.ts";
 import { nodeDetailSchema, nodeViewSchema } from "../../../contract/cluster/nodes.ts";
-import { appliedSchema, decidedSchema } from "../../../contract/common/changes.ts";
+import { appliedSchema, committedSchema } from "../../../contract/common/changes.ts";
 import { endpoints, loadContract, routeNames } from "../../../contract/io/route-index.ts";
 import { certificateViewSchema } from "../../../contract/network/certificates.ts";
-import { attentionSchema } from "../../../contract/observability/alerts.ts";
+import { alertSchema } from "../../../contract/observability/alerts.ts";
 import { eventViewSchema } from "../../../contract/observability/events.ts";
 import { logEntrySchema } from "../../../contract/observability/logs.ts";
 import { watchDocumentSchema } from "../../../contract/observability/watch.ts";
@@ -21,11 +21,11 @@ import { taskViewSchema } from "../../../contract/workloads/tasks.ts";
 import type { Handlers } from "../../handler.ts";
 import type { RawEndpointName } from "../../rbac/checks.ts";
 import { rawEndpoints } from "../../rbac/checks.ts";
-import { Components, jsonSchemaOf, pascalCase, refTo, type Schema } from "./components.ts";
-import { doorOperations } from "./doors.ts";
+import { Components, pascalCase, refTo, type Schema, toJsonSchema } from "./components.ts";
+import { rawOperations } from "./doors.ts";
 
 /** Components with fixed public names. Other shared schemas are named after their first use. */
-const named: Readonly<Record<string, z.ZodType>> = {
+const namedComponents: Readonly<Record<string, z.ZodType>> = {
   ServiceSpec: serviceSpecSchema,
   TaskTemplate: taskTemplateSchema,
   Service: serviceViewSchema,
@@ -35,12 +35,12 @@ const named: Readonly<Record<string, z.ZodType>> = {
   Node: nodeViewSchema,
   NodeDetail: nodeDetailSchema,
   Status: statusViewSchema,
-  Attention: attentionSchema,
+  Attention: alertSchema,
   ClusterEvent: eventViewSchema,
   LogEntry: logEntrySchema,
   WatchDocument: watchDocumentSchema,
   Applied: appliedSchema,
-  Decided: decidedSchema,
+  Decided: committedSchema,
   // The library exports these as type names, so they must not depend on the order of routes.
   ListNamespacesAnswer: namespaceViewSchema,
   ListRoutesAnswerCertificate: certificateViewSchema,
@@ -68,7 +68,7 @@ export type RouteShape = {
   readonly params: Schema;
   readonly query: Schema;
   readonly body: Schema | undefined;
-  readonly answer: Schema;
+  readonly response: Schema;
   readonly isStream: boolean;
 };
 
@@ -77,28 +77,30 @@ export async function describeRoutes(): Promise<{
   readonly shapes: readonly RouteShape[];
   readonly schemas: Readonly<Record<string, Schema>>;
 }> {
-  const whole = await Promise.all(routeNames.map(shapeOf));
+  const inlined = await Promise.all(routeNames.map(describeRoute));
   const components = new Components(
-    whole.flatMap(({ body, answer }) => [body ?? {}, answer]),
-    Object.fromEntries(Object.entries(named).map(([name, each]) => [name, jsonSchemaOf(each)])),
+    inlined.flatMap(({ body, response }) => [body ?? {}, response]),
+    Object.fromEntries(
+      Object.entries(namedComponents).map(([name, each]) => [name, toJsonSchema(each)]),
+    ),
   );
-  const shapes = whole.map(({ body, answer, ...shape }) => ({
+  const shapes = inlined.map(({ body, response, ...shape }) => ({
     ...shape,
-    body: body && components.shared(body, `${pascalCase(shape.name)}Body`),
-    answer: components.shared(answer, `${pascalCase(shape.name)}Answer`),
+    body: body && components.extract(body, `${pascalCase(shape.name)}Body`),
+    response: components.extract(response, `${pascalCase(shape.name)}Answer`),
   }));
   return { shapes, schemas: components.schemas };
 }
 
-async function shapeOf(name: RouteName): Promise<RouteShape> {
+async function describeRoute(name: RouteName): Promise<RouteShape> {
   const route = await loadContract(name);
   return {
     name,
     summary: route.summary,
-    params: route.params ? jsonSchemaOf(route.params) : {},
-    query: route.query ? jsonSchemaOf(route.query) : {},
-    body: route.body && jsonSchemaOf(route.body),
-    answer: jsonSchemaOf(route.response),
+    params: route.params ? toJsonSchema(route.params) : {},
+    query: route.query ? toJsonSchema(route.query) : {},
+    body: route.body && toJsonSchema(route.body),
+    response: toJsonSchema(route.response),
     isStream: route.stream === true,
   };
 }
@@ -120,10 +122,10 @@ export async function openApiDocument(version: string, handlers: Handlers<Resour
     add(
       method,
       path.replace(/:(\w+)/g, "{$1}"),
-      operationOf(shape, handlers[shape.name].permission.role),
+      toOperation(shape, handlers[shape.name].permission.role),
     );
   }
-  for (const [name, { method, path, operation }] of Object.entries(doorOperations)) {
+  for (const [name, { method, path, operation }] of Object.entries(rawOperations)) {
     add(method, path, {
       operationId: name,
       "x-role": rawEndpoints[name as RawEndpointName].role,
@@ -158,17 +160,17 @@ export async function openApiDocument(version: string, handlers: Handlers<Resour
 
 type Operation = { readonly responses?: object; readonly [key: string]: unknown };
 
-function operationOf(
-  { name, summary, params, query, body, answer, isStream }: RouteShape,
+function toOperation(
+  { name, summary, params, query, body, response, isStream }: RouteShape,
   role: string,
 ): Operation {
-  const parameters = [...parametersOf(params, "path"), ...parametersOf(query, "query")];
-  const answered = isStream
+  const parameters = [...toParameters(params, "path"), ...toParameters(query, "query")];
+  const success = isStream
     ? {
         description: "One document per line.",
-        content: { "application/x-ndjson": { schema: answer } },
+        content: { "application/x-ndjson": { schema: response } },
       }
-    : { description: "Success.", content: { "application/json": { schema: answer } } };
+    : { description: "Success.", content: { "application/json": { schema: response } } };
   const mayQueue = query.properties?.["queue"] !== undefined;
   return {
     operationId: name,
@@ -179,16 +181,16 @@ function operationOf(
       requestBody: { required: true, content: { "application/json": { schema: body } } },
     }),
     responses: {
-      200: answered,
+      200: success,
       ...(mayQueue && { [problemStatus.queued]: { $ref: "#/components/responses/Queued" } }),
     },
   };
 }
 
-function parametersOf({ properties = {}, required = [] }: Schema, place: "path" | "query") {
+function toParameters({ properties = {}, required = [] }: Schema, location: "path" | "query") {
   return Object.entries(properties).map(([name, schema]) => ({
     name,
-    in: place,
+    in: location,
     ...(required.includes(name) && { required: true }),
     schema,
   }));

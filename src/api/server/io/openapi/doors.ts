@@ -1,11 +1,11 @@
-import { consolePath, consoleProtocol, piecesPath } from "../../../contract/http.ts";
+import { blobsPath, execPath, execProtocol } from "../../../contract/http.ts";
 import type { RawEndpointName } from "../../rbac/checks.ts";
 
-type Door = { readonly method: string; readonly path: string; readonly operation: object };
+type RawOperation = { readonly method: string; readonly path: string; readonly operation: object };
 
 const bytes = { "application/octet-stream": {} };
-const piece = {
-  path: `${piecesPath}/{digest}`,
+const blob = {
+  path: `${blobsPath}/{digest}`,
   parameters: [
     {
       name: "digest",
@@ -18,33 +18,33 @@ const piece = {
 };
 
 /** OpenAPI operations for the non-JSON endpoints, which have no contract to generate them from. */
-export const doorOperations: Readonly<Record<RawEndpointName, Door>> = {
+export const rawOperations: Readonly<Record<RawEndpointName, RawOperation>> = {
   console: {
     method: "POST",
-    path: consolePath,
+    path: execPath,
     operation: {
       description: "Opens an exec stream to a container's process, files or port.",
       parameters: [
-        { name: "Upgrade", in: "header", required: true, schema: { const: consoleProtocol } },
+        { name: "Upgrade", in: "header", required: true, schema: { const: execProtocol } },
       ],
       responses: { 101: { description: "The connection now carries exec frames." } },
     },
   },
   putPiece: {
     method: "PUT",
-    path: piece.path,
+    path: blob.path,
     operation: {
       description: "Uploads a blob that a service will refer to by digest.",
-      parameters: piece.parameters,
+      parameters: blob.parameters,
       requestBody: { required: true, content: bytes },
       responses: { 200: { description: "The blob is stored." } },
     },
   },
   getPiece: {
     method: "GET",
-    path: piece.path,
+    path: blob.path,
     operation: {
-      parameters: piece.parameters,
+      parameters: blob.parameters,
       responses: {
         200: { description: "The blob, from any node that has it.", content: bytes },
       },

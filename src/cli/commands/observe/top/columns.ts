@@ -1,6 +1,6 @@
 // Defines the columns and sort orders of `skein top`.
 
-import type { Figures, FiguresView } from "../../../../api/contract/index.ts";
+import type { MetricsView, MetricValues } from "../../../../api/contract/index.ts";
 import {
   coresText,
   cpuText,
@@ -16,7 +16,7 @@ import { table } from "../../../output/table.ts";
 export type Kind = "tasks" | "services" | "nodes" | "routes";
 
 /** A metrics row. Node rows also carry capacity and reservations. */
-export type Row = FiguresView["rows"][number] & {
+export type Row = MetricsView["rows"][number] & {
   readonly cpuCapacityMillis?: number;
   readonly cpuReservedMillis?: number;
   readonly memoryCapacityBytes?: number;
@@ -92,7 +92,7 @@ export function topTable(kind: Kind, rows: readonly Row[]): string {
   );
 }
 
-const weights: Readonly<Record<string, (row: Figures) => number | null>> = {
+const weights: Readonly<Record<string, (row: MetricValues) => number | null>> = {
   cpu: (row) => row.cpuMillis,
   memory: (row) => row.memoryBytes,
   network: ({ receivedBytesPerSecond: received, sentBytesPerSecond: sent }) =>

@@ -3,10 +3,10 @@
 import type { BundleFile } from "../../../../api/contract/index.ts";
 import type { RouteName, RouteResponse } from "../../../../api/contract/routes.ts";
 import {
-  forStrangers,
-  masked,
+  createRedactor,
+  maskSpecValues,
+  maskValues,
   redactLogRecord,
-  specWithoutValues,
 } from "../../../../api/server/for-strangers.ts";
 import type { AnyHandler, Handlers, RouteRequest } from "../../../../api/server/handler.ts";
 import { redactResponse } from "../../../../api/server/rbac/redaction.ts";
@@ -27,7 +27,7 @@ type Parts = Pick<NodeContext, "state"> & {
   readonly desk: MachineDesk;
 };
 
-type Clean = ReturnType<typeof forStrangers>;
+type Clean = ReturnType<typeof createRedactor>;
 
 /**
  * Yields the redacted files of a bundle. A file that cannot be collected holds the error instead.
@@ -36,7 +36,7 @@ export async function* bundleFiles(
   { handlers, desk, state }: Parts,
   request: RouteRequest<"debugBundle">,
 ): AsyncIterable<BundleFile> {
-  const clean = forStrangers(state.get());
+  const clean = createRedactor(state.get());
   for (const [name, ask] of Object.entries(viewsOf(handlers, request))) {
     yield await ask().then(
       (view) => jsonFile(`${name}.json`, clean(view)),
@@ -68,7 +68,7 @@ function viewsOf(
     services: async () =>
       (await ask("listServices")).map((view) => ({
         ...view,
-        spec: specWithoutValues(view.spec),
+        spec: maskSpecValues(view.spec),
       })),
     tasks: () => ask("listTasks"),
     queue: () => ask("listIntents"),
@@ -77,8 +77,8 @@ function viewsOf(
       const view = await ask("listVolumes");
       const volumes = view.volumes.map((each) => ({
         ...each,
-        options: masked(each.options),
-        labels: masked(each.labels),
+        options: maskValues(each.options),
+        labels: maskValues(each.labels),
       }));
       return { ...view, volumes };
     },

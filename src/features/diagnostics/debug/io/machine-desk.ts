@@ -5,7 +5,7 @@ import { loadavg, release } from "node:os";
 import { z } from "zod";
 import { ApiError, type LogLevelsView } from "../../../../api/contract/index.ts";
 import { logLevelsViewSchema } from "../../../../api/contract/observability/debug.ts";
-import { settingsForStrangers } from "../../../../api/server/for-strangers.ts";
+import { redactSettings } from "../../../../api/server/for-strangers.ts";
 import type { Abortable } from "../../../../lib/async.ts";
 import { codeOf, messageOf } from "../../../../lib/index.ts";
 import type { LevelChange, LevelInForce } from "../../../../lib/io/log-level.ts";
@@ -94,7 +94,7 @@ export class MachineDesk {
       memoryBytes: process.memoryUsage(),
       loadAverage: loadavg(),
       logLevels: await this.#ownLevels(undefined, wanted),
-      settings: settingsForStrangers(settings),
+      settings: redactSettings(settings),
     };
     return { about, daemonLog: [...ownLog.recent], proxyLog: await lastLinesOf(paths.proxyLog) };
   }

@@ -1,8 +1,8 @@
 // Predicts from the discovery table whether a service can connect to a target, and if not, why.
 
 import { firstEphemeralPort } from "../../../../agent/index.ts";
-import type { Target } from "../../../../api/contract/index.ts";
-import { portTexts } from "../../../../api/views/task-network.ts";
+import type { ReachTarget } from "../../../../api/contract/index.ts";
+import { formatListeningPorts } from "../../../../api/views/task-network.ts";
 import { type NodeId, splitServiceKey } from "../../../../lib/index.ts";
 import { nearest } from "../../../../lib/nearest.ts";
 import {
@@ -73,7 +73,7 @@ export type Question = {
   readonly observations: Observations;
   readonly directory: Directory;
   readonly from: NamedService;
-  readonly target: Target;
+  readonly target: ReachTarget;
 };
 
 /** Traces a connection to its first obstacle, with the same functions that the proxy uses. */
@@ -243,7 +243,7 @@ function toTasks(question: Question, entry: Entry, port: number | undefined): Ex
     };
   }
   if (able.length > 0) {
-    const all = able.flatMap(portTexts);
+    const all = able.flatMap(formatListeningPorts);
     // The list is truncated, so ports of the requested protocol come first.
     const ports = new Set([...all.filter((text) => text.endsWith(protocol)), ...all]);
     const asked = port === undefined ? `any ${protocol.toUpperCase()} port` : `${port}/${protocol}`;

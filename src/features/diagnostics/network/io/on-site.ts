@@ -2,7 +2,7 @@
 
 import { networkInterfaces } from "node:os";
 import { z } from "zod";
-import type { Target } from "../../../../api/contract/index.ts";
+import type { ReachTarget } from "../../../../api/contract/index.ts";
 import { messageOf } from "../../../../lib/index.ts";
 import { runTool } from "../../../../lib/io/run-tool.ts";
 import {
@@ -75,7 +75,7 @@ export class OnSite {
 
   async call(
     task: string,
-    call: Target & Pick<Probe, "holdMs">,
+    call: ReachTarget & Pick<Probe, "holdMs">,
     signal: AbortSignal,
   ): Promise<Sight> {
     const status = this.#options.statuses().find(({ taskId }) => taskId === task);

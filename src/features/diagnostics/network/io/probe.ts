@@ -2,9 +2,9 @@
 
 import { execFile } from "node:child_process";
 import { z } from "zod";
-import type { Target } from "../../../../api/contract/index.ts";
+import type { ReachTarget } from "../../../../api/contract/index.ts";
 
-export type Probe = Target & {
+export type Probe = ReachTarget & {
   readonly resolver: string;
   /** Appended to the name for the first lookup, as in a task on the host network. */
   readonly searchDomain?: string | undefined;

@@ -1,8 +1,8 @@
 // Implements `skein why --to`: predicts a connection, probes it from the source tasks, and explains
 // the result.
 
-import { ApiError, type ReachView, type Target } from "../../../../api/contract/index.ts";
-import type { Facts } from "../../../../api/views/views-of-state.ts";
+import { ApiError, type ReachTarget, type ReachView } from "../../../../api/contract/index.ts";
+import type { ClusterFacts } from "../../../../api/views/views-of-state.ts";
 import { type ServiceKey, taskId } from "../../../../lib/index.ts";
 import {
   fullTaskName,
@@ -18,7 +18,7 @@ import { explainCall, type FarEnd, type NearEnd, probedText } from "./explain-ca
 import { maxHoldMs, type Visit } from "./visits.ts";
 
 /** This node's view of the cluster, and its client for remote probes. */
-export type Inquiry = Pick<Facts, "self" | "state" | "observations"> & {
+export type Inquiry = Pick<ClusterFacts, "self" | "state" | "observations"> & {
   readonly visit: Visit;
   readonly signal: AbortSignal;
 };
@@ -35,7 +35,7 @@ const perMachineMs = 1_500;
 export async function reachView(
   inquiry: Inquiry,
   from: { readonly service: ServiceKey; readonly task?: string | undefined },
-  asked: Target,
+  asked: ReachTarget,
 ): Promise<ReachView> {
   const { state, observations } = inquiry;
   const { directory, service } = findInDirectory(inquiry, from.service);
@@ -118,7 +118,7 @@ function callersAmong({ observations }: Inquiry, tasks: readonly Task[]): readon
 async function nearEnd(
   { state, observations, visit, signal }: Inquiry,
   task: Task,
-  { expected, target }: { readonly expected: Expectation; readonly target: Target },
+  { expected, target }: { readonly expected: Expectation; readonly target: ReachTarget },
 ): Promise<NearEnd & { readonly task: string }> {
   const hasNames = statusOf(observations, task)?.network?.hasNames === true;
   const isProcess = observations.reports.get(task.nodeId)?.runtime === "process";
@@ -144,7 +144,7 @@ async function nearEnd(
 function farEnds(
   { visit, signal }: Inquiry,
   { tasks = [] }: Expectation,
-  target: Target,
+  target: ReachTarget,
 ): Promise<readonly FarEnd[]> {
   const byNode = [...new Map(tasks.map(({ nodeId, id }) => [nodeId, id]))].slice(0, maxVisited);
   return Promise.all(

@@ -2,7 +2,7 @@
 // task's `listener`, or probe a connection (`call`).
 
 import { z } from "zod";
-import { targetSchema } from "../../../../api/contract/network/connectivity.ts";
+import { reachTargetSchema } from "../../../../api/contract/network/connectivity.ts";
 import type { NodeId } from "../../../../lib/index.ts";
 import type { TaskStatus } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
@@ -14,7 +14,7 @@ import type { MachineNames } from "./own-names.ts";
 export const maxHoldMs = 5_000;
 const limitsMs = { names: 3_000, listener: 3_000, call: 15_000 };
 
-const about = { task: z.string().max(64), target: targetSchema };
+const about = { task: z.string().max(64), target: reachTargetSchema };
 const errandSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("names") }),
   /** Checks whether the task listens on the port only on localhost. */

@@ -1,12 +1,12 @@
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
-import type { CheckedDelivery, Obstacles } from "../../../../api/contract/index.ts";
+import type { SyncCheckResult, SyncFindings } from "../../../../api/contract/index.ts";
 import { counted } from "../../../../lib/index.ts";
 import { below, inside } from "../../index.ts";
 import type { FileSyncOptions } from "./options.ts";
 import type { Shipment } from "./shipments.ts";
 import { upload } from "./upload.ts";
 
-type Preview = { readonly mount: Shipment["mount"]; readonly checked: CheckedDelivery };
+type Preview = { readonly mount: Shipment["mount"]; readonly checked: SyncCheckResult };
 
 /**
  * Previews a file sync on the nodes, and rejects it if there are conflicts and no `onConflict`
@@ -43,7 +43,7 @@ function reportPreviews(
   previews: readonly Preview[],
   onConflict: FileSyncOptions["onConflict"],
 ): void {
-  const section = (kind: keyof Obstacles, heading: (files: string) => string) => {
+  const section = (kind: keyof SyncFindings, heading: (files: string) => string) => {
     const lines = new Set(previews.flatMap((preview) => linesOf(preview, kind)));
     const count = previews
       .map(({ checked }) => Math.max(0, ...checked.answers.map((each) => each[kind]?.count ?? 0)))
@@ -87,7 +87,7 @@ function reportPreviews(
   warn("replaced", (files) => `this replaces ${files} from an earlier deployment`);
 }
 
-function linesOf({ mount, checked }: Preview, kind: keyof Obstacles): readonly string[] {
+function linesOf({ mount, checked }: Preview, kind: keyof SyncFindings): readonly string[] {
   const { path, within = "" } = mount.delivery;
   return checked.answers.flatMap(({ node, [kind]: paths }) => {
     const { first = [], count = 0 } = paths ?? {};

@@ -1,7 +1,7 @@
 import { realpathSync } from "node:fs";
 import { homedir } from "node:os";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
-import type { DeliveriesView } from "../../../../api/contract/index.ts";
+import type { FileSyncView } from "../../../../api/contract/index.ts";
 import { codeOf } from "../../../../lib/index.ts";
 import { formatBytes } from "../../../../lib/units.ts";
 import type { Manifest, ServiceSpec } from "../../../../model/spec/index.ts";
@@ -64,7 +64,7 @@ function ofChosen(all: readonly Shipment[], only: FileSyncOptions["only"]): read
 async function knownDeliveries(
   { client, signal }: DeployContext,
   namespace: string,
-): Promise<DeliveriesView> {
+): Promise<FileSyncView> {
   try {
     return await client.call("listDeliveries", { params: { namespace }, signal });
   } catch (cause) {

@@ -1,4 +1,4 @@
-import type { DeliveriesView } from "../../../../api/contract/index.ts";
+import type { FileSyncView } from "../../../../api/contract/index.ts";
 import { counted } from "../../../../lib/index.ts";
 import { formatBytes } from "../../../../lib/units.ts";
 import { runsPerNode } from "../../../../model/spec/index.ts";
@@ -14,7 +14,7 @@ const maxNamed = 3;
 export function describeShipments(
   all: readonly Shipment[],
   changed: readonly Shipment[],
-  known: DeliveriesView,
+  known: FileSyncView,
 ): readonly string[] {
   return [...Map.groupBy(all, ({ place }) => place.path)].flatMap(([path, alike]) => {
     const [first] = alike;
@@ -40,7 +40,7 @@ function contentOf({ place, load }: Shipment): string {
 function fateOf(
   first: Shipment,
   alike: readonly Shipment[],
-  { volumes, mounts }: DeliveriesView,
+  { volumes, mounts }: FileSyncView,
 ): string {
   const { kind, source, delivery } = first.mount;
   if (kind !== "volume") {

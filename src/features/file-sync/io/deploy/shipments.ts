@@ -1,7 +1,7 @@
 // Plans the file sync of a deploy: which local files are uploaded, and how each is mounted.
 
 import { DeployError } from "../../../../api/client/deploy-context.ts";
-import type { DeliveriesView } from "../../../../api/contract/index.ts";
+import type { FileSyncView } from "../../../../api/contract/index.ts";
 import { messageOf } from "../../../../lib/index.ts";
 import {
   containersOf,
@@ -46,7 +46,7 @@ type Project = Pick<Manifest, "namespace" | "services">;
 export function shipmentsOf(
   project: Project,
   origin: Origin,
-  known: DeliveriesView,
+  known: FileSyncView,
 ): readonly Shipment[] {
   const { namespace, services } = project;
   const others = known.mounts.filter(
@@ -114,14 +114,14 @@ export function withShipments(spec: ServiceSpec, all: readonly Shipment[]): Serv
 function layoutOf(
   { namespace, services }: Project,
   origin: Origin,
-  known: DeliveriesView & { readonly others: DeliveriesView["mounts"] },
+  known: FileSyncView & { readonly others: FileSyncView["mounts"] },
 ): Layout {
   const own = services.flatMap(({ template }) => mountsOf(template)).filter(isLocalMount);
   const writable = [...own, ...known.others.map(({ mount }) => mount)]
     .filter(({ readOnly }) => !readOnly)
     .map(({ delivery, source = "" }) => delivery?.path ?? source);
   // The volumes of a global service have no recorded locations that would show that they hold data.
-  const isSettings = ({ service, mount }: DeliveriesView["mounts"][number]) =>
+  const isSettings = ({ service, mount }: FileSyncView["mounts"][number]) =>
     mount.delivery?.isRoaming &&
     !writable.includes(mount.delivery.path) &&
     services.some(({ name, mode }) => name === service && !runsPerNode(mode));
@@ -145,7 +145,7 @@ function layoutOf(
 function standingDelivery(
   { place, spec }: Use & Pick<Shipment, "spec">,
   source: string,
-  { mounts }: DeliveriesView,
+  { mounts }: FileSyncView,
 ): Delivery | undefined {
   const alike = mounts.filter(
     ({ mount }) => mount.source === source && mount.delivery?.path === place.path,

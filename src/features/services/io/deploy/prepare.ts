@@ -1,7 +1,7 @@
 // Runs the steps that precede a deploy: takeover planning, builds, file sync and secret uploads.
 
 import type { DeployContext } from "../../../../api/client/deploy-context.ts";
-import { refuseOtherCluster } from "../../../../api/client/right-cluster.ts";
+import { checkTargetCluster } from "../../../../api/client/right-cluster.ts";
 import type { Manifest, ServiceSpec } from "../../../../model/spec/index.ts";
 import type { FileSyncOptions } from "../../../file-sync/io/deploy/options.ts";
 import { deliverFiles, takePathsFromHere } from "../../../file-sync/io/deploy/step.ts";
@@ -35,7 +35,7 @@ export async function prepareDeploy(
   source: Manifest,
   options: PrepareOptions,
 ) {
-  await refuseOtherCluster(context, source.context);
+  await checkTargetCluster(context, source.context);
   const relative = await takePathsFromHere(context, source, options);
   const { prepareTakeover, takeOver } = await import("../../../takeover/io/deploy/step.ts");
   const { manifest, steps } = await prepareTakeover(context, relative, options);

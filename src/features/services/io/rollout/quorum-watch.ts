@@ -1,6 +1,6 @@
 // Detects a loss of quorum during the wait for a rollout.
 
-import { withoutQuorum } from "../../../../api/client/quorum-text.ts";
+import { describeMissingLeader } from "../../../../api/client/quorum-text.ts";
 import type { RolloutContext } from "./context.ts";
 import { RolloutError } from "./errors.ts";
 
@@ -37,7 +37,7 @@ export class QuorumWatch {
     if (canElect && now() - this.#lostAt < electionMs) return false;
     throw new RolloutError(
       "no_quorum",
-      `The cluster has no quorum: ${withoutQuorum(quorum)}. Accepted changes continue once it returns.`,
+      `The cluster has no quorum: ${describeMissingLeader(quorum)}. Accepted changes continue once it returns.`,
     );
   }
 }
