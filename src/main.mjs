@@ -61,10 +61,13 @@ if (command === "proxy") {
   // After an upgrade, the launcher runs the upgraded version instead of the installed one.
   const launcher =
     command === "daemon" ? await import("./features/upgrade/io/launch-daemon.ts") : undefined;
-  const trial = await launcher?.launchDaemon(launcher.rootOf(mainPath), process.argv.slice(2));
+  const verification = await launcher?.launchDaemon(
+    launcher.rootOf(mainPath),
+    process.argv.slice(2),
+  );
   const { makeProgram, runProgram } = await import("./cli/program.ts");
   const { addDaemonCommand } = await import("./cli/command.ts");
   const program = makeProgram(manifest.version);
-  addDaemonCommand(program, { version: manifest.version, mainPath, trial });
+  addDaemonCommand(program, { version: manifest.version, mainPath, trial: verification });
   process.exitCode = await runProgram(program, process.argv.slice(2));
 }

@@ -2,10 +2,10 @@
 
 import { type Command, Option } from "commander";
 import { codeOf } from "../lib/index.ts";
-import { fitTables, makeSession, type Shared } from "./project/process-session.ts";
+import { fitTables, type GlobalOptions, makeSession } from "./project/process-session.ts";
 import { CliError } from "./session/cli-error.ts";
 import type { Session } from "./session/session.ts";
-import { projectWords } from "./session/typed-here.ts";
+import { toProjectArguments } from "./session/typed-here.ts";
 
 type Action = (
   session: Session,
@@ -16,7 +16,7 @@ type Action = (
 ) => Promise<void>;
 
 /** Registers the action of a command that calls a daemon, and adds the global client flags. */
-export function client(command: Command, action: Action): void {
+export function clientAction(command: Command, action: Action): void {
   addOptions(command, clientOptions);
   // In these commands, Docker users expect -p to mean a port or a password.
   if (!["run", "once", "login"].includes(command.name())) addProjectName(command);
@@ -25,9 +25,9 @@ export function client(command: Command, action: Action): void {
 }
 
 /** Registers an action that affects all namespaces. Rejects `-n`, since ignoring it is unsafe. */
-export function clusterWide(command: Command, action: Action): void {
-  client(command, async (session, args, options: Shared) => {
-    const { namespace } = optionsOf(command);
+export function clusterWideAction(command: Command, action: Action): void {
+  clientAction(command, async (session, args, options: GlobalOptions) => {
+    const { namespace } = resolveOptions(command);
     if (namespace !== undefined) {
       throw new CliError(
         "usage",
@@ -39,8 +39,8 @@ export function clusterWide(command: Command, action: Action): void {
 }
 
 /** Registers an action that changes only the local host. Rejects `--host` and `--context`. */
-export function local(command: Command, action: Action): void {
-  const checked: Action = async (session, args, options: Shared) => {
+export function localAction(command: Command, action: Action): void {
+  const checked: Action = async (session, args, options: GlobalOptions) => {
     const { host, context } = options;
     if (host !== undefined || context !== undefined) {
       const [flag, where] =
@@ -56,7 +56,7 @@ export function local(command: Command, action: Action): void {
 }
 
 /** Registers an action that needs no daemon, so it works even if the context is broken. */
-export function offline(command: Command, action: Action): void {
+export function offlineAction(command: Command, action: Action): void {
   addOptions(command, outputOptions);
   withSession(command, action, { hasContext: false });
 }
@@ -67,24 +67,29 @@ export function withSession(
   action: Action,
   { hasContext } = { hasContext: true },
 ): void {
-  shared(command, async (args) => {
-    const options = optionsOf(command);
+  setAction(command, async (args) => {
+    const options = resolveOptions(command);
     const interrupted = new AbortController();
     const interrupt = () => interrupted.abort(new CliError("interrupted", "Interrupted."));
     process.once("SIGINT", interrupt);
     try {
-      const { chosenContext, connect } = await import("./session/connection.ts");
-      const context = hasContext ? chosenContext(options, process.env) : undefined;
-      const sessionOf = (given: Shared) =>
+      const { selectContext, connect } = await import("./session/connection.ts");
+      const context = hasContext ? selectContext(options, process.env) : undefined;
+      const createSessionWith = (given: GlobalOptions) =>
         makeSession(given, () => connect(given, process.env, context), interrupted.signal, context);
-      const session = sessionOf(await withProjectOfFile(command, options, sessionOf(options)));
+      const session = createSessionWith(
+        await withProjectNamespace(command, options, createSessionWith(options)),
+      );
       await fitTables(options);
       const explain = async (error: unknown) => {
         if (codeOf(error) === "unauthorized" && context && options.tokenFile === undefined)
-          return (await import("./session/contexts/refused-token.ts")).refusedToken(context, error);
+          return (await import("./session/contexts/refused-token.ts")).explainRejectedToken(
+            context,
+            error,
+          );
         if (codeOf(error) !== "not_found") return error;
-        const { withNearNames } = await import("./hints/near-names.ts");
-        return await withNearNames(session, command, error);
+        const { withNameSuggestions } = await import("./hints/near-names.ts");
+        return await withNameSuggestions(session, command, error);
       };
       await action(Object.assign(session, { explain }), args, options).catch(
         async (error: unknown) => {
@@ -94,8 +99,8 @@ export function withSession(
     } catch (error) {
       // After SIGINT, report the interruption instead of the errors it caused, unless the command
       // has its own message for it.
-      const isSaid = codeOf(error) === "interrupted";
-      throw interrupted.signal.aborted && !isSaid ? interrupted.signal.reason : error;
+      const hasOwnMessage = codeOf(error) === "interrupted";
+      throw interrupted.signal.aborted && !hasOwnMessage ? interrupted.signal.reason : error;
     } finally {
       process.removeListener("SIGINT", interrupt);
     }
@@ -106,20 +111,20 @@ export function withSession(
  * Derives the namespace from `-f` or `--here` for commands that read no manifest, as in `skein -f
  * FILE ps`.
  */
-async function withProjectOfFile(
+async function withProjectNamespace(
   command: Command,
-  options: Shared,
+  options: GlobalOptions,
   session: Session,
-): Promise<Shared> {
-  const isAsked = options.file !== undefined || options.here === true;
-  if (!isAsked || readsFile(command)) return options;
+): Promise<GlobalOptions> {
+  const isRequested = options.file !== undefined || options.here === true;
+  if (!isRequested || readsFile(command)) return options;
   const namespace = await session.project?.();
   if (namespace !== undefined) {
-    await (await import("./project/project.ts")).checkClusterOfProject(session, options);
+    await (await import("./project/project.ts")).checkProjectCluster(session, options);
     return { ...options, namespace };
   }
-  const { aboveText } = await import("./project/usual-files.ts");
-  const above = options.file === undefined ? aboveText(session.workingDirectory) : "";
+  const { suggestParentProject } = await import("./project/usual-files.ts");
+  const above = options.file === undefined ? suggestParentProject(session.workingDirectory) : "";
   throw new CliError(
     "usage",
     `Cannot read a project from ${options.file?.join(", ") ?? "this folder"}.${above} Name it with -n, or its file with -f before the command`,
@@ -163,16 +168,20 @@ export function addOptions(command: Command, options: readonly Option[]): void {
 }
 
 /** Returns the options given before the command name. */
-export function givenBefore({ parent }: Command): Partial<Shared> {
-  return parent === null ? {} : { ...givenBefore(parent), ...parent.opts<Partial<Shared>>() };
+export function parentOptions({ parent }: Command): Partial<GlobalOptions> {
+  return parent === null
+    ? {}
+    : { ...parentOptions(parent), ...parent.opts<Partial<GlobalOptions>>() };
 }
 
 /** Returns the options given before and after the command name. */
-export function optionsOf(command: Command): Shared {
-  const options = joined(givenBefore(command), command.opts<Shared>());
+export function resolveOptions(command: Command): GlobalOptions {
+  const options = mergeOptions(parentOptions(command), command.opts<GlobalOptions>());
   // For other commands `-n` is only a filter, and the local file may belong to another project.
-  const isAboutFile = options.file !== undefined || readsFile(command);
-  return isAboutFile ? { ...options, project: projectWords(options.namespace, options) } : options;
+  const usesManifest = options.file !== undefined || readsFile(command);
+  return usesManifest
+    ? { ...options, project: toProjectArguments(options.namespace, options) }
+    : options;
 }
 
 function readsFile({ options }: Command): boolean {
@@ -180,7 +189,10 @@ function readsFile({ options }: Command): boolean {
 }
 
 /** Merges options. The later value wins; repeatable options accumulate. */
-function joined(before: Readonly<Record<string, unknown>>, own: Shared): Shared {
+function mergeOptions(
+  before: Readonly<Record<string, unknown>>,
+  own: GlobalOptions,
+): GlobalOptions {
   const later = Object.entries(own).map(([name, value]) => {
     const earlier = before[name];
     return [name, Array.isArray(earlier) ? earlier.concat(value) : value];
@@ -189,7 +201,7 @@ function joined(before: Readonly<Record<string, unknown>>, own: Shared): Shared 
 }
 
 /** Sets an action that receives the positional arguments as one array. */
-export function shared<Options>(
+export function setAction<Options>(
   command: Command,
   action: (args: readonly unknown[], options: Options) => Promise<unknown>,
 ): void {

@@ -2,9 +2,9 @@ import { dirname } from "node:path";
 import type { Command } from "commander";
 import type { Launched } from "../daemon/run-daemon.ts";
 import type { DaemonFlags } from "../node/settings.ts";
-import { addOptions, local } from "./client-command.ts";
-import { yes } from "./groups/arguments.ts";
-import type { Package } from "./install/install.ts";
+import { addOptions, localAction } from "./client-command.ts";
+import { yesFlag } from "./groups/arguments.ts";
+import type { RunningPackage } from "./install/install.ts";
 
 /** Adds `skein daemon`, `install` and `uninstall`. The code of each is loaded only when it runs. */
 export function addDaemonCommand(program: Command, skein: Launched): void {
@@ -80,10 +80,10 @@ export function addDaemonCommand(program: Command, skein: Launched): void {
       delete process.env["SKEIN_TOKEN"];
       process.exitCode = await runDaemon(settings, skein);
     });
-  addInstalling(program, { root: dirname(dirname(skein.mainPath)), options: daemon.options });
+  addInstallCommands(program, { root: dirname(dirname(skein.mainPath)), options: daemon.options });
 }
 
-function addInstalling(program: Command, own: Package): void {
+function addInstallCommands(program: Command, skeinPackage: RunningPackage): void {
   const dryRun = ["--dry-run", "print the steps without changing anything"] as const;
   const install = program
     .command("install")
@@ -93,11 +93,11 @@ function addInstalling(program: Command, own: Package): void {
     )
     .option("--allow-downgrade", "install this package even if the node runs a newer version")
     .option(...dryRun);
-  addOptions(install, own.options);
-  local(install, async (session, _, flags) =>
-    (await import("./install/install.ts")).install(session, flags, own),
+  addOptions(install, skeinPackage.options);
+  localAction(install, async (session, _, flags) =>
+    (await import("./install/install.ts")).install(session, flags, skeinPackage),
   );
-  local(
+  localAction(
     program
       .command("uninstall")
       .description("leave the cluster and remove Skein from this host")
@@ -105,9 +105,9 @@ function addInstalling(program: Command, own: Package): void {
       .option("--data-dir <DIR>", "the data directory, if the systemd unit is already gone")
       .option("--force", "continue even if the node cannot leave the cluster cleanly")
       .option(...dryRun)
-      .option(...yes),
+      .option(...yesFlag),
     async (session, _, flags) =>
-      (await import("./install/uninstall.ts")).uninstall(session, flags, own),
+      (await import("./install/uninstall.ts")).uninstall(session, flags, skeinPackage),
   );
 }
 

@@ -23,21 +23,21 @@ export const groupedHelp: HelpConfiguration = {
     return [
       `Usage: ${helper.commandUsage(command)}\n`,
       `${helper.boxWrap(command.description(), helper.helpWidth ?? 80)}\n`,
-      ...commandLists(command, helper),
-      ...optionList(command, helper),
+      ...formatCommandGroups(command, helper),
+      ...formatOptions(command, helper),
       "Run a command with --help for its options. Commands from docker, Compose,",
       "kubectl or nomad either work or print their Skein equivalent.\n",
     ].join("\n");
   },
 };
 
-function commandLists(program: Command, helper: Help): readonly string[] {
+function formatCommandGroups(program: Command, helper: Help): readonly string[] {
   const commands = helper.visibleCommands(program);
   const width = Math.max(...commands.map((command) => command.name().length));
-  const named = (name: string) => commands.filter((command) => command.name() === name);
+  const findByName = (name: string) => commands.filter((command) => command.name() === name);
   const lists = Object.entries(groups).map(([heading, names]) => ({
     heading,
-    members: names.split(" ").flatMap(named),
+    members: names.split(" ").flatMap(findByName),
   }));
   const others = commands.filter((each) => !lists.some(({ members }) => members.includes(each)));
   const line = (command: Command) =>
@@ -47,7 +47,7 @@ function commandLists(program: Command, helper: Help): readonly string[] {
   );
 }
 
-function optionList(program: Command, helper: Help): readonly string[] {
+function formatOptions(program: Command, helper: Help): readonly string[] {
   const width = helper.longestOptionTermLength(program, helper);
   const lines = helper
     .visibleOptions(program)

@@ -2,14 +2,14 @@
 
 import { type Command, CommanderError } from "commander";
 import { codeOf } from "../lib/index.ts";
-import { givenBefore } from "./client-command.ts";
-import { withComposeMeaning } from "./compat/compose-meaning.ts";
-import { outputOf, type Shared } from "./project/process-session.ts";
-import { commandAt, subcommandOf } from "./session/command-tree.ts";
+import { parentOptions } from "./client-command.ts";
+import { disambiguateCompose } from "./compat/compose-meaning.ts";
+import { type GlobalOptions, parseOutputFormat } from "./project/process-session.ts";
+import { findSubcommand, resolveCommand } from "./session/command-tree.ts";
 import { exitCode } from "./session/exit-code.ts";
 
 /** Nomad arguments that would be misparsed as `-n amespace`, `-p urge` or an image name. */
-const misread = /^-(?:namespace|purge)\b|\.(?:nomad|hcl)$/;
+const nomadArgumentPattern = /^-(?:namespace|purge)\b|\.(?:nomad|hcl)$/;
 
 /**
  * Runs a command line. Compatibility aliases are consulted only if it is not a native command, so
@@ -17,41 +17,43 @@ const misread = /^-(?:namespace|purge)\b|\.(?:nomad|hcl)$/;
  *
  * @throws CommanderError with the message to print if nothing was run
  */
-export async function parseAndRun(program: Command, typed: readonly string[]): Promise<void> {
-  const argv = withComposeMeaning(program, typed);
-  let hasBegun = false;
+export async function parseAndRun(program: Command, rawArgv: readonly string[]): Promise<void> {
+  const argv = disambiguateCompose(program, rawArgv);
+  let hasStarted = false;
   program.hook("preAction", (_program, command) => {
     // Reject formats such as `-o yaml` before the action starts, so that an alias can match.
-    outputOf({ ...givenBefore(command), ...command.opts<Shared>() });
-    hasBegun = true;
+    parseOutputFormat({ ...parentOptions(command), ...command.opts<GlobalOptions>() });
+    hasStarted = true;
   });
   const withProjectFirst = async () =>
-    (await import("./compat/late-project.ts")).withProjectFirst(program, argv);
-  if (mayBeOurs(program, argv)) {
+    (await import("./compat/late-project.ts")).hoistProjectFlags(program, argv);
+  if (mayBeNative(program, argv)) {
     try {
       await program.parseAsync(argv, { from: "user" });
       return;
     } catch (error) {
-      if (hasPrinted(error)) throw error;
+      if (isHelpOrVersionExit(error)) throw error;
       // A file name may have been parsed as a service or job name.
-      const isMisread =
+      const isMisparsed =
         codeOf(error) === "not_found" && (isJobFile(argv) || (await withProjectFirst()));
-      if (hasBegun && !isMisread) throw error;
+      if (hasStarted && !isMisparsed) throw error;
     }
   }
-  const inOrder = await withProjectFirst();
-  if (inOrder !== undefined) return await parseAndRun(program, inOrder);
-  const { translate } = await import("./compat/translate.ts");
-  const meant = translate(program, argv);
-  if (meant?.kind === "hint") {
-    const { offer } = meant;
-    const fitted = offer && (await (await import("./compat/offer.ts")).fittedOffer(program, offer));
-    throw new CommanderError(exitCode.usage, "skein.alias", `skein: ${fitted ?? meant.text}`);
+  const reordered = await withProjectFirst();
+  if (reordered !== undefined) return await parseAndRun(program, reordered);
+  const { translateCommandLine } = await import("./compat/translate.ts");
+  const translation = translateCommandLine(program, argv);
+  if (translation?.kind === "hint") {
+    const { suggestion } = translation;
+    const fitted =
+      suggestion &&
+      (await (await import("./compat/offer.ts")).refineSuggestion(program, suggestion));
+    throw new CommanderError(exitCode.usage, "skein.alias", `skein: ${fitted ?? translation.text}`);
   }
   // If no alias matches, parsing again reproduces the original error.
-  const line = meant?.argv ?? argv;
+  const line = translation?.argv ?? argv;
   await program.parseAsync(line, { from: "user" }).catch((error: unknown) => {
-    const command = commandAt(program, line);
+    const command = resolveCommand(program, line);
     throw withUsage(withChoices(error, command), command);
   });
 }
@@ -74,7 +76,7 @@ function withUsage(error: unknown, command: Command): unknown {
 }
 
 /** Whether commander exited after printing help or the version. */
-export function hasPrinted(error: unknown): boolean {
+export function isHelpOrVersionExit(error: unknown): boolean {
   return (
     error instanceof CommanderError && (error.exitCode === 0 || error.code === "commander.help")
   );
@@ -85,9 +87,9 @@ function isJobFile(argv: readonly string[]): boolean {
   return /^job run .*\.ya?ml$/.test(argv.join(" "));
 }
 
-function mayBeOurs(program: Command, argv: readonly string[]): boolean {
+function mayBeNative(program: Command, argv: readonly string[]): boolean {
   const [first = "help"] = argv;
   const isKnown =
-    first === "help" || first.startsWith("-") || subcommandOf(program, first) !== undefined;
-  return isKnown && !argv.some((word) => misread.test(word));
+    first === "help" || first.startsWith("-") || findSubcommand(program, first) !== undefined;
+  return isKnown && !argv.some((word) => nomadArgumentPattern.test(word));
 }

@@ -5,41 +5,41 @@ import {
   addOptions,
   addProjectName,
   clientOptions,
-  givenBefore,
-  optionsOf,
   outputOptions,
-  shared,
+  parentOptions,
+  resolveOptions,
+  setAction,
 } from "./client-command.ts";
-import { projectFiles } from "./groups/arguments.ts";
-import { addCertificates } from "./groups/certificates.ts";
-import { addChanging, addQueue } from "./groups/changing.ts";
-import { addCompletion } from "./groups/completion.ts";
-import { addContexts } from "./groups/contexts.ts";
-import { addDebugging } from "./groups/debugging.ts";
-import { addExplaining } from "./groups/explaining.ts";
-import { addFirewall } from "./groups/firewall.ts";
-import { addImages } from "./groups/images.ts";
-import { addJobs } from "./groups/jobs.ts";
-import { addKeeping } from "./groups/keeping.ts";
-import { addManifests } from "./groups/manifests.ts";
-import { addMeasuring } from "./groups/measuring.ts";
-import { addNamespaces } from "./groups/namespaces.ts";
-import { addNodes } from "./groups/nodes.ts";
-import { addRegistries } from "./groups/registries.ts";
-import { addPromotion, addRollouts } from "./groups/rollouts.ts";
-import { addReaching, addRunning } from "./groups/running.ts";
-import { addSeeing } from "./groups/seeing.ts";
-import { addTokens } from "./groups/tokens.ts";
-import { addUpgrade } from "./groups/upgrade.ts";
-import { addValues } from "./groups/values.ts";
-import { addViewing } from "./groups/viewing.ts";
-import { addVolumes } from "./groups/volumes.ts";
+import { addProjectFlags } from "./groups/arguments.ts";
+import { addCertificateCommands } from "./groups/certificates.ts";
+import { addLifecycleCommands, addQueueCommands } from "./groups/changing.ts";
+import { addCompletionCommands } from "./groups/completion.ts";
+import { addContextCommands } from "./groups/contexts.ts";
+import { addDebugCommands } from "./groups/debugging.ts";
+import { addExplainCommands } from "./groups/explaining.ts";
+import { addFirewallCommands } from "./groups/firewall.ts";
+import { addImageCommands } from "./groups/images.ts";
+import { addJobCommands } from "./groups/jobs.ts";
+import { addClusterStateCommands } from "./groups/keeping.ts";
+import { addManifestCommands } from "./groups/manifests.ts";
+import { addMetricsCommands } from "./groups/measuring.ts";
+import { addNamespaceCommands } from "./groups/namespaces.ts";
+import { addNodeCommands } from "./groups/nodes.ts";
+import { addRegistryCommands } from "./groups/registries.ts";
+import { addPromoteCommand, addRolloutCommands } from "./groups/rollouts.ts";
+import { addCopyAndForwardCommands, addExecCommands } from "./groups/running.ts";
+import { addObserveCommands } from "./groups/seeing.ts";
+import { addTokenCommands } from "./groups/tokens.ts";
+import { addUpgradeCommand } from "./groups/upgrade.ts";
+import { addSecretCommands } from "./groups/values.ts";
+import { addUiCommand } from "./groups/viewing.ts";
+import { addVolumeCommands } from "./groups/volumes.ts";
 import { groupedHelp } from "./help.ts";
-import { hasPrinted, parseAndRun } from "./parse.ts";
-import { outputOf, type Shared } from "./project/process-session.ts";
+import { isHelpOrVersionExit, parseAndRun } from "./parse.ts";
+import { type GlobalOptions, parseOutputFormat } from "./project/process-session.ts";
 import { exitCode, exitCodeOf } from "./session/exit-code.ts";
-import { watchReaders } from "./session/reader.ts";
-import { type Asked, typedHere } from "./session/typed-here.ts";
+import { handleBrokenPipes } from "./session/reader.ts";
+import { qualifyCommands, type TargetFlags } from "./session/typed-here.ts";
 
 /**
  * Builds the CLI with all client commands; the entry point adds `daemon`. Each group only declares
@@ -57,44 +57,44 @@ export function makeProgram(version: string): Command {
   // As in docker and kubectl, global flags may come before or after the command name.
   addOptions(program, clientOptions);
   addProjectName(program);
-  projectFiles(program);
+  addProjectFlags(program);
   program.option("--here", "limit names and lists to the project in this folder");
-  addSeeing(program);
-  addViewing(program);
-  addMeasuring(program);
-  addNodes(program);
-  addFirewall(program);
-  addUpgrade(program);
-  addRunning(program);
-  addReaching(program);
-  addChanging(program);
-  addQueue(program);
-  addVolumes(program);
-  addNamespaces(program);
-  addValues(program);
-  addCertificates(program);
-  addTokens(program);
-  addContexts(program);
-  addManifests(program);
-  addImages(program);
-  addRegistries(program);
-  addExplaining(program);
-  addRollouts(program);
-  addPromotion(program);
-  addJobs(program);
-  addKeeping(program);
-  addDebugging(program, version);
-  addCompletion(program);
-  addVersion(program, version);
+  addObserveCommands(program);
+  addUiCommand(program);
+  addMetricsCommands(program);
+  addNodeCommands(program);
+  addFirewallCommands(program);
+  addUpgradeCommand(program);
+  addExecCommands(program);
+  addCopyAndForwardCommands(program);
+  addLifecycleCommands(program);
+  addQueueCommands(program);
+  addVolumeCommands(program);
+  addNamespaceCommands(program);
+  addSecretCommands(program);
+  addCertificateCommands(program);
+  addTokenCommands(program);
+  addContextCommands(program);
+  addManifestCommands(program);
+  addImageCommands(program);
+  addRegistryCommands(program);
+  addExplainCommands(program);
+  addRolloutCommands(program);
+  addPromoteCommand(program);
+  addJobCommands(program);
+  addClusterStateCommands(program);
+  addDebugCommands(program, version);
+  addCompletionCommands(program);
+  addVersionCommand(program, version);
   return program;
 }
 
-function addVersion(program: Command, version: string): void {
+function addVersionCommand(program: Command, version: string): void {
   const command = program.command("version").description("show the CLI version");
   addOptions(command, outputOptions);
-  shared(command, async (_, own: Shared) => {
+  setAction(command, async (_, own: GlobalOptions) => {
     const { node } = process.versions;
-    const isJson = outputOf({ ...givenBefore(command), ...own }) === "json";
+    const isJson = parseOutputFormat({ ...parentOptions(command), ...own }) === "json";
     process.stdout.write(
       isJson ? `${JSON.stringify({ version, node })}\n` : `skein ${version} (node ${node})\n`,
     );
@@ -103,21 +103,21 @@ function addVersion(program: Command, version: string): void {
 
 /** Runs the command line and resolves with the exit status; errors are printed, never thrown. */
 export async function runProgram(program: Command, argv: readonly string[]): Promise<number> {
-  const isLossOfReader = watchReaders(program);
-  let asked: Asked = {};
+  const isBrokenPipe = handleBrokenPipes(program);
+  let targetFlags: TargetFlags = {};
   program.hook("preAction", (_program, command) => {
-    asked = optionsOf(command);
+    targetFlags = resolveOptions(command);
   });
   try {
     await parseAndRun(program, argv);
     return Number(process.exitCode ?? exitCode.done);
   } catch (error) {
-    if (isLossOfReader(error)) return exitCode.readerGone;
+    if (isBrokenPipe(error)) return exitCode.brokenPipe;
     if (error instanceof CommanderError) {
-      if (!hasPrinted(error)) process.stderr.write(visible(`${error.message}\n`));
+      if (!isHelpOrVersionExit(error)) process.stderr.write(visible(`${error.message}\n`));
       return error.exitCode === 0 ? exitCode.done : exitCode.usage;
     }
-    process.stderr.write(visible(`skein: ${typedHere(messageOf(error), asked)}\n`));
+    process.stderr.write(visible(`skein: ${qualifyCommands(messageOf(error), targetFlags)}\n`));
     return exitCodeOf(error);
   }
 }

@@ -1,14 +1,14 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import t from "tap";
-import { flagHabits } from "../../src/cli/compat/table/flags.ts";
-import { tools } from "../../src/cli/compat/table/tools.ts";
-import type { Habit } from "../../src/cli/hints/habit.ts";
+import { flagAliases } from "../../src/cli/compat/table/flags.ts";
+import { aliasTables } from "../../src/cli/compat/table/tools.ts";
+import type { CompatAlias } from "../../src/cli/hints/habit.ts";
 
 const page = new URL("../../docs/reference/other-tools.md", import.meta.url);
 const marker = "<!-- From here on generated from src/cli/compat/table/. -->\n";
 
 const code = (text: string) => `\`${text.replaceAll("|", "\\|")}\``;
-const noteOf = (habit: Habit) => (habit.kind === "same" ? "works" : habit.note);
+const noteOf = (habit: CompatAlias) => (habit.kind === "same" ? "works" : habit.note);
 
 function section(title: string, headings: readonly string[], rows: readonly string[][]): string {
   const lines = [headings, headings.map(() => "---"), ...rows].map(
@@ -22,23 +22,23 @@ function shortened(typed: string): string {
   return typed.replace(/([ [][a-z]+)(?:\|[a-z]+){2,}/g, "$1");
 }
 
-const commands = tools.map(({ title, habits }) =>
+const commands = aliasTables.map(({ title, aliases }) =>
   section(
     title,
     ["There", "Here", "Note"],
-    habits.map((habit) => [
-      code(title === "kubectl" ? shortened(habit.typed) : habit.typed),
-      habit.ours === undefined ? "" : code(habit.ours),
+    aliases.map((habit) => [
+      code(title === "kubectl" ? shortened(habit.pattern) : habit.pattern),
+      habit.replacement === undefined ? "" : code(habit.replacement),
       noteOf(habit),
     ]),
   ),
 );
 
-const flags = flagHabits.flatMap(({ commands, habits }) =>
-  habits.map((habit) => [
+const flags = flagAliases.flatMap(({ commands, aliases }) =>
+  aliases.map((habit) => [
     commands?.map(code).join(", ") ?? "all",
-    code(habit.typed),
-    habit.ours === "" ? "left out" : ((habit.ours && code(habit.ours)) ?? ""),
+    code(habit.pattern),
+    habit.replacement === "" ? "left out" : ((habit.replacement && code(habit.replacement)) ?? ""),
     noteOf(habit),
   ]),
 );

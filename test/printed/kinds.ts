@@ -1,12 +1,12 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ServiceView } from "../../src/api/contract/index.ts";
-import { flagPatternOf } from "../../src/cli/compat/pattern.ts";
-import { flagHabits } from "../../src/cli/compat/table/flags.ts";
-import { tools } from "../../src/cli/compat/table/tools.ts";
-import { translate } from "../../src/cli/compat/translate.ts";
+import { parseFlagPattern } from "../../src/cli/compat/pattern.ts";
+import { flagAliases } from "../../src/cli/compat/table/flags.ts";
+import { aliasTables } from "../../src/cli/compat/table/tools.ts";
+import { translateCommandLine } from "../../src/cli/compat/translate.ts";
 import { makeProgram } from "../../src/cli/program.ts";
-import { commandAt } from "../../src/cli/session/command-tree.ts";
+import { resolveCommand } from "../../src/cli/session/command-tree.ts";
 import { inMessage } from "./find.ts";
 import { hurried } from "./project.ts";
 import { Operator, type Stage } from "./stage.ts";
@@ -89,17 +89,21 @@ const notPlayed = /^skein (?:\S+ )*?(?:port-forward|cp|build|pull|once|events)\b
 
 /** Builds a line with this name for each command alias and each approximate flag alias. */
 function linesFor(name: string): readonly string[] {
-  const rows = tools.flatMap(({ names, habits }) =>
-    habits.filter(({ typed }) => aName.test(typed)).map(({ typed }) => `${names[0]} ${typed}`),
+  const rows = aliasTables.flatMap(({ names, aliases }) =>
+    aliases
+      .filter(({ pattern }) => aName.test(pattern))
+      .map(({ pattern }) => `${names[0]} ${pattern}`),
   );
-  const flagged = flagHabits.flatMap(({ commands = ["ps", "history", "inspect"], habits }) =>
+  const flagged = flagAliases.flatMap(({ commands = ["ps", "history", "inspect"], aliases }) =>
     commands.flatMap((command) => {
-      const [first, ...rest] = commandAt(program, command.split(" ")).registeredArguments;
+      const [first, ...rest] = resolveCommand(program, command.split(" ")).registeredArguments;
       if (!/^(?:SERVICE(?!=)|OBJECT)/.test(first?.name() ?? "")) return [];
       const operands = ["SERVICE", ...rest.filter((each) => each.required).map(() => "COMMAND")];
-      return habits
-        .filter(({ kind, typed }) => kind === "near" && !flagPatternOf(typed).value?.includes("="))
-        .map(({ typed }) => [command, typed, ...operands].join(" "));
+      return aliases
+        .filter(
+          ({ kind, pattern }) => kind === "near" && !parseFlagPattern(pattern).value?.includes("="),
+        )
+        .map(({ pattern }) => [command, pattern, ...operands].join(" "));
     }),
   );
   const values: Readonly<Record<string, string>> = { N: "1", SIGNAL: "HUP", TIME: "1s" };
@@ -114,7 +118,7 @@ function linesFor(name: string): readonly string[] {
 /** Keeps one exact alias per resulting native command. */
 function withoutRepeats(lines: readonly string[], withRunRows: boolean): readonly string[] {
   const byMeaning = lines.flatMap((line) => {
-    const meant = translate(program, line.split(" ").slice(1));
+    const meant = translateCommandLine(program, line.split(" ").slice(1));
     if (meant?.kind !== "run") return [[line, line] as const];
     const ours = `skein ${meant.argv.join(" ").replace("--here ", "")}`;
     return withRunRows && !notPlayed.test(ours) ? [[ours, line] as const] : [];

@@ -13,37 +13,39 @@ import type { Session } from "../session/session.ts";
 const maxBytes = 160 * 2 ** 20;
 
 /** `pieces` maps the digest of each synced-file blob to its base64 content. */
-export const savedPiecesSchema = z.object({ pieces: z.record(z.string(), z.string()).optional() });
-export type SavedPieces = z.infer<typeof savedPiecesSchema>;
+export const savedBlobsSchema = z.object({ pieces: z.record(z.string(), z.string()).optional() });
+export type SavedBlobs = z.infer<typeof savedBlobsSchema>;
 
 /**
  * Downloads all of a service's blobs or none. The smallest services go first, so that one large
  * directory cannot displace the others.
  */
-export async function savePieces(
+export async function saveBlobs(
   { client, signal, note }: Session,
   services: readonly ServiceSpec[],
-): Promise<SavedPieces> {
+): Promise<SavedBlobs> {
   const saved: Record<string, string> = {};
-  let leftBytes = maxBytes;
-  for (const spec of services.toSorted((a, b) => sizeOf(piecesOf(a)) - sizeOf(piecesOf(b)))) {
-    const leaveOut = (why: string) =>
+  let remainingBytes = maxBytes;
+  for (const spec of services.toSorted(
+    (a, b) => totalSize(collectBlobs(a)) - totalSize(collectBlobs(b)),
+  )) {
+    const warnOmitted = (reason: string) =>
       note(
-        `warning: the files of ${nameOf(spec)} are not in the backup, so keep its project folder. ${why}\n`,
+        `warning: the files of ${qualifiedName(spec)} are not in the backup, so keep its project folder. ${reason}\n`,
       );
-    const wanted = piecesOf(spec).filter(({ digest }) => saved[digest] === undefined);
-    if (sizeOf(wanted) > leftBytes) {
-      leaveOut(`A backup holds at most ${formatBytes(maxBytes)} of synced files.`);
+    const unsaved = collectBlobs(spec).filter(({ digest }) => saved[digest] === undefined);
+    if (totalSize(unsaved) > remainingBytes) {
+      warnOmitted(`A backup holds at most ${formatBytes(maxBytes)} of synced files.`);
       continue;
     }
     try {
-      for (const piece of wanted) {
-        saved[piece.digest] = (await buffer(client.download(piece, { signal }))).toString("base64");
-        leftBytes -= piece.size;
+      for (const blob of unsaved) {
+        saved[blob.digest] = (await buffer(client.download(blob, { signal }))).toString("base64");
+        remainingBytes -= blob.size;
       }
     } catch (error) {
       if (codeOf(error) !== "not_found") throw error;
-      leaveOut(messageOf(error));
+      warnOmitted(messageOf(error));
     }
   }
   return Object.keys(saved).length === 0 ? {} : { pieces: saved };
@@ -52,24 +54,24 @@ export async function savePieces(
 /**
  * Selects the services whose files are in the backup. Nothing is uploaded until `store` is called.
  */
-export function checkPieces(
+export function prepareBlobRestore(
   session: Session,
-  { pieces = {}, services }: SavedPieces & { readonly services: readonly ServiceSpec[] },
+  { pieces: blobs = {}, services }: SavedBlobs & { readonly services: readonly ServiceSpec[] },
 ): { readonly services: readonly ServiceSpec[]; store(): Promise<void> } {
   const { whole = [], lacking = [] } = Object.groupBy(services, (spec) =>
-    piecesOf(spec).every(({ digest }) => digest in pieces) ? "whole" : "lacking",
+    collectBlobs(spec).every(({ digest }) => digest in blobs) ? "whole" : "lacking",
   );
   for (const spec of lacking) {
     session.note(
-      `warning: ${nameOf(spec)} is not restored because its files are not in the backup. In its project: skein up\n`,
+      `warning: ${qualifiedName(spec)} is not restored because its files are not in the backup. In its project: skein up\n`,
     );
   }
   const store = async () => {
-    for (const own of whole.map(piecesOf).filter(({ length }) => length > 0)) {
-      const bytesOf = ({ digest }: Piece) => Buffer.from(pieces[digest] ?? "", "base64");
+    for (const own of whole.map(collectBlobs).filter(({ length }) => length > 0)) {
+      const decode = ({ digest }: Piece) => Buffer.from(blobs[digest] ?? "", "base64");
       await upload(
         session,
-        own.map((piece) => ({ ...piece, bytes: bytesOf(piece) })),
+        own.map((blob) => ({ ...blob, bytes: decode(blob) })),
       );
       await session.client.call("spreadContent", { body: { pieces: own }, signal: session.signal });
     }
@@ -77,15 +79,15 @@ export function checkPieces(
   return { services: whole, store };
 }
 
-function piecesOf({ template }: ServiceSpec): Piece[] {
+function collectBlobs({ template }: ServiceSpec): Piece[] {
   const all = mountsOf(template).flatMap(({ delivery }) => delivery?.pieces ?? []);
-  return [...new Map(all.map((piece) => [piece.digest, piece])).values()];
+  return [...new Map(all.map((blob) => [blob.digest, blob])).values()];
 }
 
-function sizeOf(pieces: readonly Piece[]): number {
-  return pieces.reduce((sum, { size }) => sum + size, 0);
+function totalSize(blobs: readonly Piece[]): number {
+  return blobs.reduce((sum, { size }) => sum + size, 0);
 }
 
-function nameOf({ namespace, name }: ServiceSpec): string {
+function qualifiedName({ namespace, name }: ServiceSpec): string {
   return `${namespace}/${name}`;
 }

@@ -18,7 +18,7 @@ import { storageRecordSchema } from "../../model/state/volumes/storage-codec.ts"
 import { voterCounts } from "../../model/state/voter-counts.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
-import { type SavedPieces, savedPiecesSchema } from "./backup-deliveries.ts";
+import { type SavedBlobs, savedBlobsSchema } from "./backup-deliveries.ts";
 import { type SavedValues, savedValuesSchema } from "./backup-values.ts";
 
 /** Format 2 added cluster settings. Format 3 added configs, secrets and synced files. */
@@ -31,7 +31,7 @@ const fileSchema = z.object({
   checksum: z.string(),
 });
 const contentSchema = savedValuesSchema.extend({
-  ...savedPiecesSchema.shape,
+  ...savedBlobsSchema.shape,
   services: z.array(z.unknown()),
   maxVoters: z.literal(voterCounts).nullable().default(null),
   quotas: z.record(z.string(), quotaSchema).default({}),
@@ -48,19 +48,19 @@ export type BackupContent = Omit<z.infer<typeof contentSchema>, "services"> & {
  * Whether a service belongs in a backup. Excludes runs that wait for a client to attach and runs
  * that are removed when they end.
  */
-export function isLasting({ removedAtEnd, template }: ServiceSpec): boolean {
+export function isRestorable({ removedAtEnd, template }: ServiceSpec): boolean {
   return removedAtEnd === undefined && template.startsAttached === undefined;
 }
 
 /** Serializes a backup and appends its checksum. */
-export function backupText(backup: Backup & SavedValues & SavedPieces): string {
+export function serializeBackup(backup: Backup & SavedValues & SavedBlobs): string {
   const { clusterId, index, takenAt, services, maxVoters, quotas } = backup;
   const { values, lock, pieces, https, owners, storage } = backup;
   // Use format 2 if nothing needs a newer one, so that older versions can restore the file.
-  const isPlain = values === undefined && newerSetting(services) === undefined;
-  const about = { skeinBackup: isPlain ? 2 : newestFormat, clusterId, index, takenAt };
+  const fitsFormat2 = values === undefined && newerSetting(services) === undefined;
+  const header = { skeinBackup: fitsFormat2 ? 2 : newestFormat, clusterId, index, takenAt };
   const content = {
-    ...about,
+    ...header,
     services,
     maxVoters,
     quotas,
@@ -71,7 +71,7 @@ export function backupText(backup: Backup & SavedValues & SavedPieces): string {
     owners,
     storage,
   };
-  return `${JSON.stringify({ ...content, checksum: checksumOf(content) }, undefined, 2)}\n`;
+  return `${JSON.stringify({ ...content, checksum: computeChecksum(content) }, undefined, 2)}\n`;
 }
 
 /**
@@ -82,25 +82,26 @@ export function backupText(backup: Backup & SavedValues & SavedPieces): string {
 export async function readBackup(session: Session, name: string): Promise<BackupContent> {
   const value = await readJson(session, name);
   const file = fileSchema.safeParse(value);
-  if (!file.success || typeof value !== "object") throw unusable(name, "it is not a backup file");
+  if (!file.success || typeof value !== "object")
+    throw restoreError(name, "it is not a backup file");
   const { checksum, ...content } = value as Record<string, unknown>;
-  if (checksumOf(content) !== checksum) {
-    throw unusable(name, "it is damaged or was changed: its checksum does not match");
+  if (computeChecksum(content) !== checksum) {
+    throw restoreError(name, "it is damaged or was changed: its checksum does not match");
   }
   const { skeinBackup } = file.data;
   if (skeinBackup > newestFormat) {
-    const why = `it was written by a newer version of Skein (format ${skeinBackup}; this version reads up to ${newestFormat})`;
-    throw unusable(name, why, "Use that version.");
+    const reason = `it was written by a newer version of Skein (format ${skeinBackup}; this version reads up to ${newestFormat})`;
+    throw restoreError(name, reason, "Use that version.");
   }
   const parsed = contentSchema.safeParse(content);
   const services = z.array(serviceSpecSchema).safeParse(content["services"]);
   const problem = (parsed.error ?? services.error)?.issues[0];
   if (!parsed.success || !services.success) {
     const where = problem === undefined ? "" : ` at ${problem.path.join(".")}: ${problem.message}`;
-    throw unusable(name, `this version cannot parse it${where}`);
+    throw restoreError(name, `this version cannot parse it${where}`);
   }
   // Earlier versions also saved transient runs.
-  return { ...parsed.data, services: services.data.filter(isLasting) };
+  return { ...parsed.data, services: services.data.filter(isRestorable) };
 }
 
 /**
@@ -109,9 +110,9 @@ export async function readBackup(session: Session, name: string): Promise<Backup
  */
 export function writeBackup(path: string, text: string): void {
   try {
-    const there = statSync(path, { throwIfNoEntry: false });
-    if (there === undefined || there.isFile())
-      writeFileAtomicSync(linkedFrom(path), text, { isShared: true });
+    const existing = statSync(path, { throwIfNoEntry: false });
+    if (existing === undefined || existing.isFile())
+      writeFileAtomicSync(resolveSymlinks(path), text, { isShared: true });
     else writeFileInPlaceSync(path, text);
   } catch (error) {
     throw new CliError("failed", `Cannot write ${path}: ${messageOf(error)}`, { cause: error });
@@ -119,15 +120,15 @@ export function writeBackup(path: string, text: string): void {
 }
 
 /** Resolves symbolic links, even if the final target does not exist yet. */
-function linkedFrom(path: string): string {
+function resolveSymlinks(path: string): string {
   if (statSync(path, { throwIfNoEntry: false }) !== undefined) return realpathSync(path);
   const link = lstatSync(path, { throwIfNoEntry: false });
   if (!link?.isSymbolicLink()) return path;
-  return linkedFrom(resolve(realpathSync(dirname(path)), readlinkSync(path)));
+  return resolveSymlinks(resolve(realpathSync(dirname(path)), readlinkSync(path)));
 }
 
 /** Hashes the compact JSON, so that a reformatted file still matches. */
-function checksumOf(content: object): string {
+function computeChecksum(content: object): string {
   return `sha256:${createHash("sha256").update(JSON.stringify(content)).digest("hex")}`;
 }
 
@@ -137,26 +138,26 @@ async function readJson({ workingDirectory, signal }: Session, name: string): Pr
   try {
     const pipe = openPipe(path, name);
     if (pipe !== undefined) bytes = await readPipe(pipe, { signal, maxBytes: maxFileBytes });
-    else if (statSync(path).size > maxFileBytes) throw tooLarge(name);
+    else if (statSync(path).size > maxFileBytes) throw tooLargeError(name);
     else bytes = readFileBounded(path, maxFileBytes);
   } catch (error) {
     if (error instanceof CliError) throw error;
-    throw unusable(name, messageOf(error), "");
+    throw restoreError(name, messageOf(error), "");
   }
-  if (bytes.length === 0) throw unusable(name, "it is empty");
-  if (bytes.length > maxFileBytes) throw tooLarge(name);
+  if (bytes.length === 0) throw restoreError(name, "it is empty");
+  if (bytes.length > maxFileBytes) throw tooLargeError(name);
   try {
     return JSON.parse(bytes.toString("utf8"));
   } catch {
-    throw unusable(name, "it is truncated, damaged or not a backup file");
+    throw restoreError(name, "it is truncated, damaged or not a backup file");
   }
 }
 
-function tooLarge(name: string): CliError {
-  return unusable(name, `it is larger than ${formatBytes(maxFileBytes)}`);
+function tooLargeError(name: string): CliError {
+  return restoreError(name, `it is larger than ${formatBytes(maxFileBytes)}`);
 }
 
-function unusable(name: string, why: string, remedy = "Use another backup."): CliError {
-  const text = `Cannot restore ${name}: ${why}. ${remedy}`;
+function restoreError(name: string, reason: string, remedy = "Use another backup."): CliError {
+  const text = `Cannot restore ${name}: ${reason}. ${remedy}`;
   return new CliError("usage", `${text.trimEnd()} Nothing was changed.`);
 }

@@ -14,7 +14,7 @@ import type { ServiceSpec } from "../../model/spec/index.ts";
 import type { Envelope } from "../../model/state/index.ts";
 import type { Session } from "../session/session.ts";
 
-export const httpsKeysText = "the HTTPS keys";
+export const httpsKeysLabel = "the HTTPS keys";
 /** Batch size per request, and therefore per Raft log entry. */
 const maxCertificates = 50;
 
@@ -23,7 +23,7 @@ export async function saveHttps(
   lock: Lock | undefined,
 ): Promise<SavedHttps & { readonly isLeftOut?: boolean | undefined }> {
   const body = lock === undefined ? {} : { publicKey: lock.publicKey };
-  return (await client.call("backupHttps", { body, signal }).catch(unlessOlder)) ?? {};
+  return (await client.call("backupHttps", { body, signal }).catch(ignoreMissingRoute)) ?? {};
 }
 
 export function hasHttpsKeys({ https }: SavedHttps): boolean {
@@ -39,7 +39,7 @@ export async function restoreHttps(
   const hosts = services.flatMap(({ ingress }) => ingress.map(({ host }) => host));
   const { plainHosts = hosts, authority, account, certificates = [] } = https ?? {};
   if (plainHosts.length > 0) {
-    await client.call("restoreHttps", { body: { plainHosts }, signal }).catch(unlessOlder);
+    await client.call("restoreHttps", { body: { plainHosts }, signal }).catch(ignoreMissingRoute);
   }
   if (seed === undefined || !hasHttpsKeys({ https })) return;
   const open = (name: SealedName, key: Envelope) => openEnvelope(name, key, seed).toString();
@@ -51,14 +51,14 @@ export async function restoreHttps(
     note("warning: this cluster keeps its existing local CA. To trust it: skein ca\n");
   }
   for (let first = 0; first < certificates.length; first += maxCertificates) {
-    const some = certificates
+    const batch = certificates
       .slice(first, first + maxCertificates)
       .map((each) => ({ ...each, key: open(certificateKey(each.host), each.key) }));
-    await client.call("restoreHttps", { body: { certificates: some }, signal });
+    await client.call("restoreHttps", { body: { certificates: batch }, signal });
   }
 }
 
 /** Ignores the error of an older daemon that lacks the route. */
-function unlessOlder(error: unknown): undefined {
+function ignoreMissingRoute(error: unknown): undefined {
   if (codeOf(error) !== "not_found") throw error;
 }

@@ -12,7 +12,7 @@ import { type ServiceSpec, valueUsesOf } from "../../model/spec/index.ts";
 import { valueKinds } from "../../model/spec/storage/value-spec.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
-import { hasHttpsKeys, httpsKeysText, saveHttps } from "./backup-https.ts";
+import { hasHttpsKeys, httpsKeysLabel, saveHttps } from "./backup-https.ts";
 
 const savedValueSchema = z.object({
   kind: z.enum(valueKinds),
@@ -44,7 +44,7 @@ export const passphraseRemedy = "--passphrase-file FILE or SKEIN_BACKUP_PASSPHRA
 /**
  * Saves the current versions and those that `services` reference. Sealed ones need a passphrase.
  */
-export async function saveValues(
+export async function saveStoredValues(
   session: Session,
   services: readonly ServiceSpec[],
   flags: PassphraseFlags,
@@ -52,24 +52,24 @@ export async function saveValues(
   const passphrase = await readPassphrase(session, flags);
   const lock = passphrase === undefined ? undefined : keysOfPassphrase(passphrase).lock;
   const uses = services.flatMap(({ template }) => valueUsesOf(template));
-  const named = new Set(uses.map(({ kind, name, version }) => `${kind} ${name} ${version}`));
+  const referenced = new Set(uses.map(({ kind, name, version }) => `${kind} ${name} ${version}`));
   const values: SavedValue[] = [];
-  const leftOut = new Set<string>();
-  for (const view of await allValues(session)) {
+  const omitted = new Set<string>();
+  for (const view of await fetchStoredValues(session)) {
     const { kind, name, labels, goesWithUsers } = view;
     for (const each of view.versions.toReversed()) {
       const { version, isTemplate } = each;
       const isCurrent = version === view.version;
-      if (!isCurrent && !named.has(`${kind} ${name} ${version}`)) continue;
-      const body = await bodyOf(session, { ...view, ...each }, lock);
-      if (body === undefined) leftOut.add(`${kind} ${name}`);
+      if (!isCurrent && !referenced.has(`${kind} ${name} ${version}`)) continue;
+      const body = await fetchBody(session, { ...view, ...each }, lock);
+      if (body === undefined) omitted.add(`${kind} ${name}`);
       else values.push({ kind, name, version, isCurrent, isTemplate, goesWithUsers, labels, body });
     }
   }
   const { isLeftOut, ...https } = await saveHttps(session, lock);
-  if (isLeftOut) leftOut.add(httpsKeysText);
-  if (leftOut.size > 0) {
-    const names = [...leftOut].join(", ");
+  if (isLeftOut) omitted.add(httpsKeysLabel);
+  if (omitted.size > 0) {
+    const names = [...omitted].join(", ");
     session.note(`warning: not backed up without a passphrase (${passphraseRemedy}): ${names}\n`);
   }
   return values.length === 0 && !hasHttpsKeys(https)
@@ -77,18 +77,21 @@ export async function saveValues(
     : { ...https, values, ...(lock && { lock }) };
 }
 
-async function bodyOf(
+async function fetchBody(
   { client, signal }: Session,
-  { kind, name, version, piece }: StoredValueView & StoredValueView["versions"][number],
+  { kind, name, version, piece: blob }: StoredValueView & StoredValueView["versions"][number],
   lock: Lock | undefined,
 ): Promise<SavedValue["body"] | undefined> {
-  if (piece) return (await buffer(client.download(piece, { signal }))).toString("base64");
+  if (blob) return (await buffer(client.download(blob, { signal }))).toString("base64");
   if (lock === undefined) return undefined;
   const body = { version, publicKey: lock.publicKey };
   return await client.call("backupValue", { params: { kind, name }, body, signal });
 }
 
-export async function allValues({ client, signal }: Session): Promise<readonly StoredValueView[]> {
+export async function fetchStoredValues({
+  client,
+  signal,
+}: Session): Promise<readonly StoredValueView[]> {
   return await client.call("listValues", { signal }).catch((error: unknown) => {
     // An older daemon lacks the route.
     if (codeOf(error) === "not_found") return [];

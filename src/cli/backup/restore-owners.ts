@@ -8,7 +8,7 @@ const batchSize = 1_000;
  * Finds the saved owners that this cluster has no record of. Call `store` after the services are
  * restored: until then, a resource belongs to whichever of its users was restored first.
  */
-export async function checkOwners(
+export async function prepareOwnerRestore(
   { client, signal, note }: Session,
   saved: readonly Ownership[] = [],
 ) {

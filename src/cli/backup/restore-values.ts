@@ -9,9 +9,9 @@ import {
 import { type ValueUse, valueKey } from "../../model/spec/storage/value-spec.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
-import { hasHttpsKeys, httpsKeysText, restoreHttps } from "./backup-https.ts";
+import { hasHttpsKeys, httpsKeysLabel, restoreHttps } from "./backup-https.ts";
 import {
-  allValues,
+  fetchStoredValues,
   type PassphraseFlags,
   passphraseRemedy,
   readPassphrase,
@@ -19,46 +19,46 @@ import {
   type SavedValues,
 } from "./backup-values.ts";
 
-type OpenedValue = Omit<SavedValue, "body"> & { readonly data: string };
+type DecryptedValue = Omit<SavedValue, "body"> & { readonly data: string };
 
 /**
  * Validates the secrets, configs and credentials of a backup. Nothing changes until `store` is
  * called. If the backup lacks a secret, services use this cluster's secret of the same name.
  */
-export async function checkValues(
+export async function prepareStoredValueRestore(
   session: Session,
   backup: SavedValues & { readonly services: readonly ServiceSpec[] },
   flags: PassphraseFlags,
 ): Promise<{ readonly services: readonly ServiceSpec[]; store(): Promise<void> }> {
-  const seed = seedOf(backup, await readPassphrase(session, flags));
-  const opened = openValues(backup, seed);
-  const given = new Set(opened.map(valueKey));
+  const seed = deriveSeed(backup, await readPassphrase(session, flags));
+  const decrypted = decryptValues(backup, seed);
+  const available = new Set(decrypted.map(valueKey));
   const uses = backup.services.flatMap((spec) => [
     ...valueUsesOf(spec.template),
     ...ingressValuesOf(spec),
   ]);
-  const locked = new Set(backup.values?.map(valueKey)).difference(given);
-  await requireHere(session, new Set(uses.map(valueKey)).difference(given), locked);
-  if (seed === undefined && hasHttpsKeys(backup)) locked.add(httpsKeysText);
+  const locked = new Set(backup.values?.map(valueKey)).difference(available);
+  await requireInCluster(session, new Set(uses.map(valueKey)).difference(available), locked);
+  if (seed === undefined && hasHttpsKeys(backup)) locked.add(httpsKeysLabel);
   if (locked.size > 0) {
     const names = [...locked].join(", ");
     session.note(`warning: not restored without the passphrase (${passphraseRemedy}): ${names}\n`);
   }
-  await putValues(session, opened, { dryRun: true });
-  const fitted = (use: ValueUse) => {
+  await putValues(session, decrypted, { dryRun: true });
+  const resolveVersion = (use: ValueUse) => {
     const { version: _version, ...current } = use;
-    return given.has(valueKey(use)) ? use : current;
+    return available.has(valueKey(use)) ? use : current;
   };
   return {
-    services: backup.services.map((spec) => mapValueUses(spec, fitted)),
+    services: backup.services.map((spec) => mapValueUses(spec, resolveVersion)),
     store: async () => {
-      await putValues(session, opened, { dryRun: false });
+      await putValues(session, decrypted, { dryRun: false });
       await restoreHttps(session, backup, seed);
     },
   };
 }
 
-function seedOf({ lock }: SavedValues, passphrase?: string): Uint8Array | undefined {
+function deriveSeed({ lock }: SavedValues, passphrase?: string): Uint8Array | undefined {
   const keys = lock && passphrase ? keysOfPassphrase(passphrase, lock.salt) : undefined;
   if (keys !== undefined && keys.lock.publicKey !== lock?.publicKey) {
     throw new CliError("usage", "Wrong passphrase for this backup. Nothing was changed.");
@@ -66,20 +66,20 @@ function seedOf({ lock }: SavedValues, passphrase?: string): Uint8Array | undefi
   return keys?.seed;
 }
 
-function openValues({ values = [] }: SavedValues, seed?: Uint8Array): OpenedValue[] {
+function decryptValues({ values = [] }: SavedValues, seed?: Uint8Array): DecryptedValue[] {
   return values.flatMap(({ body, ...value }) => {
     if (typeof body === "string") return { ...value, data: body };
     return seed ? { ...value, data: openEnvelope(value, body, seed).toString("base64") } : [];
   });
 }
 
-async function requireHere(
+async function requireInCluster(
   session: Session,
   needed: ReadonlySet<string>,
   locked: ReadonlySet<string>,
 ): Promise<void> {
   if (needed.size === 0) return;
-  const missing = needed.difference(new Set((await allValues(session)).map(valueKey)));
+  const missing = needed.difference(new Set((await fetchStoredValues(session)).map(valueKey)));
   if (missing.size === 0) return;
   const remedy = missing.isSubsetOf(locked)
     ? `Give its passphrase (${passphraseRemedy}), or create them`
@@ -92,7 +92,7 @@ async function requireHere(
 
 async function putValues(
   { client, signal, output, print }: Session,
-  values: readonly OpenedValue[],
+  values: readonly DecryptedValue[],
   { dryRun }: { readonly dryRun: boolean },
 ): Promise<void> {
   for (const { kind, name, isCurrent, ...rest } of values) {

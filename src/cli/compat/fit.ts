@@ -1,40 +1,47 @@
 import type { Command } from "commander";
-import { type Habit, same } from "../hints/habit.ts";
-import { commandAt, pathOf } from "../session/command-tree.ts";
-import { withKind } from "../session/kinds.ts";
-import { matchFlag, type OurFlag, ourFlag, readWords } from "./given-flags.ts";
-import { type Captured, isSpeltOut, matchWords, patternOf } from "./pattern.ts";
+import { type CompatAlias, same } from "../hints/habit.ts";
+import { commandPath, resolveCommand } from "../session/command-tree.ts";
+import { kindPrefixPattern } from "../session/kinds.ts";
+import { matchFlag, splitFlags, type TranslatedFlag, translateFlag } from "./given-flags.ts";
+import { type Captured, isLiteralWord, matchWords, parseAliasPattern } from "./pattern.ts";
 
 /** The result of matching a command line against a compatibility alias. */
-export type Fit = {
-  readonly habit: Habit;
+export type AliasMatch = {
+  readonly alias: CompatAlias;
   /** The Skein command, or the root program if there is no equivalent. */
   readonly command: Command;
   readonly captured: Captured;
   /** The given flags that the alias pattern did not consume. */
-  readonly flags: readonly OurFlag[];
+  readonly flags: readonly TranslatedFlag[];
   /** Specificity: the number of required literal words and flags in the pattern. */
   readonly weight: number;
 };
 
-export function fitOf(program: Command, habit: Habit, words: readonly string[]): Fit | undefined {
-  const pattern = patternOf(habit.typed);
-  if (!habit.typed.includes(words[0] ?? "")) return undefined;
-  const command = commandAt(program, habit.ours?.split(" ") ?? []);
+export function matchAlias(
+  program: Command,
+  alias: CompatAlias,
+  words: readonly string[],
+): AliasMatch | undefined {
+  const pattern = parseAliasPattern(alias.pattern);
+  if (!alias.pattern.includes(words[0] ?? "")) return undefined;
+  const command = resolveCommand(program, alias.replacement?.split(" ") ?? []);
   const tail = pattern.words.findIndex((word) => word.includes("COMMAND..."));
-  const read = readWords(words, {
+  const read = splitFlags(words, {
     command,
     expected: pattern.flags,
     flagsUntil: tail < 0 ? undefined : tail,
   });
-  const spelt = pattern.words.filter(isSpeltOut);
+  const literals = pattern.words.filter(isLiteralWord);
   // Split only if the alias names a kind. Otherwise `jobs/mail` is a service in namespace `jobs`.
-  const namesKind = /\b(?:sts|svc|po|jobs\|job SERVICE)\b/.test(habit.typed);
-  let captured = matchWords(pattern.words, namesKind ? kindApart(read.operands) : read.operands);
+  const namesKind = /\b(?:sts|svc|po|jobs\|job SERVICE)\b/.test(alias.pattern);
+  let captured = matchWords(
+    pattern.words,
+    namesKind ? splitKindPrefix(read.operands) : read.operands,
+  );
   if (captured === undefined) return undefined;
   let flags = read.flags;
   for (const expected of pattern.flags) {
-    const mayRepeat = habit.ours?.includes(`${expected.value}...`);
+    const mayRepeat = alias.replacement?.includes(`${expected.value}...`);
     const given = flags
       .filter((flag) => matchFlag(expected, flag))
       .slice(0, mayRepeat ? undefined : 1);
@@ -47,28 +54,30 @@ export function fitOf(program: Command, habit: Habit, words: readonly string[]):
     flags = flags.filter((flag) => !given.includes(flag));
   }
   return {
-    habit,
+    alias,
     command,
     captured,
-    flags: flags.map((flag) => ourFlag(command, flag)),
-    weight: spelt.filter((word) => !word.startsWith("[")).length + pattern.flags.length,
+    flags: flags.map((flag) => translateFlag(command, flag)),
+    weight: literals.filter((word) => !word.startsWith("[")).length + pattern.flags.length,
   };
 }
 
 /** Splits `deploy/web` into `deploy web`. */
-function kindApart(operands: readonly string[]): readonly string[] {
-  const at = operands.findIndex((word) => withKind.test(word));
-  return operands.flatMap((word, index) => (index === at && withKind.exec(word)?.slice(1)) || word);
+function splitKindPrefix(operands: readonly string[]): readonly string[] {
+  const at = operands.findIndex((word) => kindPrefixPattern.test(word));
+  return operands.flatMap(
+    (word, index) => (index === at && kindPrefixPattern.exec(word)?.slice(1)) || word,
+  );
 }
 
 /** Wraps a native command as an alias of itself, so that it accepts the flags of other tools. */
-export function ownHabit(command: Command): Habit {
+export function createIdentityAlias(command: Command): CompatAlias {
   const operands = command.registeredArguments.map((argument, index) => {
     const name = argument.name() === "COMMAND" ? "COMMAND" : "X".repeat(index + 1);
     const word = argument.variadic ? `${name}...` : name;
     return argument.required ? word : `[${word}]`;
   });
-  const path = pathOf(command);
+  const path = commandPath(command);
   const spellings = path.with(-1, [command.name(), ...command.aliases()].join("|"));
   return same([...spellings, ...operands].join(" "), [...path, ...operands].join(" "));
 }

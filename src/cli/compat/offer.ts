@@ -4,24 +4,24 @@ import type { Command } from "commander";
 import { codeOf } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import { withSession } from "../client-command.ts";
-import { choiceOf } from "../commands/observe/top/choice.ts";
-import { namedServices } from "../project/chosen-services.ts";
-import { manifestOptions, readManifest } from "../project/manifest-files.ts";
-import type { Shared } from "../project/process-session.ts";
-import { optionOf, pathOf } from "../session/command-tree.ts";
+import { resolveTopSelection } from "../commands/observe/top/choice.ts";
+import { selectServices } from "../project/chosen-services.ts";
+import { loadManifestFiles, readManifest } from "../project/manifest-files.ts";
+import type { GlobalOptions } from "../project/process-session.ts";
+import { commandPath, findOption } from "../session/command-tree.ts";
 import type { Session } from "../session/session.ts";
-import { offerForNames } from "./offer-of-names.ts";
-import { offerWithFile, offerWithNamespace } from "./offer-of-project.ts";
-import { type Offer, offerText } from "./translate.ts";
+import { suggestForNames } from "./offer-of-names.ts";
+import { suggestWithFile, suggestWithNamespace } from "./offer-of-project.ts";
+import { type CommandSuggestion, formatSuggestion } from "./translate.ts";
 
 /** A hint must not wait long for the daemon. */
-const answerMs = 3_000;
+const timeoutMs = 3_000;
 
 /** Returns a better hint than the alias table's, if there is one. */
-type Fitting = (
+type Refiner = (
   session: Session,
-  offer: Offer,
-  given: { readonly names: readonly string[]; readonly flags: Shared },
+  suggestion: CommandSuggestion,
+  given: { readonly names: readonly string[]; readonly flags: GlobalOptions },
 ) => Promise<string | undefined>;
 
 /**
@@ -29,53 +29,58 @@ type Fitting = (
  *
  * @throws CliError `not_found` for an unknown name
  */
-export async function fittedOffer(program: Command, offer: Offer): Promise<string> {
-  let text = offerText(offer.notes, [offer.line]);
-  const fitting = fittingOf(offer.command);
-  if (fitting === undefined) return text;
+export async function refineSuggestion(
+  program: Command,
+  suggestion: CommandSuggestion,
+): Promise<string> {
+  let text = formatSuggestion(suggestion.notes, [suggestion.line]);
+  const refine = selectRefiner(suggestion.command);
+  if (refine === undefined) return text;
   // Parse the suggestion like a real command line, with an action that only inspects it.
-  withSession(offer.command, async (session, [first], flags: Shared) => {
+  withSession(suggestion.command, async (session, [first], flags: GlobalOptions) => {
     const names = [first ?? []].flat().map(String);
-    const signal = timeoutSignal(answerMs, session.signal);
-    const asking = { ...session, signal, note: () => undefined };
-    text = (await fitting(asking, offer, { names, flags })) ?? text;
+    const signal = timeoutSignal(timeoutMs, session.signal);
+    const quietSession = { ...session, signal, note: () => undefined };
+    text = (await refine(quietSession, suggestion, { names, flags })) ?? text;
   });
   try {
-    await program.parseAsync(offer.argv, { from: "user" });
+    await program.parseAsync(suggestion.argv, { from: "user" });
   } catch (error) {
     if (["not_found", "usage", "interrupted"].includes(codeOf(error) ?? "")) throw error;
   }
   return text;
 }
 
-function fittingOf(command: Command): Fitting | undefined {
-  const path = pathOf(command).join(" ");
-  if (["up", "plan", "config"].includes(path)) return toFile;
-  if (["restart", "stop", "start"].includes(path)) return toProject;
-  if (path === "top") return toChoice;
+function selectRefiner(command: Command): Refiner | undefined {
+  const path = commandPath(command).join(" ");
+  if (["up", "plan", "config"].includes(path)) return refineForFile;
+  if (["restart", "stop", "start"].includes(path)) return refineForProject;
+  if (path === "top") return checkTopArguments;
   const argument = command.registeredArguments[0]?.name() ?? "";
   if (path !== "inspect" && !/^SERVICE(?:\[|$)/.test(argument)) return undefined;
-  return optionOf(command, "--file") === undefined ? toNames : toServicesOfFile;
+  return findOption(command, "--file") === undefined ? refineForNames : checkServicesInFile;
 }
 
-const toFile: Fitting = async (session, offer, given) =>
-  (await offerWithFile(session, offer, given.flags)) ??
-  (await toServicesOfFile(session, offer, given));
+const refineForFile: Refiner = async (session, suggestion, given) =>
+  (await suggestWithFile(session, suggestion, given.flags)) ??
+  (await checkServicesInFile(session, suggestion, given));
 
-const toProject: Fitting = (session, offer, { names }) =>
-  names.length === 0 ? offerWithNamespace(session, offer) : offerForNames(session, offer, names);
+const refineForProject: Refiner = (session, suggestion, { names }) =>
+  names.length === 0
+    ? suggestWithNamespace(session, suggestion)
+    : suggestForNames(session, suggestion, names);
 
-const toNames: Fitting = async (session, offer, { names }) =>
-  names.length === 0 ? undefined : await offerForNames(session, offer, names);
+const refineForNames: Refiner = async (session, suggestion, { names }) =>
+  names.length === 0 ? undefined : await suggestForNames(session, suggestion, names);
 
-const toChoice: Fitting = async (session, _offer, { names }) => {
-  if (names.length > 0) await choiceOf(session, names);
+const checkTopArguments: Refiner = async (session, _suggestion, { names }) => {
+  if (names.length > 0) await resolveTopSelection(session, names);
   return undefined;
 };
 
-const toServicesOfFile: Fitting = async (session, _offer, { names, flags }) => {
+const checkServicesInFile: Refiner = async (session, _suggestion, { names, flags }) => {
   if (names.length === 0) return undefined;
-  const files = { ...(await manifestOptions(session, flags)), services: names };
-  namedServices(readManifest(session, flags, files), names);
+  const files = { ...(await loadManifestFiles(session, flags)), services: names };
+  selectServices(readManifest(session, flags, files), names);
   return undefined;
 };

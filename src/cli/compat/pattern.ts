@@ -7,32 +7,35 @@ export type Captured = Readonly<Record<string, readonly string[]>>;
 
 export type FlagPattern = { readonly names: readonly string[]; readonly value: string | undefined };
 
-export type Pattern = { readonly words: readonly string[]; readonly flags: readonly FlagPattern[] };
+export type AliasPattern = {
+  readonly words: readonly string[];
+  readonly flags: readonly FlagPattern[];
+};
 
 /** Matches placeholders, but not the letter of a flag such as `-T`. */
-const names = /(?<![-A-Z])[A-Z]+/g;
+const placeholders = /(?<![-A-Z])[A-Z]+/g;
 
 /** Parses the pattern side of an alias. */
-export function patternOf(typed: string): Pattern {
+export function parseAliasPattern(typed: string): AliasPattern {
   const all = typed.split(" ");
   return {
     words: all.filter((word) => !word.startsWith("-")),
-    flags: all.filter((word) => word.startsWith("-")).map(flagPatternOf),
+    flags: all.filter((word) => word.startsWith("-")).map(parseFlagPattern),
   };
 }
 
-export function flagPatternOf(word: string): FlagPattern {
+export function parseFlagPattern(word: string): FlagPattern {
   const [spellings = "", value] = word.split(/=(.*)/);
   return { names: spellings.split("|"), value };
 }
 
 /** Whether a pattern word is a literal rather than a placeholder. */
-export function isSpeltOut(word: string): boolean {
+export function isLiteralWord(word: string): boolean {
   return /^\[?[a-z]|^[A-Z][a-z]/.test(word);
 }
 
 /** Extracts `NAME` from `NAME`, `[NAME]` or `NAME...`. */
-function wholeName(word: string): string | undefined {
+function placeholderName(word: string): string | undefined {
   return /^\[?([A-Z]+)(?:\.\.\.)?\]?$/.exec(word)?.[1];
 }
 
@@ -54,27 +57,30 @@ export function matchWords(
 ): Captured | undefined {
   const [word, ...others] = words;
   if (pattern === undefined) return word === undefined ? {} : undefined;
-  const without = () => (pattern.startsWith("[") ? matchWords(patterns, words) : undefined);
-  if (word === undefined) return without();
-  if (pattern.includes("...")) return { [wholeName(pattern) ?? pattern]: words };
+  const skipOptional = () => (pattern.startsWith("[") ? matchWords(patterns, words) : undefined);
+  if (word === undefined) return skipOptional();
+  if (pattern.includes("...")) return { [placeholderName(pattern) ?? pattern]: words };
   const first = matchWord(pattern, word);
-  if (first === undefined) return without();
+  if (first === undefined) return skipOptional();
   const rest = matchWords(patterns, others);
   return rest && { ...first, ...rest };
 }
 
 /** Substitutes the captured words into a replacement template. */
-export function filled(template: readonly string[], captured: Captured): readonly string[] {
+export function expandReplacement(
+  template: readonly string[],
+  captured: Captured,
+): readonly string[] {
   return template.flatMap((word) => {
-    const name = wholeName(word);
+    const name = placeholderName(word);
     if (name !== undefined) return captured[name] ?? [];
-    return word === "" ? [] : word.replace(names, (each) => captured[each]?.[0] ?? each);
+    return word === "" ? [] : word.replace(placeholders, (each) => captured[each]?.[0] ?? each);
   });
 }
 
 /** Expands a template with shell quoting. Only its own `<` and `>` stay unquoted. */
-export function filledForShell(template: readonly string[], captured: Captured): readonly string[] {
+export function expandForShell(template: readonly string[], captured: Captured): readonly string[] {
   return template.flatMap((word) =>
-    /^[<>]$/.test(word) ? word : filled([word], captured).map(quoted),
+    /^[<>]$/.test(word) ? word : expandReplacement([word], captured).map(quoted),
   );
 }

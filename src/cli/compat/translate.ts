@@ -2,21 +2,27 @@
 
 import type { Command } from "commander";
 import { quoted } from "../../lib/index.ts";
-import type { Habit } from "../hints/habit.ts";
-import { commandAt, optionOf, pathOf } from "../session/command-tree.ts";
-import { notedHere } from "../session/typed-here.ts";
-import { type Fit, fitOf, ownHabit } from "./fit.ts";
-import { type OurFlag, ourFlag, readWords } from "./given-flags.ts";
-import { filled, filledForShell, isSpeltOut, matchWord, patternOf } from "./pattern.ts";
+import type { CompatAlias } from "../hints/habit.ts";
+import { commandPath, findOption, resolveCommand } from "../session/command-tree.ts";
+import { qualifyAliasNote } from "../session/typed-here.ts";
+import { type AliasMatch, createIdentityAlias, matchAlias } from "./fit.ts";
+import { splitFlags, type TranslatedFlag, translateFlag } from "./given-flags.ts";
+import {
+  expandForShell,
+  expandReplacement,
+  isLiteralWord,
+  matchWord,
+  parseAliasPattern,
+} from "./pattern.ts";
 import { compose } from "./table/compose.ts";
-import { tools } from "./table/tools.ts";
+import { aliasTables } from "./table/tools.ts";
 
 export type Translation =
   | { readonly kind: "run"; readonly argv: readonly string[] }
-  | { readonly kind: "hint"; readonly text: string; readonly offer?: Offer };
+  | { readonly kind: "hint"; readonly text: string; readonly suggestion?: CommandSuggestion };
 
 /** The closest Skein command according to the table, before its names are resolved. */
-export type Offer = {
+export type CommandSuggestion = {
   readonly command: Command;
   readonly argv: readonly string[];
   readonly notes: readonly string[];
@@ -27,158 +33,182 @@ export type Offer = {
   /** The command without its arguments. */
   readonly start: string;
   /** `skein` with the flags that select the same cluster. */
-  readonly whom: string;
+  readonly prefix: string;
 };
 
 /** A command line, parsed up to the command name. */
 type Line = {
   /** For example `docker compose`. Empty if no tool is named. */
   readonly tool: string;
-  readonly before: readonly OurFlag[];
+  readonly before: readonly TranslatedFlag[];
   readonly words: readonly string[];
 };
 
 /** An alias with a flag or file extension takes precedence over a native command of that name. */
-const telltale = / -|\.[a-z]/;
+const distinctivePattern = / -|\.[a-z]/;
 
-const ofNamespace = /^(?:-n|-p|--namespace|--project-name)$/;
-const ofFiles = /^(?:-f|--file|--env-file|--profile)$/;
-const ofCluster = /^(?:-H|--(?:host|token-file|context|kubeconfig))$/;
+const namespaceFlags = /^(?:-n|-p|--namespace|--project-name)$/;
+const fileFlags = /^(?:-f|--file|--env-file|--profile)$/;
+const clusterFlags = /^(?:-H|--(?:host|token-file|context|kubeconfig))$/;
 
 /** Translates a command line. Returns undefined if no alias matches. */
-export function translate(program: Command, argv: readonly string[]): Translation | undefined {
-  const line = lineOf(program, { tool: "", before: [], words: argv });
+export function translateCommandLine(
+  program: Command,
+  argv: readonly string[],
+): Translation | undefined {
+  const line = parseLine(program, { tool: "", before: [], words: argv });
   const { tool, before, words } = line;
-  if (words.length === 0) return withoutCommand(line);
-  const habits = tools.flatMap(({ names, habits }) =>
-    tool === "" || names.includes(tool) ? habits : [],
+  if (words.length === 0) return translateBareTool(line);
+  const aliases = aliasTables.flatMap(({ names, aliases }) =>
+    tool === "" || names.includes(tool) ? aliases : [],
   );
-  const fits = habits
-    .flatMap((habit) => fitOf(program, habit, words) ?? [])
+  const matches = aliases
+    .flatMap((alias) => matchAlias(program, alias, words) ?? [])
     .sort((left, right) => right.weight - left.weight);
-  const command = commandAt(program, words);
-  const isOurs = command.commands.length === 0;
-  const own = isOurs ? fitOf(program, ownHabit(command), words) : undefined;
-  const isUnderstood = (fit: Fit) => fit.flags.every(({ kind }) => kind !== "unknown");
-  if (isOurs && tool === "") {
+  const command = resolveCommand(program, words);
+  const isNative = command.commands.length === 0;
+  const native = isNative ? matchAlias(program, createIdentityAlias(command), words) : undefined;
+  const isUnderstood = (match: AliasMatch) => match.flags.every(({ kind }) => kind !== "unknown");
+  if (isNative && tool === "") {
     // Do not mistake a typo in a native command for another tool's syntax.
-    const marked = fits.filter(({ habit }) => telltale.test(habit.typed));
-    const fit = [...marked, ...(own ? [own] : fits)].find(isUnderstood);
+    const distinctive = matches.filter(({ alias }) => distinctivePattern.test(alias.pattern));
+    const match = [...distinctive, ...(native ? [native] : matches)].find(isUnderstood);
     // Commander would blame the first unknown flag, even if it has an alias.
-    const isHalfKnown = own?.flags.some(({ kind }) => kind !== "own" && kind !== "unknown");
-    const likely = fit ?? marked[0] ?? (isHalfKnown ? own : undefined);
-    return likely && translationOf(likely, before);
+    const hasAliasedFlag = native?.flags.some(({ kind }) => kind !== "own" && kind !== "unknown");
+    const likely = match ?? distinctive[0] ?? (hasAliasedFlag ? native : undefined);
+    return likely && translateMatch(likely, before);
   }
-  const fit =
-    fits.find((each) => each.habit.kind !== "same" || isUnderstood(each)) ?? fits[0] ?? own;
-  if (fit !== undefined) return translationOf(fit, [...before, ...confinement(tool, fit)]);
-  const forms = formsOf(habits, words, pathOf(command).length);
+  const match =
+    matches.find((each) => each.alias.kind !== "same" || isUnderstood(each)) ??
+    matches[0] ??
+    native;
+  if (match !== undefined)
+    return translateMatch(match, [...before, ...projectScopeFlags(tool, match)]);
+  const forms = listForms(aliases, words, commandPath(command).length);
   if (forms !== undefined || tool === "") return forms;
   // Let commander report what is wrong with the rest.
-  return objection(before) ?? { kind: "run", argv: [...wordsOf(before), ...words] };
+  return rejectFlags(before) ?? { kind: "run", argv: [...wordsOf(before), ...words] };
 }
 
 /** Adds `--here` to Compose commands, which must not reach beyond their project. */
-function confinement(tool: string, { habit, command }: Fit): readonly OurFlag[] {
+function projectScopeFlags(
+  tool: string,
+  { alias, command }: AliasMatch,
+): readonly TranslatedFlag[] {
   const isAboutProject =
     command.registeredArguments.some((each) => /^(?:SERVICE|OBJECT)/.test(each.name())) ||
     ["job", "cron", "volume"].includes(command.parent?.name() ?? "");
-  const isConfined = habit.ours?.includes("--here") || optionOf(command, "--file") !== undefined;
+  const isConfined =
+    alias.replacement?.includes("--here") || findOption(command, "--file") !== undefined;
   return compose.names.includes(tool) && isAboutProject && !isConfined
     ? [{ kind: "own", name: "--here", words: ["--here"] }]
     : [];
 }
 
-function lineOf(program: Command, { tool, before, words }: Line): Line {
-  const { operands, flags } = readWords(words, { command: program, flagsUntil: 1 });
-  const all = [...before, ...flags.map((flag) => ourFlag(program, flag))];
+function parseLine(program: Command, { tool, before, words }: Line): Line {
+  const { operands, flags } = splitFlags(words, { command: program, flagsUntil: 1 });
+  const all = [...before, ...flags.map((flag) => translateFlag(program, flag))];
   const longer = `${tool} ${operands[0]}`.trim();
-  return tools.some(({ names }) => names.includes(longer))
-    ? lineOf(program, { tool: longer, before: all, words: operands.slice(1) })
+  return aliasTables.some(({ names }) => names.includes(longer))
+    ? parseLine(program, { tool: longer, before: all, words: operands.slice(1) })
     : { tool, before: all, words: operands };
 }
 
-function withoutCommand({ tool, before }: Line): Translation | undefined {
+function translateBareTool({ tool, before }: Line): Translation | undefined {
   if (before.some(({ name }) => name === "-v")) return { kind: "run", argv: ["version"] };
   return tool === "" ? undefined : { kind: "run", argv: wordsOf(before) };
 }
 
-function translationOf(
-  { habit, command, captured, flags: given }: Fit,
-  leading: readonly OurFlag[],
+function translateMatch(
+  { alias, command, captured, flags: given }: AliasMatch,
+  leading: readonly TranslatedFlag[],
 ): Translation {
-  if (habit.kind === "none") return withChoices(hint([habit.note]), [...leading, ...given]);
-  const path = pathOf(command);
+  if (alias.kind === "none") return withTargetFlags(hint([alias.note]), [...leading, ...given]);
+  const path = commandPath(command);
   // Compose also accepts `--dry-run` before the command; Skein only after it.
-  const isTaken = ({ kind, name }: OurFlag) =>
-    kind === "none" && optionOf(command, name)?.required === false;
+  const isTaken = ({ kind, name }: TranslatedFlag) =>
+    kind === "none" && findOption(command, name)?.required === false;
   const before = leading.filter((flag) => !isTaken(flag));
   const flags = [
-    ...leading.filter(isTaken).map(({ name }) => ourFlag(command, { name })),
+    ...leading.filter(isTaken).map(({ name }) => translateFlag(command, { name })),
     ...given,
   ];
-  const kept = habit.kind === "near" ? flags.filter((flag) => carriesOver(flag, habit)) : flags;
-  const portsByP = optionOf(command, "--publish") !== undefined;
+  const kept = alias.kind === "near" ? flags.filter((flag) => carriesOver(flag, alias)) : flags;
+  const usesPForPorts = findOption(command, "--publish") !== undefined;
   const refusal =
-    objection(before) ??
-    objection(kept, path) ??
-    twoStacks(captured, [...before, ...(portsByP ? [] : kept)]);
-  if (refusal !== undefined) return withChoices(refusal, [...before, ...kept]);
-  const isRepeated = ({ kind, words }: OurFlag) =>
+    rejectFlags(before) ??
+    rejectFlags(kept, path) ??
+    rejectConflictingNamespaces(captured, [...before, ...(usesPForPorts ? [] : kept)]);
+  if (refusal !== undefined) return withTargetFlags(refusal, [...before, ...kept]);
+  const isRepeated = ({ kind, words }: TranslatedFlag) =>
     kind === "near" && kept.some((each) => each.kind === "own" && each.name === words.join(" "));
   const start = [...wordsOf(before), ...path, ...wordsOf(kept.filter((flag) => !isRepeated(flag)))];
-  const rest = habit.ours.split(" ").slice(path.length);
-  const notes = [...(habit.kind === "near" ? [habit.note] : []), ...notesOf([...before, ...kept])];
-  const argv = [...start, ...filled(rest, captured)];
+  const rest = alias.replacement.split(" ").slice(path.length);
+  const notes = [...(alias.kind === "near" ? [alias.note] : []), ...notesOf([...before, ...kept])];
+  const argv = [...start, ...expandReplacement(rest, captured)];
   if (notes.length === 0) return { kind: "run", argv };
   const typed = (words: readonly string[]) => ["skein", ...words.map(quoted)].join(" ");
-  const line = [typed(start), ...filledForShell(rest, captured)].join(" ");
-  const whom = typed(wordsOf([...before, ...kept].filter(({ name }) => ofCluster.test(name))));
-  const namesNone = habit.ours.includes("ARGS") || habit.typed.includes("create");
+  const line = [typed(start), ...expandForShell(rest, captured)].join(" ");
+  const prefix = typed(wordsOf([...before, ...kept].filter(({ name }) => clusterFlags.test(name))));
+  const namesNone = alias.replacement.includes("ARGS") || alias.pattern.includes("create");
   const dropped = namesNone ? [] : (captured["ARGS"] ?? []);
-  const offer = { command, argv, notes, dropped, line, start: typed(start), whom };
-  return { kind: "hint", text: offerText(notes, [line]), offer };
+  const suggestion = { command, argv, notes, dropped, line, start: typed(start), prefix };
+  return { kind: "hint", text: formatSuggestion(notes, [line]), suggestion };
 }
 
 /** Adds the user's cluster and project flags to the commands in a hint. */
-function withChoices(said: Translation, flags: readonly OurFlag[]): Translation {
-  if (said.kind !== "hint") return said;
-  const of = (names: RegExp) => wordsOf(flags.filter(({ words }) => names.test(words[0] ?? "")));
-  return hint([notedHere(said.text, of(ofCluster), [...of(ofNamespace), ...of(ofFiles)])]);
+function withTargetFlags(translation: Translation, flags: readonly TranslatedFlag[]): Translation {
+  if (translation.kind !== "hint") return translation;
+  const select = (names: RegExp) =>
+    wordsOf(flags.filter(({ words }) => names.test(words[0] ?? "")));
+  return hint([
+    qualifyAliasNote(translation.text, select(clusterFlags), [
+      ...select(namespaceFlags),
+      ...select(fileFlags),
+    ]),
+  ]);
 }
 
-export function offerText(notes: readonly string[], lines: readonly string[]): string {
-  const offered = lines.length === 0 ? [] : [`Closest equivalent: ${lines.join(" && ")}`];
-  return [...notes, ...offered].join("\n");
+export function formatSuggestion(notes: readonly string[], lines: readonly string[]): string {
+  const suggested = lines.length === 0 ? [] : [`Closest equivalent: ${lines.join(" && ")}`];
+  return [...notes, ...suggested].join("\n");
 }
 
 /** Whether a flag is kept in a suggestion. Most are meaningless or differ on another command. */
-function carriesOver({ kind, name, words }: OurFlag, { typed, ours = "" }: Habit): boolean {
+function carriesOver(
+  { kind, name, words }: TranslatedFlag,
+  { pattern, replacement = "" }: CompatAlias,
+): boolean {
   if (kind === "unknown" || words.includes("--yes")) return false;
-  const dropsArguments = typed.includes("ARGS") && !ours.includes("ARGS");
+  const dropsArguments = pattern.includes("ARGS") && !replacement.includes("ARGS");
   return (
     !dropsArguments || /^(?:-n|-H|--(?:namespace|host|token-file|context|kubeconfig))$/.test(name)
   );
 }
 
 /** Rejects unsupported flags. Dropping one could widen a command's effect, so none is suggested. */
-function objection(
-  flags: readonly OurFlag[],
+function rejectFlags(
+  flags: readonly TranslatedFlag[],
   path: readonly string[] = [],
 ): Translation | undefined {
   const refused = flags.filter(({ kind }) => kind === "none");
   if (refused.length > 0) return hint(notesOf(refused));
   const unknown = flags.find(({ kind }) => kind === "unknown");
-  const ours = ["skein", ...path].join(" ");
+  const replacement = ["skein", ...path].join(" ");
   return (
     unknown &&
-    hint([`\`${ours}\` does not support this use of ${unknown.name}. See: ${ours} --help`])
+    hint([
+      `\`${replacement}\` does not support this use of ${unknown.name}. See: ${replacement} --help`,
+    ])
   );
 }
 
-function twoStacks(captured: Fit["captured"], flags: readonly OurFlag[]): Translation | undefined {
+function rejectConflictingNamespaces(
+  captured: AliasMatch["captured"],
+  flags: readonly TranslatedFlag[],
+): Translation | undefined {
   const named = flags
-    .filter(({ words }) => ofNamespace.test(words[0] ?? ""))
+    .filter(({ words }) => namespaceFlags.test(words[0] ?? ""))
     .flatMap(({ words }) => words.slice(1));
   const [first, other] = new Set([...(captured["STACK"] ?? []), ...named]);
   return other === undefined
@@ -189,40 +219,40 @@ function twoStacks(captured: Fit["captured"], flags: readonly OurFlag[]): Transl
 }
 
 /** Lists the aliases that share a longer prefix with the words than any native command. */
-function formsOf(
-  habits: readonly Habit[],
+function listForms(
+  aliases: readonly CompatAlias[],
   words: readonly string[],
   ownDepth: number,
 ): Translation | undefined {
-  const depthOf = ({ typed }: Habit) =>
-    [...patternOf(typed).words, ""].findIndex(
-      (word, at) => !isSpeltOut(word) || !matchWord(word, words[at] ?? ""),
+  const matchDepth = ({ pattern }: CompatAlias) =>
+    [...parseAliasPattern(pattern).words, ""].findIndex(
+      (word, at) => !isLiteralWord(word) || !matchWord(word, words[at] ?? ""),
     );
-  const depth = Math.max(...habits.map(depthOf));
+  const depth = Math.max(...aliases.map(matchDepth));
   if (depth <= ownDepth) return undefined;
-  const begun = words.slice(0, depth);
-  const alike = habits.filter((habit) => depthOf(habit) === depth);
-  const working = alike.filter(({ kind }) => kind === "same");
-  const forms = (working.length > 0 ? working : alike).map(({ typed }) =>
+  const commonPrefix = words.slice(0, depth);
+  const candidates = aliases.filter((alias) => matchDepth(alias) === depth);
+  const working = candidates.filter(({ kind }) => kind === "same");
+  const forms = (working.length > 0 ? working : candidates).map(({ pattern }) =>
     [
-      ...begun,
-      ...typed
+      ...commonPrefix,
+      ...pattern
         .replace(/\|[\w-]+/g, "")
         .split(" ")
         .slice(depth),
     ].join(" "),
   );
   return hint([
-    `"${begun.join(" ")}" is supported in these forms:`,
+    `"${commonPrefix.join(" ")}" is supported in these forms:`,
     ...new Set(forms.map((form) => `  ${form}`)),
   ]);
 }
 
-function wordsOf(flags: readonly OurFlag[]): readonly string[] {
+function wordsOf(flags: readonly TranslatedFlag[]): readonly string[] {
   return flags.flatMap(({ words }) => words);
 }
 
-function notesOf(flags: readonly OurFlag[]): readonly string[] {
+function notesOf(flags: readonly TranslatedFlag[]): readonly string[] {
   return flags.flatMap(({ name, note }) => (note === undefined ? [] : `${name}: ${note}`));
 }
 

@@ -1,15 +1,15 @@
 // Computes shell completion candidates for `skein __complete`.
 
 import { type Argument, type Command, Option } from "commander";
-import type { Shared } from "../project/process-session.ts";
-import { optionOf } from "../session/command-tree.ts";
+import type { GlobalOptions } from "../project/process-session.ts";
+import { findOption } from "../session/command-tree.ts";
 import { localContext } from "../session/contexts/chosen-context.ts";
 import { readContexts } from "../session/contexts/context-file.ts";
 import type { Session } from "../session/session.ts";
 import { liveNames } from "./live-names.ts";
-import { type Place, placeAfter } from "./place.ts";
+import { type CompletionPosition, findCompletionPosition } from "./place.ts";
 
-type SessionOf = (options: Shared) => Session;
+type SessionFactory = (options: GlobalOptions) => Session;
 
 /** Words that need no quoting, since the shell inserts candidates verbatim. */
 const plainWord = /^[\w./=-]+$/;
@@ -18,30 +18,37 @@ const plainWord = /^[\w./=-]+$/;
 export async function complete(
   program: Command,
   words: readonly string[],
-  sessionOf: SessionOf,
+  createSession: SessionFactory,
 ): Promise<readonly string[]> {
   const [, flag, typed = ""] = /^(?:(--[^=]+)=)?(.*)/s.exec(words.at(-1) ?? "") ?? [];
-  const place = placeAfter(program, [...words.slice(0, -1), ...(flag === undefined ? [] : [flag])]);
-  const { command, slot, operands } = place;
+  const position = findCompletionPosition(program, [
+    ...words.slice(0, -1),
+    ...(flag === undefined ? [] : [flag]),
+  ]);
+  const { command, slot, operands } = position;
   const placeholder = slot === undefined ? "" : placeholderOf(slot);
   if (placeholder === "COMMAND") return [];
   const help = command.createHelp();
-  const begun = (lines: readonly string[]) => lines.filter((line) => line.startsWith(typed));
+  const filterByPrefix = (lines: readonly string[]) =>
+    lines.filter((line) => line.startsWith(typed));
   if (typed.startsWith("-") && !(slot instanceof Option)) {
-    return begun(
+    return filterByPrefix(
       help.visibleOptions(command).map((each) => `${each.long ?? each.short}\t${each.description}`),
     );
   }
   if (slot === undefined) {
     const commands = operands.length === 0 ? help.visibleCommands(command) : [];
-    return begun(commands.map((each) => `${each.name()}\t${help.subcommandDescription(each)}`));
+    return filterByPrefix(
+      commands.map((each) => `${each.name()}\t${help.subcommandDescription(each)}`),
+    );
   }
   if (["FILE", "DIR", "FROM", "TO", "PACKAGE", "PROGRAM"].includes(placeholder)) return [":files"];
   const names =
-    slot.argChoices ?? (await namesFor(slot, { ...place, typed }, sessionOf).catch(() => []));
+    slot.argChoices ??
+    (await lookUpNames(slot, { ...position, typed }, createSession).catch(() => []));
   const start = flag === undefined ? "" : `${flag}=`;
   const end = placeholder.includes("=") ? "=" : "";
-  return begun([...new Set(names)])
+  return filterByPrefix([...new Set(names)])
     .filter((name) => plainWord.test(name) && (slot instanceof Option || !operands.includes(name)))
     .map((name) => start + name + end);
 }
@@ -51,10 +58,10 @@ function placeholderOf(slot: Argument | Option): string {
   return slot instanceof Option ? (/<(.*)>/.exec(slot.flags)?.[1] ?? "") : slot.name();
 }
 
-async function namesFor(
+async function lookUpNames(
   slot: Argument | Option,
-  { command, given, typed }: Place & { readonly typed: string },
-  sessionOf: SessionOf,
+  { command, given, typed }: CompletionPosition & { readonly typed: string },
+  createSession: SessionFactory,
 ): Promise<readonly string[]> {
   const owner = slot instanceof Option ? slot.long : command.parent?.name();
   if (owner === "--output") return ["table", "wide", "json"];
@@ -63,19 +70,19 @@ async function namesFor(
     .map((each) => /^[A-Z]*/.exec(each)?.[0]);
   if (kinds.includes("CONTEXT"))
     return [localContext, ...Object.keys(readContexts(process.env).contexts)];
-  const options = optionsOf(given);
-  const session = { ...sessionOf(options), note: () => undefined };
-  if (kinds.includes("SERVICE") && optionOf(command, "--file") !== undefined) {
-    const { manifestOptions, readManifest } = await import("../project/manifest-files.ts");
+  const options = toGlobalOptions(given);
+  const session = { ...createSession(options), note: () => undefined };
+  if (kinds.includes("SERVICE") && findOption(command, "--file") !== undefined) {
+    const { loadManifestFiles, readManifest } = await import("../project/manifest-files.ts");
     const flags = { ...options, profile: ["*"], allowIgnored: true };
-    const { services } = readManifest(session, flags, await manifestOptions(session, flags));
+    const { services } = readManifest(session, flags, await loadManifestFiles(session, flags));
     return services.map(({ name }) => name);
   }
   const sources = kinds.flatMap((kind) => liveNames[(kind === "NAME" ? owner : kind) ?? ""] ?? []);
   return (await Promise.all(sources.map((names) => names(session, typed)))).flat();
 }
 
-function optionsOf(given: Place["given"]): Shared {
+function toGlobalOptions(given: CompletionPosition["given"]): GlobalOptions {
   const host = given.get("--host")?.at(-1);
   const context = given.get("--context")?.at(-1);
   const tokenFile = given.get("--token-file")?.at(-1);

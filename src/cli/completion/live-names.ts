@@ -1,21 +1,21 @@
 // Fetches the names of services, nodes and other objects from the cluster for shell completion.
 
-import { isOfCluster } from "../commands/cluster/is-of-cluster.ts";
+import { isClusterVolume } from "../commands/cluster/is-of-cluster.ts";
 import type { Session } from "../session/session.ts";
 
-type Names = (session: Session, typed: string) => Promise<readonly string[]>;
+type NameSource = (session: Session, typed: string) => Promise<readonly string[]>;
 
 const namesOf = (views: readonly { readonly name: string }[]) => views.map(({ name }) => name);
 
 /** Offers short names if they are unambiguous, and otherwise `namespace/name`. */
-const services: Names = async (session, typed) => {
+const services: NameSource = async (session, typed) => {
   const { client, namespace, signal } = session;
   const all = await client.call("listServices", { query: { namespace }, signal });
-  const namesakes = Map.groupBy(all, ({ name }) => name);
-  const project = namesakes.size < all.length ? await session.project?.() : undefined;
+  const byName = Map.groupBy(all, ({ name }) => name);
+  const project = byName.size < all.length ? await session.project?.() : undefined;
   const keyOf = (service: (typeof all)[number]) => `${service.namespace}/${service.name}`;
   const shortest = all.map((service) =>
-    namesakes.get(service.name)?.length === 1 || service.namespace === project
+    byName.get(service.name)?.length === 1 || service.namespace === project
       ? service.name
       : keyOf(service),
   );
@@ -23,23 +23,23 @@ const services: Names = async (session, typed) => {
   return shortest.some(isBare) ? shortest : all.map(keyOf);
 };
 
-const namespaces: Names = async ({ client, signal }) =>
+const namespaces: NameSource = async ({ client, signal }) =>
   (await client.call("listNamespaces", { signal })).map(({ namespace }) => namespace);
 
 const values =
-  (kind: "config" | "secret"): Names =>
+  (kind: "config" | "secret"): NameSource =>
   async ({ client, signal }) =>
     namesOf(await client.call("listValues", { query: { kind }, signal }));
 
 /** Name sources by help placeholder. For a plain `NAME`, the key is its flag or parent command. */
-export const liveNames: Readonly<Record<string, Names>> = {
+export const liveNames: Readonly<Record<string, NameSource>> = {
   SERVICE: services,
   OBJECT: services,
   SCREEN: services,
   NODE: async ({ client, signal }) => namesOf(await client.call("listNodes", { signal })),
   LIST: async () => ["tasks", "services", "nodes", "routes"],
   VOLUME: async ({ client, signal }) =>
-    namesOf((await client.call("listVolumes", { signal })).volumes.filter(isOfCluster)),
+    namesOf((await client.call("listVolumes", { signal })).volumes.filter(isClusterVolume)),
   NAMESPACE: namespaces,
   NS: namespaces,
   "--namespace": namespaces,

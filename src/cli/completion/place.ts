@@ -1,8 +1,8 @@
 import type { Argument, Command, Option } from "commander";
-import { optionOf, subcommandOf } from "../session/command-tree.ts";
+import { findOption, findSubcommand } from "../session/command-tree.ts";
 
 /** The position of the word being completed on a command line. */
-export type Place = {
+export type CompletionPosition = {
   readonly command: Command;
   /** The argument or option that the word belongs to. */
   readonly slot: Argument | Option | undefined;
@@ -11,21 +11,24 @@ export type Place = {
   readonly given: ReadonlyMap<string | undefined, readonly string[]>;
 };
 
-export function placeAfter(program: Command, words: readonly string[]): Place {
+export function findCompletionPosition(
+  program: Command,
+  words: readonly string[],
+): CompletionPosition {
   let command = program;
-  let open: Option | undefined;
+  let pendingOption: Option | undefined;
   const operands: string[] = [];
   const given = new Map<string | undefined, readonly string[]>();
   for (const word of words.flatMap((each) => /^(--[^=]+)=(.*)/.exec(each)?.slice(1) ?? each)) {
-    const below = operands.length === 0 ? subcommandOf(command, word) : undefined;
-    if (open?.required) {
-      given.set(open.long, [...(given.get(open.long) ?? []), word]);
-      open = undefined;
-    } else if (word.startsWith("-")) open = optionOf(command, word);
-    else if (below !== undefined) command = below;
+    const subcommand = operands.length === 0 ? findSubcommand(command, word) : undefined;
+    if (pendingOption?.required) {
+      given.set(pendingOption.long, [...(given.get(pendingOption.long) ?? []), word]);
+      pendingOption = undefined;
+    } else if (word.startsWith("-")) pendingOption = findOption(command, word);
+    else if (subcommand !== undefined) command = subcommand;
     else if (command !== program || !["help", "compose"].includes(word)) operands.push(word);
   }
   const all = command.registeredArguments;
   const argument = all[operands.length] ?? all.find(({ variadic }) => variadic);
-  return { command, slot: open?.required ? open : argument, operands, given };
+  return { command, slot: pendingOption?.required ? pendingOption : argument, operands, given };
 }

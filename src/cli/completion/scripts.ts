@@ -53,4 +53,4 @@ end
 complete -c skein -f -a '(__skein_complete)'
 `;
 
-export const scripts = { bash, zsh, fish };
+export const completionScripts = { bash, zsh, fish };

@@ -6,7 +6,7 @@ import type { ServiceSpec } from "../../model/spec/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { readGivenFiles } from "../session/text-file.ts";
-import { variablesOf } from "../session/variables.ts";
+import { parseEnvFlags } from "../session/variables.ts";
 
 export type RunOptions = {
   readonly rm?: boolean;
@@ -32,7 +32,7 @@ export type RunOptions = {
  * Builds the service spec for `skein run` by way of a generated manifest: a single-attempt job by
  * default, or a restarting job or service with `--restart`.
  */
-export async function oneOffSpec(
+export async function buildOneOffSpec(
   session: Session,
   {
     image,
@@ -48,12 +48,12 @@ export async function oneOffSpec(
   options: RunOptions,
 ): Promise<ServiceSpec> {
   const { detach = false, interactive = false, tty = false, rm = false } = options;
-  const restart = restartOf(options);
+  const restart = parseRestart(options);
   const service = {
     image,
     command: command.length === 0 ? undefined : command,
     entrypoint: options.entrypoint === undefined ? undefined : [options.entrypoint],
-    environment: variablesOf(options.env ?? [], session),
+    environment: parseEnvFlags(options.env ?? [], session),
     env_file: options.envFile,
     volumes: options.volume,
     ports: options.publish,
@@ -65,10 +65,10 @@ export async function oneOffSpec(
     deploy: {
       ...restart.deploy,
       placement: options.constraint && { constraints: options.constraint },
-      resources: limitsOf(options),
+      resources: toResources(options),
     },
   };
-  const volumes = namedVolumes(options.volume ?? []);
+  const volumes = declareNamedVolumes(options.volume ?? []);
   // As with `docker run`, network names are not prefixed.
   const networks = Object.fromEntries(
     (options.network ?? []).map((each) => [each, { external: true }]),
@@ -76,7 +76,7 @@ export async function oneOffSpec(
   const manifest = { name: namespace, services: { [name]: service }, volumes, networks };
   const envFiles = await readGivenFiles(session, options.envFile ?? []);
   const files: ParseManifestOptions = {
-    files: [madeUpFile("skein run", manifest)],
+    files: [generateManifestFile("skein run", manifest)],
     environment: {},
     projectName: namespace,
     readFile: (path) => envFiles.find(({ name }) => name === path)?.text,
@@ -94,8 +94,8 @@ export async function oneOffSpec(
   }
   const { withRecordedDirectories } = await import("../../features/takeover/io/deploy/step.ts");
   const located = await withRecordedDirectories(session, parsed.manifest, files);
-  const delivered = await deliverFiles(session, located, { isDryRun: false, files });
-  const [spec] = await fittedToDaemon(session, delivered.services);
+  const synced = await deliverFiles(session, located, { isDryRun: false, files });
+  const [spec] = await fittedToDaemon(session, synced.services);
   if (spec === undefined) throw new CliError("failed", "There is nothing to run.");
   return {
     ...spec,
@@ -104,7 +104,7 @@ export async function oneOffSpec(
   };
 }
 
-function restartOf({ restart = "no", rm = false, detach = false }: RunOptions) {
+function parseRestart({ restart = "no", rm = false, detach = false }: RunOptions) {
   const [policy, count] = restart.split(":");
   const isJob = policy === "no" || policy === "on-failure";
   if (rm && policy !== "no") {
@@ -127,24 +127,24 @@ function restartOf({ restart = "no", rm = false, detach = false }: RunOptions) {
   if (!Number.isInteger(retries) || retries < 0) {
     throw new CliError("usage", `--restart on-failure takes a number of retries, not "${count}"`);
   }
-  const policyOf =
+  const restartPolicy =
     retries === 0 ? { condition: "none" } : { condition: "on-failure", max_attempts: retries };
-  return { deploy: { mode: "replicated-job", restart_policy: policyOf } };
+  return { deploy: { mode: "replicated-job", restart_policy: restartPolicy } };
 }
 
-function limitsOf({ cpus, memory }: RunOptions): object | undefined {
+function toResources({ cpus, memory }: RunOptions): object | undefined {
   if (cpus === undefined && memory === undefined) return undefined;
   const amounts = { cpus, memory };
   return { limits: amounts, reservations: amounts };
 }
 
 /** Generates a manifest from flags. Escapes `$`, so that their values are not interpolated. */
-export function madeUpFile(name: string, manifest: object): ManifestFile {
+export function generateManifestFile(name: string, manifest: object): ManifestFile {
   return { name, text: JSON.stringify(manifest).replaceAll("$", "$$$$") };
 }
 
 /** Declares the named volumes among `-v` mounts, such as `data:/var/lib/data`. */
-export function namedVolumes(mounts: readonly string[]): Record<string, object> {
+export function declareNamedVolumes(mounts: readonly string[]): Record<string, object> {
   const named = mounts.filter((text) => text.includes(":") && !/^[./~]/.test(text));
   return Object.fromEntries(named.map((text) => [text.split(":")[0], {}]));
 }

@@ -31,17 +31,17 @@ export async function checkOutdated(
     const { rebuildImages } = await import("../../features/images/io/deploy/built-images.ts");
     await rebuildImages(session, manifest, { files, only: needed });
   }
-  const differing = await differingOf(session, manifest, options);
+  const differing = await findChanged(session, manifest, options);
   for (const service of deployed) {
     const { namespace, name } = service;
     if (!needed.some((each) => each.name === name)) continue;
     const key = `${namespace}/${name}`;
     const { reason } = rolloutVerdict(service);
-    const isBack = reason === "RolledBack" && (differing?.has(name) ?? true);
-    if (isBack || reason === "UpdateFailed") {
+    const isRolledBack = reason === "RolledBack" && (differing?.has(name) ?? true);
+    if (isRolledBack || reason === "UpdateFailed") {
       throw new CliError(
         "failed",
-        `Nothing was run: the update of ${key} failed and ${isBack ? "was rolled back" : "is paused"}. Why: skein events ${key}\nFix it and deploy again, or add --no-deps to run against the deployed version.`,
+        `Nothing was run: the update of ${key} failed and ${isRolledBack ? "was rolled back" : "is paused"}. Why: skein events ${key}\nFix it and deploy again, or add --no-deps to run against the deployed version.`,
       );
     }
     if (!differing?.has(name)) continue;
@@ -52,7 +52,7 @@ export async function checkOutdated(
 }
 
 /** Returns undefined if the comparison fails, which must not block the one-off. */
-async function differingOf(
+async function findChanged(
   session: Session,
   manifest: Manifest,
   { needed: only, files }: Options,

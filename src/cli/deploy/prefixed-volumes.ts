@@ -2,7 +2,7 @@ import type { VolumeView } from "../../api/contract/index.ts";
 import { composeLabels } from "../../model/spec/compose-origin.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import type { Session } from "../session/session.ts";
-import { namedVolumes } from "./one-off.ts";
+import { declareNamedVolumes } from "./one-off.ts";
 
 type Options = { readonly command: "run" | "once"; readonly mounts: readonly string[] | undefined };
 
@@ -12,7 +12,7 @@ export async function warnOfPrefixedVolumes(
   { namespace, template }: ServiceSpec,
   { command, mounts = [] }: Options,
 ): Promise<void> {
-  const names = Object.keys(namedVolumes(mounts)).filter((name) =>
+  const names = Object.keys(declareNamedVolumes(mounts)).filter((name) =>
     template.mounts.some(({ source }) => source === `${namespace}_${name}`),
   );
   if (names.length === 0) return;

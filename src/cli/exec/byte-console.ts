@@ -7,10 +7,10 @@ import {
 import { ApiError } from "../../api/contract/index.ts";
 import type { Abortable } from "../../lib/index.ts";
 import { systemClock } from "../../lib/io/system.ts";
-import { refuseOldDaemon } from "../session/too-old.ts";
+import { rethrowAsOldDaemon } from "../session/too-old.ts";
 
 /** An exec stream for raw bytes, used by `cp` and `port-forward`. It has no TTY or exit code. */
-export class ByteConsole implements AsyncDisposable {
+export class ExecByteStream implements AsyncDisposable {
   readonly #link: ExecLink;
   readonly #signal: AbortSignal;
   readonly #abort = () => this.#link.abort(this.#signal.reason);
@@ -31,34 +31,34 @@ export class ByteConsole implements AsyncDisposable {
     client: ApiClient,
     request: ExecSessionRequest,
     { signal }: Abortable,
-  ): Promise<ByteConsole> {
+  ): Promise<ExecByteStream> {
     const link = new ExecLink(await client.openExecStream({ signal }), systemClock);
-    const console = new ByteConsole(link, signal);
+    const stream = new ExecByteStream(link, signal);
     try {
       await link.send({ kind: "request", request }, { signal });
-      await console.#next();
-      return console;
+      await stream.#next();
+      return stream;
     } catch (error) {
-      await console[Symbol.asyncDispose]();
-      return refuseOldDaemon(error);
+      await stream[Symbol.asyncDispose]();
+      return rethrowAsOldDaemon(error);
     }
   }
 
   /** Sends all bytes, then end of input. Rejects if reading `bytes` fails. */
   async send(bytes: AsyncIterable<Uint8Array>): Promise<void> {
-    const wanted = { signal: this.#signal };
+    const options = { signal: this.#signal };
     // If the remote end stopped reading, it reports the reason in the output.
-    const isSent = (frame: Parameters<ExecLink["send"]>[0]) =>
-      this.#link.send(frame, wanted).then(
+    const trySend = (frame: Parameters<ExecLink["send"]>[0]) =>
+      this.#link.send(frame, options).then(
         () => true,
         () => false,
       );
-    for await (const run of bytes) {
-      for (const chunk of splitExecChunks(run)) {
-        if (this.#hasEnded || !(await isSent({ kind: "input", bytes: chunk }))) return;
+    for await (const data of bytes) {
+      for (const chunk of splitExecChunks(data)) {
+        if (this.#hasEnded || !(await trySend({ kind: "input", bytes: chunk }))) return;
       }
     }
-    await isSent({ kind: "input_end" });
+    await trySend({ kind: "input_end" });
   }
 
   /** Yields output until it ends. For a half-closed connection, that is before `ended` resolves. */

@@ -18,10 +18,10 @@ import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 
 /** As in `docker`: the command never ran, or its exit code is unknown. */
-export const ownFailureExitCode = 125;
+export const clientFailureExitCode = 125;
 
 /** The client exits on this many signals, in case the process ignores them. */
-const patience = 3;
+const maxSignals = 3;
 
 /** The client's standard streams. */
 export type Terminal = {
@@ -55,7 +55,7 @@ function isPipedIn(): boolean {
 }
 
 /** Runs an exec session until the process or the client ends. */
-export async function runConsole(
+export async function runExecSession(
   client: ApiClient,
   request: ExecSessionRequest,
   {
@@ -76,8 +76,8 @@ export async function runConsole(
 ): Promise<ExecEndFrame> {
   const { stdin, stdout } = terminal;
   const link = new ExecLink(await client.openExecStream({ signal }), systemClock);
-  const over = new AbortController();
-  const either = AbortSignal.any([signal, over.signal]);
+  const finished = new AbortController();
+  const combinedSignal = AbortSignal.any([signal, finished.signal]);
   const abort = () => link.abort(new CliError("interrupted", "Interrupted."));
   const failInput = (error: Error) =>
     link.abort(new CliError("failed", `Cannot read the input (${error.message}).`));
@@ -85,29 +85,29 @@ export async function runConsole(
   const onResize = () => {
     const size = sizeOf(stdout);
     if (size !== undefined)
-      link.send({ kind: "resize", size }, { signal: either }).catch(() => undefined);
+      link.send({ kind: "resize", size }, { signal: combinedSignal }).catch(() => undefined);
   };
   const size = tty ? sizeOf(stdout) : undefined;
   const restore = tty && request.stdin ? makeRaw(stdin) : () => undefined;
   let hasStarted = false;
-  let handedOn = 0;
-  const handOn = (name: NodeJS.Signals) => {
-    handedOn += 1;
+  let forwardedCount = 0;
+  const forwardSignal = (name: NodeJS.Signals) => {
+    forwardedCount += 1;
     // The process has not started, or keeps ignoring signals.
-    if (!hasStarted || handedOn >= patience) abort();
-    link.send({ kind: "signal", name }, { signal: either }).catch(() => undefined);
+    if (!hasStarted || forwardedCount >= maxSignals) abort();
+    link.send({ kind: "signal", name }, { signal: combinedSignal }).catch(() => undefined);
   };
-  for (const name of signals) process.on(name, handOn);
+  for (const name of signals) process.on(name, forwardSignal);
   try {
     await link.send(
       { kind: "request", request: { ...request, ...(size === undefined ? {} : { size }) } },
-      { signal: either },
+      { signal: combinedSignal },
     );
     if (tty) stdout.on("resize", onResize);
     if (request.stdin) {
       stdin.once("error", failInput);
       // Read errors are handled above. Send errors are reported in the output.
-      void sendInput(stdin, link, either).catch(() => undefined);
+      void sendInput(stdin, link, combinedSignal).catch(() => undefined);
     }
     return await showOutput(link, terminal, () => {
       hasStarted = true;
@@ -115,8 +115,8 @@ export async function runConsole(
     });
   } finally {
     restore();
-    over.abort();
-    for (const name of signals) process.off(name, handOn);
+    finished.abort();
+    for (const name of signals) process.off(name, forwardSignal);
     stdout.off("resize", onResize);
     // A pending read of stdin would keep the process alive.
     if (request.stdin) stdin.destroy();
@@ -162,12 +162,12 @@ async function sendInput(stdin: Readable, link: ExecLink, signal: AbortSignal): 
 async function write(stream: Writable, bytes: Uint8Array): Promise<void> {
   if (stream.write(bytes)) return;
   const { promise, resolve } = Promise.withResolvers<void>();
-  const goOn = () => resolve();
-  stream.once("drain", goOn);
-  stream.once("close", goOn);
+  const resume = () => resolve();
+  stream.once("drain", resume);
+  stream.once("close", resume);
   await promise.finally(() => {
-    stream.off("drain", goOn);
-    stream.off("close", goOn);
+    stream.off("drain", resume);
+    stream.off("close", resume);
   });
 }
 
@@ -201,7 +201,7 @@ export async function passExitCode(
       break;
     case "error":
       session.note(`skein: ${end.message}\n`);
-      session.setExitCode(end.exitCode ?? ownFailureExitCode);
+      session.setExitCode(end.exitCode ?? clientFailureExitCode);
       break;
     case "detached":
       break;

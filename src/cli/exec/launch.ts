@@ -9,17 +9,17 @@ import { visible } from "../../lib/visible.ts";
 import { watchTransfers } from "../output/transfer-watch.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
-import { passExitCode, runConsole } from "./console.ts";
+import { passExitCode, runExecSession } from "./console.ts";
 
 const pollMs = 100;
 /** A task that is still pending after this long is reported as unschedulable. */
-const pendingPatienceMs = 10_000;
+const pendingTimeoutMs = 10_000;
 /** Signals that are forwarded to the process, as with `docker run`. */
-const handedOn = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
+const forwardedSignals = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
 
 type OneOff = { readonly namespace: string; readonly name: string };
 
-type Launch = {
+type LaunchOptions = {
   readonly detach: boolean;
   readonly tty: boolean;
   readonly interactive: boolean;
@@ -32,18 +32,22 @@ type Launch = {
 };
 
 /** Submits a one-off and waits until it exits or, if detached, until it runs. */
-export async function launch(session: Session, oneOff: OneOff, how: Launch): Promise<void> {
+export async function launchOneOff(
+  session: Session,
+  oneOff: OneOff,
+  options: LaunchOptions,
+): Promise<void> {
   const start = async () => {
-    await how.submit();
-    await waitForDependencies(session, oneOff, how);
+    await options.submit();
+    await waitForDependencies(session, oneOff, options);
   };
-  if (!how.detach) {
+  if (!options.detach) {
     await passExitCode(session, async () => {
       await start();
-      const end = await runHere(session, oneOff, how);
+      const end = await runAttached(session, oneOff, options);
       // A failure here must not mask the exit code.
       if (end.kind === "exited" && end.exitCode !== 0) {
-        await how.afterFailure?.().catch((error: unknown) => {
+        await options.afterFailure?.().catch((error: unknown) => {
           session.note(`notice: cannot check its dependencies: ${messageOf(error)}\n`);
         });
       }
@@ -63,11 +67,11 @@ export async function launch(session: Session, oneOff: OneOff, how: Launch): Pro
 async function waitForDependencies(
   session: Session,
   oneOff: OneOff,
-  { dependencies }: Launch,
+  { dependencies }: LaunchOptions,
 ): Promise<void> {
   if (dependencies === undefined) return;
-  const over = new AbortController();
-  const signal = AbortSignal.any([session.signal, over.signal]);
+  const finished = new AbortController();
+  const signal = AbortSignal.any([session.signal, finished.signal]);
   const query = { namespace: oneOff.namespace, service: oneOff.name };
   const untilPlaced = async () => {
     while ((await session.client.call("listTasks", { query, signal })).length === 0)
@@ -81,15 +85,15 @@ async function waitForDependencies(
     session.signal.throwIfAborted();
     throw error;
   } finally {
-    over.abort();
+    finished.abort();
   }
 }
 
 /** Attaches this terminal until the process ends. */
-async function runHere(
+async function runAttached(
   session: Session,
   oneOff: OneOff,
-  { tty, interactive: stdin, rm }: Launch,
+  { tty, interactive: stdin, rm }: LaunchOptions,
 ): Promise<ExecEndFrame> {
   const { client, signal, now } = session;
   // A terminal in raw mode needs an explicit carriage return.
@@ -99,14 +103,14 @@ async function runHere(
   let end: ExecEndFrame | undefined;
   try {
     const task = await waitForTask(session, oneOff, () => true);
-    end = await runConsole(
+    end = await runExecSession(
       client,
       { kind: "attach", taskId: taskId(task.id), stdin },
       // Do not use the session's signal: the process decides how to handle Ctrl-C.
       {
         terminal: process,
         tty,
-        signals: handedOn,
+        signals: forwardedSignals,
         signal: new AbortController().signal,
         onStart: () => {
           hasStarted = true;
@@ -130,29 +134,29 @@ async function runHere(
 async function waitForTask(
   session: Session,
   { namespace, name }: OneOff,
-  fits: (task: TaskView) => boolean,
+  matches: (task: TaskView) => boolean,
 ): Promise<TaskView> {
   const { client, signal } = session;
   const startedAt = session.now();
   for (;;) {
     const query = { namespace, service: name };
     const [task] = await client.call("listTasks", { query, signal });
-    if (task !== undefined && fits(task)) return failedOr(task);
+    if (task !== undefined && matches(task)) return throwIfNotStarted(task);
     const service = await client.call("getService", { params: { namespace, name }, signal });
     const reasons = service.pending;
-    if (reasons.length > 0 && session.now() - startedAt > pendingPatienceMs) {
-      throw new CliError("not_placeable", pendingText(service));
+    if (reasons.length > 0 && session.now() - startedAt > pendingTimeoutMs) {
+      throw new CliError("not_placeable", formatPending(service));
     }
     await sleep(pollMs, undefined, { signal });
   }
 }
 
-function failedOr(task: TaskView): TaskView {
+function throwIfNotStarted(task: TaskView): TaskView {
   if (task.status !== "failed" || task.exitCode !== null) return task;
   throw new CliError("failed", `${task.name} was not started: ${task.message}`);
 }
 
-function pendingText({ name, pending }: ServiceView): string {
+function formatPending({ name, pending }: ServiceView): string {
   return `${name} cannot start now:\n${pending.map((reason) => `  ${reason}`).join("\n")}`;
 }
 

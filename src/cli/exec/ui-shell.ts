@@ -3,9 +3,9 @@ import { taskId } from "../../lib/index.ts";
 import { visible } from "../../lib/visible.ts";
 import type { ShellTarget } from "../../ui/tui/index.ts";
 import type { Tty } from "../../ui/tui/io/tty.ts";
-import { makeRaw, runConsole } from "./console.ts";
+import { makeRaw, runExecSession } from "./console.ts";
 
-const bestShell = ["sh", "-c", "command -v bash >/dev/null && exec bash; exec sh"];
+const shellCommand = ["sh", "-c", "command -v bash >/dev/null && exec bash; exec sh"];
 const ctrlC = 0x03;
 
 /** Suspends the terminal UI and opens a shell in a task. Resolves with an error message, if any. */
@@ -22,25 +22,30 @@ export async function openShell(
     stdout.write(visible(`Shell in ${title}. Exit it to return to the UI.\n`));
     const restore = makeRaw(stdin);
     // Until the shell has started, Ctrl-C cancels the wait.
-    const givenUp = new AbortController();
-    const giveUp = (bytes: Buffer) => bytes.includes(ctrlC) && givenUp.abort();
-    stdin.on("data", giveUp);
+    const cancelled = new AbortController();
+    const cancelOnCtrlC = (bytes: Buffer) => bytes.includes(ctrlC) && cancelled.abort();
+    stdin.on("data", cancelOnCtrlC);
     let hasTyped = false;
     stdin.once("data", () => {
       hasTyped = true;
     });
     try {
-      const end = await runConsole(
+      const end = await runExecSession(
         client,
         {
-          ...{ kind: "exec", taskId: taskId(target.taskId), command: bestShell, environment: {} },
+          ...{
+            kind: "exec",
+            taskId: taskId(target.taskId),
+            command: shellCommand,
+            environment: {},
+          },
           ...{ tty: true, stdin: true, ...(container === undefined ? {} : { container }) },
         },
         {
           terminal: { stdin: keys, stdout, stderr },
           tty: true,
-          signal: AbortSignal.any([signal, givenUp.signal]),
-          onStart: () => stdin.off("data", giveUp),
+          signal: AbortSignal.any([signal, cancelled.signal]),
+          onStart: () => stdin.off("data", cancelOnCtrlC),
         },
       );
       if (end.kind === "error") return end.message;
@@ -48,10 +53,10 @@ export async function openShell(
       const isMissing = end.kind === "exited" && [126, 127].includes(end.exitCode) && !hasTyped;
       return isMissing ? `The image of ${title} has no shell.` : undefined;
     } catch (error) {
-      if (givenUp.signal.aborted) return undefined;
+      if (cancelled.signal.aborted) return undefined;
       throw error;
     } finally {
-      stdin.off("data", giveUp);
+      stdin.off("data", cancelOnCtrlC);
       restore();
     }
   });

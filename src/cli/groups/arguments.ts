@@ -2,23 +2,23 @@
 
 import { type Command, Option } from "commander";
 
-export const noQueue = [
+export const noQueueFlag = [
   "--no-queue",
   "fail without a quorum instead of queueing the change",
 ] as const;
 
-export const yes = ["-y, --yes", "do not ask for confirmation"] as const;
+export const yesFlag = ["-y, --yes", "do not ask for confirmation"] as const;
 
 /** Adds the flags of commands that read manifests. */
-export function files(command: Command): Command {
-  return projectFiles(command).option(
+export function addManifestFlags(command: Command): Command {
+  return addProjectFlags(command).option(
     "--allow-ignored",
     "list unsupported keys instead of rejecting the file",
   );
 }
 
 /** Adds the project flags. As in Compose, they may also precede the command name. */
-export function projectFiles(command: Command): Command {
+export function addProjectFlags(command: Command): Command {
   return command
     .option("-f, --file <FILE>", "the Compose file; repeatable", collect)
     .option("--env-file <FILE>", "read variables from this file instead of .env", collect)
@@ -29,27 +29,31 @@ export function collect(value: string, before: readonly string[] | undefined): r
   return [...(before ?? []), value];
 }
 
-export function text(value: unknown): string | undefined {
+export function optionalString(value: unknown): string | undefined {
   return typeof value === "string" ? value : undefined;
 }
 
-export function texts(value: unknown): readonly string[] {
+export function stringList(value: unknown): readonly string[] {
   return Array.isArray(value) ? value : [];
 }
 
-export function onConflict(): Option {
-  const what = "how to handle a synced file that the application also changed";
-  return new Option("--on-conflict <HOW>", what).choices(["keep", "overwrite"]);
+export function createOnConflictOption(): Option {
+  const description = "how to handle a synced file that the application also changed";
+  return new Option("--on-conflict <HOW>", description).choices(["keep", "overwrite"]);
 }
 
-export const inPlace = [
+export const inPlaceFlag = [
   "--in-place <PATH>",
   "mount this relative path from this node, not a copy",
   collect,
 ] as const;
-export const sync = ["--sync <PATH>", "copy this relative path into the cluster", collect] as const;
+export const syncFlag = [
+  "--sync <PATH>",
+  "copy this relative path into the cluster",
+  collect,
+] as const;
 
-export const noRegistryAuth = [
+export const noRegistryAuthFlag = [
   "--no-registry-auth",
   "do not send your Docker logins to the cluster",
 ] as const;

@@ -1,25 +1,25 @@
 import type { Command } from "commander";
-import { client } from "../client-command.ts";
+import { clientAction } from "../client-command.ts";
 
 const load = () => import("../commands/network/certificate.ts");
 
 /** Declares `skein certificate` and `skein ca`. */
-export function addCertificates(program: Command): void {
+export function addCertificateCommands(program: Command): void {
   const certificate = program
     .command("certificate")
     .description("manage the TLS certificates of ingress hosts");
-  client(
+  clientAction(
     certificate.command("ls").description("list certificates, and why a host has none"),
     async (session) => (await load()).listCertificates(session),
   );
-  client(
+  clientAction(
     certificate
       .command("renew")
       .description("renew a certificate now, with a new key")
       .argument("<HOST>", "the host name as written in its ingress rule"),
     async (session, [host]) => (await load()).renewCertificate(session, String(host)),
   );
-  client(
+  clientAction(
     program
       .command("ca")
       .description("show how to trust the cluster's local CA")

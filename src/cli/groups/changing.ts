@@ -2,21 +2,21 @@
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { parseDuration } from "../../lib/units.ts";
-import { client } from "../client-command.ts";
+import { clientAction } from "../client-command.ts";
 import {
+  addManifestFlags,
   collect,
-  files,
-  inPlace,
-  noQueue,
-  noRegistryAuth,
-  onConflict,
-  sync,
-  texts,
-  yes,
+  createOnConflictOption,
+  inPlaceFlag,
+  noQueueFlag,
+  noRegistryAuthFlag,
+  stringList,
+  syncFlag,
+  yesFlag,
 } from "./arguments.ts";
 
 const load = {
-  change: () => import("../commands/deploy/change.ts"),
+  lifecycle: () => import("../commands/deploy/change.ts"),
   down: () => import("../commands/deploy/down.ts"),
   queue: () => import("../commands/cluster/queue.ts"),
   up: () => import("../commands/deploy/up.ts"),
@@ -37,8 +37,8 @@ function parseWaitTimeout(text: string): number {
 }
 
 function addUp(program: Command): void {
-  client(
-    files(program.command("up").description("deploy the services of a Compose file"))
+  clientAction(
+    addManifestFlags(program.command("up").description("deploy the services of a Compose file"))
       .argument("[SERVICE...]", "only these and their dependencies")
       .option("-d, --detach", "return when it is accepted")
       .option("--wait", "wait until all services run, even with -d")
@@ -52,14 +52,14 @@ function addUp(program: Command): void {
       .option("--force-recreate", "replace containers even if nothing has changed")
       .option(...removeOrphans)
       .option("--with-registry-auth", "accepted as in Swarm; this is the default")
-      .option(...noRegistryAuth)
+      .option(...noRegistryAuthFlag)
       .option("--dry-run", "only show what would change")
-      .addOption(onConflict())
-      .option(...inPlace)
-      .option(...sync)
+      .addOption(createOnConflictOption())
+      .option(...inPlaceFlag)
+      .option(...syncFlag)
       .option("--take-over", "stop the project's Compose containers, and use their data")
       .option("--share-storage", "let containers outside Skein keep writing to its data")
-      .option(...yes)
+      .option(...yesFlag)
       .option("--build", "build all images, not only those that are missing")
       .option("--no-build", "do not build images")
       .addOption(
@@ -69,15 +69,15 @@ function addUp(program: Command): void {
           "never",
         ]),
       )
-      .option(...noQueue),
-    async (session, [names], options) => (await load.up()).up(session, options, texts(names)),
+      .option(...noQueueFlag),
+    async (session, [names], options) => (await load.up()).up(session, options, stringList(names)),
   );
 }
 
-export function addChanging(program: Command): void {
+export function addLifecycleCommands(program: Command): void {
   addUp(program);
-  client(
-    files(
+  clientAction(
+    addManifestFlags(
       program
         .command("down")
         .summary("remove the services of a Compose file")
@@ -90,67 +90,68 @@ export function addChanging(program: Command): void {
       )
       .option(...removeOrphans)
       .option("--if-deployed", "exit with 0 if there is nothing to remove")
-      .option(...yes)
-      .option(...noQueue),
-    async (session, [names], options) => (await load.down()).down(session, options, texts(names)),
+      .option(...yesFlag)
+      .option(...noQueueFlag),
+    async (session, [names], options) =>
+      (await load.down()).down(session, options, stringList(names)),
   );
-  client(
+  clientAction(
     program
       .command("scale")
       .description("change the number of replicas")
       .argument("<SERVICE=N...>")
       .option("-d, --detach", "return when it is accepted")
-      .option(...noQueue),
+      .option(...noQueueFlag),
     async (session, [pairs], options) =>
-      (await load.change()).scale(session, texts(pairs), options),
+      (await load.lifecycle()).scale(session, stringList(pairs), options),
   );
-  addSteering(program);
-  client(
+  addStartStopCommands(program);
+  clientAction(
     program
       .command("rm")
       .description("remove services")
-      .option(...yes)
+      .option(...yesFlag)
       .argument("<SERVICE...>")
-      .option(...noQueue),
+      .option(...noQueueFlag),
     async (session, [names], options) =>
-      (await load.change()).remove(session, texts(names), options),
+      (await load.lifecycle()).remove(session, stringList(names), options),
   );
 }
 
-function addSteering(program: Command): void {
+function addStartStopCommands(program: Command): void {
   const actions = [
     ["restart", "replace the containers of services, as in a rolling update"],
     ["stop", "stop services without removing them"],
     ["start", "start stopped services"],
   ] as const;
   for (const [action, description] of actions) {
-    client(
+    clientAction(
       program
         .command(action)
         .description(description)
         .argument("[SERVICE...]", "default: all services of the project")
-        .option(...yes)
+        .option(...yesFlag)
         .option("-d, --detach", "return when it is accepted")
-        .option(...noQueue),
+        .option(...noQueueFlag),
       async (session, [names], options) =>
-        (await load.change()).steer(session, action, texts(names), options),
+        (await load.lifecycle()).controlServices(session, action, stringList(names), options),
     );
   }
 }
 
-export function addQueue(program: Command): void {
+export function addQueueCommands(program: Command): void {
   const queue = program
     .command("queue")
     .description("manage changes that are queued until there is a quorum")
     .exitOverride();
-  client(queue.command("ls").description("list queued changes"), async (session) =>
+  clientAction(queue.command("ls").description("list queued changes"), async (session) =>
     (await load.queue()).listQueue(session),
   );
-  client(
+  clientAction(
     queue.command("cancel").description("cancel queued changes").argument("<NUMBER...>"),
-    async (session, [numbers]) => (await load.queue()).cancelQueued(session, texts(numbers)),
+    async (session, [numbers]) => (await load.queue()).cancelQueued(session, stringList(numbers)),
   );
-  client(
+  clientAction(
     queue
       .command("apply")
       .description("apply a rejected change, overwriting later changes")

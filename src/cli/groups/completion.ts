@@ -6,9 +6,9 @@ import { visible } from "../../lib/visible.ts";
 import { makeSession } from "../project/process-session.ts";
 
 /** Short, because the shell blocks while it waits for candidates. */
-const patienceMs = 1_000;
+const timeoutMs = 1_000;
 
-export function addCompletion(program: Command): void {
+export function addCompletionCommands(program: Command): void {
   program
     .command("completion")
     .description("print a shell completion script")
@@ -21,19 +21,19 @@ In ~/.zshrc, after compinit     source <(skein completion zsh)
 In ~/.config/fish/config.fish   skein completion fish | source`,
     )
     .action(async (shell: "bash" | "zsh" | "fish") => {
-      const { scripts } = await import("../completion/scripts.ts");
-      process.stdout.write(scripts[shell]);
+      const { completionScripts } = await import("../completion/scripts.ts");
+      process.stdout.write(completionScripts[shell]);
     });
   program
     .command("__complete", { hidden: true })
     .argument("[WORD...]")
     .action(async (words: readonly string[]) => {
       const { complete } = await import("../completion/complete.ts");
-      const { chosenContext, connect } = await import("../session/connection.ts");
+      const { selectContext, connect } = await import("../session/connection.ts");
       const lines = await complete(program, words, (options) => {
-        const context = chosenContext(options, process.env);
+        const context = selectContext(options, process.env);
         const client = () => connect(options, process.env, context);
-        return makeSession(options, client, timeoutSignal(patienceMs), context);
+        return makeSession(options, client, timeoutSignal(timeoutMs), context);
       });
       process.stdout.write(lines.map((line) => `${visible(line)}\n`).join(""));
     });

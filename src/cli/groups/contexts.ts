@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import { client, offline } from "../client-command.ts";
-import { text, texts } from "./arguments.ts";
+import { clientAction, offlineAction } from "../client-command.ts";
+import { optionalString, stringList } from "./arguments.ts";
 
 const load = {
   context: () => import("../commands/cluster/context.ts"),
@@ -8,26 +8,27 @@ const load = {
 };
 
 /** Declares `skein ctx` and `skein cluster-name`. */
-export function addContexts(program: Command): void {
+export function addContextCommands(program: Command): void {
   const ctx = program
     .command("ctx")
     .description("manage contexts: saved connections to clusters")
     .exitOverride();
-  offline(ctx.command("ls").description("list the contexts, not their tokens"), async (session) =>
-    (await load.context()).listContexts(session),
+  offlineAction(
+    ctx.command("ls").description("list the contexts, not their tokens"),
+    async (session) => (await load.context()).listContexts(session),
   );
-  offline(
+  offlineAction(
     ctx.command("show").description("print the name of the context in use"),
     async (session, _, options) => (await load.context()).showContext(session, options),
   );
-  offline(
+  offlineAction(
     ctx
       .command("use")
       .description("switch to a context")
       .argument("<CONTEXT>", "local: the daemon on this host"),
     async (session, [name]) => (await load.context()).useContext(session, String(name)),
   );
-  offline(
+  offlineAction(
     ctx
       .command("add")
       .description("save a cluster's hosts and token as a context")
@@ -37,20 +38,20 @@ export function addContexts(program: Command): void {
       .option("-n, --namespace <NAME>", "the default namespace")
       .option("--replace", "replace an existing context of that name"),
     async (session, [name, hosts], options) =>
-      (await load.context()).addContext(session, String(name), texts(hosts), options),
+      (await load.context()).addContext(session, String(name), stringList(hosts), options),
   );
-  offline(
+  offlineAction(
     ctx
       .command("rm")
       .description("remove contexts; their tokens stay valid")
       .argument("<CONTEXT...>"),
-    async (session, [names]) => (await load.context()).removeContexts(session, texts(names)),
+    async (session, [names]) => (await load.context()).removeContexts(session, stringList(names)),
   );
-  client(
+  clientAction(
     program
       .command("cluster-name")
       .description("show or set the name of the cluster")
       .argument("[NAME]", "checked against `x-context` in Compose files"),
-    async (session, [name]) => (await load.name()).clusterName(session, text(name)),
+    async (session, [name]) => (await load.name()).clusterName(session, optionalString(name)),
   );
 }

@@ -1,13 +1,20 @@
 import { type Command, Option } from "commander";
-import { client } from "../client-command.ts";
-import { collect, files, inPlace, noQueue, onConflict, sync } from "./arguments.ts";
+import { clientAction } from "../client-command.ts";
+import {
+  addManifestFlags,
+  collect,
+  createOnConflictOption,
+  inPlaceFlag,
+  noQueueFlag,
+  syncFlag,
+} from "./arguments.ts";
 
 const load = {
   rollback: () => import("../commands/deploy/rollback.ts"),
-  past: () => import("../commands/observe/past.ts"),
+  whyAt: () => import("../commands/observe/past.ts"),
   plan: () => import("../commands/deploy/plan.ts"),
-  planning: () => import("../commands/observe/planning.ts"),
-  reach: () => import("../commands/network/reach.ts"),
+  why: () => import("../commands/observe/planning.ts"),
+  whyTo: () => import("../commands/network/reach.ts"),
   route: () => import("../commands/network/route.ts"),
 };
 
@@ -17,8 +24,8 @@ const values = [
 ] as const;
 
 /** Declares `skein why`, `route`, `plan`, `history` and `rollback`. */
-export function addExplaining(program: Command): void {
-  client(
+export function addExplainCommands(program: Command): void {
+  clientAction(
     program
       .command("why")
       .summary("explain a task's placement, a connection or a URL")
@@ -36,16 +43,16 @@ export function addExplaining(program: Command): void {
     async (session, [name], { at, to }) => {
       if (String(name).includes("://"))
         return (await load.route()).whyUrl(session, String(name), { at, to });
-      if (to !== undefined) return (await load.reach()).whyTo(session, String(name), String(to));
-      if (at !== undefined) return (await load.past()).whyThen(session, String(name), String(at));
+      if (to !== undefined) return (await load.whyTo()).whyTo(session, String(name), String(to));
+      if (at !== undefined) return (await load.whyAt()).whyAt(session, String(name), String(at));
       const routes = await load.route();
-      const url = await routes.urlMeantBy(session, String(name));
+      const url = await routes.inferRouteUrl(session, String(name));
       return url === undefined
-        ? (await load.planning()).why(session, String(name))
+        ? (await load.why()).why(session, String(name))
         : routes.whyUrl(session, url, {});
     },
   );
-  client(
+  clientAction(
     program
       .command("route")
       .description("show ingress routes")
@@ -53,8 +60,8 @@ export function addExplaining(program: Command): void {
       .description("list routes with their certificates"),
     async (session) => (await load.route()).listRoutes(session),
   );
-  client(
-    files(
+  clientAction(
+    addManifestFlags(
       program
         .command("plan")
         .description("preview the effect of a Compose file or a cluster event"),
@@ -68,22 +75,21 @@ export function addExplaining(program: Command): void {
         collect,
       )
       .option("--exit-code", "exit with 10 when something would change")
-      .addOption(onConflict())
-      .option(...inPlace)
-      .option(...sync)
+      .addOption(createOnConflictOption())
+      .option(...inPlaceFlag)
+      .option(...syncFlag)
       .option(...values),
     async (session, _, options) => (await load.plan()).plan(session, options),
   );
-  client(
+  clientAction(
     program
       .command("history")
       .description("list the revisions of a service")
       .argument("<SERVICE>")
       .option(...values),
-    async (session, [name], options) =>
-      (await load.planning()).history(session, String(name), options),
+    async (session, [name], options) => (await load.why()).history(session, String(name), options),
   );
-  client(
+  clientAction(
     program
       .command("rollback")
       .description("roll a service back to an earlier revision")
@@ -94,7 +100,7 @@ export function addExplaining(program: Command): void {
         "do nothing if the last update was rolled back automatically, or REV is current",
       )
       .option("-d, --detach", "return when it is accepted")
-      .option(...noQueue),
+      .option(...noQueueFlag),
     async (session, [name], options) =>
       (await load.rollback()).rollBack(session, String(name), options),
   );

@@ -1,19 +1,19 @@
 import type { Command } from "commander";
-import { client } from "../client-command.ts";
+import { clientAction } from "../client-command.ts";
 import { collect } from "./arguments.ts";
 
 const load = () => import("../commands/network/firewall.ts");
 
 /** Declares `skein firewall` and its subcommands. */
-export function addFirewall(program: Command): void {
+export function addFirewallCommands(program: Command): void {
   const firewall = program
     .command("firewall")
     .description("close all host ports but SSH, cluster and published ports");
-  client(
+  clientAction(
     firewall.command("status").description("show whether the firewall is on, and its open ports"),
-    async (session) => (await load()).askFirewall(session, "getFirewall"),
+    async (session) => (await load()).callFirewallRoute(session, "getFirewall"),
   );
-  client(
+  clientAction(
     firewall
       .command("enable")
       .description("enable it or replace its exceptions; reverts after a minute unless confirmed")
@@ -25,11 +25,12 @@ export function addFirewall(program: Command): void {
       ),
     async (session, _, options) => (await load()).enableFirewall(session, options),
   );
-  client(
+  clientAction(
     firewall.command("confirm").description("keep the rules that await confirmation"),
-    async (session) => (await load()).askFirewall(session, "confirmFirewall"),
+    async (session) => (await load()).callFirewallRoute(session, "confirmFirewall"),
   );
-  client(firewall.command("disable").description("remove the firewall rules"), async (session) =>
-    (await load()).askFirewall(session, "disableFirewall"),
+  clientAction(
+    firewall.command("disable").description("remove the firewall rules"),
+    async (session) => (await load()).callFirewallRoute(session, "disableFirewall"),
   );
 }

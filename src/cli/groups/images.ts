@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import { client, clusterWide } from "../client-command.ts";
-import { collect, files, texts, yes } from "./arguments.ts";
+import { clientAction, clusterWideAction } from "../client-command.ts";
+import { addManifestFlags, collect, stringList, yesFlag } from "./arguments.ts";
 
 const load = {
   build: () => import("../commands/images/build.ts"),
@@ -9,30 +9,34 @@ const load = {
 };
 
 /** Declares `skein build`, `pull` and `image`. */
-export function addImages(program: Command): void {
-  client(
-    files(program.command("build").description("build the images of a Compose file on this host"))
+export function addImageCommands(program: Command): void {
+  clientAction(
+    addManifestFlags(
+      program.command("build").description("build the images of a Compose file on this host"),
+    )
       .argument("[SERVICE...]")
       .option("--build-arg <NAME[=VALUE]>", "a value for ARG; repeatable", collect)
       .option("--no-cache", "do not use the build cache")
       .option("--pull", "always pull base images")
       .option("-q, --quiet", "show build output only on failure"),
-    async (session, [names], options) => (await load.build()).build(session, texts(names), options),
+    async (session, [names], options) =>
+      (await load.build()).build(session, stringList(names), options),
   );
-  client(
-    files(
+  clientAction(
+    addManifestFlags(
       program.command("pull").description("check for newer images; exits with 10 if there are any"),
     )
       .argument("[SERVICE...]")
       .option("--ignore-pull-failures", "do not fail if a registry cannot be queried"),
-    async (session, [names], options) => (await load.pull()).pull(session, texts(names), options),
+    async (session, [names], options) =>
+      (await load.pull()).pull(session, stringList(names), options),
   );
   const image = program.command("image").description("list, distribute and prune images");
-  client(
+  clientAction(
     image.command("ls").description("list the images of services, and their nodes"),
     async (session) => (await load.image()).listImages(session),
   );
-  client(
+  clientAction(
     image
       .command("push")
       .description("distribute an image to all nodes, without a registry")
@@ -41,12 +45,12 @@ export function addImages(program: Command): void {
     async (session, [name], options) =>
       (await load.image()).pushImage(session, String(name), options),
   );
-  clusterWide(
+  clusterWideAction(
     image
       .command("prune")
       .description("remove the images that Skein fetched or built and no service or rollback needs")
       .option("--dry-run", "only show what would be removed")
-      .option(...yes),
+      .option(...yesFlag),
     async (session, _, options) => (await load.image()).pruneImages(session, options),
   );
 }

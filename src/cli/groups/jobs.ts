@@ -1,46 +1,46 @@
 import type { Command } from "commander";
-import { client } from "../client-command.ts";
+import { clientAction } from "../client-command.ts";
 
 const load = {
   jobs: () => import("../commands/tasks/jobs.ts"),
 };
 
 /** Declares `skein job` and `skein cron`. */
-export function addJobs(program: Command): void {
+export function addJobCommands(program: Command): void {
   const job = program
     .command("job")
     .description("manage jobs: services that run to completion")
     .exitOverride();
-  client(job.command("ls").description("list jobs"), async (session) =>
+  clientAction(job.command("ls").description("list jobs"), async (session) =>
     (await load.jobs()).listJobs(session, { onlyScheduled: false }),
   );
-  client(
+  clientAction(
     job.command("runs").description("list the runs of a job").argument("<NAME>"),
     async (session, [name]) => (await load.jobs()).listRuns(session, String(name)),
   );
-  trigger(job.command("run").description("start a job now and wait for it"), {
+  addTrigger(job.command("run").description("start a job now and wait for it"), {
     onlyScheduled: false,
   });
   const cron = program.command("cron").description("manage scheduled jobs").exitOverride();
-  client(cron.command("ls").description("list schedules"), async (session) =>
+  clientAction(cron.command("ls").description("list schedules"), async (session) =>
     (await load.jobs()).listJobs(session, { onlyScheduled: true }),
   );
-  trigger(cron.command("trigger").description("start a scheduled job now"), {
+  addTrigger(cron.command("trigger").description("start a scheduled job now"), {
     onlyScheduled: true,
   });
-  client(
+  clientAction(
     cron.command("suspend").description("suspend a schedule").argument("<NAME>"),
     async (session, [name]) => (await load.jobs()).suspendSchedule(session, String(name), true),
   );
-  client(
+  clientAction(
     cron.command("resume").description("resume a schedule").argument("<NAME>"),
     async (session, [name]) => (await load.jobs()).suspendSchedule(session, String(name), false),
   );
 }
 
-function trigger(command: Command, which: { readonly onlyScheduled: boolean }): void {
+function addTrigger(command: Command, filter: { readonly onlyScheduled: boolean }): void {
   command.argument("<NAME>").option("-d, --detach", "return when it is accepted");
-  client(command, async (session, [name], options) =>
-    (await load.jobs()).triggerJob(session, String(name), { ...options, ...which }),
+  clientAction(command, async (session, [name], options) =>
+    (await load.jobs()).triggerJob(session, String(name), { ...options, ...filter }),
   );
 }

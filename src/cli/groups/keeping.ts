@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import { client, clusterWide } from "../client-command.ts";
-import { text, yes } from "./arguments.ts";
+import { clientAction, clusterWideAction } from "../client-command.ts";
+import { optionalString, yesFlag } from "./arguments.ts";
 
 const load = {
   backup: () => import("../commands/cluster/backup.ts"),
@@ -14,15 +14,15 @@ const passphrase = [
 ] as const;
 
 /** Declares `skein voters`, `backup`, `restore` and `recover`. */
-export function addKeeping(program: Command): void {
-  client(
+export function addClusterStateCommands(program: Command): void {
+  clientAction(
     program
       .command("voters")
       .description("show or set the maximum number of Raft voters")
       .argument("[COUNT]", "1, 3, 5 or 7"),
-    async (session, [count]) => (await load.voters()).voters(session, text(count)),
+    async (session, [count]) => (await load.voters()).voters(session, optionalString(count)),
   );
-  client(
+  clientAction(
     program
       .command("backup")
       .description("save the cluster's desired state to a file")
@@ -35,7 +35,7 @@ export function addKeeping(program: Command): void {
       await (await load.backup()).backup(session, String(file), options);
     },
   );
-  clusterWide(
+  clusterWideAction(
     program
       .command("restore")
       .description("restore a backup into this cluster")
@@ -45,12 +45,12 @@ export function addKeeping(program: Command): void {
     async (session, [file], options) =>
       (await load.backup()).restore(session, String(file), options),
   );
-  client(
+  clientAction(
     program
       .command("recover")
       .summary("recover from a permanent loss of quorum")
       .description("continue with the surviving nodes after a permanent loss of quorum")
-      .option(...yes),
+      .option(...yesFlag),
     async (session, _, options) => (await load.recover()).recover(session, options),
   );
 }

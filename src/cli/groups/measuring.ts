@@ -1,17 +1,26 @@
 import { type Command, Option } from "commander";
-import { client, clusterWide } from "../client-command.ts";
-import { texts } from "./arguments.ts";
+import { clientAction, clusterWideAction } from "../client-command.ts";
+import { stringList } from "./arguments.ts";
 
 const load = {
   prometheus: () => import("../commands/observe/prometheus.ts"),
   top: () => import("../commands/observe/top.ts"),
 };
 
-const orders = ["name", "cpu", "memory", "network", "throttled", "requests", "failures", "latency"];
+const sortKeys = [
+  "name",
+  "cpu",
+  "memory",
+  "network",
+  "throttled",
+  "requests",
+  "failures",
+  "latency",
+];
 
 /** Declares `skein top` and `skein prometheus`. */
-export function addMeasuring(program: Command): void {
-  client(
+export function addMetricsCommands(program: Command): void {
+  clientAction(
     program
       .command("top")
       .summary("show resource usage and request metrics")
@@ -23,15 +32,16 @@ export function addMeasuring(program: Command): void {
         "the list: tasks (default), services, nodes or routes; then names to filter by",
       )
       .addOption(
-        new Option("--sort <BY>", "sort order, highest first").choices(orders).default("name"),
+        new Option("--sort <BY>", "sort order, highest first").choices(sortKeys).default("name"),
       )
       .addOption(new Option("--once", "print once, even on a terminal").conflicts("watch"))
       .option("-w, --watch", "print again whenever the metrics change, even to a pipe")
       .option("--here", "only the project in this folder")
       .option("-A, --all-namespaces", "include all namespaces, ignoring SKEIN_NAMESPACE"),
-    async (session, [words], options) => (await load.top()).top(session, texts(words), options),
+    async (session, [words], options) =>
+      (await load.top()).top(session, stringList(words), options),
   );
-  clusterWide(
+  clusterWideAction(
     program
       .command("prometheus")
       .summary("set up Prometheus to scrape all nodes")

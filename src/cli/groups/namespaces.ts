@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import { client } from "../client-command.ts";
-import { noQueue, yes } from "./arguments.ts";
+import { clientAction } from "../client-command.ts";
+import { noQueueFlag, yesFlag } from "./arguments.ts";
 
 const load = {
   namespace: () => import("../commands/cluster/namespace.ts"),
@@ -8,16 +8,16 @@ const load = {
 };
 
 /** Declares `skein ns` and `skein owner`. */
-export function addNamespaces(program: Command): void {
+export function addNamespaceCommands(program: Command): void {
   const namespace = program
     .command("ns")
     .description("manage namespaces and their quotas")
     .exitOverride();
-  client(
+  clientAction(
     namespace.command("ls").description("list namespaces; with -n only that one"),
     async (session, _, options) => (await load.namespace()).listNamespaces(session, options),
   );
-  client(
+  clientAction(
     namespace
       .command("quota")
       .description("show or replace the quota of a namespace")
@@ -30,13 +30,13 @@ export function addNamespaces(program: Command): void {
     async (session, [name], options) =>
       (await load.namespace()).namespaceQuota(session, String(name), options),
   );
-  client(
+  clientAction(
     namespace
       .command("rm")
       .description("remove all services of a namespace; volume data is kept")
       .argument("<NAMESPACE>")
-      .option(...noQueue)
-      .option(...yes),
+      .option(...noQueueFlag)
+      .option(...yesFlag),
     async (session, [name], options) =>
       (await load.namespace()).removeNamespace(session, String(name), options),
   );
@@ -49,11 +49,11 @@ function addOwners(program: Command): void {
     .description("manage which namespace owns a name or a port")
     .exitOverride();
   const kind = ["<KIND>", "volume, secret, config, network, image, port, host or dns"] as const;
-  client(
+  clientAction(
     owner.command("ls").description("list what namespaces own, even while they are down"),
     async (session) => (await load.owner()).listOwners(session),
   );
-  client(
+  clientAction(
     owner
       .command("set")
       .description("assign a resource to a namespace")
@@ -62,7 +62,7 @@ function addOwners(program: Command): void {
       .argument("<NAMESPACE>"),
     async (session, args) => (await load.owner()).setOwner(session, args.map(String)),
   );
-  client(
+  clientAction(
     owner
       .command("release")
       .description("let other namespaces claim an unused resource")

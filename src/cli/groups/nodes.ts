@@ -1,46 +1,46 @@
 import type { Command } from "commander";
-import { client } from "../client-command.ts";
-import { texts, yes } from "./arguments.ts";
+import { clientAction } from "../client-command.ts";
+import { stringList, yesFlag } from "./arguments.ts";
 
 const load = {
-  change: () => import("../commands/deploy/change.ts"),
+  lifecycle: () => import("../commands/deploy/change.ts"),
   node: () => import("../commands/cluster/node.ts"),
-  see: () => import("../commands/observe/see.ts"),
+  list: () => import("../commands/observe/see.ts"),
 };
 
 /** Declares `skein node` and its subcommands. */
-export function addNodes(program: Command): void {
+export function addNodeCommands(program: Command): void {
   const node = program
     .command("node")
     .description("manage the nodes of the cluster")
     .exitOverride();
-  client(node.command("ls").description("list nodes"), async (session) =>
-    (await load.see()).listNodes(session),
+  clientAction(node.command("ls").description("list nodes"), async (session) =>
+    (await load.list()).listNodes(session),
   );
-  client(
+  clientAction(
     node
       .command("rm")
       .description("remove nodes permanently; they can return only by joining with a token")
       .argument("<NODE...>")
       .option("--force", "even if it is unreachable or has tasks, which start elsewhere")
-      .option(...yes),
+      .option(...yesFlag),
     async (session, [names], options) =>
-      (await load.change()).removeNodes(session, texts(names), options),
+      (await load.lifecycle()).removeNodes(session, stringList(names), options),
   );
-  client(
+  clientAction(
     node.command("inspect").description("show the details of a node").argument("<NODE>"),
     async (session, [name]) => (await load.node()).inspectNode(session, String(name)),
   );
-  client(
+  clientAction(
     node
       .command("label")
       .description("add or remove a node's placement labels")
       .argument("<NODE>")
       .argument("<NAME=VALUE|NAME-...>"),
     async (session, [name, changes]) =>
-      (await load.node()).labelNode(session, String(name), texts(changes)),
+      (await load.node()).labelNode(session, String(name), stringList(changes)),
   );
-  client(
+  clientAction(
     node
       .command("drain")
       .description("move all tasks off a node and schedule no new ones on it")
@@ -50,7 +50,7 @@ export function addNodes(program: Command): void {
     async (session, [name], options) =>
       (await load.node()).drainNode(session, String(name), options),
   );
-  client(
+  clientAction(
     node.command("resume").description("schedule tasks on a drained node again").argument("<NODE>"),
     async (session, [name]) => (await load.node()).resumeNode(session, String(name)),
   );

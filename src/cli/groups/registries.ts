@@ -1,15 +1,15 @@
 import type { Command } from "commander";
-import { client } from "../client-command.ts";
+import { clientAction } from "../client-command.ts";
 
 const load = () => import("../commands/images/registry.ts");
 const server = ["[REGISTRY]", "HOST[:PORT]", "docker.io"] as const;
 
 /** Declares `skein registry login`, `ls` and `logout`. */
-export function addRegistries(program: Command): void {
+export function addRegistryCommands(program: Command): void {
   const registry = program
     .command("registry")
     .description("manage the logins that nodes use to pull private images");
-  client(
+  clientAction(
     registry
       .command("login")
       .description("store an encrypted login; with -n only for that namespace")
@@ -18,11 +18,11 @@ export function addRegistries(program: Command): void {
       .option("--password-stdin", "read the password or token from standard input"),
     async (session, [address], options) => (await load()).logIn(session, String(address), options),
   );
-  client(
+  clientAction(
     registry.command("ls").description("list the logins, not their passwords"),
     async (session) => (await load()).listLogins(session),
   );
-  client(
+  clientAction(
     registry
       .command("logout")
       .description("remove a login; with -n that of a namespace")

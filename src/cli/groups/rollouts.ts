@@ -1,20 +1,20 @@
 // Declares `skein rollout` and `skein promote`.
 
 import type { Command } from "commander";
-import { client } from "../client-command.ts";
-import { yes } from "./arguments.ts";
+import { clientAction } from "../client-command.ts";
+import { yesFlag } from "./arguments.ts";
 
 const load = {
   promote: () => import("../commands/deploy/promote.ts"),
   rollout: () => import("../commands/deploy/rollout.ts"),
 };
 
-export function addRollouts(program: Command): void {
+export function addRolloutCommands(program: Command): void {
   const rollout = program
     .command("rollout")
     .description("follow, pause or resume rollouts")
     .exitOverride();
-  client(
+  clientAction(
     rollout
       .command("status")
       .description("wait for a rollout; fails if it was rolled back or paused")
@@ -23,14 +23,14 @@ export function addRollouts(program: Command): void {
     async (session, [names], options) =>
       (await load.rollout()).awaitRollout(session, names as string[], options),
   );
-  client(
+  clientAction(
     rollout
       .command("pause")
       .description("pause a rollout: old and new tasks stay as they are")
       .argument("<SERVICE>"),
     async (session, [name]) => (await load.rollout()).pauseRollout(session, String(name)),
   );
-  client(
+  clientAction(
     rollout
       .command("resume")
       .description("resume a paused rollout")
@@ -41,8 +41,8 @@ export function addRollouts(program: Command): void {
   );
 }
 
-export function addPromotion(program: Command): void {
-  client(
+export function addPromoteCommand(program: Command): void {
+  clientAction(
     program
       .command("promote")
       .description("deploy a service's exact image in another namespace")
@@ -50,7 +50,7 @@ export function addPromotion(program: Command): void {
       .option("--to <NS>", "the target namespace")
       .option("--from <NS>", "the source namespace")
       .option("--all", "also copy its environment and limits, not only its image")
-      .option(...yes)
+      .option(...yesFlag)
       .option("--dry-run", "only show what would change")
       .option("-d, --detach", "return when it is accepted"),
     async (session, [name], options) =>

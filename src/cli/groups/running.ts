@@ -1,8 +1,8 @@
 // Declares `skein exec`, `run`, `once`, `cp` and `port-forward`.
 
 import type { Command } from "commander";
-import { client } from "../client-command.ts";
-import { collect, files, noRegistryAuth, texts, yes } from "./arguments.ts";
+import { clientAction } from "../client-command.ts";
+import { addManifestFlags, collect, noRegistryAuthFlag, stringList, yesFlag } from "./arguments.ts";
 
 const load = {
   cp: () => import("../commands/tasks/cp.ts"),
@@ -12,10 +12,10 @@ const load = {
   run: () => import("../commands/tasks/run.ts"),
 };
 
-export function addRunning(program: Command): void {
+export function addExecCommands(program: Command): void {
   // Everything after the service belongs to the command, even if it looks like a flag.
   program.enablePositionalOptions();
-  client(
+  clientAction(
     program
       .command("exec")
       .description("run a command in a service's container, on any node")
@@ -29,11 +29,11 @@ export function addRunning(program: Command): void {
       .option("-w, --workdir <DIR>", "the working directory")
       .option("-u, --user <USER[:GROUP]>", "the user to run it as")
       .option("-c, --container <NAME>", "which container of the task")
-      .hook("preAction", takeFlagsBehindService),
+      .hook("preAction", parseFlagsAfterService),
     async (session, [name, command], options) =>
-      (await load.exec()).exec(session, String(name), texts(command), options),
+      (await load.exec()).exec(session, String(name), stringList(command), options),
   );
-  client(
+  clientAction(
     program
       .command("run")
       .description("run an image once, attached or with -d in the background")
@@ -44,7 +44,7 @@ export function addRunning(program: Command): void {
       .option("--rm", "remove it when it exits, even if this client disconnects")
       .option("-i, --interactive", "forward standard input")
       .option("-t, --tty", "allocate a TTY")
-      .option(...noRegistryAuth)
+      .option(...noRegistryAuthFlag)
       .option("--name <NAME>", "the service name; default: derived from the image")
       .option("-e, --env <NAME[=VALUE]>", "set an environment variable; repeatable", collect)
       .option("--env-file <FILE>", "variables from a file", collect)
@@ -59,14 +59,14 @@ export function addRunning(program: Command): void {
       .option("--constraint <RULE>", "a placement constraint, such as node.hostname==n1", collect)
       .option("--restart <POLICY>", "no, on-failure[:N], always or unless-stopped", "no"),
     async (session, [image, command], options) =>
-      (await load.run()).run(session, String(image), texts(command), options),
+      (await load.run()).run(session, String(image), stringList(command), options),
   );
   addOnce(program);
 }
 
 function addOnce(program: Command): void {
-  client(
-    files(program.command("once"))
+  clientAction(
+    addManifestFlags(program.command("once"))
       .summary("run a service of the Compose file once, or a command in it")
       .description(
         "run a command in a new container of a service of the Compose file, as Compose's run does",
@@ -81,8 +81,8 @@ function addOnce(program: Command): void {
       .option("--no-stdin", "do not forward standard input")
       .option("--no-deps", "do not start or wait for its dependencies")
       .option("--build", "build its image even if it exists")
-      .option(...noRegistryAuth)
-      .option(...yes)
+      .option(...noRegistryAuthFlag)
+      .option(...yesFlag)
       .option("--name <NAME>", "default: derived from the service name")
       .option("-e, --env <NAME[=VALUE]>", "set an environment variable; repeatable", collect)
       .option("-v, --volume <SOURCE:PATH>", "an additional mount, written as in the file", collect)
@@ -90,12 +90,12 @@ function addOnce(program: Command): void {
       .option("-u, --user <USER[:GROUP]>", "the user to run it as")
       .option("--entrypoint <PROGRAM>", "override the service's entrypoint"),
     async (session, [name, command], options) =>
-      (await load.once()).once(session, String(name), texts(command), options),
+      (await load.once()).once(session, String(name), stringList(command), options),
   );
 }
 
-export function addReaching(program: Command): void {
-  client(
+export function addCopyAndForwardCommands(program: Command): void {
+  clientAction(
     program
       .command("cp")
       .summary("copy files to or from a container, on any node")
@@ -111,7 +111,7 @@ export function addReaching(program: Command): void {
     async (session, [from, to], options) =>
       (await load.cp()).cp(session, String(from), String(to), options),
   );
-  client(
+  clientAction(
     program
       .command("port-forward")
       .description("forward local ports to a task, published or not")
@@ -119,15 +119,15 @@ export function addReaching(program: Command): void {
       .argument("<PORT...>", "8080:80 is LOCAL:REMOTE; 80 is both; :80 picks a free local port")
       .option("--address <ADDR>", "comma-separated listen addresses; default: localhost"),
     async (session, [name, ports], options) =>
-      (await load.portForward()).portForward(session, String(name), texts(ports), options),
+      (await load.portForward()).portForward(session, String(name), stringList(ports), options),
   );
 }
 
 /**
  * Parses flags after the service, as in `exec web -it -- sh`. No program name starts with a dash.
  */
-function takeFlagsBehindService(exec: Command): void {
-  const { operands, unknown } = exec.parseOptions([...texts(exec.processedArgs[1])]);
+function parseFlagsAfterService(exec: Command): void {
+  const { operands, unknown } = exec.parseOptions([...stringList(exec.processedArgs[1])]);
   if (unknown.length > 0) exec.error(`error: unknown option '${unknown[0]}'`);
   if (operands.length === 0) exec.error("error: missing required argument 'COMMAND'");
   exec.processedArgs[1] = operands;

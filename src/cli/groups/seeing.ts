@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
-import { client } from "../client-command.ts";
-import { collect, texts } from "./arguments.ts";
+import { clientAction } from "../client-command.ts";
+import { collect, stringList } from "./arguments.ts";
 
 const load = {
   doctor: () => import("../commands/observe/doctor.ts"),
@@ -8,30 +8,30 @@ const load = {
   inspect: () => import("../commands/observe/inspect.ts"),
   logs: () => import("../commands/logs/logs.ts"),
   status: () => import("../commands/observe/status.ts"),
-  see: () => import("../commands/observe/see.ts"),
+  list: () => import("../commands/observe/see.ts"),
 };
 
 const here = ["--here", "only the project in this folder"] as const;
 const quiet = ["-q, --quiet", "print only names, for use in other commands"] as const;
 
 /** Declares `skein status`, `doctor`, `ls`, `ps`, `inspect`, `logs` and `events`. */
-export function addSeeing(program: Command): void {
-  client(
+export function addObserveCommands(program: Command): void {
+  clientAction(
     program.command("status").description("show the cluster's health and alerts"),
     async (session) => (await load.status()).status(session),
   );
-  client(
+  clientAction(
     program.command("doctor").description("check the nodes and the links between them"),
     async (session) => (await load.doctor()).doctor(session),
   );
-  client(
+  clientAction(
     program
       .command("ls")
       .description("list services")
       .option(...quiet),
-    async (session, _, options) => (await load.see()).listServices(session, options),
+    async (session, _, options) => (await load.list()).listServices(session, options),
   );
-  client(
+  clientAction(
     program
       .command("ps")
       .description("list tasks")
@@ -39,9 +39,9 @@ export function addSeeing(program: Command): void {
       .argument("[SERVICE...]")
       .option(...quiet),
     async (session, [names], options) =>
-      (await load.see()).listTasks(session, texts(names), options),
+      (await load.list()).listTasks(session, stringList(names), options),
   );
-  client(
+  clientAction(
     program
       .command("inspect")
       .alias("describe")
@@ -50,7 +50,7 @@ export function addSeeing(program: Command): void {
     async (session, [name]) => (await load.inspect()).inspect(session, String(name)),
   );
   addLogs(program);
-  client(
+  clientAction(
     program
       .command("events")
       .description("list cluster events")
@@ -62,12 +62,12 @@ export function addSeeing(program: Command): void {
       .option("--tail <N>", "only the newest N")
       .option("-A, --all-namespaces", "include all namespaces, ignoring SKEIN_NAMESPACE"),
     async (session, [objects], options) =>
-      (await load.events()).events(session, texts(objects), options),
+      (await load.events()).events(session, stringList(objects), options),
   );
 }
 
 function addLogs(program: Command): void {
-  client(
+  clientAction(
     program
       .command("logs")
       .summary("show the logs of tasks")
@@ -85,6 +85,7 @@ function addLogs(program: Command): void {
       .option("--tail <N>", "only the last N matching lines of each task")
       .option("-c, --container <NAME>", "in a pod, this container instead of the main one")
       .addOption(new Option("--all-containers", "in a pod, all containers").conflicts("container")),
-    async (session, [names], options) => (await load.logs()).logs(session, texts(names), options),
+    async (session, [names], options) =>
+      (await load.logs()).logs(session, stringList(names), options),
   );
 }

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import { client } from "../client-command.ts";
-import { collect, texts } from "./arguments.ts";
+import { clientAction } from "../client-command.ts";
+import { collect, stringList } from "./arguments.ts";
 
 const load = {
   audit: () => import("../commands/observe/audit.ts"),
@@ -8,7 +8,7 @@ const load = {
 };
 
 /** Declares `skein token`, `whoami` and `audit`. */
-export function addTokens(program: Command): void {
+export function addTokenCommands(program: Command): void {
   const token = program
     .command("token")
     .description("manage join tokens and API tokens")
@@ -19,7 +19,7 @@ export function addTokens(program: Command): void {
   for (const command of [program, create])
     for (const flag of ["namespace", "project-name"])
       command.on(`option:${flag}`, (name: string) => namespaces.push(name));
-  client(
+  clientAction(
     create
       .addHelpText(
         "after",
@@ -38,21 +38,22 @@ export function addTokens(program: Command): void {
     async (session, _, options) =>
       (await load.token()).createToken(session, { ...options, namespaces }),
   );
-  client(token.command("ls").description("list the tokens, not their secrets"), async (session) =>
-    (await load.token()).listTokens(session),
+  clientAction(
+    token.command("ls").description("list the tokens, not their secrets"),
+    async (session) => (await load.token()).listTokens(session),
   );
-  client(
+  clientAction(
     token
       .command("revoke")
       .description("revoke tokens immediately; nodes that joined with them stay")
       .argument("<ID...>"),
-    async (session, [ids]) => (await load.token()).revokeTokens(session, texts(ids)),
+    async (session, [ids]) => (await load.token()).revokeTokens(session, stringList(ids)),
   );
-  client(
+  clientAction(
     program.command("whoami").description("show your token's role and namespaces"),
     async (session) => (await load.token()).whoami(session),
   );
-  client(
+  clientAction(
     program
       .command("audit")
       .description("show the audit log: who changed what, when and from where")
@@ -64,6 +65,6 @@ export function addTokens(program: Command): void {
       .option("--tail <N>", "only the newest N; default: 1000")
       .option("-A, --all-namespaces", "include all namespaces, ignoring SKEIN_NAMESPACE"),
     async (session, [objects], options) =>
-      (await load.audit()).audit(session, texts(objects), options),
+      (await load.audit()).audit(session, stringList(objects), options),
   );
 }

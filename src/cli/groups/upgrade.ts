@@ -1,17 +1,17 @@
 import type { Command } from "commander";
-import { client } from "../client-command.ts";
-import { collect, yes } from "./arguments.ts";
+import { clientAction } from "../client-command.ts";
+import { collect, yesFlag } from "./arguments.ts";
 
 /** Declares `skein upgrade`. */
-export function addUpgrade(program: Command): void {
-  client(
+export function addUpgradeCommand(program: Command): void {
+  clientAction(
     program
       .command("upgrade")
       .description("upgrade Skein on all nodes, one at a time")
       .argument("[PACKAGE]", "a tarball, or what `npm pack` takes: a folder, a git URL")
       .option("--rollback", "roll back the last upgrade")
       .option("--dry-run", "only show the upgrade plan")
-      .option(...yes)
+      .option(...yesFlag)
       .option("--watch <DURATION>", "how long each node must stay healthy, at most 1h", "10s")
       .option(
         "--node-package <FILE>",

@@ -1,57 +1,59 @@
 import type { Command } from "commander";
-import { client } from "../client-command.ts";
-import { collect, text, texts, yes } from "./arguments.ts";
+import { clientAction } from "../client-command.ts";
+import { collect, optionalString, stringList, yesFlag } from "./arguments.ts";
 
 const load = () => import("../commands/storage/values.ts");
 
 /**
  * Declares `skein secret` and `skein config-file`. The name `config` is taken by Compose's command.
  */
-export function addValues(program: Command): void {
-  addKind(
+export function addSecretCommands(program: Command): void {
+  addSubcommands(
     program.command("secret").description("manage secrets: passwords and keys for containers"),
     "secret",
   );
-  addKind(
+  addSubcommands(
     program.command("config-file").description("manage configs: files for containers"),
     "config",
   );
 }
 
-function addKind(group: Command, kind: "config" | "secret"): void {
+function addSubcommands(group: Command, kind: "config" | "secret"): void {
   group.exitOverride();
-  addWriting(
+  addWriteCommand(
     group
       .command("set")
       .description(`create or update a ${kind}, and roll the services that use it`),
     kind,
   );
-  addWriting(group.command("create").description(`create a ${kind}, unless it exists`), kind);
-  client(group.command("ls").description(`list the ${kind}s and their users`), async (session) =>
-    (await load()).listValues(session, kind),
+  addWriteCommand(group.command("create").description(`create a ${kind}, unless it exists`), kind);
+  clientAction(
+    group.command("ls").description(`list the ${kind}s and their users`),
+    async (session) => (await load()).listStoredValues(session, kind),
   );
   const inspect = group.command("inspect").description(`describe a ${kind}`).argument("<NAME>");
   if (kind === "config") inspect.option("--content", "print its content instead");
-  client(inspect, async (session, [name], options) =>
-    (await load()).inspectValue(session, { kind, name: String(name) }, options),
+  clientAction(inspect, async (session, [name], options) =>
+    (await load()).inspectStoredValue(session, { kind, name: String(name) }, options),
   );
-  client(
+  clientAction(
     group.command("history").description("list its versions").argument("<NAME>"),
-    async (session, [name]) => (await load()).valueHistory(session, { kind, name: String(name) }),
+    async (session, [name]) =>
+      (await load()).showStoredValueHistory(session, { kind, name: String(name) }),
   );
-  client(
+  clientAction(
     group
       .command("rm")
       .description(`remove ${kind}s that nothing uses`)
       .argument("<NAME...>")
-      .option(...yes),
+      .option(...yesFlag),
     async (session, [names], options) =>
-      (await load()).removeValues(session, kind, texts(names), options),
+      (await load()).removeStoredValues(session, kind, stringList(names), options),
   );
 }
 
-function addWriting(command: Command, kind: "config" | "secret"): void {
-  client(
+function addWriteCommand(command: Command, kind: "config" | "secret"): void {
+  clientAction(
     command
       .argument("<NAME>")
       .argument("[FILE]", "a file with the exact content (default: standard input)")
@@ -60,10 +62,10 @@ function addWriting(command: Command, kind: "config" | "secret"): void {
       .option("--dry-run", "show what would change")
       .option("-d, --detach", "return when it is accepted"),
     async (session, [name, file], options) =>
-      (await load()).setValue(
+      (await load()).setStoredValue(
         session,
         { kind, name: String(name) },
-        { ...options, file: text(file), onlyNew: command.name() === "create" },
+        { ...options, file: optionalString(file), onlyNew: command.name() === "create" },
       ),
   );
 }

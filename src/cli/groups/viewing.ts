@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import { client } from "../client-command.ts";
-import { texts } from "./arguments.ts";
+import { clientAction } from "../client-command.ts";
+import { stringList } from "./arguments.ts";
 
 const load = {
   ui: () => import("../commands/observe/ui.ts"),
@@ -8,8 +8,8 @@ const load = {
 };
 
 /** Declares `skein ui`, for the terminal UI and the dashboard. */
-export function addViewing(program: Command): void {
-  client(
+export function addUiCommand(program: Command): void {
+  clientAction(
     program
       .command("ui")
       .description("open the terminal UI, or the dashboard with --web")
@@ -17,9 +17,9 @@ export function addViewing(program: Command): void {
       .option("--read-only", "disable changes and shells")
       .option("--web", "serve the dashboard and print its URL for a local browser")
       .option("--port <PORT>", "the dashboard's port (default: any free port)"),
-    async (session, [place], options) =>
+    async (session, [screen], options) =>
       options.web || options.port !== undefined
-        ? (await load.web()).uiWeb(session, texts(place), options)
-        : (await load.ui()).ui(session, texts(place), options),
+        ? (await load.web()).uiWeb(session, stringList(screen), options)
+        : (await load.ui()).ui(session, stringList(screen), options),
   );
 }

@@ -1,22 +1,22 @@
 import type { Command } from "commander";
-import { client } from "../client-command.ts";
-import { yes } from "./arguments.ts";
+import { clientAction } from "../client-command.ts";
+import { yesFlag } from "./arguments.ts";
 
 const load = {
   volume: () => import("../commands/storage/volume.ts"),
   records: () => import("../commands/storage/volume-records.ts"),
-  files: () => import("../commands/storage/volume-files.ts"),
+  transfer: () => import("../commands/storage/volume-files.ts"),
 };
 const onNode = ["--node <NODE>", "on this node"] as const;
 const detach = ["-d, --detach", "do not wait for the tasks to run again"] as const;
 
 /** Declares `skein volume` and its subcommands. */
-export function addVolumes(program: Command): void {
+export function addVolumeCommands(program: Command): void {
   const volume = program
     .command("volume")
     .description("manage volumes on all nodes")
     .exitOverride();
-  client(
+  clientAction(
     volume
       .command("ls")
       .description("list volumes")
@@ -24,7 +24,7 @@ export function addVolumes(program: Command): void {
       .option("-a, --all", "include volumes that the cluster neither created nor uses"),
     async (session, _, options) => (await load.volume()).listVolumes(session, options),
   );
-  client(
+  clientAction(
     volume
       .command("inspect")
       .description("show a volume's details and size")
@@ -33,17 +33,17 @@ export function addVolumes(program: Command): void {
     async (session, [name], options) =>
       (await load.volume()).inspectVolume(session, String(name), options),
   );
-  client(
+  clientAction(
     volume
       .command("rm")
       .description("delete unused volumes and their data")
       .argument("<VOLUME...>")
-      .option(...yes)
+      .option(...yesFlag)
       .option(...onNode),
     async (session, [names], options) =>
       (await load.volume()).removeVolumes(session, names as string[], options),
   );
-  client(
+  clientAction(
     volume
       .command("prune")
       .description("delete the cluster's unused volumes; without a terminal or -y, only list them")
@@ -51,7 +51,7 @@ export function addVolumes(program: Command): void {
       .option(...onNode),
     async (session, _, options) => (await load.volume()).pruneVolumes(session, options),
   );
-  client(
+  clientAction(
     volume
       .command("copy")
       .description(
@@ -61,16 +61,16 @@ export function addVolumes(program: Command): void {
       .requiredOption("--to <NODE>", "the target node")
       .option("--from <NODE>", "the source node, if several have a volume of this name")
       .option("--replace", "delete an earlier copy on the target")
-      .option(...yes)
+      .option(...yesFlag)
       .option(
         "--leave-unnamed",
         "leave anonymous volumes behind, so that tasks start with new ones",
       )
       .option(...detach),
     async (session, [name], options) =>
-      (await load.files()).copyVolume(session, String(name), options),
+      (await load.transfer()).copyVolume(session, String(name), options),
   );
-  client(
+  clientAction(
     volume
       .command("export")
       .description("write a volume's files to a tar archive")
@@ -80,9 +80,9 @@ export function addVolumes(program: Command): void {
       .option(...onNode)
       .option(...detach),
     async (session, [name, file], options) =>
-      (await load.files()).exportVolume(session, String(name), String(file), options),
+      (await load.transfer()).exportVolume(session, String(name), String(file), options),
   );
-  client(
+  clientAction(
     volume
       .command("import")
       .description("fill a new or empty volume from a tar archive")
@@ -90,11 +90,11 @@ export function addVolumes(program: Command): void {
       .argument("<FILE>", "plain or gzip; - for stdin")
       .option("--replace", "stop its tasks, and delete its current files")
       .option("--force", "even if the archive is empty, or has the files one level too deep")
-      .option(...yes)
+      .option(...yesFlag)
       .option(...onNode)
       .option(...detach),
     async (session, [name, file], options) =>
-      (await load.files()).importVolume(session, String(name), String(file), options),
+      (await load.transfer()).importVolume(session, String(name), String(file), options),
   );
   addRecordCommands(volume);
 }
@@ -104,30 +104,30 @@ function addRecordCommands(volume: Command): void {
     "<VOLUME>",
     "or a host path, or NAMESPACE/SERVICE for anonymous volumes",
   ] as const;
-  client(
+  clientAction(
     volume
       .command("locations")
       .description("list where the data of volumes and host paths is recorded"),
     async (session) => (await load.records()).listLocations(session),
   );
-  client(
+  clientAction(
     volume
       .command("reset")
       .description("stop waiting for lost data, and start its services empty")
       .argument(...storage)
       .option("--node <NODE>", "abandon the data on this node, even if it is intact")
-      .option(...yes),
+      .option(...yesFlag),
     async (session, [name], options) =>
       (await load.records()).resetStorage(session, String(name), options),
   );
-  client(
+  clientAction(
     volume
       .command("adopt")
       .description("declare the files on a node to be the current data")
       .argument(...storage)
       .requiredOption("--node <NODE>", "the node that has the files")
       .option("--from <NODE>", "stop using the data on this node")
-      .option(...yes),
+      .option(...yesFlag),
     async (session, [name], options) =>
       (await load.records()).adoptStorage(session, String(name), options),
   );

@@ -1,104 +1,105 @@
 // Suggests the right command when one does not apply to its target, such as `stop` on a job.
 
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
-import { inPodText } from "../session/companions.ts";
+import { formatSidecarNote } from "../session/companions.ts";
 import type { Session } from "../session/session.ts";
-import { wholeService } from "./alike.ts";
+import { wholeServiceNote } from "./alike.ts";
 
 /** The service, task or sidecar that an argument resolves to. */
-export type Subject = {
+export type AdviceSubject = {
   readonly service: ServiceView;
   /** Set if a single task was named. */
   readonly task?: TaskView | undefined;
-  readonly companion?: string | undefined;
+  readonly sidecar?: string | undefined;
 };
 
 /** Why a command does not apply, and the command to use instead, if any. */
-export type Advice = { readonly why: string; readonly offer?: string };
+export type Advice = { readonly reason: string; readonly suggestion?: string };
 
 type Adviser = (
-  subject: Subject & { readonly key: string },
+  subject: AdviceSubject & { readonly key: string },
   session: Session,
 ) => Advice | undefined | Promise<Advice | undefined>;
 
 /** Returns undefined if `command`, such as `rollout resume`, applies to the subject. */
-export async function adviceOn(
+export async function findAdvice(
   session: Session,
   command: string,
-  subject: Subject,
+  subject: AdviceSubject,
 ): Promise<Advice | undefined> {
   const { namespace, name } = subject.service;
   return await advisers[command]?.({ ...subject, key: `${namespace}/${name}` }, session);
 }
 
-export function adviceText({ why, offer }: Advice): string {
-  return offer === undefined ? why : `${why}\nClosest equivalent: ${offer}`;
+export function formatAdvice({ reason, suggestion }: Advice): string {
+  return suggestion === undefined ? reason : `${reason}\nClosest equivalent: ${suggestion}`;
 }
 
-const isUnderWay = ({ job }: ServiceView) => job?.runs.some(({ state }) => state === "active");
+const hasActiveRun = ({ job }: ServiceView) => job?.runs.some(({ state }) => state === "active");
 
 const runAgain: Adviser = ({ service, key }) =>
-  isUnderWay(service)
-    ? { why: `${key} is a job, and is running now.` }
-    : { why: `${key} is a job: start a new run instead.`, offer: `skein job run ${key}` };
+  hasActiveRun(service)
+    ? { reason: `${key} is a job, and is running now.` }
+    : { reason: `${key} is a job: start a new run instead.`, suggestion: `skein job run ${key}` };
 
-const stop: Adviser = ({ service, task, companion, key }) => {
+const stop: Adviser = ({ service, task, sidecar, key }) => {
   const { job } = service;
   if (job?.schedule) {
-    const why = `${key} is a job: its schedule can be suspended, and a run ends on its own.`;
-    return { why, offer: `skein cron suspend ${key}` };
+    const reason = `${key} is a job: its schedule can be suspended, and a run ends on its own.`;
+    return { reason, suggestion: `skein cron suspend ${key}` };
   }
   if (job !== null) {
-    return isUnderWay(service)
-      ? { why: `${key} is a job: remove it to end its run.`, offer: `skein rm ${key}` }
-      : { why: `${key} is a job that is not running, so there is nothing to stop.` };
+    return hasActiveRun(service)
+      ? { reason: `${key} is a job: remove it to end its run.`, suggestion: `skein rm ${key}` }
+      : { reason: `${key} is a job that is not running, so there is nothing to stop.` };
   }
-  const why = task ? wholeService : companion && inPodText(service, companion);
-  return why ? { why, offer: `skein stop ${key}` } : undefined;
+  const reason = task ? wholeServiceNote : sidecar && formatSidecarNote(service, sidecar);
+  return reason ? { reason, suggestion: `skein stop ${key}` } : undefined;
 };
 
 const start: Adviser = (subject, session) => {
   const { service, task, key } = subject;
   if (service.job?.schedule?.isSuspended) {
     return {
-      why: `${key} is a job whose schedule is suspended.`,
-      offer: `skein cron resume ${key}`,
+      reason: `${key} is a job whose schedule is suspended.`,
+      suggestion: `skein cron resume ${key}`,
     };
   }
   if (service.job !== null) return runAgain(subject, session);
-  return task && { why: wholeService, offer: `skein start ${key}` };
+  return task && { reason: wholeServiceNote, suggestion: `skein start ${key}` };
 };
 
 const restart: Adviser = (subject, session) => {
   const { service, task, key } = subject;
   if (service.job !== null) return runAgain(subject, session);
-  if (service.spec.isStopped) return { why: `${key} is stopped.`, offer: `skein start ${key}` };
-  return task && { why: wholeService, offer: `skein restart ${key}` };
+  if (service.spec.isStopped)
+    return { reason: `${key} is stopped.`, suggestion: `skein start ${key}` };
+  return task && { reason: wholeServiceNote, suggestion: `skein restart ${key}` };
 };
 
 const rm: Adviser = (subject, session) => {
-  const { service, task, companion, key } = subject;
+  const { service, task, sidecar, key } = subject;
   // Other tools recreate a removed task, so the intent is a restart.
   if (task !== undefined && service.job === null) return restart(subject, session);
-  const why = task ? wholeService : companion && inPodText(service, companion);
-  return why ? { why, offer: `skein rm ${key}` } : undefined;
+  const reason = task ? wholeServiceNote : sidecar && formatSidecarNote(service, sidecar);
+  return reason ? { reason, suggestion: `skein rm ${key}` } : undefined;
 };
 
-const exec: Adviser = async ({ service, task, companion, key }, { client, signal }) => {
+const exec: Adviser = async ({ service, task, sidecar, key }, { client, signal }) => {
   const query = { namespace: service.namespace, service: service.name };
   const tasks = task ? [task] : await client.call("listTasks", { query, signal });
   const runs = ({ status, containers }: TaskView) =>
     status === "running" &&
-    containers.every((each) => each.name !== companion || each.status === "running");
+    containers.every((each) => each.name !== sidecar || each.status === "running");
   if (tasks.some(runs)) return undefined;
-  const what = companion ?? task?.name ?? key;
-  return { why: `This needs a running container, and ${what} has none.` };
+  const name = sidecar ?? task?.name ?? key;
+  return { reason: `This needs a running container, and ${name} has none.` };
 };
 
 const resume: Adviser = ({ service, task, key }) =>
   service.rollout === "paused"
-    ? task && { why: wholeService, offer: `skein rollout resume ${key}` }
-    : { why: `No update of ${key} is paused.` };
+    ? task && { reason: wholeServiceNote, suggestion: `skein rollout resume ${key}` }
+    : { reason: `No update of ${key} is paused.` };
 
 const rollback: Adviser = async ({ service, task, key }, { client, signal }) => {
   const params = { namespace: service.namespace, name: service.name };
@@ -109,8 +110,8 @@ const rollback: Adviser = async ({ service, task, key }, { client, signal }) => 
   return earlier.some(
     ({ hasFailed, hasNotRun, status }) => !hasFailed && !hasNotRun && status === "kept",
   )
-    ? task && { why: wholeService, offer: `skein rollback ${key}` }
-    : { why: `${key} has no earlier revision to roll back to.` };
+    ? task && { reason: wholeServiceNote, suggestion: `skein rollback ${key}` }
+    : { reason: `${key} has no earlier revision to roll back to.` };
 };
 
 const advisers: Readonly<Record<string, Adviser>> = {

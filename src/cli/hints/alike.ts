@@ -2,26 +2,27 @@ import { near, none, same } from "./habit.ts";
 
 // Notes and compatibility aliases that the tables of several tools share.
 
-export const untilNow = "Events are listed up to now.";
-export const untilUp = "This waits until a job ends or a service runs.";
-export const byFile =
+export const eventsUntilNote = "Events are listed up to now.";
+export const rolloutWaitNote = "This waits until a job ends or a service runs.";
+export const editFileNote =
   "A service is defined by its Compose file: edit it and deploy from its folder. For one created by `run`, remove it and run it again.";
-export const byHost =
+export const hostNote =
   "Select another cluster with --context, or with --host or SKEIN_HOST and its token in SKEIN_TOKEN.";
-export const byContext =
+export const contextNote =
   "A context is created in one step, from hosts, a token and an optional namespace.";
-export const byToken = "A node joins with a token, which is printed with the command to run there.";
-export const noCordon = "A node that accepts no new tasks also moves its current ones away.";
-export const wholeService = "Tasks are not controlled individually, only as a whole service.";
+export const joinTokenNote =
+  "A node joins with a token, which is printed with the command to run there.";
+export const cordonNote = "A node that accepts no new tasks also moves its current ones away.";
+export const wholeServiceNote = "Tasks are not controlled individually, only as a whole service.";
 
-export const attaching = near(
+export const attachAlias = near(
   "attach SERVICE",
   "logs -f SERVICE",
   "Attaching to a service's process is not supported.",
 );
 
 /** Commands that Docker applies to containers and Compose to services. */
-export const ofContainers = [
+export const containerAliases = [
   near(
     "top [SERVICE...]",
     "top --once [SERVICE...]",
@@ -40,6 +41,6 @@ export const ofContainers = [
   near("kill [SERVICE...]", "stop [SERVICE...]", "A killed container would be restarted."),
   near("pause [SERVICE...]", "stop [SERVICE...]", "Services are stopped, not frozen."),
   near("unpause [SERVICE...]", "start [SERVICE...]", "Services are stopped, not frozen."),
-  near("wait SERVICE", "rollout status SERVICE", untilUp),
-  attaching,
+  near("wait SERVICE", "rollout status SERVICE", rolloutWaitNote),
+  attachAlias,
 ];

@@ -6,36 +6,46 @@
  * `COMMAND...` takes all remaining words, including flags. The captured words are substituted into
  * `replacement`.
  */
-export type Habit =
-  | { readonly kind: "same"; readonly typed: string; readonly ours: string }
-  | { readonly kind: "near"; readonly typed: string; readonly ours: string; readonly note: string }
-  | { readonly kind: "none"; readonly typed: string; readonly ours?: never; readonly note: string };
+export type CompatAlias =
+  | { readonly kind: "same"; readonly pattern: string; readonly replacement: string }
+  | {
+      readonly kind: "near";
+      readonly pattern: string;
+      readonly replacement: string;
+      readonly note: string;
+    }
+  | {
+      readonly kind: "none";
+      readonly pattern: string;
+      readonly replacement?: never;
+      readonly note: string;
+    };
 
-export type Tool = {
+export type AliasTable = {
   readonly title: string;
   /** The tool's command names, which may be typed as a prefix. */
   readonly names: readonly string[];
   /** Among equally specific matches, the first wins. */
-  readonly habits: readonly Habit[];
+  readonly aliases: readonly CompatAlias[];
 };
 
-export type FlagHabits = {
+export type FlagAliases = {
   /** The Skein commands that these aliases apply to. Undefined means all. */
   readonly commands?: readonly string[];
-  readonly habits: readonly Habit[];
+  readonly aliases: readonly CompatAlias[];
 };
 
 /** An exact equivalent, which is run. */
-export function same(typed: string, ours: string = typed): Habit {
-  return { kind: "same", typed, ours };
+export function same(pattern: string, replacement: string = pattern): CompatAlias {
+  return { kind: "same", pattern, replacement };
 }
 
 /** An approximate equivalent, which is only suggested. */
-export function near(typed: string, ours: string, note: string): Habit {
-  return { kind: "near", typed, ours, note };
+export function near(pattern: string, replacement: string, note: string): CompatAlias {
+  return { kind: "near", pattern, replacement, note };
 }
 
 /** A command without an equivalent. */
-export function none(typed: string, note: string): Habit {
-  return { kind: "none", typed, note };
+export function none(pattern: string, note: string): CompatAlias {
+  return { kind: "none", pattern, note };
 }

@@ -4,16 +4,16 @@ import type { Command } from "commander";
 import { messageOf } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import { nearest, slips } from "../../lib/nearest.ts";
-import { otherNameText } from "../project/other-name.ts";
-import type { Shared } from "../project/process-session.ts";
+import { suggestDeployedName } from "../project/other-name.ts";
+import type { GlobalOptions } from "../project/process-session.ts";
 import { CliError } from "../session/cli-error.ts";
-import { namesOf } from "../session/companions.ts";
+import { serviceNamesOf } from "../session/companions.ts";
 import type { Session } from "../session/session.ts";
-import { aboutTask, takesTasks } from "./task-for-service.ts";
+import { explainTaskName, takesTasks } from "./task-for-service.ts";
 
-const maxNear = 5;
+const maxSuggestions = 5;
 /** A hint must not delay the error for long. */
-const answerMs = 3_000;
+const timeoutMs = 3_000;
 
 type Lister = (cluster: Pick<Session, "client" | "signal">) => Promise<readonly string[]>;
 
@@ -23,7 +23,7 @@ const keyOf = (each: { readonly namespace: string; readonly name: string }) =>
 
 const services: Lister = async ({ client, signal }) =>
   (await client.call("listServices", { query: {}, signal })).flatMap((service) =>
-    namesOf(service).map((name) => keyOf({ ...service, name })),
+    serviceNamesOf(service).map((name) => keyOf({ ...service, name })),
   );
 const tasks: Lister = async ({ client, signal }) =>
   (await client.call("listTasks", { query: {}, signal })).map(keyOf);
@@ -65,79 +65,84 @@ const listers: Readonly<Record<string, readonly Lister[]>> = {
   "config-file": [values("config")],
 };
 
-type Typed = { readonly kind: string; readonly text: string };
+type NameArgument = { readonly kind: string; readonly text: string };
 
 /** Returns a not-found error extended with the existing names closest to the arguments. */
-export async function withNearNames(
+export async function withNameSuggestions(
   session: Session,
   command: Command,
   error: unknown,
 ): Promise<unknown> {
   const message = messageOf(error);
   if (error instanceof CliError && error.reason === "has_suggestion") return error;
-  const said = new Set(message.split(/[\s"/,]+|[.:](?:\s|$)/));
-  const typed = [{ kind: "-n", text: typedNamespace(session, command) }, ...typedNames(command)];
-  const isBlamed = ({ text }: Typed) =>
+  const messageWords = new Set(message.split(/[\s"/,]+|[.:](?:\s|$)/));
+  const typed = [
+    { kind: "-n", text: typedNamespace(session, command) },
+    ...collectNameArguments(command),
+  ];
+  const isMentioned = ({ text }: NameArgument) =>
     [...text.split("/"), text.replace(/\.[^.]*$/, "")].some(
-      (part) => part !== "" && said.has(part),
+      (part) => part !== "" && messageWords.has(part),
     );
-  const blamed = typed.filter(isBlamed);
-  const signal = timeoutSignal(answerMs, session.signal);
-  for (const { text } of blamed.filter(({ kind }) => listers[kind]?.includes(tasks))) {
-    const asking = { ...session, signal };
-    const better = await aboutTask(asking, command, { text, message }).catch(() => undefined);
+  const mentioned = typed.filter(isMentioned);
+  const signal = timeoutSignal(timeoutMs, session.signal);
+  for (const { text } of mentioned.filter(({ kind }) => listers[kind]?.includes(tasks))) {
+    const limitedSession = { ...session, signal };
+    const better = await explainTaskName(limitedSession, command, { text, message }).catch(
+      () => undefined,
+    );
     if (better !== undefined) return new CliError("not_found", better, { cause: error });
   }
-  const found = await nearTo(session, blamed);
-  const isForServices = !takesTasks(command) && blamed.some(({ kind }) => kind === "SERVICE");
-  const near = isForServices
+  const found = await findSimilar(session, mentioned);
+  const isForServices = !takesTasks(command) && mentioned.some(({ kind }) => kind === "SERVICE");
+  const similar = isForServices
     ? [...new Set(found.map((name) => name.replace(/\.\d+$/, "")))]
     : found;
   // These commands look services up in the file, where another project name would not help.
-  const isOfServices =
+  const takesServices =
     command.registeredArguments[0]?.name().startsWith("SERVICE") &&
     !["up", "once", "build"].includes(command.name());
-  const whole = blamed.find(({ text }) => near.some((name) => name.startsWith(`${text}/`)));
+  const whole = mentioned.find(({ text }) => similar.some((name) => name.startsWith(`${text}/`)));
   const more =
-    (whole && forNamespace(command.name(), whole.text)) ??
-    didYouMean(near) ??
-    (isOfServices ? await otherName(session) : undefined);
+    (whole && suggestNamespaceFlag(command.name(), whole.text)) ??
+    didYouMean(similar) ??
+    (takesServices ? await suggestOtherProjectName(session) : undefined);
   if (more === undefined) return error;
   return new CliError("not_found", `${message}\n${more}`, { cause: error });
 }
 
 /** Suggests `-n` for commands that act on a whole namespace when no service is named. */
-function forNamespace(verb: string, namespace: string): string | undefined {
+function suggestNamespaceFlag(verb: string, namespace: string): string | undefined {
   if (["ps", "logs"].includes(verb)) return `For the namespace, write -n ${namespace}`;
   if (!["stop", "start", "restart"].includes(verb)) return undefined;
   return `For the whole namespace: skein ${verb} -n ${namespace}`;
 }
 
 /** Suggests similar namespaces after an empty list, which is not an error. */
-export async function noteNearNamespaces(session: Session, text: string): Promise<void> {
+export async function noteSimilarNamespaces(session: Session, text: string): Promise<void> {
   const next =
-    (await otherName(session)) ??
-    didYouMean(await nearTo(session, [{ kind: "-n", text }])) ??
+    (await suggestOtherProjectName(session)) ??
+    didYouMean(await findSimilar(session, [{ kind: "-n", text }])) ??
     "See: skein ns ls";
   session.note(`Namespace "${text}" is empty or does not exist. ${next}\n`);
 }
 
-function didYouMean(near: readonly string[]): string | undefined {
-  return near.length === 0 ? undefined : `Did you mean ${near.join(", ")}?`;
+function didYouMean(similar: readonly string[]): string | undefined {
+  return similar.length === 0 ? undefined : `Did you mean ${similar.join(", ")}?`;
 }
 
-function otherName(session: Session): Promise<string | undefined> {
-  const signal = timeoutSignal(answerMs, session.signal);
-  return otherNameText({ ...session, signal }).catch(() => undefined);
+function suggestOtherProjectName(session: Session): Promise<string | undefined> {
+  const signal = timeoutSignal(timeoutMs, session.signal);
+  return suggestDeployedName({ ...session, signal }).catch(() => undefined);
 }
 
 /** Empty if the namespace comes from a folder or file, and so cannot be a typo. */
 function typedNamespace({ namespace = "" }: Session, command: Command): string {
-  const given = command.optsWithGlobals<Shared>();
+  const given = command.optsWithGlobals<GlobalOptions>();
   return given.namespace === undefined && (given.here || given.file) ? "" : namespace;
 }
 
-function typedNames(command: Command): readonly Typed[] {
+function collectNameArguments(command: Command): readonly NameArgument[] {
   const given = [
     ...command.registeredArguments.map((argument, index) => ({
       placeholder: argument.name() === "NAME" ? (command.parent?.name() ?? "") : argument.name(),
@@ -160,26 +165,29 @@ function typedNames(command: Command): readonly Typed[] {
 }
 
 /** Returns suggestions for the first argument that does not exist and has similar names. */
-async function nearTo(session: Session, typed: readonly Typed[]): Promise<readonly string[]> {
-  const signal = timeoutSignal(answerMs, session.signal);
+async function findSimilar(
+  session: Session,
+  typed: readonly NameArgument[],
+): Promise<readonly string[]> {
+  const signal = timeoutSignal(timeoutMs, session.signal);
   for (const { kind, text } of typed) {
     const lists = (listers[kind] ?? [])
       .filter((list) => list !== tasks || text.includes("."))
       .map((list) => list({ client: session.client, signal }).catch(() => []));
     const known = (await Promise.all(lists)).flat();
-    const isIt = (name: string) =>
+    const isExact = (name: string) =>
       name === text ||
       (session.namespace === undefined
         ? name.endsWith(`/${text}`)
         : name === `${session.namespace}/${text}`);
-    const near = known.some(isIt) ? [] : nearNames(text, known);
-    if (near.length > 0) return kind === "-n" ? near.map((name) => `-n ${name}`) : near;
+    const similar = known.some(isExact) ? [] : rankSimilar(text, known);
+    if (similar.length > 0) return kind === "-n" ? similar.map((name) => `-n ${name}`) : similar;
   }
   return [];
 }
 
 /** Ranks names by edit distance. The namespace prefix may be wrong or missing. */
-function nearNames(text: string, known: readonly string[]): readonly string[] {
+function rankSimilar(text: string, known: readonly string[]): readonly string[] {
   const bare = (name: string) => name.slice(name.lastIndexOf("/") + 1);
   const word = bare(text);
   const scored = [...new Set(known)].flatMap((name) => {
@@ -191,6 +199,6 @@ function nearNames(text: string, known: readonly string[]): readonly string[] {
   });
   return scored
     .sort((a, b) => a.distance - b.distance)
-    .slice(0, maxNear)
+    .slice(0, maxSuggestions)
     .map(nameOf);
 }

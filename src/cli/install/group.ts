@@ -3,17 +3,19 @@
 import type { Settings } from "../../node/settings.ts";
 import { CliError } from "../session/cli-error.ts";
 import { operatorGroup } from "./places.ts";
-import type { Step } from "./steps.ts";
+import type { InstallStep } from "./steps.ts";
 import { run, succeeds } from "./system.ts";
 
 /** Returns undefined if the group exists: its members were not added to get root access. */
-export async function defaultGroup(): Promise<string | undefined> {
+export async function chooseDefaultGroup(): Promise<string | undefined> {
   return (await succeeds("getent", "group", operatorGroup)) ? undefined : operatorGroup;
 }
 
-export const groupTaken = `This host already has a group ${operatorGroup}, which gets no access. To grant it access: sudo skein install --operator-group skein\n`;
+export const groupExistsNote = `This host already has a group ${operatorGroup}, which gets no access. To grant it access: sudo skein install --operator-group skein\n`;
 
-export async function addingGroup({ operatorGroup: name }: Settings): Promise<readonly Step[]> {
+export async function planGroupCreation({
+  operatorGroup: name,
+}: Settings): Promise<readonly InstallStep[]> {
   if (name === undefined || (await succeeds("getent", "group", name))) return [];
   if (name !== operatorGroup) {
     throw new CliError(
@@ -21,17 +23,17 @@ export async function addingGroup({ operatorGroup: name }: Settings): Promise<re
       `--operator-group: this host has no group "${name}". Create it first`,
     );
   }
-  const take = () => run("groupadd", "--system", name);
-  return [{ says: `add the group ${name}`, take, undo: () => run("groupdel", name) }];
+  const apply = () => run("groupadd", "--system", name);
+  return [{ description: `add the group ${name}`, apply, undo: () => run("groupdel", name) }];
 }
 
 /** Removes only the default group, and only if it is no account's primary group. */
-export async function removingGroup({
+export async function planGroupRemoval({
   operatorGroup: name,
-}: Pick<Settings, "operatorGroup">): Promise<readonly Step[]> {
+}: Pick<Settings, "operatorGroup">): Promise<readonly InstallStep[]> {
   if (name !== operatorGroup) return [];
   const [, , id] = (await run("getent", "group", name).catch(() => "")).split(":");
   const accounts = (await run("getent", "passwd")).split("\n");
   if (id === undefined || accounts.some((line) => line.split(":")[3] === id)) return [];
-  return [{ says: `remove the group ${name}`, take: () => run("groupdel", name) }];
+  return [{ description: `remove the group ${name}`, apply: () => run("groupdel", name) }];
 }

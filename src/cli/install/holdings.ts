@@ -16,7 +16,7 @@ const graceMs = 30_000;
 export type Member = { readonly nodeId: NodeId; readonly clusterId: string };
 
 /** The resources that a node owns in this host's container or process runtime. */
-export class Holdings {
+export class RuntimeResources {
   readonly #settings: Settings;
   readonly #member: Member;
   readonly #signal: AbortSignal;
@@ -63,9 +63,9 @@ export class Holdings {
     for (const name of volumes) await runtime.volumes?.remove(name, { signal });
     const ledger = new Ledger(pathsOf(this.#settings.dataDirectory).images, logger);
     for (const { name, id, origin } of ledger.all()) {
-      const facts = await runtime.images?.find(name, { signal });
-      if (facts?.id !== id || isClaimed(name, facts)) continue;
-      if (origin === "found" && tagsOf(facts).length <= 1) continue;
+      const image = await runtime.images?.find(name, { signal });
+      if (image?.id !== id || isClaimed(name, image)) continue;
+      if (origin === "found" && tagsOf(image).length <= 1) continue;
       await runtime.images?.remove(name, { withParents: origin === "built", signal });
     }
   }

@@ -18,28 +18,38 @@ import { loadCredentials } from "../../transport/io/pki/credentials.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { refuseDowngrade } from "./downgrade.ts";
-import { addingGroup, defaultGroup, groupTaken } from "./group.ts";
-import { places } from "./places.ts";
-import { copying, copyOf, isLedByCommand, removeUnusedCopies } from "./program-copy.ts";
-import { listOf, type Step, takeSteps, writing } from "./steps.ts";
+import { chooseDefaultGroup, groupExistsNote, planGroupCreation } from "./group.ts";
+import { installPaths } from "./places.ts";
 import {
+  isDelegatedUpgrade,
+  locateProgramCopy,
+  planProgramCopy,
+  removeUnusedCopies,
+} from "./program-copy.ts";
+import { applySteps, formatSteps, type InstallStep, planFileWrite } from "./steps.ts";
+import {
+  fetchLocalStatus,
   findUnit,
-  refuseLooseDaemon,
+  rejectUnmanagedDaemon,
   requireRootAndSystemd,
   run,
-  statusAt,
   succeeds,
   unitProperty,
 } from "./system.ts";
-import { readSetup, unitText } from "./unit.ts";
-import { readVariables, type Variables, variablesOf, variablesText } from "./variables.ts";
+import { readSetup, renderUnit } from "./unit.ts";
+import {
+  type DaemonVariables,
+  flagsToVariables,
+  formatEnvironmentFile,
+  parseEnvironmentFile,
+} from "./variables.ts";
 
 const startTimeoutMs = 180_000;
 const routesTimeoutMs = 15_000;
-const lookMs = 200;
+const pollMs = 200;
 
 /** The running package and the flags of its daemon. */
-export type Package = { readonly root: string; readonly options: readonly Option[] };
+export type RunningPackage = { readonly root: string; readonly options: readonly Option[] };
 
 type InstallFlags = DaemonFlags & { readonly dryRun?: boolean; readonly allowDowngrade?: boolean };
 
@@ -47,60 +57,66 @@ type InstallFlags = DaemonFlags & { readonly dryRun?: boolean; readonly allowDow
 export async function install(
   session: Session,
   { dryRun, allowDowngrade, ...flags }: InstallFlags,
-  { root, options }: Package,
+  { root, options }: RunningPackage,
 ): Promise<void> {
   const { environment, signal } = session;
   requireRootAndSystemd();
   process.umask(0o022);
-  const shipped = readFileSync(join(root, "deploy/skein.service"), "utf8");
+  const template = readFileSync(join(root, "deploy/skein.service"), "utf8");
   const unit = await findUnit();
-  const setup = readSetup(shipped, options, { ...places, ...(unit && { unit }) });
-  const isFirst = !existsSync(places.settings);
-  const wanted = {
+  const setup = readSetup(template, options, { ...installPaths, ...(unit && { unit }) });
+  const isFirst = !existsSync(installPaths.settings);
+  const desired = {
     ...(isFirst && {
       SKEIN_OPERATOR: environment["SUDO_USER"] ?? "root",
-      SKEIN_OPERATOR_GROUP: (await defaultGroup()) ?? "",
+      SKEIN_OPERATOR_GROUP: (await chooseDefaultGroup()) ?? "",
     }),
     ...setup.variables,
     SKEIN_TOKEN_FILE: "",
-    ...variablesOf(options, flags, environment),
+    ...flagsToVariables(options, flags, environment),
   };
-  const variables = readVariables(variablesText(wanted));
+  const variables = parseEnvironmentFile(formatEnvironmentFile(desired));
   const settings = readSettings(flags.token === undefined ? {} : { token: flags.token }, variables);
   const paths = pathsOf(settings.dataDirectory);
-  await refuseUnfit(settings, variables);
-  if (unit !== undefined) refuseOtherData(setup.variables, paths);
-  await refuseLooseDaemon(paths.apiSocket, signal);
+  await checkPrerequisites(settings, variables);
+  if (unit !== undefined) rejectDataDirChange(setup.variables, paths);
+  await rejectUnmanagedDaemon(paths.apiSocket, signal);
   const kept = {
     SKEIN_TOKEN: "",
-    SKEIN_TOKEN_FILE: settings.join.length > 0 ? places.joinToken : "",
+    SKEIN_TOKEN_FILE: settings.join.length > 0 ? installPaths.joinToken : "",
   };
-  const isLed = await isLedByCommand(environment);
-  if (!isLed && !allowDowngrade) refuseDowngrade(root, paths.data, places.command);
-  const program = isLed ? await readlink(places.command) : copyOf(root).program;
+  const isDelegated = await isDelegatedUpgrade(environment);
+  if (!isDelegated && !allowDowngrade) refuseDowngrade(root, paths.data, installPaths.command);
+  const program = isDelegated
+    ? await readlink(installPaths.command)
+    : locateProgramCopy(root).program;
   const changes = [
-    ...(isLed ? [] : await copying(root, process.execPath)),
-    ...(await addingGroup(settings)),
-    ...writing(places.settings, variablesText({ ...variables, ...kept }), 0o600),
-    ...[...setup.dropIns].flatMap(([path, text]) => writing(path, text, 0o644)),
-    ...writing(places.unit, unitText(shipped, paths.data, program), 0o644),
-    ...handingToken(settings, variables["SKEIN_JOIN"] === setup.variables["SKEIN_JOIN"]),
+    ...(isDelegated ? [] : await planProgramCopy(root, process.execPath)),
+    ...(await planGroupCreation(settings)),
+    ...planFileWrite(
+      installPaths.settings,
+      formatEnvironmentFile({ ...variables, ...kept }),
+      0o600,
+    ),
+    ...[...setup.dropIns].flatMap(([path, text]) => planFileWrite(path, text, 0o644)),
+    ...planFileWrite(installPaths.unit, renderUnit(template, paths.data, program), 0o644),
+    ...planJoinToken(settings, variables["SKEIN_JOIN"] === setup.variables["SKEIN_JOIN"]),
   ];
   const wasRunning = (await unitProperty("MainPID")) !== "0";
   const isStartDue = changes.length > 0 || !wasRunning;
   const steps = [
     ...changes,
-    ...(await enabling()),
-    ...(isStartDue ? [starting(paths, signal)] : []),
+    ...(await planEnable()),
+    ...(isStartDue ? [planStart(paths, signal)] : []),
   ];
   if (steps.length === 0) session.print("Already installed: nothing to change.\n");
-  else if (dryRun) session.print(`It would:\n${listOf(steps)}`);
+  else if (dryRun) session.print(`It would:\n${formatSteps(steps)}`);
   if (isFirst && settings.operatorGroup === undefined && flags.operatorGroup === undefined)
-    session.note(groupTaken);
+    session.note(groupExistsNote);
   if (dryRun) return;
   const isJoining = settings.join.length > 0 && loadCredentials(paths.data) === undefined;
   try {
-    await takeSteps(session, steps);
+    await applySteps(session, steps);
   } catch (error) {
     await run("systemctl", "daemon-reload");
     if (wasRunning) await run("systemctl", "start", "skein");
@@ -114,14 +130,14 @@ export async function install(
     }
     throw error;
   } finally {
-    await rm(places.joinToken, { force: true });
+    await rm(installPaths.joinToken, { force: true });
   }
   await removeUnusedCopies();
-  if (isStartDue && settings.join.length > 0) await untilRouting(paths, signal);
-  await tellOutcome(session, settings);
+  if (isStartDue && settings.join.length > 0) await waitForRoutes(paths, signal);
+  await printOutcome(session, settings);
 }
 
-async function refuseUnfit(settings: Settings, variables: Variables): Promise<void> {
+async function checkPrerequisites(settings: Settings, variables: DaemonVariables): Promise<void> {
   const { runtime, operator, dataDirectory } = settings;
   refuseRemoved(dataDirectory);
   if (operator !== undefined && !(await succeeds("getent", "passwd", operator))) {
@@ -140,7 +156,7 @@ async function refuseUnfit(settings: Settings, variables: Variables): Promise<vo
 }
 
 /** With an empty directory, the daemon would start a second cluster next to its own containers. */
-function refuseOtherData(before: Variables, { data }: Paths): void {
+function rejectDataDirChange(before: DaemonVariables, { data }: Paths): void {
   const former = before["SKEIN_DATA_DIR"] ?? systemDataDirectory;
   if (loadCredentials(former) === undefined) return;
   if (loadCredentials(data) !== undefined) return;
@@ -150,7 +166,7 @@ function refuseOtherData(before: Variables, { data }: Paths): void {
   );
 }
 
-function handingToken(settings: Settings, isJoinKept: boolean): readonly Step[] {
+function planJoinToken(settings: Settings, isJoinKept: boolean): readonly InstallStep[] {
   if (settings.join.length === 0) return [];
   const member = loadCredentials(settings.dataDirectory);
   if (member !== undefined) {
@@ -161,42 +177,44 @@ function handingToken(settings: Settings, isJoinKept: boolean): readonly Step[] 
   const kept = `This host is configured to join ${seeds}. For a new cluster instead, add --join ""\n`;
   const token = joinToken(settings, isJoinKept ? kept : "");
   decodeToken(token);
-  return writing(places.joinToken, token, 0o600);
+  return planFileWrite(installPaths.joinToken, token, 0o600);
 }
 
-async function enabling(): Promise<readonly Step[]> {
+async function planEnable(): Promise<readonly InstallStep[]> {
   if (await succeeds("systemctl", "is-enabled", "skein")) return [];
-  const take = () => run("systemctl", "enable", "skein");
-  return [{ says: "enable it at boot", take, undo: () => run("systemctl", "disable", "skein") }];
+  const apply = () => run("systemctl", "enable", "skein");
+  return [
+    { description: "enable it at boot", apply, undo: () => run("systemctl", "disable", "skein") },
+  ];
 }
 
-function starting(paths: Paths, signal: AbortSignal): Step {
+function planStart(paths: Paths, signal: AbortSignal): InstallStep {
   const isNew = loadCredentials(paths.data) === undefined;
   return {
-    says: `${isNew ? "start the daemon" : "restart the daemon"}, and wait until it responds`,
-    take: async () => {
+    description: `${isNew ? "start the daemon" : "restart the daemon"}, and wait until it responds`,
+    apply: async () => {
       await run("systemctl", "daemon-reload");
       await run("systemctl", "restart", "skein");
-      await untilAnswering(paths, signal);
+      await waitForDaemon(paths, signal);
     },
     undo: async () => {
       await run("systemctl", "stop", "skein");
       await succeeds("systemctl", "reset-failed", "skein");
       if (!isNew) return;
       await stopProxyAt(paths.proxySocket);
-      for (const path of [places.run, places.cache])
+      for (const path of [installPaths.run, installPaths.cache])
         await rm(path, { recursive: true, force: true });
     },
   };
 }
 
-async function untilAnswering({ apiSocket }: Paths, signal: AbortSignal): Promise<void> {
+async function waitForDaemon({ apiSocket }: Paths, signal: AbortSignal): Promise<void> {
   const processId = await unitProperty("ExecMainPID");
   const deadlineMs = clock.monotonic() + startTimeoutMs;
-  while (!(await statusAt(apiSocket, signal))?.nodes.total) {
+  while (!(await fetchLocalStatus(apiSocket, signal))?.nodes.total) {
     if ((await unitProperty("MainPID")) !== processId) {
-      const words = await lastWordsOf(processId).catch(messageOf);
-      throw new CliError("failed", `The daemon failed to start. ${words}`);
+      const output = await readLastOutput(processId).catch(messageOf);
+      throw new CliError("failed", `The daemon failed to start. ${output}`);
     }
     if (clock.monotonic() > deadlineMs) {
       throw new CliError(
@@ -204,34 +222,34 @@ async function untilAnswering({ apiSocket }: Paths, signal: AbortSignal): Promis
         `The daemon did not respond within ${formatSeconds(startTimeoutMs)}. ${seeLog}`,
       );
     }
-    await clock.sleep(lookMs, { signal });
+    await clock.sleep(pollMs, { signal });
   }
 }
 
 /** Waits for the proxy's first route table, so that published ports work right after a join. */
-async function untilRouting({ proxySocket }: Paths, signal: AbortSignal): Promise<void> {
+async function waitForRoutes({ proxySocket }: Paths, signal: AbortSignal): Promise<void> {
   const hasRoutes = async () => {
     using control = await ControlConnection.open(proxySocket);
-    const asking = { signal: timeoutSignal(routesTimeoutMs, signal) };
-    return (await control.request({ kind: "hello" }, asking)).tableVersion > 0;
+    const options = { signal: timeoutSignal(routesTimeoutMs, signal) };
+    return (await control.request({ kind: "hello" }, options)).tableVersion > 0;
   };
   const deadlineMs = clock.monotonic() + routesTimeoutMs;
   while (!(await hasRoutes().catch(() => false)) && clock.monotonic() < deadlineMs)
-    await clock.sleep(lookMs, { signal });
+    await clock.sleep(pollMs, { signal });
 }
 
 const seeLog = "See: sudo journalctl -u skein";
 
 /** Returns the last lines that the process printed outside its JSON log. */
-async function lastWordsOf(processId: string): Promise<string> {
+async function readLastOutput(processId: string): Promise<string> {
   await run("journalctl", "--sync");
   const log = await run("journalctl", "--boot", "--lines=20", "--output=cat", `_PID=${processId}`);
   const lines = log.split("\n").filter((line) => !line.startsWith("{"));
   return lines.join("\n").replace(/^skein: /, "") || seeLog;
 }
 
-async function tellOutcome({ print, note, signal }: Session, settings: Settings): Promise<void> {
-  const status = await statusAt(pathsOf(settings.dataDirectory).apiSocket, signal);
+async function printOutcome({ print, note, signal }: Session, settings: Settings): Promise<void> {
+  const status = await fetchLocalStatus(pathsOf(settings.dataDirectory).apiSocket, signal);
   if (status === undefined)
     throw new CliError("unreachable", `The daemon is not responding. ${seeLog}`);
   const { version, nodes, warnings } = status;

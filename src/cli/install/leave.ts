@@ -3,16 +3,16 @@
 import type { ApiClient } from "../../api/client/client.ts";
 import { type Clock, codeOf, messageOf } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
-import { drainNode, StuckDrain } from "../commands/cluster/node.ts";
+import { drainNode, StuckDrainError } from "../commands/cluster/node.ts";
 import { formatLeftData } from "../output/left-data.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 
 /** A drained voter is replaced within seconds. */
-const patienceMs = 20_000;
-const lookMs = 500;
+const timeoutMs = 20_000;
+const pollMs = 500;
 
-type Leaving = {
+type LeaveOptions = {
   /** A client of the local daemon. */
   readonly client: ApiClient;
   readonly name: string;
@@ -25,57 +25,60 @@ type Leaving = {
 /**
  * On failure, restores the node's eligibility and rejects. With force, resolves with false instead.
  */
-export async function leaveCluster(session: Session, leaving: Leaving): Promise<boolean> {
-  const { client, name, isForced } = leaving;
+export async function leaveCluster(session: Session, options: LeaveOptions): Promise<boolean> {
+  const { client, name, isForced } = options;
   const params = { node: name };
   const { eligibility } = await client.call("getNode", { params, signal: session.signal });
   try {
     await drainNode({ ...session, client, print: () => undefined }, name, { detach: isForced });
-    await untilReplaced(leaving, session.signal);
-    await remove(leaving, session);
+    await waitForDemotion(options, session.signal);
+    await remove(options, session);
     return true;
   } catch (error) {
     if (isForced && !session.signal.aborted) {
-      session.note(`${messageOf(error)}\n${stillListed(name)}`);
+      session.note(`${messageOf(error)}\n${formatRemovalHint(name)}`);
       return false;
     }
-    const signal = timeoutSignal(patienceMs);
+    const signal = timeoutSignal(timeoutMs);
     await client.call("setEligibility", { params, body: { eligibility }, signal }).catch(() => {
       session.note(
         `${name} may still be drained. To schedule tasks on it again: skein node resume ${name}\n`,
       );
     });
-    const why = error instanceof StuckDrain ? error.reasons : messageOf(error);
-    throw new CliError("conflict", `${name} has not left its cluster. ${why}\n${forceHint}`);
+    const reason = error instanceof StuckDrainError ? error.reasons : messageOf(error);
+    throw new CliError("conflict", `${name} has not left its cluster. ${reason}\n${forceHint}`);
   }
 }
 
 export const forceHint = "Nothing was removed. To continue anyway, add --force to this command.";
 
-export function stillListed(name: string): string {
+export function formatRemovalHint(name: string): string {
   return `If the cluster has other nodes, run on one of them: skein node rm --force ${name}\n`;
 }
 
 /** Waits until the node is no longer a voter, unless no node can replace it. */
-async function untilReplaced({ client, clock }: Leaving, signal: AbortSignal): Promise<void> {
-  const deadlineMs = clock.monotonic() + patienceMs;
+async function waitForDemotion(
+  { client, clock }: LeaveOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const deadlineMs = clock.monotonic() + timeoutMs;
   while (clock.monotonic() < deadlineMs) {
     const nodes = await client.call("listNodes", { signal });
-    const spare = nodes.filter(({ role }) => role === "follower" || role === "learner");
-    if (spare.some(({ isSelf }) => isSelf)) return;
-    const isChanging = (nodes.length - spare.length) % 2 === 0;
-    const hasSuccessor = spare.some(
+    const nonVoters = nodes.filter(({ role }) => role === "follower" || role === "learner");
+    if (nonVoters.some(({ isSelf }) => isSelf)) return;
+    const isChanging = (nodes.length - nonVoters.length) % 2 === 0;
+    const hasSuccessor = nonVoters.some(
       (each) => each.status === "ready" && each.eligibility === "active",
     );
     if (!isChanging && !hasSuccessor) return;
-    await clock.sleep(lookMs, { signal });
+    await clock.sleep(pollMs, { signal });
   }
 }
 
-async function remove(leaving: Leaving, { signal, note }: Session): Promise<void> {
-  const { client, name, isForced, isRemoved, clock } = leaving;
+async function remove(options: LeaveOptions, { signal, note }: Session): Promise<void> {
+  const { client, name, isForced, isRemoved, clock } = options;
   const query = { force: isForced ? "true" : "false", self: "true" } as const;
-  const deadlineMs = clock.monotonic() + patienceMs;
+  const deadlineMs = clock.monotonic() + timeoutMs;
   while (!isRemoved()) {
     try {
       const left = formatLeftData(
@@ -87,6 +90,6 @@ async function remove(leaving: Leaving, { signal, note }: Session): Promise<void
       const isFinal = codeOf(error) === "conflict" || clock.monotonic() > deadlineMs;
       if (isFinal && !isRemoved()) throw error;
     }
-    await clock.sleep(lookMs, { signal });
+    await clock.sleep(pollMs, { signal });
   }
 }

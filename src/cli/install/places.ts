@@ -1,7 +1,7 @@
 import { serviceUnit } from "../../lib/io/service-unit.ts";
 
 /** The paths that `skein install` creates and `skein uninstall` removes. */
-export const places = {
+export const installPaths = {
   /** Holds one folder per installed copy of the program. */
   copies: "/usr/local/lib/skein",
   /** A link to the active copy. */

@@ -14,23 +14,23 @@ import { dirname, join } from "node:path";
 import { codeOf } from "../../lib/index.ts";
 import { createAtomic, createDirectorySync } from "../../lib/io/atomic-file.ts";
 import { CliError } from "../session/cli-error.ts";
-import { places } from "./places.ts";
-import { removeWithFolder, type Step } from "./steps.ts";
+import { installPaths } from "./places.ts";
+import { type InstallStep, removeWithFolder } from "./steps.ts";
 
-type Places = Readonly<Record<"copies" | "command", string>>;
+type CopyPaths = Readonly<Record<"copies" | "command", string>>;
 
 /**
  * Plans copying the package in `root` and its Node to a system folder, and linking the command.
  * Root must not run files that a user or npm's cache can change. The previous copy stays, because a
  * running proxy still loads from it.
  */
-export async function copying(
+export async function planProgramCopy(
   root: string,
   node: string,
-  at: Places = places,
-): Promise<readonly Step[]> {
-  refuseUnbuilt(root);
-  const { names, copy, program } = copyOf(root, at);
+  paths: CopyPaths = installPaths,
+): Promise<readonly InstallStep[]> {
+  rejectStaleBuild(root);
+  const { names, copy, program } = locateProgramCopy(root, paths);
   const files = new Map(names.map((name) => [name, join(root, name)]));
   files.set(`node_modules/node-linux-${process.arch}/bin/node`, node);
   const build = async (draft: string) => {
@@ -41,23 +41,28 @@ export async function copying(
       await writeFile(join(draft, name), await readFile(source), { mode });
     }
   };
-  const step: Step = {
-    says: `copy the program and its Node to ${copy}`,
-    take: async () => {
+  const step: InstallStep = {
+    description: `copy the program and its Node to ${copy}`,
+    apply: async () => {
       createDirectorySync(dirname(copy), { mode: 0o755 });
       await createAtomic(copy, build);
     },
     undo: () => removeWithFolder(copy),
   };
-  return [...(existsSync(copy) ? [] : [step]), ...(await linking(at.command, program))];
+  return [...(existsSync(copy) ? [] : [step]), ...(await planLink(paths.command, program))];
 }
 
 /** Returns the files to copy and their content-addressed destination. */
-export function copyOf(root: string, at: Places = places) {
-  const names = filesIn(root, ["{bin,dist}/**", "deploy/skein.service", "package.json", "LICENSE"]);
+export function locateProgramCopy(root: string, paths: CopyPaths = installPaths) {
+  const names = listFiles(root, [
+    "{bin,dist}/**",
+    "deploy/skein.service",
+    "package.json",
+    "LICENSE",
+  ]);
   const hash = createHash("sha256");
   for (const name of names) hash.update(`${name}\0`).update(readFileSync(join(root, name)));
-  const copy = join(at.copies, hash.digest("hex").slice(0, 12));
+  const copy = join(paths.copies, hash.digest("hex").slice(0, 12));
   return { names, copy, program: join(copy, "bin/skein") };
 }
 
@@ -65,34 +70,34 @@ export function copyOf(root: string, at: Places = places) {
  * Whether the installed command delegated to this process, an upgraded version. That is not a new
  * package: installing it would prevent a rollback.
  */
-export async function isLedByCommand(
+export async function isDelegatedUpgrade(
   { SKEIN_INSTALLED: from }: NodeJS.ProcessEnv,
-  at: Places = places,
+  paths: CopyPaths = installPaths,
 ): Promise<boolean> {
-  if (from === undefined || dirname(from) !== (await realpath(at.copies).catch(() => "")))
+  if (from === undefined || dirname(from) !== (await realpath(paths.copies).catch(() => "")))
     return false;
-  return (await realpath(at.command).catch(() => "")) === join(from, "bin/skein");
+  return (await realpath(paths.command).catch(() => "")) === join(from, "bin/skein");
 }
 
-function filesIn(cwd: string, patterns: readonly string[]): readonly string[] {
+function listFiles(cwd: string, patterns: readonly string[]): readonly string[] {
   return globSync(patterns, { cwd })
     .filter((name) => statSync(join(cwd, name)).isFile())
     .sort();
 }
 
 /** Rejects a checkout whose build is older than the sources that it runs. */
-function refuseUnbuilt(root: string): void {
+function rejectStaleBuild(root: string): void {
   const timeOf = (name: string) =>
     statSync(join(root, name), { throwIfNoEntry: false })?.mtimeMs ?? 0;
   const builtAtMs = timeOf("dist/main.mjs");
-  if (filesIn(root, ["src/**"]).every((name) => timeOf(name) <= builtAtMs)) return;
+  if (listFiles(root, ["src/**"]).every((name) => timeOf(name) <= builtAtMs)) return;
   throw new CliError(
     "usage",
     `The build in ${root} is older than its sources. Run there: npm run build`,
   );
 }
 
-async function linking(link: string, target: string): Promise<readonly Step[]> {
+async function planLink(link: string, target: string): Promise<readonly InstallStep[]> {
   const before = await readlink(link).catch((error: unknown) => {
     if (codeOf(error) === "ENOENT") return undefined;
     throw new CliError(
@@ -106,17 +111,17 @@ async function linking(link: string, target: string): Promise<readonly Step[]> {
     await createAtomic(link, (temporary) => symlink(to, temporary));
   };
   const undo = () => (before === undefined ? rm(link, { force: true }) : point(before));
-  return [{ says: `link ${link} to ${target}`, take: () => point(target), undo }];
+  return [{ description: `link ${link} to ${target}`, apply: () => point(target), undo }];
 }
 
 /** Removes the copies that neither the command link nor a running process uses. */
-export async function removeUnusedCopies(at: Places = places): Promise<void> {
-  const used = [await readlink(at.command)];
+export async function removeUnusedCopies(paths: CopyPaths = installPaths): Promise<void> {
+  const used = [await readlink(paths.command)];
   for (const id of (await readdir("/proc")).filter((name) => /^\d+$/.test(name))) {
     used.push(await readFile(`/proc/${id}/cmdline`, "utf8").catch(() => ""));
   }
-  for (const name of await readdir(at.copies)) {
-    const copy = join(at.copies, name);
+  for (const name of await readdir(paths.copies)) {
+    const copy = join(paths.copies, name);
     const isOurs = /^[0-9a-f]{12}(\.new)?$/.test(name);
     if (isOurs && !used.some((text) => text.includes(`${copy}/`)))
       await rm(copy, { recursive: true });

@@ -8,11 +8,11 @@ import type { StatusView } from "../../api/contract/index.ts";
 import { codeOf } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import { CliError } from "../session/cli-error.ts";
-import { places } from "./places.ts";
+import { installPaths } from "./places.ts";
 
 /** systemd itself waits 90 s for a unit to stop. */
 const programTimeoutMs = 120_000;
-const answerTimeoutMs = 10_000;
+const statusTimeoutMs = 10_000;
 
 /** Runs a program and resolves with its stdout. */
 export function run(program: string, ...args: readonly string[]): Promise<string> {
@@ -39,12 +39,12 @@ export function unitProperty(name: string): Promise<string> {
 
 /** Finds the unit file, even if a package or an administrator put it elsewhere. */
 export async function findUnit(): Promise<string | undefined> {
-  if (existsSync(places.unit)) return places.unit;
+  if (existsSync(installPaths.unit)) return installPaths.unit;
   const path = await unitProperty("FragmentPath");
   return existsSync(path) ? path : undefined;
 }
 
-export function textOf(path: string): string | undefined {
+export function readTextIfExists(path: string): string | undefined {
   try {
     return readFileSync(path, "utf8");
   } catch (error) {
@@ -54,14 +54,14 @@ export function textOf(path: string): string | undefined {
 }
 
 /** Resolves with undefined if no daemon responds on the socket. */
-export async function statusAt(
+export async function fetchLocalStatus(
   socket: string,
-  wanted: AbortSignal,
+  outerSignal: AbortSignal,
 ): Promise<StatusView | undefined> {
-  const signal = timeoutSignal(answerTimeoutMs, wanted);
+  const signal = timeoutSignal(statusTimeoutMs, outerSignal);
   return await createApiClient(socketTransport(socket))
     .call("status", { signal })
-    .catch(() => void wanted.throwIfAborted());
+    .catch(() => void outerSignal.throwIfAborted());
 }
 
 export function requireRootAndSystemd(): void {
@@ -78,9 +78,9 @@ export function requireRootAndSystemd(): void {
 }
 
 /** Rejects a daemon that systemd cannot stop, since it holds the data directory and the ports. */
-export async function refuseLooseDaemon(socket: string, signal: AbortSignal): Promise<void> {
+export async function rejectUnmanagedDaemon(socket: string, signal: AbortSignal): Promise<void> {
   if ((await unitProperty("MainPID")) !== "0") return;
-  if ((await statusAt(socket, signal)) === undefined) return;
+  if ((await fetchLocalStatus(socket, signal)) === undefined) return;
   throw new CliError(
     "conflict",
     `A daemon that was not started by skein.service is running at ${socket}. Stop it first; its containers keep running.`,

@@ -12,28 +12,28 @@ import { stopProxyAt } from "../../proxy/io/control/proxy-client.ts";
 import { dropClusterKey } from "../../transport/io/pki/cluster-key.ts";
 import { loadCredentials } from "../../transport/io/pki/credentials.ts";
 import { loadOrCreateIdentity } from "../../transport/io/pki/identity.ts";
-import { twoMachines } from "../output/two-machines.ts";
+import { twoNodeNotice } from "../output/two-machines.ts";
 import { CliError } from "../session/cli-error.ts";
 import { confirm, type YesFlag } from "../session/confirm.ts";
 import type { Session } from "../session/session.ts";
 import { clearNetwork } from "./clear-network.ts";
-import { removingGroup } from "./group.ts";
-import { Holdings, type Member } from "./holdings.ts";
-import { clearingHomes, clearingNpx } from "./homes.ts";
-import type { Package } from "./install.ts";
-import { forceHint, leaveCluster, stillListed } from "./leave.ts";
-import { places } from "./places.ts";
-import { listOf, removeWithFolder, type Step, takeSteps } from "./steps.ts";
+import { planGroupRemoval } from "./group.ts";
+import { type Member, RuntimeResources } from "./holdings.ts";
+import { planNpxCacheRemoval, planUserCacheRemoval } from "./homes.ts";
+import type { RunningPackage } from "./install.ts";
+import { forceHint, formatRemovalHint, leaveCluster } from "./leave.ts";
+import { installPaths } from "./places.ts";
+import { applySteps, formatSteps, type InstallStep, removeWithFolder } from "./steps.ts";
 import {
+  fetchLocalStatus,
   findUnit,
-  refuseLooseDaemon,
+  rejectUnmanagedDaemon,
   requireRootAndSystemd,
   run,
-  statusAt,
   succeeds,
 } from "./system.ts";
 import { readSetup } from "./unit.ts";
-import type { Variables } from "./variables.ts";
+import type { DaemonVariables } from "./variables.ts";
 
 export type UninstallFlags = YesFlag & {
   readonly purge?: boolean;
@@ -49,62 +49,62 @@ export type UninstallFlags = YesFlag & {
 export async function uninstall(
   session: Session,
   flags: UninstallFlags,
-  { options }: Package,
+  { options }: RunningPackage,
 ): Promise<void> {
   requireRootAndSystemd();
   const unit = await findUnit();
-  const { variables } = readSetup("", options, { ...places, ...(unit && { unit }) });
+  const { variables } = readSetup("", options, { ...installPaths, ...(unit && { unit }) });
   // Use the daemon's engine, not the caller's.
   process.env["DOCKER_HOST"] = variables["DOCKER_HOST"] ?? "";
-  const settings = settingsOf(variables, flags, unit !== undefined);
+  const settings = resolveUninstallSettings(variables, flags, unit !== undefined);
   const paths = pathsOf(settings.dataDirectory);
   for (const { apiSocket } of [paths, pathsOf(systemDataDirectory)])
-    await refuseLooseDaemon(apiSocket, session.signal);
-  const member = await memberIn(paths.data);
-  const { holdings, volumes = [] } = member
-    ? await survey(session, new Holdings(settings, member, session.signal), flags)
+    await rejectUnmanagedDaemon(apiSocket, session.signal);
+  const member = await loadMember(paths.data);
+  const { holdings: resources, volumes = [] } = member
+    ? await inspectResources(session, new RuntimeResources(settings, member, session.signal), flags)
     : {};
-  const steps: Step[] = [];
+  const steps: InstallStep[] = [];
   if (unit !== undefined) {
-    if (member) steps.push(...(await leaving(session, settings, flags.force === true)));
+    if (member) steps.push(...(await planLeave(session, settings, flags.force === true)));
     steps.push({
-      says: "stop the daemon",
-      take: () => run("systemctl", "disable", "--now", "skein"),
+      description: "stop the daemon",
+      apply: () => run("systemctl", "disable", "--now", "skein"),
     });
   } else if (member && !isRemoved(paths.data)) {
     // Use the id: the name was a flag of the removed daemon.
     session.note(
-      `No daemon is running, so the cluster cannot be notified.\n${stillListed(member.nodeId)}`,
+      `No daemon is running, so the cluster cannot be notified.\n${formatRemovalHint(member.nodeId)}`,
     );
   }
-  if (member) steps.push(...clearing(settings, member, holdings));
-  if (flags.purge) steps.push(...purging(paths.data, holdings, volumes));
-  steps.push(...(await clearingHomes(settings)), ...(await removingGroup(settings)));
-  steps.push(...(await removingService()));
+  if (member) steps.push(...planCleanup(settings, member, resources));
+  if (flags.purge) steps.push(...planPurge(paths.data, resources, volumes));
+  steps.push(...(await planUserCacheRemoval(settings)), ...(await planGroupRemoval(settings)));
+  steps.push(...(await planServiceRemoval()));
   if (flags.purge && member === undefined) {
-    const what = `${paths.data} has no node data, so Skein's volumes and images cannot be identified. If the data is elsewhere, name it with --data-dir.`;
-    if (steps.length === 0) throw new CliError("usage", `Nothing was deleted. ${what}`);
-    session.note(`warning: ${what}\n`);
+    const message = `${paths.data} has no node data, so Skein's volumes and images cannot be identified. If the data is elsewhere, name it with --data-dir.`;
+    if (steps.length === 0) throw new CliError("usage", `Nothing was deleted. ${message}`);
+    session.note(`warning: ${message}\n`);
   }
   if (steps.length === 0) return session.print("Skein is not installed: nothing to remove.\n");
   // Added after the check above, because running through npx always leaves such a copy.
-  steps.push(...(await clearingNpx()));
-  if (flags.dryRun) return session.print(`It would:\n${listOf(steps)}`);
+  steps.push(...(await planNpxCacheRemoval()));
+  if (flags.dryRun) return session.print(`It would:\n${formatSteps(steps)}`);
   await confirm(session, {
     yes: flags.yes,
-    would: `It would:\n${listOf(steps)}`,
+    preview: `It would:\n${formatSteps(steps)}`,
     question: `Remove Skein from ${settings.name}, and ${flags.purge ? "DELETE" : "keep"} its data?`,
     ...(flags.purge && { word: settings.name }),
     refusal: `This stops everything that Skein runs on ${settings.name}. Without a terminal, add --yes.`,
   });
-  await takeSteps(session, steps);
+  await applySteps(session, steps);
   session.print(`Skein is removed from ${settings.name}.\n`);
   if (existsSync(paths.data) && readdirSync(paths.data).length > 0)
     session.print(`Kept: ${paths.data}\n`);
   if (unit !== undefined && existsSync(unit)) session.print(`Kept: ${unit}, disabled\n`);
   if (flags.purge) return;
   session.print(volumes.map((name) => `Kept: volume ${name}\n`).join(""));
-  if (holdings !== undefined) session.print("Kept: the images of its services\n");
+  if (resources !== undefined) session.print("Kept: the images of its services\n");
   if (isRemoved(paths.data))
     session.print(`Before this host joins a cluster again, move ${paths.data} away.\n`);
   if (member && paths.data !== systemDataDirectory)
@@ -112,8 +112,8 @@ export async function uninstall(
 }
 
 /** The settings are removed with the service. After that, only `--data-dir` locates the data. */
-export function settingsOf(
-  variables: Variables,
+export function resolveUninstallSettings(
+  variables: DaemonVariables,
   { dataDir }: Pick<UninstallFlags, "dataDir">,
   hasUnit: boolean,
 ): Settings {
@@ -129,20 +129,20 @@ export function settingsOf(
   return { ...stored, dataDirectory };
 }
 
-async function memberIn(dataDirectory: string): Promise<Member | undefined> {
+async function loadMember(dataDirectory: string): Promise<Member | undefined> {
   const clusterId = loadCredentials(dataDirectory)?.clusterId;
   if (clusterId === undefined) return undefined;
   return { clusterId, nodeId: (await loadOrCreateIdentity(dataDirectory)).nodeId };
 }
 
 /** Lists the node's volumes. With force, tolerates an unreachable engine. */
-async function survey(
+async function inspectResources(
   { note }: Session,
-  holdings: Holdings,
+  resources: RuntimeResources,
   { force }: UninstallFlags,
-): Promise<{ readonly holdings?: Holdings; readonly volumes?: readonly string[] }> {
+): Promise<{ readonly holdings?: RuntimeResources; readonly volumes?: readonly string[] }> {
   try {
-    return { holdings, volumes: await holdings.volumes() };
+    return { holdings: resources, volumes: await resources.volumes() };
   } catch (error) {
     if (!force) throw new CliError("unreachable", `${messageOf(error)}\n${forceHint}`);
     note(`${messageOf(error)}\nIts containers, volumes and images are kept.\n`);
@@ -151,51 +151,51 @@ async function survey(
 }
 
 /** Plans leaving the cluster. The last node stays a member, since its data is the cluster. */
-async function leaving(
+async function planLeave(
   session: Session,
   settings: Settings,
   isForced: boolean,
-): Promise<readonly Step[]> {
+): Promise<readonly InstallStep[]> {
   const { data, apiSocket } = pathsOf(settings.dataDirectory);
   if (isRemoved(data)) return [];
-  const status = await statusAt(apiSocket, session.signal);
+  const status = await fetchLocalStatus(apiSocket, session.signal);
   if (status === undefined) {
-    const what = "The daemon is not responding, so this node cannot leave its cluster.";
+    const message = "The daemon is not responding, so this node cannot leave its cluster.";
     if (!isForced) {
       throw new CliError(
         "unreachable",
-        `${what} Start it: sudo systemctl start skein\n${forceHint}`,
+        `${message} Start it: sudo systemctl start skein\n${forceHint}`,
       );
     }
-    session.note(`${what}\n${stillListed(settings.name)}`);
+    session.note(`${message}\n${formatRemovalHint(settings.name)}`);
     return [];
   }
   if (status.nodes.total === 1) return [];
-  if (status.nodes.total === 3) session.note(twoMachines);
+  if (status.nodes.total === 3) session.note(twoNodeNotice);
   const { name } = status.node;
   const client = createApiClient(socketTransport(apiSocket));
-  const take = async () => {
-    const how = { client, name, isForced, isRemoved: () => isRemoved(data), clock };
-    if (!(await leaveCluster(session, how))) return;
+  const apply = async () => {
+    const options = { client, name, isForced, isRemoved: () => isRemoved(data), clock };
+    if (!(await leaveCluster(session, options))) return;
     // The daemon may be stopped before it does this itself.
     markRemoved(data, "its uninstall");
     dropClusterKey(data);
   };
   return [
     {
-      says: `move the tasks of ${name} elsewhere, and leave cluster ${status.clusterName ?? status.clusterId}`,
-      take,
+      description: `move the tasks of ${name} elsewhere, and leave cluster ${status.clusterName ?? status.clusterId}`,
+      apply,
     },
   ];
 }
 
-function clearing(
+function planCleanup(
   { dataDirectory }: Settings,
   { nodeId }: Member,
-  holdings: Holdings | undefined,
-): readonly Step[] {
+  resources: RuntimeResources | undefined,
+): readonly InstallStep[] {
   const paths = pathsOf(dataDirectory);
-  const removeWays = async () => {
+  const removeNetworking = async () => {
     await stopProxyAt(paths.proxySocket).catch(() => undefined);
     // Also kill a hung proxy, or one that an upgrade retired.
     await succeeds("systemctl", "kill", "--signal=KILL", "skein");
@@ -203,57 +203,78 @@ function clearing(
     await clearNetwork(paths);
   };
   return [
-    ...(holdings
-      ? [{ says: "stop and remove its containers", take: () => holdings.removeContainers() }]
+    ...(resources
+      ? [
+          {
+            description: "stop and remove its containers",
+            apply: () => resources.removeContainers(),
+          },
+        ]
       : []),
-    { says: "stop the proxy, and remove its route and firewall rules", take: removeWays },
+    {
+      description: "stop the proxy, and remove its route and firewall rules",
+      apply: removeNetworking,
+    },
   ];
 }
 
-function purging(
+function planPurge(
   data: string,
-  holdings: Holdings | undefined,
+  resources: RuntimeResources | undefined,
   volumes: readonly string[],
-): readonly Step[] {
-  const steps: Step[] = [];
-  if (holdings !== undefined) {
+): readonly InstallStep[] {
+  const steps: InstallStep[] = [];
+  if (resources !== undefined) {
     const list = volumes.map((name) => `\n  DELETE the volume ${name}`).join("");
     steps.push({
-      says: `DELETE the images that Skein added${list}`,
-      take: () => holdings.removeData(volumes),
+      description: `DELETE the images that Skein added${list}`,
+      apply: () => resources.removeData(volumes),
     });
   }
   // A custom directory may also contain files that are not the daemon's.
   if (data !== systemDataDirectory || !existsSync(data)) return steps;
-  const take = async () => {
+  const apply = async () => {
     for (const name of readdirSync(data)) await rm(join(data, name), { recursive: true });
     // It may be a mount point.
     await rmdir(data).catch(() => undefined);
   };
-  return [...steps, { says: `DELETE ${data}: services, secrets, certificates and keys`, take }];
+  return [
+    ...steps,
+    { description: `DELETE ${data}: services, secrets, certificates and keys`, apply },
+  ];
 }
 
-async function removingService(): Promise<readonly Step[]> {
-  const steps: Step[] = [];
-  if (existsSync(places.unit)) {
-    const take = async () => {
-      for (const path of [places.dropIns, places.unit])
+async function planServiceRemoval(): Promise<readonly InstallStep[]> {
+  const steps: InstallStep[] = [];
+  if (existsSync(installPaths.unit)) {
+    const apply = async () => {
+      for (const path of [installPaths.dropIns, installPaths.unit])
         await rm(path, { recursive: true, force: true });
       await run("systemctl", "daemon-reload");
       await succeeds("systemctl", "reset-failed", "skein");
     };
-    steps.push({ says: `remove ${places.unit}`, take });
+    steps.push({ description: `remove ${installPaths.unit}`, apply });
   }
-  if (existsSync(places.settings)) {
+  if (existsSync(installPaths.settings)) {
     steps.push({
-      says: `remove ${places.settings}`,
-      take: () => removeWithFolder(places.settings),
+      description: `remove ${installPaths.settings}`,
+      apply: () => removeWithFolder(installPaths.settings),
     });
   }
-  const isLinked = (await readlink(places.command).catch(() => "")).startsWith(`${places.copies}/`);
-  const paths = [places.run, places.cache, ...(isLinked ? [places.command] : []), places.copies];
+  const isLinked = (await readlink(installPaths.command).catch(() => "")).startsWith(
+    `${installPaths.copies}/`,
+  );
+  const paths = [
+    installPaths.run,
+    installPaths.cache,
+    ...(isLinked ? [installPaths.command] : []),
+    installPaths.copies,
+  ];
   for (const path of paths.filter((each) => existsSync(each))) {
-    steps.push({ says: `remove ${path}`, take: () => rm(path, { recursive: true, force: true }) });
+    steps.push({
+      description: `remove ${path}`,
+      apply: () => rm(path, { recursive: true, force: true }),
+    });
   }
   return steps;
 }

@@ -3,29 +3,29 @@ import type { Option } from "commander";
 import { type DaemonFlags, SettingsError } from "../../node/settings.ts";
 
 /** The environment file of the installed daemon, with one variable per flag. */
-export type Variables = Readonly<Record<string, string>>;
+export type DaemonVariables = Readonly<Record<string, string>>;
 
-function variableOf(option: Option): string {
+function toVariableName(option: Option): string {
   const name = option.name() === "label" ? "labels" : option.name();
   return `SKEIN_${name.toUpperCase().replaceAll("-", "_")}`;
 }
 
 /** Converts daemon flags to variables. As in `skein daemon`, a flag overrides the environment. */
-export function variablesOf(
+export function flagsToVariables(
   options: readonly Option[],
   flags: DaemonFlags,
   environment: NodeJS.ProcessEnv,
-): Variables {
-  const divided = flags.label?.find((label) => label.includes(","));
-  if (divided !== undefined) {
+): DaemonVariables {
+  const labelWithComma = flags.label?.find((label) => label.includes(","));
+  if (labelWithComma !== undefined) {
     throw new SettingsError(
       "usage",
-      `--label: "${divided}" contains a comma. Use one --label for each`,
+      `--label: "${labelWithComma}" contains a comma. Use one --label for each`,
     );
   }
   const given = new Map(Object.entries(flags));
   const pairs = options.flatMap((option) => {
-    const name = variableOf(option);
+    const name = toVariableName(option);
     const value = given.get(option.attributeName())?.toString() ?? environment[name];
     if (value === undefined) return [];
     if (/\p{Cc}/u.test(value)) {
@@ -41,20 +41,22 @@ export function variablesOf(
 }
 
 /** Formats an `EnvironmentFile=` of systemd.exec(5). Empty values are omitted. */
-export function variablesText(variables: Variables): string {
+export function formatEnvironmentFile(variables: DaemonVariables): string {
   const lines = Object.entries(variables)
     .filter(([, value]) => value !== "")
     .map(([name, value]) => `${name}="${value.replace(/["\\`$]/g, "\\$&")}"\n`);
   return `# Settings of the daemon. Change them with: sudo skein install\n${lines.sort().join("")}`;
 }
 
-export function readVariables(text: string): Variables {
+export function parseEnvironmentFile(text: string): DaemonVariables {
   const lines = text.replaceAll("\\\n", "").matchAll(/^[ \t]*(\w+)[ \t]*=(.*)$/gm);
-  return Object.fromEntries(lines.map(([, name, value = ""]) => [name, wordsOf(value).join(" ")]));
+  return Object.fromEntries(
+    lines.map(([, name, value = ""]) => [name, splitSystemdWords(value).join(" ")]),
+  );
 }
 
 /** Splits at whitespace that is neither quoted nor escaped. */
-export function wordsOf(text: string): readonly string[] {
+export function splitSystemdWords(text: string): readonly string[] {
   const words = text.match(/(?:"(?:\\.|[^"\\])*"|'[^']*'|\\.|\S)+/g) ?? [];
   return words.map((word) =>
     word.replace(

@@ -4,7 +4,7 @@ import type { RouteName } from "../../api/contract/index.ts";
 import { routeNames } from "../../api/contract/io/route-index.ts";
 import { CodedError } from "../../lib/index.ts";
 import { CliError } from "../session/cli-error.ts";
-import { chosenContext, connect as connectCommand } from "../session/connection.ts";
+import { connect as connectCommand, selectContext } from "../session/connection.ts";
 import type { Client, Connect, SkeinErrorClass } from "./types.ts";
 
 export const SkeinError: SkeinErrorClass = CodedError;
@@ -15,7 +15,7 @@ export const connect: Connect = ({ host, context, token, tokenFile } = {}) => {
     ...(context && { context }),
     ...(tokenFile && { tokenFile }),
   };
-  const chosen = chosenContext(flags, process.env);
+  const chosen = selectContext(flags, process.env);
   const client = connectCommand(
     flags,
     { ...process.env, ...(token && { SKEIN_TOKEN: token }) },
@@ -24,14 +24,15 @@ export const connect: Connect = ({ host, context, token, tokenFile } = {}) => {
   // The inner client's types require fields that the daemon fills with defaults.
   return {
     call: async (name: RouteName, request?: Request) =>
-      await client.call(...argumentsOf(name, request)),
-    stream: (name: RouteName, request?: Request) => client.stream(...argumentsOf(name, request)),
+      await client.call(...toCallArguments(name, request)),
+    stream: (name: RouteName, request?: Request) =>
+      client.stream(...toCallArguments(name, request)),
   } as Client;
 };
 
 type Request = { readonly signal?: AbortSignal | undefined };
 
-function argumentsOf(
+function toCallArguments(
   name: RouteName,
   { signal = new AbortController().signal, ...rest }: Request = {},
 ) {

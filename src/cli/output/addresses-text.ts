@@ -3,65 +3,74 @@ import { endpointText, isLoopback, portsText } from "../../model/spec/network/po
 import type { PortSpec } from "../../model/spec/service-spec.ts";
 
 type Served = Pick<ServiceView, "name" | "endpoints" | "spec">;
-type Machines = Pick<StatusView, "closedPorts" | "portAddresses">;
+type PortStatus = Pick<StatusView, "closedPorts" | "portAddresses">;
 type ClosedPort = StatusView["closedPorts"][number];
-type Run = PortSpec & { readonly published: number; count: number };
+type PortRange = PortSpec & { readonly published: number; count: number };
 
 /** Formats where services are reachable: one line per port, port range and host name. */
-export function describeAddresses(services: readonly Served[], machines: Machines): string {
-  const without = (words: string, isMeant: (closed: ClosedPort) => boolean) => {
-    const nodes = new Set(machines.closedPorts.filter(isMeant).map(({ node }) => node));
+export function describeAddresses(services: readonly Served[], status: PortStatus): string {
+  const formatExceptions = (words: string, isRelevant: (closed: ClosedPort) => boolean) => {
+    const nodes = new Set(status.closedPorts.filter(isRelevant).map(({ node }) => node));
     return nodes.size === 0 ? "" : `${words} ${[...nodes].join(", ")}`;
   };
   const lines = services.flatMap((service) =>
     [
-      ...runsOf(service.spec.ports).map(
-        (run) => describeRun(run, machines) + without(" except", (closed) => isIn(run, closed)),
+      ...mergeRanges(service.spec.ports).map(
+        (range) =>
+          describeRange(range, status) +
+          formatExceptions(" except", (closed) => containsPort(range, closed)),
       ),
-      ...runsOf(service.spec.template.hostPorts).map((run) => describeRun(run, machines)),
+      ...mergeRanges(service.spec.template.hostPorts).map((range) => describeRange(range, status)),
       // Each node serves all host names on one port, which may differ between nodes.
-      ...urlsOf(service).map((url) => url + without(", except through", ({ isHttp }) => isHttp)),
+      ...urlsOf(service).map(
+        (url) => url + formatExceptions(", except through", ({ isHttp }) => isHttp),
+      ),
     ].map((line) => `${service.name}: ${line}\n`),
   );
   return lines.join("");
 }
 
 /** Warns about ports on which the services are unreachable, such as one used by another program. */
-export function portWarnings(services: readonly Served[], machines: Machines): readonly string[] {
-  const runs = services.flatMap(({ spec }) => runsOf(spec.ports));
+export function formatPortWarnings(
+  services: readonly Served[],
+  status: PortStatus,
+): readonly string[] {
+  const ranges = services.flatMap(({ spec }) => mergeRanges(spec.ports));
   const hasHosts = services.flatMap(urlsOf).length > 0;
-  const closed = machines.closedPorts
+  const closed = status.closedPorts
     .filter(
-      (port) => ((port.isHttp || port.isHttps) && hasHosts) || runs.some((run) => isIn(run, port)),
+      (port) =>
+        ((port.isHttp || port.isHttps) && hasHosts) ||
+        ranges.some((range) => containsPort(range, port)),
     )
     .map(({ node, message }) => `${node}: ${message}`);
-  const absent = runs
-    .filter(({ address = "" }) => machines.portAddresses?.[address]?.length === 0)
+  const absent = ranges
+    .filter(({ address = "" }) => status.portAddresses?.[address]?.length === 0)
     .map(({ address }) => `no node has the address ${address}; its ports open once a node has it.`);
   return [...closed, ...new Set(absent)];
 }
 
 /** Formats endpoints with ranges collapsed. URLs beyond `urlsMax` are only counted. */
-export function shortEndpoints(
+export function formatEndpoints(
   service: Served,
   { urlsMax = Number.POSITIVE_INFINITY } = {},
 ): readonly string[] {
   const urls = urlsOf(service);
   const rest = urls.length > urlsMax ? [`+${urls.length - urlsMax} more`] : [];
-  return [...runsOf(service.spec.ports).map(endpointText), ...urls.slice(0, urlsMax), ...rest];
+  return [...mergeRanges(service.spec.ports).map(endpointText), ...urls.slice(0, urlsMax), ...rest];
 }
 
-function describeRun(run: Run, { portAddresses }: Machines): string {
-  const { protocol, published, count, among, address } = run;
+function describeRange(range: PortRange, { portAddresses }: PortStatus): string {
+  const { protocol, published, count, among, address } = range;
   const kind = `${protocol === "udp" ? "UDP " : ""}${count === 1 ? "port" : "ports"}`;
   const choice = among === undefined ? "" : ` (out of ${among.first}-${among.last})`;
-  const what = `${kind} ${portsText(published, count)}${choice}`;
-  if (run.mode === "host")
-    return `${what}${address ? ` on ${address}` : ""} of the nodes that run it`;
-  if (address === undefined) return `${what} of every node`;
+  const label = `${kind} ${portsText(published, count)}${choice}`;
+  if (range.mode === "host")
+    return `${label}${address ? ` on ${address}` : ""} of the nodes that run it`;
+  if (address === undefined) return `${label} of every node`;
   const holders = portAddresses?.[address]?.join(", ") || "the nodes that have it";
   const isEverywhere = isLoopback(address) && portAddresses?.[address]?.length !== 0;
-  return `${what} on ${address} of ${isEverywhere ? "every node" : holders}`;
+  return `${label} on ${address} of ${isEverywhere ? "every node" : holders}`;
 }
 
 function urlsOf({ endpoints }: Served): readonly string[] {
@@ -69,9 +78,9 @@ function urlsOf({ endpoints }: Served): readonly string[] {
 }
 
 /** Merges ports into ranges where both published and target ports are consecutive. */
-function runsOf(ports: readonly PortSpec[]): readonly Run[] {
-  const runs: Run[] = [];
-  const latest = new Map<string, Run>();
+function mergeRanges(ports: readonly PortSpec[]): readonly PortRange[] {
+  const ranges: PortRange[] = [];
+  const latest = new Map<string, PortRange>();
   for (const { published, count = 1, ...port } of ports) {
     if (published === undefined) continue;
     const kind = [
@@ -85,16 +94,20 @@ function runsOf(ports: readonly PortSpec[]): readonly Run[] {
       before.count += count;
       continue;
     }
-    const run = { ...port, published, count };
-    latest.set(kind, run);
-    runs.push(run);
+    const range = { ...port, published, count };
+    latest.set(kind, range);
+    ranges.push(range);
   }
-  return runs;
+  return ranges;
 }
 
-function isIn(run: Run, { port, protocol, address, isHttp, isHttps }: ClosedPort): boolean {
+function containsPort(
+  range: PortRange,
+  { port, protocol, address, isHttp, isHttps }: ClosedPort,
+): boolean {
   // The range itself is what blocks HTTPS ingress on that port.
-  if (isHttps && run.count > 1) return false;
-  const isThere = (protocol ?? "tcp") === run.protocol && (address === run.address || isHttp);
-  return isThere && run.published <= port && port < run.published + run.count;
+  if (isHttps && range.count > 1) return false;
+  const isSameAddress =
+    (protocol ?? "tcp") === range.protocol && (address === range.address || isHttp);
+  return isSameAddress && range.published <= port && port < range.published + range.count;
 }

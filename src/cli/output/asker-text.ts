@@ -1,7 +1,7 @@
 import type { ActorView } from "../../api/contract/index.ts";
 
 /** Formats an actor as `ci (3f2a9c01d4e5b677)` or `local`. Only token ids are unique, not names. */
-export function askerText({ tokenId, tokenName }: ActorView): string {
+export function formatActor({ tokenId, tokenName }: ActorView): string {
   if (tokenId === null) return "local";
   return tokenName === null ? `token ${tokenId}` : `${tokenName} (${tokenId})`;
 }

@@ -1,14 +1,14 @@
 import type { Alert } from "../../api/contract/index.ts";
-import { age, factsText } from "./table.ts";
+import { formatAge, formatDetails } from "./table.ts";
 
 /** Formats alerts with the daemon's text, which the dashboard and the terminal UI also show. */
-export function attentionText(attention: readonly Alert[], nowMs: number): string {
-  const count = attention.length;
+export function formatAlerts(alerts: readonly Alert[], nowMs: number): string {
+  const count = alerts.length;
   if (count === 0) return "No alerts.\n";
-  const things = attention.map(({ severity, object, since, cause, remedy, actions }) =>
-    factsText(
+  const blocks = alerts.map(({ severity, object, since, cause, remedy, actions }) =>
+    formatDetails(
       [
-        [severity, `${object.replace(/^(?:service|node)\//, "")}, for ${age(since, nowMs)}`],
+        [severity, `${object.replace(/^(?:service|node)\//, "")}, for ${formatAge(since, nowMs)}`],
         ["", cause],
         ["", remedy],
         ...actions.map(({ label, command }) => ["", `${label}: ${command}`] as const),
@@ -16,5 +16,5 @@ export function attentionText(attention: readonly Alert[], nowMs: number): strin
       12,
     ),
   );
-  return [`${count === 1 ? "1 alert" : `${count} alerts`}:\n`, ...things].join("\n");
+  return [`${count === 1 ? "1 alert" : `${count} alerts`}:\n`, ...blocks].join("\n");
 }

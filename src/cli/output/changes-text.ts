@@ -11,14 +11,14 @@ export function describeChanges({ changes }: AppliedChanges, isDryRun: boolean):
     const detail =
       details.length === 0
         ? ""
-        : `  ${(action === "create" ? details.map(shortImage) : pairChangeLines(details, fields).map(spoken)).join(", ")}`;
+        : `  ${(action === "create" ? details.map(shortImage) : pairChangeLines(details, fields).map(formatChangeLine)).join(", ")}`;
     return `${marks[action]} ${namespace}/${name}${action === "none" ? "  unchanged" : detail}${back}\n`;
   });
   return lines.join("") + (isDryRun ? "nothing was changed (dry run)\n" : "");
 }
 
 /** Shows a diff of the `stopped` field as an action. */
-function spoken({ text, change }: ChangeLine): string {
+function formatChangeLine({ text, change }: ChangeLine): string {
   if (change?.field !== "stopped" || change.kind === "changed") return text;
   return change.kind === "added" ? "stopping" : "starting again";
 }

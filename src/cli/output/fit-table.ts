@@ -23,60 +23,60 @@ export function fitTable(
     const cells = rows.map((row) => row[index] ?? "");
     return { cells, width: largest(cells.map(widthOf)) };
   });
-  const reasons = all.slice(-1).find(({ cells }) => cells[0] === "MESSAGE");
-  let columns = all.filter((column) => column !== reasons);
+  const messages = all.slice(-1).find(({ cells }) => cells[0] === "MESSAGE");
+  let columns = all.filter((column) => column !== messages);
   for (const heading of spare) {
-    if (spanOf(columns) > width) columns = columns.filter(({ cells }) => cells[0] !== heading);
+    if (totalWidth(columns) > width) columns = columns.filter(({ cells }) => cells[0] !== heading);
   }
-  const room = width - spanOf(columns) - gap;
-  if (reasons !== undefined && room >= Math.min(reasons.width, minSentenceWidth)) {
-    return textOf([...columns, { ...reasons, width: room }], []);
+  const availableWidth = width - totalWidth(columns) - gap;
+  if (messages !== undefined && availableWidth >= Math.min(messages.width, minSentenceWidth)) {
+    return renderTable([...columns, { ...messages, width: availableWidth }], []);
   }
-  columns = narrowed(columns, width, ({ cells }) => largest(cells.map(widestWord)));
-  columns = narrowed(columns, width, () => 0);
-  const below = (reasons?.cells ?? []).map((text, row) =>
+  columns = shrinkColumns(columns, width, ({ cells }) => largest(cells.map(widestWord)));
+  columns = shrinkColumns(columns, width, () => 0);
+  const below = (messages?.cells ?? []).map((text, row) =>
     row === 0 || text === ""
       ? []
       : wrapped(text, width - gap).map((line) => " ".repeat(gap) + line),
   );
-  return spread(columns, width)
-    .map((part, index) => textOf(part, index === 0 ? below : []))
+  return splitColumns(columns, width)
+    .map((part, index) => renderTable(part, index === 0 ? below : []))
     .join("\n");
 }
 
 function largest(numbers: readonly number[]): number {
-  return numbers.reduce((most, each) => Math.max(most, each), 0);
+  return numbers.reduce((max, each) => Math.max(max, each), 0);
 }
 
-function spanOf(columns: readonly Column[]): number {
+function totalWidth(columns: readonly Column[]): number {
   return columns.reduce((sum, { width }) => sum + width + gap, -gap);
 }
 
 /** Shrinks the widest columns first, each at most to its minimum. */
-function narrowed(
+function shrinkColumns(
   columns: readonly Column[],
   width: number,
-  leastOf: (column: Column) => number,
+  minWidthOf: (column: Column) => number,
 ): Column[] {
   let result = [...columns];
-  if (spanOf(result) <= width) return result;
-  const least = columns.map(leastOf);
-  for (let most = width; most >= minCellWidth && spanOf(result) > width; most -= 1) {
+  if (totalWidth(result) <= width) return result;
+  const minWidths = columns.map(minWidthOf);
+  for (let max = width; max >= minCellWidth && totalWidth(result) > width; max -= 1) {
     result = columns.map((column, index) => ({
       ...column,
-      width: Math.min(column.width, Math.max(most, least[index] ?? 0)),
+      width: Math.min(column.width, Math.max(max, minWidths[index] ?? 0)),
     }));
   }
   return result;
 }
 
 /** Splits the columns into tables that each repeat the first column. */
-function spread(columns: readonly Column[], width: number): readonly (readonly Column[])[] {
+function splitColumns(columns: readonly Column[], width: number): readonly (readonly Column[])[] {
   const names = columns.slice(0, 1);
   let part = [...names];
   const parts = [part];
   for (const column of columns.slice(1)) {
-    if (part.length > 1 && spanOf([...part, column]) > width) {
+    if (part.length > 1 && totalWidth([...part, column]) > width) {
       part = [...names];
       parts.push(part);
     }
@@ -85,14 +85,14 @@ function spread(columns: readonly Column[], width: number): readonly (readonly C
   return parts;
 }
 
-function textOf(columns: readonly Column[], below: readonly (readonly string[])[]): string {
+function renderTable(columns: readonly Column[], below: readonly (readonly string[])[]): string {
   return (columns[0]?.cells ?? [])
-    .flatMap((_, row) => [...linesOf(columns, row), ...(below[row] ?? [])])
+    .flatMap((_, row) => [...renderRow(columns, row), ...(below[row] ?? [])])
     .map((line) => `${line}\n`)
     .join("");
 }
 
-function linesOf(columns: readonly Column[], row: number): readonly string[] {
+function renderRow(columns: readonly Column[], row: number): readonly string[] {
   const parts = columns.map(({ cells, width }) => ({
     width,
     lines: wrapped(cells[row] ?? "", width),

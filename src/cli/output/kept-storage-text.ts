@@ -4,11 +4,11 @@ type Kept = NonNullable<RemovalResult["storage"]>[number];
 
 /** Describes where removed services left their data, and how to use it with Compose. */
 export function describeKeptStorage(
-  answers: readonly RemovalResult[],
+  responses: readonly RemovalResult[],
   volumes: RemovalResult["volumes"],
   outdatedCopies: readonly VolumeView[] = [],
 ): string {
-  const storage = answers.flatMap((each) => each.storage ?? []);
+  const storage = responses.flatMap((each) => each.storage ?? []);
   const names = new Set([
     ...storage.map(({ name }) => name),
     ...volumes.map(({ volume }) => volume),
@@ -18,7 +18,7 @@ export function describeKeptStorage(
     ...new Set(storage.map(describeKept)),
     ...outdated.map(({ name, node }) => `the copy of ${name} on ${node} is outdated`),
   ];
-  const isFromCompose = answers.some((each) => each.isFromCompose);
+  const isFromCompose = responses.some((each) => each.isFromCompose);
   if (isFromCompose || storage.some(({ kind, path }) => kind === "path" && path)) {
     const nodes = [
       ...new Set([...storage.map(({ node }) => node), ...volumes.flatMap((each) => each.nodes)]),

@@ -18,11 +18,11 @@ export function describeLeftData({
   return storage.map(({ name, kind, services, replacement }) => {
     const prefix =
       kind === "path" ? "in" : kind === "image" ? "in the anonymous volumes of" : "of volume";
-    const who = services.join(", ") || "no service uses it now; one that does later";
+    const users = services.join(", ") || "no service uses it now; one that does later";
     const action = replacement
       ? `start on the backup imported on ${replacement}`
       : `wait until it is restored. To start empty: skein volume reset ${quoted(name)}`;
-    return { which: `${prefix} ${name}`, effect: `${who} will ${action}` };
+    return { which: `${prefix} ${name}`, effect: `${users} will ${action}` };
   });
 }
 

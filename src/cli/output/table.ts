@@ -8,26 +8,26 @@ export function shortImage(image: string): string {
 }
 
 type Rows = readonly (readonly string[])[];
-type Fitting = (rows: Rows, spare: readonly string[]) => string;
+type TableFitter = (rows: Rows, spare: readonly string[]) => string;
 
-type OnTerminal = {
+type TerminalLayout = {
   /** Headings of the columns that a narrow terminal may drop, least important first. */
   readonly spare?: readonly string[];
   /** Truncates the table after this many rows, and names the command that shows all. */
   readonly cut?: { readonly after: number; readonly see: string };
 };
 
-let fitting: Fitting | undefined;
+let fitter: TableFitter | undefined;
 
 /** Makes all later tables fit the terminal. `sanitize` is applied to cells before measuring. */
 export async function fitTablesTo(
   terminal: { readonly columns: number },
-  shown: (text: string) => string,
+  sanitize: (text: string) => string,
 ): Promise<void> {
   const { fitTable } = await import("./fit-table.ts");
-  fitting = (rows, spare) =>
+  fitter = (rows, spare) =>
     fitTable(
-      rows.map((row) => row.map((cell) => shown(cell).replaceAll("\t", " "))),
+      rows.map((row) => row.map((cell) => sanitize(cell).replaceAll("\t", " "))),
       // A terminal without a size reports 0.
       { width: terminal.columns || 80, spare },
     );
@@ -37,15 +37,15 @@ export async function fitTablesTo(
  * Lays out rows under headings, with two spaces between columns. In a pipe, cells are neither
  * truncated nor wrapped.
  */
-export function table(
+export function formatTable(
   headings: readonly string[],
   rows: Rows,
-  { spare = [], cut }: OnTerminal = {},
+  { spare = [], cut }: TerminalLayout = {},
 ): string {
   const all = [headings, ...rows].map((row) => row.map(oneLine));
-  if (fitting !== undefined) {
-    if (cut === undefined || rows.length <= cut.after) return fitting(all, spare);
-    return `${fitting(all.slice(0, cut.after + 1), spare)}and ${rows.length - cut.after} more: ${cut.see}\n`;
+  if (fitter !== undefined) {
+    if (cut === undefined || rows.length <= cut.after) return fitter(all, spare);
+    return `${fitter(all.slice(0, cut.after + 1), spare)}and ${rows.length - cut.after} more: ${cut.see}\n`;
   }
   const widths = headings.map((_, column) =>
     Math.max(...all.map((row) => (row[column] ?? "").length)),
@@ -56,18 +56,18 @@ export function table(
     .join("");
 }
 
-export type Facts = readonly (readonly [name: string, value: string])[];
+export type DetailRows = readonly (readonly [name: string, value: string])[];
 
 /**
  * Formats name-value pairs, omitting empty values. In a pipe, values start at `indent` or later.
  */
-export function factsText(facts: Facts, indent: number): string {
-  const told = facts.filter(([, value]) => value !== "");
-  const width = Math.max(indent, ...told.map(([name]) => name.length + 1));
-  return fitting === undefined
-    ? told.map(([name, value]) => `${name.padEnd(width)}${oneLine(value)}\n`).join("")
-    : fitting(
-        told.map(([name, value]) => [name, oneLine(value)]),
+export function formatDetails(rows: DetailRows, indent: number): string {
+  const nonEmpty = rows.filter(([, value]) => value !== "");
+  const width = Math.max(indent, ...nonEmpty.map(([name]) => name.length + 1));
+  return fitter === undefined
+    ? nonEmpty.map(([name, value]) => `${name.padEnd(width)}${oneLine(value)}\n`).join("")
+    : fitter(
+        nonEmpty.map(([name, value]) => [name, oneLine(value)]),
         [],
       );
 }
@@ -77,11 +77,11 @@ function oneLine(text: string): string {
 }
 
 /** Formats the time until then, in the units of {@link formatAge}. */
-export function remaining(until: string, nowMs: number): string {
+export function formatTimeLeft(until: string, nowMs: number): string {
   return formatDurationCompact(Date.parse(until) - nowMs);
 }
 
 /** Formats an age for a table: `3m`, `2h`, `5d`. */
-export function age(since: string, nowMs: number): string {
+export function formatAge(since: string, nowMs: number): string {
   return formatDurationCompact(nowMs - Date.parse(since));
 }

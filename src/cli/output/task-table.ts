@@ -2,12 +2,12 @@
 
 import type { ImageTransfer, ServiceView, TaskView } from "../../api/contract/index.ts";
 import type { Session } from "../session/session.ts";
-import { shortEndpoints } from "./addresses-text.ts";
-import { age, table } from "./table.ts";
-import { transfersNow, transferText } from "./transfer-watch.ts";
+import { formatEndpoints } from "./addresses-text.ts";
+import { formatAge, formatTable } from "./table.ts";
+import { fetchTransfers, formatTransfer } from "./transfer-watch.ts";
 
 /** Queries image transfers only if a task may be waiting for an image. */
-export async function transfersFor(
+export async function fetchAwaitedTransfers(
   session: Session,
   tasks: readonly TaskView[],
   services: readonly ServiceView[],
@@ -18,10 +18,10 @@ export async function transfersFor(
   ];
   const [namespace, ...others] = new Set(waiting.map((each) => each.namespace));
   if (namespace === undefined || session.output === "json") return [];
-  return await transfersNow(session, others.length === 0 ? namespace : undefined);
+  return await fetchTransfers(session, others.length === 0 ? namespace : undefined);
 }
 
-export function taskTable(
+export function formatTaskTable(
   tasks: readonly TaskView[],
   services: readonly ServiceView[],
   transfers: readonly ImageTransfer[],
@@ -41,19 +41,19 @@ export function taskTable(
     "MESSAGE",
   ];
   // Print `shop/web.1` only if another namespace also has a `web`.
-  const namesakes = Map.groupBy(services, ({ name }) => name);
+  const servicesByName = Map.groupBy(services, ({ name }) => name);
   const nameOf = ({ namespace, service, name }: TaskView) =>
-    namesakes.get(service)?.some((each) => each.namespace !== namespace)
+    servicesByName.get(service)?.some((each) => each.namespace !== namespace)
       ? `${namespace}/${name}`
       : name;
-  const alike = Map.groupBy(tasks, ({ namespace, name }) => `${namespace}/${name}`);
-  const runText = ({ namespace, name, run }: TaskView) =>
-    alike.get(`${namespace}/${name}`)?.some((each) => each.run !== run) && run !== null
+  const tasksByName = Map.groupBy(tasks, ({ namespace, name }) => `${namespace}/${name}`);
+  const formatRun = ({ namespace, name, run }: TaskView) =>
+    tasksByName.get(`${namespace}/${name}`)?.some((each) => each.run !== run) && run !== null
       ? `Run ${run}.`
       : "";
-  const unplaced = new Map(services.map((each) => [each, unplacedRows(each, tasks)]));
+  const unplaced = new Map(services.map((each) => [each, pendingRows(each, tasks)]));
   const serviceOf = (task: TaskView) =>
-    namesakes.get(task.service)?.find(({ namespace }) => namespace === task.namespace);
+    servicesByName.get(task.service)?.find(({ namespace }) => namespace === task.namespace);
   // Hide a stopped task if the row of its pending replacement is shown.
   const shown = tasks.filter((task) => {
     const service = serviceOf(task);
@@ -64,21 +64,22 @@ export function taskTable(
     const transfer = transfers.find((each) => isAwaited(each, task, service));
     return [
       task.containerNames ? `${nameOf(task)} (${task.containerNames.join(", ")})` : nameOf(task),
-      (transfer && task.status === "preparing" ? "pulling" : statusWord(task)) + readyText(task),
+      (transfer && task.status === "preparing" ? "pulling" : formatTaskStatus(task)) +
+        formatReadyCount(task),
       task.phase,
       task.health === "none" || task.isPaused || task.status === "unknown" ? "-" : task.health,
       String(task.restarts),
       task.node,
       task.address ?? "-",
       task.namespace,
-      [...task.ports, ...(service ? shortEndpoints(service, { urlsMax: 1 }) : [])].join(","),
-      age(task.createdAt, nowMs),
+      [...task.ports, ...(service ? formatEndpoints(service, { urlsMax: 1 }) : [])].join(","),
+      formatAge(task.createdAt, nowMs),
       transfer?.totalBytes || (transfer && task.message === "")
-        ? transferText(transfer)
-        : `${runText(task) || revisionText(task, service)} ${messageText(task)}`.trim(),
+        ? formatTransfer(transfer)
+        : `${formatRun(task) || formatRevision(task, service)} ${formatMessage(task)}`.trim(),
     ];
   });
-  return table(headings, [...rows, ...[...unplaced.values()].flat()], {
+  return formatTable(headings, [...rows, ...[...unplaced.values()].flat()], {
     spare: ["PHASE", "ADDRESS", "AGE"],
   });
 }
@@ -95,18 +96,18 @@ function isAwaited(
 }
 
 /** Names the revision while two are serving, as during a canary. */
-function revisionText({ revision }: TaskView, service: ServiceView | undefined): string {
+function formatRevision({ revision }: TaskView, service: ServiceView | undefined): string {
   return service?.job === null && service.running > service.updated ? `Revision ${revision}.` : "";
 }
 
-function messageText({ throttledPercent, message }: TaskView): string {
+function formatMessage({ throttledPercent, message }: TaskView): string {
   return throttledPercent === undefined
     ? message
     : `CPU throttled ${throttledPercent} %. ${message}`.trimEnd();
 }
 
 /** Adds a row for pending replicas, which have no task yet. */
-function unplacedRows(service: ServiceView, tasks: readonly TaskView[]): readonly string[][] {
+function pendingRows(service: ServiceView, tasks: readonly TaskView[]): readonly string[][] {
   const { namespace, name, desired, pending } = service;
   const placed = tasks.filter(
     (task) =>
@@ -135,7 +136,7 @@ function unplacedRows(service: ServiceView, tasks: readonly TaskView[]): readonl
   ];
 }
 
-export function statusWord(task: TaskView): string {
+export function formatTaskStatus(task: TaskView): string {
   const { desired, status, run, isStandby, isPaused, hasStopped } = task;
   if (hasStopped) return "stopped";
   if (isPaused && status === "running") return "paused";
@@ -146,13 +147,13 @@ export function statusWord(task: TaskView): string {
 }
 
 /** Formats the ready count of a pod's containers, without init containers: ` 1/2`. */
-function readyText({ containers }: TaskView): string {
-  const lasting = containers.filter(({ role }) => role !== "init");
-  if (lasting.length === 0) return "";
-  const ready = lasting.filter(
+function formatReadyCount({ containers }: TaskView): string {
+  const longRunning = containers.filter(({ role }) => role !== "init");
+  if (longRunning.length === 0) return "";
+  const ready = longRunning.filter(
     ({ status, health, role }) =>
       (status === "running" && (health === "none" || health === "healthy")) ||
       (status === "succeeded" && role === "companion"),
   );
-  return ` ${ready.length}/${lasting.length}`;
+  return ` ${ready.length}/${longRunning.length}`;
 }

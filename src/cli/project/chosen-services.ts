@@ -8,7 +8,7 @@ import { CliError } from "../session/cli-error.ts";
  *
  * @throws CliError `not_found`
  */
-export function namedServices(
+export function selectServices(
   { namespace, services }: Manifest,
   names: readonly string[],
 ): readonly ServiceSpec[] {
@@ -19,14 +19,15 @@ export function namedServices(
     );
     if (spec !== undefined) return spec;
     if (/\.ya?ml$/.test(name)) {
-      const what = `The Compose file has no service "${name}". A file is named with -f, as in -f ${name}`;
-      throw new CliError("not_found", what);
+      const message = `The Compose file has no service "${name}". A file is named with -f, as in -f ${name}`;
+      throw new CliError("not_found", message);
     }
     const known = services.map((each) => each.name);
-    const meant = nearest(name, known);
-    const remedy = meant === undefined ? `It has: ${known.join(", ")}` : `Did you mean "${meant}"?`;
+    const suggestion = nearest(name, known);
+    const remedy =
+      suggestion === undefined ? `It has: ${known.join(", ")}` : `Did you mean "${suggestion}"?`;
     throw new CliError("not_found", `The Compose file has no service "${name}". ${remedy}`, {
-      reason: meant === undefined ? undefined : "has_suggestion",
+      reason: suggestion === undefined ? undefined : "has_suggestion",
     });
   });
   return [...new Set(found)];

@@ -15,7 +15,7 @@ export type Deployment = {
  * Stores one small file per entry, so that concurrent commands need no lock. The history only feeds
  * warnings, so IO errors are ignored.
  */
-export class Deployments {
+export class DeploymentHistory {
   readonly #directory: string | undefined;
 
   constructor({ XDG_STATE_HOME, HOME }: NodeJS.ProcessEnv) {
@@ -40,7 +40,7 @@ export class Deployments {
   /** Returns the cluster's namespaces that were deployed from the folder. */
   namespacesFrom({ folder, clusterId }: Omit<Deployment, "namespace">): readonly string[] {
     const ending = fileName(clusterId, "");
-    return (this.#use(clusterId, "", (path) => readdirSync(dirname(path))) ?? [])
+    return (this.#withFile(clusterId, "", (path) => readdirSync(dirname(path))) ?? [])
       .filter((name) => name.endsWith(ending))
       .map((name) => name.slice(0, -ending.length))
       .filter((namespace) => this.#read(clusterId, namespace) === folder);
@@ -51,28 +51,28 @@ export class Deployments {
     this.#write(folder, namespace, `${clusterId}\n${clusterText}`);
   }
 
-  #read(place: string, namespace: string): string | undefined {
-    return this.#use(place, namespace, (path) => readFileSync(path, "utf8")) || undefined;
+  #read(key: string, namespace: string): string | undefined {
+    return this.#withFile(key, namespace, (path) => readFileSync(path, "utf8")) || undefined;
   }
 
-  #write(place: string, namespace: string, text: string): void {
-    if (this.#read(place, namespace) === text) return;
-    this.#use(place, namespace, (path) => {
+  #write(key: string, namespace: string, text: string): void {
+    if (this.#read(key, namespace) === text) return;
+    this.#withFile(key, namespace, (path) => {
       createDirectorySync(dirname(path));
       writeFileAtomicSync(path, text, { isShared: true });
     });
   }
 
-  #use<T>(place: string, namespace: string, use: (path: string) => T): T | undefined {
+  #withFile<T>(key: string, namespace: string, use: (path: string) => T): T | undefined {
     if (this.#directory === undefined) return undefined;
     try {
-      return use(join(this.#directory, fileName(place, namespace)));
+      return use(join(this.#directory, fileName(key, namespace)));
     } catch {
       return undefined;
     }
   }
 }
 
-function fileName(place: string, namespace: string): string {
-  return `${namespace}-${hash("sha256", place).slice(0, 16)}`;
+function fileName(key: string, namespace: string): string {
+  return `${namespace}-${hash("sha256", key).slice(0, 16)}`;
 }

@@ -7,7 +7,7 @@ const maxNames = 20;
  * Warns about deployed services that are not in the files, for example after a rename. Services of
  * other profiles do not count.
  */
-export function noteLeftOver(
+export function warnOfOrphans(
   session: Session,
   options: ParseManifestOptions,
   /** Qualified names, such as `shop/old`. */

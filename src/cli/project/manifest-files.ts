@@ -13,13 +13,16 @@ import {
 } from "../../compose/parse-manifest.ts";
 import { nearest } from "../../lib/nearest.ts";
 import type { Manifest, ManifestProblem } from "../../model/spec/index.ts";
-import { checkedNamespace } from "../session/checked-namespace.ts";
+import { validateNamespace } from "../session/checked-namespace.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { readGivenFiles, readTextFile, requireText } from "../session/text-file.ts";
-import { aboveText, defaultFiles, defaultOverrides } from "./usual-files.ts";
+import { defaultFiles, defaultOverrides, suggestParentProject } from "./usual-files.ts";
 
-type Place = Pick<Session, "workingDirectory" | "environment" | "namespace" | "note" | "signal">;
+type ProjectContext = Pick<
+  Session,
+  "workingDirectory" | "environment" | "namespace" | "note" | "signal"
+>;
 type Variables = Readonly<Record<string, string>>;
 
 export type ManifestFlags = {
@@ -51,31 +54,35 @@ export function readManifest(
     throw new CliError("usage", parsed.problems.map(formatProblem).join("\n"));
   }
   // Check only the flag: `COMPOSE_PROFILES` may be meant for other files.
-  noteUnknown(session, flags.profile ?? [], parsed.profiles);
+  warnOfUnknownProfiles(session, flags.profile ?? [], parsed.profiles);
   return parsed.manifest;
 }
 
-function showNotices(session: Place, notices: readonly ManifestProblem[]): void {
-  for (const line of noticeLines(notices)) session.note(`notice: ${line}\n`);
+function showNotices(session: ProjectContext, notices: readonly ManifestProblem[]): void {
+  for (const line of formatNotices(notices)) session.note(`notice: ${line}\n`);
 }
 
 /** Formats notices, reporting a repeated one only at its first location. */
-export function noticeLines(notices: readonly ManifestProblem[]): readonly string[] {
-  const alike = Map.groupBy(notices, ({ message, hint }) => `${message}; ${hint}`);
-  return [...alike.values()].flatMap(([first, ...others]) => {
+export function formatNotices(notices: readonly ManifestProblem[]): readonly string[] {
+  const groups = Map.groupBy(notices, ({ message, hint }) => `${message}; ${hint}`);
+  return [...groups.values()].flatMap(([first, ...others]) => {
     if (first === undefined) return [];
-    const places = others.length === 1 ? "another place" : `${others.length} other places`;
-    return [`${formatProblem(first)}${others.length === 0 ? "" : ` (and in ${places})`}`];
+    const locations = others.length === 1 ? "another place" : `${others.length} other places`;
+    return [`${formatProblem(first)}${others.length === 0 ? "" : ` (and in ${locations})`}`];
   });
 }
 
 /** Warns about profiles that no service has, which are usually typos. */
-function noteUnknown(session: Session, asked: readonly string[], known: readonly string[]): void {
-  for (const name of asked) {
+function warnOfUnknownProfiles(
+  session: Session,
+  requested: readonly string[],
+  known: readonly string[],
+): void {
+  for (const name of requested) {
     if (name === "*" || known.includes(name)) continue;
-    const meant = nearest(name, known);
+    const suggestion = nearest(name, known);
     const others = known.length === 0 ? "" : `; there are: ${known.join(", ")}`;
-    const hint = meant === undefined ? others : `; did you mean "${meant}"?`;
+    const hint = suggestion === undefined ? others : `; did you mean "${suggestion}"?`;
     session.note(`warning: no service has the profile "${name}"${hint}\n`);
   }
 }
@@ -84,29 +91,32 @@ function noteUnknown(session: Session, asked: readonly string[], known: readonly
  * Reads the files named by `-f` or `COMPOSE_FILE`, or the default file, with their variables and
  * profiles.
  */
-export async function manifestOptions(
-  session: Place,
+export async function loadManifestFiles(
+  session: ProjectContext,
   flags: ManifestFlags,
 ): Promise<ParseManifestOptions> {
   const { workingDirectory, environment, namespace } = session;
-  const outside = definedOnly(environment);
+  const processVariables = definedOnly(environment);
   const envFiles = flags.envFile && (await readGivenFiles(session, flags.envFile));
   const variablesAt = (path: string) =>
-    readVariables(envFiles ?? usualDotEnv(workingDirectory, path), outside);
-  const names = flags.file ?? filesOf(variablesAt(".").values) ?? defaultFile(workingDirectory);
+    readVariables(envFiles ?? readDefaultDotEnv(workingDirectory, path), processVariables);
+  const names =
+    flags.file ??
+    parseComposeFileVariable(variablesAt(".").values) ??
+    findDefaultFiles(workingDirectory);
   const files = await readGivenFiles(session, names);
   const projectPath = dirname(names[0] ?? "");
   const { values: known, notices } = variablesAt(projectPath);
   showNotices(session, notices);
   const projectName = namespace ?? (known["COMPOSE_PROJECT_NAME"] || undefined);
-  const profiles = flags.profile ?? profilesOf(known);
+  const profiles = flags.profile ?? parseProfiles(known);
   return {
     files,
     environment: known,
     directory: basename(resolve(workingDirectory, projectPath)),
     projectPath,
     profiles,
-    ...(projectName === undefined ? {} : { projectName: checkedNamespace(projectName) }),
+    ...(projectName === undefined ? {} : { projectName: validateNamespace(projectName) }),
     ...(flags.allowIgnored === undefined ? {} : { allowIgnored: flags.allowIgnored }),
     readFile: (path) => readTextFile(resolve(workingDirectory, path), path),
     listFiles: (path) => listFiles(resolve(workingDirectory, path)),
@@ -126,68 +136,73 @@ function listFiles(directory: string): readonly string[] | undefined {
  *
  * @throws CliError `usage` if there is no file to read
  */
-export async function namespaceHere(
-  place: Place,
+export async function readProjectNamespace(
+  context: ProjectContext,
   flags: ManifestFlags,
 ): Promise<string | undefined> {
-  const named = place.environment["COMPOSE_PROJECT_NAME"];
-  if (named) return checkedNamespace(named);
-  const options = await manifestOptions(place, flags);
+  const named = context.environment["COMPOSE_PROJECT_NAME"];
+  if (named) return validateNamespace(named);
+  const options = await loadManifestFiles(context, flags);
   return options.projectName ?? outlineOfFiles(options)?.namespace;
 }
 
 /** @throws CliError `usage` if there is no file to read */
-export async function outlineHere(
-  place: Place,
+export async function readProjectOutline(
+  context: ProjectContext,
   flags: ManifestFlags,
 ): Promise<Outline | undefined> {
-  return outlineOfFiles(await manifestOptions(place, flags));
+  return outlineOfFiles(await loadManifestFiles(context, flags));
 }
 
 /** Whether a Compose file can be found without `-f`. */
-export function findsManifest({ workingDirectory, environment }: Place): boolean {
-  const { values } = readVariables(usualDotEnv(workingDirectory, "."), definedOnly(environment));
-  return (filesOf(values) ?? firstIn(workingDirectory, defaultFiles)) !== undefined;
+export function hasDefaultManifest({ workingDirectory, environment }: ProjectContext): boolean {
+  const { values } = readVariables(
+    readDefaultDotEnv(workingDirectory, "."),
+    definedOnly(environment),
+  );
+  return (
+    (parseComposeFileVariable(values) ?? findFirst(workingDirectory, defaultFiles)) !== undefined
+  );
 }
 
-function firstIn(directory: string, names: readonly string[]): string | undefined {
+function findFirst(directory: string, names: readonly string[]): string | undefined {
   return names.find((name) => existsSync(resolve(directory, name)));
 }
 
 /** Parses `COMPOSE_FILE`, which like all Compose variables may come from `.env`. */
-function filesOf(variables: Variables): readonly string[] | undefined {
+function parseComposeFileVariable(variables: Variables): readonly string[] | undefined {
   const separator = variables["COMPOSE_PATH_SEPARATOR"] || delimiter;
   const names = variables["COMPOSE_FILE"]?.split(separator).filter(Boolean) ?? [];
   return names.length === 0 ? undefined : names;
 }
 
-function profilesOf(variables: Variables): readonly string[] {
+function parseProfiles(variables: Variables): readonly string[] {
   const names = variables["COMPOSE_PROFILES"]?.split(",") ?? [];
   return names.map((name) => name.trim()).filter(Boolean);
 }
 
 /** Finds the default Compose file and its override file. */
-function defaultFile(directory: string): readonly string[] {
-  const found = firstIn(directory, defaultFiles);
+function findDefaultFiles(directory: string): readonly string[] {
+  const found = findFirst(directory, defaultFiles);
   if (found === undefined) {
     throw new CliError(
       "usage",
-      `There is no ${defaultFiles[0]} in ${directory}.${aboveText(directory)} Name the file with: -f FILE`,
+      `There is no ${defaultFiles[0]} in ${directory}.${suggestParentProject(directory)} Name the file with: -f FILE`,
     );
   }
-  const override = firstIn(directory, defaultOverrides);
+  const override = findFirst(directory, defaultOverrides);
   return override === undefined ? [found] : [found, override];
 }
 
 /** Reads env files. The process environment overrides them. */
-function readVariables(files: readonly ManifestFile[], outside: Variables) {
-  const read = readDotEnvFiles(files, outside);
-  if (read.kind === "valid") return { ...read, values: { ...read.values, ...outside } };
+function readVariables(files: readonly ManifestFile[], processVariables: Variables) {
+  const read = readDotEnvFiles(files, processVariables);
+  if (read.kind === "valid") return { ...read, values: { ...read.values, ...processVariables } };
   throw new CliError("usage", read.problems.map(formatProblem).join("\n"));
 }
 
 /** Reads the `.env` next to the manifest, if there is one. */
-function usualDotEnv(workingDirectory: string, projectPath: string): readonly ManifestFile[] {
+function readDefaultDotEnv(workingDirectory: string, projectPath: string): readonly ManifestFile[] {
   const name = join(projectPath, ".env");
   const text = readTextFile(resolve(workingDirectory, name), name);
   return text === undefined ? [] : [{ name, text: requireText(text, name) }];

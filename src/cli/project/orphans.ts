@@ -5,7 +5,7 @@ import type { ParseManifestOptions } from "../../compose/parse-manifest.ts";
 import { orphansAmong } from "../../features/services/io/deploy/orphans.ts";
 import { CodedError } from "../../lib/index.ts";
 import type { Session } from "../session/session.ts";
-import { Deployments } from "./deployments.ts";
+import { DeploymentHistory } from "./deployments.ts";
 
 /** Explains an address conflict that a renamed service or project has with its former name. */
 export async function withRenameHint(
@@ -20,7 +20,7 @@ export async function withRenameHint(
   if (stack !== undefined && ownerName === service?.split("/")[1]) {
     // This is probably the same service, so do not suggest removing it.
     const hint =
-      session.namespace === undefined && !(await isOfOtherFolder(session, stack, files))
+      session.namespace === undefined && !(await isFromOtherFolder(session, stack, files))
         ? ` If this file was deployed as ${stack} and you mean to update that, add -n ${stack} to this command.`
         : "";
     return new CodedError("port_taken", `${summary}. ${remedy} for this one.${hint}`, {
@@ -38,7 +38,7 @@ export async function withRenameHint(
 }
 
 /** Whether this user deployed the namespace from another folder that still exists. */
-async function isOfOtherFolder(
+async function isFromOtherFolder(
   { client, signal, environment, workingDirectory }: Session,
   namespace: string,
   { projectPath = "." }: ParseManifestOptions,
@@ -50,6 +50,6 @@ async function isOfOtherFolder(
     namespace,
     clusterId: status.clusterId,
   };
-  const last = new Deployments(environment).lastFolder(here);
+  const last = new DeploymentHistory(environment).lastFolder(here);
   return last !== undefined && last !== here.folder && existsSync(last);
 }

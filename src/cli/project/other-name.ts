@@ -1,14 +1,14 @@
 import type { Session } from "../session/session.ts";
-import { Deployments } from "./deployments.ts";
+import { DeploymentHistory } from "./deployments.ts";
 
 /**
  * If this folder's project is not running, suggests the namespaces that the folder was deployed to
  * instead, as with `stack deploy` or `up -n`.
  */
-export async function otherNameText(session: Session): Promise<string | undefined> {
+export async function suggestDeployedName(session: Session): Promise<string | undefined> {
   const { client, signal, environment, workingDirectory: folder } = session;
   const { clusterId } = await client.call("status", { signal });
-  const deployed = new Deployments(environment).namespacesFrom({ folder, clusterId });
+  const deployed = new DeploymentHistory(environment).namespacesFrom({ folder, clusterId });
   if (deployed.length === 0) return undefined;
   const project = await session.project?.();
   if (project === undefined) return undefined;

@@ -2,15 +2,15 @@
 
 import { isatty } from "node:tty";
 import { visible, visibleWithColours } from "../../lib/visible.ts";
-import { checkedNamespace } from "../session/checked-namespace.ts";
+import { validateNamespace } from "../session/checked-namespace.ts";
 import { CliError } from "../session/cli-error.ts";
-import type { ChosenContext } from "../session/contexts/chosen-context.ts";
+import type { NamedContext } from "../session/contexts/chosen-context.ts";
 import type { Session } from "../session/session.ts";
-import { type Asked, typedHere } from "../session/typed-here.ts";
+import { qualifyCommands, type TargetFlags } from "../session/typed-here.ts";
 import type { ManifestFlags } from "./manifest-files.ts";
 
-export type Shared = ManifestFlags &
-  Asked & {
+export type GlobalOptions = ManifestFlags &
+  TargetFlags & {
     readonly output?: string;
     readonly json?: boolean;
     readonly namespace?: string;
@@ -19,18 +19,19 @@ export type Shared = ManifestFlags &
   };
 
 export function makeSession(
-  options: Shared,
+  options: GlobalOptions,
   connect: () => Session["client"],
   signal: AbortSignal,
-  context?: ChosenContext,
+  context?: NamedContext,
 ): Session {
-  const usual = options.allNamespaces
+  const defaultNamespace = options.allNamespaces
     ? undefined
     : process.env["SKEIN_NAMESPACE"] || context?.namespace;
-  const namespace = options.namespace ?? usual;
-  const output = outputOf(options);
-  const shown = (text: string) => visible(output === "json" ? text : asResult(text, options));
-  const verbatim = isatty(1) ? visibleWithColours : (text: string) => text;
+  const namespace = options.namespace ?? defaultNamespace;
+  const output = parseOutputFormat(options);
+  const sanitize = (text: string) =>
+    visible(output === "json" ? text : qualifyResult(text, options));
+  const passThrough = isatty(1) ? visibleWithColours : (text: string) => text;
   let client: Session["client"] | undefined;
   let project: Promise<string | undefined> | undefined;
   const session: Session = {
@@ -45,7 +46,7 @@ export function makeSession(
     get workingDirectory() {
       return workingDirectory();
     },
-    namespace: namespace === undefined ? undefined : checkedNamespace(namespace),
+    namespace: namespace === undefined ? undefined : validateNamespace(namespace),
     context: context?.name,
     project: () => {
       project ??= import("./project.ts").then(({ findProject }) => findProject(session, options));
@@ -53,10 +54,10 @@ export function makeSession(
     },
     projectWith: async (service, besides) =>
       (await import("./project.ts")).findProjectWith(session, options, { service, besides }),
-    print: (text, { asItStands } = { asItStands: false }) =>
-      process.stdout.write(asItStands ? verbatim(text) : shown(text)),
-    note: (text) => process.stderr.write(visible(typedHere(text, options))),
-    ask: isatty(0) && isatty(2) ? (prompt) => readAnswer(prompt, signal) : undefined,
+    print: (text, { verbatim } = { verbatim: false }) =>
+      process.stdout.write(verbatim ? passThrough(text) : sanitize(text)),
+    note: (text) => process.stderr.write(visible(qualifyCommands(text, options))),
+    ask: isatty(0) && isatty(2) ? (prompt) => promptLine(prompt, signal) : undefined,
     setExitCode: (code) => {
       process.exitCode = code;
     },
@@ -67,19 +68,19 @@ export function makeSession(
 }
 
 /** Fits tables to the terminal, unless `-o wide` is given. */
-export async function fitTables(options: Shared): Promise<void> {
+export async function fitTables(options: GlobalOptions): Promise<void> {
   if (!isatty(1) || options.output === "wide") return;
   const { fitTablesTo } = await import("../output/table.ts");
-  await fitTablesTo(process.stdout, (text) => visible(asResult(text, options)));
+  await fitTablesTo(process.stdout, (text) => visible(qualifyResult(text, options)));
 }
 
 /** Adds only cluster flags to commands in results, which contain user text and other projects. */
-function asResult(text: string, asked: Asked): string {
-  return typedHere(text, { ...asked, project: [] });
+function qualifyResult(text: string, flags: TargetFlags): string {
+  return qualifyCommands(text, { ...flags, project: [] });
 }
 
 /** Returns an empty string at EOF. The terminal does the line editing, so Ctrl-C still signals. */
-async function readAnswer(prompt: string, signal: AbortSignal): Promise<string> {
+async function promptLine(prompt: string, signal: AbortSignal): Promise<string> {
   const { createInterface } = await import("node:readline");
   process.stderr.write(visible(prompt));
   using lines = createInterface({ input: process.stdin, terminal: false, signal });
@@ -97,7 +98,7 @@ function workingDirectory(): string {
   }
 }
 
-export function outputOf({ json, output = "table" }: Shared): Session["output"] {
+export function parseOutputFormat({ json, output = "table" }: GlobalOptions): Session["output"] {
   if (json === true) return "json";
   if (output === "wide") return "table";
   if (output === "table" || output === "json") return output;

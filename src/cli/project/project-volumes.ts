@@ -11,10 +11,10 @@ import type { Session } from "../session/session.ts";
  *
  * @throws CliError `unreachable` if a node is down, since its data would return with it
  */
-export async function volumesGoingWith(
+export async function selectVolumesToDelete(
   { client, signal, note }: Session,
   specs: readonly ServiceSpec[],
-  alsoGoing: readonly ServiceView[],
+  alsoRemoved: readonly ServiceView[],
 ): Promise<readonly VolumeView[]> {
   const { volumes, lost = [], unanswered } = await client.call("listVolumes", { signal });
   if (unanswered.length > 0) {
@@ -26,7 +26,7 @@ export async function volumesGoingWith(
   }
   const { deleted, spared } = planProjectDeletion([...volumes, ...lost], {
     namespace: specs[0]?.namespace,
-    services: [...specs, ...alsoGoing].map(({ namespace, name }) => `${namespace}/${name}`),
+    services: [...specs, ...alsoRemoved].map(({ namespace, name }) => `${namespace}/${name}`),
     declares: (volume) => specs.some((spec) => isDeclaredBy(spec, volume)),
   });
   for (const { volume, why } of spared)
@@ -36,10 +36,10 @@ export async function volumesGoingWith(
 
 function isDeclaredBy({ template, volumes }: ServiceSpec, name: string): boolean {
   return mountsOf(template).some(
-    ({ kind, source, delivery }) =>
+    ({ kind, source, delivery: sync }) =>
       kind === "volume" &&
       source !== undefined &&
-      delivery === undefined &&
+      sync === undefined &&
       volumes?.[source]?.isExternal !== true &&
       mayName(source, name),
   );

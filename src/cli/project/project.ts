@@ -20,8 +20,8 @@ export async function findProject(
   if (session.namespace !== undefined) return session.namespace;
   return await unlessUnreadable(flags, async () => {
     if (!mayHaveProject(session, flags)) return undefined;
-    const { namespaceHere } = await import("./manifest-files.ts");
-    return await namespaceHere(placeOf(session), flags);
+    const { readProjectNamespace } = await import("./manifest-files.ts");
+    return await readProjectNamespace(toProjectContext(session), flags);
   });
 }
 
@@ -33,20 +33,21 @@ export async function findProjectWith(
 ): Promise<string | undefined> {
   return await unlessUnreadable(flags, async () => {
     if (!mayHaveProject(session, flags)) return undefined;
-    if (besides !== undefined && plainName(session, flags) === besides) return undefined;
-    const { outlineHere } = await import("./manifest-files.ts");
-    const { namespace, services = [] } = (await outlineHere(placeOf(session), flags)) ?? {};
+    if (besides !== undefined && sniffProjectName(session, flags) === besides) return undefined;
+    const { readProjectOutline } = await import("./manifest-files.ts");
+    const { namespace, services = [] } =
+      (await readProjectOutline(toProjectContext(session), flags)) ?? {};
     return namespace !== besides && services.includes(service) ? namespace : undefined;
   });
 }
 
 /** Enforces the project's `x-context` for a command that does not read the manifest itself. */
-export async function checkClusterOfProject(session: Session, flags: ManifestFlags): Promise<void> {
-  const wanted = await unlessUnreadable(flags, async () => {
-    const { outlineHere } = await import("./manifest-files.ts");
-    return (await outlineHere(placeOf(session), flags))?.context;
+export async function checkProjectCluster(session: Session, flags: ManifestFlags): Promise<void> {
+  const expectedContext = await unlessUnreadable(flags, async () => {
+    const { readProjectOutline } = await import("./manifest-files.ts");
+    return (await readProjectOutline(toProjectContext(session), flags))?.context;
   });
-  await checkTargetCluster(session, wanted);
+  await checkTargetCluster(session, expectedContext);
 }
 
 /**
@@ -64,11 +65,11 @@ async function unlessUnreadable(
   }
 }
 
-function placeOf({ workingDirectory, environment, signal }: Session) {
+function toProjectContext({ workingDirectory, environment, signal }: Session) {
   return { workingDirectory, environment, signal, namespace: undefined, note: () => undefined };
 }
 
-function isNamed({ environment }: Session, { file, envFile }: ManifestFlags): boolean {
+function isExplicit({ environment }: Session, { file, envFile }: ManifestFlags): boolean {
   return Boolean(
     file || envFile || environment["COMPOSE_FILE"] || environment["COMPOSE_PROJECT_NAME"],
   );
@@ -76,7 +77,7 @@ function isNamed({ environment }: Session, { file, envFile }: ManifestFlags): bo
 
 function mayHaveProject(session: Session, flags: ManifestFlags): boolean {
   const isHere = (name: string) => existsSync(join(session.workingDirectory, name));
-  return isNamed(session, flags) || [...defaultFiles, ".env"].some(isHere);
+  return isExplicit(session, flags) || [...defaultFiles, ".env"].some(isHere);
 }
 
 const nameLine = /^name: +(["']?)([a-z0-9][a-z0-9_-]*)\1\s*$/;
@@ -85,17 +86,17 @@ const otherLine =
   /^(?:$|[\s#]|---\s*$|(?:services|volumes|networks|secrets|configs|version|include|x-(?!namespace)[\w-]+):)/;
 
 /** Reads the project name without the parser, which works in most folders. */
-function plainName(session: Session, flags: ManifestFlags): string | undefined {
+function sniffProjectName(session: Session, flags: ManifestFlags): string | undefined {
   const { workingDirectory } = session;
-  const textOf = (names: readonly string[]) => {
+  const readFirst = (names: readonly string[]) => {
     const path = names.map((name) => join(workingDirectory, name)).find(existsSync);
     if (path === undefined) return "";
     if (!statSync(path).isFile()) throw new Error("Not a regular file.");
     return readFileBounded(path).toString();
   };
   try {
-    if (isNamed(session, flags) || textOf([".env"]).includes("COMPOSE_")) return undefined;
-    const texts = [textOf(defaultFiles), textOf(defaultOverrides)];
+    if (isExplicit(session, flags) || readFirst([".env"]).includes("COMPOSE_")) return undefined;
+    const texts = [readFirst(defaultFiles), readFirst(defaultOverrides)];
     if (!texts.every((text) => text === "" || /^services:/m.test(text))) return undefined;
     const last = texts
       .flatMap((text) => text.split("\n"))

@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import type { ParseManifestOptions } from "../../compose/parse-manifest.ts";
 import { mountsOf, type ServiceSpec } from "../../model/spec/index.ts";
 import type { Session } from "../session/session.ts";
-import { Deployments } from "./deployments.ts";
+import { DeploymentHistory } from "./deployments.ts";
 
 /** Warns of local directories that another project syncs too, since each gets its own copy. */
 export async function warnOfSharedFolders(
@@ -11,17 +11,17 @@ export async function warnOfSharedFolders(
   { projectPath = "." }: Pick<ParseManifestOptions, "projectPath">,
   specs: readonly ServiceSpec[],
 ): Promise<void> {
-  const own = specs.flatMap(syncedPaths);
-  if (own.length === 0) return;
+  const ownPaths = specs.flatMap(syncedPaths);
+  if (ownPaths.length === 0) return;
   // Best effort: the deployment does not depend on this warning.
-  const answers = await Promise.all([
+  const responses = await Promise.all([
     client.call("status", { signal }),
     client.call("listServices", { query: {}, signal }),
   ]).catch(() => undefined);
-  if (answers === undefined) return;
-  const [{ clusterId }, services] = answers;
+  if (responses === undefined) return;
+  const [{ clusterId }, services] = responses;
   const folder = resolve(workingDirectory, projectPath);
-  const deployments = new Deployments(environment);
+  const deployments = new DeploymentHistory(environment);
   const absolute = (base: string, path: string) =>
     resolve(base, path.replace(/^~/, environment["HOME"] || homedir()));
   const warnings = services
@@ -31,7 +31,7 @@ export async function warnOfSharedFolders(
       // A project that was deployed from elsewhere is assumed to be in a sibling folder.
       const base =
         deployments.lastFolder({ clusterId, namespace, folder }) ?? `${folder}-${namespace}`;
-      return own
+      return ownPaths
         .filter((each) => each.namespace !== namespace && !(each.readOnly && other.readOnly))
         .filter(({ path }) => overlap(absolute(folder, path), absolute(base, other.path)))
         .map(
@@ -43,8 +43,8 @@ export async function warnOfSharedFolders(
 }
 
 function syncedPaths({ namespace, template }: ServiceSpec) {
-  return mountsOf(template).flatMap(({ delivery, readOnly }) =>
-    delivery ? { namespace, path: delivery.path, readOnly } : [],
+  return mountsOf(template).flatMap(({ delivery: sync, readOnly }) =>
+    sync ? { namespace, path: sync.path, readOnly } : [],
   );
 }
 

@@ -19,9 +19,11 @@ export const defaultOverrides = [
  * Points to the nearest project in a parent folder, if any. Compose would use it, but a stray file
  * higher up must not decide what `down` removes.
  */
-export function aboveText(directory: string): string {
+export function suggestParentProject(directory: string): string {
   const parent = dirname(directory);
   if (parent === directory) return "";
   const isProject = defaultFiles.some((name) => existsSync(join(parent, name)));
-  return isProject ? ` For the project in ${parent}, change to that folder.` : aboveText(parent);
+  return isProject
+    ? ` For the project in ${parent}, change to that folder.`
+    : suggestParentProject(parent);
 }

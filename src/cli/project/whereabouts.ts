@@ -7,22 +7,22 @@ import type { ServiceView } from "../../api/contract/index.ts";
 import type { ParseManifestOptions } from "../../compose/parse-manifest.ts";
 import type { Manifest } from "../../model/spec/index.ts";
 import type { Session } from "../session/session.ts";
-import { type Deployment, Deployments } from "./deployments.ts";
+import { type Deployment, DeploymentHistory } from "./deployments.ts";
 
-type Whereabouts = {
+type DeployTarget = {
   /** An interactive user was warned about the folder or cluster, and should confirm. */
-  readonly isInDoubt: boolean;
+  readonly needsConfirmation: boolean;
   /** The folder that the namespace was last deployed from, if it differs. */
   readonly otherFolder: string | undefined;
   /** Records the deployment. Call it after deploying. */
   readonly remember: () => void;
 };
 
-export async function tellWhereabouts(
+export async function announceDeployTarget(
   session: Session,
   { files, projectPath = "" }: ParseManifestOptions,
   manifest: Manifest,
-): Promise<Whereabouts> {
+): Promise<DeployTarget> {
   const { client, signal, workingDirectory, note } = session;
   const { namespace } = manifest;
   await checkTargetCluster(session, manifest.context);
@@ -33,62 +33,62 @@ export async function tellWhereabouts(
   );
   if (session.output === "table")
     note(`${paths.join(", ")}: namespace ${namespace} in ${cluster}\n`);
-  const here = {
+  const current = {
     folder: resolve(workingDirectory, projectPath),
     namespace,
     clusterId: status.clusterId,
   };
-  const deployments = new Deployments(session.environment);
-  const last = deployments.lastFolder(here);
-  const otherFolder = last === here.folder ? undefined : last;
+  const deployments = new DeploymentHistory(session.environment);
+  const last = deployments.lastFolder(current);
+  const otherFolder = last === current.folder ? undefined : last;
   // Pipelines deploy to several clusters, from a new folder each time. Warn them only about a
   // folder that still exists.
   const isAtTerminal = session.ask !== undefined;
-  const doubts = isAtTerminal ? [...otherCluster(deployments, here)] : [];
+  const warnings = isAtTerminal ? [...checkSameCluster(deployments, current)] : [];
   if (isAtTerminal || (otherFolder !== undefined && existsSync(otherFolder))) {
     const running = await client.call("listServices", { query: { namespace }, signal });
-    doubts.push(...otherProject(deployments, here, manifest, running));
+    warnings.push(...checkSameProject(deployments, current, manifest, running));
   }
-  for (const doubt of doubts) note(`warning: ${doubt}\n`);
+  for (const warning of warnings) note(`warning: ${warning}\n`);
   return {
-    isInDoubt: isAtTerminal && doubts.length > 0,
+    needsConfirmation: isAtTerminal && warnings.length > 0,
     otherFolder,
-    remember: () => deployments.remember(here, cluster),
+    remember: () => deployments.remember(current, cluster),
   };
 }
 
-function otherCluster(deployments: Deployments, here: Deployment): readonly string[] {
-  const last = deployments.lastCluster(here);
-  if (last === undefined || last.id === here.clusterId) return [];
+function checkSameCluster(deployments: DeploymentHistory, current: Deployment): readonly string[] {
+  const last = deployments.lastCluster(current);
+  if (last === undefined || last.id === current.clusterId) return [];
   return [`this project was last deployed to another cluster: ${last.text}`];
 }
 
-function otherProject(
-  deployments: Deployments,
-  here: Deployment,
+function checkSameProject(
+  deployments: DeploymentHistory,
+  current: Deployment,
   { services }: Manifest,
   running: readonly ServiceView[],
 ): readonly string[] {
-  const folder = deployments.lastFolder(here);
-  if (folder === here.folder || running.length === 0) return [];
+  const folder = deployments.lastFolder(current);
+  if (folder === current.folder || running.length === 0) return [];
   const images = new Map(
     services.map(({ name, template }) => [name, repositoryOf(template.image)]),
   );
-  const hit = running.filter(({ name }) => images.has(name));
+  const overlapping = running.filter(({ name }) => images.has(name));
   const remedy = "If that is another project, give this one its own `name:`.";
   if (folder !== undefined) {
-    const names = hit.map(({ name }) => name).join(", ");
+    const names = overlapping.map(({ name }) => name).join(", ");
     return [
-      `namespace ${here.namespace}${names && `, which has ${names} too,`} was deployed from ${folder}. ${remedy}`,
+      `namespace ${current.namespace}${names && `, which has ${names} too,`} was deployed from ${folder}. ${remedy}`,
     ];
   }
   // There is no history of other users' deployments, so compare the images.
-  const strangers = hit
+  const mismatches = overlapping
     .filter(({ name, image }) => images.get(name) !== repositoryOf(image))
     .map(({ name, image }) => `${name} runs ${repositoryOf(image)}, not ${images.get(name)}`);
-  if (strangers.length === 0) return [];
+  if (mismatches.length === 0) return [];
   return [
-    `namespace ${here.namespace} was not deployed from here, and ${strangers.join("; ")}. ${remedy}`,
+    `namespace ${current.namespace} was not deployed from here, and ${mismatches.join("; ")}. ${remedy}`,
   ];
 }
 

@@ -2,10 +2,10 @@ import type { ServiceView } from "../../api/contract/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import { confirm } from "../session/confirm.ts";
 import type { Session } from "../session/session.ts";
-import { aboveText } from "./usual-files.ts";
+import { suggestParentProject } from "./usual-files.ts";
 
 /** Lists the services that a command without names acts on: the project's, never the cluster's. */
-export async function servicesOfProject(
+export async function listProjectServices(
   session: Session,
   action: string,
 ): Promise<{ readonly namespace: string; readonly all: readonly ServiceView[] }> {
@@ -13,11 +13,11 @@ export async function servicesOfProject(
   if (namespace === undefined) {
     throw new CliError(
       "usage",
-      `There is no Compose file here.${aboveText(session.workingDirectory)} Name the services to ${action}, or their namespace with -n. See: skein ls`,
+      `There is no Compose file here.${suggestParentProject(session.workingDirectory)} Name the services to ${action}, or their namespace with -n. See: skein ls`,
     );
   }
   if (session.namespace === undefined)
-    await (await import("./project.ts")).checkClusterOfProject(session, {});
+    await (await import("./project.ts")).checkProjectCluster(session, {});
   const all = await session.client.call("listServices", {
     query: { namespace },
     signal: session.signal,
@@ -26,11 +26,11 @@ export async function servicesOfProject(
 }
 
 /** Selects the project's services that `restart`, `stop` or `start` applies to. */
-export async function servicesToSteer(
+export async function selectControllableServices(
   session: Session,
   action: "restart" | "stop" | "start",
 ): Promise<readonly ServiceView[]> {
-  const { namespace, all } = await servicesOfProject(session, action);
+  const { namespace, all } = await listProjectServices(session, action);
   const chosen: ServiceView[] = [];
   for (const service of all) {
     const key = `${namespace}/${service.name}`;
@@ -53,7 +53,7 @@ export async function servicesToSteer(
  * Returns this folder's project if it is deployed. Undefined in scripts, whose results must not
  * depend on the folder.
  */
-export async function projectAtTerminal(session: Session): Promise<string | undefined> {
+export async function findInteractiveProject(session: Session): Promise<string | undefined> {
   const { client, signal, ask, output } = session;
   const namespace = ask === undefined || output === "json" ? undefined : await session.project?.();
   if (namespace === undefined) return undefined;
@@ -69,20 +69,25 @@ export async function noteServiceAsImage(session: Session, image: string): Promi
   if (/[:/@]/.test(image)) return;
   const query = { namespace: session.namespace };
   const services = await session.client.call("listServices", { query, signal: session.signal });
-  const namesakes = services.filter(({ name }) => name === image);
+  const sameName = services.filter(({ name }) => name === image);
   const inFile = await session.projectWith?.(image);
-  const project = inFile ?? (namesakes.length === 0 ? undefined : await session.project?.());
-  const own = namesakes.find(({ namespace }) => namespace === project);
-  if (own === undefined && inFile === undefined) return noteNamesake(session, namesakes, image);
+  const project = inFile ?? (sameName.length === 0 ? undefined : await session.project?.());
+  const own = sameName.find(({ namespace }) => namespace === project);
+  if (own === undefined && inFile === undefined)
+    return noteOtherProjectService(session, sameName, image);
   const instead = inFile ? " To run the service of the file, use once instead of run." : "";
   session.note(`notice: "${image}" is treated as an image, not as the service.${instead}\n`);
   if (own !== undefined && hasImage(own, image)) return;
   await confirm(session, { question: `Pull and run the image "${image}"?` });
 }
 
-function noteNamesake({ note }: Session, namesakes: readonly ServiceView[], image: string): void {
-  const [other] = namesakes;
-  if (other === undefined || namesakes.some((each) => hasImage(each, image))) return;
+function noteOtherProjectService(
+  { note }: Session,
+  sameName: readonly ServiceView[],
+  image: string,
+): void {
+  const [other] = sameName;
+  if (other === undefined || sameName.some((each) => hasImage(each, image))) return;
   note(
     `notice: "${image}" is treated as an image, not as the service ${other.namespace}/${image}. To run that, use once instead of run, in its project's folder.\n`,
   );

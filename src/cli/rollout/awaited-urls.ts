@@ -6,36 +6,36 @@ import { counted } from "../../lib/index.ts";
 import type { Session } from "../session/session.ts";
 
 /** Issuance usually takes a few seconds. */
-const patienceMs = 15_000;
+const timeoutMs = 15_000;
 const pollMs = 500;
 const maxWarnings = 5;
 
 /**
  * Returns the services of one namespace with their final URLs. Warns about missing certificates.
  */
-export async function withAwaitedUrls(
+export async function awaitCertificates(
   session: Session,
   services: readonly ServiceView[],
 ): Promise<readonly ServiceView[]> {
   const { client, signal } = session;
   const namespace = services.find(({ spec }) => spec.ingress.length > 0)?.namespace;
   if (namespace === undefined) return services;
-  const ask = async () => {
+  const fetchRoutes = async () => {
     // Best effort: an older daemon lacks the route.
     const all = await client.call("listRoutes", { query: { namespace }, signal }).catch(() => []);
     return all.filter(({ service }) => services.some(({ name }) => name === service));
   };
-  let routes = await ask();
-  for (let waitedMs = 0; routes.some(isPending) && waitedMs < patienceMs; waitedMs += pollMs) {
+  let routes = await fetchRoutes();
+  for (let waitedMs = 0; routes.some(isPending) && waitedMs < timeoutMs; waitedMs += pollMs) {
     await sleep(pollMs, undefined, { signal });
-    routes = await ask();
+    routes = await fetchRoutes();
   }
-  const warnings = [...new Set(routes.flatMap(warningsOf))];
+  const warnings = [...new Set(routes.flatMap(formatWarnings))];
   const more = warnings.splice(maxWarnings).length;
   if (more > 0)
     warnings.push(`similar problems for ${counted(more, "more name")}. See: skein route ls`);
   if (routes.some(({ urls }) => urls.some((url) => url.startsWith("https:"))))
-    warnings.push(...(await oldProxies(session)));
+    warnings.push(...(await checkOldProxies(session)));
   for (const warning of warnings) session.note(`warning: ${warning}\n`);
   return services.map((view) => {
     const urls = view.spec.ingress.flatMap(
@@ -48,9 +48,10 @@ export async function withAwaitedUrls(
 }
 
 /** Warns about proxies that predate an upgrade, where a certificate alone does not enable HTTPS. */
-async function oldProxies({ client, signal }: Session): Promise<readonly string[]> {
-  const { attention = [] } = (await client.call("status", { signal }).catch(() => undefined)) ?? {};
-  const [first, ...others] = attention.filter(({ reason }) => reason === "proxy_old");
+async function checkOldProxies({ client, signal }: Session): Promise<readonly string[]> {
+  const { attention: alerts = [] } =
+    (await client.call("status", { signal }).catch(() => undefined)) ?? {};
+  const [first, ...others] = alerts.filter(({ reason }) => reason === "proxy_old");
   if (first === undefined) return [];
   const more =
     others.length === 0 ? "" : ` This also affects ${counted(others.length, "more node")}.`;
@@ -61,7 +62,7 @@ function isPending({ certificate }: RouteView): boolean {
   return certificate?.state === "pending";
 }
 
-function warningsOf(route: RouteView): readonly string[] {
+function formatWarnings(route: RouteView): readonly string[] {
   const { host, certificate: { problem, endsAt } = {} } = route;
   const until = endsAt === undefined ? "" : `, valid until ${endsAt.slice(0, 10)}`;
   if (problem !== undefined)

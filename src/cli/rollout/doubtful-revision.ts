@@ -4,13 +4,13 @@ import type { RevisionView, ServiceView } from "../../api/contract/index.ts";
 import type { Session } from "../session/session.ts";
 
 /** Longer than the maximum restart backoff of a failing task. */
-const lastMomentsMs = 300_000;
+const lookbackMs = 300_000;
 
 /**
  * Returns the risk as a sentence predicate, if any. The cluster records failed updates; a failed
  * first deployment shows only in events. `history` is newest first.
  */
-export async function doubtAbout(
+export async function assessRollbackRisk(
   { client, signal }: Session,
   { namespace, name }: Pick<ServiceView, "namespace" | "name">,
   history: readonly RevisionView[],
@@ -22,8 +22,8 @@ export async function doubtAbout(
   if (hasFailed) return "has failed before";
   if (hasNotRun) return "never ran";
   const until = history[at - 1]?.createdAt;
-  if (!until || history.slice(at + 1).some(isSound)) return undefined;
-  const since = new Date(Date.parse(until) - lastMomentsMs).toISOString();
+  if (!until || history.slice(at + 1).some(isKnownGood)) return undefined;
+  const since = new Date(Date.parse(until) - lookbackMs).toISOString();
   const reason = "Restarted,StartFailed,Unhealthy,Failed,Healthy,Completed";
   const query = { namespace, object: name, reason, since, until, limit: 100 };
   const { events } = await client.call("listEvents", { query, signal });
@@ -32,10 +32,10 @@ export async function doubtAbout(
 }
 
 /** Returns the revision that the cluster rolls back to by default. */
-export function revisionBefore(history: readonly RevisionView[]): number | undefined {
-  return history.find((each) => isSound(each) && each.changesBack?.length)?.revision;
+export function findDefaultRollbackTarget(history: readonly RevisionView[]): number | undefined {
+  return history.find((each) => isKnownGood(each) && each.changesBack?.length)?.revision;
 }
 
-function isSound({ hasFailed, hasNotRun }: RevisionView): boolean {
+function isKnownGood({ hasFailed, hasNotRun }: RevisionView): boolean {
   return !hasFailed && !hasNotRun;
 }

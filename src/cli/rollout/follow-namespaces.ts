@@ -16,8 +16,8 @@ export async function followNamespaces(session: Session, all: readonly Change[])
     } catch (error) {
       failures.push(error);
       // Continue with other namespaces after a failed rollout, but not after other errors.
-      const isOfServices = error instanceof RolloutError;
-      if (!isOfServices || session.signal.aborted) break;
+      const isRolloutFailure = error instanceof RolloutError;
+      if (!isRolloutFailure || session.signal.aborted) break;
     }
   }
   const last = failures.pop();

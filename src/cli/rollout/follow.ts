@@ -2,7 +2,7 @@ import type { ServiceView } from "../../api/contract/index.ts";
 import type { FollowOptions } from "../../features/services/io/rollout/rollout-watch.ts";
 import { waitForRollout } from "../../features/services/io/rollout/wait.ts";
 import { watchTransfers } from "../output/transfer-watch.ts";
-import { afterAccepted } from "../session/accepted.ts";
+import { awaitAccepted } from "../session/accepted.ts";
 import type { Session } from "../session/session.ts";
 
 /** {@link waitForRollout}, with the progress of image transfers and a hint after Ctrl-C. */
@@ -12,5 +12,5 @@ export async function followRollout(
   options: FollowOptions,
 ): Promise<readonly ServiceView[]> {
   using _transfers = watchTransfers(session, { namespace: options.namespace });
-  return await afterAccepted(session.signal, () => waitForRollout(session, names, options));
+  return await awaitAccepted(session.signal, () => waitForRollout(session, names, options));
 }

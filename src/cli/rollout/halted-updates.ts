@@ -9,12 +9,12 @@ export async function noteHaltedUpdates(
   { client, signal, note }: Session,
   changes: readonly Change[],
 ): Promise<void> {
-  const same = changes.filter(({ action }) => action === "none");
-  if (same[0] === undefined) return;
-  const query = { namespace: same[0].namespace };
+  const unchanged = changes.filter(({ action }) => action === "none");
+  if (unchanged[0] === undefined) return;
+  const query = { namespace: unchanged[0].namespace };
   const services = await client.call("listServices", { query, signal }).catch(() => []);
   for (const { namespace, name, rollout, job } of services) {
-    if (!same.some((change) => change.name === name)) continue;
+    if (!unchanged.some((change) => change.name === name)) continue;
     const key = `${namespace}/${name}`;
     if (rollout === "paused")
       note(`warning: the update of ${key} is paused. See: skein inspect ${key}\n`);

@@ -4,11 +4,11 @@ import type { RevisionView } from "../../api/contract/index.ts";
  * Returns the number under which a revision is still stored: a rollback copies it to a newer one.
  * `history` is newest first.
  */
-export function keptAs(history: readonly RevisionView[], wanted: number): number {
-  const alike = new Set([wanted]);
+export function findKeptRevision(history: readonly RevisionView[], requested: number): number {
+  const copies = new Set([requested]);
   for (const { revision, source, status } of history.toReversed()) {
-    if (source !== undefined && alike.has(source)) alike.add(revision);
-    if (alike.has(revision) && status !== "forgotten") return revision;
+    if (source !== undefined && copies.has(source)) copies.add(revision);
+    if (copies.has(revision) && status !== "forgotten") return revision;
   }
-  return wanted;
+  return requested;
 }

@@ -3,7 +3,7 @@ import { formatCause } from "../../features/services/io/rollout/rollout-failures
 import type { Session } from "../session/session.ts";
 
 /** A node that could not start a service, with the error of its last attempt. */
-export type RefusedStart = {
+export type FailedStart = {
   readonly node: string;
   readonly service: string;
   readonly message: string;
@@ -13,15 +13,15 @@ export type RefusedStart = {
  * Finds nodes that failed to start these services and run none of their tasks. Other nodes took
  * over, so a full disk or a missing driver would otherwise go unnoticed.
  */
-export async function refusedStarts(
+export async function findFailedStarts(
   { client, signal }: Session,
   services: readonly ServiceView[],
   since: Date,
-): Promise<readonly RefusedStart[]> {
-  const refused = new Map<string, RefusedStart>();
+): Promise<readonly FailedStart[]> {
+  const failed = new Map<string, FailedStart>();
   for (const { namespace, name: service } of services) {
-    const what = { type: "Warning", reason: "StartFailed" } as const;
-    const query = { namespace, object: service, ...what, since: since.toISOString(), limit: 100 };
+    const filter = { type: "Warning", reason: "StartFailed" } as const;
+    const query = { namespace, object: service, ...filter, since: since.toISOString(), limit: 100 };
     const { events } = await client.call("listEvents", { query, signal });
     if (events.length === 0) continue;
     const tasks = await client.call("listTasks", { query: { namespace, service }, signal });
@@ -31,8 +31,8 @@ export async function refusedStarts(
     for (const event of events) {
       const { node } = event;
       if (node === null || running.has(node)) continue;
-      refused.set(`${service} ${node}`, { node, service, message: formatCause(event) });
+      failed.set(`${service} ${node}`, { node, service, message: formatCause(event) });
     }
   }
-  return [...refused.values()];
+  return [...failed.values()];
 }

@@ -5,7 +5,7 @@ import { CliError } from "./cli-error.ts";
  * Waits for an accepted change. If the user interrupts or the daemon becomes unreachable, the error
  * says that the change continues and how to follow it.
  */
-export async function afterAccepted<T>(signal: AbortSignal, wait: () => Promise<T>): Promise<T> {
+export async function awaitAccepted<T>(signal: AbortSignal, wait: () => Promise<T>): Promise<T> {
   try {
     return await wait();
   } catch (error) {

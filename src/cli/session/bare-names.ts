@@ -1,12 +1,12 @@
 // Qualifies short object names with the project in the current folder.
 
-import { agrees, type YesFlag } from "./confirm.ts";
-import { claimantOf, findService, type Session, servicesCalled } from "./session.ts";
+import { askYesNo, type YesFlag } from "./confirm.ts";
+import { findDefiningProject, findService, matchServices, type Session } from "./session.ts";
 
 /**
  * Resolves `web.2` to `shop/web.2` if the project has `web`. Other event objects stay unchanged.
  */
-export async function objectInProject(session: Session, text: string): Promise<string> {
+export async function qualifyEventObject(session: Session, text: string): Promise<string> {
   if (text.includes("/")) return text;
   const { client, signal } = session;
   const services = await client.call("listServices", {
@@ -14,7 +14,7 @@ export async function objectInProject(session: Session, text: string): Promise<s
     signal,
   });
   const service = services.some(({ name }) => name === text) ? text : text.replace(/\.[^.]*$/, "");
-  if (servicesCalled(services, service).some(({ name }) => name !== service)) {
+  if (matchServices(services, service).some(({ name }) => name !== service)) {
     const found = await findService(session, service);
     return `${found.namespace}/${found.name}${text.slice(service.length)}`;
   }
@@ -22,7 +22,7 @@ export async function objectInProject(session: Session, text: string): Promise<s
   const project = await session.project?.();
   const isOwn =
     services.some(({ namespace, name }) => namespace === project && name === service) ||
-    (await claimantOf(session, service)) !== undefined;
+    (await findDefiningProject(session, service)) !== undefined;
   return isOwn ? `${project}/${text}` : text;
 }
 
@@ -31,28 +31,33 @@ type Named = readonly { readonly name: string }[];
 /**
  * Resolves a volume, secret or config `data` to the project's `shop_data`, unless `data` exists.
  */
-export async function nameInProject(session: Session, text: string, known: Named): Promise<string> {
-  const alike = known.map(({ name }) => name).filter((name) => name.endsWith(text));
-  if (alike.every((name) => name === text)) return text;
+export async function qualifyResourceName(
+  session: Session,
+  text: string,
+  known: Named,
+): Promise<string> {
+  const candidates = known.map(({ name }) => name).filter((name) => name.endsWith(text));
+  if (candidates.every((name) => name === text)) return text;
   const namespace = await session.project?.();
-  const own = `${namespace}_${text}`;
-  if (namespace === undefined || !alike.includes(own)) return text;
-  if (!alike.includes(text)) return own;
-  session.note(`notice: using the one named exactly "${text}"; this project's is ${own}\n`);
+  const qualified = `${namespace}_${text}`;
+  if (namespace === undefined || !candidates.includes(qualified)) return text;
+  if (!candidates.includes(text)) return qualified;
+  session.note(`notice: using the one named exactly "${text}"; this project's is ${qualified}\n`);
   return text;
 }
 
 /** Resolves a name for a command that can also create it. The user has to decide which is meant. */
-export async function nameToFill(
+export async function qualifyWriteTarget(
   session: Session,
   text: string,
   known: Named,
   { yes }: YesFlag = {},
 ): Promise<string> {
-  const own = await nameInProject(session, text, known);
-  if (own === text) return text;
-  const question = `This project has ${own}. Use it instead of creating a new "${text}"?`;
-  if (session.ask !== undefined && !yes) return (await agrees(session, { question })) ? own : text;
-  session.note(`notice: "${text}" is new; this project's is named ${own}\n`);
+  const qualified = await qualifyResourceName(session, text, known);
+  if (qualified === text) return text;
+  const question = `This project has ${qualified}. Use it instead of creating a new "${text}"?`;
+  if (session.ask !== undefined && !yes)
+    return (await askYesNo(session, { question })) ? qualified : text;
+  session.note(`notice: "${text}" is new; this project's is named ${qualified}\n`);
   return text;
 }

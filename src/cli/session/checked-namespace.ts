@@ -7,7 +7,7 @@ import { CliError } from "./cli-error.ts";
  *
  * @throws CliError `usage`
  */
-export function checkedNamespace(text: string): string {
+export function validateNamespace(text: string): string {
   const problem = namespaceProblem(text);
   if (problem !== undefined) throw new CliError("usage", problem);
   return text;

@@ -5,9 +5,9 @@ import type { Session } from "./session.ts";
 
 export type YesFlag = { readonly yes?: boolean | undefined };
 
-type Question = YesFlag & {
+type Confirmation = YesFlag & {
   /** Whole lines that describe the effect. A function is called only if the user is prompted. */
-  readonly would?: string | (() => Promise<string>);
+  readonly preview?: string | (() => Promise<string>);
   readonly question: string;
   /** A word to type instead of `y`. */
   readonly word?: string;
@@ -22,22 +22,23 @@ type Question = YesFlag & {
  */
 export async function confirm(
   session: Pick<Session, "ask" | "note">,
-  question: Question,
+  question: Confirmation,
 ): Promise<void> {
-  if (!(await agrees(session, question))) throw new CliError("interrupted", "Nothing was changed.");
+  if (!(await askYesNo(session, question)))
+    throw new CliError("interrupted", "Nothing was changed.");
 }
 
 /** Like {@link confirm}, but returns false if the user declines. */
-export async function agrees(
+export async function askYesNo(
   { ask, note }: Pick<Session, "ask" | "note">,
-  { yes, would, question, word, refusal }: Question,
+  { yes, preview, question, word, refusal }: Confirmation,
 ): Promise<boolean> {
   if (yes === true) return true;
   if (ask === undefined) {
     if (refusal !== undefined) throw new CliError("usage", refusal);
     return true;
   }
-  if (would !== undefined) note(typeof would === "string" ? would : await would());
+  if (preview !== undefined) note(typeof preview === "string" ? preview : await preview());
   if (word === undefined) return /^y(es)?$/i.test((await ask(`${question} [y/N] `)).trim());
   return (await ask(`${question} Type "${word}": `)).trim() === word;
 }

@@ -13,20 +13,20 @@ import { messageOf } from "../../lib/index.ts";
 import { readFileBounded } from "../../lib/io/bounded-file.ts";
 import { isInstalled } from "../../lib/io/service-unit.ts";
 import { CliError } from "./cli-error.ts";
-import type { ChosenContext } from "./contexts/chosen-context.ts";
+import type { NamedContext } from "./contexts/chosen-context.ts";
 
-export { chosenContext } from "./contexts/chosen-context.ts";
+export { selectContext } from "./contexts/chosen-context.ts";
 
 const defaultPort = 7946;
 const systemSocket = "/run/skein/skein.sock";
-const toStartService =
+const serviceRemedy =
   "Name another node with --host, or check the local service: it may still be starting, as in an upgrade, or the node was removed from its cluster.\nTo see why it exited: sudo journalctl -u skein\nIf it was only stopped: sudo systemctl start skein";
 
 /** Returns the possible paths of the local daemon's socket, in order of preference. */
 export function defaultSocketPaths(environment: NodeJS.ProcessEnv): readonly string[] {
-  const own = environment["SKEIN_DATA_DIR"];
+  const dataDirectory = environment["SKEIN_DATA_DIR"];
   return [
-    ...(own === undefined ? [] : [`${own}/skein.sock`]),
+    ...(dataDirectory === undefined ? [] : [`${dataDirectory}/skein.sock`]),
     systemSocket,
     ...(environment["HOME"] === undefined
       ? []
@@ -47,25 +47,25 @@ export function findLocalSocket(environment: NodeJS.ProcessEnv): string {
 export function connect(
   options: { readonly host?: string; readonly context?: string; readonly tokenFile?: string },
   environment: NodeJS.ProcessEnv,
-  context?: ChosenContext,
+  context?: NamedContext,
 ): ApiClient {
   if (context !== undefined) {
     // Ignore SKEIN_TOKEN, which may be a join token or belong to another cluster.
     const token = () => readToken(options.tokenFile, {}) ?? context.token;
-    return createApiClient(transportTo(context.hosts, environment, token));
+    return createApiClient(createTransport(context.hosts, environment, token));
   }
-  const wanted = options.host ?? (options.context === undefined ? environment["SKEIN_HOST"] : "");
-  if (wanted === undefined || wanted === "") {
+  const address = options.host ?? (options.context === undefined ? environment["SKEIN_HOST"] : "");
+  if (address === undefined || address === "") {
     const path = findLocalSocket(environment);
     const isService = path === systemSocket && isInstalled();
-    return createApiClient(socketTransport(path, isService ? toStartService : undefined));
+    return createApiClient(socketTransport(path, isService ? serviceRemedy : undefined));
   }
   return createApiClient(
-    transportTo([wanted], environment, () => readToken(options.tokenFile, environment)),
+    createTransport([address], environment, () => readToken(options.tokenFile, environment)),
   );
 }
 
-export function socketPathOf(host: string): string | undefined {
+export function parseSocketPath(host: string): string | undefined {
   return /^(?:\/|unix:)/.test(host) ? host.replace(/^unix:(\/\/)?/, "") : undefined;
 }
 
@@ -86,33 +86,36 @@ export function parseSshUrl(url: string): SshTarget | undefined {
   );
 }
 
-function transportTo(
+function createTransport(
   hosts: readonly string[],
   environment: NodeJS.ProcessEnv,
   token: () => string | undefined,
 ): HttpTransport {
-  const ways = hosts.map((name) => ({ name, open: wayTo(name, environment, token) }));
-  const [first, ...others] = ways;
+  const endpoints = hosts.map((name) => ({
+    name,
+    open: createTransportFactory(name, environment, token),
+  }));
+  const [first, ...others] = endpoints;
   const isTunnelled = hosts.some((host) => parseSshUrl(host) !== undefined);
   if (first !== undefined && others.length === 0) return { ...first.open(), isTunnelled };
-  const failover = madeWhenUsed(async () => {
+  const failover = lazyTransport(async () => {
     const { failoverTransport } = await import("../../api/client/io/failover-transport.ts");
-    return failoverTransport(ways);
+    return failoverTransport(endpoints);
   });
   return { ...failover, isTunnelled };
 }
 
-function wayTo(
+function createTransportFactory(
   host: string,
   environment: NodeJS.ProcessEnv,
   token: () => string | undefined,
 ): () => HttpTransport {
-  const path = socketPathOf(host);
+  const path = parseSocketPath(host);
   if (path !== undefined) return () => socketTransport(path);
   const target = parseSshUrl(host);
   if (target !== undefined) {
     return () =>
-      madeWhenUsed(async () => {
+      lazyTransport(async () => {
         const { sshTransport } = await import("../../api/client/io/ssh-transport.ts");
         return sshTransport(target, environment);
       });
@@ -124,9 +127,9 @@ function wayTo(
       `To connect to ${host}, set SKEIN_TOKEN to a token (or --token-file to a file that holds it) created on a cluster node with: \`skein token create --role admin\``,
     );
   }
-  const address = hostAndPort(host);
+  const address = parseHostAddress(host);
   return () =>
-    madeWhenUsed(async () => {
+    lazyTransport(async () => {
       // Imported lazily: the token codec takes longer to load than the rest of the client.
       const { decodeToken } = await import("../../transport/token.ts");
       const { tokenId, secret, caFingerprint } = decodeToken(text);
@@ -143,7 +146,7 @@ function isUsable(socketPath: string): boolean {
   }
 }
 
-function madeWhenUsed(make: () => Promise<HttpTransport>): HttpTransport {
+function lazyTransport(make: () => Promise<HttpTransport>): HttpTransport {
   let made: Promise<HttpTransport> | undefined;
   const transport = () => {
     made ??= make();
@@ -170,7 +173,7 @@ export function readToken(
   }
 }
 
-export function hostAndPort(text: string): { readonly host: string; readonly port: number } {
+export function parseHostAddress(text: string): { readonly host: string; readonly port: number } {
   const match = /^(?:\[([^\]]+)\]|([^:]+))(?::(\d{1,5}))?$/.exec(text);
   const host = match?.[1] ?? match?.[2];
   const port = match?.[3] === undefined ? defaultPort : Number(match[3]);

@@ -16,7 +16,7 @@ export const exitCode = {
   changes: 10,
   interrupted: 130,
   /** The code that a shell reports for SIGPIPE. */
-  readerGone: 141,
+  brokenPipe: 141,
 } as const;
 
 const byCode: Readonly<Record<string, number>> = {

@@ -3,16 +3,16 @@
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
 import { namespaceProblem } from "../../model/state/names.ts";
 import { CliError } from "./cli-error.ts";
-import { companionCalled, namesOf } from "./companions.ts";
-import { withKind } from "./kinds.ts";
-import { findService, type Session, servicesCalled } from "./session.ts";
+import { findSidecar, serviceNamesOf } from "./companions.ts";
+import { kindPrefixPattern } from "./kinds.ts";
+import { findService, matchServices, type Session } from "./session.ts";
 
 /** A service with the task and sidecar that an argument selects. */
-export type Named = {
+export type TaskSelector = {
   readonly service: ServiceView;
   readonly task: string | undefined;
   /** Set if the argument named a sidecar instead of the service. */
-  readonly companion: string | undefined;
+  readonly sidecar: string | undefined;
 };
 
 /**
@@ -20,17 +20,17 @@ export type Named = {
  * selects its first running task.
  */
 export async function findTask(session: Session, text: string): Promise<TaskView> {
-  return await taskOf(session, await findNamed(session, text));
+  return await selectTask(session, await resolveTaskSelector(session, text));
 }
 
-export async function taskOf(session: Session, named: Named): Promise<TaskView> {
-  return (await tasksOf(session, named))[0];
+export async function selectTask(session: Session, selector: TaskSelector): Promise<TaskView> {
+  return (await selectTasks(session, selector))[0];
 }
 
 /** A service alone selects all its running tasks or, with `orEnded`, else the newest exited one. */
-export async function tasksOf(
+export async function selectTasks(
   session: Session,
-  { service, task: asked }: Named,
+  { service, task: requested }: TaskSelector,
   { orEnded = false } = {},
 ): Promise<readonly [TaskView, ...TaskView[]]> {
   const { client, signal } = session;
@@ -38,23 +38,25 @@ export async function tasksOf(
   const tasks = await client.call("listTasks", { query, signal });
   const running = tasks.filter(({ status }) => status === "running");
   const see = `See: skein ps ${service.namespace}/${service.name}`;
-  if (asked === undefined) {
+  if (requested === undefined) {
     const first =
-      (await firstInReach(session, running)) ?? (orEnded ? newestAtRest(tasks) : undefined);
+      (await findFirstReachable(session, running)) ??
+      (orEnded ? findNewestExited(tasks) : undefined);
     if (first !== undefined) return [first, ...running.filter((task) => task !== first)];
-    const why = service.isAsleep ? "It is asleep, and the next request wakes it." : see;
-    throw new CliError("not_found", `${service.name} has no running task. ${why}`);
+    const hint = service.isAsleep ? "It is asleep, and the next request wakes it." : see;
+    throw new CliError("not_found", `${service.name} has no running task. ${hint}`);
   }
-  const isAsked = ({ id, name, slot }: TaskView) => [id, name, String(slot)].includes(asked);
+  const isRequested = ({ id, name, slot }: TaskView) =>
+    [id, name, String(slot)].includes(requested);
   // Also return a named task that is not running, so that the caller can report its status.
-  const found = running.find(isAsked) ?? tasks.findLast(isAsked);
+  const found = running.find(isRequested) ?? tasks.findLast(isRequested);
   if (found !== undefined) return [found];
-  const name = asked.includes(".") ? asked : `${service.name}/${asked}`;
+  const name = requested.includes(".") ? requested : `${service.name}/${requested}`;
   throw new CliError("not_found", `There is no task ${name}. ${see}`);
 }
 
 /** Returns the newest task that has exited or is between restarts. */
-function newestAtRest(tasks: readonly TaskView[]): TaskView | undefined {
+function findNewestExited(tasks: readonly TaskView[]): TaskView | undefined {
   return tasks
     .filter(({ status, restarts }) => ["completed", "failed"].includes(status) || restarts > 0)
     .toSorted((a, b) => a.createdAt.localeCompare(b.createdAt))
@@ -62,7 +64,7 @@ function newestAtRest(tasks: readonly TaskView[]): TaskView | undefined {
 }
 
 /** Prefers a task on a reachable node. An unreachable node's tasks look running for a while. */
-async function firstInReach(
+async function findFirstReachable(
   { client, signal, note }: Session,
   running: readonly TaskView[],
 ): Promise<TaskView | undefined> {
@@ -72,10 +74,10 @@ async function firstInReach(
     client.call("listNodes", { signal }),
     client.call("status", { signal }),
   ]);
-  const inReach = nodes.filter(
+  const candidates = nodes.filter(
     ({ isSelf, status }) => isSelf || (quorum.hasQuorum && status === "ready"),
   );
-  const task = running.find(({ nodeId }) => inReach.some(({ id }) => id === nodeId)) ?? first;
+  const task = running.find(({ nodeId }) => candidates.some(({ id }) => id === nodeId)) ?? first;
   if (task !== first)
     note(
       `notice: ${first.node} may be unreachable, so using ${task.name} instead of ${first.name}\n`,
@@ -84,15 +86,15 @@ async function firstInReach(
 }
 
 /** Resolves an argument to its service, task name and sidecar. */
-export async function findNamed(session: Session, text: string): Promise<Named> {
-  const { service: called, task } = await splitTaskName(session, text);
-  const service = await findService(session, called);
-  const bare = called.slice(called.indexOf("/") + 1);
+export async function resolveTaskSelector(session: Session, text: string): Promise<TaskSelector> {
+  const { service: serviceName, task } = await splitTaskName(session, text);
+  const service = await findService(session, serviceName);
+  const bare = serviceName.slice(serviceName.indexOf("/") + 1);
   return {
     service,
     // Tasks are named after `web`, even if it was found as `shop_web` or by a sidecar.
     task: task?.startsWith(`${bare}.`) ? service.name + task.slice(bare.length) : task,
-    companion: companionCalled(service, called),
+    sidecar: findSidecar(service, serviceName),
   };
 }
 
@@ -119,16 +121,16 @@ export async function splitTaskName(
     query: { namespace: second === undefined ? session.namespace : first },
     signal: session.signal,
   });
-  const names = new Set(services.flatMap(namesOf));
-  if (second === undefined) return withSlot(first, names);
+  const names = new Set(services.flatMap(serviceNamesOf));
+  if (second === undefined) return splitSlot(first, names);
   // Prefer reading `a/b` as NAMESPACE/SERVICE if that exists.
-  const inNamespace = withSlot(second, names);
+  const inNamespace = splitSlot(second, names);
   if (names.has(inNamespace.service))
     return { ...inNamespace, service: `${first}/${inNamespace.service}` };
   const query = { namespace: session.namespace };
-  const inReach = await session.client.call("listServices", { query, signal: session.signal });
-  if (servicesCalled(inReach, first).length > 0) return { service: first, task: second };
-  if (withKind.test(text)) return await splitTaskName(session, second);
+  const candidates = await session.client.call("listServices", { query, signal: session.signal });
+  if (matchServices(candidates, first).length > 0) return { service: first, task: second };
+  if (kindPrefixPattern.test(text)) return await splitTaskName(session, second);
   // Neither reading exists. Pick the likelier one for the error message.
   return /^\d+$/.test(second)
     ? { service: first, task: second }
@@ -136,7 +138,7 @@ export async function splitTaskName(
 }
 
 /** Splits `web.3`, unless the dot is part of a service name. */
-function withSlot(
+function splitSlot(
   text: string,
   services: ReadonlySet<string>,
 ): { readonly service: string; readonly task: string | undefined } {

@@ -8,21 +8,21 @@ import type { Session } from "./session.ts";
  * Asks for confirmation before a destructive action. Skipped with `--yes`, without a TTY, or when
  * nothing would be affected.
  */
-export async function confirmHarm(
+export async function confirmDestructive(
   session: Session,
   { yes }: YesFlag,
   /** Completes "this …", for example `removes`. */
-  does: string,
-  what: () => Promise<readonly string[]> | readonly string[],
+  verb: string,
+  listAffected: () => Promise<readonly string[]> | readonly string[],
 ): Promise<void> {
   if (yes || session.ask === undefined) return;
-  const lines = (await what()).map((line) => `  ${line}\n`);
+  const lines = (await listAffected()).map((line) => `  ${line}\n`);
   if (lines.length === 0) return;
   const status = await session.client.call("status", { signal: session.signal });
-  const would = `In ${describeCluster(status)} this ${does}:\n${lines.join("")}`;
-  await confirm(session, { would, question: "Continue?" });
+  const preview = `In ${describeCluster(status)} this ${verb}:\n${lines.join("")}`;
+  await confirm(session, { preview, question: "Continue?" });
 }
 
-export function serviceLoss({ namespace, name, running }: ServiceView): string {
+export function describeAffectedService({ namespace, name, running }: ServiceView): string {
   return `service ${namespace}/${name}, with ${counted(running, "running task")}`;
 }

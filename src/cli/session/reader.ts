@@ -15,24 +15,24 @@ const attached = new Set(["exec", "run", "once"]);
  *
  * @returns a predicate for the EPIPE errors that were ignored
  */
-export function watchReaders(program: Command): (error: unknown) => boolean {
+export function handleBrokenPipes(program: Command): (error: unknown) => boolean {
   let status: number | undefined;
-  const losses = new WeakSet<Error>();
+  const ignored = new WeakSet<Error>();
   program.hook("preAction", (_program, command) => {
-    status = command.parent === program ? statusWithoutReader(command) : undefined;
+    status = command.parent === program ? brokenPipeExitCode(command) : undefined;
   });
   for (const stream of [process.stdout, process.stderr]) {
     stream.on("error", (error: Error) => {
       if (codeOf(error) !== "EPIPE") process.exit(exitCode.failed);
       if (status !== undefined) process.exit(status);
-      losses.add(error);
+      ignored.add(error);
     });
   }
-  return (error) => error instanceof Error && losses.has(error);
+  return (error) => error instanceof Error && ignored.has(error);
 }
 
-function statusWithoutReader(command: Command): number | undefined {
+function brokenPipeExitCode(command: Command): number | undefined {
   if (endless.has(command.name())) return exitCode.done;
   const isAttached = attached.has(command.name()) && command.getOptionValue("detach") !== true;
-  return isAttached ? exitCode.readerGone : undefined;
+  return isAttached ? exitCode.brokenPipe : undefined;
 }

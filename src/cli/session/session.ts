@@ -2,7 +2,7 @@ import type { ApiClient } from "../../api/client/client.ts";
 import { describeMissingLeader } from "../../api/client/quorum-text.ts";
 import type { ServiceView } from "../../api/contract/index.ts";
 import { CliError } from "./cli-error.ts";
-import { namesOf } from "./companions.ts";
+import { serviceNamesOf } from "./companions.ts";
 
 /** The context of a running command: API client, output streams, project and abort signal. */
 export type Session = {
@@ -24,7 +24,7 @@ export type Session = {
    * Prints results, with control characters escaped. With `verbatim`, a pipe gets every byte and a
    * terminal also gets colours.
    */
-  readonly print: (text: string, how?: { readonly asItStands: boolean }) => void;
+  readonly print: (text: string, options?: { readonly verbatim: boolean }) => void;
   /** Prints progress and warnings on stderr. */
   readonly note: (text: string) => void;
   /** Shows a prompt and reads a line. Undefined without a terminal. */
@@ -68,16 +68,19 @@ export async function findService(session: Session, text: string): Promise<Servi
   const name = text.slice(slash + 1);
   const namespace = slash < 0 ? session.namespace : text.slice(0, slash);
   const services = await client.call("listServices", { signal, query: { namespace } });
-  const found = servicesCalled(services, name);
+  const found = matchServices(services, name);
   const [first, ...others] = found;
   if (namespace === undefined) {
-    const all = new Set([...found, ...services.filter((each) => namesOf(each).includes(name))]);
+    const all = new Set([
+      ...found,
+      ...services.filter((each) => serviceNamesOf(each).includes(name)),
+    ]);
     const project = all.size > 1 ? await session.project?.() : undefined;
     const own = [...all].find((service) => service.namespace === project);
     if (own !== undefined) return own;
-    const claimant = await claimantOf(session, name, first?.namespace);
-    if (claimant !== undefined) throw notDeployed(name, claimant, found);
-    if (first !== undefined && others.length === 0) await noteStranger(session, first);
+    const definingProject = await findDefiningProject(session, name, first?.namespace);
+    if (definingProject !== undefined) throw notDeployedError(name, definingProject, found);
+    if (first !== undefined && others.length === 0) await noteOtherProject(session, first);
   }
   if (first === undefined) {
     const where = namespace === undefined ? "" : ` in namespace "${namespace}"`;
@@ -97,7 +100,7 @@ export async function findService(session: Session, text: string): Promise<Servi
  * Returns this folder's project if it defines the service. Undefined in scripts, which may deploy
  * with `-n` and then rely on short names.
  */
-export async function claimantOf(
+export async function findDefiningProject(
   session: Session,
   service: string,
   besides?: string,
@@ -106,7 +109,7 @@ export async function claimantOf(
 }
 
 /** In a script, prints a notice where an interactive user would get an error. */
-async function noteStranger(session: Session, { namespace, name }: ServiceView): Promise<void> {
+async function noteOtherProject(session: Session, { namespace, name }: ServiceView): Promise<void> {
   const project = session.ask ? undefined : await session.projectWith?.(name, namespace);
   if (project === undefined) return;
   session.note(
@@ -115,18 +118,18 @@ async function noteStranger(session: Session, { namespace, name }: ServiceView):
 }
 
 /** Matches by name, else by Swarm's `shop_web`, else by container name. */
-export function servicesCalled(all: readonly ServiceView[], text: string): readonly ServiceView[] {
-  const ways = [
+export function matchServices(all: readonly ServiceView[], text: string): readonly ServiceView[] {
+  const tiers = [
     all.filter(({ name }) => name === text),
     all.filter((each) => `${each.namespace}_${each.name}` === text),
-    all.filter((each) => namesOf(each).includes(text)),
+    all.filter((each) => serviceNamesOf(each).includes(text)),
     // Aliases come from `container_name`.
     all.filter(({ spec }) => spec.network?.aliases?.includes(text)),
   ];
-  return ways.find((found) => found.length > 0) ?? [];
+  return tiers.find((found) => found.length > 0) ?? [];
 }
 
-function notDeployed(name: string, project: string, others: readonly ServiceView[]): CliError {
+function notDeployedError(name: string, project: string, others: readonly ServiceView[]): CliError {
   const keys = others.map((each) => `${each.namespace}/${each.name}`).join(" or ");
   const instead = keys === "" ? "" : ` For another project's service, write ${keys}.`;
   return new CliError(

@@ -39,20 +39,20 @@ export function requireText(text: ReadText, name: string): string {
 /** Returns undefined if the file does not exist. Never blocks, so it rejects pipes. */
 export function readTextFile(path: string, name: string): ReadText {
   try {
-    const there = statSync(path, { throwIfNoEntry: false });
-    if (there === undefined || isPythonEnvironment(path, there)) return undefined;
-    if (there.isFIFO()) {
+    const stats = statSync(path, { throwIfNoEntry: false });
+    if (stats === undefined || isPythonEnvironment(path, stats)) return undefined;
+    if (stats.isFIFO()) {
       return { kind: "unreadable", reason: "it is a pipe; only `-f` and `--env-file` take one" };
     }
-    return textOf(readBounded(path), name);
+    return decodeText(readBounded(path), name);
   } catch (error) {
     return { kind: "unreadable", reason: messageOf(error) };
   }
 }
 
 /** Whether this is a directory named `.env`, which Compose also skips. */
-function isPythonEnvironment(path: string, there: Stats): boolean {
-  return there.isDirectory() && basename(path) === ".env";
+function isPythonEnvironment(path: string, stats: Stats): boolean {
+  return stats.isDirectory() && basename(path) === ".env";
 }
 
 async function readGivenFile(
@@ -62,7 +62,7 @@ async function readGivenFile(
   try {
     const pipe = openPipe(path, name);
     if (pipe !== undefined) {
-      return textOf(await readPipe(pipe, { signal, maxBytes: maxFileLength }), name);
+      return decodeText(await readPipe(pipe, { signal, maxBytes: maxFileLength }), name);
     }
   } catch (error) {
     return { kind: "unreadable", reason: messageOf(error) };
@@ -70,7 +70,7 @@ async function readGivenFile(
   return readTextFile(path, name);
 }
 
-function textOf(bytes: Buffer, name: string): string | UnreadableFile {
+function decodeText(bytes: Buffer, name: string): string | UnreadableFile {
   if (bytes.length > maxFileLength) {
     const position = { file: name, line: 1, column: 1 };
     return { kind: "no_text", problem: { position, message: "the file is larger than 1 MiB" } };
@@ -78,7 +78,7 @@ function textOf(bytes: Buffer, name: string): string | UnreadableFile {
   try {
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
   } catch {
-    const position = { file: name, ...placeOfBadByte(bytes) };
+    const position = { file: name, ...locateInvalidByte(bytes) };
     const problem = { position, message: "this is not UTF-8", hint: "save the file as UTF-8" };
     return { kind: "no_text", problem };
   }
@@ -102,7 +102,7 @@ function readBounded(path: string): Buffer {
 }
 
 /** Returns the position of the first invalid UTF-8 byte. */
-function placeOfBadByte(bytes: Buffer): { readonly line: number; readonly column: number } {
+function locateInvalidByte(bytes: Buffer): { readonly line: number; readonly column: number } {
   // Decoding replaces bad bytes, so the first difference lies in the first bad character.
   const replaced = Buffer.from(bytes.toString());
   const at = replaced.findIndex((byte, index) => byte !== bytes[index]);

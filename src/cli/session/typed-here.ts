@@ -4,7 +4,7 @@
 import { quoted } from "../../lib/index.ts";
 
 /** The flags that selected the cluster and the project. */
-export type Asked = {
+export type TargetFlags = {
   readonly host?: string;
   readonly context?: string;
   readonly tokenFile?: string;
@@ -16,40 +16,48 @@ export type Asked = {
  * A command that a message suggests follows a colon, a comma or a bracket. A command to run on another
  * node is written between backticks instead, so that it gets no `--host`.
  */
-const given = /(?<=[:;,] |\()skein (?=[a-z])/g;
+const suggestedCommand = /(?<=[:;,] |\()skein (?=[a-z])/g;
 
 /**
  * Matches a command that reads a Compose file but names no file or namespace. After a file
  * position, only commands in backticks match; others are quoted from the file.
  */
-const ofFile =
+const manifestCommand =
   /(?<=: |`)skein (?<!:\d+:\d+: .*: skein )(?=(?:up|once|build|convert)\b(?![^`\n]* (?:-[fn]|--env-file|--profile) ))/g;
 
 /** Adds the flags to each suggested command in a message. */
-export function typedHere(text: string, { host, context, tokenFile, project = [] }: Asked): string {
-  if (host === undefined && context === undefined) return withOptions(text, ofFile, project);
+export function qualifyCommands(
+  text: string,
+  { host, context, tokenFile, project = [] }: TargetFlags,
+): string {
+  if (host === undefined && context === undefined)
+    return withOptions(text, manifestCommand, project);
   const options = { "--host": host, "--context": context, "--token-file": tokenFile };
   const words = Object.entries(options).flatMap(([option, value]) =>
     value === undefined ? [] : [option, value],
   );
-  return withOptions(withOptions(text, ofFile, [...words, ...project]), given, words);
+  return withOptions(
+    withOptions(text, manifestCommand, [...words, ...project]),
+    suggestedCommand,
+    words,
+  );
 }
 
 /** Does the same for the note of a compatibility alias, whose commands are in backticks. */
-export function notedHere(
+export function qualifyAliasNote(
   note: string,
   cluster: readonly string[],
   project: readonly string[],
 ): string {
   return withOptions(
-    withOptions(note, ofFile, [...cluster, ...project]),
+    withOptions(note, manifestCommand, [...cluster, ...project]),
     /(?<=`)skein (?=[a-z])/g,
     cluster,
   );
 }
 
 /** Returns the arguments that select the same files and namespace again. */
-export function projectWords(
+export function toProjectArguments(
   namespace: string | undefined,
   {
     file = [],
@@ -68,17 +76,20 @@ export function projectWords(
 function withOptions(text: string, commands: RegExp, words: readonly string[]): string {
   if (words.length === 0) return text;
   return text.replace(commands, (start, offset: number) =>
-    isCited(text, offset) || /^(?:daemon|ctx)\b/.test(text.slice(offset + start.length))
+    isQuoted(text, offset) || /^(?:daemon|ctx)\b/.test(text.slice(offset + start.length))
       ? start
       : `${start}${words.map(quoted).join(" ")} `,
   );
 }
 
 /** Whether the offset is in double quotes, which enclose user text or program output. */
-function isCited(text: string, offset: number): boolean {
+function isQuoted(text: string, offset: number): boolean {
   const from = text.lastIndexOf("\n", offset) + 1;
   const [line = ""] = text.slice(from).split("\n", 1);
   return line
     .matchAll(/"(?:[^"\\]|\\.)*"/g)
-    .some(({ 0: cited, index }) => from + index < offset && offset < from + index + cited.length);
+    .some(
+      ({ 0: quotation, index }) =>
+        from + index < offset && offset < from + index + quotation.length,
+    );
 }

@@ -2,7 +2,7 @@ import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
 
 /** Parses `-e NAME=VALUE`, or `-e NAME` for the local value. Warns if that is unset. */
-export function variablesOf(
+export function parseEnvFlags(
   pairs: readonly string[],
   { environment, note }: Pick<Session, "environment" | "note">,
 ): Record<string, string> {

@@ -11,9 +11,9 @@ import type { Session } from "./session.ts";
 export async function saveArchive(
   session: Session,
   archive: AsyncIterable<Uint8Array>,
-  { file, isPacked }: { readonly file: string; readonly isPacked: boolean },
+  { file, isCompressed }: { readonly file: string; readonly isCompressed: boolean },
 ): Promise<void> {
-  const packing = isPacked ? createGzip({ level: 1 }) : new PassThrough();
+  const packing = isCompressed ? createGzip({ level: 1 }) : new PassThrough();
   if (file === "-") {
     if (process.stdout.isTTY)
       throw new CliError("usage", "Cannot write an archive to a terminal. Name a file.");

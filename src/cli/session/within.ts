@@ -4,7 +4,7 @@ import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
 
 /** Limits the wait for an accepted change. 0 means no limit, as in Compose and kubectl. */
-export async function within<Result>(
+export async function withWaitTimeout<Result>(
   session: Session,
   timeoutMs: number,
   wait: (session: Session) => Promise<Result>,

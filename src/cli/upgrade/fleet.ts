@@ -11,22 +11,25 @@ import { type Abortable, CodedError, codeOf, messageOf } from "../../lib/index.t
 import { systemClock as clock, timeoutSignal } from "../../lib/io/system.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
-import { patiently } from "./patiently.ts";
-import { type Ask, enter } from "./remote-shell.ts";
+import { retryDuringUpgrade } from "./patiently.ts";
+import { openShellChannel, type UpgradeChannel } from "./remote-shell.ts";
 
 const releaseTimeoutMs = 10_000;
 const retryMs = 500;
 
 /** A node and its request channel. Requests fail if the node has no status. */
-export type Reached = Machine & { readonly ask: Ask; readonly via: "cluster" | "ssh" };
+export type UpgradeTarget = Machine & {
+  readonly send: UpgradeChannel;
+  readonly via: "cluster" | "ssh";
+};
 
 /** Connects through the cluster if the daemon supports it, or else through `rsh` if given. */
-export async function reach(
+export async function connectTargets(
   session: Session,
   nodes: readonly NodeView[],
   { rsh, tarball }: { readonly rsh: string | undefined; readonly tarball: LoadedPiece | undefined },
-): Promise<readonly Reached[]> {
-  const machines: Reached[] = [];
+): Promise<readonly UpgradeTarget[]> {
+  const targets: UpgradeTarget[] = [];
   // Sequential, because a remote shell may prompt for a password.
   for (const node of nodes) {
     const { name } = node;
@@ -36,37 +39,37 @@ export async function reach(
         `${name} runs Skein ${node.version}, which cannot read a Raft log written by a later version, so a failed upgrade could not be rolled back. Install the package there by hand, and restart the daemon.`,
       );
     }
-    let ask = named(name, overCluster(session, name));
-    let standing = await patiently(session, { withinMs: upgradeStartTimeoutMs }, (wanted) =>
-      ask({ kind: "look" }, wanted).catch(unlessOlder),
+    let send = withNodePrefix(name, createClusterChannel(session, name));
+    let status = await retryDuringUpgrade(session, { withinMs: upgradeStartTimeoutMs }, (options) =>
+      send({ kind: "look" }, options).catch(ignoreMissingRoute),
     );
-    const via = standing === undefined ? "ssh" : "cluster";
-    const entered =
+    const via = status === undefined ? "ssh" : "cluster";
+    const shellChannel =
       via === "ssh" &&
       rsh !== undefined &&
-      (await named(name, enter)(session, { node, rsh, tarball }));
-    if (entered) {
-      ask = named(name, entered);
-      standing = await ask({ kind: "look" }, session);
+      (await withNodePrefix(name, openShellChannel)(session, { node, rsh, tarball }));
+    if (shellChannel) {
+      send = withNodePrefix(name, shellChannel);
+      status = await send({ kind: "look" }, session);
     }
-    machines.push({ name, standing, ask, via });
+    targets.push({ name, standing: status, send, via });
   }
-  return machines;
+  return targets;
 }
 
-function unlessOlder(error: unknown): undefined {
+function ignoreMissingRoute(error: unknown): undefined {
   if (codeOf(error) === "not_found") return undefined;
   throw error;
 }
 
-function overCluster(session: Session, node: string): Ask {
-  return async (body, { signal, pieces }) => {
-    if (pieces !== undefined) await upload(session, pieces);
+function createClusterChannel(session: Session, node: string): UpgradeChannel {
+  return async (body, { signal, blobs }) => {
+    if (blobs !== undefined) await upload(session, blobs);
     return await session.client.call("askUpgrade", { params: { node }, body, signal });
   };
 }
 
-function named<Args extends unknown[], Result>(
+function withNodePrefix<Args extends unknown[], Result>(
   name: string,
   work: (...args: Args) => Promise<Result>,
 ) {
@@ -76,35 +79,38 @@ function named<Args extends unknown[], Result>(
     });
 }
 
-export type Claim = AsyncDisposable & { readonly renew: () => Promise<unknown> };
+export type UpgradeLock = AsyncDisposable & { readonly renew: () => Promise<unknown> };
 
 /** Excludes concurrent upgrades with a lease on the node that every upgrade contacts first. */
-export async function claim(session: Session, { ask }: Reached): Promise<Claim> {
+export async function acquireUpgradeLock(
+  session: Session,
+  { send }: UpgradeTarget,
+): Promise<UpgradeLock> {
   const run = randomUUID();
-  const over = new AbortController();
-  const signal = AbortSignal.any([session.signal, over.signal]);
+  const released = new AbortController();
+  const signal = AbortSignal.any([session.signal, released.signal]);
   const renew = () =>
-    ask({ kind: "claim", run, by: `process ${process.pid} on ${hostname()}` }, { signal }).catch(
-      unlessOlder,
+    send({ kind: "claim", run, by: `process ${process.pid} on ${hostname()}` }, { signal }).catch(
+      ignoreMissingRoute,
     );
   await renew();
-  const keep = async () => {
+  const renewLoop = async () => {
     for (;;) {
       await clock.sleep(upgradeClaimTtlMs / 6, { signal });
       // Renewal fails while that node restarts. A lost lease is detected before the next node.
       await renew().catch(() => undefined);
     }
   };
-  const keeping = keep().catch(() => undefined);
+  const renewing = renewLoop().catch(() => undefined);
   const release = (limit: Abortable): Promise<unknown> =>
-    ask({ kind: "release", run }, limit).catch(() =>
+    send({ kind: "release", run }, limit).catch(() =>
       clock.sleep(retryMs, limit).then(() => release(limit)),
     );
   return {
     renew,
     [Symbol.asyncDispose]: async () => {
-      over.abort();
-      await keeping;
+      released.abort();
+      await renewing;
       // If the release fails, the lease expires.
       await release({ signal: timeoutSignal(releaseTimeoutMs) }).catch(() => undefined);
     },

@@ -4,15 +4,15 @@ import { manifestIn, pinnedNode } from "../../features/upgrade/io/package.ts";
 import { stage, versionOf } from "../../features/upgrade/io/stage.ts";
 import { leadCommand } from "../../features/upgrade/io/versions.ts";
 import type { Session } from "../session/session.ts";
-import type { Package } from "./packages.ts";
+import type { LoadedPackage } from "./packages.ts";
 
 /**
  * Switches this user's `skein` command to the package, or back to the installed version without
  * one. The user gets a separate copy, because files of another user's daemon must not be run.
  */
-export async function followWithCommand(
+export async function upgradeLocalCli(
   { environment }: Session,
-  given: Package | undefined,
+  newPackage: LoadedPackage | undefined,
 ): Promise<void> {
   const root = dirname(import.meta.dirname);
   const { HOME: home, SKEIN_INSTALLED: installed = root } = environment;
@@ -20,17 +20,16 @@ export async function followWithCommand(
   if (home === undefined || !existsSync(join(root, "dist"))) return;
   const directory = join(home, ".cache", "skein", "versions");
   leadCommand(directory, undefined);
-  if (given === undefined || (await versionOf(installed)) === given.version.name) return;
+  if (newPackage === undefined || (await versionOf(installed)) === newPackage.version.name) return;
   const { arch } = process;
-  const { parcel, pieces } = await given.shipmentFor({
+  const { release, blobs } = await newPackage.uploadFor({
     arch,
     node: pinnedNode(manifestIn(root), arch),
   });
-  await stage(parcel, {
+  await stage(release, {
     directory,
     kept: [basename(root)],
-    read: (wanted) =>
-      pieces.filter(({ digest }) => digest === wanted.digest).map(({ bytes }) => bytes),
+    read: (blob) => blobs.filter(({ digest }) => digest === blob.digest).map(({ bytes }) => bytes),
   });
-  leadCommand(directory, { from: installed, to: parcel.name });
+  leadCommand(directory, { from: installed, to: release.name });
 }

@@ -23,13 +23,16 @@ const maxTarballBytes = 160 * 2 ** 20;
 const maxManifestBytes = 2 ** 20;
 
 /** A release descriptor and its blobs, starting with the package. */
-export type Shipment = { readonly parcel: ReleasePackage; readonly pieces: readonly LoadedPiece[] };
+export type ReleaseUpload = {
+  readonly release: ReleasePackage;
+  readonly blobs: readonly LoadedPiece[];
+};
 
-export type Package = {
+export type LoadedPackage = {
   readonly version: Version;
-  readonly piece: LoadedPiece;
+  readonly blob: LoadedPiece;
   /** Includes the pinned Node runtime if the node has a different one. */
-  readonly shipmentFor: (machine: Pick<UpgradeStatus, "node" | "arch">) => Promise<Shipment>;
+  readonly uploadFor: (target: Pick<UpgradeStatus, "node" | "arch">) => Promise<ReleaseUpload>;
 };
 
 /** Reads a package without running any of it. The name includes its digest, so builds differ. */
@@ -37,14 +40,14 @@ export async function loadPackage(
   session: Session,
   source: string,
   nodeFiles: readonly string[],
-): Promise<Package> {
+): Promise<LoadedPackage> {
   if (source.endsWith(".deb")) {
     throw new CliError(
       "usage",
       `${source} is a Debian package. Name the .tgz file that was built with it, or install it on each node in turn.`,
     );
   }
-  const { piece, about: manifest, paths } = await load(session, source, parseManifest);
+  const { blob, metadata: manifest, paths } = await load(session, source, parseManifest);
   if (manifest.skein === undefined) {
     throw new CliError(
       "usage",
@@ -57,15 +60,15 @@ export async function loadPackage(
       "usage",
       `${source} has no ${missing}: it was packed without being built. Pack it with npm scripts enabled.`,
     );
-  const name = `${manifest.version.split("+")[0]}+${piece.digest.slice("sha256:".length).slice(0, 8)}`;
+  const name = `${manifest.version.split("+")[0]}+${blob.digest.slice("sha256:".length).slice(0, 8)}`;
   const nodes = new Map<string, Promise<LoadedPiece>>();
   for (const file of nodeFiles) {
-    const node = await load(session, file, specOf);
-    nodes.set(node.about, Promise.resolve(node.piece));
+    const node = await load(session, file, parsePackageSpec);
+    nodes.set(node.metadata, Promise.resolve(node.blob));
   }
   const fetchNode = (spec: string) =>
-    load(session, spec, specOf).then(
-      (node) => node.piece,
+    load(session, spec, parsePackageSpec).then(
+      (node) => node.blob,
       (cause: unknown) => {
         throw new CliError(
           "failed",
@@ -76,46 +79,50 @@ export async function loadPackage(
     );
   return {
     version: { name, rules: manifest.skein.rules },
-    piece,
-    shipmentFor: async ({ node: has, arch }) => {
+    blob,
+    uploadFor: async ({ node: installed, arch }) => {
       const pinned = pinnedNode(manifest, arch);
-      const parcel = { name, package: { digest: piece.digest, size: piece.size } };
-      if (pinned === has || pinned === "") return { parcel, pieces: [piece] };
+      const release = { name, package: { digest: blob.digest, size: blob.size } };
+      if (pinned === installed || pinned === "") return { release, blobs: [blob] };
       const node = await nodes.getOrInsertComputed(`${nodePackage(arch)}@${pinned}`, fetchNode);
       return {
-        parcel: { ...parcel, node: { digest: node.digest, size: node.size } },
-        pieces: [piece, node],
+        release: { ...release, node: { digest: node.digest, size: node.size } },
+        blobs: [blob, node],
       };
     },
   };
 }
 
-function specOf(manifest: string): string {
+function parsePackageSpec(manifest: string): string {
   const { name, version } = JSON.parse(manifest) as Readonly<Record<string, unknown>>;
   return `${name}@${version}`;
 }
 
-async function load<About>(session: Session, source: string, parse: (manifest: string) => About) {
-  const bytes = await tarballOf(session, source);
+async function load<Metadata>(
+  session: Session,
+  source: string,
+  parse: (manifest: string) => Metadata,
+) {
+  const bytes = await readTarball(session, source);
   const digest = `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
   try {
     const paths = new Set<string>();
-    let about: About | undefined;
+    let metadata: Metadata | undefined;
     for await (const file of filesOf([bytes])) {
       paths.add(file.path);
       if (file.path !== "package.json") continue;
       if (file.size > maxManifestBytes)
         throw new Error(`its package.json is larger than ${formatBytes(maxManifestBytes)}`);
-      about = parse(await text(file.bytes));
+      metadata = parse(await text(file.bytes));
     }
-    if (about === undefined) throw new Error("it has no package.json");
-    return { piece: { digest, size: bytes.length, bytes }, about, paths };
+    if (metadata === undefined) throw new Error("it has no package.json");
+    return { blob: { digest, size: bytes.length, bytes }, metadata, paths };
   } catch (cause) {
-    throw unusable(source, cause);
+    throw unusableError(source, cause);
   }
 }
 
-function unusable(source: string, cause: unknown): CliError {
+function unusableError(source: string, cause: unknown): CliError {
   return new CliError(
     "usage",
     `Cannot use ${source}: ${messageOf(cause)}. Name a tarball created by \`npm pack\`.`,
@@ -123,7 +130,7 @@ function unusable(source: string, cause: unknown): CliError {
   );
 }
 
-async function tarballOf(
+async function readTarball(
   { workingDirectory, environment, note, signal }: Session,
   source: string,
 ): Promise<Buffer> {
@@ -132,7 +139,7 @@ async function tarballOf(
   try {
     if (found?.isDirectory() === false) return readFileBounded(path, maxTarballBytes);
   } catch (cause) {
-    throw unusable(source, cause);
+    throw unusableError(source, cause);
   }
   // Never look up a mistyped file name in a registry, where anyone could publish under it.
   if (found === undefined && (/^[./]/.test(source) || !/.[@:]/.test(source))) {
@@ -154,11 +161,11 @@ async function tarballOf(
   await promisify(execFile)("npm", args, { cwd: workingDirectory, env: environment, signal }).catch(
     (cause: unknown) => {
       const isUnpacked = existsSync(join(path, "dist")) && !existsSync(join(path, "scripts"));
-      const said = isUnpacked
+      const detail = isUnpacked
         ? "it is an unpacked package, not a checkout. Name its tarball."
         : messageOf(cause).trim();
-      const why = codeOf(cause) === "ENOENT" ? "npm is not installed." : said;
-      throw new CliError("failed", `Cannot pack ${source}: ${why}`, { cause });
+      const reason = codeOf(cause) === "ENOENT" ? "npm is not installed." : detail;
+      throw new CliError("failed", `Cannot pack ${source}: ${reason}`, { cause });
     },
   );
   const [file = ""] = await readdir(scratch.path);

@@ -12,9 +12,9 @@ import { shellWord } from "../../lib/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 
-export type Ask = (
-  question: UpgradeRequest,
-  options: { readonly signal: AbortSignal; readonly pieces?: readonly LoadedPiece[] },
+export type UpgradeChannel = (
+  request: UpgradeRequest,
+  options: { readonly signal: AbortSignal; readonly blobs?: readonly LoadedPiece[] },
 ) => Promise<UpgradeStatus>;
 
 /** The exit code of ssh for its own errors. */
@@ -24,7 +24,7 @@ const sshFailed = 255;
  * Prints the daemon's pid, Node binary and package root, and its `stand-in.mjs` if there is one.
  * These paths will be executed, so only the SSH user's processes outside containers count.
  */
-const find = `
+const findDaemonScript = `
 for file in $(grep -lsa main.mjs /proc/[0-9]*/cmdline); do
   at=\${file%/*}
   [ -O "$at" ] && [ "$at/ns/pid" -ef /proc/self/ns/pid ] || continue
@@ -37,7 +37,7 @@ done
 printf '%s\\t' "$@"
 ls -t "$3/dist/stand-in.mjs" "$3"/upgrade-*/dist/stand-in.mjs 2>/dev/null | head -n 1`;
 
-const unpack = `
+const unpackScript = `
 set -e
 [ -d "$1" ] && exec cat >/dev/null
 umask 022
@@ -52,56 +52,59 @@ mv "$1.$$" "$1"`;
  * unpacks `tarball` to provide it. Without a tarball, changes nothing and may resolve with
  * undefined.
  */
-export async function enter(
+export async function openShellChannel(
   session: Session,
   {
     node,
     rsh,
     tarball,
   }: { readonly node: NodeView; readonly rsh: string; readonly tarball: LoadedPiece | undefined },
-): Promise<Ask | undefined> {
-  const run = remote(rsh, node, session.environment);
+): Promise<UpgradeChannel | undefined> {
+  const run = createRemoteRunner(rsh, node, session.environment);
   const { signal } = session;
   const [pid = "", runtime = "", root = "", found = ""] = (
-    await run(["sh", "-c", find], { signal })
+    await run(["sh", "-c", findDaemonScript], { signal })
   ).split("\t");
   let standIn = found;
   if (tarball !== undefined && found !== `${root}/dist/stand-in.mjs`) {
     const directory = `${root}/upgrade-${tarball.digest.slice(-8)}`;
-    await run(["sh", "-c", unpack, "sh", directory], { signal, pieces: [tarball] });
+    await run(["sh", "-c", unpackScript, "sh", directory], { signal, blobs: [tarball] });
     standIn = `${directory}/dist/stand-in.mjs`;
   }
   if (standIn === "") return undefined;
   const data = await run([runtime, standIn, "locate", pid], { signal });
-  return async (question, options) => {
-    const said = await run(
-      [runtime, standIn, "answer", root, pid, data, JSON.stringify(question)],
+  return async (request, options) => {
+    const output = await run(
+      [runtime, standIn, "answer", root, pid, data, JSON.stringify(request)],
       options,
     );
-    return upgradeStatusSchema.parse(JSON.parse(said));
+    return upgradeStatusSchema.parse(JSON.parse(output));
   };
 }
 
 /** Returns a runner that passes one quoted command, as ssh expects, and yields the last line. */
-function remote(rsh: string, { name, address }: NodeView, env: NodeJS.ProcessEnv) {
+function createRemoteRunner(rsh: string, { name, address }: NodeView, env: NodeJS.ProcessEnv) {
   const host = address.replace(/:\d+$/, "").replace(/^\[|\]$/g, "");
   // A node reports its own address, which must not be parsed as an option or a command.
   if (!/^[\w:][\w.:%-]*$/.test(host))
     throw new CliError("failed", `"${host}" is not a valid host for a remote shell.`);
   const pattern = /\{(host|name)\}/.test(rsh) ? rsh : `${rsh} {host}`;
   const shell = pattern.replaceAll("{host}", host).replaceAll("{name}", name);
-  return (argv: readonly string[], { signal, pieces = [] }: Parameters<Ask>[1]) => {
+  return (argv: readonly string[], { signal, blobs = [] }: Parameters<UpgradeChannel>[1]) => {
     const { promise, resolve, reject } = Promise.withResolvers<string>();
     const args = ["-c", `exec ${shell} "$1"`, "sh", argv.map(shellWord).join(" ")];
     const child = execFile("/bin/sh", args, { env, signal }, (error, stdout, stderr) => {
       if (error === null) return resolve(stdout.trimEnd().split("\n").at(-1) ?? "");
-      const why = stderr.trim() || `\`${shell}\` failed without an error message.`;
+      const reason = stderr.trim() || `\`${shell}\` failed without an error message.`;
       reject(
-        new CliError(error.code === sshFailed || signal.aborted ? "unreachable" : "conflict", why),
+        new CliError(
+          error.code === sshFailed || signal.aborted ? "unreachable" : "conflict",
+          reason,
+        ),
       );
     });
     // If the command exits before reading its input, its exit code reports the error.
-    child.stdin?.on("error", () => undefined).end(Buffer.concat(pieces.map(({ bytes }) => bytes)));
+    child.stdin?.on("error", () => undefined).end(Buffer.concat(blobs.map(({ bytes }) => bytes)));
     return promise;
   };
 }

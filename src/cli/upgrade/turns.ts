@@ -11,64 +11,67 @@ import { type Move, whyUnwell } from "../../features/upgrade/index.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
-import type { Reached } from "./fleet.ts";
-import { patiently, pollMs } from "./patiently.ts";
+import type { UpgradeTarget } from "./fleet.ts";
+import { pollMs, retryDuringUpgrade } from "./patiently.ts";
 
 /**
  * Waits until all nodes are ready and there is a leader, so that one can safely restart. A daemon
  * that an earlier run restarted gets time to verify its version and to fall back.
  */
-export function whenWell(session: Session, withinMs: number): Promise<readonly NodeView[]> {
+export function awaitHealthyCluster(
+  session: Session,
+  withinMs: number,
+): Promise<readonly NodeView[]> {
   let awaited: string | undefined;
-  const patience = {
+  const retryOptions = {
     withinMs,
     graceMs: () => (awaited === undefined ? 0 : 2 * upgradeStartTimeoutMs),
   };
-  return patiently(session, patience, async (wanted) => {
-    const nodes = await session.client.call("listNodes", wanted);
+  return retryDuringUpgrade(session, retryOptions, async (options) => {
+    const nodes = await session.client.call("listNodes", options);
     const restarted = nodes.find(({ status, isUpgrading }) => status !== "ready" && isUpgrading);
     if (restarted !== undefined && awaited === undefined) {
       awaited = restarted.name;
       session.note(`${awaited}: waiting for its daemon, which an upgrade has restarted\n`);
     }
-    const why = whyUnwell(nodes);
-    if (why === undefined) return nodes;
+    const reason = whyUnwell(nodes);
+    if (reason === undefined) return nodes;
     throw new CliError(
       "conflict",
-      `Cannot restart a daemon while ${why}. Bring nodes back, or remove those that are permanently gone. See: skein node ls`,
+      `Cannot restart a daemon while ${reason}. Bring nodes back, or remove those that are permanently gone. See: skein node ls`,
     );
   });
 }
 
 /** Waits until a node's verification ends and the cluster sees the resulting version. */
-export async function afterTrial(
+export async function awaitVerification(
   session: Session,
-  machine: Reached,
+  target: UpgradeTarget,
   watchMs: number,
 ): Promise<UpgradeStatus> {
-  const patience = {
+  const retryOptions = {
     withinMs: maxVerificationMs(watchMs) + upgradeStartTimeoutMs,
-    everyMs: pollMs[machine.via],
+    intervalMs: pollMs[target.via],
   };
-  const standing = await patiently(session, patience, async (wanted) => {
-    const now = await machine.ask({ kind: "look" }, wanted);
+  const status = await retryDuringUpgrade(session, retryOptions, async (options) => {
+    const now = await target.send({ kind: "look" }, options);
     if (now.onTrial !== undefined) throw new Error("Its verification has not finished.");
     return now;
-  }).catch(notBack(machine));
-  await untilSeen(session, machine, standing.current.name);
-  return standing;
+  }).catch(rethrowAsNotBack(target));
+  await awaitVersion(session, target, status.current.name);
+  return status;
 }
 
-function untilSeen(session: Session, machine: Reached, version: string): Promise<void> {
-  return patiently(session, { withinMs: upgradeStartTimeoutMs }, async (wanted) => {
-    const nodes = await session.client.call("listNodes", wanted);
-    const node = nodes.find(({ name }) => name === machine.name);
+function awaitVersion(session: Session, target: UpgradeTarget, version: string): Promise<void> {
+  return retryDuringUpgrade(session, { withinMs: upgradeStartTimeoutMs }, async (options) => {
+    const nodes = await session.client.call("listNodes", options);
+    const node = nodes.find(({ name }) => name === target.name);
     if (node?.status !== "ready" || node.version !== version)
       throw new Error(`The cluster does not see it running ${version}.`);
-  }).catch(notBack(machine));
+  }).catch(rethrowAsNotBack(target));
 }
 
-function notBack({ name }: Reached) {
+function rethrowAsNotBack({ name }: UpgradeTarget) {
   return (cause: unknown): never => {
     throw new CliError(
       "timed_out",
@@ -79,24 +82,24 @@ function notBack({ name }: Reached) {
 }
 
 /** Once the switch has started, the node completes it or falls back without this command. */
-export async function takeTurn(
+export async function switchNode(
   session: Session,
-  { machine, to }: Move<Reached>,
-  question: Extract<UpgradeRequest, { watchMs: number }>,
+  { machine: target, to }: Move<UpgradeTarget>,
+  request: Extract<UpgradeRequest, { watchMs: number }>,
 ): Promise<void> {
-  await machine.ask(question, session).catch((error: unknown) => {
+  await target.send(request, session).catch((error: unknown) => {
     // The daemon may have started the switch and exited before responding.
     if (codeOf(error) !== "unreachable") throw error;
   });
-  if (to.isMute) return await untilSeen(session, machine, to.name);
-  const { current, failure = "it was not reached" } = await afterTrial(
+  if (to.isMute) return await awaitVersion(session, target, to.name);
+  const { current, failure = "it was not reached" } = await awaitVerification(
     session,
-    machine,
-    question.watchMs,
+    target,
+    request.watchMs,
   );
   if (current.name === to.name) return;
   throw new CliError(
     "failed",
-    `${to.name} failed on ${machine.name}: ${failure}. ${machine.name} is back on ${current.name}.\nThe full output is in that daemon's log. For the systemd service, run there: sudo journalctl -u skein`,
+    `${to.name} failed on ${target.name}: ${failure}. ${target.name} is back on ${current.name}.\nThe full output is in that daemon's log. For the systemd service, run there: sudo journalctl -u skein`,
   );
 }

@@ -1,5 +1,5 @@
 import t from "tap";
-import { remove, scale, steer } from "../../../src/cli/commands/deploy/change.ts";
+import { controlServices, remove, scale } from "../../../src/cli/commands/deploy/change.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { quietSession, serviceView } from "../views.ts";
 
@@ -15,7 +15,7 @@ t.test("an unknown service name prevents changes to all named services", async (
   const names = ["web", "nope"];
   const commands = {
     scale: scale(session, ["web=2", "nope=3"], { detach: true }),
-    stop: steer(session, "stop", names, { detach: true }),
+    stop: controlServices(session, "stop", names, { detach: true }),
     rm: remove(session, names, {}),
   };
   for (const [command, work] of Object.entries(commands)) {
@@ -40,7 +40,7 @@ t.test("all services are changed before any is awaited", async (t) => {
   const session = quietSession(client as unknown as Session["client"]);
   const gone = { code: "unreachable" };
   await t.rejects(scale(session, ["web=2", "api=3"], {}), gone);
-  await t.rejects(steer(session, "restart", ["web", "api"], {}), gone);
+  await t.rejects(controlServices(session, "restart", ["web", "api"], {}), gone);
   t.strictSame(asked, [
     "scaleService web",
     "scaleService api",

@@ -1,7 +1,7 @@
 import t from "tap";
 import { down } from "../../../src/cli/commands/deploy/down.ts";
 import { plan } from "../../../src/cli/commands/deploy/plan.ts";
-import { servicesToSteer } from "../../../src/cli/project/whole-project.ts";
+import { selectControllableServices } from "../../../src/cli/project/whole-project.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { quietSession, serviceView, statusWith } from "../views.ts";
 
@@ -51,7 +51,10 @@ t.test("x-context is enforced even by commands that do not need the file", async
   const refusal = { code: "conflict", message: /x-context/ };
   await t.rejects(down(session, { namespace: "shop" }), refusal);
   await t.rejects(plan(session, { kill: ["n1"] }), refusal);
-  await t.rejects(servicesToSteer({ ...session, project: async () => "shop" }, "stop"), refusal);
+  await t.rejects(
+    selectControllableServices({ ...session, project: async () => "shop" }, "stop"),
+    refusal,
+  );
 });
 
 t.test("down --if-deployed succeeds if nothing is deployed", async (t) => {

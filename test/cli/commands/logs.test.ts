@@ -1,7 +1,7 @@
 import t from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import type { LogEntry } from "../../../src/api/contract/index.ts";
-import { together } from "../../../src/cli/commands/logs/log-sources.ts";
+import { mergeLogStreams } from "../../../src/cli/commands/logs/log-sources.ts";
 import { logs } from "../../../src/cli/commands/logs/logs.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { quietSession, serviceView } from "../views.ts";
@@ -132,7 +132,7 @@ t.test("an idle followed stream does not block the others", async (t) => {
   const seen: string[] = [];
   const read = async () => {
     const streams = [silent(), ReadableStream.from(lines)];
-    for await (const line of together(streams, { areEndless: true }))
+    for await (const line of mergeLogStreams(streams, { areEndless: true }))
       if (seen.push(line) === lines.length) failing.reject(new Error("lost"));
   };
   await t.rejects(read(), /lost/);

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import t from "tap";
 import { pendingFields } from "../../../src/api/views/views-of-state.ts";
-import { wayOut } from "../../../src/cli/commands/cluster/drain-way-out.ts";
+import { suggestDrainRemedy } from "../../../src/cli/commands/cluster/drain-way-out.ts";
 import { removeNamespace, showRemoved } from "../../../src/cli/commands/cluster/namespace.ts";
 import { remove, removeNodes } from "../../../src/cli/commands/deploy/change.ts";
 import { down } from "../../../src/cli/commands/deploy/down.ts";
@@ -10,15 +10,15 @@ import { rollBack } from "../../../src/cli/commands/deploy/rollback.ts";
 import { up } from "../../../src/cli/commands/deploy/up.ts";
 import { pruneImages } from "../../../src/cli/commands/images/image.ts";
 import { listTasks } from "../../../src/cli/commands/observe/see.ts";
-import { removeValues } from "../../../src/cli/commands/storage/values.ts";
+import { removeStoredValues } from "../../../src/cli/commands/storage/values.ts";
 import {
   listVolumes,
   pruneVolumes,
   removeVolumes,
 } from "../../../src/cli/commands/storage/volume.ts";
 import { copyVolume, importVolume } from "../../../src/cli/commands/storage/volume-files.ts";
-import { Deployments } from "../../../src/cli/project/deployments.ts";
-import { otherNameText } from "../../../src/cli/project/other-name.ts";
+import { DeploymentHistory } from "../../../src/cli/project/deployments.ts";
+import { suggestDeployedName } from "../../../src/cli/project/other-name.ts";
 import { noteHaltedUpdates } from "../../../src/cli/rollout/halted-updates.ts";
 import { confirm } from "../../../src/cli/session/confirm.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
@@ -102,7 +102,7 @@ const harms: Record<
   ],
   "secret rm": [
     "shop_password",
-    (session, flags) => removeValues(session, "secret", ["shop_password"], flags),
+    (session, flags) => removeStoredValues(session, "secret", ["shop_password"], flags),
   ],
   "image prune": ["web:0 on n1 (1 KiB)", pruneImages],
 };
@@ -163,7 +163,7 @@ t.test("volume ls and prune show how to save a left-behind volume", async (t) =>
 t.test("a port conflict with the same service in another namespace suggests -n", async (t) => {
   const environment = { XDG_STATE_HOME: join(directory, "ports") };
   const other = { folder: directory, namespace: "blog", clusterId: status.clusterId };
-  new Deployments(environment).remember(other, "");
+  new DeploymentHistory(environment).remember(other, "");
   const told = async (holder: string, namespace?: string) => {
     const message = `Service shop/web cannot have the published port 80/tcp: service ${holder} has it. Publish another port, or remove that service: skein rm ${holder}`;
     const call = async (route: string) => {
@@ -298,11 +298,11 @@ t.test(
   async (t) => {
     const environment = { XDG_STATE_HOME: join(directory, "names") };
     const { clusterId } = status;
-    const deployments = new Deployments(environment);
+    const deployments = new DeploymentHistory(environment);
     deployments.remember({ folder: join(directory, "a/shop"), namespace: "mon", clusterId }, "");
     deployments.remember({ folder: join(directory, "b/shop"), namespace: "blog", clusterId }, "");
     const told = (...running: readonly string[]) =>
-      otherNameText(
+      suggestDeployedName(
         sessionWith(
           { environment, project: async () => "shop" },
           { listNamespaces: running.map((namespace) => ({ namespace, services: 1 })) },
@@ -329,7 +329,7 @@ t.test("a stuck drain suggests only a node that can take the volume and its serv
       {},
       { listNodes, listServices: [{ ...service, spec }], listVolumes: { volumes } },
     );
-    return wayOut(session, nodeDetail(heldByVolume));
+    return suggestDrainRemedy(session, nodeDetail(heldByVolume));
   };
   t.match(await told([]), /copy shop_data --to alpha2 --from n1\n$/, "not one that has a copy");
   t.match(
@@ -344,7 +344,7 @@ t.test("a stuck drain suggests only a node that can take the volume and its serv
 t.test("a stuck drain suggests no node if volumes cannot be listed", async (t) => {
   const drained = nodeDetail(heldByVolume);
   t.match(
-    await wayOut(sessionWith({}, { listVolumes: undefined }), drained),
+    await suggestDrainRemedy(sessionWith({}, { listVolumes: undefined }), drained),
     /its volume\. See: skein volume ls\n$/,
   );
 });
@@ -417,7 +417,7 @@ t.test("a stuck drain explains how to move anonymous volumes and host paths", as
   const listNodes = [nodeDetail({ name: "n2", eligibility: "active" })];
   const session = sessionWith({}, { listNodes, listServices: [], listVolumes: { volumes } });
   const heldBy = (volume: string) =>
-    wayOut(
+    suggestDrainRemedy(
       session,
       nodeDetail(pendingFields([{ reason: "unplaceable", message: "", details: { volume } }])),
     );

@@ -1,6 +1,6 @@
 import t from "tap";
 import type { JobView, WhyView } from "../../../src/api/contract/index.ts";
-import { whyThen } from "../../../src/cli/commands/observe/past.ts";
+import { whyAt } from "../../../src/cli/commands/observe/past.ts";
 import { why } from "../../../src/cli/commands/observe/planning.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { quietSession, serviceView } from "../views.ts";
@@ -48,5 +48,5 @@ t.test("why explains that a scheduled job is due later or suspended", async (t) 
 t.test("why --at rejects a time in the future", async (t) => {
   const session = quietSession({} as Session["client"]);
   const refused = { code: "usage", message: /2030-01-01T00:00:00Z" is in the future/ };
-  await t.rejects(whyThen(session, "web", "2030-01-01T00:00:00Z"), refused);
+  await t.rejects(whyAt(session, "web", "2030-01-01T00:00:00Z"), refused);
 });

@@ -1,5 +1,5 @@
 import t from "tap";
-import { steer } from "../../../src/cli/commands/deploy/change.ts";
+import { controlServices } from "../../../src/cli/commands/deploy/change.ts";
 import { down } from "../../../src/cli/commands/deploy/down.ts";
 import { up } from "../../../src/cli/commands/deploy/up.ts";
 import { pull } from "../../../src/cli/commands/images/pull.ts";
@@ -137,7 +137,7 @@ t.test("down -v deletes nothing if declined or if a node is unreachable", async 
 });
 
 t.test("stop without names stops the project, and fails outside one", async (t) => {
-  const stop = (session: Session) => steer(session, "stop", [], { detach: true });
+  const stop = (session: Session) => controlServices(session, "stop", [], { detach: true });
   t.equal(await doneBy(stop), "stop web; stop db; stop debug; stop old");
   await t.rejects(stop(cluster().session), { code: "usage" });
 });

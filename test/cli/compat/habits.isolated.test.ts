@@ -4,14 +4,14 @@ import { createServer } from "node:http";
 import { type Command, CommanderError } from "commander";
 import t from "tap";
 import { addDaemonCommand } from "../../../src/cli/command.ts";
-import { flagPatternOf } from "../../../src/cli/compat/pattern.ts";
-import { flagHabits } from "../../../src/cli/compat/table/flags.ts";
-import { tools } from "../../../src/cli/compat/table/tools.ts";
-import { translate } from "../../../src/cli/compat/translate.ts";
+import { parseFlagPattern } from "../../../src/cli/compat/pattern.ts";
+import { flagAliases } from "../../../src/cli/compat/table/flags.ts";
+import { aliasTables } from "../../../src/cli/compat/table/tools.ts";
+import { translateCommandLine } from "../../../src/cli/compat/translate.ts";
 import { parseAndRun } from "../../../src/cli/parse.ts";
 import { makeProgram } from "../../../src/cli/program.ts";
 import { CliError } from "../../../src/cli/session/cli-error.ts";
-import { commandAt, pathOf } from "../../../src/cli/session/command-tree.ts";
+import { commandPath, resolveCommand } from "../../../src/cli/session/command-tree.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { serviceView } from "../views.ts";
 
@@ -41,7 +41,7 @@ const program = programThat(() => undefined);
 /** Returns the parser's errors for a command line. */
 function problemsWith(argv: readonly string[]): readonly string[] {
   try {
-    if (commandAt(program, argv) === program) return [`${argv[0]} is not a command`];
+    if (resolveCommand(program, argv) === program) return [`${argv[0]} is not a command`];
     program.parse(argv, { from: "user" });
     return [];
   } catch (error) {
@@ -64,7 +64,7 @@ async function outcome(line: string) {
   let called: unknown;
   const fresh = programThat((command) => {
     const { projectName: _, ...options } = command.optsWithGlobals();
-    called = { words: [...pathOf(command), ...command.processedArgs.flat()], options };
+    called = { words: [...commandPath(command), ...command.processedArgs.flat()], options };
   });
   return await parseAndRun(fresh, line.split(" ")).then(
     () => called,
@@ -73,17 +73,17 @@ async function outcome(line: string) {
 }
 
 t.test("every command alias matches its own pattern, and its replacement parses", async (t) => {
-  for (const { title, names, habits } of tools) {
-    const problems = habits.flatMap((habit) => {
-      const ours = example(habit.ours ?? "");
-      const meant = translate(program, example(`${names[0]} ${habit.typed}`));
+  for (const { title, names, aliases } of aliasTables) {
+    const problems = aliases.flatMap((habit) => {
+      const ours = example(habit.replacement ?? "");
+      const meant = translateCommandLine(program, example(`${names[0]} ${habit.pattern}`));
       const said = meant?.kind === "run" ? meant.argv.join(" ") : (meant?.text ?? "");
       const isReached =
         habit.kind === "same"
           ? said.replace(/^--here /, "") === ours.join(" ")
           : said.includes(habit.note) && said.includes(ours.join(" "));
       return [
-        ...(isReached ? [] : [`${habit.typed} gives ${said}`]),
+        ...(isReached ? [] : [`${habit.pattern} gives ${said}`]),
         ...(habit.kind === "none" ? [] : problemsWith(ours)),
       ];
     });
@@ -92,17 +92,17 @@ t.test("every command alias matches its own pattern, and its replacement parses"
 });
 
 t.test("every flag alias works in each spelling and on each of its commands", async (t) => {
-  const problems = flagHabits.flatMap(({ commands = ["status"], habits }) =>
+  const problems = flagAliases.flatMap(({ commands = ["status"], aliases }) =>
     commands.flatMap((name) => {
       const path = name.split(" ");
-      const operands = commandAt(program, path).registeredArguments.map(() => "x");
+      const operands = resolveCommand(program, path).registeredArguments.map(() => "x");
       const lineWith = (flags: readonly string[]) => [...path, ...flags, ...operands];
-      return habits.flatMap(({ typed, ours = "" }) => {
-        const { names, value } = flagPatternOf(typed);
+      return aliases.flatMap(({ pattern, replacement: ours = "" }) => {
+        const { names, value } = parseFlagPattern(pattern);
         const lines = names.map((flag) =>
           lineWith([value ? `${flag}=${value.split("|")[0]}` : flag]),
         );
-        const unknown = lines.filter((line) => translate(program, line) === undefined);
+        const unknown = lines.filter((line) => translateCommandLine(program, line) === undefined);
         return [...unknown.map((line) => line.join(" ")), ...problemsWith(lineWith(example(ours)))];
       });
     }),
@@ -261,7 +261,7 @@ t.test("`job run` takes a Compose file if no job has that name", async (t) => {
   const calls = async (name: string, isJob: boolean) => {
     const called: string[] = [];
     const fresh = programThat((command) => {
-      called.push(pathOf(command).join(" "));
+      called.push(commandPath(command).join(" "));
       if (command.name() === "run" && !isJob) throw new CliError("not_found", "No such job.");
     });
     await parseAndRun(fresh, ["job", "run", name]).catch(() => called.push("refused"));
@@ -310,7 +310,7 @@ t.test("a suggestion for another project's service names that project", async (t
 
 t.test("a suggestion is quoted so that a shell reads the original words", async (t) => {
   const words = ["it's", "$HOME; NAME", ">", ""];
-  const meant = translate(program, ["compose", "run", "-P", "web", ...words]);
+  const meant = translateCommandLine(program, ["compose", "run", "-P", "web", ...words]);
   const offer = meant?.kind === "hint" ? meant.text.split("equivalent: skein ")[1] : "";
   const read = execFileSync("sh", ["-c", `printf '%s\\n' ${offer}`], {
     encoding: "utf8",

@@ -5,7 +5,7 @@ import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { ApiError } from "../../../src/api/contract/index.ts";
 import { once } from "../../../src/cli/commands/tasks/once.ts";
 import { run } from "../../../src/cli/commands/tasks/run.ts";
-import { oneOffSpec, type RunOptions } from "../../../src/cli/deploy/one-off.ts";
+import { buildOneOffSpec, type RunOptions } from "../../../src/cli/deploy/one-off.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { statusWith } from "../views.ts";
@@ -25,7 +25,7 @@ function specOf(options: RunOptions, directory = "/", note: Session["note"] = ()
   const nobody = () => Promise.reject(new Error("unexpected request"));
   const session = { ...sessionIn(directory, nobody), note };
   const what = { image: "redis:7", command: ["echo", "$HOME"], name: "one", namespace: "shop" };
-  return oneOffSpec(session, what, options);
+  return buildOneOffSpec(session, what, options);
 }
 
 t.test("[D8] a one-off is a single-attempt job that starts attached", async (t) => {
@@ -81,7 +81,7 @@ t.test("--network attaches to an external network, without aliases", async (t) =
   const answer = JSON.stringify({ ...statusWith({ hasQuorum: true }), version: "0.2.0" });
   const session = sessionIn("/", async () => ({ status: 200, lines: Readable.from([answer]) }));
   const what = { image: "redis:7", command: [], name: "one", namespace: "shop" };
-  const on = (network: string) => oneOffSpec(session, what, { network: [network] });
+  const on = (network: string) => buildOneOffSpec(session, what, { network: [network] });
   t.strictSame((await on("shop_back")).network, {
     attachments: [{ key: "shop_back", name: "shop_back", isExternal: true }],
   });

@@ -3,7 +3,7 @@ import { PassThrough } from "node:stream";
 import t from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import type { ExecSessionRequest } from "../../../src/api/contract/console/index.ts";
-import { runConsole } from "../../../src/cli/exec/console.ts";
+import { runExecSession } from "../../../src/cli/exec/console.ts";
 import { nodeId, taskId } from "../../../src/lib/index.ts";
 import { memoryStreamPair } from "../../../src/transport/memory-stream.ts";
 
@@ -29,7 +29,7 @@ t.test("unreadable input ends the exec session with the cause", async (t) => {
     tty: false,
     stdin: true,
   };
-  await t.rejects(runConsole(client, request, { terminal, tty: false, signal }), {
+  await t.rejects(runExecSession(client, request, { terminal, tty: false, signal }), {
     message: /^Cannot read the input \(EISDIR/,
   });
 });

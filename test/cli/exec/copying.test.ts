@@ -14,21 +14,34 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import t, { type Test } from "tap";
 import { type Header, pack } from "tar-stream";
-import { type End, landingOf, nameOf } from "../../../src/cli/exec/cp/landing.ts";
-import { packed } from "../../../src/cli/exec/cp/pack.ts";
+import {
+  type CopyEndpoint,
+  copyBasename,
+  resolveCopyDestination,
+} from "../../../src/cli/exec/cp/landing.ts";
+import { packPath } from "../../../src/cli/exec/cp/pack.ts";
 import { unpack } from "../../../src/cli/exec/cp/unpack.ts";
-import { addressesOf } from "../../../src/cli/exec/port-forward/local-ports.ts";
-import { portPairOf } from "../../../src/cli/exec/port-forward/port-pairs.ts";
+import { parseListenAddresses } from "../../../src/cli/exec/port-forward/local-ports.ts";
+import { parsePortPair } from "../../../src/cli/exec/port-forward/port-pairs.ts";
 import { codeOf } from "../../../src/lib/index.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 
-const plainly = { keepsOwners: false, onLeftOut: () => undefined };
+const plainly = { keepsOwners: false, onSkipped: () => undefined };
 
 t.test("the destination of a copy follows the rules of docker cp", async (t) => {
-  const landing = (from: string, kind: End["kind"], to: string, found: End["kind"]) => {
-    const source = { text: from, path: "/s/a", kind, name: nameOf(from) };
+  const landing = (
+    from: string,
+    kind: CopyEndpoint["kind"],
+    to: string,
+    found: CopyEndpoint["kind"],
+  ) => {
+    const source = { text: from, path: "/s/a", kind, name: copyBasename(from) };
     try {
-      const { folder, name } = landingOf(source, { text: to, path: "/d/b", kind: found });
+      const { folder, name } = resolveCopyDestination(source, {
+        text: to,
+        path: "/d/b",
+        kind: found,
+      });
       return `${folder} ${name}`;
     } catch (error) {
       return codeOf(error);
@@ -61,7 +74,7 @@ t.test("packing and unpacking preserves bytes, modes, times and links", async (t
   linkSync(join(from, "run"), join(from, "same"));
   symlinkSync("../nowhere", join(from, "link"));
   chmodSync(join(from, "closed"), 0o555);
-  const archive = packed(from, { name: "a", ...plainly });
+  const archive = packPath(from, { name: "a", ...plainly });
   await unpack(archive, { folder: to, name: "b", root: "a", ...plainly });
   const stat = (name: string) => lstatSync(join(to, "b", name));
   t.strictSame(readdirSync(join(to, "b")), ["closed", "empty", "link", "run", "same"]);
@@ -76,12 +89,12 @@ t.test("packing stops when the reader does, and rejects a name that is not UTF-8
   const from = shortDirectory(t);
   writeFileSync(join(from, "large"), Buffer.alloc(5_000_000));
   let chunks = 0;
-  for await (const _ of packed(from, { name: ".", ...plainly })) {
+  for await (const _ of packPath(from, { name: ".", ...plainly })) {
     chunks += 1;
     if (chunks === 3) break;
   }
   writeFileSync(Buffer.from(`${from}/caf\xe9`, "latin1"), "");
-  await t.rejects(buffer(packed(from, { name: ".", ...plainly })), /"caf.*is not UTF-8/);
+  await t.rejects(buffer(packPath(from, { name: ".", ...plainly })), /"caf.*is not UTF-8/);
 });
 
 type Entry = Partial<Header> & { readonly name: string };
@@ -160,15 +173,15 @@ t.test("an interrupted copy keeps the file that it would replace", async (t) => 
 
 t.test("ports and addresses are parsed as in kubectl", async (t) => {
   t.strictSame(
-    ["80", "8080:80", ":80", "0:80"].map((text) => portPairOf(text).local),
+    ["80", "8080:80", ":80", "0:80"].map((text) => parsePortPair(text).local),
     [80, 8080, 0, 0],
   );
   for (const text of ["", "http", "80:", "1:0", "65536:1", "53/udp", "1:2:3"]) {
-    t.throws(() => portPairOf(text), /is not a pair of TCP ports/, text);
+    t.throws(() => parsePortPair(text), /is not a pair of TCP ports/, text);
   }
   t.strictSame(
-    addressesOf("localhost,::").map(({ host }) => host),
+    parseListenAddresses("localhost,::").map(({ host }) => host),
     ["127.0.0.1", "::1", "::"],
   );
-  t.throws(() => addressesOf("example.test"), /not "example.test"/);
+  t.throws(() => parseListenAddresses("example.test"), /not "example.test"/);
 });

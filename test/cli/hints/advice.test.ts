@@ -1,22 +1,22 @@
 import t from "tap";
 import { pendingFields } from "../../../src/api/views/views-of-state.ts";
-import { drainNode, StuckDrain } from "../../../src/cli/commands/cluster/node.ts";
-import { remove, scale, steer } from "../../../src/cli/commands/deploy/change.ts";
+import { drainNode, StuckDrainError } from "../../../src/cli/commands/cluster/node.ts";
+import { controlServices, remove, scale } from "../../../src/cli/commands/deploy/change.ts";
 import { promote } from "../../../src/cli/commands/deploy/promote.ts";
 import { rollBack } from "../../../src/cli/commands/deploy/rollback.ts";
 import { logOut } from "../../../src/cli/commands/images/registry.ts";
-import { urlMeantBy } from "../../../src/cli/commands/network/route.ts";
+import { inferRouteUrl } from "../../../src/cli/commands/network/route.ts";
 import { why } from "../../../src/cli/commands/observe/planning.ts";
 import { listServices } from "../../../src/cli/commands/observe/see.ts";
 import { checkOutdated } from "../../../src/cli/deploy/outdated.ts";
-import { withNearNames } from "../../../src/cli/hints/near-names.ts";
-import { aboutTask } from "../../../src/cli/hints/task-for-service.ts";
-import { taskTable } from "../../../src/cli/output/task-table.ts";
+import { withNameSuggestions } from "../../../src/cli/hints/near-names.ts";
+import { explainTaskName } from "../../../src/cli/hints/task-for-service.ts";
+import { formatTaskTable } from "../../../src/cli/output/task-table.ts";
 import { makeProgram } from "../../../src/cli/program.ts";
-import { manifestOptions, readManifest } from "../../../src/cli/project/manifest-files.ts";
+import { loadManifestFiles, readManifest } from "../../../src/cli/project/manifest-files.ts";
 import { noteServiceAsImage } from "../../../src/cli/project/whole-project.ts";
-import { commandAt } from "../../../src/cli/session/command-tree.ts";
-import { findNamed, findTask } from "../../../src/cli/session/find-task.ts";
+import { resolveCommand } from "../../../src/cli/session/command-tree.ts";
+import { findTask, resolveTaskSelector } from "../../../src/cli/session/find-task.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { withRestarts } from "../../../src/features/services/io/deploy/deploy.ts";
 import { parseLegacyPending } from "../../../src/model/reasons/legacy/pending.ts";
@@ -62,7 +62,7 @@ t.test("start replaces exited tasks, and leaves running ones alone", async (t) =
   const started = async (...statuses: readonly ("completed" | "failed" | "running")[]) => {
     const listTasks = statuses.map((status) => taskView({ status }));
     const session = sessionWith({ listServices: [once], listTasks, isForgotten: true });
-    await steer(session, "start", ["web"], { detach: true });
+    await controlServices(session, "start", ["web"], { detach: true });
     return session.told.join("");
   };
   t.match(await started("completed"), /"stop".*"start"/);
@@ -78,7 +78,7 @@ t.test("stop, rm and scale warn about an unreachable node", async (t) => {
   const listNodes = [nodeDetail(), nodeDetail({ name: "m3", status: "failed" })];
   const lost = taskView({ node: "m3", status: "unknown", desired: "stopped" });
   const commands = [
-    (session: Session) => steer(session, "stop", ["web"], {}),
+    (session: Session) => controlServices(session, "stop", ["web"], {}),
     (session: Session) => remove(session, ["web"], {}),
     (session: Session) => scale(session, ["web=0"], { detach: true }),
   ];
@@ -100,7 +100,7 @@ t.test("stop, rm and scale warn about an unreachable node", async (t) => {
 t.test("stop reports completion only if it is confirmed", async (t) => {
   const run = async (flags: { detach?: boolean }, answers = {}) => {
     const session = sessionWith({ listTasks: [], ...answers });
-    await steer(session, "stop", ["web"], flags);
+    await controlServices(session, "stop", ["web"], flags);
     return session.told.at(-1);
   };
   t.equal(await run({}), "stopped shop/web\n");
@@ -121,7 +121,7 @@ t.test("promote does not suggest removing its source on a port conflict", async 
 t.test("a task or container name gets a suggestion that the command accepts", async (t) => {
   const program = makeProgram("0");
   const about = (command: string, text: string) =>
-    aboutTask(sessionWith({}), commandAt(program, [command]), { text, message: "No." });
+    explainTaskName(sessionWith({}), resolveCommand(program, [command]), { text, message: "No." });
   t.match(await about("restart", "web.1"), /is a task.*: skein restart shop\/web$/s);
   t.match(await about("rm", "shop/web.1"), /is a task.*: skein restart shop\/web$/s);
   t.match(await about("stop", "shop_web_1"), /is a task.*: skein stop shop\/web$/s);
@@ -132,17 +132,33 @@ t.test("a task or container name gets a suggestion that the command accepts", as
 });
 
 t.test("a namespace given as a service suggests -n", async (t) => {
-  const ps = Object.assign(commandAt(makeProgram("0"), ["ps"]), { processedArgs: [["shop"]] });
-  const error = await withNearNames(sessionWith({}), ps, new Error('There is no service "shop".'));
+  const ps = Object.assign(resolveCommand(makeProgram("0"), ["ps"]), { processedArgs: [["shop"]] });
+  const error = await withNameSuggestions(
+    sessionWith({}),
+    ps,
+    new Error('There is no service "shop".'),
+  );
   t.match(error, { message: /\nFor the namespace, write -n shop$/ });
-  const stop = Object.assign(commandAt(makeProgram("0"), ["stop"]), { processedArgs: [["shop"]] });
-  const all = await withNearNames(sessionWith({}), stop, new Error('There is no service "shop".'));
+  const stop = Object.assign(resolveCommand(makeProgram("0"), ["stop"]), {
+    processedArgs: [["shop"]],
+  });
+  const all = await withNameSuggestions(
+    sessionWith({}),
+    stop,
+    new Error('There is no service "shop".'),
+  );
   t.match(all, { message: /: skein stop -n shop$/ });
 });
 
 t.test("cp suggests similar names for a mistyped service", async (t) => {
-  const cp = Object.assign(commandAt(makeProgram("0"), ["cp"]), { processedArgs: ["wbe:/a", "."] });
-  const error = await withNearNames(sessionWith({}), cp, new Error('There is no service "wbe".'));
+  const cp = Object.assign(resolveCommand(makeProgram("0"), ["cp"]), {
+    processedArgs: ["wbe:/a", "."],
+  });
+  const error = await withNameSuggestions(
+    sessionWith({}),
+    cp,
+    new Error('There is no service "wbe".'),
+  );
   t.match(error, { message: /\nDid you mean shop\/web\?$/ });
 });
 
@@ -184,7 +200,7 @@ t.test("a stuck drain does not count tasks that are being replaced", async (t) =
     taskList,
     ...pendingFields([parseLegacyPending("shop/db.1 is pending: no room.")]),
   });
-  t.match(new StuckDrain(node, "").message, "but 1 task cannot run elsewhere");
+  t.match(new StuckDrainError(node, "").message, "but 1 task cannot run elsewhere");
 });
 
 t.test("draining a failed node reports that it stays drained", async (t) => {
@@ -198,15 +214,15 @@ t.test("a sidecar's name selects its pod, but cannot stop it", async (t) => {
   const spec = serviceSpec({ template: Object.assign(template(), { pod }) });
   const answers = { listServices: [serviceView({ spec })] };
   const found = async (text: string) => {
-    const { service, task, companion } = await findNamed(sessionWith(answers), text);
-    return [service.name, task, companion];
+    const { service, task, sidecar } = await resolveTaskSelector(sessionWith(answers), text);
+    return [service.name, task, sidecar];
   };
   t.strictSame(await found("exporter"), ["web", undefined, "exporter"]);
   t.strictSame(await found("shop/exporter.2"), ["web", "web.2", "exporter"]);
   t.strictSame(await found("app"), ["web", undefined, undefined]);
   const steered = async (action: "restart" | "stop", ...names: readonly string[]) => {
     const session = sessionWith(answers);
-    await steer(session, action, names, { detach: true });
+    await controlServices(session, action, names, { detach: true });
     return session.told.join("");
   };
   t.match(await steered("restart", "exporter"), /in the pod of shop\/web.*restarting shop\/web/s);
@@ -235,8 +251,8 @@ t.test("findTask prefers a task on a reachable node", async (t) => {
 
 t.test("ps distinguishes the tasks of two job runs", async (t) => {
   const runs = [taskView({ run: 1 }), taskView({ run: 2, message: "It ended." })];
-  t.match(taskTable(runs, [], [], 0), /Run 1\.\n.*Run 2\. It ended\.\n$/);
-  t.notMatch(taskTable(runs.slice(1), [], [], 0), "Run");
+  t.match(formatTaskTable(runs, [], [], 0), /Run 1\.\n.*Run 2\. It ended\.\n$/);
+  t.notMatch(formatTaskTable(runs.slice(1), [], [], 0), "Run");
 });
 
 t.test("an undo to the current revision succeeds, as in kubectl", async (t) => {
@@ -256,7 +272,7 @@ t.test("a one-off warns if its dependencies cannot be compared with the folder",
   });
   const applyServices = new Error("Not with this token.");
   const session = sessionWith({ applyServices }, { workingDirectory });
-  const files = await manifestOptions(session, {});
+  const files = await loadManifestFiles(session, {});
   const manifest = readManifest(session, {}, files);
   const needed = manifest.services;
   await checkOutdated(session, manifest, { needed, deployed: [serviceView()], files });
@@ -276,7 +292,7 @@ t.test("recreating a job suggests job run", async (t) => {
 t.test("restart notes that a service has no replicas", async (t) => {
   const spec = serviceSpec({ mode: { kind: "replicated", replicas: 0 } });
   const session = sessionWith({ listServices: [serviceView({ spec })] });
-  await steer(session, "restart", ["web"], { detach: true });
+  await controlServices(session, "restart", ["web"], { detach: true });
   t.match(session.told.join(""), "has no replicas");
 });
 
@@ -296,10 +312,10 @@ t.test("why says that a service is stopped, or has no replicas", async (t) => {
 
 t.test("ps shows a task whose container is gone as stopped", async (t) => {
   const task = taskView({ desired: "stopped", status: "stopping" });
-  t.match(taskTable([task], [], [], 0), /web\.1 +stopping/);
-  t.match(taskTable([{ ...task, hasStopped: true }], [], [], 0), /web\.1 +stopped/);
+  t.match(formatTaskTable([task], [], [], 0), /web\.1 +stopping/);
+  t.match(formatTaskTable([{ ...task, hasStopped: true }], [], [], 0), /web\.1 +stopped/);
   const waiting = serviceView({ desired: 1, pending: ["web.1 waits for its volume."] });
-  const rows = taskTable([{ ...task, hasStopped: true }], [waiting], [], 0)
+  const rows = formatTaskTable([{ ...task, hasStopped: true }], [waiting], [], 0)
     .trim()
     .split("\n");
   t.match(rows.slice(1).join(), /^web \(1 more\) +pending/, "one replica, one row");
@@ -347,7 +363,7 @@ t.test("outside a project, run points out a service named like the image", async
 t.test("ps shows each task's revision during a canary", async (t) => {
   const tasks = [taskView({ revision: 2 }), taskView({ name: "web.2", slot: 2 })];
   const shown = (updated: number) =>
-    taskTable(tasks, [serviceView({ revision: 2, running: 2, updated })], [], 0);
+    formatTaskTable(tasks, [serviceView({ revision: 2, running: 2, updated })], [], 0);
   t.match(shown(1), /web\.1 .*Revision 2\.\nweb\.2 .*Revision 1\./);
   t.notMatch(shown(2), "Revision");
 });
@@ -360,9 +376,9 @@ t.test("promote without --to lists other meanings of the word", async (t) => {
 });
 
 t.test("why treats an address with a port as a URL", async (t) => {
-  t.equal(await urlMeantBy(sessionWith({}), "localhost:9090"), "http://localhost:9090/");
-  t.equal(await urlMeantBy(sessionWith({}), "10.0.0.1:81/a"), "http://10.0.0.1:81/a");
-  t.equal(await urlMeantBy(sessionWith({}), "web"), undefined);
+  t.equal(await inferRouteUrl(sessionWith({}), "localhost:9090"), "http://localhost:9090/");
+  t.equal(await inferRouteUrl(sessionWith({}), "10.0.0.1:81/a"), "http://10.0.0.1:81/a");
+  t.equal(await inferRouteUrl(sessionWith({}), "web"), undefined);
 });
 
 t.test("logout distinguishes a namespace's login from none at all", async (t) => {

@@ -2,10 +2,10 @@ import { globSync, readFileSync } from "node:fs";
 import { type Command, CommanderError } from "commander";
 import t from "tap";
 import ts from "typescript";
-import { optionsOf } from "../../../src/cli/client-command.ts";
+import { resolveOptions } from "../../../src/cli/client-command.ts";
 import { addDaemonCommand } from "../../../src/cli/command.ts";
 import { makeProgram } from "../../../src/cli/program.ts";
-import { typedHere } from "../../../src/cli/session/typed-here.ts";
+import { qualifyCommands } from "../../../src/cli/session/typed-here.ts";
 
 /** Every command that a message suggests must work as printed. */
 
@@ -110,7 +110,7 @@ t.test("commands in messages qualify a service with its namespace", async (t) =>
 });
 
 t.test("suggested commands repeat the user's --host", async (t) => {
-  const here = (text: string, asked = { host: "n2:7946" }) => typedHere(text, asked);
+  const here = (text: string, asked = { host: "n2:7946" }) => qualifyCommands(text, asked);
   t.equal(
     here("There is none. See: skein ls, skein ps a/b"),
     "There is none. See: skein --host n2:7946 ls, skein --host n2:7946 ps a/b",
@@ -123,9 +123,9 @@ t.test("suggested commands repeat the user's --host", async (t) => {
   t.match(here("Publish another port, or remove that: skein rm a/b"), "skein --host n2:7946 rm");
   t.match(here("To move it there: skein volume copy v --to n3"), "skein --host n2:7946 volume");
   t.equal(here("Join with: skein daemon --join a"), "Join with: skein daemon --join a");
-  t.equal(typedHere("See: skein ls", {}), "See: skein ls");
+  t.equal(qualifyCommands("See: skein ls", {}), "See: skein ls");
   t.equal(
-    typedHere("See: skein ls", { host: "/a b/s", tokenFile: "t" }),
+    qualifyCommands("See: skein ls", { host: "/a b/s", tokenFile: "t" }),
     "See: skein --host '/a b/s' --token-file t ls",
   );
   t.equal(await problemWith(["--host", "n2", "--token-file", "t", "logs", "a/web"]), undefined);
@@ -137,7 +137,7 @@ t.test("suggested commands repeat the user's file and project flags", async (t) 
     let said = "";
     for (const command of program.commands) {
       command.action(() => {
-        said = typedHere(text, optionsOf(command));
+        said = qualifyCommands(text, resolveOptions(command));
       });
     }
     program.parse(line.split(" "), { from: "user" });

@@ -11,18 +11,22 @@ import { dirname, join } from "node:path";
 import { Command } from "commander";
 import t, { type Test } from "tap";
 import { addDaemonCommand } from "../../../src/cli/command.ts";
-import { defaultGroup, removingGroup } from "../../../src/cli/install/group.ts";
-import { places } from "../../../src/cli/install/places.ts";
+import { chooseDefaultGroup, planGroupRemoval } from "../../../src/cli/install/group.ts";
+import { installPaths } from "../../../src/cli/install/places.ts";
 import {
-  copying,
-  isLedByCommand,
+  isDelegatedUpgrade,
+  planProgramCopy,
   removeUnusedCopies,
 } from "../../../src/cli/install/program-copy.ts";
-import { takeSteps, writing } from "../../../src/cli/install/steps.ts";
+import { applySteps, planFileWrite } from "../../../src/cli/install/steps.ts";
 import { findUnit } from "../../../src/cli/install/system.ts";
-import { settingsOf } from "../../../src/cli/install/uninstall.ts";
-import { readSetup, unitText } from "../../../src/cli/install/unit.ts";
-import { readVariables, variablesOf, variablesText } from "../../../src/cli/install/variables.ts";
+import { resolveUninstallSettings } from "../../../src/cli/install/uninstall.ts";
+import { readSetup, renderUnit } from "../../../src/cli/install/unit.ts";
+import {
+  flagsToVariables,
+  formatEnvironmentFile,
+  parseEnvironmentFile,
+} from "../../../src/cli/install/variables.ts";
 import { randomBelow, seededRandom, silentLogger } from "../../../src/lib/index.ts";
 import { shareSocket } from "../../../src/node/operators.ts";
 import { readSettings } from "../../../src/node/settings.ts";
@@ -34,14 +38,14 @@ const program = new Command();
 addDaemonCommand(program, { version: "0", mainPath: "" });
 const options = program.commands[0]?.options ?? [];
 const session = { note: () => undefined, signal: new AbortController().signal };
-const failing = { says: "fail", take: () => Promise.reject(new Error("no start")) };
+const failing = { description: "fail", apply: () => Promise.reject(new Error("no start")) };
 
 t.test("every daemon flag maps to a variable that the daemon reads", async (t) => {
   const read = new Set<string | symbol>();
   readSettings({}, new Proxy({}, { get: (_, name) => void read.add(name) }));
   const flags = Object.fromEntries(options.map((option) => [option.attributeName(), ["x"]]));
   t.strictSame(
-    Object.keys(variablesOf(options, flags, {})).sort(),
+    Object.keys(flagsToVariables(options, flags, {})).sort(),
     [...read].filter((name) => name !== "HOME").sort(),
   );
 });
@@ -52,12 +56,12 @@ t.test("settings round-trip through the environment file, or are rejected", asyn
   const text = () =>
     Array.from({ length: 8 }, () => letters[randomBelow(random, letters.length)]).join("");
   const variables = Object.fromEntries(Array.from({ length: 300 }, (_, i) => [`V${i}`, text()]));
-  t.strictSame(readVariables(variablesText({ ...variables, EMPTY: "" })), variables);
-  t.strictSame(variablesOf(options, { dataDir: "d" }, { SKEIN_DATA_DIR: "/e", PATH: "/" }), {
+  t.strictSame(parseEnvironmentFile(formatEnvironmentFile({ ...variables, EMPTY: "" })), variables);
+  t.strictSame(flagsToVariables(options, { dataDir: "d" }, { SKEIN_DATA_DIR: "/e", PATH: "/" }), {
     SKEIN_DATA_DIR: join(process.cwd(), "d"),
   });
-  t.throws(() => variablesOf(options, { name: "a\nB=c" }, {}), /--name: .* one line/);
-  t.throws(() => variablesOf(options, { label: ["a=b,c=d"] }, {}), /contains a comma/);
+  t.throws(() => flagsToVariables(options, { name: "a\nB=c" }, {}), /--name: .* one line/);
+  t.throws(() => flagsToVariables(options, { label: ["a=b,c=d"] }, {}), /contains a comma/);
 });
 
 function setupOf(t: Test, unit: string, dropIns: Record<string, string> = {}) {
@@ -99,7 +103,7 @@ t.test("taking over a hand-written unit keeps its settings and other directives"
   t.equal(setupOf(t, unitWith(link)).dropIns.size, 0, "except the link of earlier packages");
   const later = { "a.conf": "[Service]\nEnvironment=A=b" };
   t.equal(
-    setupOf(t, unitText(shipped, "/data", "/copy/bin/skein"), later).dropIns.size,
+    setupOf(t, renderUnit(shipped, "/data", "/copy/bin/skein"), later).dropIns.size,
     0,
     "a generated unit is not taken over",
   );
@@ -115,12 +119,12 @@ t.test("a unit whose behaviour would change is not taken over", async (t) => {
 t.test("the program is copied once, and a failure restores the previous state", async (t) => {
   const root = t.testdir({ bin: { skein: "" }, dist: { "main.mjs": "1" }, node: "", unit: "old" });
   const at = { copies: join(root, "lib"), command: join(root, "command") };
-  const steps = () => copying(root, join(root, "node"), at);
-  await takeSteps(session, await steps());
+  const steps = () => planProgramCopy(root, join(root, "node"), at);
+  await applySteps(session, await steps());
   const first = realpathSync(at.command);
   t.equal(statSync(first).mode & 0o122, 0o100);
   t.strictSame(await steps(), []);
-  const ledFrom = (from?: string) => isLedByCommand({ SKEIN_INSTALLED: from }, at);
+  const ledFrom = (from?: string) => isDelegatedUpgrade({ SKEIN_INSTALLED: from }, at);
   t.strictSame(
     await Promise.all([dirname(dirname(first)), root, undefined].map(ledFrom)),
     [true, false, false],
@@ -128,18 +132,20 @@ t.test("the program is copied once, and a failure restores the previous state", 
   );
 
   writeFileSync(join(root, "dist/main.mjs"), "2");
-  const files = ["unit", "etc/settings"].flatMap((name) => writing(join(root, name), "new", 0o600));
-  await t.rejects(takeSteps(session, [...(await steps()), ...files, failing]), /no start/);
+  const files = ["unit", "etc/settings"].flatMap((name) =>
+    planFileWrite(join(root, name), "new", 0o600),
+  );
+  await t.rejects(applySteps(session, [...(await steps()), ...files, failing]), /no start/);
   t.equal(realpathSync(at.command), first);
   t.equal(readdirSync(at.copies).length, 1);
   t.equal(readFileSync(join(root, "unit"), "utf8"), "old");
   t.notOk(existsSync(join(root, "etc")));
 
-  await takeSteps(session, await steps());
+  await applySteps(session, await steps());
   await removeUnusedCopies(at);
   t.strictSame([existsSync(first), existsSync(at.command)], [false, true]);
   await t.rejects(
-    copying(root, "", { ...at, command: join(root, "unit") }),
+    planProgramCopy(root, "", { ...at, command: join(root, "unit") }),
     /would be overwritten/,
   );
 });
@@ -155,10 +161,10 @@ function standIn(t: Test, name: string, lines: string): void {
 
 t.test("an existing group gets no access, and is not removed", async (t) => {
   standIn(t, "getent", '[ $1 = group ] && echo skein:x:7: || echo "knitter:x:7:7::/:"');
-  t.equal(await defaultGroup(), undefined);
-  t.strictSame(await removingGroup({}), []);
+  t.equal(await chooseDefaultGroup(), undefined);
+  t.strictSame(await planGroupRemoval({}), []);
   t.strictSame(
-    await removingGroup({ operatorGroup: "skein" }),
+    await planGroupRemoval({ operatorGroup: "skein" }),
     [],
     "it is an account's primary group",
   );
@@ -166,7 +172,7 @@ t.test("an existing group gets no access, and is not removed", async (t) => {
 
 t.test(
   "findUnit uses the path that systemd reports",
-  { skip: existsSync(places.unit) && "this host has the service" },
+  { skip: existsSync(installPaths.unit) && "this host has the service" },
   async (t) => {
     standIn(t, "systemctl", `echo ${import.meta.filename}`);
     t.equal(await findUnit(), import.meta.filename);
@@ -175,15 +181,21 @@ t.test(
 
 t.test("uninstall rejects a --data-dir that contradicts the service", async (t) => {
   const dataDir = "/srv/skein";
-  t.equal(settingsOf({}, { dataDir }, false).dataDirectory, dataDir);
-  t.equal(settingsOf({ SKEIN_DATA_DIR: dataDir }, { dataDir }, true).dataDirectory, dataDir);
-  t.throws(() => settingsOf({}, { dataDir }, true), /has its data in \/var\/lib\/skein/);
+  t.equal(resolveUninstallSettings({}, { dataDir }, false).dataDirectory, dataDir);
+  t.equal(
+    resolveUninstallSettings({ SKEIN_DATA_DIR: dataDir }, { dataDir }, true).dataDirectory,
+    dataDir,
+  );
+  t.throws(
+    () => resolveUninstallSettings({}, { dataDir }, true),
+    /has its data in \/var\/lib\/skein/,
+  );
 });
 
 t.test("a checkout with a stale build is not installed", async (t) => {
   const root = t.testdir({ src: { "a.ts": "" }, dist: { "main.mjs": "" } });
   utimesSync(join(root, "dist/main.mjs"), 1, 1);
-  await t.rejects(copying(root, "", { copies: root, command: root }), /npm run build/);
+  await t.rejects(planProgramCopy(root, "", { copies: root, command: root }), /npm run build/);
 });
 
 t.test(

@@ -1,11 +1,11 @@
 import t from "tap";
-import { shortEndpoints } from "../../../src/cli/output/addresses-text.ts";
+import { formatEndpoints } from "../../../src/cli/output/addresses-text.ts";
 import { web } from "../../compose/parse.ts";
 
 t.test("URLs beyond the limit are only counted", async (t) => {
   const endpoints = ["https://a.test", "https://b.test", "https://c.test"];
   const service = { name: "web", spec: web(""), endpoints };
-  t.strictSame(shortEndpoints(service, { urlsMax: 1 }), ["https://a.test", "+2 more"]);
-  t.strictSame(shortEndpoints(service, { urlsMax: 3 }), endpoints);
-  t.strictSame(shortEndpoints(service), endpoints);
+  t.strictSame(formatEndpoints(service, { urlsMax: 1 }), ["https://a.test", "+2 more"]);
+  t.strictSame(formatEndpoints(service, { urlsMax: 3 }), endpoints);
+  t.strictSame(formatEndpoints(service), endpoints);
 });

@@ -1,6 +1,6 @@
 import t from "tap";
 import { fitTable } from "../../../src/cli/output/fit-table.ts";
-import { table } from "../../../src/cli/output/table.ts";
+import { formatTable } from "../../../src/cli/output/table.ts";
 import { seededRandom } from "../../../src/lib/index.ts";
 import { widthOf, wrapped } from "../../../src/ui/tui/text-width.ts";
 
@@ -72,6 +72,9 @@ t.test("random tables fit the width and lose no text", async (t) => {
 
 t.test("a table is not truncated in a pipe", async (t) => {
   const long = reason.repeat(5);
-  const text = table(["A", "MESSAGE"], [["a", long]], { spare: ["A"], cut: { after: 0, see: "" } });
+  const text = formatTable(["A", "MESSAGE"], [["a", long]], {
+    spare: ["A"],
+    cut: { after: 0, see: "" },
+  });
   t.equal(text, `A  MESSAGE\na  ${long}\n`);
 });

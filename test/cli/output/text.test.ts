@@ -1,13 +1,13 @@
 import t from "tap";
 import { describeMissingLeader } from "../../../src/api/client/quorum-text.ts";
-import { age, table } from "../../../src/cli/output/table.ts";
+import { formatAge, formatTable } from "../../../src/cli/output/table.ts";
 import { parseDurationFlag } from "../../../src/cli/session/duration.ts";
 import { exitCodeOf } from "../../../src/cli/session/exit-code.ts";
 import { CodedError } from "../../../src/lib/index.ts";
 import { formatBytesCompact, formatCpusCompact } from "../../../src/lib/units.ts";
 
 t.test("a table has aligned columns and no trailing blanks", async (t) => {
-  const text = table(
+  const text = formatTable(
     ["NAME", "STATUS"],
     [
       ["web", "ready"],
@@ -21,9 +21,13 @@ t.test("CPUs, sizes and ages are formatted compactly", async (t) => {
   t.equal(formatCpusCompact(1_500), "1.5");
   t.equal(formatBytesCompact(512), "512B");
   t.equal(formatBytesCompact(1.5 * 2 ** 30), "1.5G");
-  t.equal(age("1970-01-01T00:00:00Z", 90_000), "90s");
-  t.equal(age("1970-01-01T00:00:00Z", 7_199_000), "119m");
-  t.equal(age("1970-01-01T00:00:10Z", 0), "0s", "a clock that runs behind shows no negative age");
+  t.equal(formatAge("1970-01-01T00:00:00Z", 90_000), "90s");
+  t.equal(formatAge("1970-01-01T00:00:00Z", 7_199_000), "119m");
+  t.equal(
+    formatAge("1970-01-01T00:00:10Z", 0),
+    "0s",
+    "a clock that runs behind shows no negative age",
+  );
 });
 
 t.test("recover is not suggested while a quorum of voters is alive", async (t) => {

@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { table } from "../../../src/cli/output/table.ts";
+import { formatTable } from "../../../src/cli/output/table.ts";
 import { shellWord } from "../../../src/lib/index.ts";
 import { visible, visibleWithColours } from "../../../src/lib/visible.ts";
 import { plainLine } from "../../../src/node/log-output.ts";
@@ -79,7 +79,7 @@ t.test("logs are passed to a pipe unchanged", async (t) => {
 t.test("text without control codes is unchanged", async (t) => {
   t.equal(visible("größer\tals 1\n✓ 你好"), "größer\tals 1\n✓ 你好");
   t.equal(visible("a\u202eb"), "a\\u202eb");
-  t.equal(table(["A", "B"], [["x\ny", "z"]]), "A    B\nx y  z\n");
+  t.equal(formatTable(["A", "B"], [["x\ny", "z"]]), "A    B\nx y  z\n");
 });
 
 t.test("exec and run warn about piped input without -i", async (t) => {

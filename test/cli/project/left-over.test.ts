@@ -3,7 +3,7 @@ import type { ApiClient } from "../../../src/api/client/client.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { plan } from "../../../src/cli/commands/deploy/plan.ts";
 import { up } from "../../../src/cli/commands/deploy/up.ts";
-import { noteLeftOver } from "../../../src/cli/project/left-over.ts";
+import { warnOfOrphans } from "../../../src/cli/project/left-over.ts";
 import { nothingToTakeOver, quietSession, statusWith } from "../views.ts";
 
 const file = `name: shop
@@ -57,7 +57,7 @@ t.test("services deployed from another folder are not suggested for removal", as
   const notes: string[] = [];
   const session = quietSession({} as ApiClient, { note: (line) => notes.push(line) });
   const options = { files: [{ name: "compose.yaml", text: file }], environment: {} };
-  noteLeftOver(session, options, ["shop/db"], "/srv/shop");
+  warnOfOrphans(session, options, ["shop/db"], "/srv/shop");
   t.match(notes.join(""), /: db\. It was last deployed from \/srv\/shop, [^:]*$/);
 });
 

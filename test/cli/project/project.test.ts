@@ -1,8 +1,12 @@
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { findProject, findProjectWith } from "../../../src/cli/project/project.ts";
-import { nameInProject, nameToFill, objectInProject } from "../../../src/cli/session/bare-names.ts";
-import { findNamed } from "../../../src/cli/session/find-task.ts";
+import {
+  qualifyEventObject,
+  qualifyResourceName,
+  qualifyWriteTarget,
+} from "../../../src/cli/session/bare-names.ts";
+import { resolveTaskSelector } from "../../../src/cli/session/find-task.ts";
 import { findService, type Session } from "../../../src/cli/session/session.ts";
 import { quietSession, serviceView } from "../views.ts";
 
@@ -57,7 +61,9 @@ t.test("a short name resolves to the project's service if it has one", async (t)
   const found = async (text: string) => (await findService(inShop, text)).namespace;
   t.strictSame(await Promise.all(["web", "blog/web", "db"].map(found)), ["shop", "blog", "blog"]);
   await t.rejects(found("cache"), /several namespaces/);
-  const objects = ["web", "web.2", "db", "node/web"].map((text) => objectInProject(inShop, text));
+  const objects = ["web", "web.2", "db", "node/web"].map((text) =>
+    qualifyEventObject(inShop, text),
+  );
   t.strictSame(await Promise.all(objects), ["shop/web", "shop/web.2", "db", "node/web"]);
 });
 
@@ -65,10 +71,13 @@ t.test(
   "a short volume or secret name resolves in the project, unless it exists or a script creates it",
   async (t) => {
     const known = ["shop_data", "shop_key", "key", "blog_logs"].map((name) => ({ name }));
-    const names = ["data", "key", "logs"].map((text) => nameInProject(inShop, text, known));
+    const names = ["data", "key", "logs"].map((text) => qualifyResourceName(inShop, text, known));
     t.strictSame(await Promise.all(names), ["shop_data", "key", "logs"]);
-    t.equal(await nameToFill(inShop, "data", known), "data");
-    t.equal(await nameToFill({ ...inShop, ask: async () => "y" }, "data", known), "shop_data");
+    t.equal(await qualifyWriteTarget(inShop, "data", known), "data");
+    t.equal(
+      await qualifyWriteTarget({ ...inShop, ask: async () => "y" }, "data", known),
+      "shop_data",
+    );
   },
 );
 
@@ -100,21 +109,26 @@ t.test("a service in the folder's file is not looked up in other projects", asyn
   for (const folder of ["blog", "other", "."])
     t.match(await findService(at(folder), "db"), { namespace: "blog" });
   t.match(await findService(at("staging"), "blog/db"), { namespace: "blog" });
-  t.equal(await objectInProject(at("staging"), "db.1"), "staging/db.1");
+  t.equal(await qualifyEventObject(at("staging"), "db.1"), "staging/db.1");
   const notes: string[] = [];
   const script = { ...at("staging"), ask: undefined, note: (text: string) => notes.push(text) };
   t.match(await findService(script, "db"), { namespace: "blog" }, "except in scripts");
   t.match(notes.join(""), "using blog/db, because this folder's project staging");
-  t.equal(await objectInProject(script, "db.1"), "db.1");
+  t.equal(await qualifyEventObject(script, "db.1"), "db.1");
 });
 
 t.test("an unknown a/b is reported as its likelier reading", async (t) => {
-  await t.rejects(findNamed(inShop, "blog/dbx"), { message: /"dbx" in namespace "blog"/ });
-  await t.rejects(findNamed(inShop, "wbe/2"), { message: /no service "wbe"/ });
+  await t.rejects(resolveTaskSelector(inShop, "blog/dbx"), {
+    message: /"dbx" in namespace "blog"/,
+  });
+  await t.rejects(resolveTaskSelector(inShop, "wbe/2"), { message: /no service "wbe"/ });
 });
 
 t.test("a service is found by the name that Swarm gives it", async (t) => {
   t.match(await findService(inShop, "blog_web"), { namespace: "blog", name: "web" });
-  t.match(await findNamed(inShop, "blog_web.2"), { service: { namespace: "blog" }, task: "web.2" });
-  t.equal(await objectInProject(inShop, "blog_web.2"), "blog/web.2");
+  t.match(await resolveTaskSelector(inShop, "blog_web.2"), {
+    service: { namespace: "blog" },
+    task: "web.2",
+  });
+  t.equal(await qualifyEventObject(inShop, "blog_web.2"), "blog/web.2");
 });

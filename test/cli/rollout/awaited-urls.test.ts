@@ -1,6 +1,6 @@
 import t from "tap";
 import type { ServiceView } from "../../../src/api/contract/index.ts";
-import { withAwaitedUrls } from "../../../src/cli/rollout/awaited-urls.ts";
+import { awaitCertificates } from "../../../src/cli/rollout/awaited-urls.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { web } from "../../compose/parse.ts";
 
@@ -32,7 +32,7 @@ t.test("up waits for a certificate, and reports only the first few failures", as
     endpoints: [":81->80/tcp", "http://a.test"],
   } as ServiceView;
 
-  const [shown] = await withAwaitedUrls(session, [view]);
+  const [shown] = await awaitCertificates(session, [view]);
   t.strictSame(shown?.endpoints, [":81->80/tcp", "https://a.test"]);
   t.strictSame(notes.slice(4), [
     "warning: the certificate of 4.test: Cause. Remedy.\n",

@@ -10,7 +10,7 @@ import type {
   WhyView,
 } from "../../../src/api/contract/index.ts";
 import { drainNode } from "../../../src/cli/commands/cluster/node.ts";
-import { steer } from "../../../src/cli/commands/deploy/change.ts";
+import { controlServices } from "../../../src/cli/commands/deploy/change.ts";
 import { awaitRollout } from "../../../src/cli/commands/deploy/rollout.ts";
 import {
   waitUntilGone,
@@ -193,8 +193,8 @@ t.test("start succeeds regardless of the last rollout", async (t) => {
     [views]: [[back], [started], [started], [started]],
     "/v1/events": [failures],
   };
-  await steer(sessionWith(answers), "start", ["web"], {});
-  const restarted = steer(sessionWith(answers), "restart", ["web"], {});
+  await controlServices(sessionWith(answers), "start", ["web"], {});
+  const restarted = controlServices(sessionWith(answers), "restart", ["web"], {});
   await t.rejects(restarted, { code: "failed" }, "a restart is an update");
 });
 

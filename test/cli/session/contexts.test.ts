@@ -8,9 +8,9 @@ import {
   removeContexts,
   useContext,
 } from "../../../src/cli/commands/cluster/context.ts";
-import { chosenContext } from "../../../src/cli/session/contexts/chosen-context.ts";
+import { selectContext } from "../../../src/cli/session/contexts/chosen-context.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
-import { typedHere } from "../../../src/cli/session/typed-here.ts";
+import { qualifyCommands } from "../../../src/cli/session/typed-here.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
 import { encodeToken } from "../../../src/transport/token.ts";
 
@@ -56,21 +56,21 @@ t.test("[M6] flags override variables, which override the current context", asyn
   ];
   for (const [flags, variables, chosen] of cases) {
     t.equal(
-      chosenContext(flags, { ...environment, ...variables })?.name,
+      selectContext(flags, { ...environment, ...variables })?.name,
       chosen,
       JSON.stringify([flags, variables]),
     );
   }
   t.throws(
-    () => chosenContext({ host: "n1", context: "lab" }, environment),
+    () => selectContext({ host: "n1", context: "lab" }, environment),
     /Give only one of them/,
   );
-  t.throws(() => chosenContext({}, { SKEIN_HOST: "n1", SKEIN_CONTEXT: "lab" }), /Unset one/);
+  t.throws(() => selectContext({}, { SKEIN_HOST: "n1", SKEIN_CONTEXT: "lab" }), /Unset one/);
   t.throws(
-    () => chosenContext({ context: "constructor" }, environment),
+    () => selectContext({ context: "constructor" }, environment),
     /There are: local, prod, lab/,
   );
-  t.equal(typedHere("See: skein ls", { context: "lab" }), "See: skein --context lab ls");
+  t.equal(qualifyCommands("See: skein ls", { context: "lab" }), "See: skein --context lab ls");
 });
 
 t.test(
@@ -92,7 +92,7 @@ t.test(
     t.notOk(existsSync(`${file}.lock`));
     removeContexts(session, ["prod"]);
     t.equal(
-      chosenContext({}, environment),
+      selectContext({}, environment),
       undefined,
       "removing the current context selects the local daemon",
     );
@@ -105,19 +105,19 @@ t.test(
     const { environment, file } = user(t);
     const good = readFileSync(file, "utf8");
     writeFileSync(file, `\uFEFF${good.replaceAll("\n", "\r\n")}`);
-    t.equal(chosenContext({}, environment)?.name, "prod", "a BOM and CRLF are accepted");
+    t.equal(selectContext({}, environment)?.name, "prod", "a BOM and CRLF are accepted");
     for (const [text, why] of [
       [good.replace('"token": "', '"token": '), /json: it is not JSON\. Fix or remove the file\.$/],
       [good.replace('"version": 1', '"version": 2'), /version is not 1/],
       [good.replace('"hosts"', '"host"'), /"prod" needs a list/],
     ] as const) {
       writeFileSync(file, text);
-      t.throws(() => chosenContext({}, environment), why);
+      t.throws(() => selectContext({}, environment), why);
     }
     chmodSync(file, 0o644);
-    t.throws(() => chosenContext({}, environment), /chmod 600/);
+    t.throws(() => selectContext({}, environment), /chmod 600/);
     t.equal(
-      chosenContext({ context: "local" }, environment),
+      selectContext({ context: "local" }, environment),
       undefined,
       "the local context still works",
     );

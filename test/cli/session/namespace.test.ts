@@ -2,7 +2,7 @@ import t from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { listNamespaces } from "../../../src/cli/commands/cluster/namespace.ts";
 import { makeProgram } from "../../../src/cli/program.ts";
-import { manifestOptions } from "../../../src/cli/project/manifest-files.ts";
+import { loadManifestFiles } from "../../../src/cli/project/manifest-files.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { quietSession } from "../views.ts";
 
@@ -33,7 +33,7 @@ t.test("namespaces from the environment are validated too", async (t) => {
   const file = { "compose.yaml": "services: { web: { image: a } }" };
   const session = { workingDirectory: t.testdir(file), namespace: undefined } as Session;
   const optionsWith = (name: string) =>
-    manifestOptions({ ...session, environment: { COMPOSE_PROJECT_NAME: name } }, {});
+    loadManifestFiles({ ...session, environment: { COMPOSE_PROJECT_NAME: name } }, {});
   await t.rejects(optionsWith("My Shop"), { code: "usage", message: 'namespace name "My Shop"' });
   t.match(await optionsWith("shop"), { projectName: "shop" });
   t.notOk("projectName" in (await optionsWith("")), "an empty variable counts as unset");

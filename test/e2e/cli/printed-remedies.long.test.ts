@@ -3,7 +3,7 @@ import { utimesSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { root } from "../../../scripts/run.ts";
-import { copying } from "../../../src/cli/install/program-copy.ts";
+import { planProgramCopy } from "../../../src/cli/install/program-copy.ts";
 import { messageOf } from "../../../src/lib/index.ts";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
@@ -29,7 +29,7 @@ t.test(
     t.match(start(), { status: 0, stdout: /^skein / });
 
     const at = { copies: join(directory, "copies"), command: join(directory, "command") };
-    const copy = () => copying(checkout, process.execPath, at);
+    const copy = () => planProgramCopy(checkout, process.execPath, at);
     utimesSync(join(checkout, "src/main.mjs"), new Date(), new Date());
     const build = "npm run build";
     t.equal(String(await copy().catch(messageOf)).split("Run there: ")[1], build);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import t from "tap";
 import { capture, request, skein } from "../../../scripts/demo/cluster.ts";
 import type { MetricHistory, MetricsView } from "../../../src/api/contract/index.ts";
-import type { Row } from "../../../src/cli/commands/observe/top/columns.ts";
+import type { TopRow } from "../../../src/cli/commands/observe/top/columns.ts";
 import { kernelCounters } from "../../../src/lib/stats/io/control-groups.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { whyNoNode } from "../one-node.ts";
@@ -70,7 +70,7 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
   });
 
   await t.test("[A11] top nodes shows capacity, reservations and usage", async (t) => {
-    const rows = await n1.json<Row[]>("top", "nodes");
+    const rows = await n1.json<TopRow[]>("top", "nodes");
     t.has(rows, [
       { object: "node/n1" },
       { object: "node/n2", cpuReservedMillis: 200, memoryReservedBytes: 2 ** 26 },

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { ApiClient } from "../../../src/api/client/client.ts";
 import { backup, restore } from "../../../src/cli/commands/cluster/backup.ts";
-import { scale, steer } from "../../../src/cli/commands/deploy/change.ts";
+import { controlServices, scale } from "../../../src/cli/commands/deploy/change.ts";
 import { warnOfSharedFolders } from "../../../src/cli/project/shared-folders.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
@@ -242,7 +242,7 @@ t.test("scale and start warn of split storage, if the daemon supports the check"
   } as const;
   world.submit({ ...command, action: "stop" });
   routes["steerService"] = () => world.submit({ ...command, action: "start" });
-  await steer(session, "start", ["shop/web"], { detach: true });
+  await controlServices(session, "start", ["shop/web"], { detach: true });
   matchWhole(t, notes.splice(0), [/^warning: volume shop_other is split/]);
   routes["storageWarnings"] = () => Promise.reject(new Error("no such route"));
   await scale(session, ["shop/db=4"], { detach: true });

@@ -1,6 +1,6 @@
 import t from "tap";
 import type { Session } from "../../../src/cli/session/session.ts";
-import { whenWell } from "../../../src/cli/upgrade/turns.ts";
+import { awaitHealthyCluster } from "../../../src/cli/upgrade/turns.ts";
 import { nodeDetail, quietSession } from "../../cli/views.ts";
 import { matchWhole } from "../../match-whole.ts";
 
@@ -18,10 +18,10 @@ function cluster(ofB: { isUpgrading?: boolean }) {
 
 t.test("upgrade waits for a daemon that an earlier run has restarted", async (t) => {
   const { session, notes } = cluster({ isUpgrading: true });
-  matchWhole(t, await whenWell(session, 0), [{ status: "ready" }, { status: "ready" }]);
+  matchWhole(t, await awaitHealthyCluster(session, 0), [{ status: "ready" }, { status: "ready" }]);
   t.strictSame(notes, ["b: waiting for its daemon, which an upgrade has restarted\n"]);
 });
 
 t.test("upgrade does not wait for a daemon that is down for another reason", async (t) => {
-  await t.rejects(whenWell(cluster({}).session, 0), /while b is not ready \(failed\)/);
+  await t.rejects(awaitHealthyCluster(cluster({}).session, 0), /while b is not ready \(failed\)/);
 });

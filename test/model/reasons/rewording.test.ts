@@ -19,7 +19,7 @@ import { tokenError } from "../../../src/api/server/access.ts";
 import { redactLogRecord } from "../../../src/api/server/for-strangers.ts";
 import { diffService } from "../../../src/api/views/changes.ts";
 import { describeChanges } from "../../../src/cli/output/changes-text.ts";
-import { typedHere } from "../../../src/cli/session/typed-here.ts";
+import { qualifyCommands } from "../../../src/cli/session/typed-here.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import { failureCodes } from "../../../src/model/reasons/codes.ts";
 import { legacyAdminRemedy } from "../../../src/model/reasons/legacy/errors.ts";
@@ -243,7 +243,7 @@ t.test("commands that 0.2 means for another node get no --host", async (t) => {
     "Log in on another one, and run: skein node rm n1",
     "Recover there, so that less is lost: skein recover, on n2",
   ])
-    t.notMatch(typedHere(uncodedProblem("conflict", text).message, { host: "n1" }), "--host");
+    t.notMatch(qualifyCommands(uncodedProblem("conflict", text).message, { host: "n1" }), "--host");
 });
 
 t.test("an exec error has its reason, reworded or from 0.2", async (t) => {

@@ -1,6 +1,6 @@
 import t, { type Test } from "tap";
 import { tokenError } from "../../../src/api/server/access.ts";
-import { typedHere } from "../../../src/cli/session/typed-here.ts";
+import { qualifyCommands } from "../../../src/cli/session/typed-here.ts";
 import { type Clock, nodeId } from "../../../src/lib/index.ts";
 import { ClusterStore, encodeCommand, type Token } from "../../../src/model/state/index.ts";
 import { admitter } from "../../../src/node/pki/admit.ts";
@@ -156,7 +156,7 @@ t.test("the remedy for a refused token does not add --host to its command", asyn
   put(0);
   for (const bearer of [undefined, "a1.wrong", "a1.secret"]) {
     const refusal = access.checkToken(bearer);
-    const shown = refusal && typedHere(tokenError(refusal).message, { host: "n1" });
+    const shown = refusal && qualifyCommands(tokenError(refusal).message, { host: "n1" });
     t.match(shown, /on a member with: `skein token create/);
   }
 });

@@ -6,18 +6,22 @@ import { counted } from "../../../lib/index.ts";
 import { visible } from "../../../lib/visible.ts";
 import type { ServiceSpec } from "../../../model/spec/index.ts";
 import { voterCounts } from "../../../model/state/voter-counts.ts";
-import { checkPieces, savePieces } from "../../backup/backup-deliveries.ts";
+import { prepareBlobRestore, saveBlobs } from "../../backup/backup-deliveries.ts";
 import {
   type BackupContent,
-  backupText,
-  isLasting,
+  isRestorable,
   readBackup,
+  serializeBackup,
   writeBackup,
 } from "../../backup/backup-file.ts";
-import { type PassphraseFlags, type SavedValues, saveValues } from "../../backup/backup-values.ts";
-import { checkOwners } from "../../backup/restore-owners.ts";
+import {
+  type PassphraseFlags,
+  type SavedValues,
+  saveStoredValues,
+} from "../../backup/backup-values.ts";
+import { prepareOwnerRestore } from "../../backup/restore-owners.ts";
 import { restoreStorage } from "../../backup/restore-storage.ts";
-import { checkValues } from "../../backup/restore-values.ts";
+import { prepareStoredValueRestore } from "../../backup/restore-values.ts";
 import { describeChanges } from "../../output/changes-text.ts";
 import { followNamespaces } from "../../rollout/follow-namespaces.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -37,28 +41,28 @@ export async function backup(
   file: string,
   flags: PassphraseFlags = {},
 ): Promise<void> {
-  const agreed = await session.client.call("backup", { signal: session.signal });
-  const services = agreed.services.filter(isLasting);
-  const taken = {
-    ...agreed,
+  const committed = await session.client.call("backup", { signal: session.signal });
+  const services = committed.services.filter(isRestorable);
+  const content = {
+    ...committed,
     services,
-    ...(await saveValues(session, services, flags)),
-    ...(await savePieces(session, services)),
+    ...(await saveStoredValues(session, services, flags)),
+    ...(await saveBlobs(session, services)),
   };
-  if (!taken.isConfirmed) {
+  if (!content.isConfirmed) {
     session.note(
       "degraded: no quorum; the backup has this node's copy of the state, which may be stale\n",
     );
   }
-  const isPrinted = standardOutput.includes(file);
-  if (isPrinted) session.print(visible(backupText(taken)), { asItStands: true });
-  else writeBackup(resolve(session.workingDirectory, file), backupText(taken));
-  const { index } = taken;
-  const say = isPrinted ? session.note : session.print;
-  say(
+  const isStdout = standardOutput.includes(file);
+  if (isStdout) session.print(visible(serializeBackup(content)), { verbatim: true });
+  else writeBackup(resolve(session.workingDirectory, file), serializeBackup(content));
+  const { index } = content;
+  const report = isStdout ? session.note : session.print;
+  report(
     session.output === "json"
       ? `${JSON.stringify({ file, index, services: services.length })}\n`
-      : `Saved ${amountsOf(taken)} as of log index ${index} in ${isPrinted ? "this backup" : file}. It contains environment variables: keep it secret.\n`,
+      : `Saved ${summarizeBackup(content)} as of log index ${index} in ${isStdout ? "this backup" : file}. It contains environment variables: keep it secret.\n`,
   );
 }
 
@@ -69,17 +73,21 @@ export async function restore(
   { detach, ...flags }: PassphraseFlags & { readonly detach?: boolean },
 ): Promise<void> {
   const content = await readBackup(session, file);
-  const files = checkPieces(session, content);
-  const values = await checkValues(session, { ...content, services: files.services }, flags);
+  const files = prepareBlobRestore(session, content);
+  const values = await prepareStoredValueRestore(
+    session,
+    { ...content, services: files.services },
+    flags,
+  );
   const { services } = values;
   const isTable = session.output !== "json";
   if (content.services.length === 0 && isTable) session.print(`${file} contains no services.\n`);
-  const batches = batchesOf(services);
+  const batches = splitIntoBatches(services);
   // Validate everything before changing anything.
   const jobs: string[] = [];
   for (const batch of batches) jobs.push(...(await checkServices(session, batch)));
-  const quotas = await newQuotas(session, content);
-  const owners = await checkOwners(session, content.owners);
+  const quotas = await findMissingQuotas(session, content);
+  const owners = await prepareOwnerRestore(session, content.owners);
   // A backup cannot tell whether the results of a job survived in its volume.
   if (jobs.length > 0) session.note(`These jobs run again: ${jobs.join(", ")}\n`);
   await files.store();
@@ -99,7 +107,9 @@ export async function restore(
   // The outcome of a job that already existed does not belong to this restore.
   const isOldJob = ({ action, namespace, name }: Change) =>
     action === "none" &&
-    services.some((each) => each.namespace === namespace && each.name === name && runsAtOnce(each));
+    services.some(
+      (each) => each.namespace === namespace && each.name === name && isImmediateJob(each),
+    );
   const followed = changes.filter((change) => !isOldJob(change));
   if (!detach) await followNamespaces(session, followed);
 }
@@ -127,12 +137,12 @@ async function checkServices(
     `${service.namespace}/${service.name}`;
   const created = new Set(changes.filter(({ action }) => action === "create").map(nameOf));
   return services
-    .filter(runsAtOnce)
+    .filter(isImmediateJob)
     .map(nameOf)
     .filter((name) => created.has(name));
 }
 
-function runsAtOnce({ mode, schedule, isStopped }: ServiceSpec): boolean {
+function isImmediateJob({ mode, schedule, isStopped }: ServiceSpec): boolean {
   return mode.kind.endsWith("-job") && schedule === undefined && isStopped !== true;
 }
 
@@ -141,14 +151,14 @@ function runsAtOnce({ mode, schedule, isStopped }: ServiceSpec): boolean {
  *
  * @throws CliError if a namespace has a different quota
  */
-async function newQuotas(
+async function findMissingQuotas(
   { client, signal }: Session,
   { quotas }: BackupContent,
 ): Promise<ReadonlyMap<string, Quota>> {
-  const wanted = new Map(Object.entries(quotas));
-  if (wanted.size === 0) return wanted;
+  const missing = new Map(Object.entries(quotas));
+  if (missing.size === 0) return missing;
   for (const { namespace, quota } of await client.call("listNamespaces", { signal })) {
-    const other = wanted.get(namespace);
+    const other = missing.get(namespace);
     if (other === undefined || Object.keys(quota).length === 0) continue;
     if (!isSameQuota(quota, other)) {
       throw new CliError(
@@ -156,9 +166,9 @@ async function newQuotas(
         `Namespace ${namespace} already has a different quota. Restore into a new cluster, or remove the quota first: skein ns quota ${namespace} --none`,
       );
     }
-    wanted.delete(namespace);
+    missing.delete(namespace);
   }
-  return wanted;
+  return missing;
 }
 
 function isSameQuota(left: Quota, right: Quota): boolean {
@@ -189,7 +199,7 @@ async function restoreSettings(
 }
 
 /** Summarizes a backup, as in "3 services and 1 quota". */
-function amountsOf({
+function summarizeBackup({
   services,
   quotas,
   maxVoters,
@@ -212,7 +222,7 @@ function amountsOf({
   return new Intl.ListFormat("en").format(parts);
 }
 
-function batchesOf(services: readonly ServiceSpec[]): readonly ServiceSpec[][] {
+function splitIntoBatches(services: readonly ServiceSpec[]): readonly ServiceSpec[][] {
   const batches: ServiceSpec[][] = [];
   let bytes = Number.POSITIVE_INFINITY;
   for (const service of services) {

@@ -1,7 +1,7 @@
 import { contextName, contextNameRule } from "../../../model/spec/service-name.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
-import { refuseOldDaemon } from "../../session/too-old.ts";
+import { rethrowAsOldDaemon } from "../../session/too-old.ts";
 
 /** `skein cluster-name [NAME]`: shows or sets the name of the cluster. */
 export async function clusterName(session: Session, name: string | undefined): Promise<void> {
@@ -10,7 +10,7 @@ export async function clusterName(session: Session, name: string | undefined): P
     if (!contextName.test(name)) {
       throw new CliError("usage", `Invalid cluster name "${name}": use ${contextNameRule}.`);
     }
-    await client.call("nameCluster", { body: { name }, signal }).catch(refuseOldDaemon);
+    await client.call("nameCluster", { body: { name }, signal }).catch(rethrowAsOldDaemon);
   }
   const status = await client.call("status", { signal });
   const view = { id: status.clusterId, name: status.clusterName ?? null };

@@ -2,12 +2,17 @@
 
 import { contextName, contextNameRule } from "../../../model/spec/service-name.ts";
 import { decodeToken } from "../../../transport/token.ts";
-import { remaining, table } from "../../output/table.ts";
-import type { Shared } from "../../project/process-session.ts";
-import { checkedNamespace } from "../../session/checked-namespace.ts";
+import { formatTable, formatTimeLeft } from "../../output/table.ts";
+import type { GlobalOptions } from "../../project/process-session.ts";
+import { validateNamespace } from "../../session/checked-namespace.ts";
 import { CliError } from "../../session/cli-error.ts";
-import { hostAndPort, parseSshUrl, readToken, socketPathOf } from "../../session/connection.ts";
-import { chosenContext, findContext, localContext } from "../../session/contexts/chosen-context.ts";
+import {
+  parseHostAddress,
+  parseSocketPath,
+  parseSshUrl,
+  readToken,
+} from "../../session/connection.ts";
+import { findContext, localContext, selectContext } from "../../session/contexts/chosen-context.ts";
 import { changeContexts, readContexts } from "../../session/contexts/context-file.ts";
 import { type Session, show } from "../../session/session.ts";
 
@@ -18,27 +23,27 @@ export function listContexts(session: Session): void {
     { name: localContext, hosts: [], namespace: null, expiresAt: null },
     ...Object.entries(contexts).map(([name, { hosts, namespace = null, token }]) => ({
       ...{ name, hosts, namespace },
-      expiresAt: token === undefined ? null : expiryOf(token),
+      expiresAt: token === undefined ? null : readTokenExpiry(token),
     })),
   ].map((row) => ({ ...row, isCurrent: row.name === current }));
-  const leftOf = (time: string) =>
-    Date.parse(time) <= session.now() ? "expired" : remaining(time, session.now());
+  const formatExpiry = (time: string) =>
+    Date.parse(time) <= session.now() ? "expired" : formatTimeLeft(time, session.now());
   show(session, rows, () =>
-    table(
+    formatTable(
       ["NAME", "CURRENT", "HOSTS", "NAMESPACE", "TOKEN EXPIRES IN"],
       rows.map(({ name, isCurrent, hosts, namespace, expiresAt }) => [
         name,
         isCurrent ? "*" : "",
         hosts.join(", ") || "(this host)",
         namespace ?? "-",
-        expiresAt === null ? "-" : leftOf(expiresAt),
+        expiresAt === null ? "-" : formatExpiry(expiresAt),
       ]),
     ),
   );
-  noteOverruled(session);
+  noteEnvironmentOverride(session);
 }
 
-function expiryOf(token: string): string | null {
+function readTokenExpiry(token: string): string | null {
   try {
     return new Date(decodeToken(token).expiresAtMs).toISOString();
   } catch {
@@ -48,9 +53,9 @@ function expiryOf(token: string): string | null {
 }
 
 /** `skein ctx show`: prints the context that commands would use. */
-export function showContext(session: Session, options: Shared): void {
+export function showContext(session: Session, options: GlobalOptions): void {
   const { environment } = session;
-  const name = chosenContext(options, environment)?.name;
+  const name = selectContext(options, environment)?.name;
   const host = options.host ?? (options.context === undefined && environment["SKEIN_HOST"]);
   if (name === undefined && host) {
     throw new CliError("not_found", `No context is in use: commands go to the host ${host}.`);
@@ -65,10 +70,10 @@ export function useContext(session: Session, name: string): void {
     return { ...file, current: name === localContext ? undefined : name };
   });
   show(session, { current: name }, () => `switched to context ${name}\n`);
-  noteOverruled(session);
+  noteEnvironmentOverride(session);
 }
 
-function noteOverruled({ environment, note }: Session): void {
+function noteEnvironmentOverride({ environment, note }: Session): void {
   const set = ["SKEIN_HOST", "SKEIN_CONTEXT", "SKEIN_DATA_DIR"].find((each) => environment[each]);
   if (set !== undefined) note(`notice: ${set} is set and overrides the current context\n`);
 }
@@ -78,20 +83,20 @@ export function addContext(
   session: Session,
   name: string,
   given: readonly string[],
-  options: Shared & { readonly replace?: boolean },
+  options: GlobalOptions & { readonly replace?: boolean },
 ): void {
   if (!contextName.test(name) || name === localContext) {
     const rule = `${contextNameRule}, and not ${localContext}`;
     throw new CliError("usage", `Invalid context name "${name}": use ${rule}.`);
   }
   const hosts = [...new Set(given.flatMap((each) => each.split(",")).filter(Boolean))];
-  const remote = hosts.filter((host) => (socketPathOf(host) ?? parseSshUrl(host)) === undefined);
+  const remote = hosts.filter((host) => (parseSocketPath(host) ?? parseSshUrl(host)) === undefined);
   if (hosts.length === 0) throw new CliError("usage", "A context needs a host: HOST or HOST:PORT");
-  for (const host of remote) hostAndPort(host);
+  for (const host of remote) parseHostAddress(host);
   const context = {
     hosts,
-    ...(remote.length > 0 && { token: clientToken(session, options) }),
-    ...(options.namespace !== undefined && { namespace: checkedNamespace(options.namespace) }),
+    ...(remote.length > 0 && { token: readClientToken(session, options) }),
+    ...(options.namespace !== undefined && { namespace: validateNamespace(options.namespace) }),
   };
   changeContexts(session.environment, (file) => {
     if (Object.hasOwn(file.contexts, name) && !options.replace) {
@@ -103,7 +108,7 @@ export function addContext(
   session.note(`to switch to it: skein ctx use ${name}\n`);
 }
 
-function clientToken({ environment }: Session, { tokenFile }: Shared): string {
+function readClientToken({ environment }: Session, { tokenFile }: GlobalOptions): string {
   const remedy = "created on a member with: `skein token create --role admin`";
   const text = readToken(tokenFile, environment)?.trim();
   if (!text) {
@@ -120,9 +125,13 @@ export function removeContexts(session: Session, names: readonly string[]): void
       throw new CliError("usage", `The built-in context ${localContext} cannot be removed.`);
     for (const name of names) findContext(file, name);
     const kept = Object.entries(file.contexts).filter(([name]) => !names.includes(name));
-    const isGone = names.includes(file.current ?? "");
-    if (isGone) session.note(`switched to context ${localContext}\n`);
-    return { ...file, ...(isGone && { current: undefined }), contexts: Object.fromEntries(kept) };
+    const removesCurrent = names.includes(file.current ?? "");
+    if (removesCurrent) session.note(`switched to context ${localContext}\n`);
+    return {
+      ...file,
+      ...(removesCurrent && { current: undefined }),
+      contexts: Object.fromEntries(kept),
+    };
   });
   show(session, { removed: names }, () => names.map((name) => `removed ${name}\n`).join(""));
 }

@@ -4,11 +4,11 @@ import type { NamespaceView, RemovalResult, VolumeView } from "../../../api/cont
 import { formatBytesCompact, formatCpusCompact, parseBytes } from "../../../lib/units.ts";
 import { readCpuMillis } from "../../../model/spec/values.ts";
 import { describeKeptStorage } from "../../output/kept-storage-text.ts";
-import { table } from "../../output/table.ts";
-import { warnOfSilentNodes } from "../../rollout/silent-nodes.ts";
+import { formatTable } from "../../output/table.ts";
+import { warnOfUnreachableNodes } from "../../rollout/silent-nodes.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
-import { confirmHarm, serviceLoss } from "../../session/harm.ts";
+import { confirmDestructive, describeAffectedService } from "../../session/harm.ts";
 import { type Session, show } from "../../session/session.ts";
 import { waitUntilGone } from "../deploy/wait-until-gone.ts";
 import { type QueueFlags, queueQuery } from "./queue.ts";
@@ -23,7 +23,7 @@ export async function listNamespaces(
     namespace === undefined
       ? await session.client.call("listNamespaces", { signal: session.signal })
       : [await findNamespace(session, namespace)];
-  show(session, views, namespaceTable);
+  show(session, views, formatNamespaceTable);
 }
 
 async function findNamespace(
@@ -37,17 +37,20 @@ async function findNamespace(
 }
 
 /** Formats the reservations of each namespace, as used/limit where there is a quota. */
-function namespaceTable(views: readonly NamespaceView[]): string {
-  const of = (used: string, most: number | undefined, text: (amount: number) => string) =>
-    most === undefined ? used : `${used}/${text(most)}`;
-  return table(
+function formatNamespaceTable(views: readonly NamespaceView[]): string {
+  const formatUsage = (
+    used: string,
+    limit: number | undefined,
+    text: (amount: number) => string,
+  ) => (limit === undefined ? used : `${used}/${text(limit)}`);
+  return formatTable(
     ["NAMESPACE", "SERVICES", "TASKS", "CPU", "MEMORY"],
     views.map(({ namespace, services, tasks, cpuMillis, memoryBytes, quota }) => [
       namespace,
-      of(String(services), quota.services, String),
-      of(String(tasks), quota.tasks, String),
-      of(formatCpusCompact(cpuMillis), quota.cpuMillis, formatCpusCompact),
-      of(formatBytesCompact(memoryBytes), quota.memoryBytes, formatBytesCompact),
+      formatUsage(String(services), quota.services, String),
+      formatUsage(String(tasks), quota.tasks, String),
+      formatUsage(formatCpusCompact(cpuMillis), quota.cpuMillis, formatCpusCompact),
+      formatUsage(formatBytesCompact(memoryBytes), quota.memoryBytes, formatBytesCompact),
     ]),
   );
 }
@@ -68,28 +71,28 @@ export async function namespaceQuota(
 ): Promise<void> {
   const { client, signal } = session;
   const params = { namespace };
-  const quota = quotaOf(flags);
+  const quota = parseQuota(flags);
   if (flags.none === true && Object.keys(quota).length > 0) {
     throw new CliError("usage", "--none removes the quota and cannot be combined with limits");
   }
   if (flags.none !== true && Object.keys(quota).length === 0) {
-    show(session, await findNamespace(session, namespace), (view) => namespaceTable([view]));
+    show(session, await findNamespace(session, namespace), (view) => formatNamespaceTable([view]));
     return;
   }
   const view = await client.call("setQuota", { params, body: quota, signal });
-  show(session, view, (shown) => namespaceTable([shown]));
+  show(session, view, (shown) => formatNamespaceTable([shown]));
 }
 
-function quotaOf({ cpus, memory, tasks, services }: QuotaFlags): NamespaceView["quota"] {
+function parseQuota({ cpus, memory, tasks, services }: QuotaFlags): NamespaceView["quota"] {
   return {
-    ...amountOf("cpuMillis", "--cpus", cpus, readCpuMillis, "4 or 0.5"),
-    ...amountOf("memoryBytes", "--memory", memory, parseBytes, "8g"),
-    ...amountOf("tasks", "--tasks", tasks, readCount, "20"),
-    ...amountOf("services", "--services", services, readCount, "10"),
+    ...parseLimit("cpuMillis", "--cpus", cpus, readCpuMillis, "4 or 0.5"),
+    ...parseLimit("memoryBytes", "--memory", memory, parseBytes, "8g"),
+    ...parseLimit("tasks", "--tasks", tasks, readCount, "20"),
+    ...parseLimit("services", "--services", services, readCount, "10"),
   };
 }
 
-function amountOf(
+function parseLimit(
   key: keyof NamespaceView["quota"],
   flag: string,
   text: string | undefined,
@@ -112,15 +115,15 @@ export async function removeNamespace(
   namespace: string,
   flags: QueueFlags & YesFlag,
 ): Promise<void> {
-  await confirmHarm(session, flags, "removes", async () => {
+  await confirmDestructive(session, flags, "removes", async () => {
     const services = await session.client.call("listServices", {
       query: { namespace },
       signal: session.signal,
     });
-    return services.map(serviceLoss);
+    return services.map(describeAffectedService);
   });
   await showRemoved(session, [await emptyNamespace(session, namespace, flags)]);
-  await warnOfSilentNodes(session, [{ namespace }]);
+  await warnOfUnreachableNodes(session, [{ namespace }]);
 }
 
 export async function emptyNamespace(
@@ -140,22 +143,22 @@ export async function emptyNamespace(
 /** Prints the removed services and the data that was kept. Returns the number of kept volumes. */
 export async function showRemoved(
   session: Session,
-  answers: readonly RemovalResult[],
+  responses: readonly RemovalResult[],
 ): Promise<number> {
-  const removed = answers.flatMap((each) => each.removed).sort();
-  const volumes = answers.flatMap((each) => each.volumes);
-  const unnamedOn = new Set(answers.flatMap((each) => each.unnamedVolumesOn));
+  const removed = responses.flatMap((each) => each.removed).sort();
+  const volumes = responses.flatMap((each) => each.volumes);
+  const unnamedOn = new Set(responses.flatMap((each) => each.unnamedVolumesOn));
   if (unnamedOn.size > 0) {
     session.note(
       `anonymous volumes are kept on ${[...unnamedOn].join(", ")}. See: skein volume ls\n`,
     );
   }
   const { client, signal } = session;
-  const hasData = volumes.length > 0 || answers.some(({ storage }) => storage?.length);
+  const hasData = volumes.length > 0 || responses.some(({ storage }) => storage?.length);
   const list = hasData
     ? await client.call("listVolumes", { signal }).catch(() => undefined)
     : undefined;
-  const found = list?.unanswered.length === 0 ? asFound(volumes, list.volumes) : volumes;
+  const found = list?.unanswered.length === 0 ? filterExisting(volumes, list.volumes) : volumes;
   if (session.output === "json") {
     session.print(`${JSON.stringify({ removed, volumes: found })}\n`);
     return found.length;
@@ -172,12 +175,12 @@ export async function showRemoved(
     const where = nodes.length === 0 ? "" : ` on ${nodes.join(", ")}`;
     session.print(`kept the data of volume ${volume}${where}\n`);
   }
-  session.note(describeKeptStorage(answers, current, outdated));
+  session.note(describeKeptStorage(responses, current, outdated));
   return found.length;
 }
 
 /** Narrows the possible locations in the replicated state to the volumes that nodes report. */
-function asFound(
+function filterExisting(
   kept: RemovalResult["volumes"],
   existing: readonly VolumeView[],
 ): RemovalResult["volumes"] {

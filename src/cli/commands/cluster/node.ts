@@ -8,12 +8,12 @@ import {
   formatCpuUsage,
   formatElapsed,
 } from "../../../lib/units.ts";
-import { age, type Facts, factsText, table } from "../../output/table.ts";
+import { type DetailRows, formatAge, formatDetails, formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";
-import { recentEvents, recentText } from "../observe/recent-events.ts";
-import { wayOut } from "./drain-way-out.ts";
+import { fetchRecentEvents, formatRecentEvents } from "../observe/recent-events.ts";
+import { suggestDrainRemedy } from "./drain-way-out.ts";
 
 /** `skein node inspect NAME` */
 export async function inspectNode(session: Session, name: string): Promise<void> {
@@ -21,21 +21,26 @@ export async function inspectNode(session: Session, name: string): Promise<void>
     params: { node: name },
     signal: session.signal,
   });
-  const events = session.output === "json" ? [] : await recentEvents(session, `node/${node.name}`);
-  show(session, node, (view) => nodeText(view, session.now()) + recentText(events, session.now()));
+  const events =
+    session.output === "json" ? [] : await fetchRecentEvents(session, `node/${node.name}`);
+  show(
+    session,
+    node,
+    (view) => formatNode(view, session.now()) + formatRecentEvents(events, session.now()),
+  );
 }
 
-function nodeText(node: NodeDetail, nowMs: number): string {
+function formatNode(node: NodeDetail, nowMs: number): string {
   const { cpu, memory, disk, digest } = node;
   const labels = Object.entries(node.labels).map(([name, value]) => `${name}=${value}`);
   const usedCpu = cpu.usedMillis === null ? "" : `${formatCpuUsage(cpu.usedMillis)} used, `;
   const usedMemory = memory.usedBytes === null ? "" : `${formatBytes(memory.usedBytes)} used, `;
-  const rows: Facts = [
+  const rows: DetailRows = [
     ["name", `${node.name}${node.isSelf ? " (the connected node)" : ""}`],
     ["id", node.id],
     ["address", node.address],
-    ["status", stateText(node)],
-    ["last seen", node.lastSeenAt === null ? "never" : seenText(node, nowMs)],
+    ["status", formatState(node)],
+    ["last seen", node.lastSeenAt === null ? "never" : formatLastSeen(node, nowMs)],
     ...(node.isDialOutOnly ? [["reached", "only over its outbound connections"] as const] : []),
     ["role", node.feeder === null ? node.role : `${node.role}, replicates from ${node.feeder}`],
     ["version", node.version === "" ? "unknown" : `skein ${node.version}`],
@@ -62,24 +67,24 @@ function nodeText(node: NodeDetail, nowMs: number): string {
         ? "unknown"
         : `applied up to ${node.logIndex}${digest === null ? "" : `, digest ${digest.value} at ${digest.index}`}`,
     ],
-    ["joined", `${age(node.admittedAt, nowMs)} ago`],
+    ["joined", `${formatAge(node.admittedAt, nowMs)} ago`],
     ...node.pending.map((reason) => ["pending", reason] as const),
   ];
-  return `${factsText(rows, 11)}\n${taskText(node)}`;
+  return `${formatDetails(rows, 11)}\n${formatTasks(node)}`;
 }
 
-function stateText({ status, eligibility }: NodeDetail): string {
+function formatState({ status, eligibility }: NodeDetail): string {
   return eligibility === "drain" ? `${status}, drained: accepts no tasks` : status;
 }
 
-function seenText({ status, lastSeenAt }: NodeDetail, nowMs: number): string {
-  return status === "ready" ? "now" : `at least ${age(lastSeenAt ?? "", nowMs)} ago`;
+function formatLastSeen({ status, lastSeenAt }: NodeDetail, nowMs: number): string {
+  return status === "ready" ? "now" : `at least ${formatAge(lastSeenAt ?? "", nowMs)} ago`;
 }
 
-function taskText({ taskList }: NodeDetail): string {
+function formatTasks({ taskList }: NodeDetail): string {
   if (taskList.length === 0) return "no tasks\n";
   const headings = ["NAMESPACE", "TASK", "STATUS", "HEALTH", "RESTARTS", "LAST EXIT", "MESSAGE"];
-  return table(
+  return formatTable(
     headings,
     taskList.map((task) => [
       task.namespace,
@@ -125,7 +130,7 @@ type DrainOptions = { readonly wait?: string; readonly detach?: boolean };
 
 const pollMs = 300;
 /** A drain with unschedulable tasks counts as stuck after this long without progress. */
-const patienceMs = 10_000;
+const stuckAfterMs = 10_000;
 
 /** `skein node drain NAME`: moves the node's tasks elsewhere and waits until it is empty. */
 export async function drainNode(
@@ -159,9 +164,9 @@ async function followDrain(
   let shown = "";
   let explained = "";
   for (;;) {
-    const node = await lookAt(session, name);
+    const node = await pollNode(session, name);
     if (node.taskList.length === 0) return node;
-    const text = progressOf(node);
+    const text = formatProgress(node);
     if (text !== shown) {
       const elapsed = formatElapsed(session.now() - startedAt);
       session.note(`${elapsed}  ${text}\n`);
@@ -177,11 +182,11 @@ async function followDrain(
     // A slow stop is still progress, and a replacement may be waiting for it.
     const isStopping = node.taskList.some(({ desired }) => desired === "stopped");
     const isStuck = node.pending.length > 0 && !isStopping;
-    if (isStuck && session.now() - progressedAt > patienceMs) {
-      throw new StuckDrain(node, await wayOut(session, node));
+    if (isStuck && session.now() - progressedAt > stuckAfterMs) {
+      throw new StuckDrainError(node, await suggestDrainRemedy(session, node));
     }
-    if (!isStopping && explained !== shown && session.now() - progressedAt > patienceMs) {
-      session.note(waitingText(node));
+    if (!isStopping && explained !== shown && session.now() - progressedAt > stuckAfterMs) {
+      session.note(formatWaiting(node));
       explained = shown;
     }
     if (limitMs !== undefined && session.now() - startedAt > limitMs) {
@@ -195,11 +200,11 @@ async function followDrain(
 }
 
 /** The remaining tasks of a draining node cannot be scheduled elsewhere. */
-export class StuckDrain extends CliError {
+export class StuckDrainError extends CliError {
   /** The causes and the remedy, for callers that cancel the drain themselves. */
   readonly reasons: string;
 
-  constructor({ name, taskList, pending, pendingReasons = [] }: NodeDetail, wayOut: string) {
+  constructor({ name, taskList, pending, pendingReasons = [] }: NodeDetail, remedy: string) {
     const isNamed = (key: string) =>
       pendingReasons.some(({ details }) => details.task?.startsWith(`${key}.`));
     const others = taskList
@@ -210,28 +215,28 @@ export class StuckDrain extends CliError {
     const what = `${counted(stuck, "task")} cannot run elsewhere now`;
     super(
       "not_placeable",
-      `${name} stays drained, but ${what}. Its remaining tasks keep running. ${wayOut}To cancel the drain: skein node resume ${name}${lines}`,
+      `${name} stays drained, but ${what}. Its remaining tasks keep running. ${remedy}To cancel the drain: skein node resume ${name}${lines}`,
     );
-    this.reasons = `${what}:${lines}\n${wayOut.trimEnd()}`;
+    this.reasons = `${what}:${lines}\n${remedy.trimEnd()}`;
   }
 }
 
-async function lookAt(session: Session, name: string): Promise<NodeDetail> {
+async function pollNode(session: Session, name: string): Promise<NodeDetail> {
   const { client, signal } = session;
   try {
     signal.throwIfAborted();
     return await client.call("getNode", { params: { node: name }, signal });
   } catch (error) {
     if (signal.aborted) {
-      const way = `skein node inspect ${name}, or cancel it with: skein node resume ${name}`;
-      throw new CliError("interrupted", `Detached; the drain continues. See: ${way}`);
+      const commands = `skein node inspect ${name}, or cancel it with: skein node resume ${name}`;
+      throw new CliError("interrupted", `Detached; the drain continues. See: ${commands}`);
     }
     throw error;
   }
 }
 
 /** Explains a drain that has nothing pending but waits for replacements, as in a slow rollout. */
-function waitingText({ taskList }: NodeDetail): string {
+function formatWaiting({ taskList }: NodeDetail): string {
   const namespaces = new Set(taskList.map(({ namespace }) => namespace));
   const lines = [...namespaces]
     .slice(0, 5)
@@ -239,7 +244,7 @@ function waitingText({ taskList }: NodeDetail): string {
   return `A task stays until its replacement is ready, which a rollout may delay.\n${lines.join("")}`;
 }
 
-function progressOf({ name, taskList }: NodeDetail): string {
+function formatProgress({ name, taskList }: NodeDetail): string {
   const names = taskList.map((task) => `${task.namespace}/${task.name}`);
   const some = names.slice(0, 5).join(", ");
   const more = names.length > 5 ? ` and ${names.length - 5} more` : "";

@@ -5,20 +5,20 @@ import {
   resourceKey,
   resourceKinds,
 } from "../../../model/state/admission/resource.ts";
-import { table } from "../../output/table.ts";
-import { checkedNamespace } from "../../session/checked-namespace.ts";
+import { formatTable } from "../../output/table.ts";
+import { validateNamespace } from "../../session/checked-namespace.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
-import { refuseOldDaemon } from "../../session/too-old.ts";
+import { rethrowAsOldDaemon } from "../../session/too-old.ts";
 
 /** `skein owner ls` */
 export async function listOwners(session: Session): Promise<void> {
   const { client, namespace, signal } = session;
   const owners = await client
     .call("listOwners", { query: { namespace }, signal })
-    .catch(refuseOldDaemon);
+    .catch(rethrowAsOldDaemon);
   show(session, owners, (rows) =>
-    table(
+    formatTable(
       ["KIND", "NAME", "OWNER", "USED BY"],
       rows.map((row) => [
         row.kind,
@@ -33,8 +33,8 @@ export async function listOwners(session: Session): Promise<void> {
 /** `skein owner set KIND NAME NAMESPACE` */
 export async function setOwner(session: Session, args: readonly string[]): Promise<void> {
   const { client, signal } = session;
-  const owner = { ...parseResource(args), namespace: checkedNamespace(args[2] ?? "") };
-  await client.call("setOwners", { body: { owners: [owner] }, signal }).catch(refuseOldDaemon);
+  const owner = { ...parseResource(args), namespace: validateNamespace(args[2] ?? "") };
+  await client.call("setOwners", { body: { owners: [owner] }, signal }).catch(rethrowAsOldDaemon);
   show(session, owner, () => `${resourceKey(owner)} belongs to ${owner.namespace}\n`);
 }
 
@@ -42,7 +42,7 @@ export async function setOwner(session: Session, args: readonly string[]): Promi
 export async function releaseOwner(session: Session, args: readonly string[]): Promise<void> {
   const { client, signal } = session;
   const body = parseResource(args);
-  await client.call("releaseOwner", { body, signal }).catch(refuseOldDaemon);
+  await client.call("releaseOwner", { body, signal }).catch(rethrowAsOldDaemon);
   show(session, { released: body }, () => `released ${resourceKey(body)}\n`);
 }
 

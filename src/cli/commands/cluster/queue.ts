@@ -2,7 +2,7 @@
 
 import { ApiError, type QueuedChangeView } from "../../../api/contract/index.ts";
 import { codeOf, messageOf } from "../../../lib/index.ts";
-import { age, table } from "../../output/table.ts";
+import { formatAge, formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import { type Session, show } from "../../session/session.ts";
@@ -15,7 +15,7 @@ export function queueQuery({ queue = true }: QueueFlags): { readonly queue: "tru
 }
 
 /** Runs `act` on each item in order. "Queued" errors are collected and thrown at the end. */
-export async function eachEvenIfQueued<Item>(
+export async function forEachAllowingQueued<Item>(
   items: readonly Item[],
   act: (item: Item) => Promise<void>,
 ): Promise<void> {
@@ -33,33 +33,35 @@ export async function eachEvenIfQueued<Item>(
 
 /** `skein queue ls` */
 export async function listQueue(session: Session): Promise<void> {
-  const intents = await session.client.call("listIntents", { signal: session.signal });
-  show(session, intents, (views) =>
-    views.length === 0 ? "nothing is queued on this node\n" : queueTable(views, session.now()),
+  const changes = await session.client.call("listIntents", { signal: session.signal });
+  show(session, changes, (views) =>
+    views.length === 0
+      ? "nothing is queued on this node\n"
+      : formatQueueTable(views, session.now()),
   );
 }
 
 /** Prints the queued, uncommitted changes below the service list. */
 export async function showQueued(session: Session): Promise<void> {
   if (session.output === "json") return;
-  const intents = await session.client.call("listIntents", { signal: session.signal });
-  const shown = intents.filter(
+  const changes = await session.client.call("listIntents", { signal: session.signal });
+  const shown = changes.filter(
     ({ services }) =>
       session.namespace === undefined ||
       services.some((service) => service.startsWith(`${session.namespace}/`)),
   );
-  if (shown.length > 0) session.print(`\n${queueTable(shown, session.now())}`);
+  if (shown.length > 0) session.print(`\n${formatQueueTable(shown, session.now())}`);
 }
 
-function queueTable(intents: readonly QueuedChangeView[], nowMs: number): string {
-  return table(
+function formatQueueTable(changes: readonly QueuedChangeView[], nowMs: number): string {
+  return formatTable(
     ["QUEUED", "NODE", "CHANGE", "BY", "AGE", "STATE"],
-    intents.map(({ number, node, change, author, takenAt, message }) => [
+    changes.map(({ number, node, change, author, takenAt, message }) => [
       String(number),
       node,
       change,
       author,
-      age(takenAt, nowMs),
+      formatAge(takenAt, nowMs),
       message,
     ]),
   );
@@ -67,8 +69,8 @@ function queueTable(intents: readonly QueuedChangeView[], nowMs: number): string
 
 /** `skein queue cancel NUMBER …` */
 export async function cancelQueued(session: Session, numbers: readonly string[]): Promise<void> {
-  const wanted = numbers.map(numberOf);
-  for (const number of wanted) {
+  const parsed = numbers.map(parseQueueNumber);
+  for (const number of parsed) {
     const params = { number };
     const cancelled = await session.client.call("cancelIntent", { params, signal: session.signal });
     session.print(
@@ -81,7 +83,7 @@ export async function cancelQueued(session: Session, numbers: readonly string[])
 
 /** `skein queue apply NUMBER`: applies a queued change even if it conflicts with later ones. */
 export async function applyQueued(session: Session, text: string): Promise<void> {
-  const params = { number: numberOf(text) };
+  const params = { number: parseQueueNumber(text) };
   const { left } = await session.client.call("applyIntent", {
     params,
     body: {},
@@ -89,13 +91,13 @@ export async function applyQueued(session: Session, text: string): Promise<void>
   });
   if (session.output === "json") session.print(`${JSON.stringify({ left }, undefined, 2)}\n`);
   else if (left === null) session.print(`applied ${params.number}. See: skein ls\n`);
-  else session.print(queueTable([left], session.now()));
+  else session.print(formatQueueTable([left], session.now()));
   if (left !== null) {
     session.setExitCode(left.state === "refused" ? exitCode.conflict : exitCode.noQuorum);
   }
 }
 
-function numberOf(text: string): number {
+function parseQueueNumber(text: string): number {
   const number = Number(text);
   if (Number.isSafeInteger(number) && number > 0) return number;
   throw new CliError(

@@ -10,7 +10,7 @@ import type { Session } from "../../session/session.ts";
 type RecoverOptions = { readonly yes?: boolean };
 
 /** Only voters hold the cluster key, and briefly nodes that are being promoted or demoted. */
-const keyLoss = `
+const keyLossWarning = `
 No voter is left, so the cluster key is probably lost. Without it no node can join, no certificate
 is renewed, and no further node receives secrets. Services keep running, but plan to restore a
 backup in a new cluster.
@@ -26,7 +26,7 @@ export async function recover(session: Session, { yes }: RecoverOptions): Promis
     return;
   }
   if (view.refusal !== null) throw new CliError("conflict", markRemoteCommands(view.refusal));
-  if (!isJson) session.print(describe(view));
+  if (!isJson) session.print(formatRecoveryPlan(view));
   const refusal = "To skip the confirmation, run: skein recover --yes";
   await confirm(session, { yes, question: "\nContinue?", word: "recover", refusal });
   const lost = view.nodes.filter(({ position }) => position === null).map(({ id }) => id);
@@ -41,29 +41,29 @@ export async function recover(session: Session, { yes }: RecoverOptions): Promis
   );
 }
 
-function describe({ nodes, commitIndex, volumes, storage }: RecoveryView): string {
-  const staying = nodes.filter(({ position }) => position !== null);
-  const gone = nodes.filter(({ position }) => position === null);
+function formatRecoveryPlan({ nodes, commitIndex, volumes, storage }: RecoveryView): string {
+  const survivors = nodes.filter(({ position }) => position !== null);
+  const lost = nodes.filter(({ position }) => position === null);
   const voters = nodes.filter(({ isVoter }) => isVoter);
-  const answering = voters.filter(({ position }) => position !== null);
+  const reachableVoters = voters.filter(({ position }) => position !== null);
   const names = (list: RecoveryView["nodes"]) =>
     list
       .map(({ name }) => name)
       .toSorted()
       .join(", ");
   const last = nodes.find(({ isSelf }) => isSelf)?.position?.index ?? 0;
-  const open = last - commitIndex;
+  const uncommitted = last - commitIndex;
   const data = describeLeftData({ volumes, storage }).map(
     ({ which, effect }) => `  data    ${which} is lost with them: ${effect}\n`,
   );
-  return `The quorum is lost: ${answering.length} of ${voters.length} voters respond.
+  return `The quorum is lost: ${reachableVoters.length} of ${voters.length} voters respond.
 
-  stays   ${names(staying)}
-  goes    ${names(gone)}: their membership ends, their tasks start elsewhere
-${data.join("")}${answering.length === 0 ? keyLoss : ""}
-May be lost: changes committed after log index ${last} without ${names(staying)}.
-${open > 0 ? `The last ${open === 1 ? "entry" : `${open} entries`} of this log may be uncommitted; ${open === 1 ? "it" : "they"} will be treated as committed.\n` : ""}
-If any of ${names(gone)} can still come back with its disk, start it instead: then nothing is lost.
+  stays   ${names(survivors)}
+  goes    ${names(lost)}: their membership ends, their tasks start elsewhere
+${data.join("")}${reachableVoters.length === 0 ? keyLossWarning : ""}
+May be lost: changes committed after log index ${last} without ${names(survivors)}.
+${uncommitted > 0 ? `The last ${uncommitted === 1 ? "entry" : `${uncommitted} entries`} of this log may be uncommitted; ${uncommitted === 1 ? "it" : "they"} will be treated as committed.\n` : ""}
+If any of ${names(lost)} can still come back with its disk, start it instead: then nothing is lost.
 A node that returns later must rejoin as a new member.
 `;
 }

@@ -3,12 +3,12 @@
 import type { CreatedToken, TokenView } from "../../../api/contract/index.ts";
 import { hasReason } from "../../../api/contract/problem.ts";
 import { codeOf, counted } from "../../../lib/index.ts";
-import { type Facts, factsText, remaining, table } from "../../output/table.ts";
-import { checkedNamespace } from "../../session/checked-namespace.ts";
+import { type DetailRows, formatDetails, formatTable, formatTimeLeft } from "../../output/table.ts";
+import { validateNamespace } from "../../session/checked-namespace.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";
-import { refuseOldDaemon } from "../../session/too-old.ts";
+import { rethrowAsOldDaemon } from "../../session/too-old.ts";
 
 type TokenOptions = {
   readonly role: string;
@@ -42,15 +42,15 @@ export async function createToken(
   if (role === undefined) {
     throw new CliError("usage", `Unknown role "${options.role}". Roles are: ${roles.join(", ")}`);
   }
-  const isForPerson = isTerminal && session.output !== "json";
-  const uses = usesOf(options.uses ?? (role === "node" && isForPerson ? "1" : "any"));
+  const isInteractive = isTerminal && session.output !== "json";
+  const uses = parseUses(options.uses ?? (role === "node" && isInteractive ? "1" : "any"));
   if (role !== "node" && uses !== undefined) {
     const message =
       "--uses limits how many nodes may join. An API token is valid until it expires: give it a short --ttl";
     throw new CliError("usage", message);
   }
-  const ttlMs = ttlOf(options.ttl);
-  const namespaces = namespacesOf(session, role, options);
+  const ttlMs = parseTtl(options.ttl);
+  const namespaces = resolveNamespaces(session, role, options);
   const body = {
     ...{ role, ttlMs },
     ...(uses !== undefined && { uses }),
@@ -65,16 +65,16 @@ export async function createToken(
       const message = "This daemon does not support token roles or names.";
       throw new CliError("conflict", `${message} Upgrade all nodes first.`, { cause: error });
     });
-  show(session, created, tokenText);
+  show(session, created, formatToken);
   // A script's stderr usually ends up in a log, which must not contain the token.
-  if (created.joinCommand === "" || !isForPerson) return;
-  const machines = uses === undefined ? "any number of nodes" : counted(uses, "node");
+  if (created.joinCommand === "" || !isInteractive) return;
+  const nodes = uses === undefined ? "any number of nodes" : counted(uses, "node");
   const address = created.joinCommand.split(" ").at(-1);
   // Use the daemon's version, since the CLI may be older. Package names omit the digest.
   const status = await session.client.call("status", { signal: session.signal });
   const [version] = status.version.split("+");
   const lines = [
-    `to join another node (valid for ${machines}), run this next to a copy of the package:`,
+    `to join another node (valid for ${nodes}), run this next to a copy of the package:`,
     `  sudo npx -y ./skein-${version}.tgz install --join ${address} --token ${created.token}`,
     "or, where Skein is installed and you run the daemon yourself:",
     `  ${created.joinCommand}`,
@@ -82,29 +82,29 @@ export async function createToken(
   session.note(`${lines.join("\n")}\n`);
 }
 
-export function ttlOf(text: string): number {
+export function parseTtl(text: string): number {
   const ttlMs = parseDurationFlag("--ttl", text);
   if (ttlMs >= minTtlMs && ttlMs <= maxTtlMs) return ttlMs;
   throw new CliError("usage", `--ttl takes a duration from 1s to 365d, not "${text}"`);
 }
 
 /** Returns the token's namespaces, or undefined for all. A selected namespace always limits it. */
-function namespacesOf(
+function resolveNamespaces(
   session: Session,
   role: (typeof roles)[number],
   { namespaces = [], namespace, allNamespaces }: TokenOptions,
 ): string[] | undefined {
   const isLimitable = role === "viewer" || role === "deploy";
-  const typed = [...new Set([...namespaces, ...(namespace === undefined ? [] : [namespace])])];
+  const explicit = [...new Set([...namespaces, ...(namespace === undefined ? [] : [namespace])])];
   const refuse = (source: string, remedy: string) =>
     new CliError(
       "usage",
       `A token with the role ${role} applies to the whole cluster, but ${source}. Use --role deploy for a namespace, or ${remedy}`,
     );
-  if (typed.length > 0) {
+  if (explicit.length > 0) {
     if (allNamespaces) throw new CliError("usage", "Give either -n or --all-namespaces, not both");
-    if (isLimitable) return typed.map(checkedNamespace);
-    if (role === "admin") throw refuse(`-n limits it to ${typed.join(", ")}`, "leave out -n");
+    if (isLimitable) return explicit.map(validateNamespace);
+    if (role === "admin") throw refuse(`-n limits it to ${explicit.join(", ")}`, "leave out -n");
     session.note(
       "warning: a join token applies to the whole cluster, so -n has no effect. For one namespace, use --role deploy\n",
     );
@@ -122,21 +122,23 @@ function namespacesOf(
 export async function whoami(session: Session): Promise<void> {
   const view = await session.client
     .call("whoami", { signal: session.signal })
-    .catch(refuseOldDaemon);
+    .catch(rethrowAsOldDaemon);
   const { role, namespaces, tokenId, name, expiresAt } = view;
-  const rows: Facts = [
+  const rows: DetailRows = [
     ...(session.context === undefined ? [] : [["context", session.context] as const]),
     ["token", tokenId ?? "none: the local socket"],
     ...(name === null ? [] : [["name", name] as const]),
     ["role", role],
     ["namespaces", namespaces?.join(", ") ?? "all"],
-    ...(expiresAt === null ? [] : [["expires in", remaining(expiresAt, session.now())] as const]),
+    ...(expiresAt === null
+      ? []
+      : [["expires in", formatTimeLeft(expiresAt, session.now())] as const]),
   ];
-  show(session, view, () => factsText(rows, 12));
+  show(session, view, () => formatDetails(rows, 12));
 }
 
 /** Parses `--uses`. Undefined means unlimited. */
-function usesOf(text: string): number | undefined {
+function parseUses(text: string): number | undefined {
   if (text === "any") return undefined;
   const uses = Number(text);
   if (Number.isInteger(uses) && uses >= 1) return uses;
@@ -146,17 +148,17 @@ function usesOf(text: string): number | undefined {
 /** `skein token ls`. The cluster does not store token secrets, so none are shown. */
 export async function listTokens(session: Session): Promise<void> {
   const tokens = await session.client.call("listTokens", { signal: session.signal });
-  show(session, tokens, (views) => tokenTable(views, session.now()));
+  show(session, tokens, (views) => formatTokenTable(views, session.now()));
 }
 
-function tokenTable(tokens: readonly TokenView[], nowMs: number): string {
-  return table(
+function formatTokenTable(tokens: readonly TokenView[], nowMs: number): string {
+  return formatTable(
     ["ID", "ROLE", "STATUS", "EXPIRES IN", "USES LEFT", "NAME", "NAMESPACES"],
     tokens.map(({ id, role, status, expiresAt, usesLeft, name, namespaces }) => [
       id,
       role,
       status.replace("_", " "),
-      status === "expired" ? "-" : remaining(expiresAt, nowMs),
+      status === "expired" ? "-" : formatTimeLeft(expiresAt, nowMs),
       usesLeft === null ? "any" : String(usesLeft),
       name ?? "-",
       namespaces?.join(",") ?? (role === "node" ? "-" : "all"),
@@ -170,12 +172,12 @@ export async function revokeTokens(session: Session, ids: readonly string[]): Pr
   // Do not echo the argument: it may be the secret token itself.
   if (!ids.every((id) => /^[\w-]{1,64}$/.test(id)))
     throw new CliError("usage", "Name a token by its id, as listed by: skein token ls");
-  const own = (await client.call("whoami", { signal }).catch(() => undefined))?.tokenId;
-  for (const id of ids.toSorted((a, b) => Number(a === own) - Number(b === own))) {
+  const ownId = (await client.call("whoami", { signal }).catch(() => undefined))?.tokenId;
+  for (const id of ids.toSorted((a, b) => Number(a === ownId) - Number(b === ownId))) {
     await client.call("revokeToken", { params: { id }, signal }).catch(async (error: unknown) => {
       // Revoking a token aborts its open requests, including this one.
-      if (id === own && codeOf(error) === "unauthorized") return;
-      throw codeOf(error) === "not_found" ? await withNamesakes(session, id, error) : error;
+      if (id === ownId && codeOf(error) === "unauthorized") return;
+      throw codeOf(error) === "not_found" ? await withIdSuggestion(session, id, error) : error;
     });
     session.print(
       session.output === "json" ? `${JSON.stringify({ revoked: id })}\n` : `revoked ${id}\n`,
@@ -184,7 +186,7 @@ export async function revokeTokens(session: Session, ids: readonly string[]): Pr
 }
 
 /** Suggests the ids of the tokens with this name. Names are not unique, so they revoke nothing. */
-async function withNamesakes({ client, signal }: Session, name: string, error: unknown) {
+async function withIdSuggestion({ client, signal }: Session, name: string, error: unknown) {
   const named = (await client.call("listTokens", { signal })).filter((each) => each.name === name);
   if (named.length === 0) return error;
   const ids = named.map(({ id }) => id).join(", ");
@@ -196,6 +198,6 @@ async function withNamesakes({ client, signal }: Session, name: string, error: u
 }
 
 /** Only the token goes to stdout, so that scripts can capture it. */
-function tokenText({ token }: CreatedToken): string {
+function formatToken({ token }: CreatedToken): string {
   return `${token}\n`;
 }

@@ -12,18 +12,23 @@ import {
   planUpgrade,
 } from "../../../features/upgrade/index.ts";
 import { CodedError, codeOf, counted, messageOf } from "../../../lib/index.ts";
-import { table } from "../../output/table.ts";
+import { formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";
-import { type Claim, claim, type Reached, reach } from "../../upgrade/fleet.ts";
-import { followWithCommand } from "../../upgrade/own-command.ts";
-import { loadPackage, type Package } from "../../upgrade/packages.ts";
-import { afterTrial, takeTurn, whenWell } from "../../upgrade/turns.ts";
+import {
+  acquireUpgradeLock,
+  connectTargets,
+  type UpgradeLock,
+  type UpgradeTarget,
+} from "../../upgrade/fleet.ts";
+import { upgradeLocalCli } from "../../upgrade/own-command.ts";
+import { type LoadedPackage, loadPackage } from "../../upgrade/packages.ts";
+import { awaitHealthyCluster, awaitVerification, switchNode } from "../../upgrade/turns.ts";
 
 /** Long enough for an election, as after an interrupted upgrade restarted the leader. */
-const firstPatienceMs = 8_000;
+const initialTimeoutMs = 8_000;
 
 type Options = YesFlag & {
   readonly rollback?: boolean;
@@ -35,7 +40,7 @@ type Options = YesFlag & {
 };
 
 /** A plan without `round` is a rollback. */
-type Plan = { readonly moves: readonly Move<Reached>[]; readonly round?: number };
+type Plan = { readonly moves: readonly Move<UpgradeTarget>[]; readonly round?: number };
 
 /** `skein upgrade PACKAGE`, `skein upgrade --rollback` */
 export async function upgrade(
@@ -49,105 +54,108 @@ export async function upgrade(
   const watchMs = parseDurationFlag("--watch", options.watch);
   if (watchMs > watchMaxMs)
     throw new CliError("usage", `--watch ${options.watch} is more than 1h.`);
-  const given =
+  const newPackage =
     source === undefined
       ? undefined
       : await loadPackage(session, source, options.nodePackage ?? []);
   const cluster = describeCluster(await session.client.call("status", { signal: session.signal }));
-  const nodes = await whenWell(session, firstPatienceMs);
+  const nodes = await awaitHealthyCluster(session, initialTimeoutMs);
   // Without a tarball this changes nothing. Planning an upgrade needs no remote shell.
-  const seen = await reach(session, nodes, {
+  const probed = await connectTargets(session, nodes, {
     rsh: dryRun || rollback ? rsh : undefined,
     tarball: undefined,
   });
-  if (rsh === undefined && (!rollback || !seen.some(answers))) refuseOlder(seen, nodes);
-  const planFor = (machines: readonly Reached[]): Plan =>
-    given ? planUpgrade(machines, given.version) : { moves: planRollback(machines) };
-  let plan = planFor(seen);
-  let machines = seen;
+  if (rsh === undefined && (!rollback || !probed.some(hasStatus)))
+    rejectOlderDaemons(probed, nodes);
+  const planFor = (targets: readonly UpgradeTarget[]): Plan =>
+    newPackage ? planUpgrade(targets, newPackage.version) : { moves: planRollback(targets) };
+  let plan = planFor(probed);
+  let targets = probed;
   session.note(`In ${cluster}:\n`);
-  if (given) {
-    warnOfRules(session, plan.moves);
-    warnOfDowngrades(session, rowsOf(plan, nodes));
+  if (newPackage) {
+    warnOfClusterVersion(session, plan.moves);
+    warnOfDowngrades(session, toRows(plan, nodes));
   }
 
   if (!dryRun) {
-    if (plan.moves.length > 0 || seen.some(({ standing }) => standing?.onTrial))
+    if (plan.moves.length > 0 || probed.some(({ standing: status }) => status?.onTrial))
       await confirm(session, {
         yes: options.yes,
-        would: tableOf(rowsOf(plan, nodes)),
+        preview: formatPlan(toRows(plan, nodes)),
         question: "Continue?",
       });
     const found =
-      given && !seen.every(answers)
-        ? await reach(session, nodes, { rsh, tarball: given.piece })
-        : seen;
-    const first = found.find(answers);
-    await using held = first && (await claim(session, first));
-    machines = await atRest(session, found);
-    plan = planFor(machines);
-    if (held !== undefined) {
-      await carryOut(session, { ...plan, given, held, watchMs });
-      await followWithCommand(session, given).catch((error: unknown) =>
+      newPackage && !probed.every(hasStatus)
+        ? await connectTargets(session, nodes, { rsh, tarball: newPackage.blob })
+        : probed;
+    const first = found.find(hasStatus);
+    await using lock = first && (await acquireUpgradeLock(session, first));
+    targets = await awaitVerifications(session, found);
+    plan = planFor(targets);
+    if (lock !== undefined) {
+      await executePlan(session, { ...plan, newPackage, lock, watchMs });
+      await upgradeLocalCli(session, newPackage).catch((error: unknown) =>
         session.note(`warning: the local CLI was not upgraded: ${messageOf(error)}\n`),
       );
     }
   }
-  const rows = rowsOf(plan, nodes);
+  const rows = toRows(plan, nodes);
   show(session, { isDryRun: dryRun, machines: rows }, () => {
-    if (dryRun && rows.length > 0) return tableOf(rows);
-    if (given) return `all nodes run ${given.version.name}\n`;
+    if (dryRun && rows.length > 0) return formatPlan(rows);
+    if (newPackage) return `all nodes run ${newPackage.version.name}\n`;
     return rows.length === 0
       ? "no upgrade to roll back\n"
       : `rolled back ${counted(rows.length, "node")}\n`;
   });
-  if (rollback) tellLeftBehind(leftBehind(machines, plan.moves));
+  if (rollback) failIfNotRolledBack(leftBehind(targets, plan.moves));
 }
 
-function answers({ standing }: Reached): boolean {
-  return standing !== undefined;
+function hasStatus({ standing: status }: UpgradeTarget): boolean {
+  return status !== undefined;
 }
 
-function rowsOf({ moves }: Plan, nodes: readonly NodeView[]) {
-  return inTurn(moves, nodes).map(({ machine: { name, via, standing }, to }) => {
-    const from = standing?.current.name ?? nodes.find((node) => node.name === name)?.version ?? "";
+function toRows({ moves }: Plan, nodes: readonly NodeView[]) {
+  return inTurn(moves, nodes).map(({ machine: { name, via, standing: status }, to }) => {
+    const from = status?.current.name ?? nodes.find((node) => node.name === name)?.version ?? "";
     return { name, from, to: to.name, via };
   });
 }
 
-function tableOf(rows: ReturnType<typeof rowsOf>): string {
-  return table(["NAME", "FROM", "TO", "VIA"], rows.map(Object.values));
+function formatPlan(rows: ReturnType<typeof toRows>): string {
+  return formatTable(["NAME", "FROM", "TO", "VIA"], rows.map(Object.values));
 }
 
-function tellLeftBehind(machines: readonly Reached[]): void {
-  if (machines.length === 0) return;
-  const list = machines.map(({ name, standing }) => `${name} (${standing?.current.name})`);
+function failIfNotRolledBack(targets: readonly UpgradeTarget[]): void {
+  if (targets.length === 0) return;
+  const list = targets.map(({ name, standing: status }) => `${name} (${status?.current.name})`);
   throw new CliError(
     "failed",
     `Cannot roll back ${list.join(", ")}: that version was installed directly, not by the upgrade. Upgrade to the former package, or install it there.`,
   );
 }
 
-function refuseOlder(machines: readonly Reached[], nodes: readonly NodeView[]): void {
-  const names = machines.filter(({ via }) => via === "ssh").map(({ name }) => name);
+function rejectOlderDaemons(targets: readonly UpgradeTarget[], nodes: readonly NodeView[]): void {
+  const names = targets.filter(({ via }) => via === "ssh").map(({ name }) => name);
   if (names.length === 0) return;
-  const asked = nodes.find(({ name, isSelf }) => isSelf && names.includes(name));
-  const why = asked ? `the connected daemon, on ${asked.name}, is` : "the daemon there is";
+  const connected = nodes.find(({ name, isSelf }) => isSelf && names.includes(name));
+  const reason = connected
+    ? `the connected daemon, on ${connected.name}, is`
+    : "the daemon there is";
   throw new CliError(
     "conflict",
-    `Cannot send the package to ${names.join(", ")}: ${why} older than this CLI. Add --ssh to use a remote shell, or --rsh 'ssh -l root' to set its command. Nothing was changed.`,
+    `Cannot send the package to ${names.join(", ")}: ${reason} older than this CLI. Add --ssh to use a remote shell, or --rsh 'ssh -l root' to set its command. Nothing was changed.`,
   );
 }
 
-function warnOfDowngrades({ note }: Session, rows: ReturnType<typeof rowsOf>): void {
+function warnOfDowngrades({ note }: Session, rows: ReturnType<typeof toRows>): void {
   for (const { name, from, to } of rows)
     if (isOlderRelease(to, from)) note(`warning: this downgrades ${name} from ${from} to ${to}\n`);
 }
 
-function warnOfRules(session: Session, moves: Plan["moves"]): void {
+function warnOfClusterVersion(session: Session, moves: Plan["moves"]): void {
   const mayRaise = moves.some(
-    ({ machine: { standing }, to }) =>
-      (standing?.rulesInForce ?? standing?.current.rules ?? 0) < to.rules,
+    ({ machine: { standing: status }, to }) =>
+      (status?.rulesInForce ?? status?.current.rules ?? 0) < to.rules,
   );
   if (mayRaise)
     session.note(
@@ -158,91 +166,102 @@ function warnOfRules(session: Session, moves: Plan["moves"]): void {
 /**
  * Refreshes each node's status under the upgrade lock, after any earlier verification has ended.
  */
-async function atRest(session: Session, machines: readonly Reached[]): Promise<readonly Reached[]> {
-  const rested: Reached[] = [];
-  for (const machine of machines) {
-    const { onTrial } = machine.standing ?? {};
-    if (onTrial !== undefined) session.note(`${machine.name}: still verifying ${onTrial.name}\n`);
-    const standing =
-      machine.standing && (await afterTrial(session, machine, onTrial?.watchMs ?? 0));
-    if (onTrial !== undefined) session.note(`${machine.name}: runs ${standing?.current.name}\n`);
-    rested.push({ ...machine, standing });
+async function awaitVerifications(
+  session: Session,
+  targets: readonly UpgradeTarget[],
+): Promise<readonly UpgradeTarget[]> {
+  const settled: UpgradeTarget[] = [];
+  for (const target of targets) {
+    const { onTrial } = target.standing ?? {};
+    if (onTrial !== undefined) session.note(`${target.name}: still verifying ${onTrial.name}\n`);
+    const status =
+      target.standing && (await awaitVerification(session, target, onTrial?.watchMs ?? 0));
+    if (onTrial !== undefined) session.note(`${target.name}: runs ${status?.current.name}\n`);
+    settled.push({ ...target, standing: status });
   }
-  return rested;
+  return settled;
 }
 
-async function carryOut(
+async function executePlan(
   session: Session,
   {
     moves,
     round,
-    given,
-    held,
+    newPackage,
+    lock,
     watchMs,
-  }: Plan & { readonly given: Package | undefined; readonly held: Claim; readonly watchMs: number },
+  }: Plan & {
+    readonly newPackage: LoadedPackage | undefined;
+    readonly lock: UpgradeLock;
+    readonly watchMs: number;
+  },
 ): Promise<void> {
-  let left = moves;
+  let remaining = moves;
   try {
-    if (given) for (const { machine } of moves) await bring(session, machine, given);
+    if (newPackage)
+      for (const { machine: target } of moves) await stagePackage(session, target, newPackage);
     for (;;) {
       // Reorder each time, because the leader may have changed.
-      const [move, ...rest] = inTurn(left, await whenWell(session, upgradeStartTimeoutMs));
+      const [move, ...rest] = inTurn(
+        remaining,
+        await awaitHealthyCluster(session, upgradeStartTimeoutMs),
+      );
       if (move === undefined) return;
-      await held.renew();
+      await lock.renew();
       const { name } = move.to;
       session.note(
         `${move.machine.name}: verifying ${name} (${moves.length - rest.length} of ${moves.length})\n`,
       );
-      await takeTurn(
+      await switchNode(
         session,
         move,
         round === undefined ? { kind: "back", watchMs } : { kind: "switch", name, round, watchMs },
       );
       session.note(`${move.machine.name}: runs ${name}\n`);
-      left = rest;
+      remaining = rest;
     }
   } catch (cause) {
-    throw stopped(session, cause, {
-      done: moves.length - left.length,
+    throw upgradeStoppedError(session, cause, {
+      done: moves.length - remaining.length,
       all: moves.length,
-      mayGoBack: given !== undefined,
+      canRollBack: newPackage !== undefined,
     });
   }
 }
 
-async function bring(
+async function stagePackage(
   session: Session,
-  { name, standing, ask }: Reached,
-  given: Package,
+  { name, standing: status, send }: UpgradeTarget,
+  newPackage: LoadedPackage,
 ): Promise<void> {
-  for (let now = standing; now?.staged.includes(given.version.name) === false; ) {
-    const { parcel, pieces } = await given.shipmentFor(now);
+  for (let now = status; now?.staged.includes(newPackage.version.name) === false; ) {
+    const { release, blobs } = await newPackage.uploadFor(now);
     // A node may respond before staging is done; the request is then repeated.
-    if (now === standing) {
-      session.note(`${name}: unpacking ${parcel.name}${parcel.node ? " and its Node" : ""}\n`);
+    if (now === status) {
+      session.note(`${name}: unpacking ${release.name}${release.node ? " and its Node" : ""}\n`);
     }
-    now = await ask({ kind: "stage", parcel }, { signal: session.signal, pieces });
+    now = await send({ kind: "stage", parcel: release }, { signal: session.signal, blobs });
   }
 }
 
-function stopped(
+function upgradeStoppedError(
   { signal }: Session,
   cause: unknown,
   {
     done,
     all,
-    mayGoBack,
-  }: { readonly done: number; readonly all: number; readonly mayGoBack: boolean },
+    canRollBack,
+  }: { readonly done: number; readonly all: number; readonly canRollBack: boolean },
 ): Error {
-  const why = signal.aborted
+  const reason = signal.aborted
     ? "Interrupted. A node that is verifying a version finishes on its own."
     : messageOf(cause);
-  const back = mayGoBack && done > 0 ? " To roll back: skein upgrade --rollback" : "";
+  const back = canRollBack && done > 0 ? " To roll back: skein upgrade --rollback" : "";
   const next = signal.aborted ? "The same command" : "Once that is fixed, the command";
   const where = `Stopped with ${done} of ${counted(all, "node")} changed. ${next} resumes from here.${back}`;
   return new CodedError(
     signal.aborted ? "interrupted" : (codeOf(cause) ?? "failed"),
-    `${why}\n${where}`,
+    `${reason}\n${where}`,
     { cause },
   );
 }

@@ -18,7 +18,7 @@ export async function voters(session: Session, count: string | undefined): Promi
   }
   const { quorum } = await client.call("status", { signal });
   show(session, quorum, (now) => {
-    const bears = Math.floor((now.voters - 1) / 2);
-    return `${counted(now.voters, "voter")} of at most ${now.maxVoters}; ${now.votersAlive} reachable, ${bears} may fail at a time\n`;
+    const tolerated = Math.floor((now.voters - 1) / 2);
+    return `${counted(now.voters, "voter")} of at most ${now.maxVoters}; ${now.votersAlive} reachable, ${tolerated} may fail at a time\n`;
   });
 }

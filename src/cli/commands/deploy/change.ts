@@ -2,21 +2,21 @@
 
 import type { ServiceView, VolumeView } from "../../../api/contract/index.ts";
 import { counted } from "../../../lib/index.ts";
-import { adviceOn, adviceText } from "../../hints/advice.ts";
+import { findAdvice, formatAdvice } from "../../hints/advice.ts";
 import { describeChanges } from "../../output/changes-text.ts";
 import { formatLeftData } from "../../output/left-data.ts";
-import { twoMachines } from "../../output/two-machines.ts";
-import { servicesToSteer } from "../../project/whole-project.ts";
+import { twoNodeNotice } from "../../output/two-machines.ts";
+import { selectControllableServices } from "../../project/whole-project.ts";
 import { followRollout } from "../../rollout/follow.ts";
-import { warnOfSilentNodes } from "../../rollout/silent-nodes.ts";
+import { warnOfUnreachableNodes } from "../../rollout/silent-nodes.ts";
 import { warnOfStorage } from "../../rollout/storage-warnings.ts";
 import { CliError } from "../../session/cli-error.ts";
-import { companionCalled, inPodText } from "../../session/companions.ts";
+import { findSidecar, formatSidecarNote } from "../../session/companions.ts";
 import type { YesFlag } from "../../session/confirm.ts";
-import { confirmHarm, serviceLoss } from "../../session/harm.ts";
+import { confirmDestructive, describeAffectedService } from "../../session/harm.ts";
 import { findService, type Session, show } from "../../session/session.ts";
 import { showRemoved } from "../cluster/namespace.ts";
-import { eachEvenIfQueued, type QueueFlags, queueQuery } from "../cluster/queue.ts";
+import { forEachAllowingQueued, type QueueFlags, queueQuery } from "../cluster/queue.ts";
 import { waitUntilGone, waitUntilStopped } from "./wait-until-gone.ts";
 
 /** `skein scale web=5 [api=2 …]` */
@@ -25,26 +25,29 @@ export async function scale(
   pairs: readonly string[],
   { detach, ...flags }: QueueFlags & { readonly detach?: boolean },
 ): Promise<void> {
-  refuseSpacedPairs(pairs);
-  const wanted = pairs.map(parsePair);
+  rejectSpacedPairs(pairs);
+  const desired = pairs.map(parseScaleArgument);
   const found = await Promise.all(
-    wanted.map(async ({ name, replicas }) => ({
+    desired.map(async ({ name, replicas }) => ({
       service: await findService(session, name),
       replicas,
     })),
   );
   for (const [index, { service, replicas }] of found.entries()) {
-    const companion = companionCalled(service, wanted[index]?.name ?? "");
-    if (companion === undefined) continue;
-    const why = inPodText(service, companion);
+    const sidecar = findSidecar(service, desired[index]?.name ?? "");
+    if (sidecar === undefined) continue;
+    const reason = formatSidecarNote(service, sidecar);
     const key = `${service.namespace}/${service.name}`;
     if (service.spec.mode.kind === "replicated" && replicas < service.desired)
-      throw new CliError("usage", `${why} To scale the pod down: skein scale ${key}=${replicas}`);
-    session.note(`notice: ${why}\n`);
+      throw new CliError(
+        "usage",
+        `${reason} To scale the pod down: skein scale ${key}=${replicas}`,
+      );
+    session.note(`notice: ${reason}\n`);
   }
   // Submit all changes before waiting, so that an unschedulable service does not block the rest.
   const waits: (() => Promise<unknown>)[] = [];
-  await eachEvenIfQueued(found, async ({ service, replicas }) => {
+  await forEachAllowingQueued(found, async ({ service, replicas }) => {
     const { namespace, name } = service;
     const applied = await session.client.call("scaleService", {
       params: { namespace, name },
@@ -60,23 +63,23 @@ export async function scale(
     waits.push(() => followRollout(session, new Set([name]), options));
   });
   if (!detach) for (const wait of waits) await wait();
-  const fewer = found.filter(({ service, replicas }) => replicas < service.desired);
-  await warnOfSilentNodes(
+  const scaledDown = found.filter(({ service, replicas }) => replicas < service.desired);
+  await warnOfUnreachableNodes(
     session,
-    fewer.map(({ service }) => service),
+    scaledDown.map(({ service }) => service),
   );
 }
 
 /** Rejects `web 2` and suggests `web=2`. */
-function refuseSpacedPairs(words: readonly string[]): void {
+function rejectSpacedPairs(words: readonly string[]): void {
   const typed = words.join(" ");
-  const meant = typed.replace(/(?<=^| )([^ =]+) (?:= )?(\d+)(?= |$)/g, "$1=$2");
-  if (meant !== typed && meant.split(" ").every((word) => word.includes("=")))
-    throw new CliError("usage", `"${typed}" is not SERVICE=NUMBER. Write ${meant}`);
+  const corrected = typed.replace(/(?<=^| )([^ =]+) (?:= )?(\d+)(?= |$)/g, "$1=$2");
+  if (corrected !== typed && corrected.split(" ").every((word) => word.includes("=")))
+    throw new CliError("usage", `"${typed}" is not SERVICE=NUMBER. Write ${corrected}`);
 }
 
 /** `skein restart|stop|start SERVICE …` */
-export async function steer(
+export async function controlServices(
   session: Session,
   action: "restart" | "stop" | "start",
   names: readonly string[],
@@ -84,23 +87,24 @@ export async function steer(
 ): Promise<void> {
   const found =
     names.length === 0
-      ? await servicesToSteer(session, action)
-      : await findWhole(session, names, action);
+      ? await selectControllableServices(session, action)
+      : await resolveServices(session, names, action);
   if (action === "stop" && names.length === 0)
-    await confirmHarm(session, flags, "stops", () => found.map(serviceLoss));
+    await confirmDestructive(session, flags, "stops", () => found.map(describeAffectedService));
   const waits: (() => Promise<unknown>)[] = [];
-  await eachEvenIfQueued(found, async (service) => {
+  await forEachAllowingQueued(found, async (service) => {
     const { namespace, name } = service;
     if (action !== "stop") noteNoReplicas(session, service);
-    if (action !== "stop") noteSubmittedFiles(session, service);
-    if (action === "start" && (await hasEnded(session, service))) await clear(session, service);
+    if (action !== "stop") noteSyncedFiles(session, service);
+    if (action === "start" && (await hasExited(session, service)))
+      await stopExitedService(session, service);
     const applied = await session.client.call("steerService", {
       params: { namespace, name },
       query: queueQuery(flags),
       body: { action },
       signal: session.signal,
     });
-    show(session, applied, () => `${steered[action]} ${namespace}/${name}\n`);
+    show(session, applied, () => `${progressVerbs[action]} ${namespace}/${name}\n`);
     if (action === "start" && service.spec.isStopped) await warnOfStorage(session, service);
     // A start succeeds once the service runs, regardless of how its last rollout ended.
     const options = { namespace, isUpdate: action === "restart", changes: applied.changes };
@@ -112,8 +116,8 @@ export async function steer(
   });
   if (!detach) for (const wait of waits) await wait();
   if (action !== "stop") return;
-  const { haveAllAnswered } = await warnOfSilentNodes(session, found);
-  if (detach || !haveAllAnswered) return;
+  const { areAllReachable } = await warnOfUnreachableNodes(session, found);
+  if (detach || !areAllReachable) return;
   for (const { namespace, name } of found) session.note(`stopped ${namespace}/${name}\n`);
 }
 
@@ -121,27 +125,27 @@ export async function steer(
  * Resolves names to distinct services. A sidecar's name selects its pod, but is not enough to stop
  * or remove the main container.
  */
-async function findWhole(
+async function resolveServices(
   session: Session,
   names: readonly string[],
   action: "restart" | "stop" | "start" | "rm",
 ): Promise<readonly ServiceView[]> {
   const named = await Array.fromAsync(names, async (name) => {
     const service = await findService(session, name);
-    return { service, companion: companionCalled(service, name) };
+    return { service, sidecar: findSidecar(service, name) };
   });
   const byKey = Map.groupBy(named, ({ service }) => `${service.namespace}/${service.name}`);
   const found: ServiceView[] = [];
   for (const [first, ...others] of byKey.values()) {
     if (first === undefined) continue;
-    const { service, companion } = first;
+    const { service, sidecar } = first;
     found.push(service);
-    if (companion === undefined || others.some((each) => each.companion === undefined)) continue;
+    if (sidecar === undefined || others.some((each) => each.sidecar === undefined)) continue;
     if (action === "stop" || action === "rm") {
-      const advice = await adviceOn(session, action, first);
-      if (advice !== undefined) throw new CliError("usage", adviceText(advice));
+      const advice = await findAdvice(session, action, first);
+      if (advice !== undefined) throw new CliError("usage", formatAdvice(advice));
     }
-    session.note(`notice: ${inPodText(service, companion)}\n`);
+    session.note(`notice: ${formatSidecarNote(service, sidecar)}\n`);
   }
   return found;
 }
@@ -150,7 +154,10 @@ async function findWhole(
  * Stops a service whose tasks have exited, so that a start creates new ones. A restart would be an
  * update, which is rolled back if they fail.
  */
-async function clear(session: Session, { namespace, name }: ServiceView): Promise<void> {
+async function stopExitedService(
+  session: Session,
+  { namespace, name }: ServiceView,
+): Promise<void> {
   await session.client.call("steerService", {
     params: { namespace, name },
     // If the stop were queued, nothing would start the service once the quorum returns.
@@ -168,11 +175,11 @@ function noteNoReplicas(session: Session, { namespace, name, spec }: ServiceView
 }
 
 /** Notes that a restart does not pick up edits to mounted files, unlike in Compose. */
-function noteSubmittedFiles(session: Session, { namespace, name, spec }: ServiceView): void {
+function noteSyncedFiles(session: Session, { namespace, name, spec }: ServiceView): void {
   const { template } = spec;
   const paths = [template, ...(template.pod?.others ?? [])]
     .flatMap(({ mounts }) => mounts)
-    .flatMap(({ delivery }) => (delivery?.pieces.length ? delivery.path : []));
+    .flatMap(({ delivery: sync }) => (sync?.pieces.length ? sync.path : []));
   if (paths.length === 0) return;
   session.note(
     `notice: ${namespace}/${name} keeps ${[...new Set(paths)].join(", ")} as deployed. Only \`up\` syncs your later edits.\n`,
@@ -182,7 +189,7 @@ function noteSubmittedFiles(session: Session, { namespace, name, spec }: Service
 /**
  * Whether all tasks have exited on their own. If only some have, notes that a start has no effect.
  */
-async function hasEnded(session: Session, service: ServiceView): Promise<boolean> {
+async function hasExited(session: Session, service: ServiceView): Promise<boolean> {
   const { namespace, name, spec, job, completed } = service;
   const key = `${namespace}/${name}`;
   if (job !== null) return false;
@@ -202,12 +209,15 @@ async function hasEnded(session: Session, service: ServiceView): Promise<boolean
   return false;
 }
 
-const steered = { restart: "restarting", stop: "stopping", start: "starting" } as const;
+const progressVerbs = { restart: "restarting", stop: "stopping", start: "starting" } as const;
 
 const maxReplicas = 10_000;
 
 /** Parses `SERVICE=NUMBER`. */
-export function parsePair(text: string): { readonly name: string; readonly replicas: number } {
+export function parseScaleArgument(text: string): {
+  readonly name: string;
+  readonly replicas: number;
+} {
   const match = /^([^=]+)=(\d+)$/.exec(text);
   if (match?.[1] === undefined) {
     throw new CliError("usage", `"${text}" is not SERVICE=NUMBER, for example web=5`);
@@ -228,9 +238,9 @@ export async function remove(
   names: readonly string[],
   flags: QueueFlags & YesFlag,
 ): Promise<void> {
-  const found = await findWhole(session, names, "rm");
-  await confirmHarm(session, flags, "removes", () => found.map(serviceLoss));
-  await eachEvenIfQueued(found, async ({ namespace, name }) => {
+  const found = await resolveServices(session, names, "rm");
+  await confirmDestructive(session, flags, "removes", () => found.map(describeAffectedService));
+  await forEachAllowingQueued(found, async ({ namespace, name }) => {
     const done = await session.client.call("removeService", {
       params: { namespace, name },
       query: queueQuery(flags),
@@ -239,7 +249,7 @@ export async function remove(
     await waitUntilGone(session, { namespace, service: name });
     await showRemoved(session, [done]);
   });
-  await warnOfSilentNodes(session, found);
+  await warnOfUnreachableNodes(session, found);
 }
 
 /** `skein node rm NAME … [--force]` */
@@ -248,7 +258,7 @@ export async function removeNodes(
   names: readonly string[],
   { force = false, yes }: YesFlag & { readonly force?: boolean },
 ): Promise<void> {
-  await confirmHarm(session, { yes }, "permanently removes", () =>
+  await confirmDestructive(session, { yes }, "permanently removes", () =>
     Array.fromAsync(names, async (node) => {
       const { name, status, tasks } = await session.client.call("getNode", {
         params: { node },
@@ -258,7 +268,7 @@ export async function removeNodes(
     }),
   );
   // List volumes before the nodes are removed. With --force they are usually unreachable.
-  const copies = force ? [] : await ownVolumes(session);
+  const copies = force ? [] : await listClusterVolumes(session);
   for (const node of names) {
     const { name, volumes, storage } = await session.client.call("removeNode", {
       params: { node },
@@ -280,10 +290,10 @@ export async function removeNodes(
   const status = await session.client
     .call("status", { signal: session.signal })
     .catch(() => undefined);
-  if (status?.nodes.total === 2) session.note(twoMachines);
+  if (status?.nodes.total === 2) session.note(twoNodeNotice);
 }
 
-async function ownVolumes({ client, signal }: Session): Promise<readonly VolumeView[]> {
+async function listClusterVolumes({ client, signal }: Session): Promise<readonly VolumeView[]> {
   const list = await client.call("listVolumes", { signal }).catch(() => undefined);
   return list?.volumes.filter(({ isOwn }) => isOwn) ?? [];
 }

@@ -5,7 +5,7 @@ import { parseManifest } from "../../../compose/parse-manifest.ts";
 import { type Conversion, convertManifest } from "../../../compose/traefik/convert.ts";
 import { assert, messageOf } from "../../../lib/index.ts";
 import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
-import { type ManifestFlags, manifestOptions } from "../../project/manifest-files.ts";
+import { loadManifestFiles, type ManifestFlags } from "../../project/manifest-files.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
 
@@ -18,16 +18,16 @@ export async function convert(
   flags: ManifestFlags & { readonly write?: boolean },
 ): Promise<void> {
   const options = {
-    ...(await manifestOptions(session, flags)),
+    ...(await loadManifestFiles(session, flags)),
     allowIgnored: true,
     withoutLabelRoutes: true,
   };
   const [file, ...overrides] = options.files;
   assert(file !== undefined, "a project has a file");
-  const parse = (text: string, refusal: string) => {
+  const parse = (text: string, heading: string) => {
     const parsed = parseManifest({ ...options, files: [{ ...file, text }, ...overrides] });
     if (parsed.kind === "valid") return parsed.manifest;
-    throw new CliError("usage", [refusal, ...parsed.problems.map(formatProblem)].join("\n"));
+    throw new CliError("usage", [heading, ...parsed.problems.map(formatProblem)].join("\n"));
   };
   const { services, configs, secrets } = parse(file.text, "Fix these first:");
   const conversion = convertManifest(file.text, services, options.environment, {
@@ -42,16 +42,16 @@ export async function convert(
   );
 
   if (flags.write && text !== file.text)
-    replace(resolve(session.workingDirectory, file.name), text);
+    replaceFile(resolve(session.workingDirectory, file.name), text);
   if (session.output === "json") {
     session.print(`${JSON.stringify(conversion, undefined, 2)}\n`);
     return;
   }
-  if (!flags.write) session.print(text, { asItStands: true });
-  for (const line of reportOf(conversion)) session.note(`${line}\n`);
+  if (!flags.write) session.print(text, { verbatim: true });
+  for (const line of formatReport(conversion)) session.note(`${line}\n`);
 }
 
-function reportOf({ converted, left }: Conversion): readonly string[] {
+function formatReport({ converted, left }: Conversion): readonly string[] {
   return [
     ...converted.flatMap(({ service, routes, losses }) => [
       `converted: ${service}: ${routes.join(", ")}`,
@@ -65,12 +65,12 @@ function reportOf({ converted, left }: Conversion): readonly string[] {
 }
 
 /** Replaces the file atomically, so that a full disk leaves it intact. */
-function replace(path: string, text: string): void {
-  const there = statSync(path, { throwIfNoEntry: false });
-  if (!there?.isFile())
+function replaceFile(path: string, text: string): void {
+  const stats = statSync(path, { throwIfNoEntry: false });
+  if (!stats?.isFile())
     throw new CliError("usage", "--write needs a file. Without it the result is printed");
   try {
-    writeFileAtomicSync(realpathSync(path), text, { mode: there.mode & 0o7777, isShared: true });
+    writeFileAtomicSync(realpathSync(path), text, { mode: stats.mode & 0o7777, isShared: true });
   } catch (error) {
     throw new CliError("failed", `Cannot write ${path}: ${messageOf(error)}`, { cause: error });
   }

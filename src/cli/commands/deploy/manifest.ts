@@ -9,14 +9,14 @@ import {
 } from "../../../compose/render/render-manifest.ts";
 import { manifestSchema } from "../../../compose/schema/json-schema.ts";
 import {
+  formatNotices,
+  loadManifestFiles,
   type ManifestFlags,
-  manifestOptions,
-  noticeLines,
   readManifest,
 } from "../../project/manifest-files.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, warnWithoutQuorum } from "../../session/session.ts";
-import { projectWords, typedHere } from "../../session/typed-here.ts";
+import { qualifyCommands, toProjectArguments } from "../../session/typed-here.ts";
 
 type ConfigFlags = ManifestFlags & {
   readonly format?: string;
@@ -32,8 +32,8 @@ export async function config(session: Session, flags: ConfigFlags): Promise<void
     session.print(`${JSON.stringify(manifestSchema(), undefined, 2)}\n`);
     return;
   }
-  const isJson = formOf(session, flags.format) === "json";
-  const manifest = readManifest(session, flags, await manifestOptions(session, flags));
+  const isJson = parseFormat(session, flags.format) === "json";
+  const manifest = readManifest(session, flags, await loadManifestFiles(session, flags));
   if (flags.quiet) return;
   if (flags.services || flags.images) {
     const { services } = manifest;
@@ -52,19 +52,19 @@ export async function lint(
   session: Session,
   flags: ManifestFlags & { readonly strict?: boolean; readonly all?: boolean },
 ): Promise<void> {
-  const linted = lintManifest(await manifestOptions(session, flags), {
+  const linted = lintManifest(await loadManifestFiles(session, flags), {
     withAdvice: flags.all === true,
   });
   if (linted.kind === "invalid") {
     throw new CliError("usage", linted.problems.map(formatProblem).join("\n"));
   }
   const { warnings } = linted;
-  const project = projectWords(undefined, flags);
+  const project = toProjectArguments(undefined, flags);
   if (session.output === "json") session.print(`${JSON.stringify(warnings, undefined, 2)}\n`);
   else
     session.print(
-      noticeLines(warnings)
-        .map((line) => `${typedHere(line, { project })}\n`)
+      formatNotices(warnings)
+        .map((line) => `${qualifyCommands(line, { project })}\n`)
         .join(""),
     );
   if (flags.strict && warnings.length > 0) session.setExitCode(1);
@@ -73,13 +73,13 @@ export async function lint(
 /** `skein export [NAMESPACE]`: prints a namespace's desired state as a Compose file. */
 export async function exportManifest(
   session: Session,
-  wanted: string | undefined,
+  requested: string | undefined,
   flags: { readonly format?: string },
 ): Promise<void> {
-  const isJson = formOf(session, flags.format) === "json";
+  const isJson = parseFormat(session, flags.format) === "json";
   const { services } = await session.client.call("backup", { signal: session.signal });
   const namespace =
-    wanted ?? session.namespace ?? onlyNamespace(services, await session.project?.());
+    requested ?? session.namespace ?? inferNamespace(services, await session.project?.());
   const found = services.filter((service) => service.namespace === namespace);
   if (found.length === 0) {
     throw new CliError(
@@ -92,7 +92,7 @@ export async function exportManifest(
   await warnWithoutQuorum(session);
 }
 
-function onlyNamespace(
+function inferNamespace(
   services: readonly { readonly namespace: string }[],
   project: string | undefined,
 ): string {
@@ -115,11 +115,11 @@ function printManifest(session: Session, manifest: RenderedManifest, isJson: boo
     isJson
       ? `${JSON.stringify(renderManifest(manifest), undefined, 2)}\n`
       : renderManifestText(manifest),
-    { asItStands: !isJson },
+    { verbatim: !isJson },
   );
 }
 
-function formOf(session: Session, format: string | undefined): "yaml" | "json" {
+function parseFormat(session: Session, format: string | undefined): "yaml" | "json" {
   if (format === undefined) return session.output === "json" ? "json" : "yaml";
   if (format === "yaml" || format === "json") return format;
   throw new CliError("usage", `Unknown manifest format "${format}". Formats are: yaml, json`);

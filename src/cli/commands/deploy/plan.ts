@@ -8,17 +8,21 @@ import { counted } from "../../../lib/index.ts";
 import { parseBytes } from "../../../lib/units.ts";
 import { readCpuMillis } from "../../../model/spec/values.ts";
 import { describeChanges } from "../../output/changes-text.ts";
-import { noteLeftOver } from "../../project/left-over.ts";
-import { type ManifestFlags, manifestOptions, readManifest } from "../../project/manifest-files.ts";
+import { warnOfOrphans } from "../../project/left-over.ts";
+import {
+  loadManifestFiles,
+  type ManifestFlags,
+  readManifest,
+} from "../../project/manifest-files.ts";
 import { withRenameHint } from "../../project/orphans.ts";
-import { checkClusterOfProject } from "../../project/project.ts";
+import { checkProjectCluster } from "../../project/project.ts";
 import { warnOfSharedFolders } from "../../project/shared-folders.ts";
 import { noteHaltedUpdates } from "../../rollout/halted-updates.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import { findService, type Session, show } from "../../session/session.ts";
-import { pendingText } from "../observe/planning.ts";
-import { parsePair } from "./change.ts";
+import { formatPendingTask } from "../observe/planning.ts";
+import { parseScaleArgument } from "./change.ts";
 
 type PlanOptions = ManifestFlags &
   Pick<PrepareOptions, "onConflict" | "inPlace" | "sync"> & {
@@ -34,10 +38,10 @@ type PlanOptions = ManifestFlags &
 export async function plan(session: Session, options: PlanOptions): Promise<void> {
   const { kill = [], addNode = [], scale = [] } = options;
   const loads = (options.load ?? []).map(parseLoad);
-  const isSupposed = loads.length + kill.length + addNode.length + scale.length > 0;
-  const readsFile = options.file !== undefined || !isSupposed;
-  if (!readsFile) await checkClusterOfProject(session, options);
-  const files = readsFile ? await manifestOptions(session, options) : undefined;
+  const isHypothetical = loads.length + kill.length + addNode.length + scale.length > 0;
+  const readsFile = options.file !== undefined || !isHypothetical;
+  if (!readsFile) await checkProjectCluster(session, options);
+  const files = readsFile ? await loadManifestFiles(session, options) : undefined;
   const { services, adoptions } = files
     ? await prepareDeploy(session, readManifest(session, options, files), {
         isDryRun: true,
@@ -50,12 +54,12 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
   // The files may be pipes, which cannot be read twice.
   const projectWith = async (service: string, besides?: string) =>
     services.find(({ namespace, name }) => name === service && namespace !== besides)?.namespace;
-  const place = files
+  const scopedSession = files
     ? { ...session, project: async () => services[0]?.namespace, projectWith }
     : session;
   const scaled: { namespace: string; name: string; replicas: number }[] = [];
-  for (const { name, replicas } of scale.map(parsePair)) {
-    const { namespace, name: service } = await findService(place, name);
+  for (const { name, replicas } of scale.map(parseScaleArgument)) {
+    const { namespace, name: service } = await findService(scopedSession, name);
     scaled.push({ namespace, name: service, replicas });
   }
   const load = await Promise.all(
@@ -63,7 +67,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
       // A service in the file need not be deployed yet.
       const { namespace, name } =
         services.find((each) => [each.name, `${each.namespace}/${each.name}`].includes(service)) ??
-        (await findService(place, service));
+        (await findService(scopedSession, service));
       return { namespace, name, ...amounts };
     }),
   );
@@ -76,7 +80,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
         ...(namespace && adoptions.length > 0 && { takeover: { namespace, adoptions } }),
         scale: scaled,
         kill: [...kill],
-        addNodes: addNode.map(parseMachine),
+        addNodes: addNode.map(parseNodeSize),
         ...(load.length > 0 && { load }),
       },
       signal: session.signal,
@@ -84,27 +88,31 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
     .catch(async (error: unknown) => {
       throw files && namespace ? await withRenameHint(session, error, { namespace, files }) : error;
     });
-  show(session, view, () => planText(view, namespace));
+  show(session, view, () => formatPlan(view, namespace));
   if (files) {
-    noteLeftOver(session, files, view.others);
+    warnOfOrphans(session, files, view.others);
     await checkWriters(session, services, { files, onlyWarns: true });
     await warnOfSharedFolders(session, files, services);
   }
   for (const notice of view.notices ?? []) session.note(`warning: ${notice}\n`);
   await noteHaltedUpdates(session, view.changes);
   // Task moves in other projects are not caused by an unchanged file.
-  const moved = view.services.filter((each) => isSupposed || isOf(services[0]?.namespace, each));
+  const moved = view.services.filter(
+    (each) => isHypothetical || isInProject(services[0]?.namespace, each),
+  );
   const isChange = moved.length > 0 || view.changes.some(({ action }) => action !== "none");
   if (options.exitCode && isChange) session.setExitCode(exitCode.changes);
 }
 
 /** Formats the plan. Tasks outside `project` are listed separately, as they may move anyway. */
-function planText(view: WhatIfView, project: string | undefined): string {
+function formatPlan(view: WhatIfView, project: string | undefined): string {
   const changes = view.changes.length === 0 ? "" : describeChanges({ index: 0, ...view }, false);
-  const isOwn = (each: OfService) => isOf(project, each);
+  const isOwn = (each: ServiceEntry) => isInProject(project, each);
   const none = view.services.some(isOwn) ? "" : "no task would start, stop or move\n";
-  const others = tasksText(view, (each) => !isOwn(each));
-  const open = view.isComplete ? "" : "The plan is incomplete: the simulation reached its limit.\n";
+  const others = formatTaskMoves(view, (each) => !isOwn(each));
+  const incomplete = view.isComplete
+    ? ""
+    : "The plan is incomplete: the simulation reached its limit.\n";
   const undecided = view.undecided === "" ? "" : `${view.undecided}\n`;
   const loads = (view.loads ?? []).map(
     ({ service, replicas, reason }) =>
@@ -114,20 +122,23 @@ function planText(view: WhatIfView, project: string | undefined): string {
     changes,
     ...loads,
     none,
-    tasksText(view, isOwn),
+    formatTaskMoves(view, isOwn),
     others && `In other projects, including changes already in progress:\n${others}`,
-    open,
+    incomplete,
     undecided,
   ].join("");
 }
 
-type OfService = { readonly service: string };
+type ServiceEntry = { readonly service: string };
 
-function isOf(project: string | undefined, { service }: OfService): boolean {
+function isInProject(project: string | undefined, { service }: ServiceEntry): boolean {
   return project === undefined || service.startsWith(`${project}/`);
 }
 
-function tasksText({ services, pending }: WhatIfView, isShown: (of: OfService) => boolean): string {
+function formatTaskMoves(
+  { services, pending }: WhatIfView,
+  isShown: (entry: ServiceEntry) => boolean,
+): string {
   const waiting = new Set(pending.map(({ service, slot, node }) => `${service}.${node ?? slot}`));
   const moves = services.filter(isShown).flatMap(({ service, before, after, moves: list }) => [
     `${service}: ${before} -> ${counted(after, "task")}\n`,
@@ -136,7 +147,7 @@ function tasksText({ services, pending }: WhatIfView, isShown: (of: OfService) =
       return `  ${slot}  ${from ?? "new"} -> ${to ?? end}\n`;
     }),
   ]);
-  return [...moves, ...pending.filter(isShown).map(pendingText)].join("");
+  return [...moves, ...pending.filter(isShown).map(formatPendingTask)].join("");
 }
 
 /** Parses `web=200`, `web=1.5cpu` or `web=200,1.5cpu`. */
@@ -153,7 +164,7 @@ function parseLoad(text: string) {
 }
 
 /** Parses `4cpu/8g`. */
-function parseMachine(text: string): { readonly cpuMillis: number; readonly memoryBytes: number } {
+function parseNodeSize(text: string): { readonly cpuMillis: number; readonly memoryBytes: number } {
   const [, cpu = "", memory = ""] = /^([\d.]+)cpus?\/([\d.]+ ?[a-z]*)$/i.exec(text) ?? [];
   const cpuMillis = readCpuMillis(cpu);
   const memoryBytes = parseBytes(memory);

@@ -28,29 +28,29 @@ export async function promote(
     );
   }
   const { client, signal, output } = session;
-  const place = from === undefined ? session : { ...session, client, namespace: from };
-  const { namespace, name } = await findService(place, text);
+  const sourceSession = from === undefined ? session : { ...session, client, namespace: from };
+  const { namespace, name } = await findService(sourceSession, text);
   const params = { namespace, name };
-  const shown = await client
+  const preview = await client
     .call("promoteService", {
       params,
       body: { to, isWhole: all, dryRun: true },
       signal,
     })
-    .catch(explainTaken(to));
+    .catch(explainAddressConflict(to));
   const isJson = output === "json";
-  const isChange = shown.changes.some(({ action }) => action !== "none");
+  const isChange = preview.changes.some(({ action }) => action !== "none");
   if (!isJson) {
-    session.print(`${namespace}/${name} -> ${to}/${name}: ${shortImage(shown.image)}\n`);
-    session.print(describeChanges(shown, dryRun || !isChange));
+    session.print(`${namespace}/${name} -> ${to}/${name}: ${shortImage(preview.image)}\n`);
+    session.print(describeChanges(preview, dryRun || !isChange));
   }
-  if (!shown.isPinned && !shown.image.startsWith("/")) {
+  if (!preview.isPinned && !preview.image.startsWith("/")) {
     session.note(
-      `The image ${shown.image} is not pinned to a digest: each node runs its local image of that name, or pulls it.\n`,
+      `The image ${preview.image} is not pinned to a digest: each node runs its local image of that name, or pulls it.\n`,
     );
   }
   if (dryRun || !isChange) {
-    if (isJson) session.print(`${JSON.stringify(shown, undefined, 2)}\n`);
+    if (isJson) session.print(`${JSON.stringify(preview, undefined, 2)}\n`);
     return;
   }
   const refusal = "To skip the confirmation, add --yes.";
@@ -58,10 +58,10 @@ export async function promote(
   const applied = await client
     .call("promoteService", {
       params,
-      body: { to, isWhole: all, dryRun: false, version: shown.version },
+      body: { to, isWhole: all, dryRun: false, version: preview.version },
       signal,
     })
-    .catch(explainTaken(to));
+    .catch(explainAddressConflict(to));
   if (isJson) session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
   if (detach) return;
   const { changes } = applied;
@@ -69,7 +69,7 @@ export async function promote(
 }
 
 /** Replaces the usual remedy for an address conflict, which would remove the source service. */
-function explainTaken(target: string): (error: unknown) => never {
+function explainAddressConflict(target: string): (error: unknown) => never {
   return (error) => {
     const taken = hasReason(error, "address_taken") ? error.details?.summary : undefined;
     if (taken === undefined) throw error;

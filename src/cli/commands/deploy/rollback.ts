@@ -2,9 +2,9 @@ import type { ServiceView } from "../../../api/contract/index.ts";
 import { hasReason } from "../../../api/contract/problem.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { describeChanges } from "../../output/changes-text.ts";
-import { doubtAbout, revisionBefore } from "../../rollout/doubtful-revision.ts";
+import { assessRollbackRisk, findDefaultRollbackTarget } from "../../rollout/doubtful-revision.ts";
 import { followRollout } from "../../rollout/follow.ts";
-import { keptAs } from "../../rollout/kept-revision.ts";
+import { findKeptRevision } from "../../rollout/kept-revision.ts";
 import { warnOfStorage } from "../../rollout/storage-warnings.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm } from "../../session/confirm.ts";
@@ -36,10 +36,10 @@ export async function rollBack(
     if (unlessUndone) return;
     await confirm(session, { question: "Roll back further?" });
   }
-  await askAboutWaiting(session, service);
+  await confirmWaitingDependents(session, service);
   const params = { namespace, name };
   const { signal } = session;
-  const body = await chosenRevision(session, params, to);
+  const body = await chooseRevision(session, params, to);
   const applied = await session.client
     .call("rollBackService", { params, query: queueQuery(flags), body, signal })
     .catch((error: unknown) => {
@@ -55,19 +55,20 @@ export async function rollBack(
 }
 
 /** Builds the request for the named or previous revision. Asks for confirmation if it is risky. */
-async function chosenRevision(
+async function chooseRevision(
   session: Session,
   params: Pick<ServiceView, "namespace" | "name">,
   to: string | undefined,
 ): Promise<{ readonly revision?: number }> {
   const history = await session.client.call("serviceHistory", { params, signal: session.signal });
-  const revision = to === undefined ? revisionBefore(history) : keptAs(history, Number(to));
+  const revision =
+    to === undefined ? findDefaultRollbackTarget(history) : findKeptRevision(history, Number(to));
   if (revision === undefined) return {};
-  const doubt = await doubtAbout(session, params, history, revision);
-  if (doubt !== undefined) {
+  const risk = await assessRollbackRisk(session, params, history, revision);
+  if (risk !== undefined) {
     const key = `${params.namespace}/${params.name}`;
     const which = to ?? revision;
-    session.note(`warning: revision ${which} of ${key} ${doubt}. See: skein history ${key}\n`);
+    session.note(`warning: revision ${which} of ${key} ${risk}. See: skein history ${key}\n`);
     await confirm(session, { question: "Roll back to it anyway?" });
   }
   return to === undefined ? {} : { revision };
@@ -77,7 +78,10 @@ async function chosenRevision(
  * Asks for confirmation if another rollout waits for this service. The old migration would satisfy
  * the new application, which would then start on unmigrated data.
  */
-async function askAboutWaiting(session: Session, { namespace, name }: ServiceView): Promise<void> {
+async function confirmWaitingDependents(
+  session: Session,
+  { namespace, name }: ServiceView,
+): Promise<void> {
   const all = await session.client.call("listServices", {
     query: { namespace },
     signal: session.signal,

@@ -3,13 +3,13 @@
 import type { Change, ServiceView } from "../../../api/contract/index.ts";
 import { codeOf } from "../../../lib/index.ts";
 import { originOf } from "../../../model/spec/index.ts";
-import { servicesOfProject } from "../../project/whole-project.ts";
+import { listProjectServices } from "../../project/whole-project.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
-import { withKind } from "../../session/kinds.ts";
+import { kindPrefixPattern } from "../../session/kinds.ts";
 import { findService, type Session, show } from "../../session/session.ts";
-import { within } from "../../session/within.ts";
+import { withWaitTimeout } from "../../session/within.ts";
 
 /**
  * `skein rollout status [NAME …]`: waits for rollouts and exits like the `up` that started them.
@@ -22,9 +22,9 @@ export async function awaitRollout(
   const timeoutMs = parseDurationFlag("--wait", wait);
   const named =
     texts.length === 0
-      ? await deployed(session)
-      : await Array.fromAsync(withKindJoined(texts), (text) => findWorkload(session, text));
-  const ended = await within(session, timeoutMs, async (limited) => {
+      ? await listDeployed(session)
+      : await Array.fromAsync(joinKindPrefix(texts), (text) => findWorkload(session, text));
+  const ended = await withWaitTimeout(session, timeoutMs, async (limited) => {
     // Scheduled runs are not part of a project's deployment, so wait only if they are named.
     if (texts.length > 0) for (const service of named) await followScheduled(limited, service);
     return await follow(limited, named);
@@ -38,7 +38,7 @@ async function follow(
 ): Promise<readonly ServiceView[]> {
   const ended: ServiceView[] = [];
   for (const [namespace, services] of Map.groupBy(named, (each) => each.namespace)) {
-    const changes = await dependencies(session, namespace, services);
+    const changes = await collectDependencies(session, namespace, services);
     const names = new Set([...services, ...changes].map(({ name }) => name));
     ended.push(...(await followRollout(session, names, { namespace, isUpdate: true, changes })));
   }
@@ -59,10 +59,10 @@ async function followScheduled(
   await followRollout(session, new Set([name]), { namespace, isUpdate: false, run });
 }
 
-async function deployed(session: Session): Promise<readonly ServiceView[]> {
-  const { namespace, all } = await servicesOfProject(session, "follow");
-  const lasting = all.filter(({ spec }) => originOf(spec) === undefined);
-  if (lasting.length > 0) return lasting;
+async function listDeployed(session: Session): Promise<readonly ServiceView[]> {
+  const { namespace, all } = await listProjectServices(session, "follow");
+  const services = all.filter(({ spec }) => originOf(spec) === undefined);
+  if (services.length > 0) return services;
   throw new CliError(
     "not_found",
     `Namespace "${namespace}" has no services to wait for. See: skein ls`,
@@ -73,7 +73,7 @@ async function deployed(session: Session): Promise<readonly ServiceView[]> {
  * Returns the transitive dependencies as no-op changes: they are followed too, but their earlier
  * rollbacks do not count as failures.
  */
-async function dependencies(
+async function collectDependencies(
   { client, signal }: Session,
   namespace: string,
   services: readonly ServiceView[],
@@ -93,7 +93,7 @@ async function dependencies(
 }
 
 /** Rewrites `deployment web` as `deployment/web`. `job` and `service` may be service names. */
-function withKindJoined(texts: readonly string[]): readonly string[] {
+function joinKindPrefix(texts: readonly string[]): readonly string[] {
   const [kind = "", ...names] = texts;
   const isKind = /^(?:deploy|deployments?|statefulsets?|sts|daemonsets?|ds)$/.test(kind);
   return isKind && names.length > 0 ? names.map((name) => `${kind}/${name}`) : texts;
@@ -104,7 +104,7 @@ async function findWorkload(session: Session, text: string): Promise<ServiceView
   try {
     return await findService(session, text);
   } catch (error) {
-    const name = withKind.exec(text)?.[2];
+    const name = kindPrefixPattern.exec(text)?.[2];
     if (name === undefined || codeOf(error) !== "not_found") throw error;
     return await findService(session, name);
   }

@@ -1,13 +1,13 @@
 import type { Manifest, ServiceSpec } from "../../../model/spec/index.ts";
-import { namedServices } from "../../project/chosen-services.ts";
+import { selectServices } from "../../project/chosen-services.ts";
 import { CliError } from "../../session/cli-error.ts";
-import { parsePair } from "./change.ts";
+import { parseScaleArgument } from "./change.ts";
 
 /** Overrides the manifest's replica counts with `--scale web=3`. */
 export function withScales(manifest: Manifest, pairs: readonly string[]): Manifest {
   const scaled = new Map<ServiceSpec, ServiceSpec>();
-  for (const { name, replicas } of pairs.map(parsePair)) {
-    for (const spec of namedServices(manifest, [name])) {
+  for (const { name, replicas } of pairs.map(parseScaleArgument)) {
+    for (const spec of selectServices(manifest, [name])) {
       const isJobOff = spec.mode.kind === "replicated-job" && replicas === 0;
       if ((spec.mode.kind !== "replicated" && !isJobOff) || spec.autoscale !== undefined) {
         throw new CliError(

@@ -2,24 +2,28 @@
 
 import { type DeployOptions, deploy } from "../../../features/services/io/deploy/deploy.ts";
 import { codeOf } from "../../../lib/index.ts";
-import { describeAddresses, portWarnings } from "../../output/addresses-text.ts";
+import { describeAddresses, formatPortWarnings } from "../../output/addresses-text.ts";
 import { describeChanges } from "../../output/changes-text.ts";
-import { namedServices, withDependencies } from "../../project/chosen-services.ts";
-import { noteLeftOver } from "../../project/left-over.ts";
-import { type ManifestFlags, manifestOptions, readManifest } from "../../project/manifest-files.ts";
+import { selectServices, withDependencies } from "../../project/chosen-services.ts";
+import { warnOfOrphans } from "../../project/left-over.ts";
+import {
+  loadManifestFiles,
+  type ManifestFlags,
+  readManifest,
+} from "../../project/manifest-files.ts";
 import { withRenameHint } from "../../project/orphans.ts";
 import { warnOfSharedFolders } from "../../project/shared-folders.ts";
-import { tellWhereabouts } from "../../project/whereabouts.ts";
-import { withAwaitedUrls } from "../../rollout/awaited-urls.ts";
+import { announceDeployTarget } from "../../project/whereabouts.ts";
+import { awaitCertificates } from "../../rollout/awaited-urls.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { noteHaltedUpdates } from "../../rollout/halted-updates.ts";
-import { refusedStarts } from "../../rollout/refused-starts.ts";
-import { warnOfSilentNodes } from "../../rollout/silent-nodes.ts";
+import { findFailedStarts } from "../../rollout/refused-starts.ts";
+import { warnOfUnreachableNodes } from "../../rollout/silent-nodes.ts";
 import { warnOfStorage } from "../../rollout/storage-warnings.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
-import { confirmHarm, serviceLoss } from "../../session/harm.ts";
+import { confirmDestructive, describeAffectedService } from "../../session/harm.ts";
 import type { Session } from "../../session/session.ts";
-import { within } from "../../session/within.ts";
+import { withWaitTimeout } from "../../session/within.ts";
 import type { QueueFlags } from "../cluster/queue.ts";
 import { withScales } from "./up-flags.ts";
 
@@ -44,13 +48,17 @@ export async function up(
   options: UpOptions,
   names: readonly string[] = [],
 ): Promise<void> {
-  const files = { ...(await manifestOptions(session, options)), services: names };
+  const files = { ...(await loadManifestFiles(session, options)), services: names };
   const manifest = withScales(readManifest(session, options, files), options.scale ?? []);
   const { namespace } = manifest;
-  const named = namedServices(manifest, names);
+  const named = selectServices(manifest, names);
   const chosen = options.deps === false ? named : withDependencies(manifest, named);
-  const { isInDoubt, otherFolder, remember } = await tellWhereabouts(session, files, manifest);
-  if (isInDoubt && !options.dryRun)
+  const { needsConfirmation, otherFolder, remember } = await announceDeployTarget(
+    session,
+    files,
+    manifest,
+  );
+  if (needsConfirmation && !options.dryRun)
     await confirm(session, { yes: options.yes, question: "Deploy anyway?" });
   const { submitted, applied, removed, preparedAtMs } = await deploy(session, manifest, {
     isDryRun: options.dryRun ?? false,
@@ -67,39 +75,39 @@ export async function up(
     shareStorage: options.shareStorage,
     inPlace: options.inPlace,
     sync: options.sync,
-    confirmStop: async (would, areAllReplaced) => {
+    confirmStop: async (preview, areAllReplaced) => {
       // A routine --yes must not stop the containers of another project.
       if (options.yes) return areAllReplaced;
       if (session.ask === undefined) return false;
-      await confirm(session, { would, question: "Stop them and take over their data?" });
+      await confirm(session, { preview, question: "Stop them and take over their data?" });
       return true;
     },
     confirmRemoval: (orphans) =>
-      confirmHarm(session, options, "removes", () => orphans.map(serviceLoss)),
+      confirmDestructive(session, options, "removes", () => orphans.map(describeAffectedService)),
   }).catch(async (error: unknown) => {
     throw await withRenameHint(session, error, { namespace, files });
   });
   if (!options.dryRun) {
-    await warnOfSilentNodes(session, removed);
+    await warnOfUnreachableNodes(session, removed);
     remember();
   }
   const isJson = session.output === "json";
   if (!isJson) session.print(describeChanges(applied, options.dryRun ?? false));
-  if (!options.removeOrphans) noteLeftOver(session, files, applied.others, otherFolder);
+  if (!options.removeOrphans) warnOfOrphans(session, files, applied.others, otherFolder);
   for (const notice of applied.notices) session.note(`warning: ${notice}\n`);
   await warnOfSharedFolders(session, files, submitted);
   if (options.dryRun || (options.detach && !options.wait)) {
     if (isJson) session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
     await noteHaltedUpdates(session, applied.changes);
     if (options.dryRun) return;
-    await noteNameless(session, namespace);
+    await warnOfMissingDiscovery(session, namespace);
     if (!isJson && applied.changes.some(({ action }) => action !== "none"))
       session.note(
         `accepted, but may not be running yet. To wait for it: skein rollout status -n ${namespace}\n`,
       );
     return;
   }
-  const running = await within(session, options.waitTimeout ?? 0, (limited) =>
+  const running = await withWaitTimeout(session, options.waitTimeout ?? 0, (limited) =>
     followRollout(limited, new Set(chosen.map(({ name }) => name)), {
       namespace,
       isUpdate: true,
@@ -108,26 +116,29 @@ export async function up(
   ).catch(async (error: unknown) => {
     // Missing service discovery may be the cause.
     if (["failed", "timed_out"].includes(codeOf(error) ?? ""))
-      await noteNameless(session, namespace);
+      await warnOfMissingDiscovery(session, namespace);
     throw error;
   });
-  const services = await withAwaitedUrls(session, running);
+  const services = await awaitCertificates(session, running);
   const status = await session.client.call("status", { signal: session.signal });
   if (isJson) session.print(`${JSON.stringify({ ...applied, services }, undefined, 2)}\n`);
   else session.print(describeAddresses(services, status));
   // The tasks are running, so these are only warnings.
-  for (const warning of portWarnings(services, status)) session.note(`warning: ${warning}\n`);
+  for (const warning of formatPortWarnings(services, status)) session.note(`warning: ${warning}\n`);
   const since = new Date(preparedAtMs);
-  for (const { node, service, message } of await refusedStarts(session, services, since)) {
+  for (const { node, service, message } of await findFailedStarts(session, services, since)) {
     session.note(
       `warning: ${node} could not start ${service}, which runs on other nodes: ${message}\n`,
     );
   }
   await warnOfStorage(session, { namespace }, applied.notices);
-  await noteNameless(session, namespace);
+  await warnOfMissingDiscovery(session, namespace);
 }
 
-async function noteNameless({ client, signal, note }: Session, namespace: string): Promise<void> {
+async function warnOfMissingDiscovery(
+  { client, signal, note }: Session,
+  namespace: string,
+): Promise<void> {
   // Best effort: an older daemon lacks the route, and the deployment does not depend on it.
   const notices = await client.call("nameless", { params: { namespace }, signal }).catch(() => []);
   for (const notice of notices) note(`warning: ${notice}\n`);

@@ -1,19 +1,19 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { codeOf, counted } from "../../../lib/index.ts";
-import { afterAccepted } from "../../session/accepted.ts";
+import { awaitAccepted } from "../../session/accepted.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
 
 const pollMs = 250;
-const hasEnded = new Set(["completed", "failed"]);
+const terminalStatuses = new Set(["completed", "failed"]);
 
-type Waited = { readonly namespace: string; readonly service?: string };
+type TaskQuery = { readonly namespace: string; readonly service?: string };
 
 /**
  * Waits until no reachable node runs a removed task. Ignores the tasks of a service that is
  * deployed again meanwhile.
  */
-export async function waitUntilGone(session: Session, query: Waited): Promise<void> {
+export async function waitUntilGone(session: Session, query: TaskQuery): Promise<void> {
   await waitForTasks(session, query, async (tasks) =>
     tasks.filter(({ desired }) => desired === "stopped"),
   );
@@ -24,19 +24,22 @@ export async function waitUntilGone(session: Session, query: Waited): Promise<vo
  *
  * @throws CliError `conflict` if it is started again
  */
-export async function waitUntilStopped(session: Session, query: Required<Waited>): Promise<void> {
+export async function waitUntilStopped(
+  session: Session,
+  query: Required<TaskQuery>,
+): Promise<void> {
   const { namespace, service: name } = query;
   await waitForTasks(session, query, async (tasks) => {
     // The scheduler stops tasks one by one, so wait for all of them.
-    if (tasks.length > 0 && (await runsAgain(session, query))) {
-      const what = `${namespace}/${name} was started again while it was being stopped. See: skein ls`;
-      throw new CliError("conflict", what);
+    if (tasks.length > 0 && (await wasRestarted(session, query))) {
+      const message = `${namespace}/${name} was started again while it was being stopped. See: skein ls`;
+      throw new CliError("conflict", message);
     }
     return tasks;
   });
 }
 
-async function runsAgain(session: Session, query: Required<Waited>): Promise<boolean> {
+async function wasRestarted(session: Session, query: Required<TaskQuery>): Promise<boolean> {
   const params = { namespace: query.namespace, name: query.service };
   try {
     const { spec } = await session.client.call("getService", { params, signal: session.signal });
@@ -52,18 +55,18 @@ type Task = { readonly status: string; readonly desired: string };
 
 async function waitForTasks(
   session: Session,
-  query: Waited,
-  waitedFor: (tasks: readonly Task[]) => Promise<readonly Task[]>,
+  query: TaskQuery,
+  selectAwaited: (tasks: readonly Task[]) => Promise<readonly Task[]>,
 ): Promise<void> {
   const { client, signal } = session;
   let shown = -1;
-  await afterAccepted(signal, async () => {
+  await awaitAccepted(signal, async () => {
     for (;;) {
       const tasks = await client.call("listTasks", { query, signal });
-      const awaited = await waitedFor(tasks.filter((task) => task.status !== "unknown"));
+      const awaited = await selectAwaited(tasks.filter((task) => task.status !== "unknown"));
       if (awaited.length === 0) return;
       // Finished tasks, such as a job's earlier runs, only await cleanup.
-      const left = awaited.filter(({ status }) => !hasEnded.has(status)).length;
+      const left = awaited.filter(({ status }) => !terminalStatuses.has(status)).length;
       if (left !== shown && left > 0) session.note(`stopping ${counted(left, "task")} …\n`);
       shown = left;
       await sleep(pollMs, undefined, { signal });

@@ -1,7 +1,11 @@
 import { Builder } from "../../../features/images/io/deploy/builder.ts";
 import { type BuildSpec, pinnedByContent, serviceOfContext } from "../../../model/spec/index.ts";
 import { shortImage } from "../../output/table.ts";
-import { type ManifestFlags, manifestOptions, readManifest } from "../../project/manifest-files.ts";
+import {
+  loadManifestFiles,
+  type ManifestFlags,
+  readManifest,
+} from "../../project/manifest-files.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
 
@@ -18,9 +22,9 @@ export async function build(
   names: readonly string[],
   flags: BuildFlags,
 ): Promise<void> {
-  const files = { ...(await manifestOptions(session, flags)), services: names };
+  const files = { ...(await loadManifestFiles(session, flags)), services: names };
   const manifest = readManifest(session, flags, files);
-  const builds = chosen(manifest.builds ?? [], names);
+  const builds = selectBuilds(manifest.builds ?? [], names);
   if (builds.length === 0) session.note("No service has `build`.\n");
   const builder = new Builder(session, manifest, files);
   const args = (flags.buildArg ?? []).flatMap((text) => {
@@ -47,10 +51,13 @@ export async function build(
 }
 
 /** Selects the named builds and those that they use as build contexts. */
-function chosen(builds: readonly BuildSpec[], names: readonly string[]): readonly BuildSpec[] {
+function selectBuilds(
+  builds: readonly BuildSpec[],
+  names: readonly string[],
+): readonly BuildSpec[] {
   if (names.length === 0) return builds;
-  const wanted = new Set(names);
-  for (const name of wanted) {
+  const selected = new Set(names);
+  for (const name of selected) {
     const found = builds.find(({ service }) => service === name);
     if (found === undefined) {
       const others = builds.map(({ service }) => service).join(", ") || "none";
@@ -60,7 +67,7 @@ function chosen(builds: readonly BuildSpec[], names: readonly string[]): readonl
       );
     }
     for (const context of Object.values(found.keys.additional_contexts))
-      wanted.add(serviceOfContext(context) ?? name);
+      selected.add(serviceOfContext(context) ?? name);
   }
-  return builds.filter(({ service }) => wanted.has(service));
+  return builds.filter(({ service }) => selected.has(service));
 }

@@ -4,24 +4,24 @@ import { deliverImage } from "../../../features/images/io/deploy/deliver-image.t
 import { findLocalImage } from "../../../features/images/io/deploy/docker-command.ts";
 import { formatBytes, formatBytesCompact } from "../../../lib/units.ts";
 import { isImageName, isPinned, pinnedByContent, withoutPin } from "../../../model/spec/index.ts";
-import { shortImage, table } from "../../output/table.ts";
+import { formatTable, shortImage } from "../../output/table.ts";
 import { watchTransfers } from "../../output/transfer-watch.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
-import { confirmHarm } from "../../session/harm.ts";
+import { confirmDestructive } from "../../session/harm.ts";
 import { type Session, show } from "../../session/session.ts";
 
 /** `skein image ls`: lists the images that services use or Skein fetched, with their nodes. */
 export async function listImages(session: Session): Promise<void> {
   const { client, signal, namespace } = session;
   const { images, failures } = await client.call("listImages", { signal });
-  const meant = images.filter(
+  const selected = images.filter(
     ({ services, rollbacks }) =>
       namespace === undefined ||
       [...services, ...rollbacks].some((key) => key.startsWith(`${namespace}/`)),
   );
-  show(session, meant, (all) =>
-    table(
+  show(session, selected, (all) =>
+    formatTable(
       ["IMAGE", "SIZE", "USED BY", "NODES"],
       all.map(({ image, services, rollbacks, copies }) => [
         shortImage(image),
@@ -61,7 +61,7 @@ export async function pushImage(
       )
       .join(""),
   );
-  requireAll(pushed.failures);
+  throwOnFailures(pushed.failures);
   // The push has succeeded even if this check fails.
   await warnOfOtherBuilds(session, name).catch(() => undefined);
 }
@@ -85,7 +85,7 @@ export async function pruneImages(
 ): Promise<void> {
   const prune = (body: { readonly dryRun: boolean }) =>
     session.client.call("pruneImages", { body, signal: session.signal });
-  await confirmHarm(session, { yes: yes || dryRun }, "deletes", async () => {
+  await confirmDestructive(session, { yes: yes || dryRun }, "deletes", async () => {
     const { removed } = await prune({ dryRun: true });
     return removed.map(
       ({ node, image, size }) => `${shortImage(image)} on ${node} (${formatBytes(size)})`,
@@ -104,10 +104,10 @@ export async function pruneImages(
         )
         .join("") || "nothing to remove\n",
   );
-  requireAll(pruned.failures);
+  throwOnFailures(pruned.failures);
 }
 
-function requireAll(
+function throwOnFailures(
   failures: readonly { readonly node: string; readonly message: string }[],
 ): void {
   if (failures.length === 0) return;

@@ -1,11 +1,15 @@
 import { prepareServices } from "../../../features/services/io/deploy/prepare.ts";
 import { quoted } from "../../../lib/index.ts";
-import { namedServices } from "../../project/chosen-services.ts";
-import { type ManifestFlags, manifestOptions, readManifest } from "../../project/manifest-files.ts";
+import { selectServices } from "../../project/chosen-services.ts";
+import {
+  loadManifestFiles,
+  type ManifestFlags,
+  readManifest,
+} from "../../project/manifest-files.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import { type Session, show } from "../../session/session.ts";
-import { projectWords } from "../../session/typed-here.ts";
+import { toProjectArguments } from "../../session/typed-here.ts";
 
 /**
  * `skein pull [SERVICE…]`: reports tags that point to a newer image. Services stay pinned to their
@@ -24,9 +28,9 @@ export async function pull(
       `${image} need not be pulled: each node pulls the images of its tasks. This command takes services of the Compose file.`,
     );
   }
-  const files = { ...(await manifestOptions(session, flags)), services: names };
+  const files = { ...(await loadManifestFiles(session, flags)), services: names };
   const manifest = readManifest(session, flags, files);
-  const only = namedServices(manifest, names);
+  const only = selectServices(manifest, names);
   const services = await prepareServices(session, manifest, {
     isDryRun: true,
     build: false,
@@ -43,21 +47,23 @@ export async function pull(
   });
   for (const notice of fresh.notices) session.note(`warning: ${notice}\n`);
   const moved = fresh.changes.flatMap(({ namespace, name, action, details }, at) => {
-    const news = details.filter((line) => !plain.changes[at]?.details.includes(line));
-    return action === "update" && news.length > 0 ? [{ namespace, name, details: news }] : [];
+    const updates = details.filter((line) => !plain.changes[at]?.details.includes(line));
+    return action === "update" && updates.length > 0 ? [{ namespace, name, details: updates }] : [];
   });
   const lines = moved.map(
     ({ namespace, name, details }) => `${namespace}/${name}  ${details.join(", ")}\n`,
   );
-  const isUnsure = fresh.notices.some((notice) => !plain.notices.includes(notice));
-  const noNews = isUnsure
+  const hasLookupFailures = fresh.notices.some((notice) => !plain.notices.includes(notice));
+  const upToDateText = hasLookupFailures
     ? "not every image could be looked up, so there may be newer ones\n"
     : "no newer image found; nodes pull missing images when a task starts\n";
-  show(session, moved, () => lines.join("") || noNews);
-  if (isUnsure && !flags.ignorePullFailures) session.setExitCode(exitCode.failed);
+  show(session, moved, () => lines.join("") || upToDateText);
+  if (hasLookupFailures && !flags.ignorePullFailures) session.setExitCode(exitCode.failed);
   if (moved.length === 0) return;
-  const lenience = flags.allowIgnored ? ["--allow-ignored"] : [];
-  const sameFiles = [...projectWords(session.namespace, flags), ...lenience, ...names].map(quoted);
+  const extraFlags = flags.allowIgnored ? ["--allow-ignored"] : [];
+  const sameFiles = [...toProjectArguments(session.namespace, flags), ...extraFlags, ...names].map(
+    quoted,
+  );
   const update = ["skein up --pull always", ...sameFiles].join(" ");
   session.note(`Services keep their current images. To update them: ${update}\n`);
   session.setExitCode(exitCode.changes);

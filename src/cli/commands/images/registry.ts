@@ -11,7 +11,7 @@ import {
   registryOf,
 } from "../../../model/spec/images/registry-login.ts";
 import { maxValueBytes } from "../../../model/spec/storage/value-spec.ts";
-import { age, table } from "../../output/table.ts";
+import { formatAge, formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
 
@@ -32,7 +32,7 @@ export async function logIn(
       "Name the registry as in image names: HOST[:PORT], such as registry.example.com:5000",
     );
   }
-  const login = await loginFrom(session, registry, options);
+  const login = await readLogin(session, registry, options);
   const { verdict, reason } = await client.call("checkLogin", {
     body: { registry, login },
     signal,
@@ -44,27 +44,30 @@ export async function logIn(
   show(
     session,
     { registry, namespace: namespace ?? null },
-    () => `The login to ${registry} is stored for ${scopeText(namespace)}.\n`,
+    () => `The login to ${registry} is stored for ${formatScope(namespace)}.\n`,
   );
 }
 
-async function loginFrom(
+async function readLogin(
   session: Session,
   registry: string,
   options: LoginOptions,
 ): Promise<RegistryLogin> {
   const { passwordStdin } = options;
   let { username } = options;
-  const whole = `skein registry login ${registry} -u NAME --password-stdin`;
+  const fullCommand = `skein registry login ${registry} -u NAME --password-stdin`;
   if (username === undefined && !passwordStdin) {
     const known = await dockerLoginFor(session, registry);
     if (known !== undefined) return known;
     if (session.ask === undefined)
-      throw new CliError("usage", `Docker has no login to ${registry} here. Give one: ${whole}`);
+      throw new CliError(
+        "usage",
+        `Docker has no login to ${registry} here. Give one: ${fullCommand}`,
+      );
     username = (await session.ask(`User name at ${registry}: `)).trim();
   }
   if (!username || !(passwordStdin || process.stdin.isTTY))
-    throw new CliError("usage", `A login needs a name and a password: ${whole}`);
+    throw new CliError("usage", `A login needs a name and a password: ${fullCommand}`);
   const limit = { what: "the password", maxBytes: maxValueBytes.login };
   const typed = passwordStdin
     ? await readValueBytes(session, "-", limit)
@@ -86,18 +89,18 @@ async function askPassword({ note, signal }: Session): Promise<string> {
 
 /** `skein registry ls` */
 export async function listLogins(session: Session): Promise<void> {
-  const logins = (await loginsOfCluster(session)).filter(
+  const logins = (await fetchLogins(session)).filter(
     ({ namespace }) => namespace === null || namespace === (session.namespace ?? namespace),
   );
   show(session, logins, () =>
-    table(
+    formatTable(
       ["REGISTRY", "NAMESPACE", "KEPT", "USED BY", "AGE"],
       logins.map((login) => [
         login.registry,
         login.namespace ?? "(all)",
         login.goesWithUsers ? "while used" : "until logout",
         login.usedBy.join(",") || "-",
-        age(login.changedAt, session.now()),
+        formatAge(login.changedAt, session.now()),
       ]),
     ),
   );
@@ -107,7 +110,7 @@ export async function listLogins(session: Session): Promise<void> {
 export async function logOut(session: Session, address: string): Promise<void> {
   const { client, namespace, signal } = session;
   const registry = registryAt(address);
-  const logins = await loginsOfCluster(session);
+  const logins = await fetchLogins(session);
   for (const other of logins) {
     if (other.registry !== registry || other.namespace === null || other.namespace === namespace)
       continue;
@@ -127,11 +130,11 @@ export async function logOut(session: Session, address: string): Promise<void> {
   show(
     session,
     { registry, namespace: namespace ?? null },
-    () => `The login to ${registry} for ${scopeText(namespace)} is removed.\n`,
+    () => `The login to ${registry} for ${formatScope(namespace)} is removed.\n`,
   );
 }
 
-async function loginsOfCluster({ client, signal }: Session) {
+async function fetchLogins({ client, signal }: Session) {
   const values = await client.call("listValues", { query: { kind: "login" }, signal });
   return values.map(({ name, goesWithUsers, usedBy, versions }) => {
     const [registry = name, namespace = null] = name.split("@").reverse();
@@ -145,6 +148,6 @@ async function loginsOfCluster({ client, signal }: Session) {
   });
 }
 
-function scopeText(namespace: string | undefined): string {
+function formatScope(namespace: string | undefined): string {
   return namespace === undefined ? "all namespaces" : `namespace ${namespace}`;
 }

@@ -3,8 +3,8 @@
 import { once } from "node:events";
 import { PassThrough } from "node:stream";
 import type { ServiceView } from "../../../api/contract/index.ts";
-import { companionsOf } from "../../session/companions.ts";
-import { findNamed } from "../../session/find-task.ts";
+import { sidecarNamesOf } from "../../session/companions.ts";
+import { resolveTaskSelector } from "../../session/find-task.ts";
 import type { Session } from "../../session/session.ts";
 
 /** One log request. The daemon reads one container per task. */
@@ -12,42 +12,44 @@ type Source = {
   /** The API's `object` filter. Empty selects all tasks. */
   readonly object: string;
   /** Undefined selects the main container. */
-  readonly companion?: string | undefined;
+  readonly sidecar?: string | undefined;
 };
 
 /** The requests to send, and how much of the task name prefixes each line. */
-export type Asked = {
+export type LogSelection = {
   readonly sources: readonly Source[];
   readonly names: "none" | "task" | "namespace";
 };
 
 /** A name selects the container of that Compose service. A namespace selects all its containers. */
-export async function askedFor(
+export async function resolveLogSources(
   session: Session,
   texts: readonly string[],
   {
     namespace,
     allContainers,
   }: { readonly namespace?: string | undefined; readonly allContainers: boolean },
-): Promise<Asked> {
+): Promise<LogSelection> {
   const { client, signal } = session;
   if (texts.length === 0) {
     const services =
       namespace !== undefined || allContainers
         ? await client.call("listServices", { query: { namespace }, signal })
         : [];
-    const companions = services.flatMap((service) => ofCompanions(service, objectOf(service)));
+    const sidecars = services.flatMap((service) =>
+      sidecarSources(service, toObjectFilter(service)),
+    );
     return {
-      sources: joined([{ object: "" }, ...companions]),
+      sources: mergeSources([{ object: "" }, ...sidecars]),
       names: namespace === undefined ? "namespace" : "task",
     };
   }
-  const found = await Array.fromAsync(texts, (text) => findNamed(session, text));
+  const found = await Array.fromAsync(texts, (text) => resolveTaskSelector(session, text));
   for (const { service } of found) noteEarlierRuns(session, service);
-  const sources = joined(
-    found.flatMap(({ service, task, companion }) => {
-      const object = objectOf(service, task);
-      return allContainers ? [{ object }, ...ofCompanions(service, object)] : { object, companion };
+  const sources = mergeSources(
+    found.flatMap(({ service, task, sidecar }) => {
+      const object = toObjectFilter(service, task);
+      return allContainers ? [{ object }, ...sidecarSources(service, object)] : { object, sidecar };
     }),
   );
   const namespaces = new Set(found.map(({ service }) => service.namespace));
@@ -67,24 +69,24 @@ function noteEarlierRuns({ note }: Session, { namespace, name, job }: ServiceVie
   );
 }
 
-function objectOf({ namespace, name }: ServiceView, task?: string): string {
+function toObjectFilter({ namespace, name }: ServiceView, task?: string): string {
   const key = `${namespace}/${name}`;
   return task === undefined ? key : `${key}/${task.replace(`${name}.`, "")}`;
 }
 
-function ofCompanions(service: ServiceView, object: string): readonly Source[] {
-  return companionsOf(service).map((companion) => ({ object, companion }));
+function sidecarSources(service: ServiceView, object: string): readonly Source[] {
+  return sidecarNamesOf(service).map((sidecar) => ({ object, sidecar }));
 }
 
-function joined(sources: readonly Source[]): readonly Source[] {
-  return [...Map.groupBy(sources, ({ companion }) => companion)].map(([companion, alike]) => ({
-    object: [...new Set(alike.map(({ object }) => object))].join(","),
-    companion,
+function mergeSources(sources: readonly Source[]): readonly Source[] {
+  return [...Map.groupBy(sources, ({ sidecar }) => sidecar)].map(([sidecar, group]) => ({
+    object: [...new Set(group.map(({ object }) => object))].join(","),
+    sidecar,
   }));
 }
 
 /** Concatenates finite streams, or interleaves endless ones as their items arrive. */
-export async function* together<Item>(
+export async function* mergeLogStreams<Item>(
   streams: readonly AsyncIterable<Item>[],
   { areEndless }: { readonly areEndless: boolean },
 ): AsyncIterable<Item> {
@@ -93,10 +95,10 @@ export async function* together<Item>(
     return;
   }
   const all = new PassThrough({ objectMode: true }).setMaxListeners(0);
-  const pour = async (stream: AsyncIterable<Item>) => {
+  const forward = async (stream: AsyncIterable<Item>) => {
     for await (const item of stream) if (!all.write(item)) await once(all, "drain");
   };
-  Promise.all(streams.map(pour)).then(
+  Promise.all(streams.map(forward)).then(
     () => all.end(),
     (error: Error) => all.destroy(error),
   );

@@ -6,7 +6,7 @@ import type { Session } from "../../session/session.ts";
  * Rejects Docker's `logs -n 100` and kubectl's `logs -p web` with a hint, unless a namespace of
  * that name exists.
  */
-export async function refuseMixUp(
+export async function rejectMisreadFlags(
   { client, namespace = "", signal }: Session,
   texts: readonly string[],
   { projectName, follow }: { readonly projectName?: string; readonly follow?: boolean },

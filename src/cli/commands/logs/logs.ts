@@ -2,12 +2,12 @@
 
 import { type LogEntry, lineMatcher, maxMatchLength } from "../../../api/contract/index.ts";
 import { parseSinceMs } from "../../output/clock-text.ts";
-import { projectAtTerminal } from "../../project/whole-project.ts";
+import { findInteractiveProject } from "../../project/whole-project.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import type { Session } from "../../session/session.ts";
-import { type Asked, askedFor, together } from "./log-sources.ts";
-import { refuseMixUp } from "./logs-mix-up.ts";
+import { type LogSelection, mergeLogStreams, resolveLogSources } from "./log-sources.ts";
+import { rejectMisreadFlags } from "./logs-mix-up.ts";
 
 type LogsOptions = {
   readonly follow?: boolean;
@@ -39,20 +39,21 @@ export async function logs(
 ): Promise<void> {
   const { client, signal } = session;
   const { since, container } = options;
-  const search = searchOf(options, session.now());
+  const search = parseSearch(options, session.now());
   // As in Docker, --until in the past disables --follow.
   const follow = options.follow === true && search.until === undefined;
-  const tail = tailOf(options);
+  const tail = parseTail(options);
   if (container !== undefined && texts.length !== 1) {
     throw new CliError("usage", "-c selects a container of one service: name exactly one service");
   }
   const sinceMs = since === undefined ? undefined : parseSinceMs("--since", since, session.now());
-  await refuseMixUp(session, texts, options);
-  const isOpen = texts.length === 0 && !options.allNamespaces;
-  const namespace = session.namespace ?? (isOpen ? await projectAtTerminal(session) : undefined);
+  await rejectMisreadFlags(session, texts, options);
+  const isUnscoped = texts.length === 0 && !options.allNamespaces;
+  const namespace =
+    session.namespace ?? (isUnscoped ? await findInteractiveProject(session) : undefined);
   const { allContainers = false } = options;
-  const { sources, names } = await askedFor(session, texts, { namespace, allContainers });
-  const over = new AbortController();
+  const { sources, names } = await resolveLogSources(session, texts, { namespace, allContainers });
+  const finished = new AbortController();
   const query = {
     follow: follow ? "true" : "false",
     ...(namespace === undefined ? {} : { namespace }),
@@ -60,28 +61,28 @@ export async function logs(
     ...search,
     ...(tail === undefined ? {} : { tail }),
   } as const;
-  const streams = sources.map(async function* ({ object, companion }): AsyncIterable<Line> {
-    const chosen = container ?? companion;
+  const streams = sources.map(async function* ({ object, sidecar }): AsyncIterable<Line> {
+    const chosen = container ?? sidecar;
     const entries = client.stream("logs", {
       query: { ...query, object, ...(chosen === undefined ? {} : { container: chosen }) },
-      signal: AbortSignal.any([signal, over.signal]),
+      signal: AbortSignal.any([signal, finished.signal]),
     });
-    if (container !== undefined || companion === undefined) yield* entries;
-    else for await (const entry of entries) yield { ...entry, container: companion };
+    if (container !== undefined || sidecar === undefined) yield* entries;
+    else for await (const entry of entries) yield { ...entry, container: sidecar };
   });
   try {
-    const sent = withoutMissing(session, together(streams, { areEndless: follow }));
-    const entries = Object.keys(search).length === 0 ? sent : onlyFound(session, sent, search);
+    const sent = reportMissing(session, mergeLogStreams(streams, { areEndless: follow }));
+    const entries = Object.keys(search).length === 0 ? sent : filterMatches(session, sent, search);
     if (session.output !== "json") {
-      for await (const entry of withRunsNamed(session, entries))
-        session.print(lineOf(entry, names, options), { asItStands: true });
+      for await (const entry of markRuns(session, entries))
+        session.print(formatLine(entry, names, options), { verbatim: true });
     } else if (follow) {
       for await (const entry of entries) session.print(`${JSON.stringify(entry)}\n`);
-    } else await printList(session, entries);
+    } else await printJsonArray(session, entries);
   } catch (error) {
     if (!signal.aborted) throw error;
   } finally {
-    over.abort();
+    finished.abort();
   }
   // Ctrl-C is the normal way to end, so print nothing.
   if (signal.aborted) session.setExitCode(exitCode.interrupted);
@@ -92,7 +93,7 @@ export async function logs(
 }
 
 /** Reports missing logs on stderr, once per outage. Fails the command if no line was available. */
-async function* withoutMissing(
+async function* reportMissing(
   session: Session,
   entries: AsyncIterable<LogEntry>,
 ): AsyncIterable<LogEntry> {
@@ -119,7 +120,7 @@ async function* withoutMissing(
 }
 
 /** Marks the start of each job run on stderr, since all runs use the same task names. */
-async function* withRunsNamed(
+async function* markRuns(
   { note }: Session,
   entries: AsyncIterable<LogEntry>,
 ): AsyncIterable<LogEntry> {
@@ -136,17 +137,17 @@ async function* withRunsNamed(
 }
 
 /** Filters on the client, because an older daemon ignores the search parameters. */
-async function* onlyFound(
+async function* filterMatches(
   session: Session,
   entries: AsyncIterable<LogEntry>,
   { match = "", until }: Search,
 ): AsyncIterable<LogEntry> {
   const matches = lineMatcher(match);
-  let isTold = false;
+  let isReported = false;
   for await (const entry of entries) {
     if (matches(entry.text) && (until === undefined || entry.time <= until)) yield entry;
-    else if (!isTold) {
-      isTold = true;
+    else if (!isReported) {
+      isReported = true;
       session.note(
         "this daemon is too old to search: lines are filtered locally, and --tail counts all lines\n",
       );
@@ -155,7 +156,7 @@ async function* onlyFound(
 }
 
 /** Streams the entries as one JSON array, which may not fit in memory. */
-async function printList(session: Session, entries: AsyncIterable<LogEntry>): Promise<void> {
+async function printJsonArray(session: Session, entries: AsyncIterable<LogEntry>): Promise<void> {
   let separator = "[";
   for await (const entry of entries) {
     session.print(`${separator}\n${JSON.stringify(entry)}`);
@@ -164,7 +165,7 @@ async function printList(session: Session, entries: AsyncIterable<LogEntry>): Pr
   session.print(separator === "[" ? "[]\n" : "\n]\n");
 }
 
-function searchOf({ grep = "", until, follow }: LogsOptions, nowMs: number): Search {
+function parseSearch({ grep = "", until, follow }: LogsOptions, nowMs: number): Search {
   if (grep.length > maxMatchLength) {
     throw new CliError(
       "usage",
@@ -181,7 +182,7 @@ function searchOf({ grep = "", until, follow }: LogsOptions, nowMs: number): Sea
   };
 }
 
-function tailOf({ tail }: LogsOptions): number | undefined {
+function parseTail({ tail }: LogsOptions): number | undefined {
   if (tail === undefined || tail === "all") return undefined;
   const lines = /^\d+$/.test(tail) ? Number(tail) : Number.NaN;
   if (lines <= maxTail) return lines;
@@ -191,9 +192,9 @@ function tailOf({ tail }: LogsOptions): number | undefined {
   );
 }
 
-function lineOf(
+function formatLine(
   entry: Line,
-  names: Asked["names"],
+  names: LogSelection["names"],
   { timestamps, logPrefix = true }: LogsOptions,
 ): string {
   const { namespace, node, container } = entry;

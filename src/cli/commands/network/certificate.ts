@@ -1,36 +1,38 @@
 // Implements `skein certificate` and `skein ca`, for the TLS certificates of ingress hosts.
 
-import { remaining, table } from "../../output/table.ts";
+import { formatTable, formatTimeLeft } from "../../output/table.ts";
 import { type Session, show } from "../../session/session.ts";
 
 /** `skein certificate ls` */
 export async function listCertificates(session: Session): Promise<void> {
   const views = await session.client.call("listCertificates", { signal: session.signal });
   const nowMs = session.now();
-  const within = (time: string | undefined) =>
-    time === undefined || Date.parse(time) <= nowMs ? undefined : remaining(time, nowMs);
+  const timeUntil = (time: string | undefined) =>
+    time === undefined || Date.parse(time) <= nowMs ? undefined : formatTimeLeft(time, nowMs);
   show(session, views, () => {
     const rows = views.map(({ host, state, issuer, endsAt, renewsAt }) => [
       host,
       state,
       state === "off" ? "-" : (URL.parse(issuer)?.host ?? issuer),
-      within(endsAt) ?? "-",
-      renewsAt === undefined ? "-" : (within(renewsAt) ?? "due"),
+      timeUntil(endsAt) ?? "-",
+      renewsAt === undefined ? "-" : (timeUntil(renewsAt) ?? "due"),
     ]);
     const problems = views.flatMap(({ host, problem }) => {
       if (problem === undefined) return [];
-      const wait = within(problem.retryAt);
+      const wait = timeUntil(problem.retryAt);
       return `\n${host}: ${problem.cause}${wait ? ` Next attempt in ${wait}.` : ""}\n  ${problem.remedy}\n`;
     });
-    return table(["HOST", "STATE", "ISSUER", "EXPIRES IN", "RENEWS IN"], rows) + problems.join("");
+    return (
+      formatTable(["HOST", "STATE", "ISSUER", "EXPIRES IN", "RENEWS IN"], rows) + problems.join("")
+    );
   });
 }
 
 /** `skein certificate renew HOST` */
 export async function renewCertificate(session: Session, host: string): Promise<void> {
   const { client, signal } = session;
-  const decided = await client.call("renewCertificate", { body: { host }, signal });
-  show(session, decided, () => `${host} is being renewed. See: skein certificate ls\n`);
+  const result = await client.call("renewCertificate", { body: { host }, signal });
+  show(session, result, () => `${host} is being renewed. See: skein certificate ls\n`);
 }
 
 /** `skein ca` */
@@ -38,11 +40,11 @@ export async function showAuthority(session: Session, flags: { readonly pem?: bo
   const { client, signal } = session;
   const authority = await client.call("localAuthority", { body: {}, signal });
   show(session, authority, ({ rootPem, fingerprint }) =>
-    flags.pem ? rootPem : howToTrust(fingerprint),
+    flags.pem ? rootPem : formatTrustInstructions(fingerprint),
   );
 }
 
-function howToTrust(fingerprint: string): string {
+function formatTrustInstructions(fingerprint: string): string {
   return `This cluster's local CA signs certificates for names that no public issuer serves.
 SHA-256 ${fingerprint}
 

@@ -2,11 +2,11 @@
 
 import type { FirewallView } from "../../../api/contract/index.ts";
 import { atAddress, portsText } from "../../../model/spec/network/port-address.ts";
-import { table } from "../../output/table.ts";
+import { formatTable } from "../../output/table.ts";
 import { type Session, show } from "../../session/session.ts";
 
 /** `skein firewall status`, `confirm` and `disable` */
-export async function askFirewall(
+export async function callFirewallRoute(
   session: Session,
   route: "getFirewall" | "confirmFirewall" | "disableFirewall",
 ): Promise<void> {
@@ -36,7 +36,11 @@ function showFirewall(session: Session, view: FirewallView): void {
     ]),
     ...trusted.map((source) => ["all", `traffic from ${source}`]),
   ];
-  show(session, view, () => `The firewall of ${node} ${heading}:\n${table(["PORT", "FOR"], rows)}`);
+  show(
+    session,
+    view,
+    () => `The firewall of ${node} ${heading}:\n${formatTable(["PORT", "FOR"], rows)}`,
+  );
   for (const warning of warnings) session.note(`warning: ${warning}\n`);
   if (state !== "trial") return;
   session.note(

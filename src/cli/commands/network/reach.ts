@@ -2,7 +2,7 @@ import type { ReachTarget, ReachView } from "../../../api/contract/index.ts";
 import { codeOf } from "../../../lib/index.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
-import { findNamed, findTask } from "../../session/find-task.ts";
+import { findTask, resolveTaskSelector } from "../../session/find-task.ts";
 import { type Session, show, warnWithoutQuorum } from "../../session/session.ts";
 
 /**
@@ -10,8 +10,8 @@ import { type Session, show, warnWithoutQuorum } from "../../session/session.ts"
  * with 1 if it fails.
  */
 export async function whyTo(session: Session, from: string, to: string): Promise<void> {
-  const target = targetOf(to);
-  const { service, task } = await findNamed(session, from);
+  const target = parseTarget(to);
+  const { service, task } = await resolveTaskSelector(session, from);
   const body =
     task === undefined ? target : { ...target, task: (await findTask(session, from)).id };
   const params = { namespace: service.namespace, name: service.name };
@@ -24,12 +24,12 @@ export async function whyTo(session: Session, from: string, to: string): Promise
         "This daemon does not support service discovery. Upgrade all nodes first.",
       );
     });
-  show(session, view, reachText);
+  show(session, view, formatReachability);
   if (!view.reaches) session.setExitCode(exitCode.failed);
   await warnWithoutQuorum(session);
 }
 
-function targetOf(text: string): ReachTarget {
+function parseTarget(text: string): ReachTarget {
   const [, host, port, protocol] =
     /^(\w[\w.-]{0,253})(?::([1-9]\d*))?(?:\/(tcp|udp))?$/.exec(text) ?? [];
   if (host === undefined || Number(port) > 65_535) {
@@ -45,25 +45,25 @@ function targetOf(text: string): ReachTarget {
   };
 }
 
-function reachText(view: ReachView): string {
-  const alike = Map.groupBy(view.verdicts, ({ message, remedy, isTried, trial }) =>
-    [message, `${isTried ? "Tried" : "Not tried"}: ${trial}.`, remedy]
+function formatReachability(view: ReachView): string {
+  const groups = Map.groupBy(view.verdicts, ({ message, remedy, isTried, trial: probe }) =>
+    [message, `${isTried ? "Tried" : "Not tried"}: ${probe}.`, remedy]
       .map((line) => (line === "" ? "" : `  ${line}\n`))
       .join(""),
   );
-  const parts = [...alike].map(([text, verdicts]) => {
-    const who = verdicts.flatMap(({ task, node }) => (task === null ? [] : `${task} on ${node}`));
-    return who.length === 0 ? text : `${who.join(", ")}\n${text}`;
+  const parts = [...groups].map(([text, verdicts]) => {
+    const tasks = verdicts.flatMap(({ task, node }) => (task === null ? [] : `${task} on ${node}`));
+    return tasks.length === 0 ? text : `${tasks.join(", ")}\n${text}`;
   });
-  return `${headline(view)}\n${parts.join("")}`;
+  return `${formatHeadline(view)}\n${parts.join("")}`;
 }
 
-function headline({ from, to, reaches, verdicts }: ReachView): string {
+function formatHeadline({ from, to, reaches, verdicts }: ReachView): string {
   if (reaches)
     return `${from} ${verdicts.every(({ isTried }) => isTried) ? "reaches" : "should reach"} ${to}`;
   if (verdicts.every(({ cause }) => cause === null || cause === "not_known")) {
     return `It is not known whether ${from} reaches ${to}`;
   }
-  const isPartly = verdicts.some(({ cause }) => cause === null);
-  return `${from} does not reach ${to}${isPartly ? " from every task" : ""}`;
+  const isPartial = verdicts.some(({ cause }) => cause === null);
+  return `${from} does not reach ${to}${isPartial ? " from every task" : ""}`;
 }

@@ -1,7 +1,7 @@
 // Implements `skein route ls` and `skein why URL`, which show and explain ingress routes.
 
 import type { RouteView, UrlView } from "../../../api/contract/index.ts";
-import { remaining, table } from "../../output/table.ts";
+import { formatTable, formatTimeLeft } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import { type Session, show, warnWithoutQuorum } from "../../session/session.ts";
@@ -17,14 +17,14 @@ export async function listRoutes(session: Session): Promise<void> {
       view.urls.at(-1) ?? "",
       `${view.namespace}/${view.service}:${view.port}`,
       view.isAsleep ? "asleep" : `${view.replicas.length}`,
-      certificateText(view, session.now()),
+      formatCertificate(view, session.now()),
       Object.keys(view.keys).join(", ") || "-",
     ]);
     const problems = views.flatMap(({ host, certificate: { problem } = {} }) =>
       problem === undefined ? [] : `\n${host}: ${problem.cause}\n  ${problem.remedy}\n`,
     );
     return (
-      table(["URL", "SERVICE", "READY", "CERTIFICATE", "KEYS"], rows) +
+      formatTable(["URL", "SERVICE", "READY", "CERTIFICATE", "KEYS"], rows) +
       [...new Set(problems)].join("")
     );
   });
@@ -32,7 +32,7 @@ export async function listRoutes(session: Session): Promise<void> {
 }
 
 /** Expands `HOST[:PORT][/PATH]` to a URL, preferring HTTPS. Undefined if it names a service. */
-export async function urlMeantBy(
+export async function inferRouteUrl(
   { client, signal }: Session,
   text: string,
 ): Promise<string | undefined> {
@@ -45,13 +45,13 @@ export async function urlMeantBy(
   // An older daemon lacks this endpoint.
   const routes = await client.call("listRoutes", { query: {}, signal }).catch(() => []);
   const names = [url.hostname, url.hostname.replace(/^[^.]+/, "*")];
-  const own = routes.filter(({ host }) => names.includes(host));
+  const hostRoutes = routes.filter(({ host }) => names.includes(host));
   const mayBeTask = services.some(({ name }) => first.startsWith(`${name}.`));
-  if (own.length === 0) return mayBeTask || routes.length === 0 ? undefined : url.href;
-  const served = own.flatMap(({ urls }) => urls.flatMap((each) => URL.parse(each) ?? []));
-  const fitting = served.filter(({ port }) => url.port === "" || (port || "443") === url.port);
+  if (hostRoutes.length === 0) return mayBeTask || routes.length === 0 ? undefined : url.href;
+  const served = hostRoutes.flatMap(({ urls }) => urls.flatMap((each) => URL.parse(each) ?? []));
+  const matching = served.filter(({ port }) => url.port === "" || (port || "443") === url.port);
   const { protocol, port } =
-    fitting.find((each) => each.protocol === "https:") ?? fitting[0] ?? url;
+    matching.find((each) => each.protocol === "https:") ?? matching[0] ?? url;
   return Object.assign(url, { protocol, port }).href;
 }
 
@@ -68,17 +68,17 @@ export async function whyUrl(
     throw new CliError("usage", "--at and --to are for a service, not for a URL");
   const query = { url: url.origin + url.pathname + url.search };
   const view = await session.client.call("whyUrl", { query, signal: session.signal });
-  show(session, view, () => urlText(view, session.now()));
+  show(session, view, () => formatUrlView(view, session.now()));
   if (!view.isServed) session.setExitCode(exitCode.failed);
   await warnWithoutQuorum(session);
 }
 
-function urlText({ url, routes, notes }: UrlView, nowMs: number): string {
+function formatUrlView({ url, routes, notes }: UrlView, nowMs: number): string {
   const parts = routes.map((view) => {
     const { cause, remedy } = view.certificate?.problem ?? {};
     const replicas = view.replicas.map(({ task, node }) => `${task} on ${node}`).join(", ");
     const facts = {
-      certificate: view.certificate && certificateText(view, nowMs),
+      certificate: view.certificate && formatCertificate(view, nowMs),
       cause,
       remedy,
       replicas: view.isAsleep ? "asleep, the next request wakes it" : replicas || "none",
@@ -87,27 +87,27 @@ function urlText({ url, routes, notes }: UrlView, nowMs: number): string {
     };
     const rows = Object.entries(facts)
       .filter(([, value]) => value !== undefined)
-      .map(([name, value]) => ["", name, shortened(valueText(value))]);
-    return `${url} ${view.outcome}\n${table(["", "route", `${view.host}${view.path} of ${view.namespace}/${view.service}`], rows)}`;
+      .map(([name, value]) => ["", name, truncate(formatValue(value))]);
+    return `${url} ${view.outcome}\n${formatTable(["", "route", `${view.host}${view.path} of ${view.namespace}/${view.service}`], rows)}`;
   });
   return [...parts, ...notes.map((note) => `${note}\n`)].join("");
 }
 
-function certificateText({ certificate }: RouteView, nowMs: number): string {
+function formatCertificate({ certificate }: RouteView, nowMs: number): string {
   if (certificate === undefined) return "-";
   const { state, issuer, endsAt } = certificate;
   if (state !== "valid" || endsAt === undefined) return state;
-  return `${URL.parse(issuer)?.host ?? issuer}, expires in ${remaining(endsAt, nowMs)}`;
+  return `${URL.parse(issuer)?.host ?? issuer}, expires in ${formatTimeLeft(endsAt, nowMs)}`;
 }
 
-function valueText(value: unknown): string {
+function formatValue(value: unknown): string {
   if (typeof value !== "object" || value === null) return `${value}` || '""';
-  if (Array.isArray(value)) return value.map(valueText).join(", ");
+  if (Array.isArray(value)) return value.map(formatValue).join(", ");
   return Object.entries(value)
-    .map(([key, inner]) => `${key}: ${valueText(inner)}`)
+    .map(([key, inner]) => `${key}: ${formatValue(inner)}`)
     .join(", ");
 }
 
-function shortened(text: string): string {
+function truncate(text: string): string {
   return text.length > maxValueLength ? `${text.slice(0, maxValueLength)}…` : text;
 }

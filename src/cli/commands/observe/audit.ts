@@ -2,12 +2,12 @@
 
 import type { AuditRecordView } from "../../../api/contract/index.ts";
 import { clockText } from "../../../lib/time-text.ts";
-import { askerText } from "../../output/asker-text.ts";
+import { formatActor } from "../../output/asker-text.ts";
 import { parseSinceMs } from "../../output/clock-text.ts";
-import { table } from "../../output/table.ts";
+import { formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show, warnWithoutQuorum } from "../../session/session.ts";
-import { refuseOldDaemon } from "../../session/too-old.ts";
+import { rethrowAsOldDaemon } from "../../session/too-old.ts";
 
 type AuditOptions = {
   readonly since?: string;
@@ -32,16 +32,16 @@ export async function audit(
   if (!(Number.isInteger(limit) && limit >= 1 && limit <= maxTail)) {
     throw new CliError("usage", `--tail takes a whole number from 1 to ${maxTail}, not "${tail}"`);
   }
-  const timeOf = (flag: string, text: string | undefined) =>
+  const parseTime = (flag: string, text: string | undefined) =>
     text === undefined
       ? undefined
       : new Date(parseSinceMs(flag, text, session.now())).toISOString();
   const query = {
     ...{ namespace, object: objects.join(","), action: action.join(","), by: by.join(",") },
-    ...{ since: timeOf("--since", since), until: timeOf("--until", until), limit },
+    ...{ since: parseTime("--since", since), until: parseTime("--until", until), limit },
   };
-  const view = await client.call("listAudit", { query, signal }).catch(refuseOldDaemon);
-  show(session, view.records, (records) => auditTable(records, session.now()));
+  const view = await client.call("listAudit", { query, signal }).catch(rethrowAsOldDaemon);
+  show(session, view.records, (records) => formatAuditTable(records, session.now()));
   if (view.records.length === 0 && action.length > 0) {
     // Newer daemons may have more actions, so suggest the recorded ones instead of validating.
     const others = { query: { ...query, action: "", limit: defaultTail }, signal };
@@ -63,15 +63,15 @@ export async function audit(
 }
 
 /** Prints each changed field on its own line, so that none is truncated. */
-function auditTable(records: readonly AuditRecordView[], nowMs: number): string {
+function formatAuditTable(records: readonly AuditRecordView[], nowMs: number): string {
   const rows = records.flatMap(({ time, by, action, object, details, queuedAt }) => {
     const waited = queuedAt === null ? [] : [`queued at ${clockText(queuedAt, nowMs)}`];
     const [first = "", ...others] = [...details, ...waited];
     const from = by?.tokenId === null ? by.node : by?.from;
     return [
-      [clockText(time, nowMs), by ? askerText(by) : "-", from ?? "-", action, object, first],
+      [clockText(time, nowMs), by ? formatActor(by) : "-", from ?? "-", action, object, first],
       ...others.map((line) => ["", "", "", "", "", line]),
     ];
   });
-  return table(["TIME", "BY", "FROM", "ACTION", "OBJECT", "CHANGE"], rows);
+  return formatTable(["TIME", "BY", "FROM", "ACTION", "OBJECT", "CHANGE"], rows);
 }

@@ -4,12 +4,12 @@ import { pack } from "tar-stream";
 import type { BundleFile, LogLevelsView } from "../../../api/contract/index.ts";
 import { logLevels } from "../../../lib/index.ts";
 import { clockText } from "../../../lib/time-text.ts";
-import { table } from "../../output/table.ts";
+import { formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import { type Session, show } from "../../session/session.ts";
-import { refuseOldDaemon } from "../../session/too-old.ts";
+import { rethrowAsOldDaemon } from "../../session/too-old.ts";
 import { saveArchive } from "../../session/whole-file.ts";
 
 const weekMs = 7 * 86_400_000;
@@ -28,13 +28,14 @@ export async function bundle(
       if (each.isMissing) missing[each.name] = each.text;
       else yield each;
     }
-    const about = { madeAt, command: { version, node: process.versions.node }, missing };
-    yield { name: "bundle.json", text: `${JSON.stringify(about, undefined, 2)}\n` };
+    const metadata = { madeAt, command: { version, node: process.versions.node }, missing };
+    yield { name: "bundle.json", text: `${JSON.stringify(metadata, undefined, 2)}\n` };
   }
-  await saveArchive(session, archiveOf(folder, files()), { file, isPacked: true }).catch(
-    refuseOldDaemon,
+  await saveArchive(session, packArchive(folder, files()), { file, isCompressed: true }).catch(
+    rethrowAsOldDaemon,
   );
-  for (const [name, why] of Object.entries(missing)) session.note(`${name} is missing: ${why}\n`);
+  for (const [name, reason] of Object.entries(missing))
+    session.note(`${name} is missing: ${reason}\n`);
   if (file === "-") return;
   show(session, { file, missing }, () => `wrote ${file}\n`);
   session.note(
@@ -42,7 +43,10 @@ export async function bundle(
   );
 }
 
-async function* archiveOf(folder: string, files: AsyncIterable<Pick<BundleFile, "name" | "text">>) {
+async function* packArchive(
+  folder: string,
+  files: AsyncIterable<Pick<BundleFile, "name" | "text">>,
+) {
   const archive = pack();
   const fill = async () => {
     for await (const { name, text } of files) {
@@ -57,11 +61,11 @@ async function* archiveOf(folder: string, files: AsyncIterable<Pick<BundleFile, 
 /** `skein debug log-level [LEVEL]` */
 export async function logLevel(
   session: Session,
-  wanted: string | undefined,
+  requested: string | undefined,
   flags: { readonly node?: readonly string[]; readonly for?: string },
 ): Promise<void> {
   const { client, signal } = session;
-  const level = logLevels.find((each) => each === wanted) ?? null;
+  const level = logLevels.find((each) => each === requested) ?? null;
   const forMs = flags.for === undefined ? undefined : parseDurationFlag("--for", flags.for);
   if (forMs !== undefined && (level === null || forMs === 0 || forMs > weekMs)) {
     throw new CliError(
@@ -70,16 +74,16 @@ export async function logLevel(
     );
   }
   const query = { nodes: flags.node?.join(",") ?? "" };
-  const rows = await (wanted === undefined
+  const rows = await (requested === undefined
     ? client.call("listLogLevels", { query, signal })
     : client.call("setLogLevel", { query, body: { level, forMs }, signal })
-  ).catch(refuseOldDaemon);
+  ).catch(rethrowAsOldDaemon);
   const cell = (view: LogLevelsView["daemon"]) =>
     view?.until
       ? `${view.level} until ${clockText(view.until, session.now())}`
       : (view?.level ?? "-");
   show(session, rows, () =>
-    table(
+    formatTable(
       ["NODE", "DAEMON", "PROXY", "MESSAGE"],
       rows.map(({ node, daemon, proxy, problem }) => [
         node,
@@ -89,6 +93,6 @@ export async function logLevel(
       ]),
     ),
   );
-  const isPartial = wanted !== undefined && rows.some(({ problem }) => problem !== null);
+  const isPartial = requested !== undefined && rows.some(({ problem }) => problem !== null);
   if (isPartial) session.setExitCode(exitCode.failed);
 }

@@ -2,14 +2,14 @@
 
 import type { EventsView, EventView } from "../../../api/contract/index.ts";
 import { clockText } from "../../../lib/time-text.ts";
-import { askerText } from "../../output/asker-text.ts";
+import { formatActor } from "../../output/asker-text.ts";
 import { parseSinceMs } from "../../output/clock-text.ts";
-import { table } from "../../output/table.ts";
-import { objectInProject } from "../../session/bare-names.ts";
+import { formatTable } from "../../output/table.ts";
+import { qualifyEventObject } from "../../session/bare-names.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import type { Session } from "../../session/session.ts";
-import { noteMissing } from "./past.ts";
+import { noteUnreachableNodes } from "./past.ts";
 
 type EventsOptions = {
   readonly follow?: boolean;
@@ -32,18 +32,18 @@ export async function events(
   options: EventsOptions,
 ): Promise<void> {
   const { signal, client } = session;
-  const meant = options.allNamespaces
+  const resolved = options.allNamespaces
     ? objects
-    : await Promise.all(objects.map((text) => objectInProject(session, text)));
-  const query = queryOf(session, meant, options);
+    : await Promise.all(objects.map((text) => qualifyEventObject(session, text)));
+  const query = buildQuery(session, resolved, options);
   if (!options.follow) {
     const view = await client.call("listEvents", { query, signal });
     session.print(
       session.output === "json"
         ? `${JSON.stringify(view.events, undefined, 2)}\n`
-        : new EventTable(session.now()).text(view.events),
+        : new EventTable(session.now()).format(view.events),
     );
-    noteWhatLacks(session, view);
+    noteOmissions(session, view);
     return;
   }
   const shown = new EventTable(session.now());
@@ -52,9 +52,9 @@ export async function events(
       session.print(
         session.output === "json"
           ? view.events.map((event) => `${JSON.stringify(event)}\n`).join("")
-          : shown.text(view.events),
+          : shown.format(view.events),
       );
-      noteWhatLacks(session, view);
+      noteOmissions(session, view);
     }
   } catch (error) {
     if (!signal.aborted) throw error;
@@ -67,10 +67,10 @@ export async function events(
   }
 }
 
-function queryOf(session: Session, objects: readonly string[], options: EventsOptions) {
+function buildQuery(session: Session, objects: readonly string[], options: EventsOptions) {
   const { since, reason = [], type, tail, allNamespaces } = options;
-  const wanted = [undefined, "normal", "warning"].indexOf(type?.toLowerCase());
-  if (wanted < 0) throw new CliError("usage", `--type takes Normal or Warning, not "${type}"`);
+  const typeIndex = [undefined, "normal", "warning"].indexOf(type?.toLowerCase());
+  if (typeIndex < 0) throw new CliError("usage", `--type takes Normal or Warning, not "${type}"`);
   const limit = tail === undefined ? defaultTail : Number(tail);
   if (!(Number.isInteger(limit) && limit >= 1 && limit <= maxTail)) {
     throw new CliError("usage", `--tail takes a whole number from 1 to ${maxTail}, not "${tail}"`);
@@ -80,7 +80,9 @@ function queryOf(session: Session, objects: readonly string[], options: EventsOp
     object: objects.join(","),
     reason: reason.join(","),
     ...(namespace === undefined ? {} : { namespace }),
-    ...(wanted === 0 ? {} : { type: wanted === 1 ? ("Normal" as const) : ("Warning" as const) }),
+    ...(typeIndex === 0
+      ? {}
+      : { type: typeIndex === 1 ? ("Normal" as const) : ("Warning" as const) }),
     limit,
     ...(since === undefined
       ? {}
@@ -88,9 +90,9 @@ function queryOf(session: Session, objects: readonly string[], options: EventsOp
   };
 }
 
-function noteWhatLacks(session: Session, { unreachable, isCut }: EventsView): void {
+function noteOmissions(session: Session, { unreachable, isCut }: EventsView): void {
   if (isCut) session.note("older events are omitted; see --since, --tail and OBJECT\n");
-  noteMissing(session, unreachable);
+  noteUnreachableNodes(session, unreachable);
 }
 
 /** Formats batches of events as one table. Columns never shrink between batches. */
@@ -103,14 +105,14 @@ class EventTable {
     this.#nowMs = nowMs;
   }
 
-  text(events: readonly EventView[]): string {
+  format(events: readonly EventView[]): string {
     const rows = events.map((event) => [
       clockText(event.time, this.#nowMs),
       event.type,
       event.reason,
       event.object,
       event.node ?? "-",
-      event.by?.tokenId ? `${event.message} By ${askerText(event.by)}.` : event.message,
+      event.by?.tokenId ? `${event.message} By ${formatActor(event.by)}.` : event.message,
     ]);
     this.#widths = headings.map((heading, column) =>
       Math.max(
@@ -124,7 +126,7 @@ class EventTable {
       row.map((cell, column) => (column === last ? cell : cell.padEnd(this.#widths[column] ?? 0))),
     );
     const [first = [], ...others] = padded;
-    const lines = table(first, others).split("\n");
+    const lines = formatTable(first, others).split("\n");
     const shown = this.#isFirst ? lines : lines.slice(1);
     this.#isFirst = false;
     return shown.join("\n");

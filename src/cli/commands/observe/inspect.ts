@@ -3,16 +3,16 @@
 import type { NetworkView, ServiceView, TaskView } from "../../../api/contract/index.ts";
 import { reasonsOf } from "../../../features/services/io/rollout/reasons.ts";
 import { codeOf } from "../../../lib/index.ts";
-import { shortEndpoints } from "../../output/addresses-text.ts";
-import { specFacts } from "../../output/spec-facts.ts";
-import { type Facts, factsText, shortImage, table } from "../../output/table.ts";
-import { statusWord, transfersFor } from "../../output/task-table.ts";
-import { transferText } from "../../output/transfer-watch.ts";
-import { findNamed, findTask } from "../../session/find-task.ts";
+import { formatEndpoints } from "../../output/addresses-text.ts";
+import { summarizeSpec } from "../../output/spec-facts.ts";
+import { type DetailRows, formatDetails, formatTable, shortImage } from "../../output/table.ts";
+import { fetchAwaitedTransfers, formatTaskStatus } from "../../output/task-table.ts";
+import { formatTransfer } from "../../output/transfer-watch.ts";
+import { findTask, resolveTaskSelector } from "../../session/find-task.ts";
 import { type Session, show, warnWithoutQuorum } from "../../session/session.ts";
 import { inspectNode } from "../cluster/node.ts";
-import { recentEvents, recentText } from "./recent-events.ts";
-import { replicasText } from "./see.ts";
+import { fetchRecentEvents, formatRecentEvents } from "./recent-events.ts";
+import { formatReplicaCount } from "./see.ts";
 
 type Inspected = {
   readonly service: ServiceView;
@@ -24,9 +24,9 @@ type Inspected = {
 /** `skein inspect SERVICE[.SLOT]|NODE`. A service takes precedence over a node of the same name. */
 export async function inspect(session: Session, text: string): Promise<void> {
   const { client, signal } = session;
-  let named: Awaited<ReturnType<typeof findNamed>>;
+  let named: Awaited<ReturnType<typeof resolveTaskSelector>>;
   try {
-    named = await findNamed(session, text);
+    named = await resolveTaskSelector(session, text);
   } catch (error) {
     if (codeOf(error) !== "not_found") throw error;
     const nodes = await client.call("listNodes", { signal });
@@ -55,37 +55,40 @@ async function describe(
       ? null
       : client.call("serviceNetwork", { params: { namespace, name }, signal }),
     task ? [task] : client.call("listTasks", { query: { namespace, service: name }, signal }),
-    recentEvents(session, `${namespace}/${task?.name ?? name}`),
+    fetchRecentEvents(session, `${namespace}/${task?.name ?? name}`),
   ]);
-  const fetching: Facts = (await transfersFor(session, tasks, [service]))
+  const fetching: DetailRows = (await fetchAwaitedTransfers(session, tasks, [service]))
     .filter(({ image, node }) => image === service.image && node === (task?.node ?? node))
-    .map((transfer) => ["fetching", transferText(transfer)]);
+    .map((transfer) => ["fetching", formatTransfer(transfer)]);
   show(
     session,
     { service, network, tasks, events },
     (all) =>
-      (task ? taskText(task, all, fetching) : serviceText(all, fetching)) +
-      recentText(events, session.now()),
+      (task ? formatTask(task, all, fetching) : formatService(all, fetching)) +
+      formatRecentEvents(events, session.now()),
   );
 }
 
-const maxPlaces = 10;
+const maxSlots = 10;
 const maxReasons = 5;
 const noAddress = "none until all nodes are upgraded";
 
-function serviceText({ service, network, tasks }: Inspected, fetching: Facts): string {
-  const head = rowsText([
+function formatService({ service, network, tasks }: Inspected, fetching: DetailRows): string {
+  const head = formatRows([
     ["service", `${service.namespace}/${service.name} (revision ${service.revision})`],
     ["image", shortImage(service.image)],
-    ["replicas", `${replicasText(service)}, ${service.mode}`],
+    ["replicas", `${formatReplicaCount(service)}, ${service.mode}`],
     ["update", service.rollout === "normal" ? "" : service.rollout.replace("_", " ")],
     ...reasonsOf({ ...service, pending: service.pending.slice(0, maxReasons) }).map(
       (reason) => ["reason", reason] as const,
     ),
     ...fetching,
-    ...specFacts(service.spec),
-    ["depends_on", service.spec.dependsOn?.map((on) => on.service).join(", ") ?? ""],
-    ["published", shortEndpoints(service).join(", ")],
+    ...summarizeSpec(service.spec),
+    [
+      "depends_on",
+      service.spec.dependsOn?.map((networkNames) => networkNames.service).join(", ") ?? "",
+    ],
+    ["published", formatEndpoints(service).join(", ")],
     ["address", network?.address ?? noAddress],
     ["names", network?.names.join(", ") ?? ""],
     ["all healthy", network?.names.length ? `tasks.${service.name}` : ""],
@@ -99,37 +102,41 @@ function serviceText({ service, network, tasks }: Inspected, fetching: Facts): s
       task.name,
       task.address ?? "-",
       task.node,
-      stateText(task),
+      formatState(task),
       task.listens?.join(",") || "-",
     ]),
     ...empty.map(({ name, address }) => [name, address, "-", "no task", "-"]),
   ];
   if (rows.length === 0) return head;
-  const cut = { after: maxPlaces, see: `skein ps ${service.namespace}/${service.name}` };
-  return `${head}\n${table(["SLOT", "ADDRESS", "NODE", "STATUS", "LISTENS ON"], rows, { cut })}`;
+  const cut = { after: maxSlots, see: `skein ps ${service.namespace}/${service.name}` };
+  return `${head}\n${formatTable(["SLOT", "ADDRESS", "NODE", "STATUS", "LISTENS ON"], rows, { cut })}`;
 }
 
-function taskText(task: TaskView, { service: its, network }: Inspected, fetching: Facts): string {
+function formatTask(
+  task: TaskView,
+  { service: serviceView, network }: Inspected,
+  fetching: DetailRows,
+): string {
   const { name, namespace, service, listens, address } = task;
-  const place = name.slice(service.length + 1);
+  const slot = name.slice(service.length + 1);
   const names = [
     name,
-    `${service}-${place}`,
+    `${service}-${slot}`,
     `${name}.${namespace}`,
     `${name}.${namespace}.svc.cluster.local`,
   ];
-  return rowsText([
+  return formatRows([
     ["task", `${namespace}/${name} (${task.id}, revision ${task.revision})`],
     ["image", shortImage(task.image)],
-    ["status", stateText(task)],
+    ["status", formatState(task)],
     ["message", task.message],
-    ["remedy", its.troubles?.find(({ message }) => message === task.message)?.remedy ?? ""],
+    ["remedy", serviceView.troubles?.find(({ message }) => message === task.message)?.remedy ?? ""],
     ...fetching,
     ["restarts", task.restarts === 0 ? "" : String(task.restarts)],
     ["node", task.node],
     ["placed", task.placement],
     // The spec of an earlier revision is not available here.
-    ...(task.revision === its.revision ? specFacts(its.spec) : []),
+    ...(task.revision === serviceView.revision ? summarizeSpec(serviceView.spec) : []),
     ["container", task.containerId ?? ""],
     ["host ports", task.ports.join(", ")],
     ["address", network === null ? noAddress : (address ?? "")],
@@ -139,23 +146,26 @@ function taskText(task: TaskView, { service: its, network }: Inspected, fetching
   ]);
 }
 
-function stateText(task: TaskView): string {
+function formatState(task: TaskView): string {
   const health = task.health === "none" ? [] : [task.health];
   return [
-    statusWord(task),
+    formatTaskStatus(task),
     ...health,
     ...(task.hasNames === false ? ["no service discovery"] : []),
   ].join(", ");
 }
 
-function networkRows(network: NetworkView | null): Facts {
+function networkRows(network: NetworkView | null): DetailRows {
   if (network === null) return [];
   const { networks, isInternal, allow, callers, callees, otherNames } = network;
-  const on = networks.map(({ name, aliases }) =>
+  const networkNames = networks.map(({ name, aliases }) =>
     aliases.length === 0 ? name : `${name} (as ${aliases.join(", ")})`,
   );
   return [
-    ["networks", `${on.join(", ") || "none"}${isInternal ? "; internal: no egress" : ""}`],
+    [
+      "networks",
+      `${networkNames.join(", ") || "none"}${isInternal ? "; internal: no egress" : ""}`,
+    ],
     [
       "callers",
       `${callers.join(", ") || "no other service"}${allow === null ? "" : " (by x-network.allow)"}`,
@@ -170,6 +180,6 @@ function networkRows(network: NetworkView | null): Facts {
   ];
 }
 
-function rowsText(facts: Facts): string {
-  return factsText(facts, 13);
+function formatRows(facts: DetailRows): string {
+  return formatDetails(facts, 13);
 }

@@ -1,13 +1,13 @@
 import type { EventView, PastTaskView, PastView } from "../../../api/contract/index.ts";
 import { clockText } from "../../../lib/time-text.ts";
 import { parseTimeMs } from "../../output/clock-text.ts";
-import { age } from "../../output/table.ts";
-import { objectInProject } from "../../session/bare-names.ts";
+import { formatAge } from "../../output/table.ts";
+import { qualifyEventObject } from "../../session/bare-names.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
 
 /** `skein why NAME[.SLOT] --at TIME`: reconstructs a past state from the event history. */
-export async function whyThen(session: Session, name: string, at: string): Promise<void> {
+export async function whyAt(session: Session, name: string, at: string): Promise<void> {
   const atMs = parseTimeMs("--at", at, session.now());
   if (atMs > session.now()) {
     throw new CliError("usage", `"${at}" is in the future. --at takes a time in the past`);
@@ -16,45 +16,45 @@ export async function whyThen(session: Session, name: string, at: string): Promi
   const namespace = name.includes("/") ? undefined : session.namespace;
   const view = await session.client.call("whyThen", {
     query: {
-      object: await objectInProject(session, name),
+      object: await qualifyEventObject(session, name),
       at: new Date(atMs).toISOString(),
       ...(namespace === undefined ? {} : { namespace }),
     },
     signal: session.signal,
   });
-  show(session, view, (past) => pastText(past, session.now()));
-  noteMissing(session, view.unreachable);
+  show(session, view, (past) => formatPast(past, session.now()));
+  noteUnreachableNodes(session, view.unreachable);
 }
 
 /** Reports on stderr the nodes whose events are missing from the output. */
-export function noteMissing(session: Session, unreachable: readonly string[]): void {
+export function noteUnreachableNodes(session: Session, unreachable: readonly string[]): void {
   if (unreachable.length === 0) return;
   session.note(`events are missing from unreachable nodes: ${unreachable.join(", ")}\n`);
 }
 
-function pastText(view: PastView, nowMs: number): string {
+function formatPast(view: PastView, nowMs: number): string {
   const since = view.keptSince === null ? "none" : clockText(view.keptSince, nowMs);
   const head = `${view.object} at ${clockText(view.at, nowMs)}  (history since ${since})\n`;
   return [
     head,
-    ...historyLines(view.service, nowMs),
-    ...view.tasks.map((task) => taskText(task, view, nowMs)),
+    ...formatEventLines(view.service, nowMs),
+    ...view.tasks.map((task) => formatTask(task, view, nowMs)),
     ...view.pending.map((event) => {
-      const waited = age(event.time, Date.parse(view.at));
+      const waited = formatAge(event.time, Date.parse(view.at));
       return `${nameOf(event)}  ${event.reason} for ${waited}\n  ${event.message}\n`;
     }),
   ].join("");
 }
 
-function taskText(task: PastTaskView, { at }: PastView, nowMs: number): string {
+function formatTask(task: PastTaskView, { at }: PastView, nowMs: number): string {
   const revision = task.revision === null ? "" : `revision ${task.revision}, `;
-  const since = `placed ${age(task.placedAt, Date.parse(at))} before`;
+  const since = `placed ${formatAge(task.placedAt, Date.parse(at))} before`;
   const head = `${task.name}  ${task.state} on ${task.node}, ${since}  (${revision}log index ${task.index})\n`;
-  return [head, ...historyLines(task.events, nowMs)].join("");
+  return [head, ...formatEventLines(task.events, nowMs)].join("");
 }
 
 /** Formats one line per event. */
-export function historyLines(events: readonly EventView[], nowMs: number): readonly string[] {
+export function formatEventLines(events: readonly EventView[], nowMs: number): readonly string[] {
   const width = Math.max(0, ...events.map(({ reason }) => reason.length));
   return events.map((event) => {
     const index = event.isAgreed ? `  (log index ${event.index})` : "";

@@ -10,93 +10,95 @@ import type {
 } from "../../../api/contract/index.ts";
 import { counted } from "../../../lib/index.ts";
 import { clockText } from "../../../lib/time-text.ts";
-import { age, remaining, shortImage, table } from "../../output/table.ts";
-import { keptAs } from "../../rollout/kept-revision.ts";
+import { formatAge, formatTable, formatTimeLeft, shortImage } from "../../output/table.ts";
+import { findKeptRevision } from "../../rollout/kept-revision.ts";
 import { CliError } from "../../session/cli-error.ts";
-import { findNamed } from "../../session/find-task.ts";
+import { resolveTaskSelector } from "../../session/find-task.ts";
 import { findService, type Session, show, warnWithoutQuorum } from "../../session/session.ts";
-import { historyLines, noteMissing } from "./past.ts";
+import { formatEventLines, noteUnreachableNodes } from "./past.ts";
 
 /** `skein why NAME[.SLOT]` */
 export async function why(session: Session, name: string): Promise<void> {
-  const { service: found, task } = await findNamed(session, name);
+  const { service: found, task } = await resolveTaskSelector(session, name);
   const slot = task?.slice(task.lastIndexOf(".") + 1);
   const view = await session.client.call("why", {
     params: { namespace: found.namespace, name: found.name },
     signal: session.signal,
   });
-  const isAsked = (each: { readonly slot: number }) =>
+  const isSelected = (each: { readonly slot: number }) =>
     slot === undefined || String(each.slot) === slot;
-  const isOfAsked = (id: string | null) =>
-    view.tasks.some((each) => each.id === id && isAsked(each));
-  const asked: WhyView = {
+  const isSelectedTask = (id: string | null) =>
+    view.tasks.some((each) => each.id === id && isSelected(each));
+  const selected: WhyView = {
     ...view,
-    tasks: view.tasks.filter((each) => isAsked(each) || each.name === task),
-    pending: view.pending.filter((each) => isAsked(each) || each.node === slot),
+    tasks: view.tasks.filter((each) => isSelected(each) || each.name === task),
+    pending: view.pending.filter((each) => isSelected(each) || each.node === slot),
     events: view.events.filter(
       ({ objectId, object }) =>
-        slot === undefined || object.endsWith(`/${task}`) || isOfAsked(objectId),
+        slot === undefined || object.endsWith(`/${task}`) || isSelectedTask(objectId),
     ),
   };
-  if (slot !== undefined && asked.tasks.length + asked.pending.length === 0) {
+  if (slot !== undefined && selected.tasks.length + selected.pending.length === 0) {
     throw new CliError(
       "not_found",
       `There is no task ${name}. See: skein ps ${found.namespace}/${found.name}`,
     );
   }
-  show(session, asked, (answer) => whyText(answer, found, session.now()));
-  noteMissing(session, view.unreachable);
+  show(session, selected, (response) => formatExplanation(response, found, session.now()));
+  noteUnreachableNodes(session, view.unreachable);
   await warnWithoutQuorum(session);
 }
 
-function whyText(view: WhyView, { job, spec }: ServiceView, nowMs: number): string {
+function formatExplanation(view: WhyView, { job, spec }: ServiceView, nowMs: number): string {
   const where = `state at log index ${view.index}, leader ${view.leader ?? "none"}`;
-  const nodes = view.nodes.map((node) => verdictLine(node));
+  const nodes = view.nodes.map((node) => formatVerdict(node));
   return [
     `${view.service}  revision ${view.revision}  (${where})\n`,
     view.rollout === "" ? "" : `Rollout: ${view.rollout}.\n`,
-    job === null ? idleText(view.service, spec) : scheduleText(view.service, job, nowMs),
-    scalingText(view),
-    ...view.tasks.map((task) => taskText(task, view.events, nowMs)),
-    ...view.pending.map(pendingText),
+    job === null ? formatIdle(view.service, spec) : formatSchedule(view.service, job, nowMs),
+    formatScaling(view),
+    ...view.tasks.map((task) => formatTask(task, view.events, nowMs)),
+    ...view.pending.map(formatPendingTask),
     "One more task:\n",
     ...nodes,
   ].join("");
 }
 
-function idleText(key: string, { isStopped, mode, autoscale }: ServiceView["spec"]): string {
+function formatIdle(key: string, { isStopped, mode, autoscale }: ServiceView["spec"]): string {
   if (isStopped) return `It is stopped. To run it: skein start ${key}\n`;
   const hasNone = mode.kind === "replicated" && mode.replicas === 0 && autoscale === undefined;
   return hasNone ? `It has no replicas. To run one: skein scale ${key}=1\n` : "";
 }
 
-function scalingText({ scaling }: WhyView): string {
+function formatScaling({ scaling }: WhyView): string {
   if (scaling === undefined) return "";
   const { replicas, rule, because, now } = scaling;
   return `Autoscaled: ${counted(replicas, "replica")}\n  rule      ${rule}\n  because   ${because}\n  now       ${now}\n`;
 }
 
 /** Describes a job's schedule, since it has no tasks to explain between runs. */
-function scheduleText(service: string, { schedule, nextDueAt }: JobView, nowMs: number): string {
+function formatSchedule(service: string, { schedule, nextDueAt }: JobView, nowMs: number): string {
   if (schedule === null) return "";
   if (schedule.isSuspended) {
     return `Its schedule is suspended. To resume it: skein cron resume ${service}\n`;
   }
   if (nextDueAt === null) return "Its schedule has no next run.\n";
-  return `The next run is at ${clockText(nextDueAt, nowMs)}, in ${remaining(nextDueAt, nowMs)}.\n`;
+  return `The next run is at ${clockText(nextDueAt, nowMs)}, in ${formatTimeLeft(nextDueAt, nowMs)}.\n`;
 }
 
 /** Event reasons that the task's summary lines already cover. */
-const told = new Set(["Placed", "Started", "Healthy"]);
-const maxTold = 8;
+const summarizedReasons = new Set(["Placed", "Started", "Healthy"]);
+const maxEvents = 8;
 
-function taskText(
+function formatTask(
   task: WhyView["tasks"][number],
   events: WhyView["events"],
   nowMs: number,
 ): string {
-  const own = events.filter(({ objectId, reason }) => objectId === task.id && !told.has(reason));
-  const since = age(task.createdAt, nowMs);
+  const taskEvents = events.filter(
+    ({ objectId, reason }) => objectId === task.id && !summarizedReasons.has(reason),
+  );
+  const since = formatAge(task.createdAt, nowMs);
   // The age is that of the task, not of its phase.
   const time = task.phase === "Running" ? ` for ${since}` : `, created ${since} ago`;
   const state = task.hasStopped
@@ -107,17 +109,22 @@ function taskText(
     `${task.name}  ${state}  (revision ${task.revision}${decided})`,
     `  started   ${task.reason}`,
     ...(task.placement === "" ? [] : [`  placed    ${task.placement}`]),
-    ...restartLines(task),
+    ...formatRestarts(task),
     ...(task.throttledPercent === undefined
       ? []
       : [`  throttled ${task.throttledPercent} % of the time, by its CPU limit`]),
     ...(task.stopReason === "" ? [] : [`  stopped   ${task.stopReason}`]),
   ];
-  const history = historyLines(own.slice(-maxTold), nowMs);
+  const history = formatEventLines(taskEvents.slice(-maxEvents), nowMs);
   return [...lines.map((line) => `${line}\n`), ...history].join("");
 }
 
-function restartLines({ restarts, message, exitCode: code, status }: TaskView): readonly string[] {
+function formatRestarts({
+  restarts,
+  message,
+  exitCode: code,
+  status,
+}: TaskView): readonly string[] {
   const last = message === "" ? "" : ` Last: ${message}`;
   const times = restarts === 1 ? "once" : `${restarts} times`;
   if (restarts > 0) return [`  restarted ${times}.${last}`];
@@ -127,7 +134,7 @@ function restartLines({ restarts, message, exitCode: code, status }: TaskView): 
 }
 
 /** Explains why a task is pending and what would make it schedulable. */
-export function pendingText({
+export function formatPendingTask({
   service,
   slot,
   node,
@@ -137,10 +144,10 @@ export function pendingText({
 }: PendingView): string {
   const help = wouldHelp === "" ? "" : `Would be placed by: ${wouldHelp}.\n`;
   const first = nodes.length === 0 ? message : `${service}.${node ?? slot} is pending:`;
-  return `${first}\n${nodes.map(verdictLine).join("")}${help}`;
+  return `${first}\n${nodes.map(formatVerdict).join("")}${help}`;
 }
 
-function verdictLine(node: {
+function formatVerdict(node: {
   readonly node: string;
   readonly fits: boolean;
   readonly message: string;
@@ -161,34 +168,34 @@ export async function history(
     ...(values && { query: { values: "true" as const } }),
     signal: session.signal,
   });
-  show(session, revisions, (found) => historyTable(found, session.now()));
+  show(session, revisions, (found) => formatHistory(found, session.now()));
 }
 
-function historyTable(revisions: readonly RevisionView[], nowMs: number): string {
+function formatHistory(revisions: readonly RevisionView[], nowMs: number): string {
   const headings = ["REV", "CREATED", "BY", "IMAGE", "CHANGE", "STATUS"];
-  return table(
+  return formatTable(
     headings,
     revisions.map((each) => [
       String(each.revision),
-      each.createdAt === null ? "-" : `${age(each.createdAt, nowMs)} ago`,
+      each.createdAt === null ? "-" : `${formatAge(each.createdAt, nowMs)} ago`,
       each.by === "failed" ? "restored" : each.by,
       shortImage(each.image) || "-",
-      changeText(each, revisions),
-      statusOf(each, revisions),
+      formatChanges(each, revisions),
+      formatStatus(each, revisions),
     ]),
   );
 }
 
 /** The diff is available only while both this revision and the previous one are kept. */
-function changeText({ revision, changes }: RevisionView, all: readonly RevisionView[]): string {
+function formatChanges({ revision, changes }: RevisionView, all: readonly RevisionView[]): string {
   if (changes.length > 0) return changes.join(", ");
   const isKept = (number: number) =>
     all.some((each) => each.revision === number && each.status !== "forgotten");
   return revision === 1 || (isKept(revision) && isKept(revision - 1)) ? "-" : "no longer known";
 }
 
-function statusOf(of: RevisionView, all: readonly RevisionView[]): string {
-  const kept = keptAs(all, of.revision);
-  const status = kept === of.revision ? of.status : `same as ${kept}`;
-  return `${of.hasFailed ? "failed, " : of.hasNotRun ? "never ran, " : ""}${status}`;
+function formatStatus(view: RevisionView, all: readonly RevisionView[]): string {
+  const kept = findKeptRevision(all, view.revision);
+  const status = kept === view.revision ? view.status : `same as ${kept}`;
+  return `${view.hasFailed ? "failed, " : view.hasNotRun ? "never ran, " : ""}${status}`;
 }

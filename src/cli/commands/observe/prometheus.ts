@@ -8,12 +8,12 @@ import { createDirectorySync, writeFileInPlaceSync } from "../../../lib/io/atomi
 import { decodeToken } from "../../../transport/token.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
-import { ttlOf } from "../cluster/token.ts";
+import { parseTtl } from "../cluster/token.ts";
 
 /** Nodes to list for HTTP service discovery. Each of them returns all targets. */
-const maxAsked = 3;
+const maxDiscoveryNodes = 3;
 
-const names = { job: "skein-job.yaml", ca: "skein-ca.pem", token: "skein-token" };
+const fileNames = { job: "skein-job.yaml", ca: "skein-ca.pem", token: "skein-token" };
 
 /** `skein prometheus DIR` */
 export async function prometheus(
@@ -22,7 +22,7 @@ export async function prometheus(
   flags: { readonly ttl: string },
 ): Promise<void> {
   const { client, signal } = session;
-  const ttlMs = ttlOf(flags.ttl);
+  const ttlMs = parseTtl(flags.ttl);
   const { caPem, serverName, addresses } = await client.call("scraping", { signal });
   const pathOf = (name: string) => resolve(session.workingDirectory, folder, name);
   const write = (name: string, text: string, mode = 0o644) => {
@@ -35,21 +35,21 @@ export async function prometheus(
     }
   };
   // Write these first, so that a failure leaves no unused token.
-  write(names.ca, caPem);
-  write(names.job, jobText(serverName, addresses.slice(0, maxAsked)));
+  write(fileNames.ca, caPem);
+  write(fileNames.job, formatScrapeJob(serverName, addresses.slice(0, maxDiscoveryNodes)));
   const body = { role: "viewer", name: "prometheus", ttlMs } as const;
   const created = await client.call("createToken", { body, signal });
   const { tokenId, secret } = decodeToken(created.token);
   // Only the proof for metrics is stored. The secret is discarded, so it grants nothing else.
-  write(names.token, `${tokenId}.${signMetricsProof(secret, tokenId)}\n`, 0o600);
-  const files = Object.values(names).map(pathOf);
+  write(fileNames.token, `${tokenId}.${signMetricsProof(secret, tokenId)}\n`, 0o600);
+  const files = Object.values(fileNames).map(pathOf);
   show(
     session,
     { files, tokenId, expiresAt: created.expiresAt },
     () => `${files.join("\n")}
 
-Put ${names.ca} and ${names.token} beside prometheus.yml, where Prometheus may read them,
-and the job of ${names.job} under its scrape_configs.
+Put ${fileNames.ca} and ${fileNames.token} beside prometheus.yml, where Prometheus may read them,
+and the job of ${fileNames.job} under its scrape_configs.
 The token ${tokenId} reads metrics and nothing else, until ${created.expiresAt.slice(0, 10)}.
 `,
   );
@@ -59,7 +59,7 @@ The token ${tokenId} reads metrics and nothing else, until ${created.expiresAt.s
  * Formats the scrape job. Paths are relative to the Prometheus configuration. Version 2.42 needs an
  * explicit `type` in discovery configs. JSON strings are valid YAML.
  */
-function jobText(serverName: string, addresses: readonly string[]): string {
+function formatScrapeJob(serverName: string, addresses: readonly string[]): string {
   const sources = addresses.map(
     (address) => `    - url: ${JSON.stringify(`https://${address}${metricsPaths.targets}`)}
       authorization: *skein_token
@@ -70,9 +70,9 @@ function jobText(serverName: string, addresses: readonly string[]): string {
   scheme: https
   authorization: &skein_token
     type: Bearer
-    credentials_file: ${names.token}
+    credentials_file: ${fileNames.token}
   tls_config: &skein_tls
-    ca_file: ${names.ca}
+    ca_file: ${fileNames.ca}
     server_name: ${serverName}
   http_sd_configs:
 ${sources.join("")}`;

@@ -1,13 +1,13 @@
 import type { EventView } from "../../../api/contract/index.ts";
 import { clockText } from "../../../lib/time-text.ts";
-import { table } from "../../output/table.ts";
+import { formatTable } from "../../output/table.ts";
 import type { Session } from "../../session/session.ts";
-import { noteMissing } from "./past.ts";
+import { noteUnreachableNodes } from "./past.ts";
 
 const shownEvents = 5;
 
 /** Fetches the latest events of an object, such as `shop/web` or `node/n1`. */
-export async function recentEvents(
+export async function fetchRecentEvents(
   session: Session,
   object: string,
 ): Promise<readonly EventView[]> {
@@ -16,17 +16,17 @@ export async function recentEvents(
     query,
     signal: session.signal,
   });
-  noteMissing(session, unreachable);
+  noteUnreachableNodes(session, unreachable);
   return events;
 }
 
 /** Formats the event table that ends the output of `inspect`. */
-export function recentText(events: readonly EventView[], nowMs: number): string {
+export function formatRecentEvents(events: readonly EventView[], nowMs: number): string {
   const rows = events.map(({ time, reason, object, message }) => [
     clockText(time, nowMs),
     reason,
     object.slice(object.lastIndexOf("/") + 1),
     message,
   ]);
-  return rows.length === 0 ? "" : `\n${table(["TIME", "EVENT", "OBJECT", "MESSAGE"], rows)}`;
+  return rows.length === 0 ? "" : `\n${formatTable(["TIME", "EVENT", "OBJECT", "MESSAGE"], rows)}`;
 }

@@ -2,20 +2,20 @@
 
 import type { NodeView, ServiceView, TaskView } from "../../../api/contract/index.ts";
 import { formatBytesCompact, formatCpusCompact, formatCpuUsage } from "../../../lib/units.ts";
-import { shortEndpoints } from "../../output/addresses-text.ts";
-import { age, shortImage, table } from "../../output/table.ts";
-import { taskTable, transfersFor } from "../../output/task-table.ts";
+import { formatEndpoints } from "../../output/addresses-text.ts";
+import { formatAge, formatTable, shortImage } from "../../output/table.ts";
+import { fetchAwaitedTransfers, formatTaskTable } from "../../output/task-table.ts";
 import { findService, type Session, show, warnWithoutQuorum } from "../../session/session.ts";
 import { showQueued } from "../cluster/queue.ts";
 
 /** `skein node ls` */
 export async function listNodes(session: Session): Promise<void> {
   const nodes = await session.client.call("listNodes", { signal: session.signal });
-  show(session, nodes, (views) => nodeTable(views, session.now()));
+  show(session, nodes, (views) => formatNodeTable(views, session.now()));
   await warnWithoutQuorum(session);
 }
 
-function nodeTable(nodes: readonly NodeView[], nowMs: number): string {
+function formatNodeTable(nodes: readonly NodeView[], nowMs: number): string {
   const headings = [
     "NAME",
     "STATUS",
@@ -27,17 +27,17 @@ function nodeTable(nodes: readonly NodeView[], nowMs: number): string {
     "AGE",
     "VERSION",
   ];
-  return table(
+  return formatTable(
     headings,
     nodes.map((node) => [
       `${node.name}${node.isSelf ? "*" : ""}`,
       node.eligibility === "drain" ? `${node.status},drain` : node.status,
       node.role,
       String(node.tasks),
-      cpuText(node),
-      memoryText(node),
+      formatCpu(node),
+      formatMemory(node),
       node.address,
-      age(node.admittedAt, nowMs),
+      formatAge(node.admittedAt, nowMs),
       node.version || "-",
     ]),
     { spare: ["AGE", "ADDRESS"] },
@@ -45,17 +45,17 @@ function nodeTable(nodes: readonly NodeView[], nowMs: number): string {
 }
 
 /** Formats usage, capacity and reservations. */
-function cpuText({ cpu }: NodeView): string {
+function formatCpu({ cpu }: NodeView): string {
   const used = cpu.usedMillis === null ? "" : `${formatCpuUsage(cpu.usedMillis)}/`;
   return `${used}${formatCpusCompact(cpu.capacityMillis)} (req ${formatCpusCompact(cpu.reservedMillis)})`;
 }
 
-function memoryText({ memory }: NodeView): string {
+function formatMemory({ memory }: NodeView): string {
   const used = memory.usedBytes === null ? "" : `${formatBytesCompact(memory.usedBytes)}/`;
   return `${used}${formatBytesCompact(memory.capacityBytes)} (req ${formatBytesCompact(memory.reservedBytes)})`;
 }
 
-type Quiet = { readonly quiet?: boolean };
+type QuietFlag = { readonly quiet?: boolean };
 
 function showNames(session: Session, views: readonly (ServiceView | TaskView)[]): void {
   const names = [...new Set(views.map(({ namespace, name }) => `${namespace}/${name}`))];
@@ -63,17 +63,17 @@ function showNames(session: Session, views: readonly (ServiceView | TaskView)[])
 }
 
 /** `skein ls` */
-export async function listServices(session: Session, { quiet }: Quiet = {}): Promise<void> {
+export async function listServices(session: Session, { quiet }: QuietFlag = {}): Promise<void> {
   const query = { namespace: session.namespace };
   const services = await session.client.call("listServices", { query, signal: session.signal });
   if (quiet) return showNames(session, services);
-  show(session, services, (views) => serviceTable(views, session.now()));
+  show(session, services, (views) => formatServiceTable(views, session.now()));
   if (services.length === 0) await noteEmpty(session);
   await showQueued(session);
   await warnWithoutQuorum(session);
 }
 
-function serviceTable(services: readonly ServiceView[], nowMs: number): string {
+function formatServiceTable(services: readonly ServiceView[], nowMs: number): string {
   const headings = [
     "NAMESPACE",
     "NAME",
@@ -85,25 +85,25 @@ function serviceTable(services: readonly ServiceView[], nowMs: number): string {
     "ENDPOINTS",
     "AGE",
   ];
-  return table(
+  return formatTable(
     headings,
     services.map((service) => [
       service.namespace,
       service.name,
       service.mode,
-      replicasText(service) + (service.rollout === "paused" ? " (update paused)" : ""),
+      formatReplicaCount(service) + (service.rollout === "paused" ? " (update paused)" : ""),
       String(service.updated),
       shortImage(service.image),
       service.address ?? "-",
-      shortEndpoints(service, { urlsMax: 4 }).join(","),
-      age(service.createdAt, nowMs),
+      formatEndpoints(service, { urlsMax: 4 }).join(","),
+      formatAge(service.createdAt, nowMs),
     ]),
     { spare: ["ADDRESS", "MODE", "UPDATED", "AGE"] },
   );
 }
 
 /** Formats `3/3`, or `1/1 (3/5 completed)` for a job. */
-export function replicasText(service: ServiceView): string {
+export function formatReplicaCount(service: ServiceView): string {
   const { running, desired, completed, job, spec } = service;
   const now = `${running}/${desired}`;
   if (spec.isStopped === true) return `${now} (stopped)`;
@@ -111,15 +111,15 @@ export function replicasText(service: ServiceView): string {
   if (spec.autoscale) return `${now} (auto ${spec.autoscale.min}-${spec.autoscale.max})`;
   const run = job?.runs.at(-1);
   if (run === undefined) return completed === 0 ? now : `${now} (${completed} completed)`;
-  const of = job?.completions ?? run.succeeded;
-  return `${now} (${run.succeeded}/${of} completed)`;
+  const total = job?.completions ?? run.succeeded;
+  return `${now} (${run.succeeded}/${total} completed)`;
 }
 
 /** `skein ps [SERVICE…]` */
 export async function listTasks(
   session: Session,
   names: readonly string[],
-  { quiet }: Quiet = {},
+  { quiet }: QuietFlag = {},
 ): Promise<void> {
   const { client, namespace, signal } = session;
   const named = await Promise.all(names.map((name) => findService(session, name)));
@@ -134,14 +134,14 @@ export async function listTasks(
     await Promise.all(queries.map((query) => client.call("listTasks", { query, signal })))
   ).flat();
   if (quiet) return showNames(session, tasks);
-  const asked =
+  const services =
     session.output === "json" || found.length > 0
       ? found
       : await client.call("listServices", { query: { namespace }, signal });
-  const transfers = await transfersFor(session, tasks, asked);
-  show(session, tasks, (views) => taskTable(views, asked, transfers, session.now()));
-  if (asked.length === 0) await noteEmpty(session);
-  if (session.output === "table") noteStopped(session, asked);
+  const transfers = await fetchAwaitedTransfers(session, tasks, services);
+  show(session, tasks, (views) => formatTaskTable(views, services, transfers, session.now()));
+  if (services.length === 0) await noteEmpty(session);
+  if (session.output === "table") noteStopped(session, services);
   await warnWithoutQuorum(session);
 }
 
@@ -155,6 +155,6 @@ function noteStopped({ note }: Session, services: readonly ServiceView[]): void 
 
 async function noteEmpty(session: Session): Promise<void> {
   if (session.namespace === undefined || session.output === "json") return;
-  const { noteNearNamespaces } = await import("../../hints/near-names.ts");
-  await noteNearNamespaces(session, session.namespace);
+  const { noteSimilarNamespaces } = await import("../../hints/near-names.ts");
+  await noteSimilarNamespaces(session, session.namespace);
 }

@@ -4,13 +4,13 @@ import { describeMissingLeader } from "../../../api/client/quorum-text.ts";
 import type { StatusView } from "../../../api/contract/index.ts";
 import { counted } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
-import { attentionText } from "../../output/attention-text.ts";
-import { type Facts, factsText } from "../../output/table.ts";
-import { transfersNow, transferText } from "../../output/transfer-watch.ts";
+import { formatAlerts } from "../../output/attention-text.ts";
+import { type DetailRows, formatDetails } from "../../output/table.ts";
+import { fetchTransfers, formatTransfer } from "../../output/transfer-watch.ts";
 import { type Session, show } from "../../session/session.ts";
 
 /** Metrics come from all nodes, and an unreachable one must not delay the status. */
-const figuresMs = 1_000;
+const metricsTimeoutMs = 1_000;
 
 /** `skein status` */
 export async function status(session: Session): Promise<void> {
@@ -18,81 +18,81 @@ export async function status(session: Session): Promise<void> {
   const mayWait = view.unsettled.length > 0 || view.tasks.running < view.tasks.desired;
   const isText = session.output === "table";
   const [transfers, failing] = await Promise.all([
-    isText && mayWait ? transfersNow(session) : [],
-    isText && view.services > 0 ? failingServices(session) : [],
+    isText && mayWait ? fetchTransfers(session) : [],
+    isText && view.services > 0 ? fetchFailingServices(session) : [],
   ]);
-  const fetching = transfers.map((transfer) => ["fetching", transferText(transfer)] as const);
-  show(session, view, (shown) => statusText(shown, { fetching, failing }, session.now()));
+  const fetching = transfers.map((transfer) => ["fetching", formatTransfer(transfer)] as const);
+  show(session, view, (shown) => formatStatus(shown, { fetching, failing }, session.now()));
 }
 
 /** Services with failing requests, worst first. */
 type Failing = readonly (readonly [key: string, share: string])[];
 
-async function failingServices(session: Session): Promise<Failing> {
-  const signal = timeoutSignal(figuresMs, session.signal);
-  const figures = await session.client
+async function fetchFailingServices(session: Session): Promise<Failing> {
+  const signal = timeoutSignal(metricsTimeoutMs, session.signal);
+  const metrics = await session.client
     .call("listFigures", { query: { of: "services" }, signal })
     .catch(() => undefined);
-  if (!figures?.rows.some(({ failuresPerSecond }) => failuresPerSecond)) return [];
+  if (!metrics?.rows.some(({ failuresPerSecond }) => failuresPerSecond)) return [];
   const { FigureIndex } = await import("../../../ui/model/index.ts");
-  return [...new FigureIndex(figures).failing];
+  return [...new FigureIndex(metrics).failing];
 }
 
-function statusText(
+function formatStatus(
   view: StatusView,
-  { fetching, failing }: { readonly fetching: Facts; readonly failing: Failing },
+  { fetching, failing }: { readonly fetching: DetailRows; readonly failing: Failing },
   nowMs: number,
 ): string {
-  const { attention } = view;
-  const told = new Set(attention?.map(({ object }) => object));
+  const { attention: alerts } = view;
+  const alerted = new Set(alerts?.map(({ object }) => object));
   // Services without an alert are still converging. An older daemon sends no alerts, only these and
   // warnings.
-  const unsettled = view.unsettled.filter(({ service }) => !told.has(`service/${service}`));
+  const unsettled = view.unsettled.filter(({ service }) => !alerted.has(`service/${service}`));
   const below = view.unsettled.length - unsettled.length;
-  const warnings = attention === undefined ? view.warnings : [];
+  const warnings = alerts === undefined ? view.warnings : [];
   // A replica that is pending or backing off has no task.
-  const desired = Math.max(view.tasks.desired, view.tasks.running + missingReplicas(view));
-  const unsure = view.nodes.suspect > 0 ? " at last report" : "";
-  const rows: Facts = [
+  const desired = Math.max(view.tasks.desired, view.tasks.running + countMissingReplicas(view));
+  const staleNote = view.nodes.suspect > 0 ? " at last report" : "";
+  const rows: DetailRows = [
     ["cluster", view.clusterName ? `${view.clusterName} (${view.clusterId})` : view.clusterId],
     ["node", `${view.node.name} (skein ${view.version})`],
-    ["state", healthText(view)],
+    ["state", formatHealth(view)],
     ["leader", view.leader ?? "none"],
     ...(view.feeder === null ? [] : [["follows", view.feeder] as const]),
-    ["nodes", nodesText(view)],
-    ["services", servicesText(view)],
+    ["nodes", formatNodes(view)],
+    ["services", formatServices(view)],
     ...unsettled.flatMap(unsettledRows),
     ...(unsettled.length > 0 && below > 0 ? [["", `and ${below} more, see below`] as const] : []),
     ...fetching,
     ...failing.map((each) => ["failing", each.join(": ")] as const),
-    ["tasks", `${view.tasks.running} of ${desired} running${unsure}`],
+    ["tasks", `${view.tasks.running} of ${desired} running${staleNote}`],
     ...certificateRows(view, nowMs),
     ...warnings.map((warning) => ["warning", warning] as const),
     ["log", `term ${view.term}, committed ${view.commitIndex}, applied ${view.appliedIndex}`],
   ];
-  const facts = factsText(rows, 12);
-  if (attention === undefined) return facts;
+  const facts = formatDetails(rows, 12);
+  if (alerts === undefined) return facts;
   // A lost quorum or a slow start raises an alert only after a delay.
-  const isOpen = !view.quorum.hasQuorum || view.tasks.running < desired;
-  if (attention.length === 0 && isOpen)
+  const isConverging = !view.quorum.hasQuorum || view.tasks.running < desired;
+  if (alerts.length === 0 && isConverging)
     return `${facts}\nThe cluster has not converged yet. If that persists, an alert appears here.\n`;
   const key = failing[0]?.[0];
-  if (attention.length === 0 && key !== undefined)
+  if (alerts.length === 0 && key !== undefined)
     return `${facts}\nRequests are failing, although all tasks run. Check their logs: skein logs ${key}\n`;
-  return `${facts}\n${attentionText(attention, nowMs)}`;
+  return `${facts}\n${formatAlerts(alerts, nowMs)}`;
 }
 
-function missingReplicas({ unsettled }: StatusView): number {
+function countMissingReplicas({ unsettled }: StatusView): number {
   return unsettled.reduce((sum, { desired, running }) => sum + Math.max(0, desired - running), 0);
 }
 
-function healthText({ quorum }: StatusView): string {
+function formatHealth({ quorum }: StatusView): string {
   if (!quorum.hasQuorum) return `degraded: ${describeMissingLeader(quorum)}`;
   const voters = `${quorum.votersAlive} of ${quorum.voters} voters`;
   return quorum.votersAlive < quorum.voters ? `degraded: ${voters}` : `healthy: ${voters}`;
 }
 
-function nodesText({ nodes }: StatusView): string {
+function formatNodes({ nodes }: StatusView): string {
   const { total, alive, suspect, failed, left, draining } = nodes;
   const others = [
     [suspect, "suspect"],
@@ -104,7 +104,7 @@ function nodesText({ nodes }: StatusView): string {
   return [`${alive} of ${total} alive`, ...parts].join(", ");
 }
 
-function servicesText({ services, asleep, unsettled }: StatusView): string {
+function formatServices({ services, asleep, unsettled }: StatusView): string {
   const all = asleep === undefined ? String(services) : `${services}, ${asleep} asleep`;
   return unsettled.length === 0 ? all : `${all}, ${unsettled.length} not converged`;
 }
@@ -114,7 +114,7 @@ function unsettledRows({
   running,
   desired,
   reasons,
-}: StatusView["unsettled"][number]): Facts {
+}: StatusView["unsettled"][number]): DetailRows {
   return [
     ["", `${service} ${running}/${desired}`],
     ...reasons.map((reason) => ["", `  ${reason}`] as const),
@@ -122,7 +122,7 @@ function unsettledRows({
 }
 
 /** Formats the expiry of the node certificate. The daemon renews it and warns on failure. */
-function certificateRows({ certificateExpiresAt }: StatusView, nowMs: number): Facts {
+function certificateRows({ certificateExpiresAt }: StatusView, nowMs: number): DetailRows {
   if (certificateExpiresAt === null) return [];
   const leftMs = Date.parse(certificateExpiresAt) - nowMs;
   const days = counted(Math.floor(leftMs / 86_400_000), "day");

@@ -7,33 +7,33 @@ import { clockText } from "../../../lib/time-text.ts";
 import { wrapped } from "../../../ui/tui/text-width.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
-import { type Choice, choiceOf } from "./top/choice.ts";
-import { nameOf, type Row, sorted, topTable } from "./top/columns.ts";
+import { resolveTopSelection, type TopSelection } from "./top/choice.ts";
+import { formatTopTable, rowName, sortTopRows, type TopRow } from "./top/columns.ts";
 
 /** Metrics are sampled every ten seconds; this bounds the added display delay. */
-const everyMs = 2_500;
+const pollIntervalMs = 2_500;
 const retryMaxMs = 10_000;
 
 type Flags = { readonly sort: string; readonly once?: boolean; readonly watch?: boolean };
-type Look = {
+type Snapshot = {
   readonly time: string;
-  readonly rows: readonly Row[];
+  readonly rows: readonly TopRow[];
   /** Warnings about missing data. */
   readonly notes: readonly string[];
 };
 
 /** `skein top [tasks|services|nodes|routes] [SERVICE|NODE…]` */
 export async function top(session: Session, words: readonly string[], flags: Flags): Promise<void> {
-  const choice = await choiceOf(session, words);
-  const look = () => lookAt(session, choice, flags.sort);
+  const selection = await resolveTopSelection(session, words);
+  const poll = () => fetchSnapshot(session, selection, flags.sort);
   const hasScreen =
     process.stdout.isTTY && session.output === "table" && session.environment["TERM"] !== "dumb";
   if (flags.once || !(hasScreen || flags.watch)) {
-    const { rows, notes } = await look();
-    show(session, rows, () => topTable(choice.kind, rows));
+    const { rows, notes } = await poll();
+    show(session, rows, () => formatTopTable(selection.kind, rows));
     return warn(session, notes);
   }
-  await (hasScreen ? showLive : printChanges)(session, choice, look).catch((error: unknown) => {
+  await (hasScreen ? showLive : printChanges)(session, selection, poll).catch((error: unknown) => {
     // Ctrl-C is the normal way to end.
     if (!session.signal.aborted) throw error;
   });
@@ -43,26 +43,34 @@ function warn(session: Session, notes: readonly string[]): void {
   for (const note of notes) session.note(`warning: ${note}\n`);
 }
 
-async function printChanges(session: Session, { kind }: Choice, look: () => Promise<Look>) {
-  for (let before = ""; ; await systemClock.sleep(everyMs, session)) {
-    const { time, rows, notes } = await look();
+async function printChanges(
+  session: Session,
+  { kind }: TopSelection,
+  poll: () => Promise<Snapshot>,
+) {
+  for (let before = ""; ; await systemClock.sleep(pollIntervalMs, session)) {
+    const { time, rows, notes } = await poll();
     const now = JSON.stringify(rows);
     if (now === before) continue;
     if (session.output === "json") session.print(`${JSON.stringify({ time, rows })}\n`);
-    else session.print(`${before && "\n"}${topTable(kind, rows)}`);
+    else session.print(`${before && "\n"}${formatTopTable(kind, rows)}`);
     warn(session, notes);
     before = now;
   }
 }
 
-async function lookAt(session: Session, choice: Choice, sort: string): Promise<Look> {
+async function fetchSnapshot(
+  session: Session,
+  selection: TopSelection,
+  sort: string,
+): Promise<Snapshot> {
   const { client, signal } = session;
   const [view, nodes] = await Promise.all([
-    client.call("listFigures", { query: choice.query, signal }).catch(tooOld),
-    choice.kind === "nodes" ? client.call("listNodes", { signal }) : [],
+    client.call("listFigures", { query: selection.query, signal }).catch(explainOldDaemon),
+    selection.kind === "nodes" ? client.call("listNodes", { signal }) : [],
   ]);
-  const rows = view.rows.filter(choice.isShown).map((row): Row => {
-    const node = nodes.find(({ name }) => name === nameOf(row));
+  const rows = view.rows.filter(selection.isShown).map((row): TopRow => {
+    const node = nodes.find(({ name }) => name === rowName(row));
     if (node === undefined) return row;
     return {
       ...row,
@@ -77,60 +85,61 @@ async function lookAt(session: Session, choice: Choice, sort: string): Promise<L
     unreachable.length > 0 &&
       `no metrics from ${unreachable.join(", ")}: unreachable, or not upgraded yet`,
     uncounted.length > 0 &&
-      choice.kind !== "tasks" &&
+      selection.kind !== "tasks" &&
       `requests to ${uncounted.join(", ")} are not counted: the proxy is not responding, or predates the upgrade`,
   ];
   return {
     time: view.time,
-    rows: sorted(rows, sort),
+    rows: sortTopRows(rows, sort),
     notes: notes.filter((each) => each !== false),
   };
 }
 
-function tooOld(error: unknown): never {
+function explainOldDaemon(error: unknown): never {
   if (!hasReason(error, "unknown_route")) throw error;
   throw new CliError("conflict", "This node is too old to collect metrics. Upgrade it.");
 }
 
 /** Redraws the table in place. It changes no terminal mode, so none needs restoring. */
-async function showLive(session: Session, choice: Choice, look: () => Promise<Look>) {
-  let last = await look();
-  let trouble: string | undefined;
-  const steer = (codes: string) => process.stdout.write(codes);
+async function showLive(session: Session, selection: TopSelection, poll: () => Promise<Snapshot>) {
+  let last = await poll();
+  let problem: string | undefined;
+  const writeControl = (codes: string) => process.stdout.write(codes);
   const draw = () => {
     const { rows: height, columns: width } = process.stdout;
-    const notes = [...last.notes, ...(trouble === undefined ? [] : [trouble])];
-    const foot = (hidden: number) =>
+    const notes = [...last.notes, ...(problem === undefined ? [] : [problem])];
+    const footer = (hidden: number) =>
       `${hidden > 0 ? `and ${hidden} more; ` : ""}as of ${clockText(last.time, session.now())}; Ctrl-C quits`;
     const below = notes.flatMap((note) => wrapped(note, width || 80));
-    const room = Math.max(2, (height || 24) - below.length - 2);
-    let shown = Math.min(last.rows.length, room - 1);
-    const linesOf = () => topTable(choice.kind, last.rows.slice(0, shown)).trimEnd().split("\n");
+    const maxLines = Math.max(2, (height || 24) - below.length - 2);
+    let shown = Math.min(last.rows.length, maxLines - 1);
+    const renderLines = () =>
+      formatTopTable(selection.kind, last.rows.slice(0, shown)).trimEnd().split("\n");
     // On a narrow terminal a row takes several lines.
-    while (shown > 1 && linesOf().length > room) shown -= 1;
-    steer("\x1b[H");
-    for (const line of [...linesOf(), ...below, foot(last.rows.length - shown)]) {
-      steer("\x1b[2K");
+    while (shown > 1 && renderLines().length > maxLines) shown -= 1;
+    writeControl("\x1b[H");
+    for (const line of [...renderLines(), ...below, footer(last.rows.length - shown)]) {
+      writeControl("\x1b[2K");
       session.print(`${line}\n`);
     }
-    steer("\x1b[J");
+    writeControl("\x1b[J");
   };
   // Scroll the previous screen content into the scrollback instead of erasing it.
-  steer("\n".repeat(Math.max(0, (process.stdout.rows || 24) - 1)));
+  writeControl("\n".repeat(Math.max(0, (process.stdout.rows || 24) - 1)));
   process.stdout.on("resize", draw);
   try {
     for (let failures = 0; ; ) {
       draw();
       await systemClock.sleep(
-        backoffMs(failures, { initialMs: everyMs, maxMs: retryMaxMs }),
+        backoffMs(failures, { initialMs: pollIntervalMs, maxMs: retryMaxMs }),
         session,
       );
       try {
-        last = await look();
-        [trouble, failures] = [undefined, 0];
+        last = await poll();
+        [problem, failures] = [undefined, 0];
       } catch (error) {
         if (codeOf(error) !== "unreachable") throw error;
-        [trouble, failures] = [messageOf(error), failures + 1];
+        [problem, failures] = [messageOf(error), failures + 1];
       }
     }
   } finally {

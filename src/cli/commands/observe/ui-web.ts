@@ -6,7 +6,7 @@ import type { Session } from "../../session/session.ts";
 
 type WebFlags = { readonly web?: boolean; readonly port?: string; readonly readOnly?: boolean };
 
-const refused =
+const tokenRejectedNote =
   "The cluster rejects this command's token: it expired or was revoked. The dashboard no longer works; quit with Ctrl-C and start it with another token.\n";
 
 /**
@@ -15,11 +15,11 @@ const refused =
  */
 export async function uiWeb(
   session: Session,
-  place: readonly string[],
+  screen: readonly string[],
   flags: WebFlags,
 ): Promise<void> {
   const { client, signal } = session;
-  const port = portOf(flags, place);
+  const port = parsePort(flags, screen);
   // Report connection errors here instead of in the browser.
   const { node } = await client.call("status", { signal });
   session.note(`Serving the dashboard through ${node.name}, until Ctrl-C:\n`);
@@ -29,26 +29,26 @@ export async function uiWeb(
     isFirst = false;
     session.print(`${session.output === "json" ? JSON.stringify({ url }) : url}\n`);
   };
-  let isTold = false;
+  let isReported = false;
   const onRefused = () => {
-    if (!isTold) session.note(refused);
-    isTold = true;
+    if (!isReported) session.note(tokenRejectedNote);
+    isReported = true;
   };
-  const wanted = { transport: client.transport, port, isReadOnly: flags.readOnly === true };
-  await using _ = await startRelay({ ...wanted, onAddress, onRefused }).catch((error: unknown) => {
-    const why = { EADDRINUSE: "is in use", EACCES: "requires root" }[codeOf(error) ?? ""];
-    if (why === undefined) throw error;
-    throw new CliError("usage", `--port: ${port} ${why}. Name another, or leave --port out`);
+  const options = { transport: client.transport, port, isReadOnly: flags.readOnly === true };
+  await using _ = await startRelay({ ...options, onAddress, onRefused }).catch((error: unknown) => {
+    const reason = { EADDRINUSE: "is in use", EACCES: "requires root" }[codeOf(error) ?? ""];
+    if (reason === undefined) throw error;
+    throw new CliError("usage", `--port: ${port} ${reason}. Name another, or leave --port out`);
   });
   if (!signal.aborted) await once(signal, "abort");
 }
 
-function portOf({ web, port = "0" }: WebFlags, place: readonly string[]): number {
+function parsePort({ web, port = "0" }: WebFlags, screen: readonly string[]): number {
   if (!web) throw new CliError("usage", "--port applies to the dashboard: add --web");
-  if (place.length > 0) {
+  if (screen.length > 0) {
     throw new CliError(
       "usage",
-      `The dashboard opens on its overview: leave "${place.join(" ")}" out, and type it there after a colon`,
+      `The dashboard opens on its overview: leave "${screen.join(" ")}" out, and type it there after a colon`,
     );
   }
   if (/^\d{1,5}$/.test(port) && Number(port) <= 65_535) return Number(port);

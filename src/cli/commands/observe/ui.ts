@@ -5,13 +5,13 @@ import { type Report, runView } from "../../../ui/tui/index.ts";
 import { Tty } from "../../../ui/tui/io/tty.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
-import { type Asked, typedHere } from "../../session/typed-here.ts";
+import { qualifyCommands, type TargetFlags } from "../../session/typed-here.ts";
 
 /** `skein ui [SCREEN]`: runs the terminal UI. */
 export async function ui(
   session: Session,
-  place: readonly string[],
-  { readOnly = false, ...asked }: Asked & { readonly readOnly?: boolean },
+  screen: readonly string[],
+  { readOnly = false, ...targetFlags }: TargetFlags & { readonly readOnly?: boolean },
 ): Promise<void> {
   if (!isatty(0) || !isatty(1) || session.environment["TERM"] === "dumb") {
     throw new CliError(
@@ -24,9 +24,9 @@ export async function ui(
   try {
     await runView({
       ...{ client, namespace, clock: systemClock, display: tty },
-      ...{ isReadOnly: readOnly, start: place.join(" ") },
-      typedHere: (text) => typedHere(text, asked),
-      report: (report, signal) => printedBy(report, { ...session, signal }),
+      ...{ isReadOnly: readOnly, start: screen.join(" ") },
+      typedHere: (text) => qualifyCommands(text, targetFlags),
+      report: (report, signal) => captureReport(report, { ...session, signal }),
       shell: async (target, signal) =>
         (await import("../../exec/ui-shell.ts")).openShell(target, { client, tty, signal }),
       signal: AbortSignal.any([session.signal, tty.ended]),
@@ -39,7 +39,7 @@ export async function ui(
 }
 
 /** Captures the output of `inspect`, `why --at` or `doctor`. */
-async function printedBy(report: Report, outer: Session): Promise<string> {
+async function captureReport(report: Report, outer: Session): Promise<string> {
   let printed = "";
   const print = (text: string) => {
     printed += text;
@@ -50,7 +50,7 @@ async function printedBy(report: Report, outer: Session): Promise<string> {
   };
   if (report.kind === "doctor") await (await import("./doctor.ts")).doctor(session);
   else if (report.kind === "then") {
-    await (await import("./past.ts")).whyThen(session, report.object, report.at);
+    await (await import("./past.ts")).whyAt(session, report.object, report.at);
   } else await (await import("./inspect.ts")).inspect(session, report.object);
   return printed;
 }

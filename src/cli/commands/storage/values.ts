@@ -9,12 +9,12 @@ import { formatBytes } from "../../../lib/units.ts";
 import { maxValueBytes, type ValueKind } from "../../../model/spec/storage/value-spec.ts";
 import type { ValueName } from "../../../model/state/index.ts";
 import { describeChanges } from "../../output/changes-text.ts";
-import { age, table } from "../../output/table.ts";
+import { formatAge, formatTable } from "../../output/table.ts";
 import { followNamespaces } from "../../rollout/follow-namespaces.ts";
-import { nameInProject, nameToFill } from "../../session/bare-names.ts";
+import { qualifyResourceName, qualifyWriteTarget } from "../../session/bare-names.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
-import { confirmHarm } from "../../session/harm.ts";
+import { confirmDestructive } from "../../session/harm.ts";
 import { type Session, show, warnWithoutQuorum } from "../../session/session.ts";
 
 type SetOptions = {
@@ -28,39 +28,42 @@ type SetOptions = {
 };
 
 /** `skein secret|config-file set`. The content is never an argument, where `ps` would show it. */
-export async function setValue(
+export async function setStoredValue(
   session: Session,
   { kind, name }: ValueName,
   options: SetOptions,
 ): Promise<void> {
   const { file = "-", label, templateDriver, dryRun = false, detach } = options;
-  const it = `${kind} ${name}`;
+  const subject = `${kind} ${name}`;
   const settings = {
-    ...(label && { labels: Object.fromEntries(label.map(labelOf)) }),
-    ...(templateDriver !== undefined && { isTemplate: isTemplating(templateDriver) }),
+    ...(label && { labels: Object.fromEntries(label.map(parseLabel)) }),
+    ...(templateDriver !== undefined && { isTemplate: parseTemplateDriver(templateDriver) }),
   };
   if (file === "-" && process.stdin.isTTY) {
-    throw new CliError("usage", `Name the file that holds the ${it}, or pipe its value in.`);
+    throw new CliError("usage", `Name the file that holds the ${subject}, or pipe its value in.`);
   }
-  const reading = { what: `the ${it}`, maxBytes: maxValueBytes[kind] };
-  const bytes = await readValueBytes(session, file, reading);
+  const readOptions = { what: `the ${subject}`, maxBytes: maxValueBytes[kind] };
+  const bytes = await readValueBytes(session, file, readOptions);
   const data = bytes.toString("base64");
   // The command before the pipe probably failed. Do not roll out an empty value.
   if (file === "-" && data === "") {
     throw new CliError(
       "usage",
-      `Standard input for the ${it} is empty. To store an empty value, name /dev/null.`,
+      `Standard input for the ${subject} is empty. To store an empty value, name /dev/null.`,
     );
   }
   const { client, signal } = session;
-  const known = await valuesOf(session, kind);
+  const known = await fetchValues(session, kind);
   if (options.onlyNew && known.some((each) => each.name === name)) {
     throw new CliError(
       "conflict",
-      `The ${it} already exists. To change it, use set instead of create.`,
+      `The ${subject} already exists. To change it, use set instead of create.`,
     );
   }
-  const value = { kind, name: options.onlyNew ? name : await nameToFill(session, name, known) };
+  const value = {
+    kind,
+    name: options.onlyNew ? name : await qualifyWriteTarget(session, name, known),
+  };
   if (file !== "/dev/null") {
     const source = file === "-" ? "standard input" : `the file ${file}`;
     await refuseBlankValues(session, [{ ...value, bytes, source }]);
@@ -76,7 +79,9 @@ export async function setValue(
   );
   if (stored.isNew && stored.before?.goesWithUsers) {
     const remedy = "change its source as well, or write `external: true`";
-    session.note(`notice: the next \`skein up\` of its manifest sets the ${it} again; ${remedy}\n`);
+    session.note(
+      `notice: the next \`skein up\` of its manifest sets the ${subject} again; ${remedy}\n`,
+    );
   }
   if (kind === "secret" && stored.isNew && stored.before?.usedBy.length && !dryRun)
     await noteCertificate(session, value.name);
@@ -91,53 +96,53 @@ async function noteCertificate({ client, signal, note }: Session, name: string):
     .find((each) => certificateSecretsOf(each).includes(name));
   if (rule === undefined) return;
   const other = certificateSecretsOf(rule).find((each) => each !== name);
-  const fitting =
+  const condition =
     other === undefined ? "it is valid" : `it is valid and matches the secret ${other}`;
-  note(`notice: ${rule.host} is served with it only if ${fitting}. See: skein certificate ls\n`);
+  note(`notice: ${rule.host} is served with it only if ${condition}. See: skein certificate ls\n`);
 }
 
-function labelOf(text: string): readonly [string, string] {
+function parseLabel(text: string): readonly [string, string] {
   const [key = "", ...rest] = text.split("=");
   if (key === "") throw new CliError("usage", `--label takes KEY=VALUE, not "${text}"`);
   return [key, rest.join("=")];
 }
 
-function isTemplating(driver: string): boolean {
+function parseTemplateDriver(driver: string): boolean {
   if (driver === "golang" || driver === "none") return driver === "golang";
   throw new CliError("usage", `--template-driver takes golang or none, not "${driver}"`);
 }
 
-export async function listValues(session: Session, kind: ValueKind): Promise<void> {
+export async function listStoredValues(session: Session, kind: ValueKind): Promise<void> {
   const { namespace } = session;
-  const all = await valuesOf(session, kind);
-  const isWanted = ({ name, usedBy }: StoredValueView) =>
+  const all = await fetchValues(session, kind);
+  const isInNamespace = ({ name, usedBy }: StoredValueView) =>
     namespace === undefined ||
     name.startsWith(`${namespace}_`) ||
     usedBy.some((service) => service.startsWith(`${namespace}/`));
-  const rowOf = (view: StoredValueView) => {
-    const current = currentOf(view);
-    const since = current === undefined ? "-" : age(current.createdAt, session.now());
-    return [view.name, String(current?.version ?? "staged"), since, listed(view.usedBy)];
+  const toRow = (view: StoredValueView) => {
+    const current = currentVersionOf(view);
+    const since = current === undefined ? "-" : formatAge(current.createdAt, session.now());
+    return [view.name, String(current?.version ?? "staged"), since, formatList(view.usedBy)];
   };
-  show(session, all.filter(isWanted), (views) =>
-    table(["NAME", "VERSION", "AGE", "USED BY"], views.map(rowOf)),
+  show(session, all.filter(isInNamespace), (views) =>
+    formatTable(["NAME", "VERSION", "AGE", "USED BY"], views.map(toRow)),
   );
   await warnWithoutQuorum(session);
 }
 
-export async function inspectValue(
+export async function inspectStoredValue(
   session: Session,
   value: ValueName,
   { content }: { readonly content?: boolean },
 ): Promise<void> {
   const { client, signal } = session;
   const view = await findValue(session, value);
-  const shown = currentOf(view) ?? view.versions.at(-1);
+  const shown = currentVersionOf(view) ?? view.versions.at(-1);
   if (content && shown?.piece !== undefined) {
     const data = await buffer(client.download(shown.piece, { signal }));
     if (session.output === "json")
       session.print(`${JSON.stringify({ data: data.toString("base64") })}\n`);
-    else if (isUtf8(data)) session.print(data.toString(), { asItStands: true });
+    else if (isUtf8(data)) session.print(data.toString(), { verbatim: true });
     else
       throw new CliError("usage", `The config ${value.name} is not text. For base64, add --json`);
     return;
@@ -148,34 +153,34 @@ export async function inspectValue(
       ? [["content", `${formatBytes(shown.piece.size)}, ${shown.piece.digest}`]]
       : []),
     ...(shown?.isTemplate ? [["template", "golang"]] : []),
-    ["labels", listed(Object.entries(view.labels).map((pair) => pair.join("=")))],
-    ["used by", listed(view.usedBy)],
+    ["labels", formatList(Object.entries(view.labels).map((pair) => pair.join("=")))],
+    ["used by", formatList(view.usedBy)],
     ["stays", view.goesWithUsers ? "while services use it" : "until it is removed"],
   ];
-  show(session, view, () => table([view.kind, view.name], rows));
+  show(session, view, () => formatTable([view.kind, view.name], rows));
 }
 
-export async function valueHistory(session: Session, value: ValueName): Promise<void> {
+export async function showStoredValueHistory(session: Session, value: ValueName): Promise<void> {
   const { versions } = await findValue(session, value);
   const rows = versions.map(({ version, createdAt, state, usedBy }) => [
     String(version),
-    age(createdAt, session.now()),
+    formatAge(createdAt, session.now()),
     state,
-    listed(usedBy),
+    formatList(usedBy),
   ]);
-  show(session, versions, () => table(["VERSION", "AGE", "STATE", "USED BY"], rows));
+  show(session, versions, () => formatTable(["VERSION", "AGE", "STATE", "USED BY"], rows));
 }
 
-export async function removeValues(
+export async function removeStoredValues(
   session: Session,
   kind: ValueKind,
   texts: readonly string[],
   flags: YesFlag = {},
 ): Promise<void> {
-  const known = await valuesOf(session, kind);
-  const names = await Promise.all(texts.map((text) => nameInProject(session, text, known)));
+  const known = await fetchValues(session, kind);
+  const names = await Promise.all(texts.map((text) => qualifyResourceName(session, text, known)));
   const removed = [...new Set(names)];
-  await confirmHarm(session, flags, "permanently deletes", () =>
+  await confirmDestructive(session, flags, "permanently deletes", () =>
     known
       .filter(({ name }) => removed.includes(name))
       .map(({ name }) => `${kind} ${name}, with all its versions`),
@@ -187,7 +192,7 @@ export async function removeValues(
   show(session, { removed }, () => "");
 }
 
-async function valuesOf(
+async function fetchValues(
   { client, signal }: Session,
   kind: ValueName["kind"],
 ): Promise<readonly StoredValueView[]> {
@@ -198,14 +203,14 @@ async function findValue(
   session: Session,
   { kind, name: text }: ValueName,
 ): Promise<StoredValueView> {
-  const name = await nameInProject(session, text, await valuesOf(session, kind));
+  const name = await qualifyResourceName(session, text, await fetchValues(session, kind));
   return await session.client.call("getValue", { params: { kind, name }, signal: session.signal });
 }
 
-function currentOf({ versions }: StoredValueView) {
+function currentVersionOf({ versions }: StoredValueView) {
   return versions.find(({ state }) => state === "current");
 }
 
-function listed(items: readonly string[]): string {
+function formatList(items: readonly string[]): string {
   return items.join(", ") || "-";
 }

@@ -13,16 +13,16 @@ import type { Piece } from "../../../lib/piece.ts";
 import { portions } from "../../../lib/portions.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { followRollout } from "../../rollout/follow.ts";
-import { nameInProject, nameToFill } from "../../session/bare-names.ts";
+import { qualifyResourceName, qualifyWriteTarget } from "../../session/bare-names.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
-import { confirmHarm } from "../../session/harm.ts";
+import { confirmDestructive } from "../../session/harm.ts";
 import { type Session, show } from "../../session/session.ts";
 import { saveArchive } from "../../session/whole-file.ts";
-import { knownVolumes } from "./volume.ts";
+import { listKnownVolumes } from "./volume.ts";
 
-const pieceBytes = 32 * 2 ** 20;
-const progressEveryMs = 2_000;
+const blobBytes = 32 * 2 ** 20;
+const progressIntervalMs = 2_000;
 
 type Flags = YesFlag & {
   readonly node?: string;
@@ -41,9 +41,9 @@ export async function copyVolume(
   { to, from, replace, leaveUnnamed, detach, yes }: Flags & { readonly to: string },
 ): Promise<void> {
   const { client, signal } = session;
-  const volume = await nameInProject(session, text, await knownVolumes(session));
+  const volume = await qualifyResourceName(session, text, await listKnownVolumes(session));
   if (replace)
-    await confirmHarm(session, { yes }, "permanently deletes", () => [
+    await confirmDestructive(session, { yes }, "permanently deletes", () => [
       `the content of volume ${volume} on ${to}`,
     ]);
   const stream = client.stream("copyVolume", {
@@ -51,7 +51,7 @@ export async function copyVolume(
     body: { to, from, replace, leaveUnnamed },
     signal,
   });
-  const steps = await Array.fromAsync(followed(session, stream));
+  const steps = await Array.fromAsync(withProgress(session, stream));
   const volumes = [...new Set(steps.map((step) => step.volume))];
   const { node, services = [] } = steps[0] ?? {};
   show(
@@ -64,7 +64,7 @@ export async function copyVolume(
       ? `the original stays on ${node}; no task used it there, so none was moved. To see which copy is in use: skein volume ls\n`
       : `the original stays on ${node}. To delete it: skein volume rm ${volumes.join(" ")} --node ${node}\n`,
   );
-  if (!detach) await untilRunning(session, services);
+  if (!detach) await waitUntilRunning(session, services);
 }
 
 /** `skein volume export VOLUME FILE`. The file appears only once it is complete. */
@@ -75,7 +75,7 @@ export async function exportVolume(
   { node, stop, detach }: Flags,
 ): Promise<void> {
   const { client, signal } = session;
-  const volume = await nameInProject(session, text, await knownVolumes(session));
+  const volume = await qualifyResourceName(session, text, await listKnownVolumes(session));
   let size = 0;
   let source = "";
   let stopped: readonly string[] = [];
@@ -85,7 +85,7 @@ export async function exportVolume(
       body: { node, stop },
       signal,
     });
-    for await (const each of followed(session, stream)) {
+    for await (const each of withProgress(session, stream)) {
       const { step, data, bytes = 0, services = [] } = each;
       size = bytes;
       source = each.node;
@@ -97,7 +97,7 @@ export async function exportVolume(
       );
     }
   }
-  await saveArchive(session, archive(), { file, isPacked: /\.t?gz$/.test(file) });
+  await saveArchive(session, archive(), { file, isCompressed: /\.t?gz$/.test(file) });
   if (file === "-") {
     // The archive occupies stdout, so do not print rollout progress.
     if (stopped.length > 0) noteRestart(session, stopped.join(", "));
@@ -108,7 +108,7 @@ export async function exportVolume(
     { volume, file, bytes: size },
     () => `exported ${volume} from ${source} (${formatBytes(size)}) to ${file}\n`,
   );
-  if (!detach) await untilRunning(session, stopped);
+  if (!detach) await waitUntilRunning(session, stopped);
 }
 
 /** `skein volume import VOLUME FILE`. No task is stopped until the upload is complete. */
@@ -119,36 +119,36 @@ export async function importVolume(
   { node, replace, force, detach, yes }: Flags,
 ): Promise<void> {
   const { client, signal } = session;
-  const known = await knownVolumes(session);
+  const known = await listKnownVolumes(session);
   // --replace refers to an existing volume.
   const volume = replace
-    ? await nameInProject(session, text, known)
-    : await nameToFill(session, text, known, { yes });
+    ? await qualifyResourceName(session, text, known)
+    : await qualifyWriteTarget(session, text, known, { yes });
   if (replace)
-    await confirmHarm(session, { yes }, "permanently deletes", () => [
+    await confirmDestructive(session, { yes }, "permanently deletes", () => [
       `the current content of volume ${volume}, for every replica that uses it; its tasks stop until ${file} is imported`,
     ]);
-  const tell = progressLines(session);
-  const pieces: Piece[] = [];
+  const report = createProgressReporter(session);
+  const blobs: Piece[] = [];
   let size = 0;
-  for await (const portion of portions(unpacked(session, file), pieceBytes)) {
-    const piece = { digest: `sha256:${hash("sha256", portion)}`, size: portion.length };
-    await client.upload(piece, [portion], { signal });
-    pieces.push(piece);
-    size += piece.size;
-    tell(`uploading ${file}`, `: ${formatBytes(size)}`);
+  for await (const chunk of portions(readArchive(session, file), blobBytes)) {
+    const blob = { digest: `sha256:${hash("sha256", chunk)}`, size: chunk.length };
+    await client.upload(blob, [chunk], { signal });
+    blobs.push(blob);
+    size += blob.size;
+    report(`uploading ${file}`, `: ${formatBytes(size)}`);
     // Querying the earlier blobs keeps them from being garbage-collected during a long upload.
     await client.call("missingContent", {
-      body: { digests: pieces.map(({ digest }) => digest) },
+      body: { digests: blobs.map(({ digest }) => digest) },
       signal,
     });
   }
   const stream = client.stream("importVolume", {
     params: { volume },
-    body: { pieces, node, replace, force },
+    body: { pieces: blobs, node, replace, force },
     signal,
   });
-  const steps = await Array.fromAsync(followed(session, stream));
+  const steps = await Array.fromAsync(withProgress(session, stream));
   const { node: on, services = [] } = steps[0] ?? {};
   show(
     session,
@@ -157,11 +157,11 @@ export async function importVolume(
   );
   for (const warning of new Set(steps.flatMap((step) => step.warning ?? [])))
     session.note(`warning: ${warning}\n`);
-  if (!detach) await untilRunning(session, services);
+  if (!detach) await waitUntilRunning(session, services);
 }
 
 /** Reads a tar archive. Gzip is detected from the content, since a pipe has no extension. */
-async function* unpacked(
+async function* readArchive(
   { workingDirectory, signal }: Session,
   file: string,
 ): AsyncGenerator<Uint8Array> {
@@ -176,7 +176,7 @@ async function* unpacked(
       yield first;
       yield* rest;
     }
-    if (first[0] === 0x1f && first[1] === 0x8b) yield* gunzipped(all());
+    if (first[0] === 0x1f && first[1] === 0x8b) yield* decompress(all());
     else if (first.toString("latin1", 257, 262) === "ustar") yield* all();
     else throw new Error("it is not a tar archive, plain or gzip");
   } catch (error) {
@@ -184,7 +184,7 @@ async function* unpacked(
   }
 }
 
-function gunzipped(packed: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+function decompress(packed: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   const gunzip = createGunzip();
   pipeline(packed, gunzip).catch(() => undefined); // The reader receives the error.
   return gunzip;
@@ -193,11 +193,11 @@ function gunzipped(packed: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array>
 /**
  * Prints progress for each step. If the stream breaks, notes that stopped services will restart.
  */
-async function* followed(
+async function* withProgress(
   session: Session,
   steps: AsyncIterable<VolumeStep>,
 ): AsyncGenerator<VolumeStep> {
-  const tell = progressLines(session);
+  const report = createProgressReporter(session);
   let stopped = "";
   let isDone = false;
   try {
@@ -206,15 +206,15 @@ async function* followed(
       isDone = step === "done";
       if (step === "stopping" && services.length > 0) {
         stopped = services.join(", ");
-        tell(`stopping ${stopped} on ${node}`);
+        report(`stopping ${stopped} on ${node}`);
       }
       const total =
         totalBytes === undefined
           ? ""
           : ` of about ${formatBytes(Math.max(totalBytes, each.bytes ?? 0))}`;
       if (step === "copying")
-        tell(`copying ${volume}`, `: ${formatBytes(each.bytes ?? 0)}${total}`);
-      if (step === "checking") tell(`checking ${volume}`);
+        report(`copying ${volume}`, `: ${formatBytes(each.bytes ?? 0)}${total}`);
+      if (step === "checking") report(`checking ${volume}`);
       yield each;
     }
   } finally {
@@ -232,17 +232,20 @@ function noteRestart({ note }: Session, services: string): void {
 }
 
 /** Returns a reporter that prints each new step at once and throttles its progress updates. */
-function progressLines({ note, now }: Session): (what: string, howFar?: string) => void {
-  let last = { what: "", howFar: "", atMs: 0 };
-  return (what, howFar = "") => {
-    if (what === last.what && (howFar === last.howFar || now() - last.atMs < progressEveryMs))
+function createProgressReporter({ note, now }: Session): (step: string, progress?: string) => void {
+  let last = { step: "", progress: "", atMs: 0 };
+  return (step, progress = "") => {
+    if (
+      step === last.step &&
+      (progress === last.progress || now() - last.atMs < progressIntervalMs)
+    )
       return;
-    last = { what, howFar, atMs: now() };
-    note(`${what}${howFar}\n`);
+    last = { step, progress, atMs: now() };
+    note(`${step}${progress}\n`);
   };
 }
 
-async function untilRunning(session: Session, services: readonly string[]): Promise<void> {
+async function waitUntilRunning(session: Session, services: readonly string[]): Promise<void> {
   for (const [namespace, keys] of Map.groupBy(services, (key) => key.slice(0, key.indexOf("/")))) {
     const names = new Set(keys.map((key) => key.slice(namespace.length + 1)));
     await followRollout(session, names, { namespace, isUpdate: false, changes: [] });

@@ -1,10 +1,10 @@
 // Implements `skein volume locations`, `reset` and `adopt`, which manage storage records.
 
 import type { StorageRecordView } from "../../../api/contract/storage/records.ts";
-import { table } from "../../output/table.ts";
-import { nameInProject } from "../../session/bare-names.ts";
+import { formatTable } from "../../output/table.ts";
+import { qualifyResourceName } from "../../session/bare-names.ts";
 import type { YesFlag } from "../../session/confirm.ts";
-import { confirmHarm } from "../../session/harm.ts";
+import { confirmDestructive } from "../../session/harm.ts";
 import { type Session, show } from "../../session/session.ts";
 
 type Flags = YesFlag & { readonly node?: string; readonly from?: string };
@@ -13,10 +13,10 @@ type Flags = YesFlag & { readonly node?: string; readonly from?: string };
 export async function listLocations(session: Session): Promise<void> {
   const all = await session.client.call("listStorage", { signal: session.signal });
   const records = all.filter(({ namespace }) => namespace === (session.namespace ?? namespace));
-  show(session, records, locationTable);
+  show(session, records, formatLocationTable);
 }
 
-function locationTable(records: readonly StorageRecordView[]): string {
+function formatLocationTable(records: readonly StorageRecordView[]): string {
   const rows = records.flatMap(({ name, kind, locations }) =>
     locations.map(({ node, slot, status, services }) => [
       name,
@@ -27,13 +27,13 @@ function locationTable(records: readonly StorageRecordView[]): string {
       services.join(", "),
     ]),
   );
-  return table(["NAME", "KIND", "REPLICA", "NODE", "STATUS", "SERVICES"], rows);
+  return formatTable(["NAME", "KIND", "REPLICA", "NODE", "STATUS", "SERVICES"], rows);
 }
 
 /** `skein volume reset VOLUME` */
 export async function resetStorage(session: Session, text: string, flags: Flags): Promise<void> {
   const name = await resolveName(session, text);
-  await confirmHarm(session, flags, "starts services without", () => [
+  await confirmDestructive(session, flags, "starts services without", () => [
     `the data of ${name}${flags.node === undefined ? "" : ` on ${flags.node}`}`,
   ]);
   const body = { name, node: flags.node };
@@ -51,7 +51,7 @@ export async function resetStorage(session: Session, text: string, flags: Flags)
 export async function adoptStorage(session: Session, text: string, flags: Flags): Promise<void> {
   const { node = "", from } = flags;
   const name = await resolveName(session, text);
-  await confirmHarm(session, flags, "stops using", () =>
+  await confirmDestructive(session, flags, "stops using", () =>
     from === undefined ? [] : [`the data of ${name} on ${from}`],
   );
   const body = { name, node, from };
@@ -61,7 +61,7 @@ export async function adoptStorage(session: Session, text: string, flags: Flags)
 
 async function resolveName(session: Session, text: string): Promise<string> {
   if (text.includes("/")) return text.replace(/(?<=.)\/$/, "");
-  return await nameInProject(
+  return await qualifyResourceName(
     session,
     text,
     await session.client.call("listStorage", { signal: session.signal }),

@@ -3,96 +3,100 @@
 import type { VolumeList, VolumeView } from "../../../api/contract/index.ts";
 import { planPrune, removalRefusal, usersOf } from "../../../features/volumes/deletion.ts";
 import { formatBytes } from "../../../lib/units.ts";
-import { saveCommand } from "../../output/save-volume.ts";
-import { table } from "../../output/table.ts";
-import { nameInProject } from "../../session/bare-names.ts";
+import { formatExportCommand } from "../../output/save-volume.ts";
+import { formatTable } from "../../output/table.ts";
+import { qualifyResourceName } from "../../session/bare-names.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
-import { confirmHarm } from "../../session/harm.ts";
+import { confirmDestructive } from "../../session/harm.ts";
 import { type Session, show } from "../../session/session.ts";
-import { isOfCluster } from "../cluster/is-of-cluster.ts";
+import { isClusterVolume } from "../cluster/is-of-cluster.ts";
 
-const byName = "one: skein volume rm VOLUME --node NODE";
+const removeByNameHint = "one: skein volume rm VOLUME --node NODE";
 
-type Where = { readonly node?: string };
+type NodeFlag = { readonly node?: string };
 
 /** `skein volume ls` */
 export async function listVolumes(
   session: Session,
-  flags: Where & { readonly all?: boolean },
+  flags: NodeFlag & { readonly all?: boolean },
 ): Promise<void> {
-  const views = (await gather(session, flags)).filter((view) => isInNamespace(session, view));
-  const shown = views.filter((view) => flags.all || isOfCluster(view));
-  show(session, shown, volumeTable);
+  const views = (await fetchVolumes(session, flags)).filter((view) => isInNamespace(session, view));
+  const shown = views.filter((view) => flags.all || isClusterVolume(view));
+  show(session, shown, formatVolumeTable);
   if (session.output !== "table") return;
-  noteLeft(session, shown);
+  noteLeftBehind(session, shown);
   for (const loss of new Set(shown.flatMap((view) => view.loss ?? [])))
     session.note(`warning: ${loss}. See: skein volume locations\n`);
 }
 
 /** `skein volume inspect VOLUME` */
-export async function inspectVolume(session: Session, text: string, where: Where): Promise<void> {
-  const volume = await nameInProject(session, text, await knownVolumes(session));
+export async function inspectVolume(
+  session: Session,
+  text: string,
+  nodeFlag: NodeFlag,
+): Promise<void> {
+  const volume = await qualifyResourceName(session, text, await listKnownVolumes(session));
   const list = await session.client.call("getVolume", {
     params: { volume },
     signal: session.signal,
   });
-  const views = await viewsOn(session, where, list);
-  if (views.length === 0 && where.node !== undefined) throw notFound(volume, where);
-  show(session, views, () => views.map(describe).join("\n"));
+  const views = await filterByNode(session, nodeFlag, list);
+  if (views.length === 0 && nodeFlag.node !== undefined) throw notFound(volume, nodeFlag);
+  show(session, views, () => views.map(formatVolume).join("\n"));
 }
 
 /** `skein volume rm VOLUME …`. Removes nothing if any of them is in use. */
 export async function removeVolumes(
   session: Session,
   texts: readonly string[],
-  where: Where & YesFlag,
+  nodeFlag: NodeFlag & YesFlag,
 ): Promise<void> {
-  const all = await gather(session, where);
-  const known = await knownVolumes(session);
-  const names = await Promise.all(texts.map((text) => nameInProject(session, text, known)));
+  const all = await fetchVolumes(session, nodeFlag);
+  const known = await listKnownVolumes(session);
+  const names = await Promise.all(texts.map((text) => qualifyResourceName(session, text, known)));
   const views = all.filter(({ name }) => names.includes(name));
   const missing = names.find((name) => !views.some((view) => view.name === name));
-  if (missing !== undefined) throw notFound(missing, where);
-  const refusal = removalRefusal(views, { hasNode: where.node !== undefined });
+  if (missing !== undefined) throw notFound(missing, nodeFlag);
+  const refusal = removalRefusal(views, { hasNode: nodeFlag.node !== undefined });
   if (refusal !== undefined) throw new CliError("conflict", refusal);
-  await remove(session, views, where);
+  await remove(session, views, nodeFlag);
 }
 
 /** `skein volume prune` */
-export async function pruneVolumes(session: Session, flags: Where & YesFlag): Promise<void> {
-  const all = await gather(session, {});
-  const node = await nodeNameOf(session, flags);
-  const isAsked = session.ask !== undefined && session.output === "table";
+export async function pruneVolumes(session: Session, flags: NodeFlag & YesFlag): Promise<void> {
+  const all = await fetchVolumes(session, {});
+  const node = await resolveNodeName(session, flags);
+  const isInteractive = session.ask !== undefined && session.output === "table";
   const isChosen = (view: VolumeView) =>
     view.node === (node ?? view.node) && isInNamespace(session, view);
   const plan = planPrune(all, { isUnattended: flags.yes === true });
   const views = plan.deleted.filter(isChosen);
   const spared = plan.spared.filter(({ volume }) => isChosen(volume));
-  noteLeft(session, [...views, ...spared.map(({ volume }) => volume)]);
+  noteLeftBehind(session, [...views, ...spared.map(({ volume }) => volume)]);
   for (const { volume, why } of spared)
     session.note(`kept ${volume.name} on ${volume.node}: ${why}\n`);
-  if (spared.length > 0) session.note(`To delete ${byName}\n`);
+  if (spared.length > 0) session.note(`To delete ${removeByNameHint}\n`);
   if (views.length === 0) return show(session, views, () => "nothing to remove\n");
-  if (flags.yes || isAsked) return await remove(session, views, flags);
-  show(session, views, volumeTable);
-  const how = planPrune(all, { isUnattended: true }).deleted.some(isChosen)
+  if (flags.yes || isInteractive) return await remove(session, views, flags);
+  show(session, views, formatVolumeTable);
+  const hint = planPrune(all, { isUnattended: true }).deleted.some(isChosen)
     ? "the unused volumes and their data, add --yes"
-    : byName;
-  session.note(`nothing was removed. To delete ${how}\n`);
+    : removeByNameHint;
+  session.note(`nothing was removed. To delete ${hint}\n`);
 }
 
-function notFound(volume: string, { node = "any node" }: Where): CliError {
+function notFound(volume: string, { node = "any node" }: NodeFlag): CliError {
   return new CliError(
     "not_found",
     `There is no volume "${volume}" on ${node}. See: skein volume ls`,
   );
 }
 
-function noteLeft(session: Session, views: readonly VolumeView[]): void {
+function noteLeftBehind(session: Session, views: readonly VolumeView[]): void {
   const saving = views
     .filter(({ status }) => status === "left")
-    .map(({ name, node }) => `To save it: ${saveCommand(session, name, node)}\n`);
+    .map(({ name, node }) => `To save it: ${formatExportCommand(session, name, node)}\n`);
   if (saving.length === 0) return;
   session.note(
     `notice: a volume with status left is the original of a copy, or is on a node that was marked failed and has returned. The latter may hold data that the copy in use lacks.\n${saving.join("")}`,
@@ -104,7 +108,7 @@ async function remove(
   views: readonly VolumeView[],
   flags: YesFlag,
 ): Promise<void> {
-  await confirmHarm(session, flags, "permanently deletes", () =>
+  await confirmDestructive(session, flags, "permanently deletes", () =>
     views.map(
       ({ name, node, isSynced }) =>
         `the data of volume ${name} on ${node}${isSynced ? ", including everything written to its synced folder" : ""}`,
@@ -122,36 +126,37 @@ async function remove(
  * Lists the volumes that a short name may resolve to. Empty if a node is unreachable, since it may
  * have a volume with exactly that name.
  */
-export async function knownVolumes(session: Session): Promise<readonly VolumeView[]> {
+export async function listKnownVolumes(session: Session): Promise<readonly VolumeView[]> {
   if ((await session.project?.()) === undefined) return [];
   const list = await session.client.call("listVolumes", { signal: session.signal });
   return list.unanswered.length === 0 ? withLost(list) : [];
 }
 
-async function gather(session: Session, where: Where): Promise<readonly VolumeView[]> {
+async function fetchVolumes(session: Session, nodeFlag: NodeFlag): Promise<readonly VolumeView[]> {
   const list = await session.client.call("listVolumes", { signal: session.signal });
-  return await viewsOn(session, where, list);
+  return await filterByNode(session, nodeFlag, list);
 }
 
-async function viewsOn(session: Session, where: Where, list: VolumeList) {
+async function filterByNode(session: Session, nodeFlag: NodeFlag, list: VolumeList) {
   // The node of lost data may no longer be a member.
   const name =
-    list.lost?.find(({ node }) => node === where.node)?.node ?? (await nodeNameOf(session, where));
-  const silent = list.unanswered.find(({ node }) => node === name);
-  if (silent !== undefined) throw new CliError("unreachable", silent.message);
+    list.lost?.find(({ node }) => node === nodeFlag.node)?.node ??
+    (await resolveNodeName(session, nodeFlag));
+  const unreachable = list.unanswered.find(({ node }) => node === name);
+  if (unreachable !== undefined) throw new CliError("unreachable", unreachable.message);
   return name === undefined
-    ? answered(session, list)
+    ? collectReachable(session, list)
     : withLost(list).filter(({ node }) => node === name);
 }
 
-async function nodeNameOf(
+async function resolveNodeName(
   { client, signal }: Session,
-  { node }: Where,
+  { node }: NodeFlag,
 ): Promise<string | undefined> {
   return node && (await client.call("getNode", { params: { node }, signal })).name;
 }
 
-function answered(session: Session, list: VolumeList): readonly VolumeView[] {
+function collectReachable(session: Session, list: VolumeList): readonly VolumeView[] {
   for (const { node, message } of list.unanswered)
     session.note(`warning: the volumes of ${node} are not listed: ${message}\n`);
   return withLost(list);
@@ -167,26 +172,32 @@ function isInNamespace({ namespace }: Session, { services, labels }: VolumeView)
   return [...services, labels["skein.service"]].some((key) => key?.startsWith(`${namespace}/`));
 }
 
-function statusOf({ status, wasLeft, keepReason }: VolumeView): string {
+function formatStatus({ status, wasLeft, keepReason }: VolumeView): string {
   if (keepReason === "replacement") return `${status} (replacement)`;
   return wasLeft ? `${status} (left)` : status;
 }
 
-function volumeTable(views: readonly VolumeView[]): string {
-  return table(
+function formatVolumeTable(views: readonly VolumeView[]): string {
+  return formatTable(
     ["VOLUME", "NODE", "KIND", "STATUS", "USED BY"],
-    views.map((view) => [view.name, view.node, view.kind, statusOf(view), usersOf(view) || "-"]),
+    views.map((view) => [
+      view.name,
+      view.node,
+      view.kind,
+      formatStatus(view),
+      usersOf(view) || "-",
+    ]),
   );
 }
 
-function describe(view: VolumeView): string {
+function formatVolume(view: VolumeView): string {
   const pairs = (word: string, texts: VolumeView["labels"]) =>
     Object.entries(texts).map((pair) => [word, pair.join("=")]);
-  return table(
+  return formatTable(
     ["volume", view.name],
     [
       ["node", view.node],
-      ["status", statusOf(view)],
+      ["status", formatStatus(view)],
       ...(view.loss ? [["cause", view.loss]] : []),
       ["used by", usersOf(view) || "-"],
       ["size", view.sizeBytes === null ? "unknown" : formatBytes(view.sizeBytes)],

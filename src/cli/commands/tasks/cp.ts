@@ -6,12 +6,17 @@ import { pipeline } from "node:stream/promises";
 import { isatty } from "node:tty";
 import type { TaskView } from "../../../api/contract/index.ts";
 import { codeOf, counted } from "../../../lib/index.ts";
-import { type End, landingOf, nameOf, namesFolder } from "../../exec/cp/landing.ts";
-import { packed } from "../../exec/cp/pack.ts";
+import {
+  type CopyEndpoint,
+  copyBasename,
+  namesFolder,
+  resolveCopyDestination,
+} from "../../exec/cp/landing.ts";
+import { packPath } from "../../exec/cp/pack.ts";
 import { TaskFiles } from "../../exec/cp/task-files.ts";
 import { unpack } from "../../exec/cp/unpack.ts";
 import { CliError } from "../../session/cli-error.ts";
-import { findNamed, tasksOf } from "../../session/find-task.ts";
+import { resolveTaskSelector, selectTasks } from "../../session/find-task.ts";
 import { type Session, show } from "../../session/session.ts";
 
 type Flags = {
@@ -23,11 +28,11 @@ type Flags = {
 };
 
 /** A path in a task, as in `web:/etc/hosts`. */
-type InTask = { readonly task: string; readonly path: string };
+type TaskPath = { readonly task: string; readonly path: string };
 
 /** `skein cp SERVICE:PATH PATH`, or the reverse. */
 export async function cp(session: Session, from: string, to: string, flags: Flags): Promise<void> {
-  const [source, destination] = [inTask(from), inTask(to)];
+  const [source, destination] = [parseTaskPath(from), parseTaskPath(to)];
   const remote = source ?? destination;
   if (remote === undefined || (source && destination) || [from, to, remote.path].includes("")) {
     throw new CliError(
@@ -41,27 +46,27 @@ export async function cp(session: Session, from: string, to: string, flags: Flag
       "- means a tar archive, which cannot go through a terminal. Redirect it, or name a file.",
     );
   }
-  const named = await findNamed(session, remote.task);
-  const tasks = await tasksOf(session, named, { orEnded: true });
+  const named = await resolveTaskSelector(session, remote.task);
+  const tasks = await selectTasks(session, named, { orEnded: true });
   const chosen = flags.all && destination ? tasks : tasks.slice(0, 1);
   if (from === "-" && chosen.length > 1) {
     throw new CliError("usage", `Standard input goes to one task: name it, as ${chosen[0]?.name}`);
   }
   const copies: { readonly from: string; readonly to: string }[] = [];
   for (const task of chosen) {
-    const files = new TaskFiles(session, task, flags.container ?? named.companion);
+    const files = new TaskFiles(session, task, flags.container ?? named.sidecar);
     if (source) await download(session, files, { from: remote.path, to, ...flags });
     else await upload(session, files, { from, to: remote.path, ...flags });
-    const there = `${task.name}:${remote.path}`;
-    copies.push(source ? { from: there, to } : { from, to: there });
+    const remotePath = `${task.name}:${remote.path}`;
+    copies.push(source ? { from: remotePath, to } : { from, to: remotePath });
   }
   if (to === "-" || flags.quiet) return;
   show(session, copies, () => copies.map((each) => `copied ${each.from} to ${each.to}\n`).join(""));
-  if (destination) noteOthers(session, tasks.slice(chosen.length));
+  if (destination) noteSkippedTasks(session, tasks.slice(chosen.length));
 }
 
 /** Parses `TASK:PATH`. As in Docker, an argument that starts like a path is local. */
-function inTask(text: string): InTask | undefined {
+function parseTaskPath(text: string): TaskPath | undefined {
   const colon = text.indexOf(":");
   if (colon < 1 || isAbsolute(text) || text.startsWith(".")) return undefined;
   return { task: text.slice(0, colon), path: text.slice(colon + 1) };
@@ -77,39 +82,42 @@ async function download(session: Session, files: TaskFiles, copy: Copy): Promise
     );
   }
   const follows = copy.followLink === true || namesFolder(copy.from);
-  const from = asSource(await files.look(copy.from, { follows }), copy.from);
-  const root = from.name === "." ? "." : nameOf(from.path);
+  const from = asSource(await files.resolve(copy.from, { follows }), copy.from);
+  const root = from.name === "." ? "." : copyBasename(from.path);
   const archive = files.read(root === "." ? `${posix.join(from.path, "/")}.` : from.path);
   if (copy.to === "-") return await pipeline(archive, process.stdout, { end: false });
-  const landing = landingOf(from, await lookHere(session, copy.to, { follows: true }));
-  requireFolder(await lookHere(session, landing.folder, { follows: true }));
-  await unpack(archive, { ...landing, root, ...handling(session, copy) });
+  const destination = resolveCopyDestination(
+    from,
+    await statLocal(session, copy.to, { follows: true }),
+  );
+  requireFolder(await statLocal(session, destination.folder, { follows: true }));
+  await unpack(archive, { ...destination, root, ...toArchiveOptions(session, copy) });
 }
 
 async function upload(session: Session, files: TaskFiles, copy: Copy): Promise<void> {
-  const to = await files.look(copy.to, { follows: true });
+  const to = await files.resolve(copy.to, { follows: true });
   if (copy.from === "-") {
     requireFolder(to);
     // A pending read of stdin would keep the process alive.
     return await files.write(to.path, process.stdin).finally(() => process.stdin.destroy());
   }
   const follows = copy.followLink === true || namesFolder(copy.from);
-  const from = asSource(await lookHere(session, copy.from, { follows }), copy.from);
-  const { folder, name } = landingOf(from, to);
-  if (to.kind === undefined) requireFolder(await files.look(folder, { follows: true }));
-  await files.write(folder, packed(from.path, { name, ...handling(session, copy) }));
+  const from = asSource(await statLocal(session, copy.from, { follows }), copy.from);
+  const { folder, name } = resolveCopyDestination(from, to);
+  if (to.kind === undefined) requireFolder(await files.resolve(folder, { follows: true }));
+  await files.write(folder, packPath(from.path, { name, ...toArchiveOptions(session, copy) }));
 }
 
-function handling({ note }: Session, { archive = false }: Flags) {
-  const onLeftOut = (path: string) => note(`skipped a device, pipe or socket: ${path}\n`);
-  return { keepsOwners: archive, onLeftOut };
+function toArchiveOptions({ note }: Session, { archive = false }: Flags) {
+  const onSkipped = (path: string) => note(`skipped a device, pipe or socket: ${path}\n`);
+  return { keepsOwners: archive, onSkipped };
 }
 
-async function lookHere(
+async function statLocal(
   { workingDirectory }: Session,
   text: string,
   { follows }: { readonly follows: boolean },
-): Promise<End> {
+): Promise<CopyEndpoint> {
   const typed = resolve(workingDirectory, text);
   try {
     const path = follows ? await realpath(typed) : typed;
@@ -128,20 +136,20 @@ async function lookHere(
   }
 }
 
-function asSource(end: End, typed: string): End & { readonly name: string } {
-  if (end.kind === undefined)
-    throw new CliError("not_found", `No such file or folder: ${end.text}`);
-  if (end.kind === "other")
-    throw new CliError("usage", `${end.text} is neither a file nor a folder.`);
-  if (namesFolder(typed)) requireFolder(end);
-  return { ...end, name: nameOf(typed) };
+function asSource(endpoint: CopyEndpoint, typed: string): CopyEndpoint & { readonly name: string } {
+  if (endpoint.kind === undefined)
+    throw new CliError("not_found", `No such file or folder: ${endpoint.text}`);
+  if (endpoint.kind === "other")
+    throw new CliError("usage", `${endpoint.text} is neither a file nor a folder.`);
+  if (namesFolder(typed)) requireFolder(endpoint);
+  return { ...endpoint, name: copyBasename(typed) };
 }
 
-function requireFolder({ kind, text }: End): void {
+function requireFolder({ kind, text }: CopyEndpoint): void {
   if (kind !== "folder") throw new CliError("not_found", `There is no folder ${text}`);
 }
 
-function noteOthers({ note }: Session, others: readonly TaskView[]): void {
+function noteSkippedTasks({ note }: Session, others: readonly TaskView[]): void {
   if (others.length === 0) return;
   note(
     `not copied to ${counted(others.length, "other task")} of the service: add --all to include them\n`,

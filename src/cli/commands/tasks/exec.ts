@@ -1,10 +1,15 @@
 import { isatty } from "node:tty";
 import type { TaskView } from "../../../api/contract/index.ts";
 import { taskId } from "../../../lib/index.ts";
-import { noteUnreadInput, passExitCode, requireTerminal, runConsole } from "../../exec/console.ts";
-import { findNamed, taskOf } from "../../session/find-task.ts";
+import {
+  noteUnreadInput,
+  passExitCode,
+  requireTerminal,
+  runExecSession,
+} from "../../exec/console.ts";
+import { resolveTaskSelector, selectTask } from "../../session/find-task.ts";
 import type { Session } from "../../session/session.ts";
-import { variablesOf } from "../../session/variables.ts";
+import { parseEnvFlags } from "../../session/variables.ts";
 
 /** `skein exec [-it] SERVICE[/TASK] CMD...`: runs a command in a task on any node. */
 export async function exec(
@@ -24,15 +29,15 @@ export async function exec(
   const { terminal = true, interactive = false, workdir, user } = options;
   const isAtTerminal = [0, 1, 2].every(isatty);
   const stdin = interactive || !terminal || (isAtTerminal && options.tty === undefined);
-  const environment = variablesOf(options.env ?? [], session);
+  const environment = parseEnvFlags(options.env ?? [], session);
   if (terminal && options.tty && stdin) requireTerminal(process);
   if (!stdin) noteUnreadInput(session);
   await passExitCode(session, async () => {
-    const named = await findNamed(session, name);
-    const task = await taskOf(session, named);
-    const container = options.container ?? named.companion;
-    const tty = terminal && (options.tty ?? (isAtTerminal && (await hasTerminals(session, task))));
-    return await runConsole(
+    const named = await resolveTaskSelector(session, name);
+    const task = await selectTask(session, named);
+    const container = options.container ?? named.sidecar;
+    const tty = terminal && (options.tty ?? (isAtTerminal && (await supportsTty(session, task))));
+    return await runExecSession(
       session.client,
       {
         ...{
@@ -53,7 +58,7 @@ export async function exec(
 }
 
 /** The process runtime has no TTYs. That is an error only if the user requested one. */
-async function hasTerminals({ client, signal }: Session, { nodeId }: TaskView): Promise<boolean> {
+async function supportsTty({ client, signal }: Session, { nodeId }: TaskView): Promise<boolean> {
   const { runtime } = await client.call("getNode", { params: { node: nodeId }, signal });
   return runtime.split(" ")[0] !== "process";
 }

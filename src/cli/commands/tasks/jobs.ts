@@ -1,7 +1,7 @@
 // Implements `skein job` and `skein cron`: lists jobs, starts runs and suspends schedules.
 
 import type { JobView, RunView, ServiceView } from "../../../api/contract/index.ts";
-import { age, table } from "../../output/table.ts";
+import { formatAge, formatTable } from "../../output/table.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { findService, type Session, show, warnWithoutQuorum } from "../../session/session.ts";
@@ -17,14 +17,14 @@ export async function listJobs(
   const services = await session.client.call("listServices", { query, signal: session.signal });
   const jobs = services.filter(isJob).filter(({ job }) => !onlyScheduled || job.schedule !== null);
   show(session, jobs, (found) =>
-    onlyScheduled ? cronTable(found, session.now()) : jobTable(found, session.now()),
+    onlyScheduled ? formatCronTable(found, session.now()) : formatJobTable(found, session.now()),
   );
   await warnWithoutQuorum(session);
 }
 
-function jobTable(jobs: readonly Job[], nowMs: number): string {
+function formatJobTable(jobs: readonly Job[], nowMs: number): string {
   const headings = ["NAMESPACE", "NAME", "MODE", "RUN", "STATE", "COMPLETIONS", "AGE", "MESSAGE"];
-  return table(
+  return formatTable(
     headings,
     jobs.map(({ namespace, name, mode, job }) => {
       const run = job.runs.at(-1);
@@ -36,14 +36,14 @@ function jobTable(jobs: readonly Job[], nowMs: number): string {
         run === undefined ? "-" : String(run.number),
         run?.state ?? "never run",
         done,
-        run === undefined ? "-" : age(run.startedAt, nowMs),
+        run === undefined ? "-" : formatAge(run.startedAt, nowMs),
         run?.message ?? "",
       ];
     }),
   );
 }
 
-function cronTable(jobs: readonly Job[], nowMs: number): string {
+function formatCronTable(jobs: readonly Job[], nowMs: number): string {
   const headings = [
     "NAMESPACE",
     "NAME",
@@ -54,7 +54,7 @@ function cronTable(jobs: readonly Job[], nowMs: number): string {
     "STATE",
     "NEXT",
   ];
-  return table(
+  return formatTable(
     headings,
     jobs.map(({ namespace, name, job }) => {
       const run = job.runs.at(-1);
@@ -64,7 +64,7 @@ function cronTable(jobs: readonly Job[], nowMs: number): string {
         job.schedule?.cron ?? "",
         job.schedule?.timezone ?? "",
         job.schedule?.isSuspended ? "yes" : "no",
-        run === undefined ? "-" : age(run.startedAt, nowMs),
+        run === undefined ? "-" : formatAge(run.startedAt, nowMs),
         run?.state ?? "-",
         job.nextDueAt ?? "-",
       ];
@@ -75,12 +75,12 @@ function cronTable(jobs: readonly Job[], nowMs: number): string {
 /** `skein job runs NAME` */
 export async function listRuns(session: Session, name: string): Promise<void> {
   const { job } = await findJob(session, name);
-  show(session, job.runs, (runs) => runTable(runs, session.now()));
+  show(session, job.runs, (runs) => formatRunTable(runs, session.now()));
 }
 
-function runTable(runs: readonly RunView[], nowMs: number): string {
+function formatRunTable(runs: readonly RunView[], nowMs: number): string {
   const headings = ["RUN", "TRIGGER", "DUE", "STATE", "SUCCEEDED", "FAILED", "AGE", "MESSAGE"];
-  return table(
+  return formatTable(
     headings,
     runs.map((run) => [
       String(run.number),
@@ -89,7 +89,7 @@ function runTable(runs: readonly RunView[], nowMs: number): string {
       run.state,
       String(run.succeeded),
       String(run.failed),
-      age(run.startedAt, nowMs),
+      formatAge(run.startedAt, nowMs),
       run.message,
     ]),
   );
@@ -105,22 +105,22 @@ export async function triggerJob(
   const { namespace } = service;
   if (onlyScheduled && service.job.schedule === null) {
     const key = `${namespace}/${service.name}`;
-    const what = `Service ${key} has no schedule (x-schedule).`;
-    const isUnderWay = service.job.runs.some(({ state }) => state === "active");
-    const instead = isUnderWay ? "It is running now." : `To start it now: skein job run ${key}`;
-    throw new CliError("usage", `${what} ${instead}`);
+    const problem = `Service ${key} has no schedule (x-schedule).`;
+    const isActive = service.job.runs.some(({ state }) => state === "active");
+    const remedy = isActive ? "It is running now." : `To start it now: skein job run ${key}`;
+    throw new CliError("usage", `${problem} ${remedy}`);
   }
-  const answer = await session.client.call("triggerJob", {
+  const response = await session.client.call("triggerJob", {
     params: { namespace, name: service.name },
     body: {},
     signal: session.signal,
   });
   if (!detach) {
-    const run = { name: service.name, number: answer.run };
+    const run = { name: service.name, number: response.run };
     await followRollout(session, new Set([service.name]), { namespace, isUpdate: true, run });
   }
-  const text = `run ${answer.run} of ${namespace}/${service.name} ${detach ? "started" : "succeeded"}\n`;
-  show(session, answer, () => text);
+  const text = `run ${response.run} of ${namespace}/${service.name} ${detach ? "started" : "succeeded"}\n`;
+  show(session, response, () => text);
 }
 
 /** `skein cron suspend NAME` and `skein cron resume NAME` */
@@ -130,13 +130,13 @@ export async function suspendSchedule(
   isSuspended: boolean,
 ): Promise<void> {
   const { namespace, name: service } = await findJob(session, name);
-  const answer = await session.client.call("suspendSchedule", {
+  const response = await session.client.call("suspendSchedule", {
     params: { namespace, name: service },
     body: { isSuspended },
     signal: session.signal,
   });
   const word = isSuspended ? "suspended" : "resumed";
-  show(session, answer, () => `${word} ${namespace}/${service}\n`);
+  show(session, response, () => `${word} ${namespace}/${service}\n`);
 }
 
 async function findJob(session: Session, name: string): Promise<Job> {

@@ -16,19 +16,23 @@ import {
   type TaskTemplate,
 } from "../../../model/spec/index.ts";
 import { serviceNameProblem } from "../../../model/state/names.ts";
-import { madeUpFile, namedVolumes } from "../../deploy/one-off.ts";
+import { declareNamedVolumes, generateManifestFile } from "../../deploy/one-off.ts";
 import { checkOutdated } from "../../deploy/outdated.ts";
 import { warnOfPrefixedVolumes } from "../../deploy/prefixed-volumes.ts";
 import { requireTerminal } from "../../exec/console.ts";
-import { launch } from "../../exec/launch.ts";
-import { namedServices, withDependencies } from "../../project/chosen-services.ts";
-import { type ManifestFlags, manifestOptions, readManifest } from "../../project/manifest-files.ts";
-import { tellWhereabouts } from "../../project/whereabouts.ts";
+import { launchOneOff } from "../../exec/launch.ts";
+import { selectServices, withDependencies } from "../../project/chosen-services.ts";
+import {
+  loadManifestFiles,
+  type ManifestFlags,
+  readManifest,
+} from "../../project/manifest-files.ts";
+import { announceDeployTarget } from "../../project/whereabouts.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
 import type { Session } from "../../session/session.ts";
-import { variablesOf } from "../../session/variables.ts";
+import { parseEnvFlags } from "../../session/variables.ts";
 
 type OnceOptions = ManifestFlags &
   YesFlag & {
@@ -62,68 +66,92 @@ export async function once(
   const { detach = false, rm = !detach } = options;
   const problem = options.name === undefined ? undefined : serviceNameProblem(options.name);
   if (problem !== undefined) throw new CliError("usage", `--name ${problem}.`);
-  const streams = streamsOf(options);
-  const changes = changesOf(session, command[0] === "--" ? command.slice(1) : command, options);
+  const streams = resolveStreams(options);
+  const changes = parseOverrides(
+    session,
+    command[0] === "--" ? command.slice(1) : command,
+    options,
+  );
   const { files, manifest } = await readProject(session, text, options);
   const { namespace } = manifest;
-  const [own] = namedServices(manifest, [text]);
-  if (own === undefined) throw new CliError("failed", "There is nothing to run.");
-  const { isInDoubt } = await tellWhereabouts(session, files, manifest);
-  if (isInDoubt) await confirm(session, { yes: options.yes, question: "Run it anyway?" });
+  const [target] = selectServices(manifest, [text]);
+  if (target === undefined) throw new CliError("failed", "There is nothing to run.");
+  const { needsConfirmation } = await announceDeployTarget(session, files, manifest);
+  if (needsConfirmation) await confirm(session, { yes: options.yes, question: "Run it anyway?" });
 
   const deployed = await client.call("listServices", { query: { namespace }, signal });
-  const needs = needsOf(manifest, options.deps === false ? undefined : own, deployed);
+  const needs = resolveDependencies(
+    manifest,
+    options.deps === false ? undefined : target,
+    deployed,
+  );
   const name =
-    options.name ?? `${text.replace(/.*\//, "").slice(0, maxNameLength)}-run-${uniqueEnd()}`;
+    options.name ?? `${text.replace(/.*\//, "").slice(0, maxNameLength)}-run-${randomSuffix()}`;
   const submit = async () => {
     const { build } = options;
-    await untilUpdated(session, needs.updating, { namespace, deployed });
+    await awaitDependencyRollouts(session, needs.updating, { namespace, deployed });
     await checkOutdated(session, manifest, { needed: needs.present, deployed, files, build });
-    const { service, others } = await prepared(session, { files, manifest, own, needs }, options);
-    const job = oneOffOf(service, { name, container: containerOf(session, service, text) });
-    const running = deployed.find((each) => each.name === own.name);
-    const placement = await placementOf(session, job, running);
-    const spec = asAsked({ ...job, placement }, needs, { ...streams, detach, rm, changes });
+    const { service, others } = await prepareSpecs(
+      session,
+      { files, manifest, target, needs },
+      options,
+    );
+    const job = oneOffOf(service, { name, container: selectContainer(session, service, text) });
+    const running = deployed.find((each) => each.name === target.name);
+    const placement = await resolvePlacement(session, job, running);
+    const spec = applyRunSettings({ ...job, placement }, needs, {
+      ...streams,
+      detach,
+      rm,
+      changes,
+    });
     await warnOfPrefixedVolumes(session, spec, { command: "once", mounts: options.volume });
-    await submitWith(session, [...others, spec], needs);
+    await submitWithDependencies(session, [...others, spec], needs);
   };
   const follow = (waiting: Session) =>
     followRollout(waiting, needs.awaited, { namespace, isUpdate: false });
   const dependencies = needs.awaited.size > 0 ? follow : undefined;
-  const afterFailure = () => noteTroubles(session, namespace, needs);
-  const how = { ...streams, detach, rm, submit, dependencies, afterFailure };
-  await launch(session, { namespace, name }, how);
+  const afterFailure = () => noteFailingDependencies(session, namespace, needs);
+  const settings = { ...streams, detach, rm, submit, dependencies, afterFailure };
+  await launchOneOff(session, { namespace, name }, settings);
 }
 
-type Needs = ReturnType<typeof needsOf>;
+type Dependencies = ReturnType<typeof resolveDependencies>;
 
 type Project = { readonly files: ParseManifestOptions; readonly manifest: Manifest };
 
 /** Builds images and stores secrets for the service and its missing dependencies. */
-async function prepared(
+async function prepareSpecs(
   session: Session,
-  { files, manifest, own, needs }: Project & { readonly own: ServiceSpec; readonly needs: Needs },
+  {
+    files,
+    manifest,
+    target,
+    needs,
+  }: Project & { readonly target: ServiceSpec; readonly needs: Dependencies },
   { build, registryAuth }: OnceOptions,
 ) {
   // Drop the routes: their passwords belong to the deployed service.
-  const services = manifest.services.map((each) => (each === own ? { ...own, ingress: [] } : each));
-  const only = [own, ...needs.missing];
-  const how = { isDryRun: false, only, keepsValuesInUse: true, build, registryAuth, files };
-  const specs = await prepareServices(session, { ...manifest, services }, how);
-  const service = specs.find((each) => each.name === own.name) ?? own;
+  const services = manifest.services.map((each) =>
+    each === target ? { ...target, ingress: [] } : each,
+  );
+  const only = [target, ...needs.missing];
+  const settings = { isDryRun: false, only, keepsValuesInUse: true, build, registryAuth, files };
+  const specs = await prepareServices(session, { ...manifest, services }, settings);
+  const service = specs.find((each) => each.name === target.name) ?? target;
   return { service, others: specs.filter((each) => each !== service) };
 }
 
-type Asked = ReturnType<typeof streamsOf> & {
+type RunSettings = ReturnType<typeof resolveStreams> & {
   readonly detach: boolean;
   readonly rm: boolean;
   readonly changes: Partial<TaskTemplate>;
 };
 
-function asAsked(
+function applyRunSettings(
   job: ServiceSpec,
-  { dependsOn }: Needs,
-  { tty, interactive, detach, rm, changes }: Asked,
+  { dependsOn }: Dependencies,
+  { tty, interactive, detach, rm, changes }: RunSettings,
 ): ServiceSpec {
   return {
     ...job,
@@ -140,44 +168,47 @@ function asAsked(
 }
 
 /** Classifies a service's transitive dependencies. Deployed ones are not updated. */
-function needsOf(
+function resolveDependencies(
   manifest: Manifest,
-  of: ServiceSpec | undefined,
+  dependent: ServiceSpec | undefined,
   deployed: readonly ServiceView[],
 ) {
-  const needed = of === undefined ? [] : withDependencies(manifest, [of]).slice(1);
+  const needed = dependent === undefined ? [] : withDependencies(manifest, [dependent]).slice(1);
   const isNeeded = (name: string) => needed.some((each) => each.name === name);
   // Also wait for a migration that only a dependency waits for, since that may already run.
   const completions = needed
     .flatMap((each) => each.dependsOn ?? [])
     .filter(({ service, condition }) => condition === "completed" && isNeeded(service));
-  const all = Map.groupBy([...(of?.dependsOn ?? []), ...completions], ({ service }) => service);
+  const all = Map.groupBy(
+    [...(dependent?.dependsOn ?? []), ...completions],
+    ({ service }) => service,
+  );
   const dependsOn = [...all.values()].flatMap(([on]) => (on ? { ...on, restart: false } : []));
-  const viewOf = (name: string) => deployed.find((each) => each.name === name);
+  const findView = (name: string) => deployed.find((each) => each.name === name);
   // A dependency that has not started waits for its own dependencies, possibly for long.
-  const withAwaited = (names: readonly string[], counts: (name: string) => boolean) => {
-    const found = new Set(names.filter(counts));
+  const withAwaited = (names: readonly string[], isRelevant: (name: string) => boolean) => {
+    const found = new Set(names.filter(isRelevant));
     for (const name of found) {
-      if (viewOf(name)?.updated) continue;
+      if (findView(name)?.updated) continue;
       for (const { service } of needed.find((each) => each.name === name)?.dependsOn ?? [])
-        if (counts(service)) found.add(service);
+        if (isRelevant(service)) found.add(service);
     }
     return found;
   };
   const direct = dependsOn.map(({ service }) => service);
-  const changing = deployed.filter(hasUpdateUnderWay).map(({ name }) => name);
+  const changing = deployed.filter(isRollingOut).map(({ name }) => name);
   return {
     dependsOn,
     awaited: withAwaited(direct, isNeeded),
-    updating: withAwaited(changing, (name) => isNeeded(name) && isAtWork(viewOf(name))),
-    missing: needed.filter(({ name }) => viewOf(name) === undefined),
-    present: needed.filter(({ name }) => viewOf(name) !== undefined),
+    updating: withAwaited(changing, (name) => isNeeded(name) && isActive(findView(name))),
+    missing: needed.filter(({ name }) => findView(name) === undefined),
+    present: needed.filter(({ name }) => findView(name) !== undefined),
     stopped: deployed.filter(({ name, spec }) => spec.isStopped && isNeeded(name)),
   };
 }
 
 /** Waits for rollouts of dependencies. Otherwise a test could pass against the old version. */
-async function untilUpdated(
+async function awaitDependencyRollouts(
   session: Session,
   names: ReadonlySet<string>,
   {
@@ -193,18 +224,18 @@ async function untilUpdated(
   await followRollout(session, names, { namespace, isUpdate: true, changes });
 }
 
-function hasUpdateUnderWay({ job, rollout, running, updated }: ServiceView): boolean {
+function isRollingOut({ job, rollout, running, updated }: ServiceView): boolean {
   return job === null && rollout === "normal" && running > updated;
 }
 
-function isAtWork(service: ServiceView | undefined): boolean {
+function isActive(service: ServiceView | undefined): boolean {
   return service !== undefined && !service.spec.isStopped;
 }
 
-async function submitWith(
+async function submitWithDependencies(
   { client, signal, note }: Session,
   services: ServiceSpec[],
-  { stopped, missing }: Needs,
+  { stopped, missing }: Dependencies,
 ): Promise<void> {
   // Do not queue: the client would be gone when the quorum returns.
   const query = { queue: "false" } as const;
@@ -222,10 +253,10 @@ async function submitWith(
 /**
  * Reports failing dependencies. As in Compose, the one-off starts even if they crash right after.
  */
-async function noteTroubles(
+async function noteFailingDependencies(
   { client, signal, note }: Session,
   namespace: string,
-  { missing, present }: Needs,
+  { missing, present }: Dependencies,
 ): Promise<void> {
   const names = new Set([...missing, ...present].map(({ name }) => name));
   if (names.size === 0) return;
@@ -236,19 +267,19 @@ async function noteTroubles(
   }
 }
 
-function uniqueEnd(): string {
+function randomSuffix(): string {
   return randomBytes(3).toString("hex");
 }
 
 /** As in Compose, forwards stdin and allocates a TTY when run from a terminal. */
-function streamsOf({ detach, terminal = true, stdin = true, tty }: OnceOptions) {
+function resolveStreams({ detach, terminal = true, stdin = true, tty }: OnceOptions) {
   if (detach) return { tty: false, interactive: false };
   if (terminal && tty && stdin) requireTerminal(process);
   return { tty: terminal && (tty ?? [0, 1, 2].every(isatty)), interactive: stdin };
 }
 
 /** Returns the template fields that the command line overrides. */
-function changesOf(
+function parseOverrides(
   session: Session,
   command: readonly string[],
   { env = [], workdir, user, entrypoint }: OnceOptions,
@@ -258,7 +289,7 @@ function changesOf(
     throw new CliError("usage", `--entrypoint has an unclosed quote: ${entrypoint}`);
   }
   return {
-    environment: variablesOf(env, session),
+    environment: parseEnvFlags(env, session),
     // The file's command was written for the file's entrypoint.
     ...((command.length > 0 || program !== undefined) && { command: [...command] }),
     ...(program !== undefined && { entrypoint: [...program] }),
@@ -270,25 +301,25 @@ function changesOf(
 /** Reads the project with the service's profile enabled. `-v` is merged like an override file. */
 async function readProject(session: Session, text: string, options: OnceOptions): Promise<Project> {
   const service = text.replace(/.*\//, "");
-  const files = { ...(await manifestOptions(session, options)), services: [service] };
+  const files = { ...(await loadManifestFiles(session, options)), services: [service] };
   const manifest = readManifest(session, options, files);
   if (options.volume === undefined) return { files, manifest };
-  namedServices(manifest, [text]);
+  selectServices(manifest, [text]);
   const here = session.workingDirectory;
   const project = resolve(here, files.projectPath ?? ".");
   const volumes = options.volume.map((mount) =>
     mount.replace(/^\.[^:]*/, (path) => `./${relative(project, resolve(here, path))}`),
   );
-  const more = madeUpFile("--volume", {
+  const override = generateManifestFile("--volume", {
     services: { [service]: { volumes } },
-    volumes: namedVolumes(volumes),
+    volumes: declareNamedVolumes(volumes),
   });
-  const all = { ...files, files: [...files.files, more] };
+  const all = { ...files, files: [...files.files, override] };
   return { files, manifest: readManifest({ ...session, note: () => undefined }, options, all) };
 }
 
 /** Selects the named container, or else the main one. */
-function containerOf({ note }: Session, { name, template }: ServiceSpec, text: string) {
+function selectContainer({ note }: Session, { name, template }: ServiceSpec, text: string) {
   const all = containersOf(template);
   const container =
     all.find((each) => each.name === text) ?? all.find(({ role }) => role === "main");
@@ -305,19 +336,19 @@ function containerOf({ note }: Session, { name, template }: ServiceSpec, text: s
  * Pins the one-off to the first replica's node if it uses host paths or synced folders. The
  * scheduler does that itself only for named volumes.
  */
-async function placementOf(
+async function resolvePlacement(
   { client, signal }: Session,
   { placement, template }: ServiceSpec,
   deployed: ServiceView | undefined,
 ): Promise<ServiceSpec["placement"]> {
-  const hasFiles = template.mounts.some(({ kind, delivery }) =>
-    delivery === undefined ? kind === "bind" : kind === "volume",
+  const hasFiles = template.mounts.some(({ kind, delivery: sync }) =>
+    sync === undefined ? kind === "bind" : kind === "volume",
   );
   if (!hasFiles || deployed === undefined || runsPerNode(deployed.spec.mode)) return placement;
   const query = { namespace: deployed.namespace, service: deployed.name };
   const tasks = await client.call("listTasks", { query, signal });
   const first = tasks.find(({ slot, status }) => slot === 1 && status === "running");
   if (first === undefined) return placement;
-  const beside = { key: "node.id", operator: "==", value: first.nodeId } as const;
-  return { ...placement, constraints: [...placement.constraints, beside] };
+  const sameNode = { key: "node.id", operator: "==", value: first.nodeId } as const;
+  return { ...placement, constraints: [...placement.constraints, sameNode] };
 }

@@ -4,13 +4,13 @@ import { once, setMaxListeners } from "node:events";
 import type { Socket } from "node:net";
 import { messageOf } from "../../../lib/index.ts";
 import {
-  addressesOf,
   type Forward,
+  formatLocalAddress,
   LocalPorts,
-  placeText,
+  parseListenAddresses,
 } from "../../exec/port-forward/local-ports.ts";
-import { portPairOf } from "../../exec/port-forward/port-pairs.ts";
-import { Target } from "../../exec/port-forward/target.ts";
+import { parsePortPair } from "../../exec/port-forward/port-pairs.ts";
+import { ForwardTarget } from "../../exec/port-forward/target.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import { findTask, splitTaskName } from "../../session/find-task.ts";
@@ -29,9 +29,9 @@ export async function portForward(
   { address = "localhost" }: { readonly address?: string },
 ): Promise<void> {
   const { signal } = session;
-  const pairs = ports.map(portPairOf);
-  const addresses = addressesOf(address);
-  await refuseViewer(session);
+  const pairs = ports.map(parsePortPair);
+  const addresses = parseListenAddresses(address);
+  await rejectViewer(session);
   const task = await findTask(session, name);
   if (task.status !== "running") {
     const key = `${task.namespace}/${task.service}`;
@@ -40,23 +40,23 @@ export async function portForward(
       `${task.name} is not running: it is ${task.status}. See: skein ps ${key}`,
     );
   }
-  const isOfService = (await splitTaskName(session, name)).task === undefined;
-  const target = new Target(session, task, { isOfService });
-  const tell = withoutRepeats(session);
+  const allowsAnyTask = (await splitTaskName(session, name)).task === undefined;
+  const target = new ForwardTarget(session, task, { allowsAnyTask });
+  const report = createThrottledReporter(session);
   const open = new Set<Socket>();
   setMaxListeners(0, signal);
   using local = new LocalPorts((socket, port) => {
     socket.on("error", () => undefined);
     if (open.size >= maxConnections) {
-      tell(`Refused a connection: ${maxConnections} are already open.`);
+      report(`Refused a connection: ${maxConnections} are already open.`);
       socket.resetAndDestroy();
       return;
     }
     open.add(socket);
-    carry(socket, { target, port, signal })
+    relay(socket, { target, port, signal })
       .catch((error: unknown) => {
         // A client that disconnects is not worth reporting.
-        if (!socket.destroyed && !signal.aborted) tell(messageOf(error));
+        if (!socket.destroyed && !signal.aborted) report(messageOf(error));
         if (!socket.destroyed) socket.resetAndDestroy();
       })
       .finally(() => open.delete(socket));
@@ -70,10 +70,10 @@ export async function portForward(
 }
 
 /** Fails early for a viewer. The daemon would reject it only on the first connection. */
-async function refuseViewer({ client, signal }: Session): Promise<void> {
+async function rejectViewer({ client, signal }: Session): Promise<void> {
   // The next request reports any other error.
-  const who = await client.call("whoami", { signal }).catch(() => undefined);
-  if (who?.role !== "viewer") return;
+  const identity = await client.call("whoami", { signal }).catch(() => undefined);
+  if (identity?.role !== "viewer") return;
   throw new CliError(
     "forbidden",
     "Port forwarding requires the role deploy or admin; this token has the role viewer.",
@@ -81,39 +81,39 @@ async function refuseViewer({ client, signal }: Session): Promise<void> {
 }
 
 /** Relays a connection until both directions have ended. */
-async function carry(
+async function relay(
   socket: Socket,
   {
     target,
     port,
     signal,
-  }: { readonly target: Target; readonly port: number; readonly signal: AbortSignal },
+  }: { readonly target: ForwardTarget; readonly port: number; readonly signal: AbortSignal },
 ): Promise<void> {
   const broken = new AbortController();
   socket.once("error", (error) => broken.abort(error));
-  await using far = await target.connect(port, {
+  await using remote = await target.connect(port, {
     signal: AbortSignal.any([signal, broken.signal]),
   });
   const receive = async () => {
-    for await (const bytes of far.output()) {
+    for await (const bytes of remote.output()) {
       await new Promise((resolve) => socket.write(bytes, resolve));
     }
     socket.end();
-    await far.ended();
+    await remote.ended();
   };
-  await Promise.all([receive(), far.send(socket.iterator({ destroyOnReturn: false }))]);
+  await Promise.all([receive(), remote.send(socket.iterator({ destroyOnReturn: false }))]);
 }
 
 /** Uses kubectl's wording, which scripts wait for. JSON output is one document per line. */
 function printForwards({ output, print }: Session, forwards: readonly Forward[]): void {
-  const lineOf = (forward: Forward) =>
+  const formatLine = (forward: Forward) =>
     output === "json"
       ? JSON.stringify(forward)
-      : `Forwarding from ${placeText(forward)} -> ${forward.remote}`;
-  print(forwards.map((forward) => `${lineOf(forward)}\n`).join(""));
+      : `Forwarding from ${formatLocalAddress(forward)} -> ${forward.remote}`;
+  print(forwards.map((forward) => `${formatLine(forward)}\n`).join(""));
 }
 
-function withoutRepeats({ note, now }: Session): (text: string) => void {
+function createThrottledReporter({ note, now }: Session): (text: string) => void {
   let last = { text: "", atMs: 0 };
   return (text) => {
     if (text === last.text && now() - last.atMs < repeatMs) return;

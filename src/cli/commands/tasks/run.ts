@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { handOverLogins } from "../../../features/images/io/deploy/hand-over.ts";
-import { oneOffSpec, type RunOptions } from "../../deploy/one-off.ts";
+import { buildOneOffSpec, type RunOptions } from "../../deploy/one-off.ts";
 import { warnOfPrefixedVolumes } from "../../deploy/prefixed-volumes.ts";
 import { noteUnreadInput, requireTerminal } from "../../exec/console.ts";
-import { launch } from "../../exec/launch.ts";
+import { launchOneOff } from "../../exec/launch.ts";
 import { noteServiceAsImage } from "../../project/whole-project.ts";
 import type { Session } from "../../session/session.ts";
 
@@ -21,8 +21,8 @@ export async function run(
   if (tty && interactive && !detach) requireTerminal(process);
   if (!interactive && !detach) noteUnreadInput(session);
   const namespace = session.namespace ?? defaultNamespace;
-  const name = options.name ?? `${nameOf(image)}-${randomBytes(3).toString("hex")}`;
-  const spec = await oneOffSpec(session, { image, command, name, namespace }, options);
+  const name = options.name ?? `${deriveServiceName(image)}-${randomBytes(3).toString("hex")}`;
+  const spec = await buildOneOffSpec(session, { image, command, name, namespace }, options);
   const submit = async () => {
     await noteServiceAsImage(session, image);
     await warnOfPrefixedVolumes(session, spec, { command: "run", mounts: options.volume });
@@ -35,11 +35,11 @@ export async function run(
     const { notices } = await session.client.call("applyServices", { query, body, signal });
     for (const notice of notices) session.note(`warning: ${notice}\n`);
   };
-  await launch(session, { namespace, name }, { detach, tty, interactive, rm, submit });
+  await launchOneOff(session, { namespace, name }, { detach, tty, interactive, rm, submit });
 }
 
 /** Derives a valid service name from the image name. */
-function nameOf(image: string): string {
+function deriveServiceName(image: string): string {
   const last = image.split("@")[0]?.split("/").at(-1)?.split(":")[0] ?? "";
   const plain = last.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
   return plain.slice(0, maxNameLength).replaceAll(/^-+|-+$/g, "") || "run";

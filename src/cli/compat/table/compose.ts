@@ -1,15 +1,15 @@
 // Compatibility aliases for Docker Compose commands.
 
-import { ofContainers, untilNow } from "../../hints/alike.ts";
-import { near, same, type Tool } from "../../hints/habit.ts";
+import { containerAliases, eventsUntilNote } from "../../hints/alike.ts";
+import { type AliasTable, near, same } from "../../hints/habit.ts";
 
 const removesRunning =
   "Stopped containers are removed automatically. Here rm takes service names, and also removes running services.";
 
-export const compose: Tool = {
+export const compose: AliasTable = {
   title: "Docker Compose",
   names: ["docker compose", "docker-compose", "compose"],
-  habits: [
+  aliases: [
     same("up [SERVICE...]"),
     same("down [SERVICE...]", "down --if-deployed [SERVICE...]"),
     near(
@@ -34,7 +34,7 @@ export const compose: Tool = {
     same("pull [SERVICE...]"),
     same("config|convert", "config"),
     same("events [SERVICE...]", "events -f [SERVICE...]"),
-    near("events --until=TIME [SERVICE...]", "events [SERVICE...]", untilNow),
+    near("events --until=TIME [SERVICE...]", "events [SERVICE...]", eventsUntilNote),
     near(
       "images [SERVICE...]",
       "image ls",
@@ -61,6 +61,6 @@ export const compose: Tool = {
       "up --build [SERVICE...]",
       "Files are not watched: deploy again after a change.",
     ),
-    ...ofContainers,
+    ...containerAliases,
   ],
 };

@@ -1,18 +1,18 @@
 // Compatibility aliases for Docker CLI commands.
 
-import { byContext, byFile, ofContainers, untilNow } from "../../hints/alike.ts";
-import { near, none, same, type Tool } from "../../hints/habit.ts";
+import { containerAliases, contextNote, editFileNote, eventsUntilNote } from "../../hints/alike.ts";
+import { type AliasTable, near, none, same } from "../../hints/habit.ts";
 
-const ofEngine = "That applies to the engine of one node: use docker there.";
-const cleansUp =
+const engineNote = "That applies to the engine of one node: use docker there.";
+const cleanupNote =
   "Containers are removed automatically, and images once no service or rollback needs them.";
-const spreads =
+const distributionNote =
   "Images are distributed to nodes without a registry. To push to a registry, use docker.";
 
-export const docker: Tool = {
+export const docker: AliasTable = {
   title: "Docker",
   names: ["docker container", "docker", "container"],
-  habits: [
+  aliases: [
     same("run IMAGE [COMMAND...]"),
     same("ps|ls|list", "ps"),
     near("ps -l", "ps", "The list cannot be limited to the latest task."),
@@ -25,7 +25,7 @@ export const docker: Tool = {
     same("start SERVICE..."),
     same("rm|remove SERVICE...", "rm SERVICE..."),
     same("events", "events -f"),
-    near("events --until=TIME", "events", untilNow),
+    near("events --until=TIME", "events", eventsUntilNote),
     same("info", "status"),
     same("system info", "status"),
     same("system events", "events -f"),
@@ -43,8 +43,8 @@ export const docker: Tool = {
       "registry logout [REGISTRY]",
       "A login is stored for the whole cluster.",
     ),
-    near("push IMAGE", "image push IMAGE", spreads),
-    near("image push IMAGE", "image push IMAGE", spreads),
+    near("push IMAGE", "image push IMAGE", distributionNote),
+    near("image push IMAGE", "image push IMAGE", distributionNote),
     none("pull IMAGE", "Each node pulls the images of its tasks."),
     none("image pull IMAGE", "Each node pulls the images of its tasks."),
     near(
@@ -52,9 +52,9 @@ export const docker: Tool = {
       "build",
       "Builds and their names are defined by `build` and `image` in the Compose file.",
     ),
-    near("rmi|prune [IMAGE...]", "image prune --dry-run", cleansUp),
-    near("image rm|remove IMAGE...", "image prune --dry-run", cleansUp),
-    near("system prune", "image prune --dry-run", cleansUp),
+    near("rmi|prune [IMAGE...]", "image prune --dry-run", cleanupNote),
+    near("image rm|remove IMAGE...", "image prune --dry-run", cleanupNote),
+    near("system prune", "image prune --dry-run", cleanupNote),
     near(
       "system df",
       "image ls",
@@ -69,21 +69,21 @@ export const docker: Tool = {
       "network [ARGS...]",
       "Networks are defined by `networks` in the Compose file. `skein inspect SERVICE` shows those of a service.",
     ),
-    near("update|rename ARGS...", "up", byFile),
+    near("update|rename ARGS...", "up", editFileNote),
     same("context ls|list", "ctx ls"),
     same("context show", "ctx show"),
     same("context use default", "ctx use local"),
     same("context use NAME", "ctx use NAME"),
     same("context rm|remove NAME...", "ctx rm NAME..."),
-    near("context [ARGS...]", "ctx add --help", byContext),
+    near("context [ARGS...]", "ctx add --help", contextNote),
     near(
       "diff SERVICE",
       "up --dry-run SERVICE",
       "To compare a container's files, use docker on its node. Skein compares the Compose file with what is deployed.",
     ),
-    none("commit|create|export|history|import ARGS...", ofEngine),
-    none("load|manifest|plugin|save|search|tag|trust [ARGS...]", ofEngine),
-    none("image build|history|import|inspect|load|save|tag [ARGS...]", ofEngine),
-    ...ofContainers,
+    none("commit|create|export|history|import ARGS...", engineNote),
+    none("load|manifest|plugin|save|search|tag|trust [ARGS...]", engineNote),
+    none("image build|history|import|inspect|load|save|tag [ARGS...]", engineNote),
+    ...containerAliases,
   ],
 };

@@ -1,8 +1,8 @@
-import { byHost } from "../../hints/alike.ts";
-import { type FlagHabits, near, none, same } from "../../hints/habit.ts";
+import { hostNote } from "../../hints/alike.ts";
+import { type FlagAliases, near, none, same } from "../../hints/habit.ts";
 
-const inFile = "Set this in a Compose file, with the key of a similar name.";
-const noTraffic = "Ports and names stay with the service: a one-off gets none of its traffic.";
+const composeKeyNote = "Set this in a Compose file, with the key of a similar name.";
+const noTrafficNote = "Ports and names stay with the service: a one-off gets none of its traffic.";
 const lists = [
   "ps",
   "ls",
@@ -16,23 +16,24 @@ const lists = [
   "cron ls",
   "route ls",
 ];
-const listsBut = (...others: readonly string[]) => lists.filter((list) => !others.includes(list));
+const listsExcept = (...others: readonly string[]) =>
+  lists.filter((list) => !others.includes(list));
 
 /**
  * Compatibility aliases for flags. An empty replacement drops the flag. A native flag keeps its
  * meaning, except with a literal value listed here.
  */
-export const flagHabits: readonly FlagHabits[] = [
+export const flagAliases: readonly FlagAliases[] = [
   {
     commands: ["up", "down", "plan", "config"],
-    habits: [
+    aliases: [
       same("-c|--compose-file|--filename=FILE", "-f FILE"),
       none("-k|--kustomize=DIR", "To merge Compose files, give -f several times."),
     ],
   },
   {
     commands: ["up"],
-    habits: [
+    aliases: [
       same("--prune", "--remove-orphans"),
       same("--resolve-image=always", "--pull always"),
       same("--resolve-image=changed", ""),
@@ -70,7 +71,7 @@ export const flagHabits: readonly FlagHabits[] = [
   },
   {
     commands: ["up", "down", "stop", "restart", "rm"],
-    habits: [
+    aliases: [
       near(
         "-t|--timeout|--time|--grace-period=N",
         "",
@@ -80,7 +81,7 @@ export const flagHabits: readonly FlagHabits[] = [
   },
   {
     commands: ["down"],
-    habits: [
+    aliases: [
       same("--detach=false", ""),
       near(
         "--rmi=WHICH",
@@ -91,13 +92,13 @@ export const flagHabits: readonly FlagHabits[] = [
   },
   {
     commands: ["start", "restart", "scale", "rollback", "rm", "down"],
-    habits: [same("--wait", "")],
+    aliases: [same("--wait", "")],
   },
-  { commands: ["rm", "volume rm", "image prune"], habits: [same("-f|--force", "--yes")] },
-  { commands: ["node rm"], habits: [same("-f", "--force")] },
+  { commands: ["rm", "volume rm", "image prune"], aliases: [same("-f|--force", "--yes")] },
+  { commands: ["node rm"], aliases: [same("-f", "--force")] },
   {
     commands: ["rm"],
-    habits: [
+    aliases: [
       same("-s|--stop", ""),
       none("-k|--kustomize=DIR", "To remove what a Compose file deployed, use down."),
       near("-v|--volumes", "", "Volumes stay until they are removed by name."),
@@ -105,7 +106,7 @@ export const flagHabits: readonly FlagHabits[] = [
   },
   {
     commands: ["volume prune"],
-    habits: [
+    aliases: [
       near(
         "-f|--force",
         "",
@@ -115,15 +116,15 @@ export const flagHabits: readonly FlagHabits[] = [
   },
   {
     commands: ["image prune", "volume prune"],
-    habits: [none("--filter=WHAT", "There are no filters; the items to delete are listed first.")],
+    aliases: [none("--filter=WHAT", "There are no filters; the items to delete are listed first.")],
   },
   {
-    commands: [...listsBut("volume ls"), "image prune", "volume prune"],
-    habits: [same("-a|--all", "")],
+    commands: [...listsExcept("volume ls"), "image prune", "volume prune"],
+    aliases: [same("-a|--all", "")],
   },
   {
     commands: lists,
-    habits: [
+    aliases: [
       near("-w|--watch", "", "A list is printed once; events can be followed, with -f."),
       near(
         "-f|--filter|--status|--field-selector|--sort-by=WHAT",
@@ -134,13 +135,13 @@ export const flagHabits: readonly FlagHabits[] = [
     ],
   },
   {
-    commands: listsBut("ps", "ls"),
-    habits: [near("-q|--quiet", "--json", "Use JSON in scripts.")],
+    commands: listsExcept("ps", "ls"),
+    aliases: [near("-q|--quiet", "--json", "Use JSON in scripts.")],
   },
-  { commands: ["ps", "ls"], habits: [same("-o|--output=name", "-q")] },
+  { commands: ["ps", "ls"], aliases: [same("-o|--output=name", "-q")] },
   {
     commands: ["top"],
-    habits: [
+    aliases: [
       same("--no-stream", "--once"),
       same("--sort-by=cpu", "--sort cpu"),
       same("--sort-by=memory", "--sort memory"),
@@ -151,7 +152,7 @@ export const flagHabits: readonly FlagHabits[] = [
   },
   {
     commands: ["logs"],
-    habits: [
+    aliases: [
       same("--since-time=TIME", "--since TIME"),
       same("--prefix|--job|--no-task-ids", ""),
       same("--raw", "--no-log-prefix"),
@@ -164,11 +165,11 @@ export const flagHabits: readonly FlagHabits[] = [
       near("--details", "", "Lines carry no labels and no variables."),
     ],
   },
-  { commands: ["cp"], habits: [same("--no-preserve", ""), same("--retries=N", "")] },
-  { commands: ["port-forward"], habits: [same("--pod-running-timeout=TIME", "")] },
+  { commands: ["cp"], aliases: [same("--no-preserve", ""), same("--retries=N", "")] },
+  { commands: ["port-forward"], aliases: [same("--pod-running-timeout=TIME", "")] },
   {
     commands: ["events"],
-    habits: [
+    aliases: [
       same("-w|--watch", "-f"),
       near(
         "--sort-by|--filter|--field-selector|--until=WHAT",
@@ -179,7 +180,7 @@ export const flagHabits: readonly FlagHabits[] = [
   },
   {
     commands: ["exec"],
-    habits: [
+    aliases: [
       same("--stdin", "-i"),
       same("--no-tty|--no-TTY", "-T"),
       same("--task=NAME", "-c NAME"),
@@ -193,7 +194,7 @@ export const flagHabits: readonly FlagHabits[] = [
   },
   {
     commands: ["run"],
-    habits: [
+    aliases: [
       same("--net=NAME", "--network NAME"),
       same("--restart=Never", ""),
       none(
@@ -203,40 +204,40 @@ export const flagHabits: readonly FlagHabits[] = [
       none("-P|--publish-all", "Name each port with -p."),
       none(
         "-c|--cpu-shares|--cpuset-cpus|--memory-swap|--memory-reservation|--runtime=VALUE",
-        inFile,
+        composeKeyNote,
       ),
-      none("--privileged|--init|--read-only|--no-healthcheck", inFile),
+      none("--privileged|--init|--read-only|--no-healthcheck", composeKeyNote),
       none(
         "--cap-add|--cap-drop|--security-opt|--device|--gpus|--group-add|--pid|--ipc=VALUE",
-        inFile,
+        composeKeyNote,
       ),
-      none("--hostname|--add-host|--dns|--link|--network-alias|--expose=VALUE", inFile),
+      none("--hostname|--add-host|--dns|--link|--network-alias|--expose=VALUE", composeKeyNote),
       none("--ip=ADDRESS", "A container's address cannot be chosen: connect to it by name."),
       none(
         "--mount|--tmpfs|--volumes-from|--shm-size|--ulimit|--sysctl|--pids-limit=VALUE",
-        inFile,
+        composeKeyNote,
       ),
       none(
         "-l|--label|--platform|--pull|--log-driver|--log-opt|--health-cmd|--stop-signal=VALUE",
-        inFile,
+        composeKeyNote,
       ),
     ],
   },
   {
     commands: ["once"],
-    habits: [
+    aliases: [
       same("-i|--interactive|-q|--quiet|--quiet-pull|--quiet-build", ""),
       same("--interactive=false", "--no-stdin"),
       same("--no-tty|--no-TTY", "-T"),
-      near("-p|--publish=PORT", "", noTraffic),
-      near("-P|--service-ports|--use-aliases", "", noTraffic),
+      near("-p|--publish=PORT", "", noTrafficNote),
+      near("-P|--service-ports|--use-aliases", "", noTrafficNote),
       near("--remove-orphans", "", "Use this flag with up or down."),
-      none("-l|--label|--pull|--cap-add|--cap-drop|--env-from-file=VALUE", inFile),
+      none("-l|--label|--pull|--cap-add|--cap-drop|--env-from-file=VALUE", composeKeyNote),
     ],
   },
   {
     commands: ["build"],
-    habits: [
+    aliases: [
       same("--parallel|--force-rm", ""),
       near("--push", "", "Built images are distributed to nodes without a registry."),
       none(
@@ -247,7 +248,7 @@ export const flagHabits: readonly FlagHabits[] = [
   },
   {
     commands: ["config"],
-    habits: [
+    aliases: [
       near(
         "--volumes|--profiles|--networks|--no-interpolate",
         "",
@@ -255,28 +256,28 @@ export const flagHabits: readonly FlagHabits[] = [
       ),
     ],
   },
-  { commands: ["config", "export"], habits: [same("-o|--output=yaml", "")] },
+  { commands: ["config", "export"], aliases: [same("-o|--output=yaml", "")] },
   {
     commands: ["inspect", "node inspect"],
-    habits: [
+    aliases: [
       same("--pretty|--verbose", ""),
       near("-f=TEMPLATE", "--json", "Output is a table or JSON."),
     ],
   },
   {
     commands: ["pull"],
-    habits: [same("-q|--quiet|--ignore-buildable", "")],
+    aliases: [same("-q|--quiet|--ignore-buildable", "")],
   },
   {
     commands: ["plan"],
-    habits: [
+    aliases: [
       none("--remove-orphans|--prune", "To preview the removals, use up with --dry-run."),
       none("--build", "A plan compares images as they were last built. Run `skein build` first."),
     ],
   },
   {
     commands: ["rollout status"],
-    habits: [
+    aliases: [
       same("-w|--watch", ""),
       same("--timeout=TIME", "--wait TIME"),
       none("--watch=false", "It always waits. For the current status, use inspect."),
@@ -285,19 +286,19 @@ export const flagHabits: readonly FlagHabits[] = [
   },
   {
     commands: ["rollback"],
-    habits: [same("--to-revision=0", ""), same("--to-revision=N", "--to N")],
+    aliases: [same("--to-revision=0", ""), same("--to-revision=N", "--to N")],
   },
   {
     commands: ["node drain"],
-    habits: [
+    aliases: [
       same("--ignore-daemonsets|--delete-emptydir-data", ""),
       same("--timeout=TIME", "--wait TIME"),
     ],
   },
-  { commands: ["node drain", "node resume"], habits: [same("--yes", "")] },
+  { commands: ["node drain", "node resume"], aliases: [same("--yes", "")] },
   {
     commands: ["node drain"],
-    habits: [
+    aliases: [
       near("--force", "", "Tasks are always moved as in a rolling update."),
       none(
         "--dry-run",
@@ -307,18 +308,18 @@ export const flagHabits: readonly FlagHabits[] = [
   },
   {
     commands: ["ps"],
-    habits: [
+    aliases: [
       near("-s|--size|--latest", "", "There is one list of all tasks, and it has no sizes."),
     ],
   },
   {
     commands: ["restart", "rm"],
-    habits: [none("-A|--all-namespaces", "This works on one namespace at a time.")],
+    aliases: [none("-A|--all-namespaces", "This works on one namespace at a time.")],
   },
-  { commands: ["node label"], habits: [same("--overwrite", "")] },
+  { commands: ["node label"], aliases: [same("--overwrite", "")] },
   {
     commands: ["registry login"],
-    habits: [
+    aliases: [
       near(
         "-p|--password=PASSWORD",
         "--password-stdin",
@@ -328,10 +329,10 @@ export const flagHabits: readonly FlagHabits[] = [
   },
   {
     commands: ["version"],
-    habits: [same("--client", ""), near("--short", "--json", "Use JSON in scripts.")],
+    aliases: [same("--client", ""), near("--short", "--json", "Use JSON in scripts.")],
   },
   {
-    habits: [
+    aliases: [
       same("--format=json", "--json"),
       same("--format=table", ""),
       same("--no-color|--no-ansi|--no-trunc|--compatibility", ""),
@@ -348,7 +349,7 @@ export const flagHabits: readonly FlagHabits[] = [
       ),
       none("-l|--selector=LABEL", "Services are chosen by name or by namespace, not by label."),
       none("-c=CONTEXT", "For Docker's context flag, write --context."),
-      none("-H|--kubeconfig|--server|--address=WHERE", byHost),
+      none("-H|--kubeconfig|--server|--address=WHERE", hostNote),
       none(
         "--project-directory=DIR",
         "The project's folder is that of the first file, which -f names.",

@@ -1,14 +1,14 @@
 // Compatibility aliases for kubectl commands.
 
 import {
-  attaching,
-  byContext,
-  byFile,
-  noCordon,
-  untilUp,
-  wholeService,
+  attachAlias,
+  contextNote,
+  cordonNote,
+  editFileNote,
+  rolloutWaitNote,
+  wholeServiceNote,
 } from "../../hints/alike.ts";
-import { near, none, same, type Tool } from "../../hints/habit.ts";
+import { type AliasTable, near, none, same } from "../../hints/habit.ts";
 
 const pods = "pods|pod|po";
 const workloads =
@@ -22,14 +22,14 @@ const secrets = "secret|secrets";
 const configs = "configmap|configmaps|cm";
 const volumes = "pvc|pv|persistentvolumeclaims|persistentvolumes|volumes";
 
-const waits =
+const waitNote =
   "Commands that change a service wait for it. After -d, use rollout status, also for a job.";
-const oneValue = "It holds one value, which comes from a file or standard input.";
+const singleValueNote = "It holds one value, which comes from a file or standard input.";
 
-export const kubectl: Tool = {
+export const kubectl: AliasTable = {
   title: "kubectl",
   names: ["kubectl"],
-  habits: [
+  aliases: [
     same("apply", "up"),
     same("diff", "plan --exit-code"),
     near(
@@ -82,9 +82,17 @@ export const kubectl: Tool = {
       "rollback --unless-undone SERVICE",
       "An update is aborted by rolling back.",
     ),
-    near(`wait --for=condition=available ${workloads} SERVICE`, "rollout status SERVICE", untilUp),
-    near(`wait --for=condition=complete ${jobs} SERVICE`, "rollout status SERVICE", untilUp),
-    none("wait --for=CONDITION [ARGS...]", waits),
+    near(
+      `wait --for=condition=available ${workloads} SERVICE`,
+      "rollout status SERVICE",
+      rolloutWaitNote,
+    ),
+    near(
+      `wait --for=condition=complete ${jobs} SERVICE`,
+      "rollout status SERVICE",
+      rolloutWaitNote,
+    ),
+    none("wait --for=CONDITION [ARGS...]", waitNote),
     same("delete -f|--filename=FILE", "down -f FILE"),
     same(`delete ${workloads}|${jobs}|${cronJobs} SERVICE...`, "rm SERVICE..."),
     same(`delete ${namespaces} NAME`, "ns rm NAME"),
@@ -103,10 +111,10 @@ export const kubectl: Tool = {
       `delete ${secrets}|${configs}|${volumes}|${jobs}|${cronJobs}|${nodes}|${namespaces} --all`,
       "These can only be removed by name.",
     ),
-    near(`delete ${pods} --all`, "restart", wholeService),
-    none(`delete ${pods}`, wholeService),
-    near(`delete ${pods} SERVICE.N`, "restart SERVICE", wholeService),
-    near(`delete ${pods} SERVICE`, "restart SERVICE", wholeService),
+    near(`delete ${pods} --all`, "restart", wholeServiceNote),
+    none(`delete ${pods}`, wholeServiceNote),
+    near(`delete ${pods} SERVICE.N`, "restart SERVICE", wholeServiceNote),
+    near(`delete ${pods} SERVICE`, "restart SERVICE", wholeServiceNote),
     near(
       `delete ${volumes} VOLUME...`,
       "volume rm VOLUME...",
@@ -120,7 +128,7 @@ export const kubectl: Tool = {
     near("delete SERVICE", "rm SERVICE", "Removing a service also removes its containers."),
     same("drain NODE", "node drain NODE"),
     same("[node] uncordon NODE", "node resume NODE"),
-    near("[node] cordon NODE", "node drain NODE", noCordon),
+    near("[node] cordon NODE", "node drain NODE", cordonNote),
     same(`label ${nodes} NODE LABEL...`, "node label NODE LABEL..."),
     none(
       "taint [ARGS...]",
@@ -145,18 +153,30 @@ export const kubectl: Tool = {
       "registry login --help",
       "Registry logins are stored separately from secrets.",
     ),
-    near("create secret generic NAME --from-file=KEY=FILE", "secret create NAME FILE", oneValue),
-    near("create secret generic NAME --from-file=FILE", "secret create NAME FILE", oneValue),
-    near("create secret [ARGS...]", "secret create --help", oneValue),
-    near(`create ${configs} NAME --from-file=KEY=FILE`, "config-file create NAME FILE", oneValue),
-    near(`create ${configs} NAME --from-file=FILE`, "config-file create NAME FILE", oneValue),
-    near(`create ${configs} [ARGS...]`, "config-file create --help", oneValue),
+    near(
+      "create secret generic NAME --from-file=KEY=FILE",
+      "secret create NAME FILE",
+      singleValueNote,
+    ),
+    near("create secret generic NAME --from-file=FILE", "secret create NAME FILE", singleValueNote),
+    near("create secret [ARGS...]", "secret create --help", singleValueNote),
+    near(
+      `create ${configs} NAME --from-file=KEY=FILE`,
+      "config-file create NAME FILE",
+      singleValueNote,
+    ),
+    near(
+      `create ${configs} NAME --from-file=FILE`,
+      "config-file create NAME FILE",
+      singleValueNote,
+    ),
+    near(`create ${configs} [ARGS...]`, "config-file create --help", singleValueNote),
     near(
       `create ${workloads}|${services}|${jobs}|${cronJobs}|ingress [ARGS...]`,
       "up",
       "A service is described in a Compose file.",
     ),
-    near("edit|set|patch|annotate|label [ARGS...]", "up", byFile),
+    near("edit|set|patch|annotate|label [ARGS...]", "up", editFileNote),
     near("expose [ARGS...]", "up", "Write `ports` or `x-ingress` in the Compose file."),
     near("autoscale [ARGS...]", "up", "Write `x-autoscale` in the Compose file."),
     same("port-forward SERVICE PORT..."),
@@ -187,8 +207,8 @@ export const kubectl: Tool = {
       "config set-context --current [ARGS...]",
       "The namespace is that of the folder's project, of SKEIN_NAMESPACE, or of the context: ctx add takes -n.",
     ),
-    near("config set-context|set-cluster|set-credentials [ARGS...]", "ctx add --help", byContext),
-    attaching,
+    near("config set-context|set-cluster|set-credentials [ARGS...]", "ctx add --help", contextNote),
+    attachAlias,
     same("cp FROM TO"),
   ],
 };

@@ -1,14 +1,14 @@
 // Compatibility aliases for Nomad commands.
 
-import { byToken, noCordon, wholeService } from "../../hints/alike.ts";
-import { near, none, same, type Tool } from "../../hints/habit.ts";
+import { cordonNote, joinTokenNote, wholeServiceNote } from "../../hints/alike.ts";
+import { type AliasTable, near, none, same } from "../../hints/habit.ts";
 
 const noHcl = "Services are described in a Compose file, not in HCL.";
 
-export const nomad: Tool = {
+export const nomad: AliasTable = {
   title: "Nomad",
   names: ["nomad"],
-  habits: [
+  aliases: [
     near("[job] run NAME.nomad|NAME.hcl", "up", noHcl),
     same("job run BASE.yaml", "up -f BASE.yaml"),
     same("job run BASE.yml", "up -f BASE.yml"),
@@ -46,7 +46,7 @@ export const nomad: Tool = {
     same("alloc logs --tail TASK", "logs --tail 10 TASK"),
     same("alloc logs TASK", "logs TASK"),
     same("alloc exec TASK COMMAND...", "exec -i TASK COMMAND..."),
-    near("alloc restart|stop SERVICE.N", "restart SERVICE", wholeService),
+    near("alloc restart|stop SERVICE.N", "restart SERVICE", wholeServiceNote),
     near("alloc fs TASK [PATH]", "exec TASK ls [PATH]", "List files from inside the container."),
     same("deployment status SERVICE", "inspect SERVICE"),
     same("deployment pause SERVICE", "rollout pause SERVICE"),
@@ -65,9 +65,9 @@ export const nomad: Tool = {
     same("node drain --enable NODE", "node drain NODE"),
     same("node drain --disable NODE", "node resume NODE"),
     same("node eligibility --enable NODE", "node resume NODE"),
-    near("node eligibility --disable NODE", "node drain NODE", noCordon),
+    near("node eligibility --disable NODE", "node drain NODE", cordonNote),
     same("server members", "node ls"),
-    near("[server] join [ARGS...]", "token create", byToken),
+    near("[server] join [ARGS...]", "token create", joinTokenNote),
     same("namespace list|ls", "ns ls"),
     near(
       "namespace delete|rm NAME",

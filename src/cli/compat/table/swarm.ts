@@ -1,14 +1,14 @@
 // Compatibility aliases for Docker Swarm commands.
 
-import { byFile, byToken, noCordon } from "../../hints/alike.ts";
-import { near, none, same, type Tool } from "../../hints/habit.ts";
+import { cordonNote, editFileNote, joinTokenNote } from "../../hints/alike.ts";
+import { type AliasTable, near, none, same } from "../../hints/habit.ts";
 
 const noManagers = "There are no managers: the cluster chooses which nodes vote.";
 
-export const swarm: Tool = {
+export const swarm: AliasTable = {
   title: "Docker Swarm",
   names: ["docker"],
-  habits: [
+  aliases: [
     same("stack deploy|up STACK", "up -n STACK"),
     near(
       "stack deploy|up FILE STACK",
@@ -34,13 +34,13 @@ export const swarm: Tool = {
     same("service update --replicas=N SERVICE", "scale SERVICE=N"),
     same("service update --force SERVICE", "restart SERVICE"),
     same("service update --rollback SERVICE", "rollback --unless-undone SERVICE"),
-    near("service update [ARGS...]", "up", byFile),
+    near("service update [ARGS...]", "up", editFileNote),
     near("service create [ARGS...]", "up", "A service is described in a Compose file."),
     same("node ls|list", "node ls"),
     same("node rm|remove NODE...", "node rm NODE..."),
     same("node update --availability=drain NODE", "node drain NODE"),
     same("node update --availability=active NODE", "node resume NODE"),
-    near("node update --availability=pause NODE", "node drain NODE", noCordon),
+    near("node update --availability=pause NODE", "node drain NODE", cordonNote),
     same("node update --label-add=LABEL NODE", "node label NODE LABEL..."),
     same("node update --label-rm=KEY NODE", "node label NODE KEY-"),
     near("node update --role=ROLE NODE", "voters", noManagers),
@@ -63,7 +63,7 @@ export const swarm: Tool = {
       "swarm init [ARGS...]",
       "A daemon that joins no cluster starts a new one. If none runs yet: `sudo skein install`",
     ),
-    near("swarm join|join-token [ARGS...]", "token create", byToken),
+    near("swarm join|join-token [ARGS...]", "token create", joinTokenNote),
     none(
       "swarm leave [ARGS...]",
       "A node leaves when Skein is uninstalled from it: `sudo skein uninstall`",

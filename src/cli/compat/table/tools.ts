@@ -1,4 +1,4 @@
-import type { Tool } from "../../hints/habit.ts";
+import type { AliasTable } from "../../hints/habit.ts";
 import { compose } from "./compose.ts";
 import { docker } from "./docker.ts";
 import { kubectl } from "./kubectl.ts";
@@ -6,4 +6,4 @@ import { nomad } from "./nomad.ts";
 import { swarm } from "./swarm.ts";
 
 /** The alias tables of all tools. If two aliases match equally well, the earlier tool wins. */
-export const tools: readonly Tool[] = [compose, docker, swarm, kubectl, nomad];
+export const aliasTables: readonly AliasTable[] = [compose, docker, swarm, kubectl, nomad];

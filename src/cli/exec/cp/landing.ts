@@ -4,7 +4,7 @@ import { posix } from "node:path";
 import { CliError } from "../../session/cli-error.ts";
 
 /** The source or destination of a copy. */
-export type End = {
+export type CopyEndpoint = {
   /** The path as typed. */
   readonly text: string;
   /** The absolute path, with links resolved if they are to be followed. */
@@ -14,18 +14,21 @@ export type End = {
 };
 
 /** An existing folder and the name to create in it. `.` copies only the source's contents. */
-export type Landing = { readonly folder: string; readonly name: string };
+export type CopyDestination = { readonly folder: string; readonly name: string };
 
 /** Follows `docker cp`, which follows `cp -a`. `from.name` is the source's name as typed. */
-export function landingOf(from: End & { readonly name: string }, to: End): Landing {
+export function resolveCopyDestination(
+  from: CopyEndpoint & { readonly name: string },
+  to: CopyEndpoint,
+): CopyDestination {
   const isFolder = from.kind === "folder";
   if (to.kind === "folder") return { folder: to.path, name: from.name };
   if (to.kind === "other") {
     throw new CliError("usage", `${to.text} is neither a file nor a folder. For a stream, write -`);
   }
   if (to.kind !== undefined && (isFolder || namesFolder(to.text))) {
-    const why = isFolder ? `cannot be replaced by the folder ${from.text}` : "not a folder";
-    throw new CliError("conflict", `${to.text} is a file, and ${why}.`);
+    const reason = isFolder ? `cannot be replaced by the folder ${from.text}` : "not a folder";
+    throw new CliError("conflict", `${to.text} is a file, and ${reason}.`);
   }
   if (!isFolder && namesFolder(to.text)) {
     throw new CliError(
@@ -42,7 +45,7 @@ export function namesFolder(text: string): boolean {
 }
 
 /** Returns the name that a copy of the path gets, or `.` for `a/.`, which means its contents. */
-export function nameOf(path: string): string {
+export function copyBasename(path: string): string {
   const name = posix.basename(path);
   return name === "" || name === ".." ? "." : name;
 }

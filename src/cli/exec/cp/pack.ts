@@ -8,19 +8,19 @@ import { join, posix } from "node:path";
 import { type Header, type Pack, pack } from "tar-stream";
 import { CliError } from "../../session/cli-error.ts";
 
-export type Packing = {
+export type PackOptions = {
   /** The root name in the archive. `.` packs only the folder's contents. */
   readonly name: string;
   /** If false, all entries are owned by root. */
   readonly keepsOwners: boolean;
   /** Called for each skipped device, pipe or socket. */
-  readonly onLeftOut: (path: string) => void;
+  readonly onSkipped: (path: string) => void;
 };
 
 /** Reads files as the archive is consumed. Symbolic links are not followed. */
-export async function* packed(path: string, packing: Packing): AsyncIterable<Uint8Array> {
+export async function* packPath(path: string, options: PackOptions): AsyncIterable<Uint8Array> {
   const archive = pack();
-  const filling = new Packer(archive, packing).add(path, packing.name).then(
+  const filling = new Packer(archive, options).add(path, options.name).then(
     () => archive.finalize(),
     (error: Error) => archive.destroy(error),
   );
@@ -34,33 +34,33 @@ export async function* packed(path: string, packing: Packing): AsyncIterable<Uin
 
 class Packer {
   readonly #archive: Pack;
-  readonly #packing: Packing;
+  readonly #options: PackOptions;
   /** The first name of each hard-linked file, by device and inode. */
   readonly #firstNames = new Map<string, string>();
 
-  constructor(archive: Pack, packing: Packing) {
+  constructor(archive: Pack, options: PackOptions) {
     this.#archive = archive;
-    this.#packing = packing;
+    this.#options = options;
   }
 
   async add(path: string, name: string): Promise<void> {
     const stats = await lstat(path, { bigint: true });
-    const header = this.#headerOf(name, stats);
+    const header = this.#createHeader(name, stats);
     if (stats.isDirectory()) {
       if (name !== ".") this.#archive.entry({ ...header, type: "directory" });
       for (const bytes of (await readdir(path, "buffer")).sort(Buffer.compare)) {
-        const child = textOf(bytes, path);
+        const child = decodeName(bytes, path);
         await this.add(join(path, child), posix.join(name, child));
       }
     } else if (stats.isSymbolicLink()) {
-      const linkname = textOf(await readlink(path, "buffer"), path);
+      const linkname = decodeName(await readlink(path, "buffer"), path);
       this.#archive.entry({ ...header, type: "symlink", linkname });
     } else if (stats.isFile()) {
       const key = `${stats.dev} ${stats.ino}`;
       const first = stats.nlink > 1 ? this.#firstNames.getOrInsert(key, name) : name;
       if (first === name) await this.#addFile(path, { ...header, size: Number(stats.size) });
       else this.#archive.entry({ ...header, type: "link", linkname: first });
-    } else this.#packing.onLeftOut(path);
+    } else this.#options.onSkipped(path);
   }
 
   /** Packs a growing file, such as a log, up to its size at `lstat`. */
@@ -83,16 +83,16 @@ class Packer {
     await done.promise;
   }
 
-  #headerOf(name: string, stats: BigIntStats) {
+  #createHeader(name: string, stats: BigIntStats) {
     const header = { name, mode: Number(stats.mode), mtime: stats.mtime };
-    if (!this.#packing.keepsOwners) return header;
+    if (!this.#options.keepsOwners) return header;
     // The ustar fields are too short for ids from directory services and user namespaces.
     const pax = { uid: String(stats.uid), gid: String(stats.gid) };
     return { ...header, uid: Number(stats.uid), gid: Number(stats.gid), pax };
   }
 }
 
-function textOf(name: Buffer, where: string): string {
+function decodeName(name: Buffer, where: string): string {
   if (isUtf8(name)) return name.toString();
   throw new CliError(
     "failed",

@@ -4,8 +4,8 @@ import { pathStatSchema } from "../../../api/contract/console/index.ts";
 import type { TaskView } from "../../../api/contract/index.ts";
 import { taskId } from "../../../lib/index.ts";
 import type { Session } from "../../session/session.ts";
-import { ByteConsole } from "../byte-console.ts";
-import type { End } from "./landing.ts";
+import { ExecByteStream } from "../byte-console.ts";
+import type { CopyEndpoint } from "./landing.ts";
 
 /** Reads and writes the files of a container on any node. */
 export class TaskFiles {
@@ -20,34 +20,34 @@ export class TaskFiles {
   }
 
   /** Resolves a path and its file type. With `follows`, a link is resolved to its target. */
-  async look(typed: string, { follows }: { readonly follows: boolean }): Promise<End> {
+  async resolve(typed: string, { follows }: { readonly follows: boolean }): Promise<CopyEndpoint> {
     const text = `${this.task.name}:${typed}`;
     const path = posix.resolve("/", typed);
-    const facts = await this.#stat(path);
-    if (!follows || facts?.target === undefined) return { text, path, kind: facts?.kind };
-    return { text, path: facts.target, kind: (await this.#stat(facts.target))?.kind };
+    const stats = await this.#stat(path);
+    if (!follows || stats?.target === undefined) return { text, path, kind: stats?.kind };
+    return { text, path: stats.target, kind: (await this.#stat(stats.target))?.kind };
   }
 
   async *read(path: string): AsyncIterable<Uint8Array> {
-    await using console = await this.#open("download", path);
-    yield* console.output();
+    await using stream = await this.#open("download", path);
+    yield* stream.output();
   }
 
   async write(folder: string, archive: AsyncIterable<Uint8Array>): Promise<void> {
-    await using console = await this.#open("upload", folder);
-    const ended = console.ended();
+    await using stream = await this.#open("upload", folder);
+    const ended = stream.ended();
     // The engine may finish or fail before everything is sent.
-    await Promise.race([ended, console.send(archive).then(() => ended)]);
+    await Promise.race([ended, stream.send(archive).then(() => ended)]);
   }
 
   async #stat(path: string) {
-    await using console = await this.#open("stat", path);
-    return pathStatSchema.parse(JSON.parse(String(await buffer(console.output()))));
+    await using stream = await this.#open("stat", path);
+    return pathStatSchema.parse(JSON.parse(String(await buffer(stream.output()))));
   }
 
-  #open(kind: "stat" | "download" | "upload", path: string): Promise<ByteConsole> {
+  #open(kind: "stat" | "download" | "upload", path: string): Promise<ExecByteStream> {
     const { client, signal } = this.#session;
-    const where = { taskId: taskId(this.task.id), container: this.#container, path };
-    return ByteConsole.open(client, { kind, ...where, stdin: kind === "upload" }, { signal });
+    const target = { taskId: taskId(this.task.id), container: this.#container, path };
+    return ExecByteStream.open(client, { kind, ...target, stdin: kind === "upload" }, { signal });
   }
 }

@@ -9,15 +9,15 @@ import { extract, type Header } from "tar-stream";
 import { codeOf } from "../../../lib/index.ts";
 import { syncDirectory, syncEntries } from "../../../lib/io/atomic-file.ts";
 import { CliError } from "../../session/cli-error.ts";
-import type { Landing } from "./landing.ts";
+import type { CopyDestination } from "./landing.ts";
 
-export type Unpacking = Landing & {
+export type UnpackOptions = CopyDestination & {
   /** The root name in the archive, or `.` if it has only a folder's contents. */
   readonly root: string;
   /** If false, files belong to the current user and lose their setuid and setgid bits. */
   readonly keepsOwners: boolean;
   /** Called for each skipped device, pipe or socket. */
-  readonly onLeftOut: (path: string) => void;
+  readonly onSkipped: (path: string) => void;
 };
 
 /**
@@ -26,9 +26,9 @@ export type Unpacking = Landing & {
  */
 export async function unpack(
   archive: AsyncIterable<Uint8Array>,
-  unpacking: Unpacking,
+  options: UnpackOptions,
 ): Promise<void> {
-  const unpacker = new Unpacker(unpacking);
+  const unpacker = new Unpacker(options);
   const entries = extract();
   const feeding = pipeline(archive, entries as unknown as NodeJS.WritableStream);
   feeding.catch(() => undefined); // The loop below receives the error.
@@ -41,7 +41,7 @@ export async function unpack(
 }
 
 class Unpacker {
-  readonly #unpacking: Unpacking;
+  readonly #options: UnpackOptions;
   /** The destination path of the archive's root. */
   readonly #path: string;
   /** Paths verified to be real folders. A folder is never replaced, so this stays true. */
@@ -50,18 +50,18 @@ class Unpacker {
   readonly #unfinished: (readonly [string, Header])[] = [];
   readonly #written: string[] = [];
 
-  constructor(unpacking: Unpacking) {
-    this.#unpacking = unpacking;
-    this.#path = join(unpacking.folder, unpacking.name);
-    this.#folders = new Set([join(unpacking.folder)]);
+  constructor(options: UnpackOptions) {
+    this.#options = options;
+    this.#path = join(options.folder, options.name);
+    this.#folders = new Set([join(options.folder)]);
   }
 
   async add(header: Header, body: AsyncIterable<Uint8Array>): Promise<void> {
-    const path = this.#pathOf(header.name);
+    const path = this.#resolvePath(header.name);
     switch (header.type) {
       case "directory":
         // An existing destination folder keeps its mode.
-        if (path === join(this.#unpacking.folder)) return;
+        if (path === join(this.#options.folder)) return;
         await this.#makeFolder(path, 0o700);
         this.#unfinished.push([path, header]);
         return;
@@ -69,37 +69,39 @@ class Unpacker {
       case "contiguous-file":
         return await this.#put(path, async (part) => {
           await pipeline(body, createWriteStream(part, { flags: "wx", mode: 0o600 }));
-          await this.#dress(part, header);
+          await this.#applyMetadata(part, header);
         });
       case "symlink":
         return await this.#put(path, async (part) => {
           await symlink(header.linkname ?? "", part);
-          await this.#dress(part, header);
+          await this.#applyMetadata(part, header);
         });
       case "link": {
-        const first = this.#pathOf(header.linkname ?? "");
-        if (!this.#folders.has(dirname(first))) throw leadsOut(header.name);
+        const first = this.#resolvePath(header.linkname ?? "");
+        if (!this.#folders.has(dirname(first))) throw pathEscapeError(header.name);
         return await this.#put(path, async (part) => {
           // Some systems would follow a link here.
-          if ((await lstat(first)).isSymbolicLink()) throw leadsOut(header.name);
+          if ((await lstat(first)).isSymbolicLink()) throw pathEscapeError(header.name);
           await link(first, part);
         });
       }
       default:
-        this.#unpacking.onLeftOut(path);
+        this.#options.onSkipped(path);
     }
   }
 
   async finish(): Promise<void> {
-    for (const [path, header] of this.#unfinished.toReversed()) await this.#dress(path, header);
+    for (const [path, header] of this.#unfinished.toReversed())
+      await this.#applyMetadata(path, header);
     await syncEntries([...this.#written, ...this.#folders]);
-    await syncDirectory(this.#unpacking.folder); // It may be named by a symlink.
+    await syncDirectory(this.#options.folder); // It may be named by a symlink.
   }
 
-  #pathOf(name: string): string {
-    const { root } = this.#unpacking;
+  #resolvePath(name: string): string {
+    const { root } = this.#options;
     const parts = name.split("/").filter((part) => part !== "" && part !== ".");
-    if (parts.includes("..") || (root !== "." && parts.shift() !== root)) throw leadsOut(name);
+    if (parts.includes("..") || (root !== "." && parts.shift() !== root))
+      throw pathEscapeError(name);
     // The tar library decodes invalid bytes as U+FFFD, so two names could collide.
     if (name.includes("\ufffd")) {
       throw new CliError(
@@ -125,9 +127,9 @@ class Unpacker {
   }
 
   async #put(path: string, make: (part: string) => Promise<void>): Promise<void> {
-    const taken = () =>
+    const conflictError = () =>
       new CliError("conflict", `${path} is a folder, and cannot be replaced by a file.`);
-    if (this.#folders.has(path)) throw taken();
+    if (this.#folders.has(path)) throw conflictError();
     await this.#makeFolder(dirname(path), 0o777);
     const part = join(dirname(path), `.skein-${randomBytes(8).toString("hex")}.part`);
     try {
@@ -135,7 +137,7 @@ class Unpacker {
       await rename(part, path);
       this.#written.push(path);
     } catch (error) {
-      if (codeOf(error) === "EISDIR") throw taken();
+      if (codeOf(error) === "EISDIR") throw conflictError();
       // Report the destination path instead of the temporary one.
       throw error instanceof Error && "path" in error ? Object.assign(error, { path }) : error;
     } finally {
@@ -143,8 +145,8 @@ class Unpacker {
     }
   }
 
-  async #dress(path: string, header: Header): Promise<void> {
-    const { keepsOwners } = this.#unpacking;
+  async #applyMetadata(path: string, header: Header): Promise<void> {
+    const { keepsOwners } = this.#options;
     const { type, mode, mtime } = header;
     const { uid = header.uid, gid = header.gid } = (header.pax ?? {}) as Record<string, string>;
     if (keepsOwners) await lchown(path, Number(uid), Number(gid));
@@ -154,7 +156,7 @@ class Unpacker {
   }
 }
 
-function leadsOut(name: string): CliError {
+function pathEscapeError(name: string): CliError {
   return new CliError(
     "failed",
     `The container's archive contains "${name}", which points outside the destination.`,

@@ -12,7 +12,7 @@ type Address = { readonly host: string; readonly isOptional?: true };
 export type Forward = PortPair & { readonly address: string };
 
 /** Parses `--address`, such as `localhost,10.0.0.5`. */
-export function addressesOf(text: string): readonly Address[] {
+export function parseListenAddresses(text: string): readonly Address[] {
   return [...new Set(text.split(","))].flatMap((host): readonly Address[] => {
     if (host === "localhost") return [{ host: "127.0.0.1" }, { host: "::1", isOptional: true }];
     if (isIP(host) !== 0) return [{ host }];
@@ -33,14 +33,14 @@ export class LocalPorts implements Disposable {
   async listen({ local, remote }: PortPair, addresses: readonly Address[]): Promise<void> {
     let port = local;
     for (const { host, isOptional } of addresses) {
-      const how = { allowHalfOpen: true, pauseOnConnect: true, noDelay: true };
-      const server = createServer(how, (socket) => this.#onConnection(socket, remote));
+      const options = { allowHalfOpen: true, pauseOnConnect: true, noDelay: true };
+      const server = createServer(options, (socket) => this.#onConnection(socket, remote));
       try {
         await once(server.listen({ host, port, ipv6Only: true }), "listening");
       } catch (error) {
-        const isLacking = ["EADDRNOTAVAIL", "EAFNOSUPPORT"].includes(codeOf(error) ?? "");
-        if (isOptional && isLacking) continue;
-        throw refusal(error, { address: host, local: port, remote });
+        const isUnavailable = ["EADDRNOTAVAIL", "EAFNOSUPPORT"].includes(codeOf(error) ?? "");
+        if (isOptional && isUnavailable) continue;
+        throw listenError(error, { address: host, local: port, remote });
       }
       this.#servers.push(server);
       // Use the same port on all addresses, so that `localhost` is unambiguous.
@@ -54,21 +54,21 @@ export class LocalPorts implements Disposable {
   }
 }
 
-export function placeText({ address, local }: Forward): string {
+export function formatLocalAddress({ address, local }: Forward): string {
   return `${isIP(address) === 6 ? `[${address}]` : address}:${local}`;
 }
 
-function refusal(error: unknown, forward: Forward): CliError {
-  const place = placeText(forward);
+function listenError(error: unknown, forward: Forward): CliError {
+  const address = formatLocalAddress(forward);
   const remedy = `Name another port, or let one be chosen with :${forward.remote}`;
   switch (codeOf(error)) {
     case "EADDRINUSE":
-      return new CliError("conflict", `${place} is already in use on this host. ${remedy}`);
+      return new CliError("conflict", `${address} is already in use on this host. ${remedy}`);
     case "EACCES":
-      return new CliError("usage", `Only root may listen on ${place}. ${remedy}`);
+      return new CliError("usage", `Only root may listen on ${address}. ${remedy}`);
     case "EADDRNOTAVAIL":
       return new CliError("usage", `--address: this host does not have ${forward.address}`);
     default:
-      return new CliError("failed", `Cannot listen on ${place}: ${messageOf(error)}`);
+      return new CliError("failed", `Cannot listen on ${address}: ${messageOf(error)}`);
   }
 }

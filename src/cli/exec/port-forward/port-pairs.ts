@@ -4,7 +4,7 @@ import { CliError } from "../../session/cli-error.ts";
 export type PortPair = { readonly local: number; readonly remote: number };
 
 /** Parses `8080:80`, `80` for both, or `:80`. */
-export function portPairOf(text: string): PortPair {
+export function parsePortPair(text: string): PortPair {
   const [, first, second] = /^(?:(\d{0,5}):)?(\d{1,5})$/.exec(text) ?? [];
   const remote = Number(second);
   const local = first === undefined ? remote : Number(first);

@@ -5,44 +5,44 @@ import { type Abortable, backoffMs, codeOf, taskId } from "../../../lib/index.ts
 import { systemClock } from "../../../lib/io/system.ts";
 import { findTask } from "../../session/find-task.ts";
 import type { Session } from "../../session/session.ts";
-import { ByteConsole } from "../byte-console.ts";
+import { ExecByteStream } from "../byte-console.ts";
 
 /** How long a connection waits for a task that is being replaced or restarted. */
-const patienceMs = 30_000;
+const timeoutMs = 30_000;
 const retryBackoff = { initialMs: 100, maxMs: 2_000 };
 
 /** Sticks to one task while it runs, then resolves the name again. */
-export class Target {
+export class ForwardTarget {
   readonly #session: Session;
   readonly #name: string;
   #task: TaskView;
   /** Concurrent failures share one lookup. */
-  #seeking: Promise<TaskView | undefined> | undefined;
+  #lookup: Promise<TaskView | undefined> | undefined;
 
   constructor(
     session: Session,
     task: TaskView,
-    { isOfService }: { readonly isOfService: boolean },
+    { allowsAnyTask }: { readonly allowsAnyTask: boolean },
   ) {
     this.#session = session;
     this.#task = task;
     // Qualify the name, so that a later service in another namespace cannot match.
-    this.#name = `${task.namespace}/${task.service}${isOfService ? "" : `/${task.name}`}`;
+    this.#name = `${task.namespace}/${task.service}${allowsAnyTask ? "" : `/${task.name}`}`;
   }
 
-  async connect(port: number, { signal }: Abortable): Promise<ByteConsole> {
+  async connect(port: number, { signal }: Abortable): Promise<ExecByteStream> {
     const { client, now } = this.#session;
-    const untilMs = now() + patienceMs;
+    const deadlineMs = now() + timeoutMs;
     for (let retry = 0; ; retry += 1) {
       const { id } = this.#task;
       try {
         const request = { kind: "connect", taskId: taskId(id), port, stdin: true } as const;
-        return await ByteConsole.open(client, request, { signal });
+        return await ExecByteStream.open(client, request, { signal });
       } catch (error) {
         const code = codeOf(error) ?? "";
-        if (!["not_found", "conflict", "unreachable"].includes(code) || now() > untilMs)
+        if (!["not_found", "conflict", "unreachable"].includes(code) || now() > deadlineMs)
           throw error;
-        const found = await this.#seek();
+        const found = await this.#resolve();
         if (found !== undefined && found.id !== id) continue;
         // The task is running, so the port itself is unreachable.
         if (found !== undefined && code === "unreachable") throw error;
@@ -52,11 +52,11 @@ export class Target {
   }
 
   /** Resolves with undefined if no task is running. */
-  #seek(): Promise<TaskView | undefined> {
-    this.#seeking ??= this.#find().finally(() => {
-      this.#seeking = undefined;
+  #resolve(): Promise<TaskView | undefined> {
+    this.#lookup ??= this.#find().finally(() => {
+      this.#lookup = undefined;
     });
-    return this.#seeking;
+    return this.#lookup;
   }
 
   async #find(): Promise<TaskView | undefined> {

@@ -6,17 +6,17 @@ import { type Context, type Contexts, readContexts } from "./context-file.ts";
 /** The built-in context: the local daemon's socket. */
 export const localContext = "local";
 
-export type ChosenContext = Context & { readonly name: string };
+export type NamedContext = Context & { readonly name: string };
 
 /**
  * Returns undefined for an explicit host or the local daemon. Flags override variables, which
  * override the current context. A host and a context of equal precedence are an error, since a
  * guess could change the wrong cluster.
  */
-export function chosenContext(
+export function selectContext(
   options: { readonly host?: string; readonly context?: string },
   environment: NodeJS.ProcessEnv,
-): ChosenContext | undefined {
+): NamedContext | undefined {
   const { SKEIN_HOST, SKEIN_CONTEXT, SKEIN_DATA_DIR } = environment;
   if (options.host !== undefined && options.context !== undefined) {
     throw new CliError("usage", "--host and --context conflict. Give only one of them.");
@@ -26,10 +26,10 @@ export function chosenContext(
     if (!SKEIN_CONTEXT) return undefined;
     throw new CliError("usage", "SKEIN_HOST and SKEIN_CONTEXT conflict. Unset one of them.");
   }
-  const asked = options.context ?? (SKEIN_CONTEXT || undefined);
-  if (asked === localContext || (asked === undefined && SKEIN_DATA_DIR)) return undefined;
+  const requested = options.context ?? (SKEIN_CONTEXT || undefined);
+  if (requested === localContext || (requested === undefined && SKEIN_DATA_DIR)) return undefined;
   const file = readContexts(environment);
-  const name = asked ?? file.current;
+  const name = requested ?? file.current;
   return name === undefined ? undefined : { ...findContext(file, name), name };
 }
 

@@ -28,7 +28,7 @@ export type Contexts = {
 };
 
 const version = 1;
-const none: Contexts = { version, contexts: {} };
+const emptyContexts: Contexts = { version, contexts: {} };
 
 export function contextsPath(environment: NodeJS.ProcessEnv): string | undefined {
   const { SKEIN_CONFIG, XDG_CONFIG_HOME, HOME } = environment;
@@ -39,16 +39,16 @@ export function contextsPath(environment: NodeJS.ProcessEnv): string | undefined
 /** @throws CliError `usage` if the file is invalid or accessible to other users */
 export function readContexts(environment: NodeJS.ProcessEnv): Contexts {
   const path = contextsPath(environment);
-  const text = path === undefined ? undefined : privateText(path);
-  if (text === undefined || text.trim() === "") return none;
+  const text = path === undefined ? undefined : readPrivateFile(path);
+  if (text === undefined || text.trim() === "") return emptyContexts;
   try {
-    return checked(JSON.parse(text.replace(/^\uFEFF/, "")));
+    return validateContexts(JSON.parse(text.replace(/^\uFEFF/, "")));
   } catch (error) {
     // The parser's message could quote a token.
-    const why = error instanceof SyntaxError ? "it is not JSON" : messageOf(error);
+    const reason = error instanceof SyntaxError ? "it is not JSON" : messageOf(error);
     throw new CliError(
       "usage",
-      `Cannot read the contexts in ${path}: ${why}. Fix or remove the file.`,
+      `Cannot read the contexts in ${path}: ${reason}. Fix or remove the file.`,
     );
   }
 }
@@ -90,35 +90,35 @@ function takeLock(lock: string): void {
 }
 
 /** Undefined if the file is missing or inaccessible, as in another user's home after `su`. */
-function privateText(path: string): string | undefined {
+function readPrivateFile(path: string): string | undefined {
   let descriptor: number;
   try {
     descriptor = openSync(path, "r");
   } catch (error) {
     if (["ENOENT", "ENOTDIR", "EACCES"].includes(codeOf(error) ?? "")) return undefined;
-    throw unreadable(path, error);
+    throw unreadableError(path, error);
   }
   try {
-    const facts = fstatSync(descriptor);
-    if (facts.isDirectory())
+    const stats = fstatSync(descriptor);
+    if (stats.isDirectory())
       throw new CliError("usage", `${path} is a folder, not a contexts file.`);
-    if (facts.isFile() && (facts.mode & 0o077) !== 0) {
-      const what = `${path} contains tokens, and is accessible to other users.`;
-      throw new CliError("usage", `${what} Restrict it: chmod 600 ${quoted(path)}`);
+    if (stats.isFile() && (stats.mode & 0o077) !== 0) {
+      const problem = `${path} contains tokens, and is accessible to other users.`;
+      throw new CliError("usage", `${problem} Restrict it: chmod 600 ${quoted(path)}`);
     }
     return readFileBounded(descriptor).toString();
   } catch (error) {
-    throw error instanceof CliError ? error : unreadable(path, error);
+    throw error instanceof CliError ? error : unreadableError(path, error);
   } finally {
     closeSync(descriptor);
   }
 }
 
-function unreadable(path: string, error: unknown): CliError {
+function unreadableError(path: string, error: unknown): CliError {
   return new CliError("usage", `Cannot read the contexts in ${path}: ${messageOf(error)}`);
 }
 
-function checked(value: unknown): Contexts {
+function validateContexts(value: unknown): Contexts {
   const file = Object(value) as Readonly<Record<keyof Contexts, unknown>>;
   const isText = (each: unknown) => typeof each === "string" && each !== "";
   const mayBeText = (each: unknown) => each === undefined || isText(each);

@@ -2,33 +2,36 @@
 
 import { codeOf } from "../../../../lib/index.ts";
 import { CliError } from "../../../session/cli-error.ts";
-import { findNamed, findTask } from "../../../session/find-task.ts";
+import { findTask, resolveTaskSelector } from "../../../session/find-task.ts";
 import type { Session } from "../../../session/session.ts";
-import { type Kind, nameOf, type Row } from "./columns.ts";
+import { rowName, type TopKind, type TopRow } from "./columns.ts";
 
 /** Accepted names of each kind, including kubectl's. */
-const kindWords: Readonly<Record<Kind, string>> = {
+const kindWords: Readonly<Record<TopKind, string>> = {
   tasks: "tasks task pods pod po",
   services: "services service svc",
   nodes: "nodes node no machines machine",
   routes: "routes route",
 };
 
-export type Choice = {
-  readonly kind: Kind;
+export type TopSelection = {
+  readonly kind: TopKind;
   readonly query: {
-    readonly of: Kind;
+    readonly of: TopKind;
     readonly namespace: string | undefined;
     readonly service?: string;
     readonly node?: string;
   };
-  readonly isShown: (row: Row) => boolean;
+  readonly isShown: (row: TopRow) => boolean;
 };
 
-type Named = { readonly namespace: string; readonly name: string; readonly task?: string };
+type ServiceRef = { readonly namespace: string; readonly name: string; readonly task?: string };
 
-export async function choiceOf(session: Session, words: readonly string[]): Promise<Choice> {
-  const named = (Object.keys(kindWords) as Kind[]).find((kind) =>
+export async function resolveTopSelection(
+  session: Session,
+  words: readonly string[],
+): Promise<TopSelection> {
+  const named = (Object.keys(kindWords) as TopKind[]).find((kind) =>
     kindWords[kind].split(" ").includes(words[0] ?? ""),
   );
   const kind = named ?? "tasks";
@@ -52,23 +55,23 @@ export async function choiceOf(session: Session, words: readonly string[]): Prom
       ...(node && { node }),
     },
     isShown: (row) =>
-      isOn(kind === "nodes" ? nameOf(row) : row.node) &&
-      (services.length === 0 || services.some((service) => isOf(row, kind, service))),
+      isOn(kind === "nodes" ? rowName(row) : row.node) &&
+      (services.length === 0 || services.some((service) => belongsTo(row, kind, service))),
   };
 }
 
-function isOf(row: Row, kind: Kind, { namespace, name, task }: Named): boolean {
-  if (kind === "services") return nameOf(row) === `${namespace}/${name}`;
+function belongsTo(row: TopRow, kind: TopKind, { namespace, name, task }: ServiceRef): boolean {
+  if (kind === "services") return rowName(row) === `${namespace}/${name}`;
   const isTheTask = task === undefined || kind !== "tasks" || row.taskId === task;
   return row.namespace === namespace && row.services?.includes(name) === true && isTheTask;
 }
 
 /** Resolves a word to a service or task, or else to a node name. */
-async function find(session: Session, word: string, kind: Kind): Promise<Named | string> {
+async function find(session: Session, word: string, kind: TopKind): Promise<ServiceRef | string> {
   let missing: unknown;
   if (kind !== "nodes" && !word.startsWith("node/")) {
     try {
-      const { service, task } = await findNamed(session, word);
+      const { service, task } = await resolveTaskSelector(session, word);
       const { namespace, name } = service;
       return { namespace, name, ...(task && { task: (await findTask(session, word)).id }) };
     } catch (error) {
@@ -76,9 +79,9 @@ async function find(session: Session, word: string, kind: Kind): Promise<Named |
       missing = error;
     }
   }
-  const wanted = word.replace(/^node\//, "");
+  const nameOrId = word.replace(/^node\//, "");
   const nodes = await session.client.call("listNodes", { signal: session.signal });
-  const node = nodes.find(({ name, id }) => wanted === name || wanted === id);
+  const node = nodes.find(({ name, id }) => nameOrId === name || nameOrId === id);
   if (node !== undefined) return node.name;
-  throw missing ?? new CliError("not_found", `There is no node "${wanted}". See: skein node ls`);
+  throw missing ?? new CliError("not_found", `There is no node "${nameOrId}". See: skein node ls`);
 }

@@ -11,26 +11,26 @@ import {
   throughputText,
   unknown,
 } from "../../../../ui/model/index.ts";
-import { table } from "../../../output/table.ts";
+import { formatTable } from "../../../output/table.ts";
 
-export type Kind = "tasks" | "services" | "nodes" | "routes";
+export type TopKind = "tasks" | "services" | "nodes" | "routes";
 
 /** A metrics row. Node rows also carry capacity and reservations. */
-export type Row = MetricsView["rows"][number] & {
+export type TopRow = MetricsView["rows"][number] & {
   readonly cpuCapacityMillis?: number;
   readonly cpuReservedMillis?: number;
   readonly memoryCapacityBytes?: number;
   readonly memoryReservedBytes?: number;
 };
 
-type Column = readonly [heading: string, text: (row: Row) => string];
+type Column = readonly [heading: string, text: (row: TopRow) => string];
 
 /** Returns `shop/web.2` for `task/shop/web.2`. */
-export function nameOf({ object }: Row): string {
+export function rowName({ object }: TopRow): string {
   return object.slice(object.indexOf("/") + 1);
 }
 
-function ofWhole(part: number | null, whole: number | undefined): string {
+function formatShare(part: number | null, whole: number | undefined): string {
   return percentText(part === null || !whole ? null : (100 * part) / whole);
 }
 
@@ -50,33 +50,33 @@ const traffic: readonly Column[] = [
   ["P99", (row) => latencyText(row.p99Ms)],
 ];
 
-const columns: Readonly<Record<Kind, readonly Column[]>> = {
+const columns: Readonly<Record<TopKind, readonly Column[]>> = {
   tasks: [
-    ["TASK", nameOf],
+    ["TASK", rowName],
     ["NODE", (row) => row.node ?? unknown],
     cpu,
-    ["CPU/LIMIT", (row) => ofWhole(row.cpuMillis, row.cpuLimitMillis)],
+    ["CPU/LIMIT", (row) => formatShare(row.cpuMillis, row.cpuLimitMillis)],
     throttled,
     memory,
-    ["MEM/LIMIT", (row) => ofWhole(row.memoryBytes, row.memoryLimitBytes)],
+    ["MEM/LIMIT", (row) => formatShare(row.memoryBytes, row.memoryLimitBytes)],
     ...network,
   ],
-  services: [["SERVICE", nameOf], cpu, throttled, memory, ...network, ...traffic],
+  services: [["SERVICE", rowName], cpu, throttled, memory, ...network, ...traffic],
   nodes: [
-    ["NODE", nameOf],
+    ["NODE", rowName],
     ["CPUS", (row) => coresText(row.cpuCapacityMillis || null)],
     ["CPU REQ", (row) => coresText(row.cpuReservedMillis)],
     ["CPU USED", (row) => cpuText(row.cpuMillis)],
-    ["CPU%", (row) => ofWhole(row.cpuMillis, row.cpuCapacityMillis)],
+    ["CPU%", (row) => formatShare(row.cpuMillis, row.cpuCapacityMillis)],
     ["MEMORY", (row) => sizeText(row.memoryCapacityBytes || null)],
     ["MEM REQ", (row) => sizeText(row.memoryReservedBytes)],
     ["MEM USED", (row) => sizeText(row.memoryBytes)],
-    ["MEM%", (row) => ofWhole(row.memoryBytes, row.memoryCapacityBytes)],
+    ["MEM%", (row) => formatShare(row.memoryBytes, row.memoryCapacityBytes)],
     ...network,
     requests,
   ],
   routes: [
-    ["ROUTE", nameOf],
+    ["ROUTE", rowName],
     ["SERVICE", (row) => (row.services ?? []).map((name) => `${row.namespace}/${name}`).join(",")],
     ...traffic,
   ],
@@ -84,8 +84,8 @@ const columns: Readonly<Record<Kind, readonly Column[]>> = {
 
 const spare = ["NET OUT", "NET IN", "P50", "P99", "CPU/LIMIT", "THROTTLED", "CPU%", "MEM%"];
 
-export function topTable(kind: Kind, rows: readonly Row[]): string {
-  return table(
+export function formatTopTable(kind: TopKind, rows: readonly TopRow[]): string {
+  return formatTable(
     columns[kind].map(([heading]) => heading),
     rows.map((row) => columns[kind].map(([, text]) => text(row))),
     { spare },
@@ -104,7 +104,7 @@ const weights: Readonly<Record<string, (row: MetricValues) => number | null>> = 
 };
 
 /** Sorts descending, with unknown values last. Ties keep their order by name. */
-export function sorted(rows: readonly Row[], by: string): readonly Row[] {
-  const weightOf = (row: Row) => weights[by]?.(row) ?? -1;
+export function sortTopRows(rows: readonly TopRow[], by: string): readonly TopRow[] {
+  const weightOf = (row: TopRow) => weights[by]?.(row) ?? -1;
   return rows.toSorted((a, b) => weightOf(b) - weightOf(a));
 }
