@@ -1,15 +1,15 @@
 import type { CompiledService } from "./compile/compile-service.ts";
-import { noticeEngineSocket } from "./compile/container/engine-socket.ts";
-import { noticePowers } from "./compile/container/machine-powers.ts";
-import type { PodGroup, Related } from "./compile/pods/pod-groups.ts";
+import { reportEngineSocket } from "./compile/container/engine-socket.ts";
+import { reportHostPrivileges } from "./compile/container/machine-powers.ts";
+import type { PodGroup, RelatedService } from "./compile/pods/pod-groups.ts";
 import { resolveVolumesFrom } from "./compile/storage/volumes-from.ts";
 import type { Section } from "./load/section.ts";
 import type { ProjectFiles } from "./traefik/mounted-files.ts";
 import { routeByLabels } from "./traefik/route-by-labels.ts";
-import { noticeRoutingLabels } from "./traefik/routing-labels.ts";
+import { reportRoutingLabels } from "./traefik/routing-labels.ts";
 
 /** Compiles the services of a file, with the routes and mounts that they get from each other. */
-export function compileMembers<Service extends Related & { readonly section: Section }>(
+export function compileMembers<Service extends RelatedService & { readonly section: Section }>(
   services: readonly Service[],
   compile: (service: Service) => CompiledService,
   file: {
@@ -23,7 +23,7 @@ export function compileMembers<Service extends Related & { readonly section: Sec
   const all = asWritten.map(({ compiled }) => compiled);
   const usesTraefikLabels =
     top.choice("x-ingress-from", ["traefik"]) !== undefined && !project.withoutLabelRoutes;
-  noticeRoutingLabels(all, { project, usesTraefikLabels });
+  reportRoutingLabels(all, { project, usesTraefikLabels });
   const sections = usesTraefikLabels ? routeByLabels(top, all, file) : undefined;
   const routed = asWritten.map((service) => {
     const section = sections?.get(service.name);
@@ -31,8 +31,8 @@ export function compileMembers<Service extends Related & { readonly section: Sec
   });
   const members = resolveVolumesFrom(groups, routed);
   for (const { compiled, diagnostics } of members) {
-    noticePowers(compiled, diagnostics);
-    noticeEngineSocket(compiled);
+    reportHostPrivileges(compiled, diagnostics);
+    reportEngineSocket(compiled);
   }
   return members;
 }

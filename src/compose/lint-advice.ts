@@ -4,7 +4,7 @@ import type { CompiledService } from "./compile/compile-service.ts";
 export type Warn = (key: string, message: string, hint: string) => void;
 
 /** Optional lint checks that suggest how to make a service more robust. */
-export function advise(service: CompiledService, warn: Warn): void {
+export function checkBestPractices(service: CompiledService, warn: Warn): void {
   for (const check of [checkImage, checkHealth, checkLimits, checkReplicas, checkRollout])
     check(service, warn);
 }
@@ -14,25 +14,25 @@ function checkImage({ spec, section }: CompiledService, warn: Warn): void {
   if (image.startsWith("/") || image.includes("@") || section.has("build")) return;
   const name = image.slice(image.lastIndexOf("/") + 1);
   if (name.includes(":") && !name.endsWith(":latest")) return;
-  const what = `the image \`${image}\` is not pinned to a version`;
-  warn("image", what, "add a version tag, so that you control when it changes");
+  const message = `the image \`${image}\` is not pinned to a version`;
+  warn("image", message, "add a version tag, so that you control when it changes");
 }
 
 function checkHealth({ spec }: CompiledService, warn: Warn): void {
   const { healthCheck } = spec.template;
   if (healthCheck === undefined && isServing(spec)) {
-    const what = `the service \`${spec.name}\` receives requests as soon as it starts, unless its image has a health check`;
+    const message = `the service \`${spec.name}\` receives requests as soon as it starts, unless its image has a health check`;
     warn(
       "healthcheck",
-      what,
+      message,
       "add `healthcheck`, or `x-healthcheck` if the image has no tools to run one",
     );
   }
   if (healthCheck === undefined) return;
   const key = healthCheck.test.kind === "command" ? "healthcheck" : "x-healthcheck";
   if (healthCheck.timeoutMs > healthCheck.intervalMs) {
-    const what = "the health check's timeout is longer than its interval";
-    warn(key, what, "make `timeout` at most as long as `interval`");
+    const message = "the health check's timeout is longer than its interval";
+    warn(key, message, "make `timeout` at most as long as `interval`");
   }
 }
 
@@ -43,12 +43,12 @@ function isServing({ ports, ingress, template }: ServiceSpec): boolean {
 function checkLimits({ spec }: CompiledService, warn: Warn): void {
   const { limits, reservations } = spec.template;
   if (limits.memoryBytes === undefined) {
-    const what = `the service \`${spec.name}\` has no memory limit`;
-    warn("deploy", what, "set `deploy.resources.limits.memory`");
+    const message = `the service \`${spec.name}\` has no memory limit`;
+    warn("deploy", message, "set `deploy.resources.limits.memory`");
   }
   if (reservations.memoryBytes === undefined && reservations.cpuMillis === undefined) {
-    const what = `the service \`${spec.name}\` reserves no resources, so its nodes may be overcommitted`;
-    warn("deploy", what, "set `deploy.resources.reservations`");
+    const message = `the service \`${spec.name}\` reserves no resources, so its nodes may be overcommitted`;
+    warn("deploy", message, "set `deploy.resources.reservations`");
   }
 }
 
@@ -56,8 +56,8 @@ function checkReplicas({ spec }: CompiledService, warn: Warn): void {
   if (spec.mode.kind !== "replicated" || spec.mode.replicas !== 1 || !isServing(spec)) return;
   if (spec.autoscale !== undefined) return;
   if (spec.template.mounts.some(({ kind, source }) => kind === "volume" && source)) return;
-  const what = `the service \`${spec.name}\` has one replica, so a node failure causes downtime`;
-  warn("deploy", what, "set `deploy.replicas` to 2 or more");
+  const message = `the service \`${spec.name}\` has one replica, so a node failure causes downtime`;
+  warn("deploy", message, "set `deploy.replicas` to 2 or more");
 }
 
 function checkRollout({ spec }: CompiledService, warn: Warn): void {
@@ -68,12 +68,12 @@ function checkRollout({ spec }: CompiledService, warn: Warn): void {
     (spec.autoscale === undefined ? spec.mode.replicas === 1 : spec.autoscale.min <= 1)
   ) {
     if (isServing(spec) && template.healthCheck !== undefined) {
-      const what = `each update of the service \`${spec.name}\` stops its only task before the new one starts`;
-      warn("deploy", what, "write `order: start-first` if two tasks can run at once");
+      const message = `each update of the service \`${spec.name}\` stops its only task before the new one starts`;
+      warn("deploy", message, "write `order: start-first` if two tasks can run at once");
     }
   }
   if (update.failureAction === "continue") {
-    const what = `an update of the service \`${spec.name}\` continues even if its tasks fail`;
-    warn("deploy", what, "write `failure_action: rollback`");
+    const message = `an update of the service \`${spec.name}\` continues even if its tasks fail`;
+    warn("deploy", message, "write `failure_action: rollback`");
   }
 }

@@ -1,6 +1,6 @@
 import type { ManifestProblem, Position } from "../model/spec/service-spec.ts";
 import type { CompiledService } from "./compile/compile-service.ts";
-import { advise, type Warn } from "./lint-advice.ts";
+import { checkBestPractices, type Warn } from "./lint-advice.ts";
 import { Diagnostics } from "./load/diagnostics.ts";
 import { compileManifest, type ParseManifestOptions } from "./parse-manifest.ts";
 
@@ -8,7 +8,7 @@ export type LintedManifest =
   | { readonly kind: "invalid"; readonly problems: readonly ManifestProblem[] }
   | { readonly kind: "valid"; readonly warnings: readonly ManifestProblem[] };
 
-const ignoring = /(?:^|\s)#\s*skein-lint: ignore\b/;
+const ignoreComment = /(?:^|\s)#\s*skein-lint: ignore\b/;
 
 /**
  * Finds settings in a manifest that are valid but rarely intended. `withAdvice` adds best-practice
@@ -28,7 +28,7 @@ export function lintManifest(
   const lineAt = lineReader(options);
   const found = new Diagnostics({ allowIgnored: false });
   const report = ({ position, message, hint }: ManifestProblem) => {
-    if (!ignoring.test(lineAt(position))) found.problem(position, message, hint);
+    if (!ignoreComment.test(lineAt(position))) found.problem(position, message, hint);
   };
   diagnostics.notices().forEach(report);
   for (const service of compiled.services) {
@@ -36,8 +36,8 @@ export function lintManifest(
     const warn: Warn = (key, message, hint) =>
       report({ position: section.has(key) ? section.positionOf(key) : position, message, hint });
     checkInterval(service, warn);
-    writtenSecrets(service, lineAt).forEach(report);
-    if (withAdvice) advise(service, warn);
+    findInlineSecrets(service, lineAt).forEach(report);
+    if (withAdvice) checkBestPractices(service, warn);
   }
   return { kind: "valid", warnings: found.problems() };
 }
@@ -60,20 +60,23 @@ function checkInterval({ spec }: CompiledService, warn: Warn): void {
   const { healthCheck } = spec.template;
   if (healthCheck === undefined || healthCheck.intervalMs >= 1_000) return;
   const key = healthCheck.test.kind === "command" ? "healthcheck" : "x-healthcheck";
-  const what = `the health check runs every ${healthCheck.intervalMs} ms`;
-  warn(key, what, "a check costs as much as a request; use an interval of at least 1s");
+  const message = `the health check runs every ${healthCheck.intervalMs} ms`;
+  warn(key, message, "a check costs as much as a request; use an interval of at least 1s");
 }
 
 /** Matches only suffixes, so `TOKEN_TTL` and `PASSWORD_FILE` do not count. */
 const secretName =
   /(?:passw(?:or)?d|(?<!proxy)_pass|secret|token|(?:secret|private|api|secret_access)_?key)$/i;
 /** Matches booleans, paths and URLs. */
-const noSecret = /^(?:true|false|yes|no|on|off|null|none|[01]|\/.*|\w+:\/\/.*|)$/i;
+const nonSecretValue = /^(?:true|false|yes|no|on|off|null|none|[01]|\/.*|\w+:\/\/.*|)$/i;
 
 /** Skips values from variables or an `env_file`, which stay out of version control. */
-function writtenSecrets({ section }: CompiledService, lineAt: LineAt): readonly ManifestProblem[] {
+function findInlineSecrets(
+  { section }: CompiledService,
+  lineAt: LineAt,
+): readonly ManifestProblem[] {
   return [...section.pairs("environment")].flatMap(([name, { text = "", position }]) => {
-    if (!secretName.test(name) || noSecret.test(text)) return [];
+    if (!secretName.test(name) || nonSecretValue.test(text)) return [];
     const pair = lineAt(position)
       .slice(position.column - 1)
       .replaceAll("$$", "$");

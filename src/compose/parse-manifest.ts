@@ -5,7 +5,7 @@ import type { Manifest, ParsedManifest, Position } from "../model/spec/service-s
 import { checkUnique } from "./compile/check-unique.ts";
 import { compileRelations } from "./compile/compile-relations.ts";
 import { type CompiledService, compileService } from "./compile/compile-service.ts";
-import { awaitedServices, composeServices } from "./compile/compose-services.ts";
+import { assembleServices, findAwaitedServices } from "./compile/compose-services.ts";
 import { compileBuilds } from "./compile/container/compile-build.ts";
 import { checkNetworkKeys } from "./compile/network/check-network-keys.ts";
 import { compileMemberships, compileNetworks } from "./compile/network/compile-networks.ts";
@@ -21,7 +21,7 @@ import type { ListFiles, ReadFile } from "./load/named-file.ts";
 import { openSection, type Section } from "./load/section.ts";
 import type { ManifestFile } from "./load/tree-builder.ts";
 import { maxFileLength } from "./load/yaml-tree.ts";
-import { shortened, type Tree } from "./schema/tree.ts";
+import { excerpt, type Tree } from "./schema/tree.ts";
 
 /** The most that the API accepts in one request. */
 const maxServices = 1_000;
@@ -70,7 +70,7 @@ export function parseManifest(options: ParseManifestOptions): ParsedManifest {
   return { kind: "valid", manifest: { ...rest, services: specs }, notices, profiles };
 }
 
-export type Outline = Pick<Manifest, "namespace" | "context"> & {
+export type ManifestOutline = Pick<Manifest, "namespace" | "context"> & {
   readonly services: readonly string[];
 };
 
@@ -78,12 +78,12 @@ export type Outline = Pick<Manifest, "namespace" | "context"> & {
  * Reads the project and service names of all profiles, ignoring other errors. Undefined if the
  * files cannot be loaded.
  */
-export function outlineOfFiles(options: ParseManifestOptions): Outline | undefined {
+export function readManifestOutline(options: ParseManifestOptions): ManifestOutline | undefined {
   const { top } = openFiles(options, new Diagnostics({ allowIgnored: true })) ?? {};
   if (top === undefined) return undefined;
   const all = top.tree("services");
   const services = all?.kind === "map" ? [...all.entries.keys()] : [];
-  return { namespace: chooseNamespace(top, options), ...contextOf(top), services };
+  return { namespace: chooseNamespace(top, options), ...readContext(top), services };
 }
 
 /** The names of the services whose keys match as written, before defaults are filled in. */
@@ -100,7 +100,7 @@ function openFiles(options: ParseManifestOptions, diagnostics: Diagnostics) {
   const { files, readFile, projectPath = "" } = options;
   const start: Position = { file: files[0]?.name ?? "compose.yaml", line: 1, column: 1 };
   if (files.length === 0) diagnostics.problem(start, "no Compose file was given");
-  const environment = { COMPOSE_PROJECT_NAME: guessName(options), ...options.environment };
+  const environment = { COMPOSE_PROJECT_NAME: guessProjectName(options), ...options.environment };
   const loaded = loadManifest(files, { environment, readFile, projectPath, diagnostics });
   if (loaded === undefined) return undefined;
   const top = openSection(loaded.tree, {
@@ -130,9 +130,9 @@ export function compileManifest(
   const namespace = chooseNamespace(top, options);
   const volumes = compileVolumes(top, namespace);
   const declaredFiles = compileFiles(top, namespace, loaded.environments);
-  const profiles = askedProfiles(top, options);
-  const leftOut = new Diagnostics({ allowIgnored: true, isLeftOut: true });
-  const diagnosticsFor = (service: Tree) => (isWanted(service, profiles) ? diagnostics : leftOut);
+  const profiles = findActiveProfiles(top, options);
+  const inactive = new Diagnostics({ allowIgnored: true, isInactive: true });
+  const diagnosticsFor = (service: Tree) => (isActive(service, profiles) ? diagnostics : inactive);
   const named = top.named("services", (name) => `in service \`${name}\``, diagnosticsFor);
   checkServices(top, named.length, diagnostics);
   if (named.length > maxServices) return undefined;
@@ -142,16 +142,16 @@ export function compileManifest(
     const own = loaded.environments.get(`services.${service.name}`) ?? environment;
     return { ...service, relations, environment: own, diagnostics: service.section.diagnostics };
   });
-  const wanted = related.filter((service) => service.diagnostics !== leftOut);
-  const groups = groupPods(wanted);
-  const networks = compileNetworks(top, wanted, { namespace, leftOut });
-  const memberships = compileMemberships(groups, wanted, networks);
-  const awaited = awaitedServices(groups, wanted);
+  const active = related.filter((service) => service.diagnostics !== inactive);
+  const groups = groupPods(active);
+  const networks = compileNetworks(top, active, { namespace, inactive });
+  const memberships = compileMemberships(groups, active, networks);
+  const awaited = findAwaitedServices(groups, active);
   const compile = (service: (typeof related)[number]) => {
     const isAwaited = awaited.has(service.name);
     const context = {
       ...{ namespace, volumes, isAwaited, readFile, projectPath },
-      declaredFiles: service.diagnostics === leftOut ? undefined : declaredFiles,
+      declaredFiles: service.diagnostics === inactive ? undefined : declaredFiles,
       networkMode: memberships.get(service.name)?.mode,
       diagnostics: service.diagnostics,
       environment: service.environment,
@@ -159,18 +159,18 @@ export function compileManifest(
     return compileService(service, context);
   };
   // Services of inactive profiles are only validated.
-  for (const service of related) if (service.diagnostics === leftOut) compile(service);
+  for (const service of related) if (service.diagnostics === inactive) compile(service);
   const project = { ...options, ...declaredFiles };
-  const members = compileMembers(wanted, compile, { top, groups, project });
+  const members = compileMembers(active, compile, { top, groups, project });
   const addressed = checkNetworkKeys(
     networks,
     members.map((each) => each.compiled),
     memberships,
   );
-  const leftOutNames = new Set(
-    related.flatMap(({ name, diagnostics: own }) => (own === leftOut ? [name] : [])),
+  const inactiveNames = new Set(
+    related.flatMap(({ name, diagnostics: own }) => (own === inactive ? [name] : [])),
   );
-  const composed = composeServices(groups, members, { leftOut: leftOutNames, diagnostics });
+  const composed = assembleServices(groups, members, { inactive: inactiveNames, diagnostics });
   const sections = new Map(named.map(({ name, section }) => [name, section]));
   const services = connectServices(composed, {
     top,
@@ -179,18 +179,18 @@ export function compileManifest(
     sections,
     memberships: addressed,
   });
-  for (const { position, message, hint } of leftOut.problems()) {
+  for (const { position, message, hint } of inactive.problems()) {
     diagnostics.problem(position, message, hint);
   }
   if (services.length === 0 && named.length > 0) {
-    const what = "every service belongs to an inactive profile";
-    diagnostics.problem(top.positionOf("services"), what, "activate one with `--profile`");
+    const message = "every service belongs to an inactive profile";
+    diagnostics.problem(top.positionOf("services"), message, "activate one with `--profile`");
   }
   checkUnique(services, diagnostics);
   const builds = compileBuilds(members, top);
   return {
     namespace,
-    ...contextOf(top),
+    ...readContext(top),
     services,
     ...declaredFiles,
     ...(builds.length > 0 && { builds }),
@@ -203,14 +203,14 @@ export function compileManifest(
 /**
  * Reads `x-context`. Rejects an empty value, so that an unset variable cannot disable the check.
  */
-function contextOf(top: Section): Pick<Manifest, "context"> {
+function readContext(top: Section): Pick<Manifest, "context"> {
   const context = top.text("x-context");
   if (context === undefined) return {};
   if (!contextName.test(context)) top.reject("x-context", `a cluster name: ${contextNameRule}`);
   return { context };
 }
 
-function askedProfiles(
+function findActiveProfiles(
   top: Section,
   { profiles = [], services = [] }: ParseManifestOptions,
 ): ReadonlySet<string> {
@@ -218,16 +218,16 @@ function askedProfiles(
   const named = services.flatMap(
     (name) => (all?.kind === "map" && all.entries.get(name)?.value) || [],
   );
-  return new Set([...profiles, ...named.flatMap(profilesOf)]);
+  return new Set([...profiles, ...named.flatMap(peekProfiles)]);
 }
 
 /** Whether a service has no profile, or an active one. */
-function isWanted(service: Tree, wanted: ReadonlySet<string>): boolean {
-  const names = profilesOf(service);
-  return names.length === 0 || wanted.has("*") || names.some((name) => wanted.has(name));
+function isActive(service: Tree, active: ReadonlySet<string>): boolean {
+  const names = peekProfiles(service);
+  return names.length === 0 || active.has("*") || names.some((name) => active.has(name));
 }
 
-function profilesOf(service: Tree): readonly string[] {
+function peekProfiles(service: Tree): readonly string[] {
   const given = service.kind === "map" ? service.entries.get("profiles")?.value : undefined;
   if (given === undefined) return [];
   const items = given.kind === "list" ? given.items : [given];
@@ -239,11 +239,7 @@ function readProfiles(service: Section): readonly string[] {
   for (const { text, position } of names) {
     if (/^[A-Za-z0-9][A-Za-z0-9_.-]*$/.test(text)) continue;
     const hint = "use letters, digits, `_`, `.` and `-`";
-    service.diagnostics.problem(
-      position,
-      `\`${shortened(text)}\` is not a valid profile name`,
-      hint,
-    );
+    service.diagnostics.problem(position, `\`${excerpt(text)}\` is not a valid profile name`, hint);
   }
   return names.map(({ text }) => text);
 }
@@ -252,8 +248,8 @@ function checkServices(top: Section, count: number, diagnostics: Diagnostics): v
   const given = top.tree("services");
   const position = top.positionOf("services");
   if (count > maxServices) {
-    const what = `the manifest has ${count} services; at most ${maxServices} are allowed`;
-    diagnostics.problem(position, what, "split it into several projects");
+    const message = `the manifest has ${count} services; at most ${maxServices} are allowed`;
+    diagnostics.problem(position, message, "split it into several projects");
   }
   const isEmpty = given?.kind === "map" && given.entries.size === 0;
   if (given === undefined || isEmpty || (given.kind === "scalar" && given.type === "null")) {
@@ -266,7 +262,12 @@ function checkServices(top: Section, count: number, diagnostics: Diagnostics): v
  * Guesses the project name before parsing, because the files may use it as a variable. Only finds a
  * `name` on its own line.
  */
-function guessName({ files, projectName, directory, environment }: ParseManifestOptions): string {
+function guessProjectName({
+  files,
+  projectName,
+  directory,
+  environment,
+}: ParseManifestOptions): string {
   const written = files.flatMap(({ text }) => {
     const name = /^name:[ \t]+(["']?)([^"'#\n]+?)\1[ \t]*(?:#.*)?$/m.exec(
       text.slice(0, maxFileLength),
@@ -282,15 +283,15 @@ function guessName({ files, projectName, directory, environment }: ParseManifest
 function chooseNamespace(top: Section, options: ParseManifestOptions): string {
   const key = top.has("name") ? "name" : "x-namespace";
   const written = top.text(key);
-  const better = normalise(written ?? "");
-  if (written !== undefined && (better === "" || written.length > maxNamespaceLength)) {
+  const normalised = normalise(written ?? "");
+  if (written !== undefined && (normalised === "" || written.length > maxNamespaceLength)) {
     top.reject(
       key,
       `at most ${maxNamespaceLength} lower-case letters, digits, \`-\` and \`_\``,
-      better === "" ? undefined : `write \`${better}\``,
+      normalised === "" ? undefined : `write \`${normalised}\``,
     );
-  } else if (written !== undefined && better !== written) {
-    top.diagnostics.remark(top.positionOf(key), `\`${key}\` is read as \`${better}\``);
+  } else if (written !== undefined && normalised !== written) {
+    top.diagnostics.remark(top.positionOf(key), `\`${key}\` is read as \`${normalised}\``);
   }
   for (const candidate of [options.projectName, written, options.directory]) {
     const name = normalise(candidate ?? "");

@@ -8,11 +8,11 @@ import { readBackup } from "../../src/cli/backup/backup-file.ts";
 import { readToken } from "../../src/cli/session/connection.ts";
 import { readTextFile } from "../../src/cli/session/text-file.ts";
 import { loadPackage } from "../../src/cli/upgrade/packages.ts";
-import { findExcess } from "../../src/compose/load/yaml-limits.ts";
+import { findLimitViolation } from "../../src/compose/load/yaml-limits.ts";
 import { quietSession } from "./views.ts";
 
 t.test("YAML over a limit is rejected before the rest is parsed", async (t) => {
-  const excess = (text: string) => findExcess({ name: "c.yaml", text });
+  const excess = (text: string) => findLimitViolation({ name: "c.yaml", text });
   for (const opening of ["[", "{a: ", "- ", "? "]) {
     const found = excess(opening.repeat(200_000));
     t.match(found?.message, "nested more than 50 deep");

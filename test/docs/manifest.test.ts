@@ -4,7 +4,7 @@ import { formatProblem } from "../../src/compose/load/diagnostics.ts";
 import { parseManifest } from "../../src/compose/parse-manifest.ts";
 import { manifestSchema } from "../../src/compose/schema/json-schema.ts";
 import { keyTable } from "../../src/compose/schema/key-table.ts";
-import { supportMatrix } from "../../src/compose/schema/support-matrix.ts";
+import { renderSupportMatrix } from "../../src/compose/schema/support-matrix.ts";
 
 const page = new URL("../../docs/reference/manifest.md", import.meta.url);
 
@@ -12,7 +12,7 @@ const schema = new URL("../../docs/reference/manifest.schema.json", import.meta.
 
 // `SKEIN_WRITE_DOCS=1` regenerates the pages.
 if (process.env["SKEIN_WRITE_DOCS"] === "1") {
-  writeFileSync(page, supportMatrix());
+  writeFileSync(page, renderSupportMatrix());
   writeFileSync(schema, `${JSON.stringify(manifestSchema(), undefined, 2)}\n`);
 }
 
@@ -24,11 +24,11 @@ t.test("the published JSON Schema matches the parser's key table", async (t) => 
 t.test("the manifest reference", async (t) => {
   t.test("matches the parser's key table", async (t) => {
     const hint = "Run `SKEIN_WRITE_DOCS=1 tap test/docs/manifest.test.ts` to regenerate it.";
-    t.equal(readFileSync(page, "utf8"), supportMatrix(), hint);
+    t.equal(readFileSync(page, "utf8"), renderSupportMatrix(), hint);
   });
 
   t.test("names every key of the table", async (t) => {
-    const text = supportMatrix();
+    const text = renderSupportMatrix();
     for (const key of Object.values(keyTable).flatMap((rules) => Object.keys(rules))) {
       t.ok(text.includes(`\`${key}\``), key);
     }

@@ -6,10 +6,10 @@ import { formatProblem } from "../../compose/load/diagnostics.ts";
 import { readDotEnvFiles } from "../../compose/load/dot-env.ts";
 import type { ManifestFile } from "../../compose/load/tree-builder.ts";
 import {
-  type Outline,
-  outlineOfFiles,
+  type ManifestOutline,
   type ParseManifestOptions,
   parseManifest,
+  readManifestOutline,
 } from "../../compose/parse-manifest.ts";
 import { nearest } from "../../lib/nearest.ts";
 import type { Manifest, ManifestProblem } from "../../model/spec/index.ts";
@@ -143,15 +143,15 @@ export async function readProjectNamespace(
   const named = context.environment["COMPOSE_PROJECT_NAME"];
   if (named) return validateNamespace(named);
   const options = await loadManifestFiles(context, flags);
-  return options.projectName ?? outlineOfFiles(options)?.namespace;
+  return options.projectName ?? readManifestOutline(options)?.namespace;
 }
 
 /** @throws CliError `usage` if there is no file to read */
 export async function readProjectOutline(
   context: ProjectContext,
   flags: ManifestFlags,
-): Promise<Outline | undefined> {
-  return outlineOfFiles(await loadManifestFiles(context, flags));
+): Promise<ManifestOutline | undefined> {
+  return readManifestOutline(await loadManifestFiles(context, flags));
 }
 
 /** Whether a Compose file can be found without `-f`. */

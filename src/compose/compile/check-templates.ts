@@ -7,7 +7,7 @@ import {
 import { templateFacts } from "../../model/spec/templates/template-facts.ts";
 import type { Section } from "../load/section.ts";
 
-const someTask = {
+const sampleTask = {
   slot: 1,
   taskId: "0".repeat(12),
   node: { id: "0".repeat(52), name: "n" },
@@ -18,7 +18,7 @@ const someTask = {
 export function checkTemplates(spec: ServiceSpec, section: Section): void {
   const { diagnostics } = section;
   const { environment, hostname, mounts } = spec.template;
-  const fill = (text: string) => tryToFill(text, () => templateFacts(spec, someTask));
+  const fill = (text: string) => tryToFill(text, () => templateFacts(spec, sampleTask));
   const mustFill = (key: string, text: string) => {
     const filled = fill(text);
     if (typeof filled === "string") return filled;

@@ -10,24 +10,28 @@ type Owner = { readonly name: string; readonly position: Position; readonly isOn
 export function checkUnique(services: readonly CompiledService[], diagnostics: Diagnostics): void {
   const claims = new PortClaims<Owner>();
   const routes = new Map<string, Owner & RouteClaim>();
-  const refuse = (at: Position, what: string, { name, position: { file, line } }: Owner) =>
-    diagnostics.problem(at, `the ${what} is already used by \`${name}\`, at ${file}:${line}`);
+  const reportConflict = (
+    at: Position,
+    resource: string,
+    { name, position: { file, line } }: Owner,
+  ) =>
+    diagnostics.problem(at, `the ${resource} is already used by \`${name}\`, at ${file}:${line}`);
   for (const { spec, ports, rules } of services) {
     const { name } = spec;
     for (const { port, position } of ports) {
       const isOnHost = port.mode === "host";
       // Tasks of two services may bind the same port on different nodes.
-      const isInTheWay = (other: Owner) => other.name === name || !(isOnHost && other.isOnHost);
-      const rival = claims.rivalsOf(port).find(isInTheWay);
-      if (rival === undefined) claims.add(port, { name, position, isOnHost });
-      else refuse(position, `port ${claimText(port)}`, rival);
+      const conflictsWith = (other: Owner) => other.name === name || !(isOnHost && other.isOnHost);
+      const owner = claims.rivalsOf(port).find(conflictsWith);
+      if (owner === undefined) claims.add(port, { name, position, isOnHost });
+      else reportConflict(position, `port ${claimText(port)}`, owner);
     }
     for (const { rule, position } of rules) {
       const route = `route ${rule.host}${rule.path}`;
-      const rival = routes.get(route);
+      const owner = routes.get(route);
       const claim = { name, position, spec, rule };
-      if (rival === undefined || mayShareRoute(rival, claim)) routes.set(route, claim);
-      else refuse(position, route, rival);
+      if (owner === undefined || mayShareRoute(owner, claim)) routes.set(route, claim);
+      else reportConflict(position, route, owner);
     }
   }
 }

@@ -3,10 +3,10 @@
 
 import { didYouMean } from "../../lib/nearest.ts";
 import type { DependencySpec, Position, TaskTemplate } from "../../model/spec/service-spec.ts";
-import type { Placed, Section } from "../load/section.ts";
+import type { PositionedText, Section } from "../load/section.ts";
 import { dependencyConditions } from "../schema/service-keys.ts";
-import { shortened } from "../schema/tree.ts";
-import { writtenReplicas } from "./deploy/compile-deploy.ts";
+import { excerpt } from "../schema/tree.ts";
+import { readReplicas } from "./deploy/compile-deploy.ts";
 
 /** An entry of `depends_on`. */
 export type Dependency = Omit<DependencySpec, "service"> & {
@@ -28,12 +28,12 @@ export type MountSource = {
 export type Relations = {
   readonly dependsOn: readonly Dependency[];
   /** The service whose network namespace it joins. */
-  readonly networkOf?: Placed;
+  readonly networkOwner?: PositionedText;
   readonly networkMode?: TaskTemplate["networkMode"];
   /** An external network named by `network_mode`. */
   readonly network?: string;
   /** The pod that it belongs to. */
-  readonly pod: Placed | undefined;
+  readonly pod: PositionedText | undefined;
   readonly volumesFrom: readonly MountSource[];
 };
 
@@ -69,7 +69,7 @@ export function compileRelations(section: Section, all: Services): Relations {
     ...compileNetworkMode(section, all),
     pod: compilePodName(section),
     volumesFrom: section.texts("volumes_from").flatMap((item) => {
-      const source = mountSourceOf(item, section, all);
+      const source = parseMountSource(item, section, all);
       return source === undefined ? [] : [source];
     }),
   };
@@ -78,54 +78,54 @@ export function compileRelations(section: Section, all: Services): Relations {
 function compileNetworkMode(
   section: Section,
   all: Services,
-): Pick<Relations, "networkOf" | "networkMode" | "network"> {
+): Pick<Relations, "networkOwner" | "networkMode" | "network"> {
   const text = section.text("network_mode");
   // The engine's default network needs no setting.
   if (text === undefined || text === "bridge" || text === "default") return {};
   if (text === "host" || text === "none") return { networkMode: text };
   const position = section.positionOf("network_mode");
   const [, kind, written = ""] = /^(service|container):(.+)$/.exec(text) ?? [];
-  const name = kind === "container" ? serviceCalled(written, all) : written;
-  if (name) return { networkOf: { text: name, position } };
-  const slip = didYouMean(text, ["host", "none", "bridge"]);
-  if (slip === undefined && /^\w[\w.-]*$/.test(text)) return { network: text };
+  const name = kind === "container" ? findByContainerName(written, all) : written;
+  if (name) return { networkOwner: { text: name, position } };
+  const suggestion = didYouMean(text, ["host", "none", "bridge"]);
+  if (suggestion === undefined && /^\w[\w.-]*$/.test(text)) return { network: text };
   // Never ignore this key: it may keep the container behind another container's VPN.
   section.diagnostics.neverIgnored(
     position,
-    `\`network_mode: ${shortened(text)}\` is not supported yet`,
+    `\`network_mode: ${excerpt(text)}\` is not supported yet`,
     kind === "container"
       ? "no service of this file has that `container_name`: put both into one file, or `include` the other"
-      : (slip ?? "write `service:NAME`, `host` or `none`, or use `networks`"),
+      : (suggestion ?? "write `service:NAME`, `host` or `none`, or use `networks`"),
   );
   return {};
 }
 
-function serviceCalled(container: string, all: Services): string | undefined {
+function findByContainerName(container: string, all: Services): string | undefined {
   return all.find(({ section }) => section.text("container_name") === container)?.name;
 }
 
-function compilePodName(section: Section): Placed | undefined {
+function compilePodName(section: Section): PositionedText | undefined {
   const text = section.text("x-pod");
   return text === undefined ? undefined : { text, position: section.positionOf("x-pod") };
 }
 
 /** `[container:]NAME[:ro|rw]`; docker-compose 1.29 prints `service:NAME:rw`. */
-function mountSourceOf(
-  { text, position }: Placed,
+function parseMountSource(
+  { text, position }: PositionedText,
   section: Section,
   all: Services,
 ): MountSource | undefined {
   const [written = "", access = "rw", ...rest] = text
     .replace(/^container:|^service:(?=.*:)/, "")
     .split(":");
-  const name = text.startsWith("container:") ? serviceCalled(written, all) : written;
+  const name = text.startsWith("container:") ? findByContainerName(written, all) : written;
   if (name === undefined || rest.length > 0 || (access !== "ro" && access !== "rw")) {
-    const what = `\`${shortened(text)}\` does not refer to a service in this file`;
-    section.diagnostics.problem(position, what, "write `NAME` or `NAME:ro`");
+    const message = `\`${excerpt(text)}\` does not refer to a service in this file`;
+    section.diagnostics.problem(position, message, "write `NAME` or `NAME:ro`");
     return undefined;
   }
   const source = all.find((each) => each.name === name)?.section;
-  const makesPod = source !== undefined && suitOnePod(section, source);
+  const makesPod = source !== undefined && canSharePod(section, source);
   return { name, readOnly: access === "ro", position, makesPod };
 }
 
@@ -133,22 +133,22 @@ function mountSourceOf(
  * An implicit pod must not give either container access to more networks, and must not include a
  * data-only container, whose exit would end the pod.
  */
-function suitOnePod(user: Section, source: Section): boolean {
-  const networksOf = (each: Section) =>
+function canSharePod(user: Section, source: Section): boolean {
+  const networksKey = (each: Section) =>
     each
       .references("networks")
       .map(({ name }) => name)
       .sort()
       .join();
-  const goesOn = (each: Section) =>
+  const isLongRunning = (each: Section) =>
     /^(?:always|unless-stopped)$/.test(each.text("restart") ?? "") ||
     ["ports", "expose", "healthcheck"].some((key) => each.has(key));
-  const counts = new Set([user, source].flatMap((each) => writtenReplicas(each) ?? []));
+  const counts = new Set([user, source].flatMap((each) => readReplicas(each) ?? []));
   return (
     counts.size <= 1 &&
     !counts.has(0) &&
     !networkKeys.some((key) => user.has(key)) &&
-    networksOf(user) === networksOf(source) &&
-    [user, source].every((each) => goesOn(each) && !each.has("x-pod"))
+    networksKey(user) === networksKey(source) &&
+    [user, source].every((each) => isLongRunning(each) && !each.has("x-pod"))
   );
 }

@@ -7,7 +7,7 @@ import { reachesReplicas } from "../../model/spec/service-queries.ts";
 import type { Position, ServiceSpec, TaskTemplate } from "../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../load/diagnostics.ts";
 import type { Section } from "../load/section.ts";
-import { shortened } from "../schema/tree.ts";
+import { excerpt } from "../schema/tree.ts";
 import { checkTemplates } from "./check-templates.ts";
 import { compileEngine } from "./container/compile-engine.ts";
 import {
@@ -19,26 +19,26 @@ import {
 import { compileHealthCheck } from "./container/compile-health.ts";
 import { compileHooks } from "./container/compile-hooks.ts";
 import { compilePullPolicy } from "./container/compile-pull-policy.ts";
-import { compileWords } from "./container/compile-words.ts";
+import { compileArgv } from "./container/compile-words.ts";
 import { compileAutoscale } from "./deploy/autoscale.ts";
 import {
   compileMode,
   compileModeKind,
   compilePlacement,
   compileRestart,
-  writtenReplicas,
+  readReplicas,
 } from "./deploy/compile-deploy.ts";
 import { compileJobRestart, compileSchedule } from "./deploy/compile-job.ts";
-import { compileMachines, compilePlatform } from "./deploy/compile-nodes.ts";
+import { compileNodeNames, compilePlatform } from "./deploy/compile-nodes.ts";
 import { compileResources } from "./deploy/compile-resources.ts";
-import { compileRolling } from "./deploy/compile-rolling.ts";
+import { compileReplacement } from "./deploy/compile-rolling.ts";
 import { compileAccess } from "./ingress/compile-access.ts";
-import type { PlacedRule } from "./ingress/compile-ingress.ts";
+import type { PositionedRule } from "./ingress/compile-ingress.ts";
 import { withSecretNames } from "./ingress/ingress-https.ts";
-import type { PlacedPort } from "./network/compile-ports.ts";
+import type { PositionedPort } from "./network/compile-ports.ts";
 import type { DeclaredFiles } from "./storage/compile-files.ts";
 import { compileMounts } from "./storage/compile-mounts.ts";
-import { compileValueUses } from "./storage/compile-value-uses.ts";
+import { compileFileReferences } from "./storage/compile-value-uses.ts";
 import { compileStorage, type Volumes } from "./storage/compile-volumes.ts";
 
 const serviceName = new RegExp(servicePattern);
@@ -58,8 +58,8 @@ export type ServiceContext = EnvironmentContext & {
 /** A service spec, with the source positions of the ports and routes that must be unique. */
 export type CompiledService = {
   readonly spec: ServiceSpec;
-  readonly ports: readonly PlacedPort[];
-  readonly rules: readonly PlacedRule[];
+  readonly ports: readonly PositionedPort[];
+  readonly rules: readonly PositionedRule[];
   readonly section: Section;
   readonly position: Position;
 };
@@ -74,10 +74,10 @@ export function compileService(
   checkName(name, service.position, diagnostics);
 
   const deploy = section.child("deploy");
-  const { ports, ownPorts, rules } = compileAccess(section, networkMode);
+  const { ports, containerPorts, rules } = compileAccess(section, networkMode);
   const rulePorts = rules.flatMap(({ rule }) => (reachesReplicas(rule) ? rule.port : []));
   const container = compileContainer(service, context);
-  const checkedPort = checkPort(container);
+  const probePorts = healthCheckPorts(container);
   const engine = compileEngine(section, { ...context, deploy });
   const placement = compilePlacement(section, deploy, diagnostics);
   const extensions = section.extensions();
@@ -90,14 +90,14 @@ export function compileService(
     diagnostics,
   });
   // A job has at least one completion, so a disabled job becomes a service with no replicas.
-  const isJobOff = declared === "replicated-job" && writtenReplicas(section) === 0;
+  const isJobOff = declared === "replicated-job" && readReplicas(section) === 0;
   const kind = isJobOff ? "replicated" : declared;
   const { restart, retries } = compileRestarts(section, deploy, { kind, diagnostics });
   const template: TaskTemplate = {
     ...container,
     ...(context.declaredFiles &&
-      compileValueUses(section, context.declaredFiles, container.mounts)),
-    exposedPorts: sortedNumbers([...ownPorts, ...rulePorts, ...checkedPort]),
+      compileFileReferences(section, context.declaredFiles, container.mounts)),
+    exposedPorts: sortedNumbers([...containerPorts, ...rulePorts, ...probePorts]),
     hostPorts: ports.map(({ port }) => port).filter((port) => port.mode === "host"),
     ...compileResources(section, deploy, diagnostics),
     restart,
@@ -119,13 +119,13 @@ export function compileService(
     template,
     ports: ports.map(({ port }) => port).filter((port) => port.mode === "ingress"),
     ingress: rules.map((rule) => withSecretNames(rule, context)),
-    ...compileRolling(section, deploy, { kind, template, position, diagnostics }),
+    ...compileReplacement(section, deploy, { kind, template, position, diagnostics }),
     placement: {
       ...placement,
       constraints: [
         ...placement.constraints,
         ...compilePlatform(section),
-        ...compileMachines(section, diagnostics),
+        ...compileNodeNames(section, diagnostics),
       ],
     },
     ...compileStorage(section, template.mounts, context.volumes),
@@ -148,10 +148,10 @@ function compileRestarts(
   if (kind === "replicated-job" || kind === "global-job") {
     return compileJobRestart(section, deploy, { policy, diagnostics });
   }
-  if (section.has("x-job") && writtenReplicas(section) !== 0) {
-    const what = "`x-job` is for jobs only";
+  if (section.has("x-job") && readReplicas(section) !== 0) {
+    const message = "`x-job` is for jobs only";
     const hint = "write `deploy: {mode: replicated-job}`, or remove `x-job`";
-    diagnostics.problem(section.positionOf("x-job"), what, hint);
+    diagnostics.problem(section.positionOf("x-job"), message, hint);
   }
   // In Docker, 0 attempts means unlimited.
   const { maxAttempts, ...unbounded } = policy;
@@ -159,7 +159,7 @@ function compileRestarts(
 }
 
 /** Returns the port of an HTTP or TCP health check, which the daemon must be able to reach. */
-function checkPort(container: Pick<TaskTemplate, "healthCheck">): readonly number[] {
+function healthCheckPorts(container: Pick<TaskTemplate, "healthCheck">): readonly number[] {
   const test = container.healthCheck?.test;
   return test === undefined || test.kind === "command" ? [] : [test.port];
 }
@@ -175,8 +175,8 @@ function compileContainer(
 ): ContainerPart {
   const { section } = service;
   const { diagnostics } = context;
-  const entrypoint = compileWords(section, "entrypoint", diagnostics);
-  const command = compileWords(section, "command", diagnostics);
+  const entrypoint = compileArgv(section, "entrypoint", diagnostics);
+  const command = compileArgv(section, "command", diagnostics);
   const workingDirectory = section.text("working_dir");
   const user = section.text("user");
   const hostname = section.text("hostname");
@@ -194,8 +194,8 @@ function compileContainer(
     mounts: [...compileMounts(service, context)],
     init: section.boolean("init") ?? false,
     readOnlyRoot: section.boolean("read_only") ?? false,
-    capAdd: capabilities(section, "cap_add", diagnostics),
-    capDrop: capabilities(section, "cap_drop", diagnostics),
+    capAdd: compileCapabilities(section, "cap_add", diagnostics),
+    capDrop: compileCapabilities(section, "cap_drop", diagnostics),
     ...compileHealthCheck(section, diagnostics),
     ...compileHooks(section, context),
     ...(stopSignal !== undefined && { stopSignal }),
@@ -205,14 +205,14 @@ function compileContainer(
 
 function checkName(name: string, position: Position, diagnostics: Diagnostics): void {
   if (serviceName.test(name)) return;
-  const better = name
+  const suggestion = name
     .replace(/[^A-Za-z0-9._-]+/g, "-")
     .replace(/^[._-]+/, "")
     .slice(0, 63);
   diagnostics.problem(
     position,
-    `\`${shortened(name)}\` is not a valid service name: ${serviceNameRule}`,
-    serviceName.test(better) ? `write \`${better}\`` : undefined,
+    `\`${excerpt(name)}\` is not a valid service name: ${serviceNameRule}`,
+    serviceName.test(suggestion) ? `write \`${suggestion}\`` : undefined,
   );
 }
 
@@ -224,17 +224,17 @@ function compileImage(
   const image = section.text("image");
   if (!section.has("image")) {
     if (section.has("build")) return builtImageName(namespace, name);
-    const what = `the service \`${shortened(name)}\` has no \`image\``;
-    diagnostics.problem(position, what, "name the image to run");
+    const message = `the service \`${excerpt(name)}\` has no \`image\``;
+    diagnostics.problem(position, message, "name the image to run");
     return "";
   }
   if (image === undefined) return "";
   // For the process runtime, the image is the path of a program or directory on the host.
   const isPath = image.startsWith("/") && image.length <= maxPathLength;
   if (!isPath && !isImageName(image)) {
-    const better = lowerCaseImageName(image);
+    const suggestion = lowerCaseImageName(image);
     const hint =
-      better && `write \`${better}\`: image names must be lower case, except for the tag`;
+      suggestion && `write \`${suggestion}\`: image names must be lower case, except for the tag`;
     section.reject("image", "the name of an image such as `example/web:1.2`", hint);
   }
   return image;
@@ -252,7 +252,7 @@ function compileStopSignal(section: Section): string | undefined {
 }
 
 /** Strips `CAP_` and sorts, so that spelling and order do not change the spec. */
-function capabilities(
+function compileCapabilities(
   section: Section,
   key: "cap_add" | "cap_drop",
   diagnostics: Diagnostics,
@@ -260,8 +260,8 @@ function capabilities(
   const names = section.texts(key).map(({ text, position }) => {
     const name = text.toUpperCase().replace(/^CAP_/, "");
     if (!/^[A-Z][A-Z_]{1,39}$/.test(name)) {
-      const what = `\`${shortened(text)}\` is not a capability`;
-      diagnostics.problem(position, what, "write a name such as `NET_ADMIN`, or `ALL`");
+      const message = `\`${excerpt(text)}\` is not a capability`;
+      diagnostics.problem(position, message, "write a name such as `NET_ADMIN`, or `ALL`");
     }
     return name;
   });

@@ -5,30 +5,31 @@ import type { DependencySpec } from "../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../load/diagnostics.ts";
 import type { Dependency } from "./compile-relations.ts";
 import type { CompiledService } from "./compile-service.ts";
-import { compilePod, outerDependencies, reportCircle } from "./pods/compile-pods.ts";
-import { type PodGroup, type Related, reportUnknown } from "./pods/pod-groups.ts";
-import { startOrder } from "./start-order.ts";
+import { compilePod, externalDependencies, reportCycle } from "./pods/compile-pods.ts";
+import { type PodGroup, type RelatedService, reportUnknownService } from "./pods/pod-groups.ts";
+import { sortByDependencies } from "./start-order.ts";
 
-type Member = Related & { readonly compiled: CompiledService };
+type Member = RelatedService & { readonly compiled: CompiledService };
 
 /** A cluster service, and the Compose services that it consists of. */
-type Composed = {
+type Assembled = {
   readonly group: PodGroup;
   readonly members: readonly Member[];
   readonly service: CompiledService;
 };
 
 /** Returns the Compose services whose completion a service outside their pod waits for. */
-export function awaitedServices(
+export function findAwaitedServices(
   groups: readonly PodGroup[],
-  services: readonly Related[],
+  services: readonly RelatedService[],
 ): ReadonlySet<string> {
-  const podOf = podsByMember(groups);
+  const podByMember = podsByMember(groups);
   return new Set(
     services.flatMap(({ name, relations }) =>
       relations.dependsOn
         .filter(
-          (each) => each.condition === "completed" && podOf.get(each.name) !== podOf.get(name),
+          (each) =>
+            each.condition === "completed" && podByMember.get(each.name) !== podByMember.get(name),
         )
         .map((each) => each.name),
     ),
@@ -36,33 +37,33 @@ export function awaitedServices(
 }
 
 /** Builds one cluster service per pod group, with its `dependsOn`. */
-export function composeServices(
+export function assembleServices(
   groups: readonly PodGroup[],
   members: readonly Member[],
-  context: { readonly leftOut: ReadonlySet<string>; readonly diagnostics: Diagnostics },
+  context: { readonly inactive: ReadonlySet<string>; readonly diagnostics: Diagnostics },
 ): readonly CompiledService[] {
   const byName = new Map(members.map((each) => [each.name, each]));
-  const composed = groups.map((group): Composed => {
+  const assembled = groups.map((group): Assembled => {
     const own = group.members.flatMap((name) => byName.get(name) ?? []);
-    const service = composeOne(group, own, context.diagnostics);
+    const service = assembleService(group, own, context.diagnostics);
     return { group, members: own, service };
   });
-  checkNames(composed, context.diagnostics);
+  checkNames(assembled, context.diagnostics);
   const byMember = new Map(
-    composed.flatMap((each) => each.group.members.map((name) => [name, each] as const)),
+    assembled.flatMap((each) => each.group.members.map((name) => [name, each] as const)),
   );
-  const services = composed.map((each): CompiledService => {
+  const services = assembled.map((each): CompiledService => {
     checkHealthChecks(each, byName);
-    const dependsOn = dependenciesOf(each, byMember, context);
+    const dependsOn = resolveDependencies(each, byMember, context);
     if (dependsOn.length === 0) return each.service;
     const { service } = each;
     return { ...service, spec: { ...service.spec, dependsOn } };
   });
-  checkCircles(composed, services, context.diagnostics);
+  checkCycles(assembled, services, context.diagnostics);
   return services;
 }
 
-function composeOne(
+function assembleService(
   group: PodGroup,
   members: readonly Member[],
   diagnostics: Diagnostics,
@@ -72,34 +73,34 @@ function composeOne(
     only !== undefined &&
     others.length === 0 &&
     only.relations.pod === undefined &&
-    only.relations.networkOf === undefined &&
+    only.relations.networkOwner === undefined &&
     only.relations.volumesFrom.length === 0 &&
     !only.relations.dependsOn.some(({ name }) => name === only.name);
   return isPlain ? only.compiled : compilePod(group, members, diagnostics);
 }
 
 /** A pod must not have the name of a service that is not in it. */
-function checkNames(composed: readonly Composed[], diagnostics: Diagnostics): void {
-  const first = new Map<string, Composed>();
-  for (const each of composed) {
+function checkNames(assembled: readonly Assembled[], diagnostics: Diagnostics): void {
+  const first = new Map<string, Assembled>();
+  for (const each of assembled) {
     const { name } = each.group;
     const other = first.get(name);
     first.set(name, other ?? each);
     if (other === undefined) continue;
-    const said = [...each.members, ...other.members].find(({ relations }) => relations.pod);
-    const position = said?.relations.pod?.position ?? each.service.position;
-    const what = `\`${name}\` is the name of a pod and of a service that is not in it`;
-    diagnostics.problem(position, what, "rename the pod");
+    const declaring = [...each.members, ...other.members].find(({ relations }) => relations.pod);
+    const position = declaring?.relations.pod?.position ?? each.service.position;
+    const message = `\`${name}\` is the name of a pod and of a service that is not in it`;
+    diagnostics.problem(position, message, "rename the pod");
   }
 }
 
-function dependenciesOf(
-  { group, members }: Composed,
-  byMember: ReadonlyMap<string, Composed>,
-  context: { readonly leftOut: ReadonlySet<string>; readonly diagnostics: Diagnostics },
+function resolveDependencies(
+  { group, members }: Assembled,
+  byMember: ReadonlyMap<string, Assembled>,
+  context: { readonly inactive: ReadonlySet<string>; readonly diagnostics: Diagnostics },
 ): DependencySpec[] {
   const found = new Map<string, DependencySpec>();
-  for (const each of outerDependencies(group, members)) {
+  for (const each of externalDependencies(group, members)) {
     const target = byMember.get(each.name);
     if (target === undefined) {
       if (each.isRequired) reportMissing(each, byMember.keys(), context);
@@ -112,7 +113,7 @@ function dependenciesOf(
     found.set(service, {
       service,
       // If two containers of a pod share a dependency, the stricter condition wins.
-      condition: further(condition, before?.condition ?? condition),
+      condition: stricterCondition(condition, before?.condition ?? condition),
       isRequired: isRequired || (before?.isRequired ?? false),
       restart: restart || (before?.restart ?? false),
     });
@@ -120,45 +121,49 @@ function dependenciesOf(
   return [...found].sort(([left], [right]) => (left < right ? -1 : 1)).map(([, each]) => each);
 }
 
-const progress = ["started", "healthy", "completed"] as const;
+const conditionOrder = ["started", "healthy", "completed"] as const;
 
-function further(
+function stricterCondition(
   left: DependencySpec["condition"],
   right: DependencySpec["condition"],
 ): DependencySpec["condition"] {
-  return progress.indexOf(left) < progress.indexOf(right) ? right : left;
+  return conditionOrder.indexOf(left) < conditionOrder.indexOf(right) ? right : left;
 }
 
 function reportMissing(
   { name, position }: Dependency,
   known: Iterable<string>,
   {
-    leftOut,
+    inactive,
     diagnostics,
-  }: { readonly leftOut: ReadonlySet<string>; readonly diagnostics: Diagnostics },
+  }: { readonly inactive: ReadonlySet<string>; readonly diagnostics: Diagnostics },
 ): void {
-  if (!leftOut.has(name)) {
-    reportUnknown({ text: name, position }, known, diagnostics);
+  if (!inactive.has(name)) {
+    reportUnknownService({ text: name, position }, known, diagnostics);
     return;
   }
-  const what = `the service \`${name}\` belongs to an inactive profile`;
-  diagnostics.problem(position, what, "activate it with `--profile`, or write `required: false`");
+  const message = `the service \`${name}\` belongs to an inactive profile`;
+  diagnostics.problem(
+    position,
+    message,
+    "activate it with `--profile`, or write `required: false`",
+  );
 }
 
 /** Only a job can satisfy `service_completed_successfully`. */
 function checkCompletion(
   { condition, name, position }: Dependency,
-  { service }: Composed,
+  { service }: Assembled,
   diagnostics: Diagnostics,
 ): void {
   if (condition !== "completed" || isJobMode(service.spec.mode) || isSwitchedOff(service.spec))
     return;
-  const what = `\`${name}\` is a long-running service, so it never completes`;
-  diagnostics.problem(position, what, "give it `deploy: {mode: replicated-job}`");
+  const message = `\`${name}\` is a long-running service, so it never completes`;
+  diagnostics.problem(position, message, "give it `deploy: {mode: replicated-job}`");
 }
 
 /** `service_healthy` needs a health check, but only the engine knows if the image has one. */
-function checkHealthChecks({ members }: Composed, byName: ReadonlyMap<string, Member>): void {
+function checkHealthChecks({ members }: Assembled, byName: ReadonlyMap<string, Member>): void {
   for (const { relations, diagnostics } of members) {
     for (const { name, condition, position } of relations.dependsOn) {
       const target = byName.get(name);
@@ -166,28 +171,28 @@ function checkHealthChecks({ members }: Composed, byName: ReadonlyMap<string, Me
       const { healthCheck, isHealthCheckDisabled } = target.compiled.spec.template;
       if (healthCheck !== undefined || isSwitchedOff(target.compiled.spec)) continue;
       if (isHealthCheckDisabled) {
-        const what = `the health check of \`${name}\` is disabled, so it never becomes healthy`;
-        diagnostics.problem(position, what, "enable it, or wait for `service_started`");
+        const message = `the health check of \`${name}\` is disabled, so it never becomes healthy`;
+        diagnostics.problem(position, message, "enable it, or wait for `service_started`");
       } else {
-        const what = `\`${name}\` has no \`healthcheck\`: unless its image has one, it counts as healthy once it runs`;
-        diagnostics.remark(position, what);
+        const message = `\`${name}\` has no \`healthcheck\`: unless its image has one, it counts as healthy once it runs`;
+        diagnostics.remark(position, message);
       }
     }
   }
 }
 
-function checkCircles(
-  composed: readonly Composed[],
+function checkCycles(
+  assembled: readonly Assembled[],
   services: readonly CompiledService[],
   diagnostics: Diagnostics,
 ): void {
   const before = new Map(
     services.map(({ spec }) => [spec.name, (spec.dependsOn ?? []).map(({ service }) => service)]),
   );
-  const order = startOrder([...before.keys()], (name) => before.get(name) ?? []);
+  const order = sortByDependencies([...before.keys()], (name) => before.get(name) ?? []);
   if (order.kind === "ordered") return;
-  const podOf = podsByMember(composed.map(({ group }) => group));
-  const related = composed.flatMap(({ group, members }) =>
+  const podByMember = podsByMember(assembled.map(({ group }) => group));
+  const related = assembled.flatMap(({ group, members }) =>
     // The cycle consists of pod names, so positions must be looked up by those names too.
     members.map((each) => ({
       ...each,
@@ -196,12 +201,12 @@ function checkCircles(
         ...each.relations,
         dependsOn: each.relations.dependsOn.map((one) => ({
           ...one,
-          name: podOf.get(one.name) ?? one.name,
+          name: podByMember.get(one.name) ?? one.name,
         })),
       },
     })),
   );
-  reportCircle(order.items, related, diagnostics);
+  reportCycle(order.items, related, diagnostics);
 }
 
 function podsByMember(groups: readonly PodGroup[]): ReadonlyMap<string, string> {

@@ -6,13 +6,13 @@ export function readExternal(section: Section): {
   readonly isExternal: boolean;
   readonly name: string | undefined;
 } {
-  const said = section.short("external");
+  const value = section.short("external");
   const name = section.text("name");
-  if (said instanceof Section) {
-    if (!said.has("name")) said.reject("name", "the name of the existing resource");
-    return { isExternal: true, name: name ?? said.text("name") };
+  if (value instanceof Section) {
+    if (!value.has("name")) value.reject("name", "the name of the existing resource");
+    return { isExternal: true, name: name ?? value.text("name") };
   }
-  const isExternal = said === undefined ? false : readBoolean(said.text);
+  const isExternal = value === undefined ? false : readBoolean(value.text);
   if (isExternal === undefined) section.reject("external", "true or false");
   return { isExternal: isExternal ?? false, name };
 }

@@ -6,9 +6,9 @@ export type StartOrder =
   | { readonly kind: "cycle"; readonly items: readonly string[] };
 
 /** Keeps the order of `items`, except that each comes after its dependencies. */
-export function startOrder(
+export function sortByDependencies(
   items: readonly string[],
-  before: (item: string) => readonly string[],
+  dependenciesOf: (item: string) => readonly string[],
 ): StartOrder {
   const known = new Set(items);
   const ordered = new Set<string>();
@@ -21,17 +21,17 @@ export function startOrder(
       return all.slice(all.indexOf(item));
     }
     path.add(item);
-    for (const each of before(item)) {
-      const circle = visit(each);
-      if (circle !== undefined) return circle;
+    for (const each of dependenciesOf(item)) {
+      const cycle = visit(each);
+      if (cycle !== undefined) return cycle;
     }
     path.delete(item);
     ordered.add(item);
     return undefined;
   };
   for (const item of items) {
-    const circle = visit(item);
-    if (circle !== undefined) return { kind: "cycle", items: circle };
+    const cycle = visit(item);
+    if (cycle !== undefined) return { kind: "cycle", items: cycle };
   }
   return { kind: "ordered", items: [...ordered] };
 }

@@ -1,17 +1,17 @@
 // Checks manifest keys against the key schema, and suggests corrections.
 
 import { didYouMean, slips } from "../../lib/nearest.ts";
-import type { KeyRule, SectionName, ValueType } from "../schema/key-rule.ts";
+import type { KeySchema, SectionName, ValueType } from "../schema/key-rule.ts";
 import { keyTable } from "../schema/key-table.ts";
-import { type MapEntry, shortened, type Tree } from "../schema/tree.ts";
+import { excerpt, type MapEntry, type Tree } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 
 /** Uses `Object.hasOwn`, because a file may contain a key such as `constructor`. */
-export function ruleOf(section: SectionName, key: string): KeyRule | undefined {
+export function findKeySchema(section: SectionName, key: string): KeySchema | undefined {
   return Object.hasOwn(keyTable[section], key) ? keyTable[section][key] : undefined;
 }
 
-const keeping: ReadonlySet<SectionName> = new Set([
+const sectionsWithExtensions: ReadonlySet<SectionName> = new Set([
   ...(["top", "service", "healthcheck", "x-healthcheck", "logging"] as const),
   ...(["deploy", "resources", "limits", "reservations"] as const),
 ]);
@@ -21,7 +21,7 @@ const keeping: ReadonlySet<SectionName> = new Set([
  * sections are regenerated, some only when needed.
  */
 export function keepsExtensions(section: SectionName): boolean {
-  return keeping.has(section);
+  return sectionsWithExtensions.has(section);
 }
 
 /** Reports a key that is unknown in its section, unsupported, or without effect. */
@@ -36,60 +36,64 @@ export function checkKey(
   },
 ): void {
   const { section, where, prefix, diagnostics } = options;
-  const rule = ruleOf(section, key);
-  if (rule !== undefined && rule.status !== "supported") {
-    if (asksForNothing(value, rule.defaults)) return;
+  const schema = findKeySchema(section, key);
+  if (schema !== undefined && schema.status !== "supported") {
+    if (isDefaultValue(value, schema.defaults)) return;
     // The first sentence of a note describes the key. The rest gives the alternative.
-    const advice = /[.;] (.+)\.$/.exec(rule.note)?.[1];
+    const advice = /[.;] (.+)\.$/.exec(schema.note)?.[1];
     const hint = advice && `${advice.charAt(0).toLowerCase()}${advice.slice(1)}`;
     const name = `\`${prefix}${key}\``;
-    if (rule.status === "not-yet") {
-      diagnostics.notYet(position, `${name} is not supported yet`, hint);
-    } else if (rule.status === "never-ignored") {
+    if (schema.status === "not-yet") {
+      diagnostics.unsupported(position, `${name} is not supported yet`, hint);
+    } else if (schema.status === "never-ignored") {
       diagnostics.neverIgnored(position, `${name} is not supported yet`, hint);
-    } else if (!toldElsewhere.has(section)) {
+    } else if (!reportedElsewhere.has(section)) {
       diagnostics.remark(position, `${name} has no effect`, hint);
     }
-  } else if (rule === undefined && key.startsWith("x-")) {
-    const meant = Object.keys(keyTable[section]).find((ours) => isSlipOfExtension(key, ours));
-    if (meant !== undefined) {
-      const hint = `did you mean \`${meant}\`?`;
+  } else if (schema === undefined && key.startsWith("x-")) {
+    const suggestion = Object.keys(keyTable[section]).find((known) => isExtensionTypo(key, known));
+    if (suggestion !== undefined) {
+      const hint = `did you mean \`${suggestion}\`?`;
       diagnostics.notice(position, `\`${prefix}${key}\` has no effect`, hint);
     } else if (!keepsExtensions(section)) {
-      const what = `\`${prefix}${key}\` has no effect, and \`skein config\` and \`skein export\` omit it`;
-      diagnostics.remark(position, what);
+      const message = `\`${prefix}${key}\` has no effect, and \`skein config\` and \`skein export\` omit it`;
+      diagnostics.remark(position, message);
     }
-  } else if (rule === undefined) {
+  } else if (schema === undefined) {
     // Text after a space is probably a value that lost its key, so do not quote it.
-    const what = `unknown key \`${shortened(key.replace(/(?<=\S)\s.*/s, " …"))}\` ${where}`;
-    diagnostics.problem(position, what, () => hintForKey(section, key));
+    const message = `unknown key \`${excerpt(key.replace(/(?<=\S)\s.*/s, " …"))}\` ${where}`;
+    diagnostics.problem(position, message, () => hintForKey(section, key));
   }
 }
 
 /** Ignored keys in these sections are reported with their mount, or by `checkNetworkKeys`. */
-const toldElsewhere: ReadonlySet<SectionName> = new Set(["network", "attachment", "bind"] as const);
+const reportedElsewhere: ReadonlySet<SectionName> = new Set([
+  "network",
+  "attachment",
+  "bind",
+] as const);
 
 /** Whether the value is equivalent to omitting the key. */
-export function asksForNothing(value: Tree, defaults: readonly (string | boolean)[]): boolean {
+export function isDefaultValue(value: Tree, defaults: readonly (string | boolean)[]): boolean {
   if (value.kind === "list") return value.items.length === 0;
   if (value.kind === "map") return value.entries.size === 0;
   return value.type === "null" || defaults.some((each) => String(each) === value.text);
 }
 
-function isSlipOfExtension(key: string, ours: string): boolean {
-  return ours.startsWith("x-") && slips(key.slice(2).toLowerCase(), ours.slice(2), 2) <= 2;
+function isExtensionTypo(key: string, known: string): boolean {
+  return known.startsWith("x-") && slips(key.slice(2).toLowerCase(), known.slice(2), 2) <= 2;
 }
 
 /** Suggests a correction for an invalid value, if one can be guessed. */
-export function hintFor(type: ValueType, words: string): string | undefined {
-  if (type.kind === "duration" && /^\d+(?:\.\d+)?$/.test(words)) {
-    return `write the unit: \`${words}s\``;
+export function hintForValue(type: ValueType, text: string): string | undefined {
+  if (type.kind === "duration" && /^\d+(?:\.\d+)?$/.test(text)) {
+    return `write the unit: \`${text}s\``;
   }
-  return type.kind === "choice" ? didYouMean(words, type.values) : undefined;
+  return type.kind === "choice" ? didYouMean(text, type.values) : undefined;
 }
 
 /** The sections to search for a key that was put in the wrong one. */
-const homes: readonly (readonly [SectionName, location: string])[] = [
+const sectionLocations: readonly (readonly [SectionName, location: string])[] = [
   ["service", "in a service"],
   ["top", "at the top level"],
   ["deploy", "in `deploy`"],
@@ -102,8 +106,9 @@ const homes: readonly (readonly [SectionName, location: string])[] = [
 ];
 
 function hintForKey(section: SectionName, key: string): string | undefined {
-  const [, place] = homes.find(([home]) => ruleOf(home, key) !== undefined) ?? [];
-  return place === undefined
+  const [, location] =
+    sectionLocations.find(([candidate]) => findKeySchema(candidate, key) !== undefined) ?? [];
+  return location === undefined
     ? didYouMean(key, Object.keys(keyTable[section]))
-    : `\`${key}\` belongs ${place}`;
+    : `\`${key}\` belongs ${location}`;
 }

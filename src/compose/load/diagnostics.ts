@@ -8,7 +8,7 @@ const maxProblems = 100;
 /** Formats one line: `compose.yaml:7:5: unknown key …; did you mean …?` */
 export function formatProblem(problem: ManifestProblem): string {
   const hint = problem.hint === undefined ? "" : `; ${problem.hint}`;
-  return `${placeOf(problem.position)}: ${problem.message}${hint}`;
+  return `${formatPosition(problem.position)}: ${problem.message}${hint}`;
 }
 
 /** A suggested fix. An expensive one is a function, which is called only if the hint is shown. */
@@ -17,7 +17,7 @@ type Hint = string | (() => string | undefined);
 /** Collects problems, which reject a manifest, and notices, which do not. */
 export class Diagnostics {
   readonly #allowIgnored: boolean;
-  readonly #isLeftOut: boolean;
+  readonly #isInactive: boolean;
   readonly #withRemarks: boolean;
   readonly #problems = new Map<string, ManifestProblem>();
   readonly #notices = new Map<string, ManifestProblem>();
@@ -26,22 +26,22 @@ export class Diagnostics {
   constructor(options: {
     readonly allowIgnored: boolean;
     /** For parts that are not deployed: they must be well-formed, but may be unsupported. */
-    readonly isLeftOut?: boolean;
+    readonly isInactive?: boolean;
     readonly withRemarks?: boolean;
   }) {
     this.#allowIgnored = options.allowIgnored;
-    this.#isLeftOut = options.isLeftOut ?? false;
+    this.#isInactive = options.isInactive ?? false;
     this.#withRemarks = options.withRemarks ?? true;
   }
 
   problem(position: Position, message: string, hint?: Hint): void {
-    if (this.#broken.has(placeOf(position))) return;
+    if (this.#broken.has(formatPosition(position))) return;
     add(this.#problems, { position, message, hint });
   }
 
   /** Suppresses further problems for a value whose root cause has been reported. */
   markBroken(position: Position): void {
-    this.#broken.add(placeOf(position));
+    this.#broken.add(formatPosition(position));
   }
 
   /** Reports a setting that has no effect, or a surprising one. */
@@ -55,8 +55,8 @@ export class Diagnostics {
   }
 
   /** Reports an unsupported setting: as a problem, or as a notice with `allowIgnored`. */
-  notYet(position: Position, message: string, hint?: Hint): void {
-    if (this.#isLeftOut) return;
+  unsupported(position: Position, message: string, hint?: Hint): void {
+    if (this.#isInactive) return;
     if (this.#allowIgnored) this.notice(position, `${message}, and is ignored`, hint);
     else this.problem(position, message, hint);
   }
@@ -66,27 +66,27 @@ export class Diagnostics {
    * data, so it is a problem even with `allowIgnored`.
    */
   neverIgnored(position: Position, message: string, hint?: Hint): void {
-    if (this.#isLeftOut) return;
+    if (this.#isInactive) return;
     const why = this.#allowIgnored ? ", and is never ignored: it protects data or access" : "";
     this.problem(position, message + why, hint);
   }
 
   /** Whether further notices would be dropped, so that callers can skip locating them. */
-  get hasEnoughNotices(): boolean {
+  get isNoticeLimitReached(): boolean {
     return this.#notices.size >= maxProblems;
   }
 
   /** Sorted by file, line and column. */
   problems(): readonly ManifestProblem[] {
-    return inOrder(this.#problems);
+    return sortByPosition(this.#problems);
   }
 
   notices(): readonly ManifestProblem[] {
-    return inOrder(this.#notices);
+    return sortByPosition(this.#notices);
   }
 }
 
-function placeOf({ file, line, column }: Position): string {
+function formatPosition({ file, line, column }: Position): string {
   return `${file}:${line}:${column}`;
 }
 
@@ -101,7 +101,9 @@ function add(
   target.set(id, { position, message, ...(found !== undefined && { hint: found }) });
 }
 
-function inOrder(problems: ReadonlyMap<string, ManifestProblem>): readonly ManifestProblem[] {
+function sortByPosition(
+  problems: ReadonlyMap<string, ManifestProblem>,
+): readonly ManifestProblem[] {
   const files = [...new Set([...problems.values()].map((problem) => problem.position.file))];
   return [...problems.values()].sort(
     ({ position: left }, { position: right }) =>

@@ -4,7 +4,7 @@ import type { ManifestProblem } from "../../model/spec/service-spec.ts";
 import { Diagnostics } from "./diagnostics.ts";
 import { readDotEnv } from "./env-file.ts";
 
-export type ReadDotEnv =
+export type DotEnvResult =
   | {
       readonly kind: "valid";
       readonly values: Readonly<Record<string, string>>;
@@ -17,7 +17,7 @@ export type ReadDotEnv =
 export function readDotEnvFiles(
   files: readonly { readonly name: string; readonly text: string }[],
   environment: Readonly<Record<string, string>>,
-): ReadDotEnv {
+): DotEnvResult {
   const diagnostics = new Diagnostics({ allowIgnored: false });
   const values = readDotEnv(files, { environment, diagnostics });
   const problems = diagnostics.problems();

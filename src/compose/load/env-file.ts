@@ -1,9 +1,9 @@
 // Parser for the env file format of Compose.
 
 import type { Position } from "../../model/spec/service-spec.ts";
-import { holdsNul } from "../schema/tree.ts";
+import { containsNul } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
-import { interpolate, missingVariable } from "./interpolate.ts";
+import { describeMissingVariable, interpolate } from "./interpolate.ts";
 
 const maxEnvFileLength = 2 ** 20;
 /** Enough for certificates. Limited because each additional line rescans the value. */
@@ -47,7 +47,7 @@ export function readEnvFile(
       line: before.length,
       column: (before.at(-1) ?? "").length + 1,
     };
-    diagnostics.problem(position, `the file ${holdsNul}`, "save it as UTF-8 text");
+    diagnostics.problem(position, `the file ${containsNul}`, "save it as UTF-8 text");
     return values;
   }
   // One object for all lines: copying it for each would take quadratic time.
@@ -83,7 +83,7 @@ export function readEnvFile(
     if (raw.startsWith("#") && raw !== written) raw = "";
     // A quoted value may span several lines.
     const lastIndex = Math.min(lines.length - 1, index + maxLinesPerValue - 1);
-    while (index < lastIndex && isOpen(raw)) {
+    while (index < lastIndex && hasOpenQuote(raw)) {
       index += 1;
       raw += `\n${lines[index] ?? ""}`;
     }
@@ -112,13 +112,13 @@ const closedSingle = /^'([^']*)'[ \t]*(?:#.*)?$/s;
 /** A single-quoted value that contains `\'`. Does not match a path that ends in a backslash. */
 const closedEscaped = /^'((?:[^'\\]|\\.)*)'[ \t]*(?:#.*)?$/s;
 
-const open = /^(?:"(?:[^"\\]|\\.)*|'(?:[^'\\]|\\.)*)\\?$/s;
+const openQuote = /^(?:"(?:[^"\\]|\\.)*|'(?:[^'\\]|\\.)*)\\?$/s;
 
-function isOpen(raw: string): boolean {
-  return open.test(raw) && singleQuoted(raw) === undefined;
+function hasOpenQuote(raw: string): boolean {
+  return openQuote.test(raw) && parseSingleQuoted(raw) === undefined;
 }
 
-function singleQuoted(raw: string): string | undefined {
+function parseSingleQuoted(raw: string): string | undefined {
   return closedSingle.exec(raw)?.[1] ?? closedEscaped.exec(raw)?.[1]?.replaceAll("\\'", "'");
 }
 
@@ -131,11 +131,11 @@ function readValue(
   },
 ): string {
   const { environment, diagnostics, position } = context;
-  if (isOpen(raw)) {
+  if (hasOpenQuote(raw)) {
     diagnostics.problem(position, "the quote is not closed");
     return "";
   }
-  const single = singleQuoted(raw);
+  const single = parseSingleQuoted(raw);
   if (single !== undefined) return single;
   const double = closedDouble.exec(raw)?.[1];
   if (double === undefined && /^["']/.test(raw)) {
@@ -143,14 +143,14 @@ function readValue(
     diagnostics.problem(position, "unexpected text after the closing quote", hint);
     return "";
   }
-  const text = double === undefined ? raw.replace(/\s#.*$/, "").trim() : unescaped(double);
+  const text = double === undefined ? raw.replace(/\s#.*$/, "").trim() : decodeEscapes(double);
   const result = interpolate(text, environment);
   if (result.kind === "failed") {
     diagnostics.problem(position, result.message, result.hint);
     return "";
   }
   for (const { name } of result.missing) {
-    diagnostics.notice(position, ...missingVariable(name));
+    diagnostics.notice(position, ...describeMissingVariable(name));
   }
   return result.text;
 }
@@ -169,6 +169,6 @@ const escapes: Readonly<Record<string, string>> = {
 };
 
 /** Keeps unknown escapes, since patterns and paths contain backslashes. */
-function unescaped(text: string): string {
+function decodeEscapes(text: string): string {
   return text.replace(/\\(.)/gs, (all, letter: string) => escapes[letter] ?? all);
 }

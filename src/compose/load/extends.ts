@@ -2,7 +2,7 @@
 
 import { didYouMean } from "../../lib/nearest.ts";
 import type { Position } from "../../model/spec/service-spec.ts";
-import { type MapEntry, type MapTree, shortened, type Tree } from "../schema/tree.ts";
+import { excerpt, type MapEntry, type MapTree, type Tree } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { type MergeBudget, mergeTrees } from "./merge-trees.ts";
 import { Section } from "./section.ts";
@@ -36,7 +36,7 @@ export class ExtendsResolver {
     const file: File = { name, services: given.value.entries };
     const services = new Map<string, MapEntry>();
     for (const [service, entry] of file.services) {
-      services.set(service, { ...entry, value: this.#service({ file, name: service }, []) });
+      services.set(service, { ...entry, value: this.#resolveService({ file, name: service }, []) });
     }
     if ([...this.#files.values()].includes(undefined)) return undefined;
     const entries = new Map(tree.entries);
@@ -44,9 +44,10 @@ export class ExtendsResolver {
     return { ...tree, entries };
   }
 
-  #service(service: Service, chain: readonly string[]): Tree {
+  #resolveService(service: Service, chain: readonly string[]): Tree {
     const own = service.file.services.get(service.name)?.value;
-    if (own?.kind !== "map") return own ?? nothing({ file: service.file.name, line: 1, column: 1 });
+    if (own?.kind !== "map")
+      return own ?? nullTree({ file: service.file.name, line: 1, column: 1 });
     const entry = own.entries.get("extends");
     if (entry === undefined) return own;
     const id = `${service.file.name}: ${service.name}`;
@@ -55,7 +56,7 @@ export class ExtendsResolver {
     const entries = new Map(own.entries);
     entries.delete("extends");
     const rest: MapTree = { ...own, entries };
-    const base = this.#base(entry, { service, chain: [...chain, id] });
+    const base = this.#resolveBase(entry, { service, chain: [...chain, id] });
     const type = { kind: "section", section: "service" } as const;
     const result = base === undefined ? rest : mergeTrees(base, rest, type, this.#context.budget);
     // Do not cache a result that lacks its base. The problem has been reported.
@@ -63,7 +64,7 @@ export class ExtendsResolver {
     return result;
   }
 
-  #base(
+  #resolveBase(
     entry: MapEntry,
     at: { readonly service: Service; readonly chain: readonly string[] },
   ): Tree | undefined {
@@ -90,26 +91,26 @@ export class ExtendsResolver {
       }
       return undefined;
     }
-    const file = path === undefined ? at.service.file : this.#file(path, given.position);
+    const file = path === undefined ? at.service.file : this.#loadFile(path, given.position);
     if (file === undefined) return undefined;
     if (!file.services.has(name)) {
-      const what = `there is no service \`${shortened(name)}\` in ${file.name} to extend`;
-      diagnostics.problem(given.position, what, () => didYouMean(name, file.services.keys()));
+      const message = `there is no service \`${excerpt(name)}\` in ${file.name} to extend`;
+      diagnostics.problem(given.position, message, () => didYouMean(name, file.services.keys()));
       return undefined;
     }
     const id = `${file.name}: ${name}`;
     if (at.chain.includes(id) || at.chain.length >= maxChain) {
-      const what = at.chain.includes(id)
+      const message = at.chain.includes(id)
         ? "services extend each other in a cycle"
         : `more than ${maxChain} services extend each other`;
       const shown = [...at.chain.slice(-4), id].join(" -> ");
-      diagnostics.problem(given.position, `${what}: ${shown}`);
+      diagnostics.problem(given.position, `${message}: ${shown}`);
       return undefined;
     }
-    return this.#service({ file, name }, at.chain);
+    return this.#resolveService({ file, name }, at.chain);
   }
 
-  #file(path: string, position: Position): File | undefined {
+  #loadFile(path: string, position: Position): File | undefined {
     if (this.#files.has(path)) return this.#files.get(path);
     const tree = this.#context.load(path, position);
     const services = tree?.entries.get("services")?.value;
@@ -122,6 +123,6 @@ export class ExtendsResolver {
   }
 }
 
-function nothing(position: Position): Tree {
+function nullTree(position: Position): Tree {
   return { kind: "scalar", type: "null", text: "", position };
 }

@@ -34,7 +34,7 @@ export function interpolate(
   try {
     return { kind: "text", text: reader.read(), missing: reader.missing };
   } catch (error) {
-    if (error instanceof Failure) {
+    if (error instanceof InterpolationError) {
       const { message, hint, dollar } = error;
       return { kind: "failed", message, dollar, ...(hint !== undefined && { hint }) };
     }
@@ -46,14 +46,14 @@ export function interpolate(
  * Returns the message and hint for an unset variable. A name that is not upper case is not quoted,
  * since it may be the rest of a password that contains a dollar sign.
  */
-export function missingVariable(name: string): readonly [message: string, hint?: string] {
+export function describeMissingVariable(name: string): readonly [message: string, hint?: string] {
   const end = "is not set and defaults to an empty string";
   if (/^[A-Z_][A-Z0-9_]*$/.test(name)) return [`the variable \`${name}\` ${end}`];
   return [`the variable after this \`$\` ${end}`, "write `$$` for a literal dollar sign"];
 }
 
 /** Unwinds the recursion; never leaves this file. */
-class Failure extends Error {
+class InterpolationError extends Error {
   readonly dollar: number;
   readonly hint: string | undefined;
 
@@ -97,7 +97,10 @@ class Interpolator {
         this.#offset += 1;
       }
       if (result.length > maxResultLength) {
-        throw new Failure(this.#dollars - 1, "the value is longer than 1 MiB after interpolation");
+        throw new InterpolationError(
+          this.#dollars - 1,
+          "the value is longer than 1 MiB after interpolation",
+        );
       }
     }
     return result;
@@ -128,11 +131,11 @@ class Interpolator {
   }): string {
     const { dollar, isUsed, nesting } = context;
     if (nesting >= maxNesting) {
-      throw new Failure(dollar, `variables are nested more than ${maxNesting} deep`);
+      throw new InterpolationError(dollar, `variables are nested more than ${maxNesting} deep`);
     }
     const name = this.#readName();
     if (name === undefined) {
-      throw new Failure(dollar, "`${` is not followed by the name of a variable");
+      throw new InterpolationError(dollar, "`${` is not followed by the name of a variable");
     }
     const operator = /:?[-?+]/y;
     operator.lastIndex = this.#offset;
@@ -146,9 +149,13 @@ class Interpolator {
       sign === "" ? "" : this.#readUntilEnd({ nesting: nesting + 1, isUsed: isOperandUsed });
     const after = this.#text.charAt(this.#offset);
     if (after !== "}") {
-      if (after === "") throw new Failure(dollar, "`${` is not closed with `}`");
+      if (after === "") throw new InterpolationError(dollar, "`${` is not closed with `}`");
       const hint = "expected `}`, `-`, `?`, `+`, `:-`, `:?` or `:+`";
-      throw new Failure(dollar, `the name after \`\${\` is followed by \`${after}\``, hint);
+      throw new InterpolationError(
+        dollar,
+        `the name after \`\${\` is followed by \`${after}\``,
+        hint,
+      );
     }
     this.#offset += 1;
 
@@ -157,7 +164,7 @@ class Interpolator {
     if (isSet) return value;
     if (sign.endsWith("?") && isUsed) {
       const reason = operand === "" ? "" : `: ${operand}`;
-      throw new Failure(dollar, `the variable \`${name}\` must have a value${reason}`);
+      throw new InterpolationError(dollar, `the variable \`${name}\` must have a value${reason}`);
     }
     return operand;
   }

@@ -9,9 +9,9 @@ export function itemIdentity(item: Tree, type: ValueType): string {
   const identity = type.kind === "items" ? type.identity : undefined;
   if (item.kind === "scalar") {
     if (type.kind === "hosts") return item.text.split(/[:=]/, 1).join();
-    if (identity === "port") return portText(item.text);
-    if (identity === "file") return fileOf(item.text);
-    return identity === "target" ? targetOf(item.text) : item.text;
+    if (identity === "port") return portIdentity(item.text);
+    if (identity === "file") return fileIdentity(item.text);
+    return identity === "target" ? targetIdentity(item.text) : item.text;
   }
   const field = (name: string): string => {
     const value = item.kind === "map" ? item.entries.get(name)?.value : undefined;
@@ -21,45 +21,45 @@ export function itemIdentity(item: Tree, type: ValueType): string {
     const published = [field("host_ip"), field("published")].filter(Boolean).join(":");
     return `${published}>${field("target")}/${field("protocol") || "tcp"}`;
   }
-  if (identity === "target") return trimmed(field("target"));
-  if (identity === "file") return fileOf(field("target") || field("source"));
+  if (identity === "target") return trimTrailingSlashes(field("target"));
+  if (identity === "file") return fileIdentity(field("target") || field("source"));
   const path = field("path");
   if (field("host") !== "") return field("host") + (path || "/");
-  return path === "" ? JSON.stringify(plainOf(item)) : path;
+  return path === "" ? JSON.stringify(toComparable(item)) : path;
 }
 
 /** `[IP:][PUBLISHED:]TARGET[/PROTOCOL]` */
-function portText(text: string): string {
+function portIdentity(text: string): string {
   const [addresses = "", protocol = "tcp"] = text.split("/");
   const colon = addresses.lastIndexOf(":");
   return `${addresses.slice(0, Math.max(0, colon))}>${addresses.slice(colon + 1)}/${protocol}`;
 }
 
 /** `[SOURCE:]TARGET[:OPTIONS]` */
-function targetOf(text: string): string {
+function targetIdentity(text: string): string {
   const [first = "", second] = text.split(":");
-  return trimmed(second?.startsWith("/") ? second : first);
+  return trimTrailingSlashes(second?.startsWith("/") ? second : first);
 }
 
 /** Returns the target of a config or secret without its default directory. */
-function fileOf(target: string): string {
+function fileIdentity(target: string): string {
   return target.replace(/^\/(?:run\/secrets\/)?/, "");
 }
 
-function trimmed(path: string): string {
+function trimTrailingSlashes(path: string): string {
   return path.replace(/(?<=.)\/+$/, "");
 }
 
 /** Strips positions and sorts keys, so that trees can be compared. */
-export function plainOf(tree: Tree): unknown {
+export function toComparable(tree: Tree): unknown {
   switch (tree.kind) {
     case "scalar":
       return tree.type === "null" ? null : tree.text;
     case "list":
-      return tree.items.map(plainOf);
+      return tree.items.map(toComparable);
     case "map":
       return [...tree.entries]
-        .map(([key, { value }]) => [key, plainOf(value)] as const)
+        .map(([key, { value }]) => [key, toComparable(value)] as const)
         .sort(([left], [right]) => (left < right ? -1 : 1));
   }
 }

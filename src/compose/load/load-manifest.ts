@@ -2,15 +2,20 @@
 
 import type { Position } from "../../model/spec/service-spec.ts";
 import { directoryOf, joinPath } from "../../model/spec/storage/posix-paths.ts";
-import { type MapEntry, type MapTree, pairsOf, type Tree } from "../schema/tree.ts";
+import { type MapEntry, type MapTree, pairsAsMap, type Tree } from "../schema/tree.ts";
 import { readDotEnv } from "./env-file.ts";
 import { ExtendsResolver } from "./extends.ts";
-import { plainOf } from "./item-identity.ts";
+import { toComparable } from "./item-identity.ts";
 import { MergeBudget, mergeTrees, withoutResets } from "./merge-trees.ts";
-import { type FileContext, readNamedFile } from "./named-file.ts";
+import { type FileContext, readReferencedFile } from "./named-file.ts";
 import { rebasePaths } from "./paths.ts";
 import { Section } from "./section.ts";
-import { type ManifestFile, maxValues, TooLarge, tooManyValues } from "./tree-builder.ts";
+import {
+  type ManifestFile,
+  ManifestTooLargeError,
+  maxValues,
+  tooManyValues,
+} from "./tree-builder.ts";
 import { readYaml } from "./yaml-tree.ts";
 
 /** Maximum number of files in a project, including extended and included ones. */
@@ -29,7 +34,7 @@ export type LoadedManifest = {
   readonly environments: ReadonlyMap<string, Environment>;
 };
 
-type Place = {
+type IncludeScope = {
   readonly environment: Environment;
   /** The manifest's directory, relative to the project's. Empty for the project itself. */
   readonly directory: string;
@@ -43,14 +48,14 @@ export function loadManifest(
   context: LoadContext,
 ): LoadedManifest | undefined {
   try {
-    const place = { environment: context.environment, directory: "", chain: [] };
+    const scope = { environment: context.environment, directory: "", chain: [] };
     const loader = new Loader(context);
-    const tree = loader.load(files, place);
+    const tree = loader.load(files, scope);
     if (tree === undefined) return undefined;
     checkSize(tree);
     return { tree, environments: loader.environments };
   } catch (error) {
-    if (!(error instanceof TooLarge)) throw error;
+    if (!(error instanceof ManifestTooLargeError)) throw error;
     context.diagnostics.problem(error.position, error.message);
     return undefined;
   }
@@ -66,8 +71,8 @@ class Loader {
     this.#context = context;
   }
 
-  load(files: readonly ManifestFile[], place: Place): MapTree | undefined {
-    const trees = files.map((file) => this.#loadOne(file, place));
+  load(files: readonly ManifestFile[], scope: IncludeScope): MapTree | undefined {
+    const trees = files.map((file) => this.#loadOne(file, scope));
     // An unreadable file could add or replace anything, so the rest is not validated.
     if (!trees.every((tree) => tree !== undefined)) return undefined;
     const [first, ...others] = trees;
@@ -79,39 +84,42 @@ class Loader {
     return merged.kind === "map" ? withoutResets(merged) : undefined;
   }
 
-  #loadOne(file: ManifestFile, place: Place): MapTree | undefined {
+  #loadOne(file: ManifestFile, scope: IncludeScope): MapTree | undefined {
     const { diagnostics } = this.#context;
-    const own = this.#read(file, place);
+    const own = this.#read(file, scope);
     if (own === undefined) return undefined;
     const resolver = new ExtendsResolver({
       diagnostics,
       budget: this.#budget,
-      load: (path, position) => this.#extended(path, position, place),
+      load: (path, position) => this.#loadExtended(path, position, scope),
     });
     const extended = resolver.resolve(file.name, own);
-    return extended && this.#include(extended, place);
+    return extended && this.#include(extended, scope);
   }
 
-  #read(file: ManifestFile, place: Pick<Place, "environment" | "directory">) {
+  #read(file: ManifestFile, scope: Pick<IncludeScope, "environment" | "directory">) {
     this.#filesRead += 1;
-    const { environment, directory } = place;
+    const { environment, directory } = scope;
     const tree = readYaml(file, { environment, diagnostics: this.#context.diagnostics });
     if (this.#filesRead > maxFiles) {
       const start: Position = { file: file.name, line: 1, column: 1 };
-      throw new TooLarge(start, `the manifest consists of more than ${maxFiles} files`);
+      throw new ManifestTooLargeError(
+        start,
+        `the manifest consists of more than ${maxFiles} files`,
+      );
     }
     const rebased = tree && rebasePaths(tree, top, directory);
     return rebased?.kind === "map" ? rebased : undefined;
   }
 
   /** Loads a file referenced by `extends`. */
-  #extended(path: string, position: Position, place: Place): MapTree | undefined {
-    const file = readNamedFile({ path, position }, this.#context);
+  #loadExtended(path: string, position: Position, scope: IncludeScope): MapTree | undefined {
+    const file = readReferencedFile({ path, position }, this.#context);
     if (file === undefined) return undefined;
-    return this.#read(file, { environment: place.environment, directory: directoryOf(path) });
+    return this.#read(file, { environment: scope.environment, directory: directoryOf(path) });
   }
 
-  #include(tree: MapTree, place: Place): MapTree | undefined {
+  #include(tree: MapTree, scope: IncludeScope): MapTree | undefined {
     const entry = tree.entries.get("include");
     if (entry === undefined) return tree;
     const { diagnostics } = this.#context;
@@ -119,16 +127,19 @@ class Loader {
     const section = new Section(only, { section: "top", where: "", prefix: "", diagnostics });
     const entries = new Map(tree.entries);
     entries.delete("include");
-    let isWhole = true;
+    let isComplete = true;
     for (const item of section.items("include")) {
-      const included = this.#includeOne(item, place);
-      if (included === undefined) isWhole = false;
-      else this.#takeIn(entries, included, item.position);
+      const included = this.#includeOne(item, scope);
+      if (included === undefined) isComplete = false;
+      else this.#mergeIncluded(entries, included, item.position);
     }
-    return isWhole ? { ...tree, entries } : undefined;
+    return isComplete ? { ...tree, entries } : undefined;
   }
 
-  #includeOne(item: ReturnType<Section["items"]>[number], place: Place): MapTree | undefined {
+  #includeOne(
+    item: ReturnType<Section["items"]>[number],
+    scope: IncludeScope,
+  ): MapTree | undefined {
     const { position } = item;
     const paths = item instanceof Section ? item.texts("path") : [item];
     const [first] = paths;
@@ -137,23 +148,23 @@ class Loader {
       return undefined;
     }
     const files = paths.map((path) =>
-      readNamedFile({ path: path.text, position: path.position }, this.#context),
+      readReferencedFile({ path: path.text, position: path.position }, this.#context),
     );
     if (!files.every((file) => file !== undefined)) return undefined;
     const names = files.map(({ name }) => name);
-    if (!this.#canInclude(names, position, place)) return undefined;
+    if (!this.#canInclude(names, position, scope)) return undefined;
     const directory =
       (item instanceof Section ? item.text("project_directory") : undefined) ??
       directoryOf(first.text);
     const envFiles = item instanceof Section ? item.texts("env_file") : [];
-    const environment = this.#environment(envFiles, { position, directory, place });
+    const environment = this.#loadEnvironment(envFiles, { position, directory, scope });
     const included = this.load(files, {
       environment,
       directory,
-      chain: [...place.chain, ...names],
+      chain: [...scope.chain, ...names],
     });
     for (const group of ["services", "configs", "secrets"]) {
-      for (const name of namesOf(group, included?.entries.get(group)?.value)?.entries.keys() ??
+      for (const name of asNamedMap(group, included?.entries.get(group)?.value)?.entries.keys() ??
         []) {
         // Definitions from nested includes already have their variables.
         this.environments.getOrInsert(`${group}.${name}`, environment);
@@ -162,40 +173,40 @@ class Loader {
     return included;
   }
 
-  #canInclude(names: readonly string[], position: Position, { chain }: Place): boolean {
-    const again = names.find((name) => chain.includes(name));
-    if (again === undefined && chain.length < maxIncludeDepth) return true;
-    const shown = [...chain, again ?? names[0]].map((name) => `\`${name}\``).join(" includes ");
-    const what =
-      again === undefined
+  #canInclude(names: readonly string[], position: Position, { chain }: IncludeScope): boolean {
+    const repeated = names.find((name) => chain.includes(name));
+    if (repeated === undefined && chain.length < maxIncludeDepth) return true;
+    const shown = [...chain, repeated ?? names[0]].map((name) => `\`${name}\``).join(" includes ");
+    const message =
+      repeated === undefined
         ? "files include each other too deeply"
         : "files include each other in a cycle";
-    this.#context.diagnostics.problem(position, `${what}: ${shown}`);
+    this.#context.diagnostics.problem(position, `${message}: ${shown}`);
     return false;
   }
 
   /** The caller's environment takes precedence over the included project's `.env`. */
-  #environment(
+  #loadEnvironment(
     envFiles: ReturnType<Section["texts"]>,
-    at: { readonly position: Position; readonly directory: string; readonly place: Place },
+    at: { readonly position: Position; readonly directory: string; readonly scope: IncludeScope },
   ): Environment {
-    const { position, directory, place } = at;
+    const { position, directory, scope } = at;
     const named = envFiles.map((file) => ({ path: file.text, position: file.position }));
-    const usual = { path: joinPath(directory, ".env"), position, isRequired: false };
+    const defaultFile = { path: joinPath(directory, ".env"), position, isRequired: false };
     // The `.env` of the first manifest's directory is already loaded.
-    const wanted = named.length > 0 || directory === "" ? named : [usual];
-    const files = wanted.flatMap((file) => readNamedFile(file, this.#context) ?? []);
-    const { environment } = place;
+    const candidates = named.length > 0 || directory === "" ? named : [defaultFile];
+    const files = candidates.flatMap((file) => readReferencedFile(file, this.#context) ?? []);
+    const { environment } = scope;
     const { diagnostics } = this.#context;
     return { ...readDotEnv(files, { environment, diagnostics }), ...environment };
   }
 
-  #takeIn(entries: Map<string, MapEntry>, included: MapTree, position: Position): void {
+  #mergeIncluded(entries: Map<string, MapEntry>, included: MapTree, position: Position): void {
     for (const group of ["services", "networks", "volumes", "configs", "secrets", "x-external"]) {
-      const theirs = namesOf(group, included.entries.get(group)?.value);
+      const theirs = asNamedMap(group, included.entries.get(group)?.value);
       if (theirs === undefined) continue;
       const ours = entries.get(group);
-      const merged = new Map(namesOf(group, ours?.value)?.entries);
+      const merged = new Map(asNamedMap(group, ours?.value)?.entries);
       for (const [name, entry] of theirs.entries) {
         const own = merged.get(name);
         if (own !== undefined && !isSame(own.value, entry.value)) {
@@ -219,13 +230,13 @@ class Loader {
 const top = { kind: "section", section: "top" } as const;
 
 /** Returns a top-level key's value as a map. `x-external` may be written as a list. */
-function namesOf(group: string, tree: Tree | undefined): MapTree | undefined {
+function asNamedMap(group: string, tree: Tree | undefined): MapTree | undefined {
   if (tree === undefined || tree.kind === "map") return tree;
-  return group === "x-external" ? pairsOf(tree) : undefined;
+  return group === "x-external" ? pairsAsMap(tree) : undefined;
 }
 
 function isSame(left: Tree, right: Tree): boolean {
-  return JSON.stringify(plainOf(left)) === JSON.stringify(plainOf(right));
+  return JSON.stringify(toComparable(left)) === JSON.stringify(toComparable(right));
 }
 
 /** Values inherited through `extends` count once for each service. */
@@ -237,7 +248,7 @@ function checkSize(tree: MapTree): void {
     let size = 1;
     if (node.kind === "list") for (const item of node.items) size += sizeOf(item);
     if (node.kind === "map") for (const { value } of node.entries.values()) size += sizeOf(value);
-    if (size > maxValues) throw new TooLarge(node.position, tooManyValues);
+    if (size > maxValues) throw new ManifestTooLargeError(node.position, tooManyValues);
     sizes.set(node, size);
     return size;
   };

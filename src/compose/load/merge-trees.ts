@@ -3,28 +3,28 @@
 import type { SectionName, ValueType } from "../schema/key-rule.ts";
 import { keyTable } from "../schema/key-table.ts";
 import {
-  hostList,
+  hostsAsList,
   type ListTree,
   type MapEntry,
   type MapTree,
   namesAsMap,
-  pairsOf,
+  pairsAsMap,
   type Tree,
 } from "../schema/tree.ts";
-import { longBuild } from "./build-tree.ts";
+import { expandBuild } from "./build-tree.ts";
 import { itemIdentity } from "./item-identity.ts";
-import { TooLarge } from "./tree-builder.ts";
+import { ManifestTooLargeError } from "./tree-builder.ts";
 
 const maxMergedValues = 1_000_000;
 
 /** Limits the values that merging copies, so that a few small files cannot take minutes. */
 export class MergeBudget {
-  #left = maxMergedValues;
+  #remaining = maxMergedValues;
 
   spend(values: number, at: Tree): void {
-    this.#left -= values;
-    if (this.#left < 0) {
-      throw new TooLarge(
+    this.#remaining -= values;
+    if (this.#remaining < 0) {
+      throw new ManifestTooLargeError(
         at.position,
         `merging the extended, included and overriding files produces more than ${maxMergedValues} values`,
       );
@@ -37,52 +37,62 @@ export class MergeBudget {
  * list item replaces an earlier one with the same identity, such as a port or mount target. Honours
  * `!reset` and `!override`.
  */
-export function mergeTrees(base: Tree, over: Tree, type: ValueType, budget: MergeBudget): Tree {
-  if (over.tag === "override") return over;
+export function mergeTrees(base: Tree, override: Tree, type: ValueType, budget: MergeBudget): Tree {
+  if (override.tag === "override") return override;
   // An empty value changes nothing, except that it can unset a command or a variable.
-  const isEmpty = over.kind === "scalar" && (over.type === "null" || over.isImplied);
+  const isEmpty = override.kind === "scalar" && (override.type === "null" || override.isImplied);
   if (isEmpty && type.kind !== "command" && type.kind !== "any") return base;
   switch (type.kind) {
     case "section":
     case "short":
       if (type.section === "build") {
-        return mergeMaps(longBuild(base), longBuild(over), (key) => ruleType("build", key), budget);
+        return mergeMaps(
+          expandBuild(base),
+          expandBuild(override),
+          (key) => keyType("build", key),
+          budget,
+        );
       }
       // The options of one log driver do not apply to another.
-      if (type.section === "logging" && hasOtherDriver(base, over)) return over;
-      return mergeMaps(base, over, (key) => ruleType(type.section, key), budget);
+      if (type.section === "logging" && hasOtherDriver(base, override)) return override;
+      return mergeMaps(base, override, (key) => keyType(type.section, key), budget);
     case "named":
-      return mergeMaps(base, over, () => ({ kind: "section", section: type.section }), budget);
+      return mergeMaps(base, override, () => ({ kind: "section", section: type.section }), budget);
     case "references": {
       const entry: ValueType = { kind: "section", section: type.section };
-      const [before, after] = [base, over].map((tree) => namesAsMap(tree, type.section));
-      return mergeMaps(before ?? base, after ?? over, () => entry, budget);
+      const [before, after] = [base, override].map((tree) => namesAsMap(tree, type.section));
+      return mergeMaps(before ?? base, after ?? override, () => entry, budget);
     }
     case "pairs":
-      return mergeMaps(pairsOf(base) ?? base, pairsOf(over) ?? over, () => anything, budget);
+      return mergeMaps(
+        pairsAsMap(base) ?? base,
+        pairsAsMap(override) ?? override,
+        () => anything,
+        budget,
+      );
     case "hosts":
-      return append(hostList(base), hostList(over), type, budget);
+      return append(hostsAsList(base), hostsAsList(override), type, budget);
     case "texts":
     case "items":
-      return append(base, over, type, budget);
+      return append(base, override, type, budget);
     case "any":
-      return mergeAnything(base, over, budget);
+      return mergeAnything(base, override, budget);
     default:
-      return over;
+      return override;
   }
 }
 
 /** Merges values of unknown type, such as extensions, by their structure. */
-function mergeAnything(base: Tree, over: Tree, budget: MergeBudget): Tree {
-  if (base.kind !== "list" || over.kind !== "list") {
-    return mergeMaps(base, over, () => anything, budget);
+function mergeAnything(base: Tree, override: Tree, budget: MergeBudget): Tree {
+  if (base.kind !== "list" || override.kind !== "list") {
+    return mergeMaps(base, override, () => anything, budget);
   }
-  budget.spend(base.items.length + over.items.length, over);
-  return { ...over, items: [...base.items, ...over.items] };
+  budget.spend(base.items.length + override.items.length, override);
+  return { ...override, items: [...base.items, ...override.items] };
 }
 
-function hasOtherDriver(base: Tree, over: Tree): boolean {
-  const [before, after] = [base, over].map((tree) => {
+function hasOtherDriver(base: Tree, override: Tree): boolean {
+  const [before, after] = [base, override].map((tree) => {
     const driver = tree.kind === "map" ? tree.entries.get("driver")?.value : undefined;
     return driver?.kind === "scalar" ? driver.text : undefined;
   });
@@ -91,21 +101,21 @@ function hasOtherDriver(base: Tree, over: Tree): boolean {
 
 const anything: ValueType = { kind: "any" };
 
-function ruleType(section: SectionName, key: string): ValueType {
-  const rules = keyTable[section];
-  return (Object.hasOwn(rules, key) ? rules[key]?.type : undefined) ?? anything;
+function keyType(section: SectionName, key: string): ValueType {
+  const schemas = keyTable[section];
+  return (Object.hasOwn(schemas, key) ? schemas[key]?.type : undefined) ?? anything;
 }
 
 function mergeMaps(
   base: Tree,
-  over: Tree,
+  override: Tree,
   typeOf: (key: string) => ValueType,
   budget: MergeBudget,
 ): Tree {
-  if (base.kind !== "map" || over.kind !== "map") return over;
-  budget.spend(base.entries.size + over.entries.size, over);
+  if (base.kind !== "map" || override.kind !== "map") return override;
+  budget.spend(base.entries.size + override.entries.size, override);
   const entries = new Map<string, MapEntry>(base.entries);
-  for (const [key, entry] of over.entries) {
+  for (const [key, entry] of override.entries) {
     const before = base.entries.get(key);
     if (entry.value.tag === "reset") {
       entries.delete(key);
@@ -120,18 +130,18 @@ function mergeMaps(
   return { kind: "map", entries, position: base.position } satisfies MapTree;
 }
 
-function append(base: Tree, over: Tree, type: ValueType, budget: MergeBudget): Tree {
-  const before = listOf(base);
-  const after = listOf(over);
-  if (before === undefined || after === undefined) return over;
-  budget.spend(before.items.length + after.items.length, over);
+function append(base: Tree, override: Tree, type: ValueType, budget: MergeBudget): Tree {
+  const before = asList(base);
+  const after = asList(override);
+  if (before === undefined || after === undefined) return override;
+  budget.spend(before.items.length + after.items.length, override);
   const items = Map.groupBy(before.items, (item) => itemIdentity(item, type));
   for (const [identity, replacing] of Map.groupBy(after.items, (item) => itemIdentity(item, type)))
     items.set(identity, replacing);
   return { ...after, items: [...items.values()].flat() };
 }
 
-function listOf(tree: Tree): ListTree | undefined {
+function asList(tree: Tree): ListTree | undefined {
   if (tree.kind === "list") return tree;
   if (tree.kind === "map") return undefined;
   return { kind: "list", items: [tree], position: tree.position };

@@ -2,7 +2,7 @@
 
 import type { ManifestProblem, Position } from "../../model/spec/service-spec.ts";
 import { joinPath } from "../../model/spec/storage/posix-paths.ts";
-import { shortened } from "../schema/tree.ts";
+import { excerpt } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import type { ManifestFile } from "./tree-builder.ts";
 
@@ -28,7 +28,7 @@ export type FileContext = {
  * Reads a file, or reports why it cannot be read. Messages give its path from the working
  * directory, so that the user can open it.
  */
-export function readNamedFile(
+export function readReferencedFile(
   file: {
     /** Relative to the project directory. */
     readonly path: string;
@@ -45,10 +45,10 @@ export function readNamedFile(
     return undefined;
   }
   const name = joinPath(projectPath, path);
-  const shown = shortened(name);
+  const shown = excerpt(name);
   if (/^[a-z]+:\/\/|^git@|^oci:/.test(path)) {
-    const what = `the remote resource \`${shortened(path)}\` is not supported yet`;
-    diagnostics.problem(position, what, "download it and use the local path");
+    const message = `the remote resource \`${excerpt(path)}\` is not supported yet`;
+    diagnostics.problem(position, message, "download it and use the local path");
     return undefined;
   }
   if (readFile === undefined) {

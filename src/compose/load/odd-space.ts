@@ -1,9 +1,9 @@
 // Detects Unicode spaces that break YAML syntax.
 
 /** Characters that look like spaces but are not YAML whitespace. Common in text from web pages. */
-const oddSpace = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u2060\u3000\ufeff]/;
-const asIndent = new RegExp(`^(?:- )?(${oddSpace.source})`);
-const afterColon = new RegExp(`^[^\\s:]+:(${oddSpace.source})`);
+const unicodeSpace = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u2060\u3000\ufeff]/;
+const asIndent = new RegExp(`^(?:- )?(${unicodeSpace.source})`);
+const afterColon = new RegExp(`^[^\\s:]+:(${unicodeSpace.source})`);
 
 const names: Readonly<Record<string, string>> = {
   "\u00a0": "no-break space",
@@ -13,7 +13,7 @@ const names: Readonly<Record<string, string>> = {
 };
 
 /** Describes such a character in the indentation of a key, or after its colon. */
-export function oddSpaceProblem(
+export function findUnicodeSpace(
   text: string,
 ): { readonly message: string; readonly hint: string } | undefined {
   const [, found = ""] = afterColon.exec(text) ?? asIndent.exec(text) ?? [];

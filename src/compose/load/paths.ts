@@ -32,13 +32,13 @@ export function rebasePaths(tree: Tree, type: ValueType, directory: string): Tre
 
 /** Rebases a mount's source only if it is a path, not a volume name. */
 function rebaseMount(tree: Tree, directory: string): Tree {
-  const rebased = (path: string) => localPath(directory, path);
-  if (tree.kind === "scalar") return { ...tree, text: tree.text.replace(/^\.[^:]*(?=:)/, rebased) };
+  const rebase = (path: string) => localPath(directory, path);
+  if (tree.kind === "scalar") return { ...tree, text: tree.text.replace(/^\.[^:]*(?=:)/, rebase) };
   if (tree.kind !== "map") return tree;
   const [type, source] = [tree.entries.get("type")?.value, tree.entries.get("source")];
   if (type?.kind !== "scalar" || type.text !== "bind" || source?.value.kind !== "scalar")
     return tree;
-  const value = { ...source.value, text: source.value.text.replace(/^[^/~].*/s, rebased) };
+  const value = { ...source.value, text: source.value.text.replace(/^[^/~].*/s, rebase) };
   return { ...tree, entries: new Map(tree.entries).set("source", { ...source, value }) };
 }
 

@@ -11,9 +11,9 @@ import {
   readNumber,
 } from "../../model/spec/values.ts";
 import {
-  expected,
-  isNotYet,
-  type KeyRule,
+  describeType,
+  isUnsupportedChoice,
+  type KeySchema,
   type SectionName,
   type ValueType,
 } from "../schema/key-rule.ts";
@@ -21,22 +21,22 @@ import { extensionName } from "../schema/key-table.ts";
 import {
   describeKind,
   describeTree,
-  hostList,
+  excerpt,
+  hostsAsList,
   type MapEntry,
   type MapTree,
   namesAsMap,
-  pairsOf,
+  pairsAsMap,
   type ScalarTree,
-  shortened,
   type Tree,
 } from "../schema/tree.ts";
 import { meansUnset } from "../schema/unset-values.ts";
-import { checkKey, hintFor, ruleOf } from "./check-key.ts";
+import { checkKey, findKeySchema, hintForValue } from "./check-key.ts";
 import type { Diagnostics } from "./diagnostics.ts";
-import { extensionsIn } from "./extensions.ts";
+import { collectExtensions } from "./extensions.ts";
 
 /** A string with its source position. */
-export type Placed = { readonly text: string; readonly position: Position };
+export type PositionedText = { readonly text: string; readonly position: Position };
 
 export type SectionOptions = {
   readonly section: SectionName;
@@ -91,7 +91,7 @@ export class Section {
 
   /** Returns the raw value of a supported key. */
   tree(key: string): Tree | undefined {
-    this.#rule(key);
+    this.#schema(key);
     return this.#entry(key)?.value;
   }
 
@@ -103,19 +103,19 @@ export class Section {
   /** Reports an invalid value as "KEY must be `mustBe`, not ACTUAL". */
   reject(key: string, mustBe: string, hint?: string): void {
     const tree = this.#entry(key)?.value;
-    const actually = tree === undefined ? "absent" : this.#describe(key, tree);
+    const actual = tree === undefined ? "absent" : this.#describe(key, tree);
     this.#options.diagnostics.problem(
       this.positionOf(key),
-      `\`${this.#options.prefix}${key}\` must be ${mustBe}, not ${actually}`,
+      `\`${this.#options.prefix}${key}\` must be ${mustBe}, not ${actual}`,
       hint,
     );
   }
 
   /** Describes only the kind of a value that may contain a password. */
   #describe(key: string, tree: Tree): string {
-    const { kind } = this.#rule(key).type;
-    const isPrivate = kind === "pairs" || kind === "command";
-    return isPrivate ? describeKind(tree) : describeTree(tree);
+    const { kind } = this.#schema(key).type;
+    const isSensitive = kind === "pairs" || kind === "command";
+    return isSensitive ? describeKind(tree) : describeTree(tree);
   }
 
   /** Reads a non-empty string. Numbers count as strings. */
@@ -152,26 +152,26 @@ export class Section {
   }
 
   /** Reads one of the values that the key table allows. */
-  choice<const Word extends string>(key: string, words: readonly Word[]): Word | undefined {
+  choice<const Word extends string>(key: string, values: readonly Word[]): Word | undefined {
     return this.#read(key, "choice", ({ aliases = {} }, { text, position }) => {
-      const meant = Object.hasOwn(aliases, text) ? aliases[text] : undefined;
-      if (meant !== undefined) {
+      const canonical = Object.hasOwn(aliases, text) ? aliases[text] : undefined;
+      if (canonical !== undefined) {
         const { prefix } = this.#options;
-        const what = `\`${prefix}${key}: ${text}\` is read as \`${meant}\``;
-        this.diagnostics.remark(position, what);
+        const message = `\`${prefix}${key}: ${text}\` is read as \`${canonical}\``;
+        this.diagnostics.remark(position, message);
       }
-      return words.find((word) => word === (meant ?? text));
+      return values.find((word) => word === (canonical ?? text));
     });
   }
 
   /** Reads a list of strings with their positions. A single string counts as a list. */
-  texts(key: string): readonly Placed[] {
-    const placed: Placed[] = [];
+  texts(key: string): readonly PositionedText[] {
+    const texts: PositionedText[] = [];
     for (const item of this.#listItems(key)) {
-      if (isText(item)) placed.push(item);
-      else this.#wrongItem(key, item);
+      if (isText(item)) texts.push(item);
+      else this.#reportInvalidItem(key, item);
     }
-    return placed;
+    return texts;
   }
 
   /** Reads a map of strings, or a list of `KEY=value`. Null becomes `undefined`. */
@@ -179,11 +179,11 @@ export class Section {
     const pairs = new Map<string, { readonly position: Position; readonly text?: string }>();
     const tree = this.tree(key);
     if (tree === undefined || isNull(tree)) return pairs;
-    const map = pairsOf(tree);
-    if (map === undefined) this.#wrongPairs(key, tree);
+    const map = pairsAsMap(tree);
+    if (map === undefined) this.#reportInvalidPairs(key, tree);
     for (const [name, { value, keyPosition }] of map?.entries ?? []) {
       if (value.kind !== "scalar") {
-        this.#wrongItem(`${key}.${name}`, value);
+        this.#reportInvalidItem(`${key}.${name}`, value);
       } else {
         pairs.set(name, {
           position: keyPosition,
@@ -196,51 +196,51 @@ export class Section {
 
   /** Opens a nested section. */
   child(key: string): Section | undefined {
-    const { type } = this.#rule(key);
+    const { type } = this.#schema(key);
     assert(type.kind === "section", `\`${key}\` is a section`);
     const tree = this.tree(key);
     if (tree === undefined || (type.mayBeEmpty && isNull(tree))) return undefined;
     if (tree.kind === "map") return this.#open(tree, { section: type.section, path: key });
-    this.#wrong(key, tree);
+    this.#reportInvalid(key, tree);
     return undefined;
   }
 
   /** See {@link collectExtensions}. */
   extensions(): Record<string, Json> {
-    return extensionsIn(this.#tree, this.#options.section);
+    return collectExtensions(this.#tree, this.#options.section);
   }
 
   /** Reads a key that has a short string form and a long map form. */
-  short(key: string): Placed | Section | undefined {
-    const { type } = this.#rule(key);
+  short(key: string): PositionedText | Section | undefined {
+    const { type } = this.#schema(key);
     assert(type.kind === "short", `\`${key}\` has a short form`);
     const tree = this.tree(key);
     if (tree === undefined) return undefined;
     if (isText(tree)) return tree;
     if (tree.kind === "map") return this.#open(tree, { section: type.section, path: key });
-    this.#wrong(key, tree);
+    this.#reportInvalid(key, tree);
     return undefined;
   }
 
   /** Reads a map from names to values in short or long form. */
   namedOrShort(
     key: string,
-  ): readonly { readonly name: string; readonly value: Placed | Section }[] {
-    const { type } = this.#rule(key);
+  ): readonly { readonly name: string; readonly value: PositionedText | Section }[] {
+    const { type } = this.#schema(key);
     assert(type.kind === "named", `\`${key}\` is a map of names`);
     const tree = this.tree(key);
     if (tree === undefined || isNull(tree)) return [];
     if (tree.kind !== "map") {
-      this.#wrong(key, tree);
+      this.#reportInvalid(key, tree);
       return [];
     }
-    const found: { readonly name: string; readonly value: Placed | Section }[] = [];
+    const found: { readonly name: string; readonly value: PositionedText | Section }[] = [];
     for (const [name, { value }] of tree.entries) {
       const path = `${key}.${name}`;
       if (isText(value)) found.push({ name, value });
       else if (value.kind === "map") {
         found.push({ name, value: this.#open(value, { section: type.section, path }) });
-      } else this.#wrongItem(path, value, "a string or a map");
+      } else this.#reportInvalidItem(path, value, "a string or a map");
     }
     return found;
   }
@@ -251,13 +251,13 @@ export class Section {
     readonly position: Position;
     readonly section: Section;
   }[] {
-    const { type } = this.#rule(key);
+    const { type } = this.#schema(key);
     assert(type.kind === "references", `\`${key}\` holds names`);
     const tree = this.tree(key);
     if (tree === undefined || isNull(tree)) return [];
     const map = namesAsMap(tree, type.section);
     if (map.kind !== "map") {
-      this.#wrong(key, tree);
+      this.#reportInvalid(key, tree);
       return [];
     }
     return [...map.entries].flatMap(([name, { keyPosition, value }]) => {
@@ -269,37 +269,37 @@ export class Section {
         const section = this.#open(map, { section: type.section, path });
         return [{ name, position: keyPosition, section }];
       }
-      this.#wrongItem(path, value, "a map");
+      this.#reportInvalidItem(path, value, "a map");
       return [];
     });
   }
 
   /** Reads `HOST=ADDRESS` entries with their positions. */
-  hosts(key: string): readonly Placed[] {
+  hosts(key: string): readonly PositionedText[] {
     const tree = this.tree(key);
     if (tree === undefined || isNull(tree)) return [];
-    const list = hostList(tree);
+    const list = hostsAsList(tree);
     if (list.kind !== "list") {
-      this.#wrong(key, tree);
+      this.#reportInvalid(key, tree);
       return [];
     }
     return list.items.flatMap((item) => {
       if (isText(item)) return [item];
-      this.#wrongItem(key, item);
+      this.#reportInvalidItem(key, item);
       return [];
     });
   }
 
   /** Reads a list whose items are strings, or maps opened as sections. */
-  items(key: string): readonly (Placed | Section)[] {
-    const { type } = this.#rule(key);
+  items(key: string): readonly (PositionedText | Section)[] {
+    const { type } = this.#schema(key);
     assert(type.kind === "items", `\`${key}\` is a list of items`);
-    const items: (Placed | Section)[] = [];
+    const items: (PositionedText | Section)[] = [];
     for (const item of this.#listItems(key)) {
       if (isText(item)) items.push(item);
       else if (item.kind === "map" && type.section !== undefined) {
         items.push(this.#open(item, { section: type.section, path: key }));
-      } else this.#wrongItem(key, item);
+      } else this.#reportInvalidItem(key, item);
     }
     return items;
   }
@@ -310,12 +310,12 @@ export class Section {
     where: (name: string) => string,
     diagnosticsFor: (tree: Tree, name: string) => Diagnostics = () => this.#options.diagnostics,
   ): readonly { readonly name: string; readonly position: Position; readonly section: Section }[] {
-    const { type } = this.#rule(key);
+    const { type } = this.#schema(key);
     assert(type.kind === "named", `\`${key}\` is a map of names`);
     const tree = this.tree(key);
     if (tree === undefined || isNull(tree)) return [];
     if (tree.kind !== "map") {
-      this.#wrong(key, tree);
+      this.#reportInvalid(key, tree);
       return [];
     }
     return [...tree.entries].flatMap(([name, { keyPosition, value }]) => {
@@ -334,7 +334,7 @@ export class Section {
     const entry = entries.get(key) ?? (other === undefined ? undefined : entries.get(other));
     if (entry === undefined || meansUnset(this.#options.section, key, entry.value))
       return undefined;
-    const type = ruleOf(this.#options.section, key)?.type;
+    const type = findKeySchema(this.#options.section, key)?.type;
     const isUnset = type?.kind === "text" && type.mayBeEmpty && isEmptyText(entry.value);
     return isUnset ? undefined : entry;
   }
@@ -345,7 +345,7 @@ export class Section {
     if (tree === undefined) return [];
     if (tree.kind === "list") return tree.items;
     if (isText(tree)) return [tree];
-    this.#wrong(key, tree);
+    this.#reportInvalid(key, tree);
     return [];
   }
 
@@ -364,43 +364,43 @@ export class Section {
     kind: Kind,
     read: (type: Extract<ValueType, { kind: Kind }>, tree: ScalarTree) => Value | undefined,
   ): Value | undefined {
-    const { type } = this.#rule(key);
+    const { type } = this.#schema(key);
     assert(isOfKind(type, kind), `the key table says that \`${key}\` is a ${kind}`);
     const tree = this.tree(key);
     if (tree === undefined) return undefined;
     const value = isText(tree) ? read(type, tree) : undefined;
-    if (value === undefined) this.#wrong(key, tree);
+    if (value === undefined) this.#reportInvalid(key, tree);
     return value;
   }
 
-  #rule(key: string): KeyRule {
-    const rule = ruleOf(this.#options.section, key);
+  #schema(key: string): KeySchema {
+    const schema = findKeySchema(this.#options.section, key);
     // An unsupported key may still be read, to explain what is wrong with it.
-    assert(rule !== undefined && rule.type.kind !== "any", `the key table knows \`${key}\``);
-    return rule;
+    assert(schema !== undefined && schema.type.kind !== "any", `the key table knows \`${key}\``);
+    return schema;
   }
 
-  #wrong(key: string, tree: Tree): void {
-    const { type } = this.#rule(key);
-    const words = tree.kind === "scalar" ? tree.text : "";
-    if (type.kind === "choice" && isNotYet(type, words)) {
+  #reportInvalid(key: string, tree: Tree): void {
+    const { type } = this.#schema(key);
+    const values = tree.kind === "scalar" ? tree.text : "";
+    if (type.kind === "choice" && isUnsupportedChoice(type, values)) {
       const { diagnostics, prefix } = this.#options;
-      const what = `\`${prefix}${key}: ${shortened(words)}\` is not supported yet`;
-      const inPod = words.startsWith("service:")
-        ? `, or combine it with \`network_mode: ${shortened(words)}\``
+      const message = `\`${prefix}${key}: ${excerpt(values)}\` is not supported yet`;
+      const inPod = values.startsWith("service:")
+        ? `, or combine it with \`network_mode: ${excerpt(values)}\``
         : "";
-      const hint = `use ${expected(type)}${inPod}`;
-      if (type.isProtective) diagnostics.neverIgnored(tree.position, what, hint);
-      else diagnostics.notYet(tree.position, what, hint);
+      const hint = `use ${describeType(type)}${inPod}`;
+      if (type.isProtective) diagnostics.neverIgnored(tree.position, message, hint);
+      else diagnostics.unsupported(tree.position, message, hint);
       return;
     }
-    this.reject(key, expected(type), hintFor(type, words));
+    this.reject(key, describeType(type), hintForValue(type, values));
   }
 
   /** Reports a value that is not a list, or list items such as `- KEY: value`. */
-  #wrongPairs(key: string, tree: Tree): void {
+  #reportInvalidPairs(key: string, tree: Tree): void {
     if (tree.kind !== "list") {
-      this.#wrong(key, tree);
+      this.#reportInvalid(key, tree);
       return;
     }
     for (const item of tree.items) {
@@ -408,14 +408,14 @@ export class Section {
       const [first] = item.kind === "map" ? item.entries : [];
       const [name, entry] = first ?? [];
       const isPair = name !== undefined && entry?.value.kind === "scalar";
-      const hint = isPair ? `write \`${shortened(name.replace(/=.*/s, ""))}=…\`` : undefined;
-      this.#wrongItem(key, item, "`KEY=value`", hint);
+      const hint = isPair ? `write \`${excerpt(name.replace(/=.*/s, ""))}=…\`` : undefined;
+      this.#reportInvalidItem(key, item, "`KEY=value`", hint);
     }
   }
 
-  #wrongItem(key: string, item: Tree, wanted = "a string", hint?: string): void {
-    const what = `\`${this.#options.prefix}${key}\` contains ${describeTree(item)} where ${wanted} is expected`;
-    this.#options.diagnostics.problem(item.position, what, hint);
+  #reportInvalidItem(key: string, item: Tree, expectedKind = "a string", hint?: string): void {
+    const message = `\`${this.#options.prefix}${key}\` contains ${describeTree(item)} where ${expectedKind} is expected`;
+    this.#options.diagnostics.problem(item.position, message, hint);
   }
 }
 

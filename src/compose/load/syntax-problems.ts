@@ -1,14 +1,14 @@
 import { type Document, type LineCounter, visit, type YAMLError } from "yaml";
 import type { ManifestProblem } from "../../model/spec/service-spec.ts";
 import { keyTable } from "../schema/key-table.ts";
-import { withoutValue } from "../schema/tree.ts";
-import { oddSpaceProblem } from "./odd-space.ts";
+import { redactLineValue } from "../schema/tree.ts";
+import { findUnicodeSpace } from "./odd-space.ts";
 import { type ManifestFile, positionAt } from "./tree-builder.ts";
 
-type Slip = { readonly offset: number; readonly message: string; readonly hint?: string };
+type SyntaxProblem = { readonly offset: number; readonly message: string; readonly hint?: string };
 
 /** Converts the YAML parser's errors to readable problems. Empty if the file is valid. */
-export function syntaxProblems(
+export function findSyntaxProblems(
   file: ManifestFile,
   { document, lines }: { readonly document: Document.Parsed; readonly lines: LineCounter },
 ): readonly ManifestProblem[] {
@@ -32,10 +32,14 @@ function isUnknownTag({ message }: YAMLError): boolean {
 }
 
 /** Explains the most common mistakes. Other errors keep the parser's message. */
-function explain({ code, message, pos }: YAMLError, text: string, document: Document.Parsed): Slip {
+function explain(
+  { code, message, pos }: YAMLError,
+  text: string,
+  document: Document.Parsed,
+): SyntaxProblem {
   const [offset] = pos;
   const line = lineAt(text, offset);
-  const invisible = oddSpaceProblem(line);
+  const invisible = findUnicodeSpace(line);
   if (invisible !== undefined) return { offset, ...invisible };
   if (line.startsWith("```")) {
     const hint = "remove the opening and closing fence";
@@ -56,14 +60,14 @@ function explain({ code, message, pos }: YAMLError, text: string, document: Docu
       return { offset, message: "this tag is not supported", hint };
     }
     case "BLOCK_AS_IMPLICIT_KEY": {
-      if (line.startsWith(" ")) return misindented(text, offset);
+      if (line.startsWith(" ")) return explainIndentation(text, offset);
       // A line that is indented too far is reported at the value before it.
-      if (!/:\s/.test(line)) return misindented(text, offset + line.length);
+      if (!/:\s/.test(line)) return explainIndentation(text, offset + line.length);
       const hint = "put it in single quotes, and double any single quote inside it";
       return { offset, message: "a value that contains `: ` needs quotes", hint };
     }
     case "MULTILINE_IMPLICIT_KEY":
-      return { offset, ...withoutColon(line) };
+      return { offset, ...explainMissingColon(line) };
     default:
       return explainMessage(message, { offset, line, text, document });
   }
@@ -78,16 +82,16 @@ function explainMessage(
     readonly text: string;
     readonly document: Document.Parsed;
   },
-): Slip {
+): SyntaxProblem {
   const { offset, line, text, document } = at;
-  if (message.endsWith("start at the same column")) return misindented(text, offset);
-  if (message.startsWith("Implicit map keys")) return { offset, ...withoutColon(line) };
+  if (message.endsWith("start at the same column")) return explainIndentation(text, offset);
+  if (message.startsWith("Implicit map keys")) return { offset, ...explainMissingColon(line) };
   if (message.startsWith("Missing closing")) {
-    const opening = openingQuote(document, offset);
+    const opening = findOpeningQuote(document, offset);
     const [, next = ""] = /^\s*(.*)/.exec(text.slice(offset)) ?? [];
-    const goesOn = next.includes(text.charAt(opening)) && !/^[^\s:]+:\s/.test(next);
+    const continues = next.includes(text.charAt(opening)) && !/^[^\s:]+:\s/.test(next);
     const hint = "indent its continuation line further than its key";
-    return { offset: opening, message: "the quote is not closed", ...(goesOn && { hint }) };
+    return { offset: opening, message: "the quote is not closed", ...(continues && { hint }) };
   }
   // After a colon, the parser's message quotes the input.
   return { offset, message: `this is not valid YAML: ${message.replace(/:.*/s, "")}` };
@@ -99,22 +103,22 @@ function lineAt(text: string, offset: number): string {
 }
 
 /** Reports the indentation of the first content after `start`. */
-function misindented(text: string, start: number): Slip {
+function explainIndentation(text: string, start: number): SyntaxProblem {
   const offset = start + (/^(?:\s|#.*)*/.exec(text.slice(start))?.[0].length ?? 0);
-  const what = `\`${withoutValue(lineAt(text, offset))}\` is not indented like the lines before it`;
-  return { offset, message: what, hint: "indent sibling entries equally" };
+  const message = `\`${redactLineValue(lineAt(text, offset))}\` is not indented like the lines before it`;
+  return { offset, message, hint: "indent sibling entries equally" };
 }
 
 /** Reports `image:web`, or a bare `ports`, where a key and value are expected. */
-function withoutColon(line: string): Omit<Slip, "offset"> {
-  const isKey = Object.values(keyTable).some((rules) => Object.hasOwn(rules, line));
-  const message = `\`${isKey ? line : withoutValue(line)}\` is not a key-value pair`;
+function explainMissingColon(line: string): Omit<SyntaxProblem, "offset"> {
+  const isKey = Object.values(keyTable).some((schemas) => Object.hasOwn(schemas, line));
+  const message = `\`${isKey ? line : redactLineValue(line)}\` is not a key-value pair`;
   if (/^[^\s:]+:\S/.test(line)) return { message, hint: "add a space after the colon" };
   return { message, ...(isKey && { hint: `write \`${line}:\`` }) };
 }
 
 /** The parser reports an unclosed quote at the end of the value, but its start is more useful. */
-function openingQuote(document: Document.Parsed, end: number): number {
+function findOpeningQuote(document: Document.Parsed, end: number): number {
   let opening = end;
   visit(document, {
     Scalar: (_key, { range }) => {

@@ -15,17 +15,17 @@ import {
 } from "yaml";
 import type { Position } from "../../model/spec/service-spec.ts";
 import {
-  holdsNul,
+  containsNul,
+  excerpt,
   type MapEntry,
   type MapTree,
   type MergeTag,
   type ScalarTree,
-  shortened,
   type Tree,
 } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
-import { interpolate, missingVariable } from "./interpolate.ts";
-import { oddSpaceProblem } from "./odd-space.ts";
+import { describeMissingVariable, interpolate } from "./interpolate.ts";
+import { findUnicodeSpace } from "./odd-space.ts";
 
 export const maxDepth = 50;
 /** Maximum number of values in a manifest, with aliases expanded. */
@@ -41,7 +41,7 @@ export function positionAt(file: ManifestFile, lines: LineCounter, offset: numbe
 }
 
 /** Aborts loading a file that exceeds a limit. `readYaml` reports it. */
-export class TooLarge extends Error {
+export class ManifestTooLargeError extends Error {
   readonly position: Position;
 
   constructor(position: Position, message: string) {
@@ -86,14 +86,14 @@ export class TreeBuilder {
   ): Tree {
     const position = node === null ? context.fallback : this.#position(node);
     if (context.depth > maxDepth) {
-      throw new TooLarge(position, tooDeep);
+      throw new ManifestTooLargeError(position, tooDeep);
     }
-    if (isAlias(node)) return this.#follow(node, position);
+    if (isAlias(node)) return this.#resolveAlias(node, position);
     const anchor = isScalar(node) || isMap(node) || isSeq(node) ? node.anchor : undefined;
     if (anchor !== undefined) this.#anchors.set(anchor, undefined);
     const plain = this.#buildValue(node, { ...context, position });
     const tag = node === null ? undefined : mergeTagOf(node);
-    const tree = tag === undefined ? plain : this.#sized({ ...plain, tag }, [plain]);
+    const tree = tag === undefined ? plain : this.#recordSize({ ...plain, tag }, [plain]);
     if (anchor !== undefined) this.#anchors.set(anchor, tree);
     return tree;
   }
@@ -108,9 +108,11 @@ export class TreeBuilder {
       const items = node.items.map((item) =>
         this.#build(asNode(item), { depth: depth + 1, fallback: position }),
       );
-      return this.#sized({ kind: "list", items, position }, items);
+      return this.#recordSize({ kind: "list", items, position }, items);
     }
-    return this.#sized(isScalar(node) ? this.#scalar(node, position, fallback) : nothing(fallback));
+    return this.#recordSize(
+      isScalar(node) ? this.#scalar(node, position, fallback) : nullTree(fallback),
+    );
   }
 
   #buildMap(
@@ -142,7 +144,7 @@ export class TreeBuilder {
     }
     for (const { tree, keyPosition } of merged) this.#merge(entries, tree, keyPosition);
     const map: MapTree = { kind: "map", entries, position: context.position };
-    return this.#sized(
+    return this.#recordSize(
       map,
       [...entries.values()].map((entry) => entry.value),
     );
@@ -157,7 +159,8 @@ export class TreeBuilder {
         continue;
       }
       this.#mergedValues += tree.entries.size;
-      if (this.#mergedValues > maxValues) throw new TooLarge(keyPosition, tooManyValues);
+      if (this.#mergedValues > maxValues)
+        throw new ManifestTooLargeError(keyPosition, tooManyValues);
       for (const [key, entry] of tree.entries) {
         if (!entries.has(key)) entries.set(key, entry);
       }
@@ -167,26 +170,26 @@ export class TreeBuilder {
   #key(node: Node | null, position: Position): string {
     if (isScalar(node)) {
       const key = typeof node.value === "string" ? node.value : (node.source ?? "");
-      this.#refuseNul(key, position);
-      this.#refuseOddSpace(node, position);
+      this.#rejectNul(key, position);
+      this.#rejectUnicodeSpace(node, position);
       return key;
     }
     this.#diagnostics.problem(position, "a key must be a string");
     return "";
   }
 
-  #follow(alias: Alias, position: Position): Tree {
+  #resolveAlias(alias: Alias, position: Position): Tree {
     const tree = this.#anchors.get(alias.source);
     if (tree !== undefined) return tree;
     if (this.#anchors.has(alias.source)) {
       this.#diagnostics.problem(position, `the anchor \`&${alias.source}\` contains itself`);
     } else {
       // Do not quote the name: it may be a secret that happens to start with `*`.
-      const what = "this alias has no preceding anchor";
-      this.#diagnostics.problem(position, what, "quote a value that starts with `*`");
+      const message = "this alias has no preceding anchor";
+      this.#diagnostics.problem(position, message, "quote a value that starts with `*`");
     }
     this.#diagnostics.markBroken(position);
-    return nothing(position);
+    return nullTree(position);
   }
 
   #scalar(node: Scalar, position: Position, fallback: Position): ScalarTree {
@@ -196,29 +199,29 @@ export class TreeBuilder {
       node.type === "PLAIN" &&
       /^(?:null|~)?$/i.test(node.source ?? "")
     ) {
-      return nothing(position);
+      return nullTree(position);
     }
     if (typeof value === "string") {
       const text = this.#interpolate(node, value);
-      this.#refuseNul(text, position);
-      this.#refuseOddSpace(node, position);
+      this.#rejectNul(text, position);
+      this.#rejectUnicodeSpace(node, position);
       return { kind: "scalar", type: "text", text, position };
     }
-    if (value === null) return nothing(node.source === "" ? fallback : position);
+    if (value === null) return nullTree(node.source === "" ? fallback : position);
     const type = typeof value === "boolean" ? "boolean" : "number";
     return { kind: "scalar", type, text: node.source ?? String(value), position };
   }
 
   /** Rejects NUL in any string, since processes and engines would truncate or drop the value. */
-  #refuseNul(text: string, position: Position): void {
+  #rejectNul(text: string, position: Position): void {
     if (!text.includes("\0")) return;
-    this.#diagnostics.problem(position, `\`${shortened(text)}\` ${holdsNul}`, "remove it");
+    this.#diagnostics.problem(position, `\`${excerpt(text)}\` ${containsNul}`, "remove it");
     this.#diagnostics.markBroken(position);
   }
 
   /** Checks only plain scalars. In quoted and block scalars, the character may be intended. */
-  #refuseOddSpace({ type, source = "" }: Scalar, position: Position): void {
-    const problem = type === "PLAIN" ? oddSpaceProblem(source) : undefined;
+  #rejectUnicodeSpace({ type, source = "" }: Scalar, position: Position): void {
+    const problem = type === "PLAIN" ? findUnicodeSpace(source) : undefined;
     if (problem === undefined) return;
     this.#diagnostics.problem(position, problem.message, problem.hint);
     this.#diagnostics.markBroken(position);
@@ -237,12 +240,18 @@ export class TreeBuilder {
     }
     for (const { name, dollar } of result.missing) {
       // Locating each variable scans the file, which would take quadratic time without a limit.
-      if (this.#diagnostics.hasEnoughNotices) break;
-      this.#diagnostics.notice(this.#dollarPosition(node, dollar), ...missingVariable(name));
+      if (this.#diagnostics.isNoticeLimitReached) break;
+      this.#diagnostics.notice(
+        this.#dollarPosition(node, dollar),
+        ...describeMissingVariable(name),
+      );
     }
     this.#interpolatedLength += result.text.length;
     if (this.#interpolatedLength > maxInterpolatedLength) {
-      throw new TooLarge(this.#position(node), "the file is larger than 4 MiB after interpolation");
+      throw new ManifestTooLargeError(
+        this.#position(node),
+        "the file is larger than 4 MiB after interpolation",
+      );
     }
     return result.text;
   }
@@ -262,10 +271,10 @@ export class TreeBuilder {
     return positionAt(this.#file, this.#lines, node.range?.[0] ?? 0);
   }
 
-  #sized<Value extends Tree>(tree: Value, children: readonly Tree[] = []): Value {
+  #recordSize<Value extends Tree>(tree: Value, children: readonly Tree[] = []): Value {
     let size = 1;
     for (const child of children) size += this.#sizes.get(child) ?? 1;
-    if (size > maxValues) throw new TooLarge(tree.position, tooManyValues);
+    if (size > maxValues) throw new ManifestTooLargeError(tree.position, tooManyValues);
     this.#sizes.set(tree, size);
     return tree;
   }
@@ -274,7 +283,7 @@ export class TreeBuilder {
 export const tooDeep = `values are nested more than ${maxDepth} deep`;
 export const tooManyValues = `this contains more than ${maxValues} values with its aliases expanded`;
 
-function nothing(position: Position): ScalarTree {
+function nullTree(position: Position): ScalarTree {
   return { kind: "scalar", type: "null", text: "", position };
 }
 

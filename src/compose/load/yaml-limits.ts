@@ -21,11 +21,14 @@ function maxTokens(type: string): number {
  * Finds where a file is certain to exceed a limit, without parsing the rest. Building the document
  * takes about 500 times the memory of such a text. The tree builder applies the exact limits.
  */
-export function findExcess(file: ManifestFile): ManifestProblem | undefined {
+export function findLimitViolation(file: ManifestFile): ManifestProblem | undefined {
   const lines = new LineCounter();
   lines.addNewLine(0);
   const parser = new Parser(lines.addNewLine);
-  const here = (message: string) => ({ position: positionAt(file, lines, parser.offset), message });
+  const problemHere = (message: string) => ({
+    position: positionAt(file, lines, parser.offset),
+    message,
+  });
   const counts = new Map<string, number>();
   let previous = "";
   for (const lexeme of new Lexer().lex(file.text)) {
@@ -34,9 +37,9 @@ export function findExcess(file: ManifestFile): ManifestProblem | undefined {
     previous = lexeme;
     const count = (counts.get(type) ?? 0) + 1;
     counts.set(type, count);
-    if (count > maxTokens(type)) return here(tooManyValues);
+    if (count > maxTokens(type)) return problemHere(tooManyValues);
     for (const _ of parser.next(lexeme));
-    if (parser.stack.length > 2 * maxDepth) return here(tooDeep);
+    if (parser.stack.length > 2 * maxDepth) return problemHere(tooDeep);
   }
   return undefined;
 }

@@ -2,15 +2,15 @@ import { LineCounter, parseDocument } from "yaml";
 import type { Position } from "../../model/spec/service-spec.ts";
 import type { MapTree } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
-import { syntaxProblems } from "./syntax-problems.ts";
-import { type ManifestFile, TooLarge, TreeBuilder } from "./tree-builder.ts";
-import { findExcess } from "./yaml-limits.ts";
+import { findSyntaxProblems } from "./syntax-problems.ts";
+import { type ManifestFile, ManifestTooLargeError, TreeBuilder } from "./tree-builder.ts";
+import { findLimitViolation } from "./yaml-limits.ts";
 
 export const maxFileLength = 2 ** 20;
 
 /** Parses one YAML file into a tree, or reports why it cannot be parsed. */
 export function readYaml(
-  saved: ManifestFile,
+  original: ManifestFile,
   options: {
     readonly environment: Readonly<Record<string, string>>;
     readonly diagnostics: Diagnostics;
@@ -18,9 +18,9 @@ export function readYaml(
 ): MapTree | undefined {
   const { diagnostics } = options;
   // YAML also allows a bare carriage return as a line break, but the parser does not.
-  const file = saved.text.includes("\n")
-    ? saved
-    : { ...saved, text: saved.text.replaceAll("\r", "\n") };
+  const file = original.text.includes("\n")
+    ? original
+    : { ...original, text: original.text.replaceAll("\r", "\n") };
   const start: Position = { file: file.name, line: 1, column: 1 };
   if (file.text.length > maxFileLength) {
     diagnostics.problem(start, "the file is larger than 1 MiB");
@@ -30,9 +30,9 @@ export function readYaml(
     diagnostics.problem(start, "this looks like UTF-16", "save the file as UTF-8");
     return undefined;
   }
-  const excess = findExcess(file);
-  if (excess !== undefined) {
-    diagnostics.problem(excess.position, excess.message);
+  const violation = findLimitViolation(file);
+  if (violation !== undefined) {
+    diagnostics.problem(violation.position, violation.message);
     return undefined;
   }
   const lines = new LineCounter();
@@ -44,7 +44,7 @@ export function readYaml(
     resolveKnownTags: false,
     logLevel: "error",
   });
-  const problems = syntaxProblems(file, { document, lines });
+  const problems = findSyntaxProblems(file, { document, lines });
   for (const { position, message, hint } of problems) diagnostics.problem(position, message, hint);
   if (problems.length > 0) return undefined;
   if (document.contents === null) {
@@ -56,7 +56,7 @@ export function readYaml(
     if (tree.kind === "map") return tree;
     diagnostics.problem(tree.position, "a manifest must be a map with keys such as `services:`");
   } catch (error) {
-    if (!(error instanceof TooLarge)) throw error;
+    if (!(error instanceof ManifestTooLargeError)) throw error;
     diagnostics.problem(error.position, error.message);
   }
   return undefined;

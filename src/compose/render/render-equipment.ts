@@ -2,7 +2,7 @@ import { present } from "../../model/spec/diff/render-values.ts";
 import type { Json, TaskTemplate } from "../../model/spec/service-spec.ts";
 
 /** Renders device requests and generic resources as keys of `deploy.resources.reservations`. */
-export function renderEquipment(template: TaskTemplate): Record<string, Json> {
+export function renderDeviceRequests(template: TaskTemplate): Record<string, Json> {
   return present({
     devices: template.deviceRequests?.map(({ capabilities, driver, count, ids, options }) =>
       present({ capabilities, driver, count, device_ids: ids, options }),

@@ -12,12 +12,14 @@ type Keys = Record<string, Json>;
 export function filesToRender(
   manifest: Pick<Manifest, "services" | "builds"> & Partial<DeclaredFiles>,
 ): DeclaredFiles {
-  const ofBuilds = manifest.builds?.flatMap(({ keys }) => keys.secrets.map(({ source }) => source));
+  const buildSecrets = manifest.builds?.flatMap(({ keys }) =>
+    keys.secrets.map(({ source }) => source),
+  );
   const uses = [
     ...manifest.services.flatMap(({ template }) => valueUsesOf(template)),
     ...manifest.services.flatMap(ingressValuesOf),
     ...(manifest.secrets ?? [])
-      .filter(({ key }) => ofBuilds?.includes(key))
+      .filter(({ key }) => buildSecrets?.includes(key))
       .map(({ name }) => ({ kind: "secret", name })),
   ];
   const used = (kind: ValueUse["kind"]) =>
@@ -50,7 +52,7 @@ function renderFile({ key, name, source, labels, isTemplate }: FileSpec, namespa
 }
 
 /** Renders the `configs` and `secrets` of one container. */
-export function renderValueUses(uses: readonly ValueUse[], files: DeclaredFiles): Keys {
+export function renderFileReferences(uses: readonly ValueUse[], files: DeclaredFiles): Keys {
   const render = ({ kind, name, target, mode, uid, gid }: ValueUse) => {
     const source = files[`${kind}s`].find((each) => each.name === name)?.key ?? name;
     const owner = { uid: uid?.toString(), gid: gid?.toString() };

@@ -2,8 +2,8 @@ import { Document, visit } from "yaml";
 import { present } from "../../model/spec/diff/render-values.ts";
 import type { Json, Manifest } from "../../model/spec/service-spec.ts";
 import { filesToRender, renderFiles } from "./render-files.ts";
-import { RenderedVolumes } from "./render-mounts.ts";
-import { RenderedNetworks } from "./render-networks.ts";
+import { VolumeRenderer } from "./render-mounts.ts";
+import { NetworkRenderer } from "./render-networks.ts";
 import { renderServices } from "./render-pod.ts";
 
 export type RenderedManifest = Pick<Manifest, "namespace" | "services"> &
@@ -17,23 +17,23 @@ export type RenderedManifest = Pick<Manifest, "namespace" | "services"> &
  */
 export function renderManifest(manifest: RenderedManifest): Readonly<Record<string, Json>> {
   const { namespace, services, containerNames, extensions = {} } = manifest;
-  const volumes = new RenderedVolumes(namespace, services);
+  const volumes = new VolumeRenderer(namespace, services);
   const files = filesToRender(manifest);
-  const networks = new RenderedNetworks(namespace, services);
+  const networks = new NetworkRenderer(namespace, services);
   return {
     "x-namespace": namespace,
     ...present({ "x-context": manifest.context }),
-    ...escapedAll(extensions),
+    ...escapeAll(extensions),
     services: Object.fromEntries(
       services
         .flatMap((spec) =>
           renderServices(spec, services, { volumes, networks, files, containerNames }),
         )
-        .map(([name, keys]) => [name, escapedAll({ ...keys, ...renderBuild(manifest, name) })]),
+        .map(([name, keys]) => [name, escapeAll({ ...keys, ...renderBuild(manifest, name) })]),
     ),
-    ...escapedAll(networks.topLevel()),
-    ...escapedAll(volumes.topLevel()),
-    ...escapedAll(renderFiles(files, namespace)),
+    ...escapeAll(networks.renderTopLevel()),
+    ...escapeAll(volumes.renderTopLevel()),
+    ...escapeAll(renderFiles(files, namespace)),
   };
 }
 
@@ -43,7 +43,7 @@ function renderBuild({ builds }: RenderedManifest, name: string): Record<string,
 }
 
 /** Strings that the serializer would not quote, but that YAML 1.1 parsers misread. */
-const misread = /^(?:=|.*\t.*)$|^\s+\n/;
+const needsQuotes = /^(?:=|.*\t.*)$|^\s+\n/;
 /** Characters that YAML 1.1 forbids or treats as line breaks, and bidirectional controls. */
 const unprintable = /[\x7f-\x9f\u2028-\u202e\u2066-\u2069\ufeff\ufffe\uffff]/g;
 
@@ -57,22 +57,25 @@ export function renderManifestText(manifest: RenderedManifest): string {
     Scalar: (_key, node) => {
       const { value } = node;
       if (typeof value !== "string") return;
-      if (misread.test(value) || value.search(unprintable) >= 0) node.type = "QUOTE_DOUBLE";
+      if (needsQuotes.test(value) || value.search(unprintable) >= 0) node.type = "QUOTE_DOUBLE";
     },
   });
   return document
     .toString({ lineWidth: 0 })
-    .replace(unprintable, (sign) => `\\u${sign.charCodeAt(0).toString(16).padStart(4, "0")}`);
+    .replace(
+      unprintable,
+      (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
+    );
 }
 
 /** Escapes dollar signs, which would otherwise start a variable. */
-function escaped(text: string): string {
+function escapeDollars(text: string): string {
   return text.replaceAll("$", "$$$$");
 }
 
-function escapedAll<Value extends Json | Readonly<Record<string, Json>>>(value: Value): Value {
+function escapeAll<Value extends Json | Readonly<Record<string, Json>>>(value: Value): Value {
   const visit = (inner: Json): Json => {
-    if (typeof inner === "string") return escaped(inner);
+    if (typeof inner === "string") return escapeDollars(inner);
     if (Array.isArray(inner)) return inner.map(visit);
     if (typeof inner !== "object" || inner === null) return inner;
     return Object.fromEntries(Object.entries(inner).map(([key, each]) => [key, visit(each)]));

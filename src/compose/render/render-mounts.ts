@@ -8,7 +8,7 @@ import { defaultKeptExports } from "../schema/volume-keys.ts";
 type Keys = Readonly<Record<string, Json>>;
 
 /** Renders the volumes and mounts of a set of services as Compose keys. */
-export class RenderedVolumes {
+export class VolumeRenderer {
   readonly #declared = new Map<string, { readonly key: string; readonly keys: Keys }>();
 
   constructor(namespace: string, services: readonly ServiceSpec[]) {
@@ -23,31 +23,31 @@ export class RenderedVolumes {
       let key = short.replace(/[^A-Za-z0-9._-]/g, "-") || "volume";
       while (taken.has(key)) key += "-";
       taken.add(key);
-      const keys = declarationOf(name, byName.get(name) ?? [], services);
+      const keys = renderDeclaration(name, byName.get(name) ?? [], services);
       const isImplied = name === `${namespace}_${key}` && !("external" in keys);
       this.#declared.set(name, { key, keys: isImplied ? keys : { name, ...keys } });
     }
   }
 
-  topLevel(): Keys {
+  renderTopLevel(): Keys {
     const volumes = this.#declared.values().map(({ key, keys }) => [key, keys]);
     return present({ volumes: Object.fromEntries(volumes) });
   }
 
   /** Renders the `volumes` and `tmpfs` of a single-container service. */
-  mountsOf({ template, requiredPaths = [] }: ServiceSpec): Keys {
+  renderMounts({ template, requiredPaths = [] }: ServiceSpec): Keys {
     const mounts = mountsAsWritten(template.mounts);
     return {
       volumes: mounts
         .filter(({ kind }) => kind !== "tmpfs")
-        .map((mount) => this.#mount(mount, requiredPaths)),
+        .map((mount) => this.#renderMount(mount, requiredPaths)),
       tmpfs: mounts
         .filter(({ kind }) => kind === "tmpfs")
         .map((mount) => [mount.target, tmpfsOptionsOf(mount)].filter(Boolean).join(":")),
     };
   }
 
-  #mount(mount: MountSpec, requiredPaths: readonly string[]): Json {
+  #renderMount(mount: MountSpec, requiredPaths: readonly string[]): Json {
     const { kind, source = "", target, readOnly, propagation, recursive, subpath } = mount;
     const declared = kind === "volume" ? this.#declared.get(source) : undefined;
     return present({
@@ -70,7 +70,7 @@ export class RenderedVolumes {
   }
 }
 
-function declarationOf(
+function renderDeclaration(
   name: string,
   mounts: readonly MountSpec[],
   services: readonly ServiceSpec[],
@@ -78,13 +78,13 @@ function declarationOf(
   const { driver, isShared, volumeLabels } = mounts[0] ?? {};
   const { isExternal, export: exported } =
     services.flatMap(({ volumes }) => volumes?.[name] ?? [])[0] ?? {};
-  const areLabelsAlike =
+  const areLabelsEqual =
     new Set(mounts.map((each) => JSON.stringify(each.volumeLabels))).size === 1;
   return present({
     external: isExternal,
     driver: driver && unless(driver.name, "local"),
     driver_opts: driver?.options,
-    labels: areLabelsAlike ? volumeLabels : undefined,
+    labels: areLabelsEqual ? volumeLabels : undefined,
     "x-shared": isShared,
     "x-export":
       exported &&

@@ -6,7 +6,7 @@ import type { Json, ServiceSpec } from "../../model/spec/service-spec.ts";
 type Keys = Readonly<Record<string, Json>>;
 
 /** Renders the networks of a namespace's services as the keys of one Compose file. */
-export class RenderedNetworks {
+export class NetworkRenderer {
   readonly #services: ReadonlyMap<string, ServiceSpec>;
   /** Manifest keys by {@link networkIdentity}. */
   readonly #keys = new Map<string, string>();
@@ -15,26 +15,30 @@ export class RenderedNetworks {
   constructor(namespace: string, services: readonly ServiceSpec[]) {
     this.#services = new Map(services.map((spec) => [spec.name, spec]));
     const all = services.flatMap(attachmentsOf);
-    const subnets = new Map(all.filter((on) => on.subnet).map((on) => [identityOf(on), on.subnet]));
+    const subnets = new Map(
+      all
+        .filter((attachment) => attachment.subnet)
+        .map((attachment) => [networkIdentity(attachment), attachment.subnet]),
+    );
     for (const network of all) {
-      if (this.#keys.has(identityOf(network))) continue;
+      if (this.#keys.has(networkIdentity(network))) continue;
       // Services from different files may use the same key for different networks.
       let { key } = network;
       while (this.#declared.has(key)) key += "-";
-      this.#keys.set(identityOf(network), key);
+      this.#keys.set(networkIdentity(network), key);
       const { isExternal: external, isInternal: internal, labels } = network;
       const name = networkName(namespace, network);
-      const isUsual = name === (external ? key : networkName(namespace, { key }));
-      const subnet = subnets.get(identityOf(network));
+      const isDefaultName = name === (external ? key : networkName(namespace, { key }));
+      const subnet = subnets.get(networkIdentity(network));
       const ipam = subnet && { config: [{ subnet }] };
       this.#declared.set(
         key,
-        present({ name: isUsual ? undefined : name, external, internal, labels, ipam }),
+        present({ name: isDefaultName ? undefined : name, external, internal, labels, ipam }),
       );
     }
   }
 
-  topLevel(): Keys {
+  renderTopLevel(): Keys {
     const declared = [...this.#declared].filter(
       ([key, keys]) => key !== usualAttachment.key || Object.keys(keys).length > 0,
     );
@@ -48,27 +52,28 @@ export class RenderedNetworks {
   }
 
   /** Renders the network keys of a service, or of its pod's main container. */
-  of(spec: ServiceSpec): Keys {
+  renderService(spec: ServiceSpec): Keys {
     const { namespace, network, template } = spec;
     const allow = network?.allow?.map((name) =>
       name.includes("/") || this.#services.has(name) ? name : `${namespace}/${name}`,
     );
     return present({
       network_mode: template.networkMode,
-      networks: template.networkMode === undefined ? this.#attachments(spec) : undefined,
-      ...this.#links(spec),
+      networks: template.networkMode === undefined ? this.#renderAttachments(spec) : undefined,
+      ...this.#renderLinks(spec),
       "x-network": allow && { allow },
     });
   }
 
-  #attachments(spec: ServiceSpec): Json | undefined {
+  #renderAttachments(spec: ServiceSpec): Json | undefined {
     const attachments = attachmentsOf(spec);
-    const keyOf = (on: Attachment) => this.#keys.get(identityOf(on)) ?? on.key;
+    const keyOf = (attachment: Attachment) =>
+      this.#keys.get(networkIdentity(attachment)) ?? attachment.key;
     if (attachments.some(({ aliases, address }) => aliases ?? address)) {
       return Object.fromEntries(
-        attachments.map((on) => [
-          keyOf(on),
-          present({ aliases: on.aliases, ipv4_address: on.address }),
+        attachments.map((attachment) => [
+          keyOf(attachment),
+          present({ aliases: attachment.aliases, ipv4_address: attachment.address }),
         ]),
       );
     }
@@ -77,7 +82,7 @@ export class RenderedNetworks {
   }
 
   /** `links` implies a dependency, so links without one are rendered as `external_links`. */
-  #links({ network, dependsOn = [] }: ServiceSpec): Keys {
+  #renderLinks({ network, dependsOn = [] }: ServiceSpec): Keys {
     const links: string[] = [];
     const others: string[] = [];
     for (const [alias, name] of Object.entries(network?.links ?? {})) {
@@ -94,6 +99,6 @@ function attachmentsOf({ network, template }: ServiceSpec): readonly Attachment[
   return network?.attachments ?? (template.networkMode === undefined ? [usualAttachment] : []);
 }
 
-function identityOf({ key, name, isInternal, isExternal, labels }: Attachment): string {
+function networkIdentity({ key, name, isInternal, isExternal, labels }: Attachment): string {
   return JSON.stringify([key, name, isInternal, isExternal, labels]);
 }

@@ -11,7 +11,7 @@ import type {
   PodContainer,
   ServiceSpec,
 } from "../../model/spec/service-spec.ts";
-import type { RenderedNetworks } from "./render-networks.ts";
+import type { NetworkRenderer } from "./render-networks.ts";
 import { type RenderContext, renderService } from "./render-service.ts";
 
 type Keys = Readonly<Record<string, Json>>;
@@ -29,12 +29,12 @@ export function renderServices(
   spec: ServiceSpec,
   all: readonly ServiceSpec[],
   file: RenderContext & {
-    readonly networks: RenderedNetworks;
+    readonly networks: NetworkRenderer;
     readonly containerNames: Manifest["containerNames"];
   },
 ): readonly Entry[] {
   const context = { ...file, names: assignContainerNames(spec, file.containerNames) };
-  const outer = (spec.dependsOn ?? []).flatMap(({ service, ...rest }): Dependency[] => {
+  const external = (spec.dependsOn ?? []).flatMap(({ service, ...rest }): Dependency[] => {
     const name = nameInFile(all, service, rest.condition);
     return name === undefined ? [] : [{ name, ...rest }];
   });
@@ -42,41 +42,44 @@ export function renderServices(
   const own = {
     ...renderService({ ...spec, template }, context),
     ...present({ container_name: context.names.get(pod?.main ?? "") }),
-    ...keepApart(spec, template),
-    ...context.networks.of(spec),
+    ...explicitPodKey(spec, template),
+    ...context.networks.renderService(spec),
   };
   if (pod === undefined) {
-    return [[spec.name, { ...own, ...renderDependsOn(outer) }]];
+    return [[spec.name, { ...own, ...renderDependsOn(external) }]];
   }
-  const setups = pod.others.filter(({ role }) => role === "init");
-  const companions = pod.others.filter(({ role }) => role === "companion");
-  const isNamed = spec.name !== pod.main || setups.length > 0;
-  const last = setups.at(-1);
+  const initContainers = pod.others.filter(({ role }) => role === "init");
+  const sidecars = pod.others.filter(({ role }) => role === "companion");
+  const isNamed = spec.name !== pod.main || initContainers.length > 0;
+  const last = initContainers.at(-1);
   const main: Entry = [
     pod.main,
     {
       ...own,
       ...(isNamed && { "x-pod": spec.name }),
-      ...renderDependsOn([...outer, ...(last === undefined ? [] : [after(last, "completed")])]),
+      ...renderDependsOn([
+        ...external,
+        ...(last === undefined ? [] : [dependencyOn(last, "completed")]),
+      ]),
     },
   ];
   return [
-    ...setups.map((each, i): Entry => {
-      const before = setups[i - 1];
-      const depends = before === undefined ? [] : [after(before, "completed")];
+    ...initContainers.map((each, i): Entry => {
+      const before = initContainers[i - 1];
+      const depends = before === undefined ? [] : [dependencyOn(before, "completed")];
       const keys = renderContainer(spec, each, context);
       return [each.name, { ...keys, "x-pod": spec.name, ...renderDependsOn(depends) }];
     }),
     main,
-    ...companions.map((each, i): Entry => {
-      const isSorted = companions.every(({ name }, j) => name > (companions[j - 1]?.name ?? ""));
-      const before = isSorted ? undefined : companions[i - 1];
+    ...sidecars.map((each, i): Entry => {
+      const isSorted = sidecars.every(({ name }, j) => name > (sidecars[j - 1]?.name ?? ""));
+      const before = isSorted ? undefined : sidecars[i - 1];
       const healthy = each.startsAfterHealthy ?? [];
       const depends = [
         ...(before === undefined || healthy.includes(before.name)
           ? []
-          : [after(before, "started")]),
-        ...healthy.map((name) => after({ name }, "healthy")),
+          : [dependencyOn(before, "started")]),
+        ...healthy.map((name) => dependencyOn({ name }, "healthy")),
       ];
       const keys = renderContainer(spec, each, context);
       const network_mode = `service:${pod.main}`;
@@ -111,14 +114,14 @@ function assignContainerNames(
 }
 
 /** Without a pod of its own, `volumes_from` may be read as joining the pod of its source. */
-function keepApart(
+function explicitPodKey(
   { name }: ServiceSpec,
   { volumeSources }: Pick<PodContainer, "volumeSources">,
 ): Keys {
   return volumeSources === undefined ? {} : { "x-pod": name };
 }
 
-function after(
+function dependencyOn(
   { name }: { readonly name: string },
   condition: DependencySpec["condition"],
 ): Dependency {
@@ -158,15 +161,15 @@ function renderContainer(
     },
     context,
   );
-  const runsForEver = role === "companion" && template.restart.condition === "any";
+  const isLongRunning = role === "companion" && template.restart.condition === "any";
   return {
     ...keys,
     ...present({
       container_name: context.names.get(name),
       network_mode: spec.template.networkMode,
     }),
-    ...keepApart(spec, template),
-    ...(runsForEver && isJobMode(spec.mode) && { restart: "always" }),
+    ...explicitPodKey(spec, template),
+    ...(isLongRunning && isJobMode(spec.mode) && { restart: "always" }),
   };
 }
 
@@ -187,7 +190,7 @@ function nameInFile(
 /** Uses `x-depends-on` for options that older tools reject. */
 function renderDependsOn(dependencies: readonly Dependency[]): Keys {
   if (dependencies.length === 0) return {};
-  const isNew = dependencies.some(({ isRequired, restart }) => !isRequired || restart);
+  const needsExtension = dependencies.some(({ isRequired, restart }) => !isRequired || restart);
   const entries = dependencies.map(({ name, condition, isRequired, restart }) => [
     name,
     present({
@@ -196,5 +199,5 @@ function renderDependsOn(dependencies: readonly Dependency[]): Keys {
       restart: restart || undefined,
     }),
   ]);
-  return { [isNew ? "x-depends-on" : "depends_on"]: Object.fromEntries(entries) };
+  return { [needsExtension ? "x-depends-on" : "depends_on"]: Object.fromEntries(entries) };
 }

@@ -25,16 +25,16 @@ import { renderAutoscale } from "../compile/deploy/autoscale.ts";
 import type { DeclaredFiles } from "../compile/storage/compile-files.ts";
 import { withExtensions } from "../load/extensions.ts";
 import { renderEngine } from "./render-engine.ts";
-import { renderEquipment } from "./render-equipment.ts";
-import { renderValueUses } from "./render-files.ts";
+import { renderDeviceRequests } from "./render-equipment.ts";
+import { renderFileReferences } from "./render-files.ts";
 import { renderHooks } from "./render-hooks.ts";
 import { renderJob, renderMode, renderRetries } from "./render-job.ts";
-import type { RenderedVolumes } from "./render-mounts.ts";
+import type { VolumeRenderer } from "./render-mounts.ts";
 
 type Keys = Readonly<Record<string, Json>>;
 export type RenderContext = {
   readonly files: DeclaredFiles;
-  readonly volumes: RenderedVolumes;
+  readonly volumes: VolumeRenderer;
 };
 
 /** Renders a single-container service as Compose keys, omitting defaults. */
@@ -53,8 +53,8 @@ export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
     labels: template.labels,
     ports: [...spec.ports, ...template.hostPorts].map(renderPort),
     expose: renderExpose(spec),
-    ...context.volumes.mountsOf(spec),
-    ...renderValueUses(template.values ?? [], context.files),
+    ...context.volumes.renderMounts(spec),
+    ...renderFileReferences(template.values ?? [], context.files),
     volumes_from: mountSourcesOf(template).map(
       ({ container, readOnly }) => `${container}${readOnly ? ":ro" : ""}`,
     ),
@@ -67,7 +67,7 @@ export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
     ...renderHooks(template),
     stop_signal: template.stopSignal,
     stop_grace_period: unless(template.stopGracePeriodMs, 10_000, durationLiteral),
-    restart: isJobMode(spec.mode) ? undefined : plainRestart(template.restart),
+    restart: isJobMode(spec.mode) ? undefined : renderRestartKey(template.restart),
     "x-ingress": spec.ingress.map(({ host, path, port, options, https }) => ({
       host,
       path,
@@ -75,7 +75,7 @@ export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
       ...renderHttps(https, context.files.secrets),
       ...renderRouteOptions(options),
     })),
-    "x-machines": machinesOf(spec),
+    "x-machines": renderNodeNames(spec),
     "x-placement": present({ strategy: spec.placement.strategy }),
     "x-update": renderStrategy(spec),
     "x-balance": renderBalance(spec),
@@ -93,7 +93,7 @@ function renderDeploy(spec: ServiceSpec): Keys {
   const { mode, template, placement } = spec;
   const resources = present({
     limits: renderAmounts(template.limits),
-    reservations: { ...renderAmounts(template.reservations), ...renderEquipment(template) },
+    reservations: { ...renderAmounts(template.reservations), ...renderDeviceRequests(template) },
   });
   return present({
     ...renderMode(mode),
@@ -115,7 +115,7 @@ function renderDeploy(spec: ServiceSpec): Keys {
 type Restart = ServiceSpec["template"]["restart"];
 
 /** Renders `restart`, if that key can express the policy. */
-function plainRestart(restart: Restart): string | undefined {
+function renderRestartKey(restart: Restart): string | undefined {
   const { condition, maxAttempts } = restart;
   if (!isPlain(restart) || condition === "any") return undefined;
   if (condition === "none") return "no";
@@ -178,11 +178,11 @@ function renderExpose({ template, ports, ingress }: ServiceSpec): readonly strin
 
 function renderHealthCheck({
   healthCheck: check,
-  imageHealthTiming: ofImage,
+  imageHealthTiming: imageTiming,
   isHealthCheckDisabled,
 }: TaskTemplate): Keys {
   if (isHealthCheckDisabled) return { healthcheck: { disable: true } };
-  if (ofImage !== undefined) return { healthcheck: renderImageTiming(ofImage) };
+  if (imageTiming !== undefined) return { healthcheck: renderImageTiming(imageTiming) };
   if (check === undefined) return {};
   const { test } = check;
   const timing = {
@@ -225,7 +225,7 @@ function renderImageTiming(timing: NonNullable<TaskTemplate["imageHealthTiming"]
   });
 }
 
-function machinesOf({ placement }: ServiceSpec): readonly string[] {
+function renderNodeNames({ placement }: ServiceSpec): readonly string[] {
   const any = placement.constraints.find(({ operator }) => operator === "in");
   return any?.value.split(",") ?? [];
 }

@@ -1,11 +1,11 @@
 // Key schema of `x-autoscale`.
 
 import { maxAutoscaled } from "../../model/spec/limits.ts";
-import { duration, integer, type SectionRules, supported, text } from "./key-rule.ts";
+import { duration, integer, type SectionSchema, supported, text } from "./key-rule.ts";
 
 const time = duration(1);
 
-export const xAutoscaleKeys: SectionRules = {
+export const xAutoscaleKeys: SectionSchema = {
   min: supported(
     integer(0, maxAutoscaled),
     "2",

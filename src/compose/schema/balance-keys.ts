@@ -1,9 +1,9 @@
 // Key schema of `x-balance`, the load balancing options.
 
 import { balanceStrategies } from "../../model/spec/limits.ts";
-import { boolean, choice, duration, integer, type SectionRules, supported } from "./key-rule.ts";
+import { boolean, choice, duration, integer, type SectionSchema, supported } from "./key-rule.ts";
 
-export const xBalanceKeys: SectionRules = {
+export const xBalanceKeys: SectionSchema = {
   strategy: supported(
     choice(balanceStrategies),
     "round-robin",

@@ -7,14 +7,14 @@ import {
   noEffect,
   optionalText,
   pairs,
-  type SectionRules,
+  type SectionSchema,
   supported,
   text,
   texts,
 } from "./key-rule.ts";
 
 /** The service keys that determine where its image comes from. */
-export const imageSourceKeys: SectionRules = {
+export const imageSourceKeys: SectionSchema = {
   build: supported(
     { kind: "short", section: "build", shape: "PATH" },
     "./web",
@@ -32,7 +32,7 @@ export const imageSourceKeys: SectionRules = {
   ),
 };
 
-export const buildKeys: SectionRules = {
+export const buildKeys: SectionSchema = {
   context: supported(
     optionalText,
     "./web",
@@ -104,14 +104,14 @@ export const buildKeys: SectionRules = {
   sbom: supported(texts, "true", "Adds an SBOM attestation, with the same limits as `provenance`."),
 };
 
-const saidByDockerfile = noEffect(
+const secretFileOption = noEffect(
   "An attribute of the secret's file in a build. Set it in `RUN --mount`.",
 );
 
-export const buildSecretKeys: SectionRules = {
+export const buildSecretKeys: SectionSchema = {
   source: supported(text, "other", "One of the top-level `secrets`. Required."),
   target: supported(text, "npm", "Its `id` in the Dockerfile. Default: `source`."),
-  uid: saidByDockerfile,
-  gid: saidByDockerfile,
-  mode: saidByDockerfile,
+  uid: secretFileOption,
+  gid: secretFileOption,
+  mode: secretFileOption,
 };

@@ -4,7 +4,7 @@ import {
   choice,
   integer,
   pairs,
-  type SectionRules,
+  type SectionSchema,
   section,
   supported,
   text,
@@ -29,7 +29,7 @@ const rates = {
   shape: "PATH:RATE",
 } as const;
 
-export const containerKeys: SectionRules = {
+export const containerKeys: SectionSchema = {
   blkio_config: supported(
     section("blkio_config"),
     "{weight: 300}",
@@ -151,23 +151,23 @@ export const containerKeys: SectionRules = {
 
 const limit = integer(-1, Number.MAX_SAFE_INTEGER);
 
-export const ulimitKeys: SectionRules = {
+export const ulimitKeys: SectionSchema = {
   soft: supported(limit, "1024", "The initial limit. Required."),
   hard: supported(limit, "4096", "The maximum to which a process may raise it. Required."),
 };
 
-export const deviceKeys: SectionRules = {
+export const deviceKeys: SectionSchema = {
   source: supported(text, "/dev/zero", "The device's path on the host. Required."),
   target: supported(text, "/dev/xzero", "Its path in the container. Default: `source`."),
   permissions: supported(text, "r", "Any of `r`, `w` and `m`. Default `rwm`."),
 };
 
-export const loggingKeys: SectionRules = {
+export const loggingKeys: SectionSchema = {
   driver: supported(text, "local", "The driver's name. Default: the engine's."),
   options: supported(pairs, '{max-size: "10m"}', "Options of the driver."),
 };
 
-export const blkioKeys: SectionRules = {
+export const blkioKeys: SectionSchema = {
   weight: supported(weight, "300", "The relative block I/O weight, 10 to 1000."),
   weight_device: supported(weights, "[{path: /dev/sda, weight: 400}]", "Weights per device."),
   device_read_bps: supported(
@@ -184,12 +184,12 @@ export const blkioKeys: SectionRules = {
   device_write_iops: supported(rates, "[{path: /dev/sda, rate: 30}]", "Limits writes per second."),
 };
 
-export const blkioWeightKeys: SectionRules = {
+export const blkioWeightKeys: SectionSchema = {
   path: supported(text, "/dev/sdb", "The device. Required."),
   weight: supported(weight, "500", "10 to 1000. Required."),
 };
 
-export const blkioRateKeys: SectionRules = {
+export const blkioRateKeys: SectionSchema = {
   path: supported(text, "/dev/sdb", "The device. Required."),
   rate: supported(bytes(), "24mb", "The limit per second. Required."),
 };

@@ -1,6 +1,6 @@
 // Key schema of `deploy`, `x-schedule`, `x-job` and `x-placement`.
 
-import { reservedEquipmentKeys } from "./equipment-keys.ts";
+import { reservedDeviceKeys } from "./equipment-keys.ts";
 import {
   boolean,
   bytes,
@@ -9,7 +9,7 @@ import {
   duration,
   integer,
   pairs,
-  type SectionRules,
+  type SectionSchema,
   section,
   supported,
   text,
@@ -28,7 +28,7 @@ export const failureActions = ["pause", "continue", "rollback"] as const;
 export const placementStrategies = ["spread", "pack"] as const;
 export const restartConditions = ["none", "on-failure", "any"] as const;
 
-export const deployKeys: SectionRules = {
+export const deployKeys: SectionSchema = {
   mode: supported(
     choice(modes),
     "global",
@@ -72,7 +72,7 @@ export const deployKeys: SectionRules = {
   ),
 };
 
-export const updateKeys: SectionRules = {
+export const updateKeys: SectionSchema = {
   parallelism: supported(
     integer(0, maxReplicas),
     "2",
@@ -101,7 +101,7 @@ export const updateKeys: SectionRules = {
   ),
 };
 
-export const restartPolicyKeys: SectionRules = {
+export const restartPolicyKeys: SectionSchema = {
   condition: supported(
     {
       ...choice(restartConditions),
@@ -127,7 +127,7 @@ export const restartPolicyKeys: SectionRules = {
   ),
 };
 
-export const resourcesKeys: SectionRules = {
+export const resourcesKeys: SectionSchema = {
   limits: supported(
     section("limits"),
     "{memory: 256M}",
@@ -140,7 +140,7 @@ export const resourcesKeys: SectionRules = {
   ),
 };
 
-export const limitsKeys: SectionRules = {
+export const limitsKeys: SectionSchema = {
   cpus: supported(
     cpus,
     '"0.5"',
@@ -154,13 +154,13 @@ export const limitsKeys: SectionRules = {
   pids: supported(integer(1, 2 ** 22), "100", "The number of processes. Default: no limit."),
 };
 
-export const reservationsKeys: SectionRules = {
+export const reservationsKeys: SectionSchema = {
   cpus: supported(cpus, '"0.25"', "CPUs reserved on the node. Default none."),
   memory: supported(bytes(), "128M", "Memory reserved on the node. Default none."),
-  ...reservedEquipmentKeys,
+  ...reservedDeviceKeys,
 };
 
-export const placementKeys: SectionRules = {
+export const placementKeys: SectionSchema = {
   constraints: supported(
     texts,
     '["node.labels.disk == ssd"]',
@@ -178,7 +178,7 @@ export const placementKeys: SectionRules = {
   ),
 };
 
-export const preferenceKeys: SectionRules = {
+export const preferenceKeys: SectionSchema = {
   spread: supported(
     text,
     "node.labels.rack",
@@ -186,7 +186,7 @@ export const preferenceKeys: SectionRules = {
   ),
 };
 
-export const xScheduleKeys: SectionRules = {
+export const xScheduleKeys: SectionSchema = {
   cron: supported(
     text,
     '"30 4 * * mon-fri"',
@@ -205,7 +205,7 @@ export const xScheduleKeys: SectionRules = {
   suspend: supported(boolean, "true", "Suspends the schedule. Default false."),
 };
 
-export const xJobKeys: SectionRules = {
+export const xJobKeys: SectionSchema = {
   parallelism: supported(
     integer(1, maxReplicas),
     "2",
@@ -213,7 +213,7 @@ export const xJobKeys: SectionRules = {
   ),
 };
 
-export const xPlacementKeys: SectionRules = {
+export const xPlacementKeys: SectionSchema = {
   strategy: supported(
     choice(placementStrategies),
     "pack",

@@ -1,8 +1,8 @@
 // Key schema of GPU, device and generic resource requests.
 
-import { integer, pairs, type SectionRules, section, supported, text, texts } from "./key-rule.ts";
+import { integer, pairs, type SectionSchema, section, supported, text, texts } from "./key-rule.ts";
 
-export const serviceEquipmentKeys: SectionRules = {
+export const serviceGpuKeys: SectionSchema = {
   gpus: supported(
     { kind: "items", section: "device_request", shape: "all" },
     "all",
@@ -10,7 +10,7 @@ export const serviceEquipmentKeys: SectionRules = {
   ),
 };
 
-export const reservedEquipmentKeys: SectionRules = {
+export const reservedDeviceKeys: SectionSchema = {
   devices: supported(
     { kind: "items", section: "device_request", shape: "{capabilities: […]}" },
     "[{capabilities: [gpu]}]",
@@ -23,7 +23,7 @@ export const reservedEquipmentKeys: SectionRules = {
   ),
 };
 
-export const deviceRequestKeys: SectionRules = {
+export const deviceRequestKeys: SectionSchema = {
   capabilities: supported(
     texts,
     "[gpu, video]",
@@ -35,7 +35,7 @@ export const deviceRequestKeys: SectionRules = {
   options: supported(pairs, "{virtualization: off}", "Options for the driver."),
 };
 
-export const genericResourceKeys: SectionRules = {
+export const genericResourceKeys: SectionSchema = {
   discrete_resource_spec: supported(
     section("discrete_resource"),
     "{kind: fpga, value: 2}",
@@ -43,7 +43,7 @@ export const genericResourceKeys: SectionRules = {
   ),
 };
 
-export const discreteResourceKeys: SectionRules = {
+export const discreteResourceKeys: SectionSchema = {
   kind: supported(text, "fpga", "The resource's name in the engine. Required."),
   value: supported(integer(0, 2 ** 31), "2", "The number of units. Required."),
 };

@@ -1,10 +1,10 @@
 // Key schema of `x-failover`.
 
-import { boolean, choice, duration, type SectionRules, supported } from "./key-rule.ts";
+import { boolean, choice, duration, type SectionSchema, supported } from "./key-rule.ts";
 
 export const reconnectPolicies = ["keep-newest", "keep-original"] as const;
 
-export const xFailoverKeys: SectionRules = {
+export const xFailoverKeys: SectionSchema = {
   after: supported(
     duration(),
     "1m",

@@ -4,7 +4,7 @@ import {
   boolean,
   command,
   pairs,
-  type SectionRules,
+  type SectionSchema,
   supported,
   text,
   type ValueType,
@@ -12,7 +12,7 @@ import {
 
 const hooks: ValueType = { kind: "items", section: "hook", shape: "{command: …}" };
 
-export const serviceHookKeys: SectionRules = {
+export const serviceHookKeys: SectionSchema = {
   post_start: supported(
     hooks,
     "[{command: ./warm-up.sh}]",
@@ -25,7 +25,7 @@ export const serviceHookKeys: SectionRules = {
   ),
 };
 
-export const hookKeys: SectionRules = {
+export const hookKeys: SectionSchema = {
   command: supported(command, "./flush.sh --all", "The command to run, without a shell. Required."),
   user: supported(text, "root", "The user to run it as. Default: the container's user."),
   privileged: supported(boolean, "true", "Runs it with all capabilities. Default false."),

@@ -1,12 +1,12 @@
 // Key schema of the Compose service keys that Skein does not implement.
 
-import { type KeyRule, neverIgnored, noEffect, notYet, type SectionRules } from "./key-rule.ts";
+import { type KeySchema, neverIgnored, noEffect, notYet, type SectionSchema } from "./key-rule.ts";
 
 export const modelsNote =
   "AI models. They need Docker's Model Runner, which is not a container that Skein can schedule: run a model server as a service.";
 
 /** A service works as intended without these. */
-const withoutLoss: Readonly<Record<string, string>> = {
+const harmlessKeys: Readonly<Record<string, string>> = {
   annotations: "Annotations of the container.",
   attach: "Whether logs are shown by `up`. See `skein logs`.",
   cpu_count: "The number of usable CPUs on Windows. Use `cpus`.",
@@ -34,16 +34,16 @@ const protectiveKeys: Readonly<Record<string, string>> = {
   "x-caddy": "Caddy settings for uncloud.",
 };
 
-function rulesOf(notes: Readonly<Record<string, string>>, make: (note: string) => KeyRule) {
+function toKeySchemas(notes: Readonly<Record<string, string>>, make: (note: string) => KeySchema) {
   return Object.fromEntries(Object.entries(notes).map(([key, note]) => [key, make(note)]));
 }
 
 /** Each key's status reflects the risk of ignoring it. */
-export const idleServiceKeys: SectionRules = {
-  ...rulesOf(withoutLoss, noEffect),
-  ...rulesOf(notYetKeys, notYet),
+export const unsupportedServiceKeys: SectionSchema = {
+  ...toKeySchemas(harmlessKeys, noEffect),
+  ...toKeySchemas(notYetKeys, notYet),
   isolation: neverIgnored("The container's isolation technology.", {
     defaults: ["default"],
   }),
-  ...rulesOf(protectiveKeys, neverIgnored),
+  ...toKeySchemas(protectiveKeys, neverIgnored),
 };

@@ -7,15 +7,15 @@ import {
   duration,
   integer,
   pairs,
-  type SectionRules,
+  type SectionSchema,
   supported,
   text,
   texts,
 } from "./key-rule.ts";
 
-export const h2cWords = ["h2c", "grpc"] as const;
+export const h2cProtocols = ["h2c", "grpc"] as const;
 
-export const ingressKeys: SectionRules = {
+export const ingressKeys: SectionSchema = {
   host: supported(
     text,
     "other.example.com",
@@ -38,7 +38,7 @@ export const ingressKeys: SectionRules = {
     "Splits traffic between services of one namespace that have the same host and path. Each must set a weight. With 0, a service gets requests only while no other is serving.",
   ),
   app_protocol: supported(
-    choice(["http", ...h2cWords]),
+    choice(["http", ...h2cProtocols]),
     "h2c",
     "`h2c` or `grpc`: the proxy uses HTTP/2 without TLS to the replicas. Default `http`: it does so only for gRPC requests.",
   ),
@@ -127,7 +127,7 @@ export const ingressKeys: SectionRules = {
   ),
 };
 
-export const redirectKeys: SectionRules = {
+export const redirectKeys: SectionSchema = {
   to: supported(text, "/new", "A URL or a path. Required."),
   permanent: supported(
     boolean,
@@ -141,7 +141,7 @@ export const redirectKeys: SectionRules = {
   ),
 };
 
-export const rateLimitKeys: SectionRules = {
+export const rateLimitKeys: SectionSchema = {
   requests: supported(
     integer(1, 1_000_000_000),
     "20",
@@ -151,7 +151,7 @@ export const rateLimitKeys: SectionRules = {
   burst: supported(integer(1, 1_000_000_000), "50", "The maximum burst. Default: `requests`."),
 };
 
-export const hstsKeys: SectionRules = {
+export const hstsKeys: SectionSchema = {
   max_age: supported(
     duration(),
     "24h",

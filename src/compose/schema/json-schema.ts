@@ -2,7 +2,7 @@ import { durationPattern } from "../../lib/units.ts";
 import { servicePattern } from "../../model/spec/service-name.ts";
 import type { Json } from "../../model/spec/service-spec.ts";
 import { decimalPattern } from "../../model/spec/values.ts";
-import type { KeyRule, SectionName, ValueType } from "./key-rule.ts";
+import type { KeySchema, SectionName, ValueType } from "./key-rule.ts";
 import { keyTable } from "./key-table.ts";
 import { unsetValues } from "./unset-values.ts";
 
@@ -42,9 +42,9 @@ const required: Partial<Record<SectionName, readonly string[]>> = {
 };
 
 function sectionSchema(name: SectionName): Schema {
-  const rules = keyTable[name];
-  const properties = Object.entries(rules).map(
-    ([key, rule]) => [key, ruleSchema(rule, unsetValues(name, key))] as const,
+  const keys = keyTable[name];
+  const properties = Object.entries(keys).map(
+    ([key, rule]) => [key, keyToJsonSchema(rule, unsetValues(name, key))] as const,
   );
   return {
     type: "object",
@@ -59,15 +59,15 @@ function sectionSchema(name: SectionName): Schema {
   };
 }
 
-function ruleSchema(rule: KeyRule, unset: readonly string[]): Schema {
+function keyToJsonSchema(rule: KeySchema, unset: readonly string[]): Schema {
   switch (rule.status) {
     case "supported":
       return { ...orUnset(typeSchema(rule.type), unset), description: rule.note };
     case "no-effect": {
       const description = `Has no effect. ${rule.note}`;
       // Its nested keys may have a different status.
-      const isHolder = rule.type.kind === "named" || rule.type.kind === "references";
-      return isHolder ? { ...typeSchema(rule.type), description } : { description };
+      const isContainer = rule.type.kind === "named" || rule.type.kind === "references";
+      return isContainer ? { ...typeSchema(rule.type), description } : { description };
     }
     case "not-yet":
     case "never-ignored":
@@ -172,7 +172,7 @@ function typeSchema(type: ValueType): Schema {
       return {
         anyOf: [
           { type: "array", items: scalar },
-          { type: "object", additionalProperties: referenced(type.section) },
+          { type: "object", additionalProperties: referenceValueSchema(type.section) },
           { type: "null" },
         ],
       };
@@ -184,7 +184,7 @@ function typeSchema(type: ValueType): Schema {
 }
 
 /** A bare `front:` is a network without options. */
-function referenced(section: SectionName): Schema {
+function referenceValueSchema(section: SectionName): Schema {
   return section === "depends_on"
     ? reference(section)
     : { anyOf: [reference(section), { type: "null" }] };

@@ -124,7 +124,7 @@ type ChoiceType = Extract<ValueType, { kind: "choice" }>;
  * - `not-yet`: ignoring it would change the service. An error, except with `--allow-ignored`.
  * - `never-ignored`: ignoring it could lose data or open access. Always an error.
  */
-export type KeyRule =
+export type KeySchema =
   | {
       readonly status: "supported";
       readonly type: ValueType;
@@ -141,7 +141,7 @@ export type KeyRule =
       readonly defaults: readonly (string | boolean)[];
     };
 
-export type SectionRules = Readonly<Record<string, KeyRule>>;
+export type SectionSchema = Readonly<Record<string, KeySchema>>;
 
 export const text: ValueType = { kind: "text" };
 export const optionalText: ValueType = { kind: "text", mayBeEmpty: true };
@@ -180,40 +180,49 @@ export function section(name: SectionName): ValueType {
   return { kind: "section", section: name };
 }
 
-export function supported(type: ValueType, example: string, note: string): KeyRule {
+export function supported(type: ValueType, example: string, note: string): KeySchema {
   return { status: "supported", type, example, note };
 }
 
-type Passed = {
+type UnsupportedOptions = {
   /** Validates the value even though the key is not implemented. */
   readonly type?: ValueType;
   readonly defaults?: readonly (string | boolean)[];
 };
 
-export function noEffect(note: string, { type = any, defaults = [] }: Passed = {}): KeyRule {
+export function noEffect(
+  note: string,
+  { type = any, defaults = [] }: UnsupportedOptions = {},
+): KeySchema {
   return { status: "no-effect", type, note, defaults };
 }
 
-export function notYet(note: string, { type = any, defaults = [] }: Passed = {}): KeyRule {
+export function notYet(
+  note: string,
+  { type = any, defaults = [] }: UnsupportedOptions = {},
+): KeySchema {
   return { status: "not-yet", type, note, defaults };
 }
 
-export function neverIgnored(note: string, { type = any, defaults = [] }: Passed = {}): KeyRule {
+export function neverIgnored(
+  note: string,
+  { type = any, defaults = [] }: UnsupportedOptions = {},
+): KeySchema {
   return { status: "never-ignored", type, note, defaults };
 }
 
 /** Whether a value is in the Compose Specification but not supported yet. */
-export function isNotYet(
+export function isUnsupportedChoice(
   { notYet }: { readonly notYet: readonly string[] },
-  word: string,
+  value: string,
 ): boolean {
   return notYet.some((known) =>
-    known.endsWith("*") ? word.startsWith(known.slice(0, -1)) : word === known,
+    known.endsWith("*") ? value.startsWith(known.slice(0, -1)) : value === known,
   );
 }
 
 /** Describes a type as a noun phrase, such as "a list of strings". */
-export function expected(type: ValueType): string {
+export function describeType(type: ValueType): string {
   switch (type.kind) {
     case "text":
       return "a string";
@@ -234,7 +243,7 @@ export function expected(type: ValueType): string {
     case "cpus":
       return "a number of CPUs from 0.001 to 1024, such as `0.5`";
     case "choice":
-      return oneOf(type.values);
+      return formatAlternatives(type.values);
     case "command":
       return "a string, or a list of strings";
     case "texts":
@@ -262,7 +271,7 @@ export function expected(type: ValueType): string {
   }
 }
 
-function oneOf(values: readonly string[]): string {
+function formatAlternatives(values: readonly string[]): string {
   const quoted = values.map((value) => `\`${value}\``);
   if (quoted.length < 2) return quoted.join("");
   return `${quoted.slice(0, -1).join(", ")} or ${quoted.at(-1)}`;

@@ -36,7 +36,7 @@ import {
   pairs,
   path,
   type SectionName,
-  type SectionRules,
+  type SectionSchema,
   supported,
   text,
 } from "./key-rule.ts";
@@ -55,10 +55,10 @@ import {
   portKeys,
   serviceKeys,
 } from "./service-keys.ts";
-import { configKeys, secretKeys, valueUseKeys } from "./value-keys.ts";
+import { configKeys, fileReferenceKeys, secretKeys } from "./value-keys.ts";
 import { mountImageKeys, volumeKeys, xExportKeys } from "./volume-keys.ts";
 
-const topKeys: SectionRules = {
+const topKeys: SectionSchema = {
   name: supported(
     text,
     "shop",
@@ -119,11 +119,11 @@ const topKeys: SectionRules = {
 };
 
 /** The legacy form `external: {name: …}`. */
-const externalKeys: SectionRules = {
+const externalKeys: SectionSchema = {
   name: supported(text, "shared", "The same as `name` with `external: true`. Required."),
 };
 
-const includeKeys: SectionRules = {
+const includeKeys: SectionSchema = {
   path: supported(
     { kind: "texts", isPath: true },
     "./other.yaml",
@@ -144,7 +144,7 @@ const includeKeys: SectionRules = {
 /**
  * Keys that may also be written with an `x-` prefix, so that older Compose tools accept the file.
  */
-const alsoExtensions: readonly (readonly [SectionName, string])[] = [
+const extensionAliases: readonly (readonly [SectionName, string])[] = [
   ["service", "cgroup"],
   ["service", "uts"],
   ["service", "pull_policy"],
@@ -156,26 +156,26 @@ const alsoExtensions: readonly (readonly [SectionName, string])[] = [
 
 /** Returns the alias of such a key: `x-app-protocol` for `app_protocol`. */
 export function extensionName(section: SectionName, key: string): string | undefined {
-  const isOne = alsoExtensions.some(([where, name]) => where === section && name === key);
-  return isOne ? `x-${key.replaceAll("_", "-")}` : undefined;
+  const hasAlias = extensionAliases.some(([where, name]) => where === section && name === key);
+  return hasAlias ? `x-${key.replaceAll("_", "-")}` : undefined;
 }
 
-function withExtensions(
-  rules: Readonly<Record<SectionName, SectionRules>>,
-): Readonly<Record<SectionName, SectionRules>> {
-  const table: Record<SectionName, SectionRules> = { ...rules };
-  for (const [section, key] of alsoExtensions) {
-    const rule = table[section][key];
+function withExtensionAliases(
+  sections: Readonly<Record<SectionName, SectionSchema>>,
+): Readonly<Record<SectionName, SectionSchema>> {
+  const table: Record<SectionName, SectionSchema> = { ...sections };
+  for (const [section, key] of extensionAliases) {
+    const schema = table[section][key];
     const name = extensionName(section, key);
-    if (rule === undefined || name === undefined) continue;
+    if (schema === undefined || name === undefined) continue;
     const note = `The same as \`${key}\`, for compatibility with tools that do not know that key.`;
-    table[section] = { ...table[section], [name]: { ...rule, note } };
+    table[section] = { ...table[section], [name]: { ...schema, note } };
   }
   return table;
 }
 
 /** The schema of every key that a manifest may have, by section. */
-export const keyTable: Readonly<Record<SectionName, SectionRules>> = withExtensions({
+export const keyTable: Readonly<Record<SectionName, SectionSchema>> = withExtensionAliases({
   top: topKeys,
   include: includeKeys,
   service: serviceKeys,
@@ -228,7 +228,7 @@ export const keyTable: Readonly<Record<SectionName, SectionRules>> = withExtensi
   external: externalKeys,
   volume: volumeKeys,
   "x-export": xExportKeys,
-  value_use: valueUseKeys,
+  value_use: fileReferenceKeys,
   config: configKeys,
   secret: secretKeys,
 });

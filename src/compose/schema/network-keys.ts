@@ -5,7 +5,7 @@ import {
   noEffect,
   optionalText,
   pairs,
-  type SectionRules,
+  type SectionSchema,
   section,
   supported,
   text,
@@ -13,7 +13,7 @@ import {
 } from "./key-rule.ts";
 
 /** The network keys of a service. */
-export const serviceNetworkKeys: SectionRules = {
+export const serviceNetworkKeys: SectionSchema = {
   networks: supported(
     { kind: "references", section: "attachment" },
     "{default: {aliases: [store]}}",
@@ -46,7 +46,7 @@ export const serviceNetworkKeys: SectionRules = {
   ),
 };
 
-export const xNetworkKeys: SectionRules = {
+export const xNetworkKeys: SectionSchema = {
   allow: supported(
     texts,
     "[api, billing/report]",
@@ -54,9 +54,9 @@ export const xNetworkKeys: SectionRules = {
   ),
 };
 
-const unlessNamed = "Rejected if a service's settings refer to it.";
+const rejectedIfReferenced = "Rejected if a service's settings refer to it.";
 
-export const networkKeys: SectionRules = {
+export const networkKeys: SectionSchema = {
   name: supported(
     optionalText,
     "shared",
@@ -91,14 +91,16 @@ export const networkKeys: SectionRules = {
 };
 
 /** The options of a service's attachment to a network. */
-export const attachmentKeys: SectionRules = {
+export const attachmentKeys: SectionSchema = {
   aliases: supported(texts, "[store]", "Additional DNS names of the service on this network."),
   ipv4_address: noEffect(
     "A static address. In `environment`, `command`, `entrypoint`, `dns` and `extra_hosts` it is replaced by the address that the cluster assigns.",
   ),
-  ipv6_address: noEffect(`A static address. ${unlessNamed}`),
-  link_local_ips: noEffect(`Additional addresses. ${unlessNamed}`),
-  interface_name: noEffect(`The name of the interface. ${unlessNamed}`, { defaults: ["eth0"] }),
+  ipv6_address: noEffect(`A static address. ${rejectedIfReferenced}`),
+  link_local_ips: noEffect(`Additional addresses. ${rejectedIfReferenced}`),
+  interface_name: noEffect(`The name of the interface. ${rejectedIfReferenced}`, {
+    defaults: ["eth0"],
+  }),
   priority: noEffect("The order in which networks are attached."),
   gw_priority: noEffect("Selects the network of the default gateway."),
   driver_opts: noEffect("Options of the driver."),

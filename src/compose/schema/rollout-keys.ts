@@ -5,7 +5,7 @@ import {
   choice,
   duration,
   integer,
-  type SectionRules,
+  type SectionSchema,
   supported,
   text,
 } from "./key-rule.ts";
@@ -15,7 +15,7 @@ export const rollbackFailureActions = ["pause", "continue"] as const;
 
 export const updateStrategies = ["rolling", "blue-green", "canary"] as const;
 
-export const xUpdateKeys: SectionRules = {
+export const xUpdateKeys: SectionSchema = {
   strategy: supported(
     choice(updateStrategies),
     "canary",
@@ -49,7 +49,7 @@ export const xUpdateKeys: SectionRules = {
 };
 
 /** Omitted keys default to those of `update_config`. */
-export const rollbackKeys: SectionRules = {
+export const rollbackKeys: SectionSchema = {
   parallelism: supported(
     integer(0, 10_000),
     "2",

@@ -4,9 +4,9 @@ import { maxPriority } from "../../model/spec/limits.ts";
 import { imageSourceKeys } from "./build-keys.ts";
 import { containerKeys } from "./container-keys.ts";
 import { maxReplicas, minMemoryLimitBytes } from "./deploy-keys.ts";
-import { serviceEquipmentKeys } from "./equipment-keys.ts";
+import { serviceGpuKeys } from "./equipment-keys.ts";
 import { serviceHookKeys } from "./hook-keys.ts";
-import { idleServiceKeys } from "./idle-keys.ts";
+import { unsupportedServiceKeys } from "./idle-keys.ts";
 import {
   boolean,
   bytes,
@@ -20,14 +20,14 @@ import {
   pairs,
   path,
   protectiveChoice,
-  type SectionRules,
+  type SectionSchema,
   section,
   supported,
   text,
   texts,
 } from "./key-rule.ts";
 import { serviceNetworkKeys } from "./network-keys.ts";
-import { serviceValueKeys } from "./value-keys.ts";
+import { serviceFileKeys } from "./value-keys.ts";
 
 export const protocols = ["tcp", "udp"] as const;
 export const portModes = ["ingress", "host"] as const;
@@ -36,7 +36,7 @@ export const proxyProtocols = ["v1", "v2"] as const;
 export const mountKinds = ["bind", "volume", "tmpfs", "image"] as const;
 export const recursions = ["enabled", "disabled", "writable", "readonly"] as const;
 
-const supportedServiceKeys: SectionRules = {
+const supportedServiceKeys: SectionSchema = {
   image: supported(
     text,
     "example/web:2",
@@ -227,7 +227,7 @@ const supportedServiceKeys: SectionRules = {
   cap_drop: supported(texts, "[ALL]", "Linux capabilities to drop."),
   ...containerKeys,
   ...serviceHookKeys,
-  ...serviceEquipmentKeys,
+  ...serviceGpuKeys,
   platform: supported(
     optionalText,
     "linux/arm64",
@@ -247,13 +247,13 @@ const supportedServiceKeys: SectionRules = {
   ),
 };
 
-export const serviceKeys: SectionRules = {
+export const serviceKeys: SectionSchema = {
   ...supportedServiceKeys,
-  ...serviceValueKeys,
-  ...idleServiceKeys,
+  ...serviceFileKeys,
+  ...unsupportedServiceKeys,
 };
 
-export const envFileKeys: SectionRules = {
+export const envFileKeys: SectionSchema = {
   path: supported(path, "./other.env", "The file's path, relative to the manifest. Required."),
   required: supported(boolean, "false", "Whether it must exist. Default true."),
   format: supported(
@@ -263,7 +263,7 @@ export const envFileKeys: SectionRules = {
   ),
 };
 
-export const portKeys: SectionRules = {
+export const portKeys: SectionSchema = {
   target: supported(integer(1, 65_535), "81", "The port of the container. Required."),
   published: supported(
     text,
@@ -299,7 +299,7 @@ export const portKeys: SectionRules = {
   ),
 };
 
-export const mountKeys: SectionRules = {
+export const mountKeys: SectionSchema = {
   type: supported(
     protectiveChoice(mountKinds, ["npipe", "cluster"]),
     "tmpfs",
@@ -335,7 +335,7 @@ export const propagations = [
 
 export const selinuxRemedy = "if SELinux is enabled, label the directory on the nodes with `chcon`";
 
-export const bindKeys: SectionRules = {
+export const bindKeys: SectionSchema = {
   propagation: supported(
     choice(propagations),
     "rslave",
@@ -354,7 +354,7 @@ export const bindKeys: SectionRules = {
   ),
 };
 
-export const mountVolumeKeys: SectionRules = {
+export const mountVolumeKeys: SectionSchema = {
   nocopy: supported(
     boolean,
     "true",
@@ -368,17 +368,17 @@ export const mountVolumeKeys: SectionRules = {
   ),
 };
 
-export const mountTmpfsKeys: SectionRules = {
+export const mountTmpfsKeys: SectionSchema = {
   size: supported(bytes(), "64m", "The size limit. Default: half the node's memory."),
   mode: supported(text, "0o1777", "Its permissions, an octal number. Default `1777`."),
 };
 
-export const extendsKeys: SectionRules = {
+export const extendsKeys: SectionSchema = {
   service: supported(text, "base", "The service to extend. Required."),
   file: supported(path, "./base.yaml", "The manifest that defines it. Default: this one."),
 };
 
-const timingKeys: SectionRules = {
+const timingKeys: SectionSchema = {
   interval: supported(duration(1), "10s", "The time between checks. Default 30s."),
   timeout: supported(duration(1), "3s", "How long one check may take. Default 30s."),
   retries: supported(
@@ -404,7 +404,7 @@ const keepUnhealthy = supported(
   "Keeps an unhealthy container running without traffic, for debugging, instead of restarting it. Default false.",
 );
 
-export const healthcheckKeys: SectionRules = {
+export const healthcheckKeys: SectionSchema = {
   test: supported(
     command,
     '["CMD", "/healthy"]',
@@ -425,7 +425,7 @@ export const dependencyConditions = [
   "service_completed_successfully",
 ] as const;
 
-export const dependsOnKeys: SectionRules = {
+export const dependsOnKeys: SectionSchema = {
   condition: supported(
     choice(dependencyConditions),
     "service_healthy",
@@ -439,7 +439,7 @@ export const dependsOnKeys: SectionRules = {
   required: supported(boolean, "false", "Whether that service has to exist. Default true."),
 };
 
-export const daemonHealthcheckKeys: SectionRules = {
+export const daemonHealthcheckKeys: SectionSchema = {
   http: supported(text, '":9000/healthz"', "`:PORT/PATH`; any status from 200 to 399 is healthy."),
   tcp: supported(text, '":5432"', "`:PORT`; healthy if it accepts a connection."),
   host: supported(

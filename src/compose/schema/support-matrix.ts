@@ -1,6 +1,6 @@
 // Generates the manifest reference page from the key table.
 
-import { expected, type KeyRule, type SectionName } from "./key-rule.ts";
+import { describeType, type KeySchema, type SectionName } from "./key-rule.ts";
 import { keyTable } from "./key-table.ts";
 
 /** Section headings, in display order. */
@@ -114,45 +114,53 @@ with \`b\`, \`k\`, \`M\`, \`G\` or \`T\`, each 1024 times the one before.
 `;
 
 /** Returns the reference as Markdown. */
-export function supportMatrix(): string {
+export function renderSupportMatrix(): string {
   const described = chapters.map(([name, heading]) =>
     describeSection(heading, Object.entries(keyTable[name])),
   );
   return [preface, ...described].join("\n");
 }
 
-function describeSection(heading: string, rules: readonly (readonly [string, KeyRule])[]): string {
+function describeSection(heading: string, keys: readonly (readonly [string, KeySchema])[]): string {
   const lines = [`## ${heading}`, ""];
-  const used = rules.flatMap(([key, rule]) =>
-    rule.status === "supported" ? [usedRow(key, rule)] : [],
+  const rows = keys.flatMap(([key, schema]) =>
+    schema.status === "supported" ? [formatSupportedRow(key, schema)] : [],
   );
-  if (used.length > 0) {
-    lines.push("| Key | Value | Example | Meaning |", "|---|---|---|---|", ...used, "");
+  if (rows.length > 0) {
+    lines.push("| Key | Value | Example | Meaning |", "|---|---|---|---|", ...rows, "");
   }
-  lines.push(...unusedList("Accepted without effect", rules, "no-effect"));
-  lines.push(...unusedList("Not supported yet", rules, "not-yet"));
-  lines.push(...unusedList("Not supported yet, and never ignored", rules, "never-ignored"));
+  lines.push(...formatUnsupportedList("Accepted without effect", keys, "no-effect"));
+  lines.push(...formatUnsupportedList("Not supported yet", keys, "not-yet"));
+  lines.push(
+    ...formatUnsupportedList("Not supported yet, and never ignored", keys, "never-ignored"),
+  );
   return lines.join("\n");
 }
 
-function usedRow(key: string, rule: Extract<KeyRule, { status: "supported" }>): string {
-  const cells = [`\`${key}\``, expected(rule.type), `\`${rule.example}\``, rule.note];
+function formatSupportedRow(
+  key: string,
+  schema: Extract<KeySchema, { status: "supported" }>,
+): string {
+  const cells = [`\`${key}\``, describeType(schema.type), `\`${schema.example}\``, schema.note];
   return `| ${cells.map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`;
 }
 
-function unusedList(
+function formatUnsupportedList(
   title: string,
-  rules: readonly (readonly [string, KeyRule])[],
-  status: KeyRule["status"],
+  keys: readonly (readonly [string, KeySchema])[],
+  status: KeySchema["status"],
 ): readonly string[] {
-  const chosen = rules.filter(([, rule]) => rule.status === status);
+  const chosen = keys.filter(([, schema]) => schema.status === status);
   if (chosen.length === 0) return [];
-  const items = chosen.map(([key, rule]) => `- \`${key}\`: ${rule.note}${acceptedText(rule)}`);
+  const items = chosen.map(
+    ([key, schema]) => `- \`${key}\`: ${schema.note}${formatAccepted(schema)}`,
+  );
   return [`${title}:`, "", ...items, ""];
 }
 
-function acceptedText(rule: KeyRule): string {
-  const defaults = rule.status === "supported" ? [] : rule.defaults.filter((each) => each !== "");
+function formatAccepted(schema: KeySchema): string {
+  const defaults =
+    schema.status === "supported" ? [] : schema.defaults.filter((each) => each !== "");
   if (defaults.length === 0) return "";
   return ` Accepted: ${defaults.map((each) => `\`${each}\``).join(", ")}.`;
 }

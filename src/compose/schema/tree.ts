@@ -49,21 +49,21 @@ export function describeTree(tree: Tree): string {
     case "number":
       return `the number ${tree.text}`;
     case "text":
-      return tree.text === "" ? "an empty string" : `the string "${shortened(tree.text)}"`;
+      return tree.text === "" ? "an empty string" : `the string "${excerpt(tree.text)}"`;
   }
 }
 
 /** The message fragment for a string that contains NUL. */
-export const holdsNul = "contains a NUL byte, which cannot be passed to a process";
+export const containsNul = "contains a NUL byte, which cannot be passed to a process";
 
 /** Formats a value for a message: one line of at most 60 characters, with NUL escaped. */
-export function shortened(text: string): string {
+export function excerpt(text: string): string {
   const line = text.replace(/\s+/g, " ").replaceAll("\0", "\\0");
   return line.length > 60 ? `${line.slice(0, 59)}…` : line;
 }
 
 /** Keeps only the key at the start of a source line, since the rest may be a password. */
-export function withoutValue(line: string): string {
+export function redactLineValue(line: string): string {
   const [, start = ""] = /^((?:- *)?(?:[\w.-]{1,60} ?[:=])?)/.exec(line.trim()) ?? [];
   return start === "" ? "…" : `${start.trimEnd()} …`;
 }
@@ -75,7 +75,7 @@ export function describeKind(tree: Tree): string {
 }
 
 /** Converts `- KEY=value` items to a map. Undefined if an item is not a string. */
-export function pairsOf(tree: Tree): MapTree | undefined {
+export function pairsAsMap(tree: Tree): MapTree | undefined {
   if (tree.kind === "map") return tree;
   if (tree.kind === "scalar") return undefined;
   const entries = new Map<string, MapEntry>();
@@ -100,7 +100,7 @@ export function namesAsMap(tree: Tree, section: SectionName): Tree {
   for (const item of tree.items) {
     if (item.kind !== "scalar" || item.type === "null") return tree;
     const { position } = item;
-    const said = (type: ScalarTree["type"], text: string): MapEntry => ({
+    const scalarEntry = (type: ScalarTree["type"], text: string): MapEntry => ({
       keyPosition: position,
       value: { kind: "scalar", type, text, position },
     });
@@ -108,8 +108,8 @@ export function namesAsMap(tree: Tree, section: SectionName): Tree {
     const each = new Map<string, MapEntry>(
       section === "depends_on"
         ? [
-            ["condition", said("text", "service_started")],
-            ["required", said("boolean", "true")],
+            ["condition", scalarEntry("text", "service_started")],
+            ["required", scalarEntry("boolean", "true")],
           ]
         : [],
     );
@@ -122,7 +122,7 @@ export function namesAsMap(tree: Tree, section: SectionName): Tree {
 }
 
 /** Converts `{host: address}` to a list of `HOST=ADDRESS`. A host may have several addresses. */
-export function hostList(tree: Tree): Tree {
+export function hostsAsList(tree: Tree): Tree {
   if (tree.kind !== "map") return tree;
   const items = [...tree.entries].flatMap(([host, { value }]) =>
     (value.kind === "list" ? value.items : [value]).map(
@@ -141,10 +141,12 @@ export function hostList(tree: Tree): Tree {
 }
 
 /** Converts a tree to JSON, dropping the positions. */
-export function jsonOf(tree: Tree): Json {
-  if (tree.kind === "list") return tree.items.map(jsonOf);
+export function treeToJson(tree: Tree): Json {
+  if (tree.kind === "list") return tree.items.map(treeToJson);
   if (tree.kind === "map") {
-    return Object.fromEntries([...tree.entries].map(([key, { value }]) => [key, jsonOf(value)]));
+    return Object.fromEntries(
+      [...tree.entries].map(([key, { value }]) => [key, treeToJson(value)]),
+    );
   }
   switch (tree.type) {
     case "null":
@@ -153,8 +155,10 @@ export function jsonOf(tree: Tree): Json {
       return tree.text.toLowerCase() === "true";
     case "number": {
       const value = Number(tree.text);
-      const isKept = Number.isInteger(value) ? Number.isSafeInteger(value) : Number.isFinite(value);
-      return isKept ? value : tree.text;
+      const isExact = Number.isInteger(value)
+        ? Number.isSafeInteger(value)
+        : Number.isFinite(value);
+      return isExact ? value : tree.text;
     }
     case "text":
       return tree.text;
@@ -162,7 +166,7 @@ export function jsonOf(tree: Tree): Json {
 }
 
 /** The inverse of {@link treeToJson}, for a generated value. All its parts get one position. */
-export function treeOf(value: Json, position: Position): Tree {
+export function jsonToTree(value: Json, position: Position): Tree {
   if (value === null) return { kind: "scalar", type: "null", text: "", position };
   if (typeof value === "string") return { kind: "scalar", type: "text", text: value, position };
   if (typeof value !== "object") {
@@ -170,9 +174,9 @@ export function treeOf(value: Json, position: Position): Tree {
     return { kind: "scalar", type, text: `${value}`, position };
   }
   if (Array.isArray(value))
-    return { kind: "list", items: value.map((item) => treeOf(item, position)), position };
+    return { kind: "list", items: value.map((item) => jsonToTree(item, position)), position };
   const entries = Object.entries(value).map(
-    ([key, inner]) => [key, { keyPosition: position, value: treeOf(inner, position) }] as const,
+    ([key, inner]) => [key, { keyPosition: position, value: jsonToTree(inner, position) }] as const,
   );
   return { kind: "map", entries: new Map(entries), position };
 }

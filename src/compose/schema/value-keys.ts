@@ -7,21 +7,25 @@ import {
   noEffect,
   pairs,
   path,
-  type SectionRules,
+  type SectionSchema,
   supported,
   text,
 } from "./key-rule.ts";
 
-const uses = { kind: "items", section: "value_use", shape: "KEY", identity: "file" } as const;
+const references = { kind: "items", section: "value_use", shape: "KEY", identity: "file" } as const;
 
-export const serviceValueKeys: SectionRules = {
-  configs: supported(uses, "[motd]", "The top-level `configs` to mount, at `/KEY`."),
-  secrets: supported(uses, "[motd]", "The top-level `secrets` to mount, at `/run/secrets/KEY`."),
+export const serviceFileKeys: SectionSchema = {
+  configs: supported(references, "[motd]", "The top-level `configs` to mount, at `/KEY`."),
+  secrets: supported(
+    references,
+    "[motd]",
+    "The top-level `secrets` to mount, at `/run/secrets/KEY`.",
+  ),
 };
 
 const ownerId = integer(0, maxOwnerId);
 
-export const valueUseKeys: SectionRules = {
+export const fileReferenceKeys: SectionSchema = {
   source: supported(text, "motd", "Its key at the top level. Required."),
   target: supported(
     text,
@@ -33,7 +37,7 @@ export const valueUseKeys: SectionRules = {
   gid: supported(ownerId, '"70"', "Its group. Default: the group's number in `user`, else 0."),
 };
 
-const sourceKeys: SectionRules = {
+const sourceKeys: SectionSchema = {
   file: supported(path, "./motd", "A file, relative to the manifest."),
   environment: supported(text, "MOTD", "A variable in the CLI's environment."),
   external: supported(
@@ -50,12 +54,12 @@ const sourceKeys: SectionRules = {
   ),
 };
 
-export const configKeys: SectionRules = {
+export const configKeys: SectionSchema = {
   ...sourceKeys,
   content: supported(text, "hello", "The content, inline."),
 };
 
-export const secretKeys: SectionRules = {
+export const secretKeys: SectionSchema = {
   ...sourceKeys,
   driver: noEffect("An external secret store. Skein stores secrets itself."),
   driver_opts: noEffect("Options of the driver."),

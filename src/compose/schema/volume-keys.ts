@@ -1,10 +1,10 @@
 // Key schema of the top-level `volumes` and their scheduled exports.
 
-import { boolean, integer, pairs, type SectionRules, supported, text } from "./key-rule.ts";
+import { boolean, integer, pairs, type SectionSchema, supported, text } from "./key-rule.ts";
 
 export const defaultKeptExports = 7;
 
-export const volumeKeys: SectionRules = {
+export const volumeKeys: SectionSchema = {
   name: supported(text, "shared", "The volume's own name. Default: `NAMESPACE_KEY`."),
   external: supported(
     { kind: "short", section: "external", shape: "true or false" },
@@ -34,7 +34,7 @@ export const volumeKeys: SectionRules = {
   ),
 };
 
-export const xExportKeys: SectionRules = {
+export const xExportKeys: SectionSchema = {
   cron: supported(text, "'30 2 * * *'", "The schedule, as in `x-schedule`. Required."),
   timezone: supported(text, "Europe/Berlin", "Default `UTC`."),
   keep: supported(
@@ -50,6 +50,6 @@ export const xExportKeys: SectionRules = {
   stop: supported(boolean, "true", "Stops the volume's tasks during the export. Default false."),
 };
 
-export const mountImageKeys: SectionRules = {
+export const mountImageKeys: SectionSchema = {
   subpath: supported(text, "usr/share", "A path in the image to mount instead of its root."),
 };

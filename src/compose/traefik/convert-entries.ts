@@ -4,16 +4,19 @@ import { type Document, isPair, isScalar, stringify, visit } from "yaml";
 import { present } from "../../model/spec/diff/render-values.ts";
 import type { Json } from "../../model/spec/service-spec.ts";
 import { interpolate } from "../load/interpolate.ts";
-import type { Router } from "./traefik-routers.ts";
+import type { TraefikRouter } from "./traefik-routers.ts";
 
 /** An `x-ingress` entry: its route for reports, and its value for the manifest. */
-export type Entry = { readonly route: string; readonly written: Json };
+export type IngressEntry = { readonly route: string; readonly value: Json };
 
-type Spell = (value: string) => string;
+type Uninterpolate = (value: string) => string;
 
 /** Converts one service's routers. TLS and plain routers for the same host and path are merged. */
-export function entriesOf(routers: readonly Router[], spell: Spell): readonly Entry[] {
-  const places = routers.flatMap(({ matches, keys, port, servesPlain }) =>
+export function toIngressEntries(
+  routers: readonly TraefikRouter[],
+  uninterpolate: Uninterpolate,
+): readonly IngressEntry[] {
+  const targets = routers.flatMap(({ matches, keys, port, servesPlain }) =>
     matches.map(({ host = "", path = "/" }, i) => ({
       host,
       path: path === "/" ? undefined : path,
@@ -22,22 +25,22 @@ export function entriesOf(routers: readonly Router[], spell: Spell): readonly En
       keys: keys[i],
     })),
   );
-  return [...Map.groupBy(places, ({ host, path = "" }) => host + path).values()].flatMap((same) =>
+  return [...Map.groupBy(targets, ({ host, path = "" }) => host + path).values()].flatMap((same) =>
     same.slice(0, 1).map(({ host, path, port, keys }) => {
       const isKnown = same.every(({ servesPlain }) => servesPlain !== undefined);
       const redirects = isKnown ? !same.some(({ servesPlain }) => servesPlain) : undefined;
       const options = present({ https_redirect: redirects, ...keys });
-      const route = `${spell(host)}${path ? spell(path) : ""}${port ? `:${port}` : ""}`;
+      const route = `${uninterpolate(host)}${path ? uninterpolate(path) : ""}${port ? `:${port}` : ""}`;
       const long = JSON.stringify({ host, path, port, ...options }, (_key, value) =>
-        typeof value === "string" ? spell(value) : value,
+        typeof value === "string" ? uninterpolate(value) : value,
       );
-      return { route, written: Object.keys(options).length === 0 ? route : JSON.parse(long) };
+      return { route, value: Object.keys(options).length === 0 ? route : JSON.parse(long) };
     }),
   );
 }
 
-export function entryLines({ written }: Entry): readonly string[] {
-  const text = stringify([written], {
+export function formatEntryLines({ value }: IngressEntry): readonly string[] {
+  const text = stringify([value], {
     defaultStringType: "QUOTE_DOUBLE",
     defaultKeyType: "PLAIN",
     lineWidth: 0,
@@ -51,17 +54,20 @@ export function entryLines({ written }: Entry): readonly string[] {
 /**
  * Creates a function that maps a value back to its source in the labels, such as `shop.${DOMAIN}`.
  */
-export function speller(document: Document, environment: Readonly<Record<string, string>>): Spell {
-  const spellings = new Map<string, string>();
-  visit(document, (place, node, path) => {
+export function createUninterpolator(
+  document: Document,
+  environment: Readonly<Record<string, string>>,
+): Uninterpolate {
+  const sources = new Map<string, string>();
+  visit(document, (key, node, path) => {
     if (!isScalar(node)) return;
     const pair = path.at(-1);
-    const label = place === "value" && isPair(pair) ? `${pair.key}=${node}` : `${node}`;
+    const label = key === "value" && isPair(pair) ? `${pair.key}=${node}` : `${node}`;
     const [, whole = ""] = /^traefik\.[^=]*=(.*)/is.exec(label) ?? [];
     for (const written of [whole, ...whole.split("`")]) {
       const value = interpolate(written, environment);
-      if (value.kind === "text" && value.text !== "") spellings.set(value.text, written);
+      if (value.kind === "text" && value.text !== "") sources.set(value.text, written);
     }
   });
-  return (value) => spellings.get(value) ?? value.split("$").join("$$");
+  return (value) => sources.get(value) ?? value.split("$").join("$$");
 }

@@ -3,10 +3,15 @@
 import { isMap, isNode, parseDocument, type YAMLMap } from "yaml";
 import { containersOf } from "../../model/spec/pod.ts";
 import type { Json, ServiceSpec } from "../../model/spec/service-spec.ts";
-import { type Entry, entriesOf, entryLines, speller } from "./convert-entries.ts";
-import { judgeRouters } from "./judge-routers.ts";
+import {
+  createUninterpolator,
+  formatEntryLines,
+  type IngressEntry,
+  toIngressEntries,
+} from "./convert-entries.ts";
+import { selectRouters } from "./judge-routers.ts";
 import type { ProjectFiles } from "./mounted-files.ts";
-import { type Router, readTraefikLabels } from "./traefik-routers.ts";
+import { readTraefikLabels, type TraefikRouter } from "./traefik-routers.ts";
 
 export type Conversion = {
   readonly text: string;
@@ -35,22 +40,24 @@ export function convertManifest(
   project: ProjectFiles = {},
 ): Conversion {
   const document = parseDocument(text, { uniqueKeys: false });
-  const mapOf = (service: string) => [document.getIn(["services", service])].find(isMap);
+  const findServiceMap = (service: string) => [document.getIn(["services", service])].find(isMap);
   const routed = specs
     .filter(({ ingress }) => ingress.length > 0)
     .flatMap((spec) => containersOf(spec.template).map(({ name }) => name || spec.name));
   const { routers, others } = readTraefikLabels(specs, project);
-  const isUnrouted = ({ service }: Router) => !routed.includes(service);
-  const { accepted, refused } = judgeRouters(routers, (router) =>
-    isUnrouted(router) ? whyNotAt(mapOf(router.service)) : undefined,
+  const isUnrouted = ({ service }: TraefikRouter) => !routed.includes(service);
+  const { accepted, refused } = selectRouters(routers, (router) =>
+    isUnrouted(router) ? checkEditable(findServiceMap(router.service)) : undefined,
   );
-  const spell = speller(document, environment);
-  const fit = accepted.filter(isUnrouted);
-  const converted = [...Map.groupBy(fit, ({ service }) => service)].map(([service, own]) => ({
-    service,
-    entries: entriesOf(own, spell),
-    losses: [...new Set(own.flatMap(({ losses }) => losses))],
-  }));
+  const uninterpolate = createUninterpolator(document, environment);
+  const convertible = accepted.filter(isUnrouted);
+  const converted = [...Map.groupBy(convertible, ({ service }) => service)].map(
+    ([service, own]) => ({
+      service,
+      entries: toIngressEntries(own, uninterpolate),
+      losses: [...new Set(own.flatMap(({ losses }) => losses))],
+    }),
+  );
   const left = [
     ...refused.flatMap(({ router, why }) =>
       !isUnrouted(router)
@@ -68,7 +75,7 @@ export function convertManifest(
     ),
   ];
   const edited = converted
-    .map((each) => insertion(text, mapOf(each.service), each))
+    .map((each) => planInsertion(text, findServiceMap(each.service), each))
     .sort((a, b) => b.at - a.at)
     .reduce((all, { at, added }) => all.slice(0, at) + added + all.slice(at), text);
   return {
@@ -88,33 +95,33 @@ export function convertibleEntries(
   project: ProjectFiles,
 ): ReadonlyMap<string, readonly Json[]> {
   const routers = readTraefikLabels(specs, project).routers.map(
-    (each): Router => ({ ...each, port: each.port ?? "PORT" }),
+    (each): TraefikRouter => ({ ...each, port: each.port ?? "PORT" }),
   );
-  const { accepted, refused } = judgeRouters(routers);
+  const { accepted, refused } = selectRouters(routers);
   const byService = Map.groupBy(accepted, ({ service }) => service);
   for (const { router } of refused) byService.delete(router.service);
   return new Map(
     [...byService].map(([service, own]) => [
       service,
-      entriesOf(own, (value) => value).map(({ written }) => written),
+      toIngressEntries(own, (value) => value).map(({ value }) => value),
     ]),
   );
 }
 
-function whyNotAt(map: YAMLMap | undefined): string | undefined {
+function checkEditable(map: YAMLMap | undefined): string | undefined {
   if (map === undefined) return "its service is not defined directly in this file";
   return map.anchor && `other services inherit its service's keys through \`&${map.anchor}\``;
 }
 
 /** Inserts `x-ingress` as the service's first key, above the comments of the current first key. */
-function insertion(
+function planInsertion(
   text: string,
   map: YAMLMap | undefined,
-  { entries, losses }: Pick<Converted, "losses"> & { readonly entries: readonly Entry[] },
+  { entries, losses }: Pick<Converted, "losses"> & { readonly entries: readonly IngressEntry[] },
 ) {
   const key = map?.items[0]?.key;
   const start = (isNode(key) && key.range?.[0]) || 0;
-  const quoted = entries.map(({ written }) => JSON.stringify(written));
+  const quoted = entries.map(({ value }) => JSON.stringify(value));
   if (map?.flow) return { at: start, added: `"x-ingress": [${quoted.join(", ")}], ` };
   const before = text.slice(0, start).split(/(?<=\n)/);
   const indent = /^ */.exec(before.pop() ?? "")?.[0];
@@ -123,7 +130,7 @@ function insertion(
   const lines = [
     ...losses.map((loss) => `# Not converted: ${loss.replace(/\s/g, " ")}.`),
     "x-ingress:",
-    ...entries.flatMap(entryLines),
+    ...entries.flatMap(formatEntryLines),
   ];
   return { at: before.join("").length, added: lines.map((line) => indent + line + end).join("") };
 }

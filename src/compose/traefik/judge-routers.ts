@@ -1,52 +1,61 @@
-import type { Router } from "./traefik-routers.ts";
+import type { TraefikRouter } from "./traefik-routers.ts";
 
 /**
  * Decides which routers become routes, for `skein convert` and `x-ingress-from` alike. No accepted
  * router admits a request that Traefik would have given to a stricter one.
  */
-export function judgeRouters(
-  routers: readonly Router[],
+export function selectRouters(
+  routers: readonly TraefikRouter[],
   /** Returns an additional reason to refuse a router. */
-  veto: (router: Router) => string | undefined = () => undefined,
+  veto: (router: TraefikRouter) => string | undefined = () => undefined,
 ): {
-  readonly accepted: readonly Router[];
-  readonly refused: readonly { readonly router: Router; readonly why: string }[];
+  readonly accepted: readonly TraefikRouter[];
+  readonly refused: readonly { readonly router: TraefikRouter; readonly why: string }[];
 } {
-  const reasons = new Map<Router, string>();
+  const reasons = new Map<TraefikRouter, string>();
   for (const router of routers) {
-    const why = whyNot(router) ?? veto(router);
+    const why = findBlocker(router) ?? veto(router);
     if (why !== undefined) reasons.set(router, why);
   }
-  const refuseRivalsOf = (other: Router) => {
+  const refuseOverlapping = (other: TraefikRouter) => {
     for (const router of routers) {
       if (router === other || reasons.has(router)) continue;
       if (!losesRequestsTo(other, router, reasons.has(other))) continue;
       reasons.set(router, `it would also get the requests of the router \`${other.name}\``);
     }
   };
-  routers.forEach(refuseRivalsOf);
+  routers.forEach(refuseOverlapping);
   // Each refusal leaves requests to broader routers. The loop also visits the keys that it adds.
-  for (const router of reasons.keys()) refuseRivalsOf(router);
+  for (const router of reasons.keys()) refuseOverlapping(router);
 
   const accepted = routers.filter((router) => !reasons.has(router));
   const refused = routers.flatMap((router) => {
     const why = reasons.get(router);
-    return why === undefined || isTakenOver(router, accepted) ? [] : { router, why };
+    return why === undefined || isRedundantRedirect(router, accepted) ? [] : { router, why };
   });
   return { accepted, refused };
 }
 
 /** A router that only redirects to HTTPS is redundant if an accepted route already does that. */
-function isTakenOver({ isRedirect, matches }: Router, fit: readonly Router[]): boolean {
-  const secure = fit.flatMap((router) => (router.servesPlain === false ? router.matches : []));
+function isRedundantRedirect(
+  { isRedirect, matches }: TraefikRouter,
+  accepted: readonly TraefikRouter[],
+): boolean {
+  const secure = accepted.flatMap((router) => (router.servesPlain === false ? router.matches : []));
   return (
     isRedirect &&
     matches.every(({ host }) => secure.some((each) => each.host === (host ?? each.host)))
   );
 }
 
-function whyNot({ obstacle, isRedirect, matches, keys, port }: Router): string | undefined {
-  if (obstacle !== undefined) return obstacle;
+function findBlocker({
+  blocker,
+  isRedirect,
+  matches,
+  keys,
+  port,
+}: TraefikRouter): string | undefined {
+  if (blocker !== undefined) return blocker;
   if (isRedirect) return "it redirects to HTTPS, which no converted router serves";
   if (matches.some(({ host, isNarrower }) => host === undefined || isNarrower)) {
     return "its rule uses more than exact `Host` names and `PathPrefix`";
@@ -56,23 +65,23 @@ function whyNot({ obstacle, isRedirect, matches, keys, port }: Router): string |
 }
 
 /** An open `/` beside a guarded `/admin` would get the requests of both. */
-function losesRequestsTo(other: Router, router: Router, isRefused: boolean): boolean {
+function losesRequestsTo(other: TraefikRouter, router: TraefikRouter, isRefused: boolean): boolean {
   if (other.isRedirect && !other.mayProtect) return false;
   if (!overlaps(other, router, isRefused)) return false;
   const isSameService = other.service === router.service;
-  if (!isRefused && isSameService && doTheSame(other, router)) return false;
+  if (!isRefused && isSameService && areEquivalent(other, router)) return false;
   if (!router.hasTls) return true;
-  if (isRefused && listenApart(other, router)) return false;
+  if (isRefused && haveDisjointEntryPoints(other, router)) return false;
   // A common pattern: a second router with the same rule redirects plain HTTP, using a middleware
   // from another file.
-  const isTwin =
+  const isDuplicate =
     !other.hasTls &&
     other.priority <= router.priority &&
     JSON.stringify(other.matches) === JSON.stringify(router.matches);
-  return !(isTwin && (isRefused || isSameService));
+  return !(isDuplicate && (isRefused || isSameService));
 }
 
-function overlaps(other: Router, router: Router, isRefused: boolean): boolean {
+function overlaps(other: TraefikRouter, router: TraefikRouter, isRefused: boolean): boolean {
   const outranks = other.priority >= router.priority;
   const countsOnAnyHost = outranks || other.service === router.service;
   return router.matches.some(({ host, path = "/" }) =>
@@ -88,11 +97,14 @@ function overlaps(other: Router, router: Router, isRefused: boolean): boolean {
   );
 }
 
-function listenApart({ entryPoints: one }: Router, { entryPoints: other }: Router): boolean {
+function haveDisjointEntryPoints(
+  { entryPoints: one }: TraefikRouter,
+  { entryPoints: other }: TraefikRouter,
+): boolean {
   return one.length > 0 && other.length > 0 && !one.some((name) => other.includes(name));
 }
 
-function doTheSame(one: Router, other: Router): boolean {
+function areEquivalent(one: TraefikRouter, other: TraefikRouter): boolean {
   const [left, right] = [one, other].map(({ port, keys }) =>
     [port, ...new Set(keys.map((each) => JSON.stringify(each)))].join(),
   );

@@ -38,7 +38,7 @@ export class MountedFiles {
     const inner = this.#targets.filter((target) => target.startsWith(`${directory}/`));
     const paths = inner.flatMap((target) => this.list(target) ?? target);
     if (this.#mountAt(directory) === undefined) return paths.length > 0 ? paths : undefined;
-    const source = this.#sourceOf(directory);
+    const source = this.#resolveSource(directory);
     const names = source === undefined ? undefined : this.#project.listFiles?.(source);
     return names && [...names.map((name) => `${directory}/${name}`), ...paths];
   }
@@ -47,7 +47,7 @@ export class MountedFiles {
     const { readFile, projectPath = "" } = this.#project;
     const use = this.#template.values?.find(({ target }) => target === path);
     if (use === undefined) {
-      const source = this.#sourceOf(path);
+      const source = this.#resolveSource(path);
       return source === undefined ? undefined : readFile?.(source);
     }
     const source = this.#project[`${use.kind}s`]?.find(({ name }) => name === use.name)?.source;
@@ -60,7 +60,7 @@ export class MountedFiles {
     return this.#template.mounts.findLast(({ target }) => `${path}/`.startsWith(`${target}/`));
   }
 
-  #sourceOf(path: string): string | undefined {
+  #resolveSource(path: string): string | undefined {
     const mount = this.#mountAt(path);
     if (mount?.kind !== "bind") return undefined;
     return joinPath(

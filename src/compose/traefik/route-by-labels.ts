@@ -4,9 +4,9 @@ import type { Json, Position } from "../../model/spec/service-spec.ts";
 import type { CompiledService } from "../compile/compile-service.ts";
 import type { PodGroup } from "../compile/pods/pod-groups.ts";
 import type { Section } from "../load/section.ts";
-import { treeOf } from "../schema/tree.ts";
-import { entriesOf } from "./convert-entries.ts";
-import { judgeRouters } from "./judge-routers.ts";
+import { jsonToTree } from "../schema/tree.ts";
+import { toIngressEntries } from "./convert-entries.ts";
+import { selectRouters } from "./judge-routers.ts";
 import type { ProjectFiles } from "./mounted-files.ts";
 import { readTraefikLabels } from "./traefik-routers.ts";
 
@@ -31,23 +31,23 @@ export function routeByLabels(
   const isInPod = groups.some(
     ({ members }) => members.length > 1 && members.includes(config.service ?? ""),
   );
-  const obstacle = isInPod
+  const blocker = isInPod
     ? `\`${config.service}\` is part of a pod, and cannot be disabled on its own`
-    : config.obstacle;
-  if (obstacle !== undefined) {
+    : config.blocker;
+  if (blocker !== undefined) {
     const hint = "copy Traefik's access restrictions to the labels, then remove its service";
-    diagnostics.problem(position, `Traefik's labels cannot be used: ${obstacle}`, hint);
+    diagnostics.problem(position, `Traefik's labels cannot be used: ${blocker}`, hint);
     return new Map();
   }
   if (config.service === undefined) {
-    const what =
+    const message =
       "Traefik is not in this file, so middlewares and TLS options of its entry points do not apply";
-    diagnostics.remark(position, what, "add those that protect a route to its labels");
+    diagnostics.remark(position, message, "add those that protect a route to its labels");
   }
 
   // Exposed ports are sorted, and Traefik too takes the lowest.
   const ports = new Map(services.map(({ spec }) => [spec.name, spec.template.exposedPorts[0]]));
-  const verdict = judgeRouters(
+  const verdict = selectRouters(
     routers.map((each) => ({ ...each, port: each.port ?? ports.get(each.service) ?? assumedPort })),
     ({ service, keys }) =>
       service === config.service && keys.some((each) => !("redirect" in each))
@@ -72,7 +72,7 @@ export function routeByLabels(
   return sections;
 }
 
-type Routing = ReturnType<typeof judgeRouters> & {
+type Routing = ReturnType<typeof selectRouters> & {
   readonly isTraefik: boolean;
   /** Names of routers whose port the file does not state. */
   readonly portless: readonly string[];
@@ -85,21 +85,22 @@ function routeService(service: CompiledService, routing: Routing): Section | und
   const position = section.positionOf(section.has("labels") ? "labels" : "deploy");
   if (spec.ingress.length > 0 && !routing.isTraefik) {
     if (routing.accepted.length + routing.refused.length === 0) return undefined;
-    const what = `\`${spec.name}\` has \`x-ingress\`, so its Traefik routers and their middlewares do not apply`;
-    section.diagnostics.notice(position, what, "keep only one of the two");
+    const message = `\`${spec.name}\` has \`x-ingress\`, so its Traefik routers and their middlewares do not apply`;
+    section.diagnostics.notice(position, message, "keep only one of the two");
     return undefined;
   }
   report(service, routing, position);
-  const ingress = entriesOf(routing.accepted, (value) => value).map(({ written }) => written);
+  const ingress = toIngressEntries(routing.accepted, (value) => value).map(({ value }) => value);
   const entries = (keys: Readonly<Record<string, Json>>) =>
     Object.entries(keys).map(
-      ([key, value]) => [key, { keyPosition: position, value: treeOf(value, position) }] as const,
+      ([key, value]) =>
+        [key, { keyPosition: position, value: jsonToTree(value, position) }] as const,
     );
   if (!routing.isTraefik) {
     return section.withEntries(new Map([...section.entries, ...entries({ "x-ingress": ingress })]));
   }
-  const what = `\`${spec.name}\` is not started and publishes no port: Skein's proxy replaces Traefik`;
-  section.diagnostics.remark(service.position, what);
+  const message = `\`${spec.name}\` is not started and publishes no port: Skein's proxy replaces Traefik`;
+  section.diagnostics.remark(service.position, message);
   // It stays a service, so that `up` stops a Traefik that runs already and frees its ports.
   const { image } = spec.template;
   return section.withEntries(
@@ -108,26 +109,27 @@ function routeService(service: CompiledService, routing: Routing): Section | und
 }
 
 function report({ spec, section }: CompiledService, routing: Routing, position: Position): void {
-  const notice = (what: string, hint?: string) => section.diagnostics.notice(position, what, hint);
-  const it = `\`${spec.name}\``;
+  const notice = (message: string, hint?: string) =>
+    section.diagnostics.notice(position, message, hint);
+  const subject = `\`${spec.name}\``;
   for (const { router, why } of routing.refused) {
     notice(
-      `the router \`${router.name}\` of ${it} is refused, and gets no requests: ${why}`,
+      `the router \`${router.name}\` of ${subject} is refused, and gets no requests: ${why}`,
       "change its labels, or write `x-ingress` with the protection that it needs",
     );
   }
   for (const { name, port, losses } of routing.accepted) {
-    for (const loss of losses) notice(`${it} is routed without ${loss}`);
+    for (const loss of losses) notice(`${subject} is routed without ${loss}`);
     if (!routing.portless.includes(name) || routing.isTraefik) continue;
     notice(
-      `the router \`${name}\` of ${it} names no port, so port ${port} is assumed`,
+      `the router \`${name}\` of ${subject} names no port, so port ${port} is assumed`,
       `add the label \`traefik.http.services.${name}.loadbalancer.server.port\``,
     );
   }
   const [unread] = routing.unread;
   if (unread !== undefined) {
     notice(
-      `\`${unread}\` of ${it} routes nothing: only HTTP routers of Traefik 2 and 3 are read`,
+      `\`${unread}\` of ${subject} routes nothing: only HTTP routers of Traefik 2 and 3 are read`,
       "use `ports` or `x-ingress`",
     );
   }

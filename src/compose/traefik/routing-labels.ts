@@ -10,11 +10,11 @@ import type { ProjectFiles } from "./mounted-files.ts";
 type Texts = Readonly<Record<string, string>>;
 
 /** Matches the Traefik and Caddy labels that define a route's host. */
-const routing =
+const routingLabel =
   /^(?:traefik\.(?:(?:http|tcp)\.routers\..+|(?:.+\.)?frontend)\.rule|caddy(?:_\d+)?)$/i;
 
 /** Reports each service that another proxy would route to, but Skein does not. */
-export function noticeRoutingLabels(
+export function reportRoutingLabels(
   services: readonly CompiledService[],
   {
     project,
@@ -22,7 +22,7 @@ export function noticeRoutingLabels(
   }: { readonly project: ProjectFiles; readonly usesTraefikLabels: boolean },
 ): void {
   let converted: ReadonlyMap<string, readonly Json[]> | undefined;
-  const entriesOf = ({ name }: ServiceSpec) => {
+  const findEntries = ({ name }: ServiceSpec) => {
     converted ??= convertibleEntries(
       services.map(({ spec }) => spec),
       project,
@@ -31,29 +31,31 @@ export function noticeRoutingLabels(
   };
   for (const { spec, section, position } of services) {
     if (spec.ingress.length > 0) continue;
-    const tell = (key: string, by: string, hint: string) =>
+    const report = (key: string, source: string, hint: string) =>
       section.diagnostics.notice(
         section.has(key) ? section.positionOf(key) : position,
-        `Skein does not route to \`${spec.name}\` by its ${by}`,
+        `Skein does not route to \`${spec.name}\` by its ${source}`,
         hint,
       );
     const labels = { ...spec.template.labels, ...spec.labels };
     const isTraefikOff = usesTraefikLabels || readBoolean(labels["traefik.enable"] ?? "") === false;
     const found = Object.keys(labels).find(
-      (name) => routing.test(name) && (isCaddy(name) || !isTraefikOff),
+      (name) => routingLabel.test(name) && (isCaddy(name) || !isTraefikOff),
     );
     if (found !== undefined) {
-      const hint = isCaddy(found) ? caddyHint(labels) : traefikHint(found, labels, entriesOf(spec));
-      const unless = /^traefik\.http\./i.test(found)
+      const hint = isCaddy(found)
+        ? caddyHint(labels)
+        : traefikHint(found, labels, findEntries(spec));
+      const condition = /^traefik\.http\./i.test(found)
         ? " without the top-level line `x-ingress-from: traefik`"
         : "";
-      tell(
+      report(
         Object.hasOwn(spec.labels, found) ? "deploy" : "labels",
-        `label \`${found}\`${unless}`,
+        `label \`${found}\`${condition}`,
         hint,
       );
     } else if (spec.template.environment["VIRTUAL_HOST"]) {
-      tell("environment", "variable `VIRTUAL_HOST`", nginxHint(spec));
+      report("environment", "variable `VIRTUAL_HOST`", nginxHint(spec));
     }
   }
 }
@@ -63,7 +65,7 @@ function isCaddy(label: string): boolean {
 }
 
 /** `others` are settings that the entries do not cover, and that may restrict access. */
-function writing(entries: readonly Json[], others: readonly string[] = []): string {
+function formatHint(entries: readonly Json[], others: readonly string[] = []): string {
   const written = JSON.stringify(entries, undefined, 1)
     .replace(/\n */g, " ")
     .replace(/([[{]) | ([\]}])/g, "$1$2");
@@ -74,12 +76,12 @@ function writing(entries: readonly Json[], others: readonly string[] = []): stri
 function traefikHint(found: string, labels: Texts, entries: readonly Json[] | undefined): string {
   if (/^traefik\.tcp\./i.test(found)) return "publish its port with `ports`";
   if (!/^traefik\.http\./i.test(found)) {
-    const hosts = listOf(/^Host:([^;]+)$/.exec(labels[found] ?? "")?.[1] ?? "HOST");
+    const hosts = splitList(/^Host:([^;]+)$/.exec(labels[found] ?? "")?.[1] ?? "HOST");
     const port = labels[found.replace(/frontend\.rule$/, "port")] ?? "PORT";
     const others = Object.keys(labels).filter(
       (name) => name !== found && name.includes(".frontend."),
     );
-    return writing(
+    return formatHint(
       hosts.map((host) => `${host}:${port}`),
       others,
     );
@@ -89,39 +91,39 @@ function traefikHint(found: string, labels: Texts, entries: readonly Json[] | un
   if (/"(?:basic_auth|\w+_headers)":/.test(JSON.stringify(entries))) {
     return "`skein convert` writes the equivalent `x-ingress`";
   }
-  return `${writing(entries)}, or see \`skein convert\``;
+  return `${formatHint(entries)}, or see \`skein convert\``;
 }
 
 /** Reads caddy-docker-proxy labels: `caddy: HOST` and `caddy.reverse_proxy: "{{upstreams 80}}"`. */
 function caddyHint(labels: Texts): string {
   const names = Object.keys(labels);
   const entries = names
-    .filter((name) => isCaddy(name) && routing.test(name))
+    .filter((name) => isCaddy(name) && routingLabel.test(name))
     .flatMap((site) => {
       const upstream = /^{{\s*upstreams(?: http)?(?: (\d+))?\s*}}$/.exec(
         labels[`${site}.reverse_proxy`] ?? "",
       );
       const port = upstream === null ? "PORT" : (upstream[1] ?? 80);
-      return listOf(labels[site] || "HOST").map(
+      return splitList(labels[site] || "HOST").map(
         (host) => `${host.replace(/^https?:\/\/|:\d+$/g, "") || "HOST"}:${port}`,
       );
     });
   const directives = names.flatMap(
     (name) => /^caddy(?:_\d+)?\.(?!reverse_proxy$)[^.]+/.exec(name) ?? [],
   );
-  return writing([...new Set(entries)], [...new Set(directives)]);
+  return formatHint([...new Set(entries)], [...new Set(directives)]);
 }
 
 /** nginx-proxy defaults to the only exposed port, which may be declared only in the image. */
 function nginxHint({ template: { environment, exposedPorts } }: ServiceSpec): string {
   const { VIRTUAL_HOST: hosts = "", VIRTUAL_PATH: path = "", VIRTUAL_PORT: named } = environment;
   const port = named || (exposedPorts.length === 1 ? exposedPorts[0] : "PORT");
-  return writing(
-    listOf(hosts).map((host) => `${host}${path.replace(/\/$/, "")}:${port}`),
+  return formatHint(
+    splitList(hosts).map((host) => `${host}${path.replace(/\/$/, "")}:${port}`),
     ["VIRTUAL_DEST", "VIRTUAL_PROTO", "NETWORK_ACCESS"].filter((name) => name in environment),
   );
 }
 
-function listOf(text: string): readonly string[] {
+function splitList(text: string): readonly string[] {
   return text.match(/[^\s,]+/g) ?? [];
 }

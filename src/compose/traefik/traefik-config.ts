@@ -2,7 +2,7 @@ import { containersOf } from "../../model/spec/pod.ts";
 import type { ServiceSpec, TaskTemplate } from "../../model/spec/service-spec.ts";
 import { joinPath } from "../../model/spec/storage/posix-paths.ts";
 import { MountedFiles, type ProjectFiles } from "./mounted-files.ts";
-import { type Labels, namesIn, under } from "./traefik-labels.ts";
+import { labelsUnder, namesIn, type TraefikLabels } from "./traefik-labels.ts";
 import {
   mergeSettings,
   parseFlags,
@@ -16,19 +16,19 @@ export type TraefikConfig = {
   /** The name of Traefik's Compose service. */
   readonly service?: string;
   /** The static configuration: flags, variables and `traefik.yml`. */
-  readonly settings: Labels;
+  readonly settings: TraefikLabels;
   /** The dynamic configuration of the file provider. */
-  readonly dynamic: Labels;
+  readonly dynamic: TraefikLabels;
   readonly entryPoints: readonly EntryPoint[];
   /** Why Traefik's access restrictions cannot be determined. */
-  readonly obstacle?: string | undefined;
+  readonly blocker?: string | undefined;
 };
 
 export type EntryPoint = {
   readonly name: string;
   /** Undefined unless the entry point is public, like Skein's HTTP and HTTPS ports. */
   readonly scheme: "http" | "https" | undefined;
-  readonly settings: Labels;
+  readonly settings: TraefikLabels;
 };
 
 /** Where Traefik looks for its static configuration, in this order. */
@@ -56,7 +56,7 @@ export function readTraefikConfig(
   const { service, spec, template } = traefik;
   const { settings, dynamic, unread } = readSources(template, new MountedFiles(template, project));
   const listening =
-    under(settings, "entrypoints").size > 0
+    labelsUnder(settings, "entrypoints").size > 0
       ? settings
       : new Map([["entrypoints.http.address", ":80"]]);
   return {
@@ -64,7 +64,7 @@ export function readTraefikConfig(
     settings,
     dynamic,
     entryPoints: findEntryPoints(listening, (port) => findPublicPort(spec, port)),
-    obstacle: second
+    blocker: second
       ? `\`${service}\` and \`${second.service}\` both run Traefik, and may protect different routes`
       : unread && `${unread} of \`${service}\` cannot be read here, and may protect any route`,
   };
@@ -109,11 +109,11 @@ function readSources(template: TaskTemplate, files: MountedFiles) {
 }
 
 function findEntryPoints(
-  all: Labels,
+  all: TraefikLabels,
   publish: (port: number) => number | undefined,
 ): readonly EntryPoint[] {
-  return namesIn(under(all, "entrypoints")).map((name) => {
-    const settings = under(all, `entrypoints.${name}`);
+  return namesIn(labelsUnder(all, "entrypoints")).map((name) => {
+    const settings = labelsUnder(all, `entrypoints.${name}`);
     const address = settings.get("address");
     if (address === undefined) return { name, settings, scheme: schemeByName(name) };
     const [, port] = /^(?:0\.0\.0\.0|\[::\])?:(\d+)(?:\/tcp)?$/.exec(address) ?? [];

@@ -5,27 +5,27 @@ import { fieldValue, framingField, kindOfHash } from "../../model/spec/network/r
 import type { Json } from "../../model/spec/service-spec.ts";
 import { readBoolean } from "../../model/spec/values.ts";
 import { splitUsers } from "../compile/ingress/compile-route-rules.ts";
-import { type Labels, listAt, localName, namesIn, under } from "./traefik-labels.ts";
+import { labelsUnder, listAt, localName, namesIn, type TraefikLabels } from "./traefik-labels.ts";
 
 /** The options of an `x-ingress` entry. */
-export type Keys = Readonly<Record<string, Json>>;
+export type IngressKeys = Readonly<Record<string, Json>>;
 
 type Middleware = {
   readonly name: string;
   readonly kind: string | undefined;
-  readonly settings: Labels;
+  readonly settings: TraefikLabels;
   /** The entry point that applies it to all its routers. */
   readonly entryPoint?: string;
 };
-type Place = { readonly host: string; readonly path: string; readonly hasTls: boolean };
+type RouteTarget = { readonly host: string; readonly path: string; readonly hasTls: boolean };
 
-type Kind = {
+type Translator = {
   /** The settings that `keys` translates. */
   readonly reads: RegExp;
   /** Settings that neither block nor change a request. Any other setting prevents conversion. */
-  readonly spares?: RegExp;
+  readonly ignores?: RegExp;
   /** Returns undefined if there is no equivalent. */
-  readonly keys: (settings: Labels, place: Place) => Keys | undefined;
+  readonly keys: (settings: TraefikLabels, target: RouteTarget) => IngressKeys | undefined;
 };
 
 /** `headers` settings that map to one response header, with the fixed value of boolean ones. */
@@ -39,8 +39,8 @@ const namedHeaders: Readonly<Record<string, readonly [name: string, value?: stri
   permissionspolicy: ["Permissions-Policy"],
 };
 
-const kinds = new Map(
-  Object.entries<Kind>({
+const translators = new Map(
+  Object.entries<Translator>({
     redirectscheme: {
       reads: /^(?:scheme|port|permanent)$/,
       keys: (settings) => (settings.get("scheme") === "https" ? {} : undefined),
@@ -55,16 +55,16 @@ const kinds = new Map(
       reads: new RegExp(
         `^(?:custom\\w+headers\\..+|sts\\w+|${Object.keys(namedHeaders).join("|")})$`,
       ),
-      spares: /^(?!allowedhosts)/,
+      ignores: /^(?!allowedhosts)/,
       keys: headerKeys,
     },
-    basicauth: { reads: /^(?:users(?!file)|removeheader)/, spares: /^realm$/, keys: userKeys },
-    compress: { reads: /^$/, spares: /./, keys: () => ({ compress: true }) },
-    retry: { reads: /^$/, spares: /./, keys: () => ({}) },
+    basicauth: { reads: /^(?:users(?!file)|removeheader)/, ignores: /^realm$/, keys: userKeys },
+    compress: { reads: /^$/, ignores: /./, keys: () => ({ compress: true }) },
+    retry: { reads: /^$/, ignores: /./, keys: () => ({}) },
     ratelimit: { reads: /^(?:average|period|burst)$/, keys: rateKeys },
     buffering: {
       reads: /^maxrequestbodybytes$/,
-      spares: /./,
+      ignores: /./,
       keys: (settings) =>
         present({ max_body: Number(settings.get("maxrequestbodybytes")) || undefined }),
     },
@@ -74,52 +74,56 @@ const kinds = new Map(
 const maxChainDepth = 3;
 
 /** Resolves the middlewares of a router or chain, and flattens chains. `file` has all labels. */
-export function middlewaresOf(owner: Labels, file: Labels, depth = 0): readonly Middleware[] {
+export function resolveMiddlewares(
+  owner: TraefikLabels,
+  file: TraefikLabels,
+  depth = 0,
+): readonly Middleware[] {
   return listAt(owner, "middlewares").flatMap((name) => {
-    const labels = under(file, `http.middlewares.${localName(name)}`);
+    const labels = labelsUnder(file, `http.middlewares.${localName(name)}`);
     const kind = namesIn(labels).join(", ") || undefined;
-    const settings = under(labels, kind ?? "");
+    const settings = labelsUnder(labels, kind ?? "");
     const isChain =
       kind === "chain" && listAt(settings, "middlewares").length > 0 && depth < maxChainDepth;
-    return isChain ? middlewaresOf(settings, file, depth + 1) : { name, kind, settings };
+    return isChain ? resolveMiddlewares(settings, file, depth + 1) : { name, kind, settings };
   });
 }
 
 /** Returns the equivalent options for one host and path, or the first middleware that has none. */
-export function translate(
+export function translateMiddlewares(
   middlewares: readonly Middleware[],
-  place: Place,
-): { readonly keys: Keys; readonly obstacle?: string } {
-  let keys: Keys = {};
+  target: RouteTarget,
+): { readonly keys: IngressKeys; readonly blocker?: string } {
+  let keys: IngressKeys = {};
   for (const { name, kind = "not in this file", settings, entryPoint } of middlewares) {
     const origin = entryPoint ? `, set for the whole entry point \`${entryPoint}\`,` : "";
-    const known = kinds.get(kind);
+    const known = translators.get(kind);
     const isRead = settings
       .keys()
-      .every((key) => known?.reads.test(key) || known?.spares?.test(key));
-    const own = isRead ? known?.keys(settings, place) : undefined;
-    const both = own && joined(keys, own);
+      .every((key) => known?.reads.test(key) || known?.ignores?.test(key));
+    const own = isRead ? known?.keys(settings, target) : undefined;
+    const both = own && mergeKeys(keys, own);
     if (both === undefined)
       return {
         keys,
-        obstacle: `its middleware \`${name}\` (${kind})${origin} may block or change requests`,
+        blocker: `its middleware \`${name}\` (${kind})${origin} may block or change requests`,
       };
     keys = both;
   }
   return { keys };
 }
 
-export function lossesOf({ name, kind = "", settings }: Middleware): readonly string[] {
-  const lost = [...settings.keys()].filter((key) => !kinds.get(kind)?.reads.test(key));
+export function listDroppedSettings({ name, kind = "", settings }: Middleware): readonly string[] {
+  const lost = [...settings.keys()].filter((key) => !translators.get(kind)?.reads.test(key));
   return lost.map((key) => `\`${key}\` of the middleware \`${name}\``);
 }
 
 /** Requests pass through middlewares in order, and responses in reverse order. */
-function joined(first: Keys, second: Keys): Keys | undefined {
+function mergeKeys(first: IngressKeys, second: IngressKeys): IngressKeys | undefined {
   const names = [first, second].flatMap(Object.keys).filter((key) => !key.endsWith("_headers"));
-  const concerns = names.map((key) => key.replace(/^(?:strip_prefix|redirect)$/, "rewrite"));
-  if (new Set(concerns).size < concerns.length) return undefined;
-  const merged = (key: string, ...all: Keys[]) => ({
+  const features = names.map((key) => key.replace(/^(?:strip_prefix|redirect)$/, "rewrite"));
+  if (new Set(features).size < features.length) return undefined;
+  const merged = (key: string, ...all: IngressKeys[]) => ({
     [key]: Object.assign({}, ...all.map((keys) => keys[key])),
   });
   return present({
@@ -130,7 +134,7 @@ function joined(first: Keys, second: Keys): Keys | undefined {
   });
 }
 
-function stripKeys(settings: Labels, { path }: Place): Keys | undefined {
+function stripKeys(settings: TraefikLabels, { path }: RouteTarget): IngressKeys | undefined {
   const prefix = listAt(settings, "prefixes").find(
     (each) => each.startsWith(path) || path.startsWith(each),
   );
@@ -139,32 +143,35 @@ function stripKeys(settings: Labels, { path }: Place): Keys | undefined {
 }
 
 /** Supports patterns that match only the host and keep the rest, such as removing `www.`. */
-function redirectKeys(settings: Labels, { host, path, hasTls }: Place): Keys | undefined {
+function redirectKeys(
+  settings: TraefikLabels,
+  { host, path, hasTls }: RouteTarget,
+): IngressKeys | undefined {
   const pattern = settings.get("regex")?.replaceAll("\\/", "/") ?? "";
   const shape =
     /^\^?http(?:s\??)?:\/\/(?:\((?:\?:)?www\\?\.\)\?)?(?:[\w.-]|\\\.)*\/?\(\.[*+]\)\$?$/;
   if (!shape.test(pattern)) return undefined;
   const rest = "/\0";
-  const asked = `${hasTls ? "https" : "http"}://${host}${rest}`;
-  const sent = asked.replace(
+  const requestUrl = `${hasTls ? "https" : "http"}://${host}${rest}`;
+  const redirectUrl = requestUrl.replace(
     new RegExp(pattern),
     (settings.get("replacement") ?? "").replace(/\$\{(\d)\}/g, "$$0$1"),
   );
-  if (sent === asked) return {};
-  const to = sent.endsWith(rest) ? sent.slice(0, -rest.length) + path : sent;
+  if (redirectUrl === requestUrl) return {};
+  const to = redirectUrl.endsWith(rest) ? redirectUrl.slice(0, -rest.length) + path : redirectUrl;
   if (/[\0$?#]/.test(to) || (URL.parse(to)?.hostname ?? host) === host) return undefined;
   return {
     redirect: present({
       to,
       permanent: isOn(settings, "permanent"),
-      keep_path: to === sent ? false : undefined,
+      keep_path: to === redirectUrl ? false : undefined,
     }),
   };
 }
 
-function headerKeys(settings: Labels): Keys | undefined {
+function headerKeys(settings: TraefikLabels): IngressKeys | undefined {
   const custom = (key: string) =>
-    [...under(settings, key)].map(
+    [...labelsUnder(settings, key)].map(
       ([name, value]) => [name.replace(/\b[a-z]/g, (first) => first.toUpperCase()), value] as const,
     );
   const named = Object.entries(namedHeaders).flatMap(([key, [name, fixed]]) => {
@@ -195,7 +202,7 @@ function headerKeys(settings: Labels): Keys | undefined {
 }
 
 /** Does not split lists, since a whole list may come from one variable. */
-function userKeys(settings: Labels): Keys | undefined {
+function userKeys(settings: TraefikLabels): IngressKeys | undefined {
   const lists = [...settings].flatMap(([key, value]) => (key.startsWith("users") ? value : []));
   const hashes = lists.flatMap(splitUsers).map((user) => /^[^:]+:(.*)/.exec(user)?.[1] ?? "");
   if (hashes.length === 0 || !hashes.every(kindOfHash)) return undefined;
@@ -203,13 +210,13 @@ function userKeys(settings: Labels): Keys | undefined {
   return present({ basic_auth: lists, request_headers: removed });
 }
 
-function rateKeys(settings: Labels): Keys | undefined {
+function rateKeys(settings: TraefikLabels): IngressKeys | undefined {
   const requests = Number(settings.get("average") ?? 0);
   if (requests === 0) return {};
   const per = (settings.get("period") ?? "1").replace(/\d$/, "$&s");
   return { rate_limit: { requests, per, burst: Number(settings.get("burst")) || 1 } };
 }
 
-function isOn(settings: Labels, key: string): true | undefined {
+function isOn(settings: TraefikLabels, key: string): true | undefined {
   return readBoolean(settings.get(key) ?? "") || undefined;
 }

@@ -8,18 +8,23 @@ import {
   resolveEntryPoints,
   type TraefikConfig,
 } from "./traefik-config.ts";
-import { type Labels, listAt, localName, namesIn, under } from "./traefik-labels.ts";
-import { type Keys, lossesOf, middlewaresOf, translate } from "./traefik-middlewares.ts";
-import { type Match, readTraefikRule } from "./traefik-rule.ts";
+import { labelsUnder, listAt, localName, namesIn, type TraefikLabels } from "./traefik-labels.ts";
+import {
+  type IngressKeys,
+  listDroppedSettings,
+  resolveMiddlewares,
+  translateMiddlewares,
+} from "./traefik-middlewares.ts";
+import { type RuleMatch, readTraefikRule } from "./traefik-rule.ts";
 
 /** An HTTP router of Traefik 2 or 3, as labels describe it. */
-export type Router = {
+export type TraefikRouter = {
   readonly name: string;
   /** The Compose service's name. */
   readonly service: string;
-  readonly matches: readonly Match[];
+  readonly matches: readonly RuleMatch[];
   /** The `x-ingress` options for each match, from its middlewares and its service. */
-  readonly keys: readonly Keys[];
+  readonly keys: readonly IngressKeys[];
   readonly priority: number;
   /** `PORT` is a placeholder in hints. */
   readonly port: number | "PORT" | undefined;
@@ -33,21 +38,21 @@ export type Router = {
   /** It has middlewares besides that redirect, which requests over HTTPS may pass. */
   readonly mayProtect: boolean;
   /** Why `x-ingress` would not be equivalent, and might allow unauthorized access. */
-  readonly obstacle: string | undefined;
+  readonly blocker: string | undefined;
   /** The settings that the conversion drops. */
   readonly losses: readonly string[];
 };
 
 type Labelled = {
   readonly service: string;
-  readonly labels: Labels;
+  readonly labels: TraefikLabels;
   /** Includes non-Traefik labels. */
-  readonly allLabels: Labels;
+  readonly allLabels: TraefikLabels;
   readonly ports: readonly number[];
 };
 type File = {
   /** The merged labels of all services. */
-  readonly labels: Labels;
+  readonly labels: TraefikLabels;
   /** Labels to which services give different values. */
   readonly conflicts: readonly string[];
   readonly config: TraefikConfig;
@@ -59,33 +64,33 @@ const routerSetting =
 /** The routers of a manifest, and for each service the labels that belong to none. */
 export function readTraefikLabels(specs: readonly ServiceSpec[], project: ProjectFiles) {
   const config = readTraefikConfig(specs, project);
-  const all = specs.flatMap(labelledOf);
+  const all = specs.flatMap(readLabels);
   const pairs = all.flatMap((each) => [...each.labels]);
   const merged = new Map(pairs);
   const conflicts = pairs.flatMap(([key, value]) => (merged.get(key) === value ? [] : key));
   const file = { labels: merged, conflicts, config };
-  const isUsual = providerSetting(config, "exposedbydefault") ?? "true";
-  const enabled = all.filter(({ labels }) => readBoolean(labels.get("enable") ?? isUsual));
-  const routersOf = (each: Labelled) =>
-    namesIn(under(each.labels, "http.routers")).map((name) => routerOf(name, each, file));
+  const enabledByDefault = providerSetting(config, "exposedbydefault") ?? "true";
+  const enabled = all.filter(({ labels }) => readBoolean(labels.get("enable") ?? enabledByDefault));
+  const readRouters = (each: Labelled) =>
+    namesIn(labelsUnder(each.labels, "http.routers")).map((name) => readRouter(name, each, file));
   // These never become routes, but one of them may guard a path of a labelled service.
-  const inFiles = routersOf({
+  const inFiles = readRouters({
     service: config.service ?? "",
     labels: config.dynamic,
     allLabels: new Map(),
     ports: [],
   }).map((router) => ({
     ...router,
-    obstacle: "it is defined in a file of Traefik, not by labels",
+    blocker: "it is defined in a file of Traefik, not by labels",
   }));
   return {
     config,
-    routers: [...enabled.flatMap(routersOf), ...inFiles],
+    routers: [...enabled.flatMap(readRouters), ...inFiles],
     others: enabled.map(({ service, labels }) => ({ service, labels: unreadLabels(labels) })),
   };
 }
 
-function unreadLabels(labels: Labels): readonly string[] {
+function unreadLabels(labels: TraefikLabels): readonly string[] {
   const others = [...labels.keys()].filter(
     (key) => !/^(?:enable$|constraint|(?:http|docker|swarm)\.)/.test(key),
   );
@@ -101,40 +106,46 @@ function providerSetting({ settings }: TraefikConfig, key: string): string | und
   return settings.get(`providers.docker.${key}`) ?? settings.get(`providers.swarm.${key}`);
 }
 
-function labelledOf(spec: ServiceSpec): readonly Labelled[] {
+function readLabels(spec: ServiceSpec): readonly Labelled[] {
   return containersOf(spec.template).map(({ name, role, template }) => {
     const pairs = Object.entries({ ...template.labels, ...(role === "main" && spec.labels) });
     const labels = new Map(pairs.map(([key, value]) => [key.toLowerCase(), value]));
     return {
       service: name || spec.name,
-      labels: under(labels, "traefik"),
+      labels: labelsUnder(labels, "traefik"),
       allLabels: labels,
       ports: template.exposedPorts,
     };
   });
 }
 
-function routerOf(
+function readRouter(
   name: string,
   { service, labels, allLabels, ports }: Labelled,
   file: File,
-): Router {
-  const own = under(labels, `http.routers.${name}`);
+): TraefikRouter {
+  const own = labelsUnder(labels, `http.routers.${name}`);
   const rule = own.get("rule") ?? "";
-  const backend = backendOf(own, labels);
+  const backend = findBackend(own, labels);
   const port = backend?.get("server.port") ?? (ports.length === 1 ? `${ports[0]}` : "");
   const { config } = file;
   const named = listAt(own, "entrypoints").map((each) => each.toLowerCase());
   const entryPoints = resolveEntryPoints(named, config);
   const open = entryPoints.filter(({ scheme }) => scheme !== undefined);
   const inherited = open.flatMap(({ name: entryPoint, settings }) =>
-    middlewaresOf(under(settings, "http"), file.labels).map((each) => ({ ...each, entryPoint })),
+    resolveMiddlewares(labelsUnder(settings, "http"), file.labels).map((each) => ({
+      ...each,
+      entryPoint,
+    })),
   );
   const byName = new Map(
-    [...inherited, ...middlewaresOf(own, file.labels)].map((each) => [localName(each.name), each]),
+    [...inherited, ...resolveMiddlewares(own, file.labels)].map((each) => [
+      localName(each.name),
+      each,
+    ]),
   );
   const middlewares = [...byName.values()];
-  const schemes = schemesOf(
+  const schemes = resolveSchemes(
     own,
     open,
     middlewares.map(({ kind }) => kind),
@@ -142,10 +153,10 @@ function routerOf(
   const { hasTls } = schemes;
   const matches = readTraefikRule(rule);
   const translated = matches.map(({ host = "", path = "/" }) =>
-    translate(middlewares, { host, path, hasTls }),
+    translateMiddlewares(middlewares, { host, path, hasTls }),
   );
   const onlyRedirects = translated.every(({ keys }) => "redirect" in keys);
-  const isOrdered =
+  const hasCertResolver =
     own.has("tls.certresolver") ||
     open.some(({ settings }) => settings.has("http.tls.certresolver"));
   return {
@@ -157,16 +168,16 @@ function routerOf(
     port: readPort(port),
     entryPoints: entryPoints.map((each) => each.name),
     ...schemes,
-    obstacle:
-      translated.find(({ obstacle }) => obstacle)?.obstacle ??
-      config.obstacle ??
-      obstacleAtEntry(own, entryPoints, config) ??
-      obstacleInLabels(own, file) ??
-      obstacleInConstraints(allLabels, config) ??
-      (onlyRedirects ? undefined : obstacleAtBackend(backend)),
+    blocker:
+      translated.find(({ blocker }) => blocker)?.blocker ??
+      config.blocker ??
+      checkEntryPoints(own, entryPoints, config) ??
+      checkLabels(own, file) ??
+      checkConstraints(allLabels, config) ??
+      (onlyRedirects ? undefined : checkBackend(backend)),
     losses: [
-      ...(hasTls && !isOrdered ? ["Traefik's certificate (Skein gets one of its own)"] : []),
-      ...middlewares.flatMap(lossesOf),
+      ...(hasTls && !hasCertResolver ? ["Traefik's certificate (Skein gets one of its own)"] : []),
+      ...middlewares.flatMap(listDroppedSettings),
       ...namesIn(backend ?? new Map())
         .filter((key) => key !== "server" && key !== "sticky" && backend?.get(key) !== "true")
         .map((key) => `\`loadbalancer.${key}\``),
@@ -174,21 +185,21 @@ function routerOf(
   };
 }
 
-function schemesOf(
-  router: Labels,
+function resolveSchemes(
+  router: TraefikLabels,
   entryPoints: readonly EntryPoint[],
   middlewareKinds: readonly (string | undefined)[],
-): Pick<Router, "hasTls" | "servesPlain" | "isRedirect" | "mayProtect"> {
+): Pick<TraefikRouter, "hasTls" | "servesPlain" | "isRedirect" | "mayProtect"> {
   const isNamed = listAt(router, "entrypoints").length > 0;
-  const demandsTls = hasOn(router, "tls");
+  const demandsTls = isEnabled(router, "tls");
   const hasTls =
     demandsTls ||
     entryPoints.some(
-      ({ scheme, settings }) => (isNamed && scheme === "https") || hasOn(settings, "http.tls"),
+      ({ scheme, settings }) => (isNamed && scheme === "https") || isEnabled(settings, "http.tls"),
     );
   const plain = entryPoints.filter(({ scheme }) => scheme === "http");
   const isOnlyPlain = plain.length > 0 && plain.length === entryPoints.length;
-  const entryRedirects = plain.some(({ settings }) => hasOn(settings, "http.redirections"));
+  const entryRedirects = plain.some(({ settings }) => isEnabled(settings, "http.redirections"));
   const redirects = middlewareKinds.includes("redirectscheme");
   const isAtPlain = isNamed ? plain.length > 0 : undefined;
   return {
@@ -199,20 +210,20 @@ function schemesOf(
   };
 }
 
-function backendKeys(backend: Labels = new Map()): Keys {
+function backendKeys(backend: TraefikLabels = new Map()): IngressKeys {
   return {
-    ...(hasOn(backend, "sticky") && { sticky: true }),
+    ...(isEnabled(backend, "sticky") && { sticky: true }),
     ...(backend.get("server.scheme") === "h2c" && { app_protocol: "h2c" }),
   };
 }
 
 /** Any setting of a feature turns it on. */
-function hasOn(labels: Labels, feature: string): boolean {
+function isEnabled(labels: TraefikLabels, feature: string): boolean {
   return labels.entries().some(([key, value]) => key.startsWith(feature) && value !== "false");
 }
 
-function obstacleAtEntry(
-  router: Labels,
+function checkEntryPoints(
+  router: TraefikLabels,
   entryPoints: readonly EntryPoint[],
   { dynamic }: TraefikConfig,
 ): string | undefined {
@@ -225,13 +236,13 @@ function obstacleAtEntry(
   if (strict !== undefined) {
     return `the TLS options of the whole entry point \`${strict.name}\` may require client certificates`;
   }
-  return hasOn(dynamic, "tls.options.default.clientauth")
+  return isEnabled(dynamic, "tls.options.default.clientauth")
     ? "Traefik's default TLS options require client certificates"
     : undefined;
 }
 
 /** Traefik serves no router with an unknown setting, or with a middleware that is defined twice. */
-function obstacleInLabels(router: Labels, { labels, conflicts }: File): string | undefined {
+function checkLabels(router: TraefikLabels, { labels, conflicts }: File): string | undefined {
   const unknown = router.keys().find((key) => !routerSetting.test(key));
   if (unknown !== undefined)
     return `its setting \`${unknown}\` is unknown, and may restrict access`;
@@ -246,7 +257,7 @@ function obstacleInLabels(router: Labels, { labels, conflicts }: File): string |
 }
 
 /** Only a single `Label(KEY, VALUE)` is evaluated. */
-function obstacleInConstraints(labels: Labels, config: TraefikConfig): string | undefined {
+function checkConstraints(labels: TraefikLabels, config: TraefikConfig): string | undefined {
   const constraints = providerSetting(config, "constraints");
   if (!constraints) return undefined;
   const [, key, value] = /^Label\(`([^`]+)`,\s*`([^`]*)`\)$/.exec(constraints) ?? [];
@@ -255,14 +266,15 @@ function obstacleInConstraints(labels: Labels, config: TraefikConfig): string | 
 }
 
 /** Undefined if the router's backend is not the container that has its labels. */
-function backendOf(router: Labels, labels: Labels): Labels | undefined {
-  const names = namesIn(under(labels, "http.services"));
-  const said = router.get("service");
-  if (said === undefined ? names.length > 1 : !names.includes(localName(said))) return undefined;
-  return under(labels, `http.services.${localName(said ?? names[0] ?? "")}.loadbalancer`);
+function findBackend(router: TraefikLabels, labels: TraefikLabels): TraefikLabels | undefined {
+  const names = namesIn(labelsUnder(labels, "http.services"));
+  const declared = router.get("service");
+  if (declared === undefined ? names.length > 1 : !names.includes(localName(declared)))
+    return undefined;
+  return labelsUnder(labels, `http.services.${localName(declared ?? names[0] ?? "")}.loadbalancer`);
 }
 
-function obstacleAtBackend(backend: Labels | undefined): string | undefined {
+function checkBackend(backend: TraefikLabels | undefined): string | undefined {
   if (backend === undefined || backend.has("server.url"))
     return "it does not lead to a single port of this service";
   const scheme = backend.get("server.scheme") ?? "http";

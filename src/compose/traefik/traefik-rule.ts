@@ -1,7 +1,7 @@
 // Parses a Traefik router rule into host and path matches.
 
 /** One alternative of a rule. Alternatives are joined by `||`. */
-export type Match = {
+export type RuleMatch = {
   /** Absent means any host. */
   readonly host?: string;
   readonly path?: string;
@@ -9,46 +9,46 @@ export type Match = {
   readonly isNarrower?: true;
 };
 
-const unknown: readonly Match[] = [{ isNarrower: true }];
-const maxWords = 500;
+const unknown: readonly RuleMatch[] = [{ isNarrower: true }];
+const maxTokens = 500;
 const maxMatches = 500;
 
 /** A rule that cannot be parsed is assumed to match any request. */
-export function readTraefikRule(rule: string): readonly Match[] {
-  const words = [...(rule.match(/\w{1,20}\((?:`[^`]*`|"[^"]*"|[\s,])*\)|&&|\|\||\S/g) ?? [])];
-  if (words.length > maxWords) return unknown;
-  const take = (word: string) => words[0] === word && words.shift() !== undefined;
+export function readTraefikRule(rule: string): readonly RuleMatch[] {
+  const tokens = [...(rule.match(/\w{1,20}\((?:`[^`]*`|"[^"]*"|[\s,])*\)|&&|\|\||\S/g) ?? [])];
+  if (tokens.length > maxTokens) return unknown;
+  const take = (token: string) => tokens[0] === token && tokens.shift() !== undefined;
 
-  function any(): readonly Match[] {
-    const first = all();
-    return take("||") ? [...first, ...any()] : first;
+  function parseOr(): readonly RuleMatch[] {
+    const first = parseAnd();
+    return take("||") ? [...first, ...parseOr()] : first;
   }
-  function all(): readonly Match[] {
-    const first = one();
+  function parseAnd(): readonly RuleMatch[] {
+    const first = parseTerm();
     if (!take("&&")) return first;
-    const rest = all();
+    const rest = parseAnd();
     if (first.length * rest.length > maxMatches) return unknown;
-    return first.flatMap((left) => rest.map((right) => both(left, right)));
+    return first.flatMap((left) => rest.map((right) => intersect(left, right)));
   }
-  function one(): readonly Match[] {
+  function parseTerm(): readonly RuleMatch[] {
     if (take("!")) {
-      one();
+      parseTerm();
       return unknown;
     }
-    if (!take("(")) return matcher(words.shift() ?? "");
-    const inner = any();
+    if (!take("(")) return parseMatcher(tokens.shift() ?? "");
+    const inner = parseOr();
     return take(")") ? inner : unknown;
   }
 
-  const matches = any();
-  return words.length === 0 ? matches : unknown;
+  const matches = parseOr();
+  return tokens.length === 0 ? matches : unknown;
 }
 
-function matcher(call: string): readonly Match[] {
+function parseMatcher(call: string): readonly RuleMatch[] {
   const name = call.split("(")[0]?.toLowerCase();
   const values = (call.match(/`[^`]*`|"[^"]*"/g) ?? []).map((each) => each.slice(1, -1));
   if (values.length === 0) return unknown;
-  return values.flatMap((value): Match | readonly Match[] => {
+  return values.flatMap((value): RuleMatch | readonly RuleMatch[] => {
     // Braces hold a pattern in version 2.
     const isPath = /^\/[\w./~%@+-]*$/.test(value);
     if (name === "pathprefix" && isPath) return { path: value };
@@ -59,7 +59,7 @@ function matcher(call: string): readonly Match[] {
   });
 }
 
-function both(left: Match, right: Match): Match {
+function intersect(left: RuleMatch, right: RuleMatch): RuleMatch {
   const isTwice = Boolean((left.host && right.host) || (left.path && right.path));
   return { ...left, ...right, ...(isTwice && { isNarrower: true }) };
 }

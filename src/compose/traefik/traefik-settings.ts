@@ -2,13 +2,13 @@
 
 import { parse } from "yaml";
 import type { TaskTemplate } from "../../model/spec/service-spec.ts";
-import type { Labels } from "./traefik-labels.ts";
+import type { TraefikLabels } from "./traefik-labels.ts";
 
 /** One setting of Traefik under its dotted name, whichever syntax it was written in. */
 export type Setting = readonly [key: string, value: string];
 
 /** Later settings override earlier ones, except that no middleware is dropped. */
-export function mergeSettings(settings: readonly Setting[]): Labels {
+export function mergeSettings(settings: readonly Setting[]): TraefikLabels {
   const merged = new Map<string, string>();
   for (const [written, value] of settings) {
     const key = written.toLowerCase();

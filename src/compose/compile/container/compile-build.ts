@@ -3,11 +3,11 @@
 import { type BuildSpec, serviceOfContext } from "../../../model/spec/images/build-spec.ts";
 import { isImageName } from "../../../model/spec/images/image-name.ts";
 import { isPinned } from "../../../model/spec/images/image-reference.ts";
-import { longBuild } from "../../load/build-tree.ts";
+import { expandBuild } from "../../load/build-tree.ts";
 import { openSection, Section } from "../../load/section.ts";
-import { shortened } from "../../schema/tree.ts";
+import { excerpt } from "../../schema/tree.ts";
 import type { CompiledService } from "../compile-service.ts";
-import { startOrder } from "../start-order.ts";
+import { sortByDependencies } from "../start-order.ts";
 import { compileUlimits } from "./compile-engine-parts.ts";
 
 type Service = {
@@ -26,17 +26,16 @@ export function compileBuilds(services: readonly Service[], top: Section): reado
     const { image } = service.compiled.spec.template;
     if (keys) builds.set(service.name, { service: service.name, image, keys });
   }
-  const basesOf = (name: string) =>
+  const listBases = (name: string) =>
     Object.values(builds.get(name)?.keys.additional_contexts ?? {}).flatMap(
       (each) => serviceOfContext(each) ?? [],
     );
-  const order = startOrder([...builds.keys()], basesOf);
+  const order = sortByDependencies([...builds.keys()], listBases);
   for (const { name, section } of services) {
-    const report = (what: string) => section.diagnostics.problem(section.positionOf("build"), what);
-    for (const base of basesOf(name).filter((each) => !builds.has(each))) {
-      report(
-        `the context \`service:${shortened(base)}\` does not refer to a service with \`build\``,
-      );
+    const report = (message: string) =>
+      section.diagnostics.problem(section.positionOf("build"), message);
+    for (const base of listBases(name).filter((each) => !builds.has(each))) {
+      report(`the context \`service:${excerpt(base)}\` does not refer to a service with \`build\``);
     }
     if (order.kind !== "ordered" && order.items[0] === name) {
       report(`these builds depend on each other's images: ${order.items.join(", ")}`);
@@ -52,15 +51,15 @@ function compileKeys(
   const tree = section.tree("build");
   const { diagnostics } = section;
   const where = { section: "build", where: "in `build`", prefix: "build.", diagnostics } as const;
-  const build = tree && openSection(longBuild(tree), where);
+  const build = tree && openSection(expandBuild(tree), where);
   if (build === undefined) return undefined;
   const { image } = compiled.spec.template;
   if (isPinned(image) || image.startsWith("/")) {
     section.reject("image", "a valid name for a built image, such as `example/web:1.2`");
   }
   if (build.has("dockerfile") && build.has("dockerfile_inline")) {
-    const what = "`build` has both `dockerfile` and `dockerfile_inline`";
-    diagnostics.problem(build.positionOf("dockerfile"), what, "remove one of them");
+    const message = "`build` has both `dockerfile` and `dockerfile_inline`";
+    diagnostics.problem(build.positionOf("dockerfile"), message, "remove one of them");
   }
   const list = (key: string) => build.texts(key).map(({ text }) => text);
   const variable = (name: string) =>
@@ -69,9 +68,9 @@ function compileKeys(
     context: build.text("context") ?? ".",
     dockerfile: build.text("dockerfile"),
     dockerfile_inline: build.text("dockerfile_inline"),
-    args: valuesOf(build, "args", (text, name) => text ?? variable(name)),
+    args: readPairs(build, "args", (text, name) => text ?? variable(name)),
     target: build.text("target"),
-    labels: valuesOf(build, "labels", (text) => text ?? ""),
+    labels: readPairs(build, "labels", (text) => text ?? ""),
     tags: compileTags(build),
     platforms: compilePlatforms(section, list("platforms")),
     pull: build.boolean("pull"),
@@ -79,7 +78,7 @@ function compileKeys(
     no_cache_filter: list("no_cache_filter"),
     cache_from: list("cache_from"),
     cache_to: list("cache_to"),
-    additional_contexts: valuesOf(build, "additional_contexts", (text) => text ?? "."),
+    additional_contexts: readPairs(build, "additional_contexts", (text) => text ?? "."),
     secrets: compileSecrets(build, top),
     ssh: [...build.pairs("ssh")].map(([id, { text }]) => (text ? `${id}=${text}` : id)),
     network: build.text("network"),
@@ -97,7 +96,7 @@ function compileKeys(
   };
 }
 
-function valuesOf(
+function readPairs(
   build: Section,
   key: string,
   read: (text: string | undefined, name: string) => string | undefined,
@@ -113,8 +112,8 @@ function valuesOf(
 function compileTags(build: Section): string[] {
   return build.texts("tags").map(({ text, position }) => {
     if (!isImageName(text) || isPinned(text)) {
-      const what = `\`${shortened(text)}\` is not a valid image tag`;
-      build.diagnostics.problem(position, what, "write one such as `example/web:1.2`");
+      const message = `\`${excerpt(text)}\` is not a valid image tag`;
+      build.diagnostics.problem(position, message, "write one such as `example/web:1.2`");
     }
     return text;
   });
@@ -138,9 +137,9 @@ function compileSecrets(build: Section, top: Section): BuildSpec["keys"]["secret
       secret?.kind !== "map" ||
       !(secret.entries.has("file") || secret.entries.has("environment"))
     ) {
-      const what = `the build has no value for the secret \`${shortened(source)}\``;
+      const message = `the build has no value for the secret \`${excerpt(source)}\``;
       const hint = "declare it under the top-level `secrets`, with `file` or `environment`";
-      build.diagnostics.problem(item.position, what, hint);
+      build.diagnostics.problem(item.position, message, hint);
     }
     return { source, target: (isLong ? item.text("target") : undefined) ?? source };
   });

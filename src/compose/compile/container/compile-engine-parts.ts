@@ -6,8 +6,8 @@ import type { EngineOptions } from "../../../model/spec/service-spec.ts";
 import { readInteger } from "../../../model/spec/values.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import { Section } from "../../load/section.ts";
-import { shortened } from "../../schema/tree.ts";
-import { cdiNameOf } from "../deploy/compile-equipment.ts";
+import { excerpt } from "../../schema/tree.ts";
+import { readCdiName } from "../deploy/compile-equipment.ts";
 
 /** `HOST:ADDRESS` or `HOST=ADDRESS`; a host may have several addresses. */
 export function compileExtraHosts(
@@ -23,8 +23,8 @@ export function compileExtraHosts(
         .split(/\s+/)
         .map((name) => ({ host: name, address }));
     }
-    const what = `\`${shortened(text)}\` is not a valid \`extra_hosts\` entry`;
-    diagnostics.problem(position, what, "write for example `db.example.com=10.0.0.5`");
+    const message = `\`${excerpt(text)}\` is not a valid \`extra_hosts\` entry`;
+    diagnostics.problem(position, message, "write for example `db.example.com=10.0.0.5`");
     return [];
   });
   return distinct(hosts);
@@ -38,8 +38,8 @@ export function compileUlimits(
   const limits: Record<string, { soft: number; hard: number }> = {};
   for (const { name, value } of service.namedOrShort("ulimits")) {
     if (!/^[a-z]{2,20}$/.test(name)) {
-      const what = `\`${shortened(name)}\` is not a valid ulimit name`;
-      diagnostics.problem(value.position, what, "write a name such as `nofile`");
+      const message = `\`${excerpt(name)}\` is not a valid ulimit name`;
+      diagnostics.problem(value.position, message, "write a name such as `nofile`");
     }
     if (value instanceof Section) {
       const soft = value.integer("soft");
@@ -49,16 +49,16 @@ export function compileUlimits(
       }
       if (soft === undefined || hard === undefined) continue;
       if (hard !== -1 && (soft > hard || soft === -1)) {
-        const what = `the soft limit ${soft} is above the hard limit ${hard}`;
-        diagnostics.problem(value.position, what);
+        const message = `the soft limit ${soft} is above the hard limit ${hard}`;
+        diagnostics.problem(value.position, message);
       }
       limits[name] = { soft, hard };
       continue;
     }
     const both = readInteger(value.text, { minimum: -1, maximum: Number.MAX_SAFE_INTEGER });
     if (both === undefined) {
-      const what = `\`ulimits.${name}\` must be a whole number, not \`${shortened(value.text)}\``;
-      diagnostics.problem(value.position, what, "-1 means no limit");
+      const message = `\`ulimits.${name}\` must be a whole number, not \`${excerpt(value.text)}\``;
+      diagnostics.problem(value.position, message, "-1 means no limit");
     } else limits[name] = { soft: both, hard: both };
   }
   return Object.keys(limits).length === 0 ? undefined : limits;
@@ -70,7 +70,7 @@ export function compileDevices(
   diagnostics: Diagnostics,
 ): EngineOptions["devices"] {
   const devices = service.items("devices").flatMap((item) => {
-    if (cdiNameOf(item) !== undefined) return [];
+    if (readCdiName(item) !== undefined) return [];
     const [source, second, third] =
       item instanceof Section
         ? [item.text("source"), item.text("target"), item.text("permissions")]
@@ -81,11 +81,11 @@ export function compileDevices(
     if (source?.startsWith("/") && target.startsWith("/") && /^[rwm]{1,3}$/.test(permissions)) {
       return [{ source, target, permissions }];
     }
-    const what =
+    const message =
       item instanceof Section
         ? "the device needs a `source` that is an absolute path"
-        : `\`${shortened(item.text)}\` is not a device`;
-    diagnostics.problem(item.position, what, "write `/dev/SOURCE:/dev/TARGET:rwm`");
+        : `\`${excerpt(item.text)}\` is not a device`;
+    diagnostics.problem(item.position, message, "write `/dev/SOURCE:/dev/TARGET:rwm`");
     return [];
   });
   return distinct(devices);
@@ -121,8 +121,8 @@ export function compilePidsLimit(
   const short = service.integer("pids_limit");
   const long = context.deploy?.child("resources")?.child("limits")?.integer("pids");
   if (short !== undefined && long !== undefined && short !== long) {
-    const what = "`pids_limit` conflicts with `deploy.resources`";
-    context.diagnostics.problem(service.positionOf("pids_limit"), what, "keep one of them");
+    const message = "`pids_limit` conflicts with `deploy.resources`";
+    context.diagnostics.problem(service.positionOf("pids_limit"), message, "keep one of them");
   }
   return long ?? short;
 }
@@ -131,8 +131,8 @@ export function compileBlockWeights(
   blkio: Section | undefined,
   diagnostics: Diagnostics,
 ): EngineOptions["blockWeights"] {
-  const weights = onlySections(blkio, "weight_device", diagnostics).flatMap((item) => {
-    const path = devicePath(item, "weight", diagnostics);
+  const weights = readMapItems(blkio, "weight_device", diagnostics).flatMap((item) => {
+    const path = readDevicePath(item, "weight", diagnostics);
     const weight = item.integer("weight");
     return path === undefined || weight === undefined ? [] : [{ path, weight }];
   });
@@ -144,28 +144,32 @@ export function compileBlockRates(
   key: string,
   diagnostics: Diagnostics,
 ): EngineOptions["blockReads"] {
-  const rates = onlySections(blkio, key, diagnostics).flatMap((item) => {
-    const path = devicePath(item, "rate", diagnostics);
+  const rates = readMapItems(blkio, key, diagnostics).flatMap((item) => {
+    const path = readDevicePath(item, "rate", diagnostics);
     const rate = item.bytes("rate");
     return path === undefined || rate === undefined ? [] : [{ path, rate }];
   });
   return rates.length === 0 ? undefined : rates;
 }
 
-function onlySections(
+function readMapItems(
   blkio: Section | undefined,
   key: string,
   diagnostics: Diagnostics,
 ): readonly Section[] {
   return (blkio?.items(key) ?? []).flatMap((item) => {
     if (item instanceof Section) return [item];
-    const what = `the entries of \`blkio_config.${key}\` must be maps`;
-    diagnostics.problem(item.position, what, "write `{path: /dev/sda, …}`");
+    const message = `the entries of \`blkio_config.${key}\` must be maps`;
+    diagnostics.problem(item.position, message, "write `{path: /dev/sda, …}`");
     return [];
   });
 }
 
-function devicePath(item: Section, other: string, diagnostics: Diagnostics): string | undefined {
+function readDevicePath(
+  item: Section,
+  other: string,
+  diagnostics: Diagnostics,
+): string | undefined {
   for (const key of ["path", other]) {
     if (!item.has(key)) diagnostics.problem(item.position, `the entry has no \`${key}\``);
   }

@@ -3,7 +3,7 @@ import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { FileContext } from "../../load/named-file.ts";
 import type { Section } from "../../load/section.ts";
 import { cgroupModes, ipcModes } from "../../schema/container-keys.ts";
-import { shortened } from "../../schema/tree.ts";
+import { excerpt } from "../../schema/tree.ts";
 import {
   compileBlockRates,
   compileBlockWeights,
@@ -25,22 +25,22 @@ export function compileEngine(
   const blkio = service.child("blkio_config");
   const options: { [Key in keyof EngineOptions]: EngineOptions[Key] | undefined } = {
     domainName: service.text("domainname"),
-    dnsServers: addresses(service, diagnostics),
-    dnsOptions: list(service, "dns_opt"),
-    dnsSearch: list(service, "dns_search"),
+    dnsServers: compileDnsServers(service, diagnostics),
+    dnsOptions: readList(service, "dns_opt"),
+    dnsSearch: readList(service, "dns_search"),
     extraHosts: compileExtraHosts(service, diagnostics),
-    groups: list(service, "group_add")?.sort(),
+    groups: readList(service, "group_add")?.sort(),
     ulimits: compileUlimits(service, diagnostics),
-    sysctls: map(service, "sysctls"),
+    sysctls: readMap(service, "sysctls"),
     devices: compileDevices(service, diagnostics),
-    deviceRules: list(service, "device_cgroup_rules"),
+    deviceRules: readList(service, "device_cgroup_rules"),
     privileged: service.boolean("privileged") || undefined,
     securityOptions: compileSecurityOptions(service, context),
     shmBytes: service.bytes("shm_size"),
     tty: service.boolean("tty") || undefined,
     openStdin: service.boolean("stdin_open") || undefined,
-    ipc: sharedWith(service, "ipc") ?? service.choice("ipc", ipcModes),
-    pid: sharedWith(service, "pid") ?? service.choice("pid", ["host"]),
+    ipc: readSharedNamespace(service, "ipc") ?? service.choice("ipc", ipcModes),
+    pid: readSharedNamespace(service, "pid") ?? service.choice("pid", ["host"]),
     uts: service.choice("uts", ["host"]),
     userNamespace: service.choice("userns_mode", ["host"]),
     cgroupNamespace: service.choice("cgroup", cgroupModes),
@@ -59,7 +59,7 @@ export function compileEngine(
     blockReads: compileBlockRates(blkio, "device_read_iops", diagnostics),
     blockWrites: compileBlockRates(blkio, "device_write_iops", diagnostics),
     logging: compileLogging(service),
-    storageOptions: map(service, "storage_opt"),
+    storageOptions: readMap(service, "storage_opt"),
   };
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
   return given.length === 0 ? undefined : (Object.fromEntries(given) as EngineOptions);
@@ -68,8 +68,8 @@ export function compileEngine(
 function cpuOptions(service: Section, diagnostics: Diagnostics) {
   for (const key of ["cpu_period", "cpu_quota"]) {
     if (!service.has(key) || !service.has("cpus")) continue;
-    const what = `\`${key}\` and \`cpus\` cannot both be set`;
-    diagnostics.problem(service.positionOf(key), what, "keep `cpus`");
+    const message = `\`${key}\` and \`cpus\` cannot both be set`;
+    diagnostics.problem(service.positionOf(key), message, "keep `cpus`");
   }
   const cpuSet = service.text("cpuset");
   if (cpuSet !== undefined && !/^\d+(?:-\d+)?(?:,\d+(?:-\d+)?)*$/.test(cpuSet)) {
@@ -85,28 +85,28 @@ function cpuOptions(service: Section, diagnostics: Diagnostics) {
   };
 }
 
-function addresses(service: Section, diagnostics: Diagnostics): string[] | undefined {
+function compileDnsServers(service: Section, diagnostics: Diagnostics): string[] | undefined {
   for (const { text, position } of service.texts("dns")) {
     if (/^(?:\d{1,3}(?:\.\d{1,3}){3}|[0-9a-f:.]*:[0-9a-f:.]*)$/i.test(text)) continue;
-    const what = `\`${shortened(text)}\` is not the address of a DNS server`;
-    diagnostics.problem(position, what, "write an address such as `9.9.9.9`");
+    const message = `\`${excerpt(text)}\` is not the address of a DNS server`;
+    diagnostics.problem(position, message, "write an address such as `9.9.9.9`");
   }
-  return list(service, "dns");
+  return readList(service, "dns");
 }
 
 /** Reads `service:NAME`, which joins the PID or IPC namespace of the pod's main container. */
-function sharedWith(service: Section, key: "pid" | "ipc"): string | undefined {
+function readSharedNamespace(service: Section, key: "pid" | "ipc"): string | undefined {
   const tree = service.tree(key);
-  const isOfPod = tree?.kind === "scalar" && tree.text === service.text("network_mode");
-  return isOfPod && tree.text.startsWith("service:") ? tree.text : undefined;
+  const isPodMember = tree?.kind === "scalar" && tree.text === service.text("network_mode");
+  return isPodMember && tree.text.startsWith("service:") ? tree.text : undefined;
 }
 
-function list(service: Section, key: string): string[] | undefined {
+function readList(service: Section, key: string): string[] | undefined {
   const texts = service.texts(key).map(({ text }) => text);
   return texts.length === 0 ? undefined : [...new Set(texts)];
 }
 
-function map(service: Section, key: string): Record<string, string> | undefined {
+function readMap(service: Section, key: string): Record<string, string> | undefined {
   const pairs = [...service.pairs(key)].map(([name, { text }]) => [name, text ?? ""] as const);
   return pairs.length === 0 ? undefined : Object.fromEntries(pairs.sort(byName));
 }

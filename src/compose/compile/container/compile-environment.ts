@@ -2,9 +2,9 @@
 
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import { readEnvFile } from "../../load/env-file.ts";
-import { type FileContext, readNamedFile } from "../../load/named-file.ts";
+import { type FileContext, readReferencedFile } from "../../load/named-file.ts";
 import { Section } from "../../load/section.ts";
-import { shortened, withoutValue } from "../../schema/tree.ts";
+import { excerpt, redactLineValue } from "../../schema/tree.ts";
 
 export type EnvironmentContext = FileContext & {
   readonly environment: Readonly<Record<string, string>>;
@@ -15,12 +15,14 @@ export function compileEnvironment(
   service: Section,
   context: EnvironmentContext,
 ): Readonly<Record<string, string>> {
-  const own = ownVariables(service, context);
-  const ownValues = [...own].filter((entry): entry is [string, string] => entry[1] !== undefined);
+  const inline = readInlineVariables(service, context);
+  const inlineValues = [...inline].filter(
+    (entry): entry is [string, string] => entry[1] !== undefined,
+  );
   // As in Compose, the shell's variables win when interpolating, but not in the container.
-  const environment = { ...Object.fromEntries(ownValues), ...context.environment };
+  const environment = { ...Object.fromEntries(inlineValues), ...context.environment };
   const values = new Map(readEnvFiles(service, { ...context, environment }));
-  for (const [key, value] of own) {
+  for (const [key, value] of inline) {
     if (value === undefined) values.delete(key);
     else values.set(key, value);
   }
@@ -33,33 +35,33 @@ export function compileVariables(
   context: EnvironmentContext,
 ): Readonly<Record<string, string>> {
   const values = new Map<string, string>();
-  for (const [key, value] of ownVariables(section, context))
+  for (const [key, value] of readInlineVariables(section, context))
     if (value !== undefined) values.set(key, value);
   return toRecord(values);
 }
 
 /** Reads `environment`. A variable that should be inherited but is unset maps to `undefined`. */
-function ownVariables(
+function readInlineVariables(
   service: Section,
   { environment, diagnostics }: EnvironmentContext,
 ): ReadonlyMap<string, string | undefined> {
-  const own = new Map<string, string | undefined>();
+  const inline = new Map<string, string | undefined>();
   for (const [key, { text, position }] of service.pairs("environment")) {
     const inherited = Object.hasOwn(environment, key) ? environment[key] : undefined;
     const value = text ?? inherited;
     if (/^$|=|^\s|\s$|:\s/.test(key)) {
-      const what = `\`${withoutValue(key)}\` is not a valid environment variable name`;
+      const message = `\`${redactLineValue(key)}\` is not a valid environment variable name`;
       const hint = /\s/.test(key) ? "write `KEY=value`, without spaces" : undefined;
-      diagnostics.problem(position, what, hint);
+      diagnostics.problem(position, message, hint);
       continue;
     }
     if (value === undefined) {
-      const what = `the variable \`${key}\` is not set in your environment, so the container does not get it`;
-      diagnostics.remark(position, what);
+      const message = `the variable \`${key}\` is not set in your environment, so the container does not get it`;
+      diagnostics.remark(position, message);
     }
-    own.set(key, value);
+    inline.set(key, value);
   }
-  return own;
+  return inline;
 }
 
 /** Reads and merges the files listed in `env_file`. */
@@ -74,7 +76,7 @@ function readEnvFiles(service: Section, context: EnvironmentContext): ReadonlyMa
     }
     if (path === undefined) continue;
     const hint = "add the file, or write `{path: …, required: false}`";
-    const file = readNamedFile({ path, position: item.position, isRequired, hint }, context);
+    const file = readReferencedFile({ path, position: item.position, isRequired, hint }, context);
     if (file !== undefined) values = readEnvFile(file, { ...context, isRaw, before: values });
   }
   return values;
@@ -87,11 +89,15 @@ export function compileLabelFiles(
 ): Readonly<Record<string, string>> {
   const labels = new Map<string, string>();
   for (const { text: path, position } of service.texts("label_file")) {
-    const file = readNamedFile({ path, position }, context);
+    const file = readReferencedFile({ path, position }, context);
     for (const [key, value] of file === undefined ? [] : readEnvFile(file, context)) {
       if (key.startsWith("skein.")) {
-        const what = `the label \`${shortened(key)}\` in ${shortened(path)} is reserved`;
-        context.diagnostics.problem(position, what, "use a name that does not start with `skein.`");
+        const message = `the label \`${excerpt(key)}\` in ${excerpt(path)} is reserved`;
+        context.diagnostics.problem(
+          position,
+          message,
+          "use a name that does not start with `skein.`",
+        );
       } else labels.set(key, value);
     }
   }
@@ -106,9 +112,9 @@ export function compileLabels(
   const labels = new Map<string, string>();
   for (const [key, { text, position }] of section?.pairs("labels") ?? []) {
     if (key === "" || key.startsWith("skein.")) {
-      const what =
-        key === "" ? "a label needs a name" : `the label \`${shortened(key)}\` is reserved`;
-      diagnostics.problem(position, what, "use a name that does not start with `skein.`");
+      const message =
+        key === "" ? "a label needs a name" : `the label \`${excerpt(key)}\` is reserved`;
+      diagnostics.problem(position, message, "use a name that does not start with `skein.`");
     } else labels.set(key, text ?? "");
   }
   return toRecord(labels);

@@ -2,7 +2,7 @@ import type { HealthCheckSpec, TaskTemplate } from "../../../model/spec/service-
 import { readPort } from "../../../model/spec/values.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
-import { shortened } from "../../schema/tree.ts";
+import { excerpt } from "../../schema/tree.ts";
 import { splitPort } from "../network/compile-ports.ts";
 
 /** Compiles a service's `healthcheck` or `x-healthcheck`, with Docker's defaults. */
@@ -27,22 +27,22 @@ export function compileHealthCheck(
     startIntervalMs: section.durationMs("start_interval") ?? 5_000,
   });
   if (daemon !== undefined) {
-    const rest = { ...timing(daemon), ...kept(daemon.boolean("keep-unhealthy")) };
-    const test = daemonTest(daemon, diagnostics);
+    const rest = { ...timing(daemon), ...keepUnhealthyField(daemon.boolean("keep-unhealthy")) };
+    const test = compileNetworkTest(daemon, diagnostics);
     return test === undefined ? {} : { healthCheck: { test, ...rest } };
   }
   if (inside === undefined) return {};
   if (inside.tree("test") === undefined && inside.boolean("disable") !== true) {
-    return imageTiming(inside, diagnostics);
+    return compileImageTiming(inside, diagnostics);
   }
-  const rest = { ...timing(inside), ...kept(inside.boolean("x-keep-unhealthy")) };
-  const test = insideTest(inside, diagnostics);
+  const rest = { ...timing(inside), ...keepUnhealthyField(inside.boolean("x-keep-unhealthy")) };
+  const test = compileCommandTest(inside, diagnostics);
   if (test === "none") return { isHealthCheckDisabled: true };
   return test === undefined ? {} : { healthCheck: { test, ...rest } };
 }
 
 /** Without a `test`, the engine runs the image's health check, and only its timing can be set. */
-function imageTiming(
+function compileImageTiming(
   section: Section,
   diagnostics: Diagnostics,
 ): Pick<TaskTemplate, "imageHealthTiming"> {
@@ -60,22 +60,24 @@ function imageTiming(
     retries: section.integer("retries"),
     startPeriodMs: section.durationMs("start_period") || undefined,
   };
-  const said = Object.fromEntries(Object.entries(timing).filter(([, each]) => each !== undefined));
-  return Object.keys(said).length === 0 ? {} : { imageHealthTiming: said };
+  const declared = Object.fromEntries(
+    Object.entries(timing).filter(([, each]) => each !== undefined),
+  );
+  return Object.keys(declared).length === 0 ? {} : { imageHealthTiming: declared };
 }
 
-function kept(isKept: boolean | undefined): Pick<HealthCheckSpec, "keepUnhealthy"> {
+function keepUnhealthyField(isKept: boolean | undefined): Pick<HealthCheckSpec, "keepUnhealthy"> {
   return isKept === true ? { keepUnhealthy: true } : {};
 }
 
 type Test = HealthCheckSpec["test"];
 
-function insideTest(section: Section, diagnostics: Diagnostics): Test | "none" | undefined {
+function compileCommandTest(section: Section, diagnostics: Diagnostics): Test | "none" | undefined {
   const isDisabled = section.boolean("disable") ?? false;
   const tree = section.tree("test");
   if (tree === undefined) return "none";
   if (tree.kind === "scalar" && tree.type === "text" && tree.text !== "") {
-    return isDisabled ? "none" : shell(tree.text);
+    return isDisabled ? "none" : shellTest(tree.text);
   }
   const words = section.texts("test").map((word) => word.text);
   const [kind, ...argv] = words;
@@ -84,8 +86,8 @@ function insideTest(section: Section, diagnostics: Diagnostics): Test | "none" |
   const [line, ...others] = argv;
   if (kind === "CMD-SHELL" && line !== undefined) {
     if (others.length > 0) {
-      const what = `the shell runs only \`${shortened(line)}\`; the remaining items become \`$0\` and so on`;
-      diagnostics.notice(tree.position, what, "write the command as one string, or use `CMD`");
+      const message = `the shell runs only \`${excerpt(line)}\`; the remaining items become \`$0\` and so on`;
+      diagnostics.notice(tree.position, message, "write the command as one string, or use `CMD`");
     }
     return { kind: "command", argv: ["/bin/sh", "-c", ...argv] };
   }
@@ -97,25 +99,25 @@ function insideTest(section: Section, diagnostics: Diagnostics): Test | "none" |
   return undefined;
 }
 
-function shell(line: string): Test {
+function shellTest(line: string): Test {
   return { kind: "command", argv: ["/bin/sh", "-c", line] };
 }
 
 /** Matches a Host header: a name or an address, with an optional port. */
 const hostPattern = /^(?:[a-z0-9_](?:[a-z0-9._-]*[a-z0-9_])?|\[[0-9a-f:.]+\])(?::\d{1,5})?$/i;
 
-function daemonTest(section: Section, diagnostics: Diagnostics): Test | undefined {
+function compileNetworkTest(section: Section, diagnostics: Diagnostics): Test | undefined {
   const http = section.text("http");
   const tcp = section.text("tcp");
   if (section.has("http") === section.has("tcp")) {
-    const what = "`x-healthcheck` needs either `http` or `tcp`";
-    diagnostics.problem(section.position, what, 'write for example `http: ":8080/healthz"`');
+    const message = "`x-healthcheck` needs either `http` or `tcp`";
+    diagnostics.problem(section.position, message, 'write for example `http: ":8080/healthz"`');
     return undefined;
   }
   if (tcp !== undefined) {
     if (section.has("host")) {
-      const what = "`host` has no effect on a `tcp` check";
-      diagnostics.notice(section.positionOf("host"), what, "remove it, or use `http`");
+      const message = "`host` has no effect on a `tcp` check";
+      diagnostics.notice(section.positionOf("host"), message, "remove it, or use `http`");
     }
     const port = readPort(tcp.replace(/^:/, ""));
     if (port === undefined) section.reject("tcp", "a port such as `:5432`");

@@ -1,7 +1,7 @@
 import type { HookSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import { Section } from "../../load/section.ts";
 import { compileVariables, type EnvironmentContext } from "./compile-environment.ts";
-import { compileWords } from "./compile-words.ts";
+import { compileArgv } from "./compile-words.ts";
 
 /** Compiles the `post_start` and `pre_stop` lifecycle hooks. */
 export function compileHooks(
@@ -12,8 +12,8 @@ export function compileHooks(
     service.items(key).flatMap((item) => {
       const hook = item instanceof Section ? compileHook(item, context) : undefined;
       if (hook !== undefined) return [hook];
-      const what = `an entry of \`${key}\` has no \`command\``;
-      context.diagnostics.problem(item.position, what, "write `- command: PROGRAM ARGUMENTS`");
+      const message = `an entry of \`${key}\` has no \`command\``;
+      context.diagnostics.problem(item.position, message, "write `- command: PROGRAM ARGUMENTS`");
       return [];
     });
   const [postStart, preStop] = [hooksAt("post_start"), hooksAt("pre_stop")];
@@ -21,7 +21,7 @@ export function compileHooks(
 }
 
 function compileHook(hook: Section, context: EnvironmentContext): HookSpec | undefined {
-  const command = compileWords(hook, "command", context.diagnostics) ?? [];
+  const command = compileArgv(hook, "command", context.diagnostics) ?? [];
   const user = hook.text("user");
   const workingDirectory = hook.text("working_dir");
   if (command.length === 0) return undefined;

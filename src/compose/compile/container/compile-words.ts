@@ -3,7 +3,7 @@ import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
 
 /** Compiles `command` or `entrypoint`: a list of arguments, or a string with shell quoting. */
-export function compileWords(
+export function compileArgv(
   section: Section,
   key: "command" | "entrypoint",
   diagnostics: Diagnostics,

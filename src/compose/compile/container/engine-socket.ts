@@ -25,7 +25,7 @@ const generalHint =
   "reach services by name over the network or with `skein exec`, use `x-ingress` for routes, `x-schedule` for jobs and `x-export` for backups, or watch every node with `deploy.mode: global`";
 
 /** Reports what a service will not find through the engine's socket, and what replaces it. */
-export function noticeEngineSocket({ spec, section }: CompiledService): void {
+export function reportEngineSocket({ spec, section }: CompiledService): void {
   const { mounts, image } = spec.template;
   const mount = mounts.find(exposesSocket);
   if (mount === undefined || isSwitchedOff(spec)) return;

@@ -13,27 +13,27 @@ import { wayPastProxy } from "../../../model/spec/service-queries.ts";
 import type { Json, ServiceSpec } from "../../../model/spec/service-spec.ts";
 import type { Section } from "../../load/section.ts";
 
-const usual = { min: 1, windowMs: 10_000, idleMs: 300_000, holdMs: 30_000 };
-const usualCooldownMs = (windowMs: number) => Math.max(60_000, windowMs);
+const defaults = { min: 1, windowMs: 10_000, idleMs: 300_000, holdMs: 30_000 };
+const defaultCooldownMs = (windowMs: number) => Math.max(60_000, windowMs);
 
 type Scaled = Pick<ServiceSpec, "mode" | "template">;
 
 export function compileAutoscale(service: Section, scaled: Scaled): Pick<ServiceSpec, "autoscale"> {
   const section = service.child("x-autoscale");
   if (section === undefined) return {};
-  const min = section.integer("min") ?? usual.min;
+  const min = section.integer("min") ?? defaults.min;
   const cpuPercent = readPercent(section);
   const concurrency = section.integer("concurrency");
-  const windowMs = readTime(section, "window", maxWindowMs) ?? usual.windowMs;
+  const windowMs = readDuration(section, "window", maxWindowMs) ?? defaults.windowMs;
   const autoscale: AutoscaleSpec = {
     min,
     max: section.integer("max") ?? Math.max(1, min),
     ...(cpuPercent !== undefined && { cpuPercent }),
     ...(concurrency !== undefined && { concurrency }),
     windowMs,
-    cooldownMs: readTime(section, "cooldown", maxWindowMs) ?? usualCooldownMs(windowMs),
-    idleMs: readTime(section, "idle", Number.POSITIVE_INFINITY) ?? usual.idleMs,
-    holdMs: readTime(section, "hold", maxHoldMs) ?? usual.holdMs,
+    cooldownMs: readDuration(section, "cooldown", maxWindowMs) ?? defaultCooldownMs(windowMs),
+    idleMs: readDuration(section, "idle", Number.POSITIVE_INFINITY) ?? defaults.idleMs,
+    holdMs: readDuration(section, "hold", maxHoldMs) ?? defaults.holdMs,
   };
   checkKeys(section, autoscale);
   checkService(section, autoscale, scaled);
@@ -49,13 +49,13 @@ function readPercent(section: Section): number | undefined {
   return undefined;
 }
 
-function readTime(section: Section, key: string, mostMs: number): number | undefined {
+function readDuration(section: Section, key: string, maxMs: number): number | undefined {
   const ms = section.durationMs(key);
-  if (ms === undefined || (ms >= leastAutoscaleMs && ms <= mostMs)) return ms;
+  if (ms === undefined || (ms >= leastAutoscaleMs && ms <= maxMs)) return ms;
   section.reject(
     key,
-    ms > mostMs
-      ? `at most ${durationLiteral(mostMs)}`
+    ms > maxMs
+      ? `at most ${durationLiteral(maxMs)}`
       : `at least ${durationLiteral(leastAutoscaleMs)}`,
   );
   return undefined;
@@ -82,8 +82,8 @@ function checkKeys(section: Section, { min, max, windowMs, cooldownMs }: Autosca
   }
   for (const key of ["idle", "hold"]) {
     if (min === 0 || !section.has(key)) continue;
-    const what = `\`x-autoscale.${key}\` has no effect unless the service scales to zero`;
-    diagnostics.notice(section.positionOf(key), what, "write `min: 0`");
+    const message = `\`x-autoscale.${key}\` has no effect unless the service scales to zero`;
+    diagnostics.notice(section.positionOf(key), message, "write `min: 0`");
   }
 }
 
@@ -94,18 +94,18 @@ function checkService(
 ): void {
   const { diagnostics } = section;
   if (mode.kind !== "replicated") {
-    const what = `a service in mode \`${mode.kind}\` cannot be scaled`;
-    diagnostics.problem(section.position, what, "remove `x-autoscale`");
+    const message = `a service in mode \`${mode.kind}\` cannot be scaled`;
+    diagnostics.problem(section.position, message, "remove `x-autoscale`");
   }
-  const way = wayPastProxy(template);
-  if (way === undefined) return;
+  const bypass = wayPastProxy(template);
+  if (bypass === undefined) return;
   if (min === 0) {
-    const what = `with ${way}, requests bypass the proxy, so they cannot wake the service`;
-    diagnostics.problem(section.positionOf("min"), what, "write `min: 1`");
+    const message = `with ${bypass}, requests bypass the proxy, so they cannot wake the service`;
+    diagnostics.problem(section.positionOf("min"), message, "write `min: 1`");
   }
   if (concurrency !== undefined) {
-    const what = `with ${way}, requests bypass the proxy, so concurrency cannot be measured`;
-    diagnostics.problem(section.positionOf("concurrency"), what, "scale by `cpu`");
+    const message = `with ${bypass}, requests bypass the proxy, so concurrency cannot be measured`;
+    diagnostics.problem(section.positionOf("concurrency"), message, "scale by `cpu`");
   }
 }
 
@@ -117,9 +117,9 @@ export function renderAutoscale({ autoscale }: ServiceSpec): Readonly<Record<str
     max,
     cpu: cpuPercent && `${cpuPercent}%`,
     concurrency,
-    window: unless(windowMs, usual.windowMs, durationLiteral),
-    cooldown: unless(cooldownMs, usualCooldownMs(windowMs), durationLiteral),
-    idle: unless(idleMs, usual.idleMs, durationLiteral),
-    hold: unless(holdMs, usual.holdMs, durationLiteral),
+    window: unless(windowMs, defaults.windowMs, durationLiteral),
+    cooldown: unless(cooldownMs, defaultCooldownMs(windowMs), durationLiteral),
+    idle: unless(idleMs, defaults.idleMs, durationLiteral),
+    hold: unless(holdMs, defaults.holdMs, durationLiteral),
   });
 }

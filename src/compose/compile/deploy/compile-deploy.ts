@@ -4,7 +4,7 @@ import { didYouMean } from "../../../lib/nearest.ts";
 import type { RolloutSpec, ServiceSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import { readInteger } from "../../../model/spec/values.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
-import { type Placed, Section } from "../../load/section.ts";
+import { type PositionedText, Section } from "../../load/section.ts";
 import {
   endpointModes,
   failureActions,
@@ -13,9 +13,9 @@ import {
   restartConditions,
   updateOrders,
 } from "../../schema/deploy-keys.ts";
-import { shortened } from "../../schema/tree.ts";
+import { excerpt } from "../../schema/tree.ts";
 import { compileJobMode } from "./compile-job.ts";
-import { platformWord } from "./compile-nodes.ts";
+import { normalisePlatformValue } from "./compile-nodes.ts";
 
 type Restart = TaskTemplate["restart"];
 type Placement = ServiceSpec["placement"];
@@ -56,8 +56,8 @@ export function compileMode(
     return compileJobMode(service, { kind, replicas: replicas ?? scale, retries, diagnostics });
   }
   if ((replicas ?? scale) === 1) {
-    const what = `the replica count has no effect in mode \`${kind}\``;
-    diagnostics.remark(deploy?.positionOf("mode") ?? service.position, what);
+    const message = `the replica count has no effect in mode \`${kind}\``;
+    diagnostics.remark(deploy?.positionOf("mode") ?? service.position, message);
   } else if (replicas !== undefined || scale !== undefined) {
     diagnostics.problem(
       deploy?.positionOf("mode") ?? service.position,
@@ -69,7 +69,7 @@ export function compileMode(
   return compileJobMode(service, { kind, replicas: undefined, retries, diagnostics });
 }
 
-export function writtenReplicas(service: Section): number | undefined {
+export function readReplicas(service: Section): number | undefined {
   return service.child("deploy")?.integer("replicas") ?? service.integer("scale");
 }
 
@@ -88,21 +88,21 @@ export function compileModeKind(
     readonly diagnostics: Diagnostics;
   },
 ): ServiceSpec["mode"]["kind"] {
-  const said = deploy?.choice("mode", modes);
+  const declared = deploy?.choice("mode", modes);
   if (!isScheduled) {
     // An explicit `replicated` is treated like the default.
-    return isAwaited && said !== "global" && said !== "global-job"
+    return isAwaited && declared !== "global" && declared !== "global-job"
       ? "replicated-job"
-      : (said ?? "replicated");
+      : (declared ?? "replicated");
   }
-  if (deploy !== undefined && (said === "replicated" || said === "global")) {
+  if (deploy !== undefined && (declared === "replicated" || declared === "global")) {
     diagnostics.problem(
       deploy.positionOf("mode"),
-      `a service with \`x-schedule\` is a job, so its mode cannot be \`${said}\``,
+      `a service with \`x-schedule\` is a job, so its mode cannot be \`${declared}\``,
       "write `replicated-job` or `global-job`, or remove `mode`",
     );
   }
-  return said === "global-job" ? said : "replicated-job";
+  return declared === "global-job" ? declared : "replicated-job";
 }
 
 /** Compiles `deploy.update_config`. `stopsFirst` means that two tasks cannot run side by side. */
@@ -124,7 +124,7 @@ export function compileUpdate(
 
 /** Compiles `deploy.restart_policy`, falling back to `restart`. */
 export function compileRestart(service: Section, deploy: Section | undefined): Restart {
-  const plain = plainRestart(service);
+  const plain = compileRestartKey(service);
   const policy = deploy?.child("restart_policy");
   if (policy === undefined) return plain;
   const maxAttempts = policy.integer("max_attempts");
@@ -136,13 +136,13 @@ export function compileRestart(service: Section, deploy: Section | undefined): R
   };
 }
 
-function plainRestart(service: Section): Restart {
-  const words = "`no`, `always`, `on-failure`, `on-failure:ATTEMPTS` or `unless-stopped`";
+function compileRestartKey(service: Section): Restart {
+  const expected = "`no`, `always`, `on-failure`, `on-failure:ATTEMPTS` or `unless-stopped`";
   const any: Restart = { condition: "any", delayMs: 0, windowMs: 0 };
   const tree = service.tree("restart");
   // YAML 1.1 tools read an unquoted `no` as `false`, so many files contain that.
   if (tree?.kind === "scalar" && tree.type === "boolean") {
-    service.reject("restart", words, 'write `"no"`');
+    service.reject("restart", expected, 'write `"no"`');
     return any;
   }
   const [word, attempts, ...rest] = (service.text("restart") ?? "always").split(":");
@@ -154,7 +154,7 @@ function plainRestart(service: Section): Restart {
   if (attempts === undefined && word === "no") return { ...any, condition: "none" };
   if (attempts !== undefined || (word !== "always" && word !== "unless-stopped")) {
     const hint = didYouMean(word ?? "", ["always", "on-failure", "unless-stopped"]);
-    service.reject("restart", words, hint);
+    service.reject("restart", expected, hint);
   }
   return any;
 }
@@ -192,23 +192,23 @@ function compilePreferences(
   for (const item of placement?.items("preferences") ?? []) {
     const spread =
       item instanceof Section ? item.text("spread") : /^spread=(.+)$/.exec(item.text)?.[1];
-    const key = attributeKey(spread ?? "");
+    const key = normaliseAttribute(spread ?? "");
     if (isNodeAttribute(key)) preferences.push({ spread: key });
     else if (/^node\.role|[=!]=/.test(key)) {
       // Swarm ignores these too.
-      const what = `spreading over \`${shortened(key)}\` has no effect`;
-      diagnostics.notice(item.position, what, "write `spread: node.labels.NAME`");
+      const message = `spreading over \`${excerpt(key)}\` has no effect`;
+      diagnostics.notice(item.position, message, "write `spread: node.labels.NAME`");
     } else if (item instanceof Section && item.has("spread")) {
-      item.reject("spread", attributeWords);
+      item.reject("spread", expectedAttributes);
     } else {
-      const what = "a placement preference needs `spread`";
-      diagnostics.problem(item.position, what, "write `spread: node.labels.NAME`");
+      const message = "a placement preference needs `spread`";
+      diagnostics.problem(item.position, message, "write `spread: node.labels.NAME`");
     }
   }
   return preferences;
 }
 
-const attributeWords =
+const expectedAttributes =
   "one of `node.id`, `node.hostname`, `node.platform.os`, `node.platform.arch` and `node.labels.NAME`";
 
 function isNodeAttribute(key: string): boolean {
@@ -217,13 +217,13 @@ function isNodeAttribute(key: string): boolean {
 
 const constraintKeys = ["node.id", "node.hostname", "node.platform.os", "node.platform.arch"];
 
-function readConstraint(item: Placed, diagnostics: Diagnostics): Constraint | undefined {
+function readConstraint(item: PositionedText, diagnostics: Diagnostics): Constraint | undefined {
   const match = /^([^\s=!]+)\s*(==|!=)\s*(.+)$/.exec(item.text.trim());
   const [, written = "", operator = "", value = ""] = match ?? [];
-  const key = attributeKey(written);
+  const key = normaliseAttribute(written);
   if (match === null) {
-    const what = `\`${shortened(item.text)}\` is not a valid constraint`;
-    diagnostics.problem(item.position, what, "write `key == value` or `key != value`");
+    const message = `\`${excerpt(item.text)}\` is not a valid constraint`;
+    diagnostics.problem(item.position, message, "write `key == value` or `key != value`");
     return undefined;
   }
   if (key === "node.role") {
@@ -233,22 +233,30 @@ function readConstraint(item: Placed, diagnostics: Diagnostics): Constraint | un
   if (!isNodeAttribute(key)) {
     diagnostics.problem(
       item.position,
-      `\`${shortened(key)}\` is not a supported node attribute`,
+      `\`${excerpt(key)}\` is not a supported node attribute`,
       didYouMean(key, constraintKeys) ??
         "use `node.id`, `node.hostname`, `node.platform.os`, `node.platform.arch` or `node.labels.NAME`",
     );
     return undefined;
   }
   if (/^engine\./i.test(written)) {
-    const what = `\`${shortened(written)}\` is read as \`${shortened(key)}\``;
+    const message = `\`${excerpt(written)}\` is read as \`${excerpt(key)}\``;
     // Until a node has the label, `!=` excludes no node.
-    diagnostics.notice(item.position, what, "add that label to the nodes with `skein node label`");
+    diagnostics.notice(
+      item.position,
+      message,
+      "add that label to the nodes with `skein node label`",
+    );
   }
-  return { key, operator: operator === "==" ? "==" : "!=", value: platformWord(key, value) };
+  return {
+    key,
+    operator: operator === "==" ? "==" : "!=",
+    value: normalisePlatformValue(key, value),
+  };
 }
 
 /** As in Swarm, only the name of a label is case-sensitive. */
-function attributeKey(written: string): string {
+function normaliseAttribute(written: string): string {
   const label = /^(?:node|engine)\.labels\.(.+)$/i.exec(written)?.[1];
   return label === undefined ? written.toLowerCase() : `node.labels.${label}`;
 }
@@ -257,14 +265,14 @@ function attributeKey(written: string): string {
  * Swarm has managers and workers. In Skein every node is both, so either role matches all nodes.
  */
 function checkRole(
-  { position }: Placed,
+  { position }: PositionedText,
   {
     operator,
     value,
     diagnostics,
   }: { readonly operator: string; readonly value: string; readonly diagnostics: Diagnostics },
 ): void {
-  const constraint = `\`node.role ${operator} ${shortened(value)}\``;
+  const constraint = `\`node.role ${operator} ${excerpt(value)}\``;
   const hint = "to select nodes, label them and write `node.labels.NAME == value`";
   if (!/^(?:manager|worker)$/i.test(value)) {
     diagnostics.problem(

@@ -5,17 +5,17 @@ import type {
   TaskTemplate,
 } from "../../../model/spec/service-spec.ts";
 import { readInteger } from "../../../model/spec/values.ts";
-import { type Placed, Section } from "../../load/section.ts";
-import { shortened } from "../../schema/tree.ts";
+import { type PositionedText, Section } from "../../load/section.ts";
+import { excerpt } from "../../schema/tree.ts";
 
 /** Compiles `gpus`, and `devices` and `generic_resources` in `deploy.resources.reservations`. */
-export function compileEquipment(
+export function compileDeviceRequests(
   service: Section,
   reservations: Section | undefined,
 ): Pick<TaskTemplate, "deviceRequests" | "genericResources"> {
-  const refuse = ({ text, position }: Placed, key: string, better: string) => {
-    const what = `\`${shortened(text)}\` is not a valid entry of \`${key}\``;
-    service.diagnostics.problem(position, what, `write ${better}`);
+  const refuse = ({ text, position }: PositionedText, key: string, suggestion: string) => {
+    const message = `\`${excerpt(text)}\` is not a valid entry of \`${key}\``;
+    service.diagnostics.problem(position, message, `write ${suggestion}`);
     return [];
   };
   const devices = (reservations?.items("devices") ?? []).flatMap((item) =>
@@ -29,14 +29,14 @@ export function compileEquipment(
       ? { capabilities: ["gpu"] }
       : refuse(item, "gpus", "`all`, or `[{count: 1}]`");
   });
-  const ids = service.items("devices").flatMap((item) => cdiNameOf(item) ?? []);
+  const ids = service.items("devices").flatMap((item) => readCdiName(item) ?? []);
   const named = ids.length === 0 ? [] : [{ capabilities: [], driver: "cdi", ids }];
   const deviceRequests = [...devices, ...gpus, ...named];
   const genericResources = sumResources(
     (reservations?.items("generic_resources") ?? []).flatMap((item) =>
       item instanceof Section
         ? compileResource(item)
-        : refuse(item, "generic_resources", wholeResource),
+        : refuse(item, "generic_resources", resourceExample),
     ),
   );
   return {
@@ -48,7 +48,7 @@ export function compileEquipment(
 /**
  * Returns the CDI name of a `devices` entry, such as `nvidia.com/gpu=all`. Undefined for a path.
  */
-export function cdiNameOf(item: Placed | Section): string | undefined {
+export function readCdiName(item: PositionedText | Section): string | undefined {
   const name = item instanceof Section ? item.text("source") : item.text;
   return /^[a-z][\w.-]*\/[\w.-]+=[\w.:-]+$/i.exec(name ?? "")?.[0];
 }
@@ -62,8 +62,8 @@ function compileRequest(request: Section, implied: readonly string[]): DeviceReq
   const ids = textsAt("device_ids");
   const count = compileCount(request);
   if (ids.length > 0 && request.has("count")) {
-    const what = "`count` and `device_ids` cannot both be set";
-    request.diagnostics.problem(request.positionOf("count"), what, "keep one of them");
+    const message = "`count` and `device_ids` cannot both be set";
+    request.diagnostics.problem(request.positionOf("count"), message, "keep one of them");
   }
   const options = [...request.pairs("options")].map(([name, { text = "" }]) => [name, text]);
   // Allows `count: ${GPUS:-0}` on hosts without GPUs.
@@ -88,13 +88,13 @@ function compileCount(request: Section): number | undefined {
   return count;
 }
 
-const wholeResource = "`discrete_resource_spec: {kind: gpu, value: 1}`";
+const resourceExample = "`discrete_resource_spec: {kind: gpu, value: 1}`";
 
 function compileResource(entry: Section): GenericResource[] {
   const resource = entry.child("discrete_resource_spec");
   if (!resource?.has("kind") || !resource.has("value")) {
-    const what = "an entry of `generic_resources` needs a `kind` and a `value`";
-    entry.diagnostics.problem(entry.position, what, `write ${wholeResource}`);
+    const message = "an entry of `generic_resources` needs a `kind` and a `value`";
+    entry.diagnostics.problem(entry.position, message, `write ${resourceExample}`);
     return [];
   }
   const [kind, count = 0] = [resource.text("kind"), resource.integer("value")];

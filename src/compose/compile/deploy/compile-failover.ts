@@ -24,20 +24,20 @@ export function compileFailover(
   const reconnect = section.choice("reconnect", reconnectPolicies);
   const isFenced = section.boolean("fence") ?? false;
   if (kind === "global" || kind === "global-job") {
-    const what = "the tasks of a global service or job do not fail over to another node";
-    diagnostics.problem(section.position, what, "remove `x-failover`");
+    const message = "the tasks of a global service or job do not fail over to another node";
+    diagnostics.problem(section.position, message, "remove `x-failover`");
   }
   if (kind === "replicated-job") {
     for (const key of ["reconnect", "fence"]) {
       if (!section.has(key)) continue;
-      const what = `\`x-failover.${key}\` does not apply to a job, whose lost tasks are retried`;
-      diagnostics.problem(section.positionOf(key), what, `remove \`${key}\``);
+      const message = `\`x-failover.${key}\` does not apply to a job, whose lost tasks are retried`;
+      diagnostics.problem(section.positionOf(key), message, `remove \`${key}\``);
     }
   }
   if (isFenced && reconnect === "keep-original") {
-    const what =
+    const message =
       "a fenced task is stopped when its node is partitioned, so there is no original to keep";
-    diagnostics.problem(section.positionOf("reconnect"), what, "remove `reconnect` or `fence`");
+    diagnostics.problem(section.positionOf("reconnect"), message, "remove `reconnect` or `fence`");
   }
   if (isFenced) checkFence(section, { afterMs, template, diagnostics });
   const spec: FailoverSpec = {
@@ -60,9 +60,9 @@ function checkFence(
     readonly diagnostics: Diagnostics;
   },
 ): void {
-  const leastMs = stopTimeMs(template) + leastFenceAfterMs;
-  if (afterMs !== undefined && afterMs >= leastMs) return;
-  const seconds = Math.ceil(leastMs / 1_000);
+  const minMs = stopTimeMs(template) + leastFenceAfterMs;
+  if (afterMs !== undefined && afterMs >= minMs) return;
+  const seconds = Math.ceil(minMs / 1_000);
   diagnostics.problem(
     section.positionOf("after"),
     `a fenced service needs \`x-failover.after\` of at least ${seconds}s: the time to stop under \`stop_grace_period\`, plus 20s for its node to detect a partition`,

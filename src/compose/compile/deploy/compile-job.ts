@@ -15,7 +15,7 @@ const maxCompletions = 1_000;
 
 /** Compiles `x-schedule`. */
 export function compileSchedule(service: Section): ScheduleSpec | undefined {
-  const times = compileTimes(service, "x-schedule");
+  const times = compileCron(service, "x-schedule");
   if (times === undefined) return undefined;
   const { cron, timezone, section } = times;
   return {
@@ -27,7 +27,7 @@ export function compileSchedule(service: Section): ScheduleSpec | undefined {
 }
 
 /** Reads a cron string, or a map with `cron` and `timezone`, which is returned as `section`. */
-export function compileTimes(
+export function compileCron(
   owner: Section,
   key: "x-schedule" | "x-export",
 ): { readonly cron: string; readonly timezone: string; readonly section?: Section } | undefined {
@@ -68,8 +68,8 @@ export function compileJobMode(
   const parallelism = job?.integer("parallelism");
   if (kind === "global-job") {
     if (parallelism !== undefined) {
-      const what = "a job in mode `global-job` runs on all nodes at once";
-      diagnostics.problem(job?.positionOf("parallelism") ?? service.position, what);
+      const message = "a job in mode `global-job` runs on all nodes at once";
+      diagnostics.problem(job?.positionOf("parallelism") ?? service.position, message);
     }
     return { kind, retries };
   }
@@ -97,15 +97,15 @@ export function compileJobRestart(
   }: { readonly policy: TaskTemplate["restart"]; readonly diagnostics: Diagnostics },
 ): { readonly restart: TaskTemplate["restart"]; readonly retries: number } {
   const chosen = deploy?.child("restart_policy");
-  const isSaid = chosen?.has("condition") ?? service.has("restart");
-  if (isSaid && policy.condition === "any") {
+  const isExplicit = chosen?.has("condition") ?? service.has("restart");
+  if (isExplicit && policy.condition === "any") {
     diagnostics.problem(
       chosen?.positionOf("condition") ?? service.positionOf("restart"),
       "a job cannot be restarted after it has succeeded",
       "write `on-failure`, or `none` for no retries",
     );
   }
-  const isNever = isSaid && policy.condition === "none";
+  const isNever = isExplicit && policy.condition === "none";
   const retries = isNever ? 0 : (policy.maxAttempts ?? defaultRetries);
   return { restart: { condition: "none", delayMs: policy.delayMs, windowMs: 0 }, retries };
 }

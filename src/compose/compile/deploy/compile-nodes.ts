@@ -3,7 +3,7 @@
 import type { ServiceSpec } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
-import { shortened } from "../../schema/tree.ts";
+import { excerpt } from "../../schema/tree.ts";
 
 type Constraint = ServiceSpec["placement"]["constraints"][number];
 
@@ -11,7 +11,7 @@ type Constraint = ServiceSpec["placement"]["constraints"][number];
 const architectures: Readonly<Record<string, string>> = { x86_64: "amd64", aarch64: "arm64" };
 
 /** Normalises the value of a platform constraint: Docker's `x86_64` is `amd64` in node reports. */
-export function platformWord(key: string, value: string): string {
+export function normalisePlatformValue(key: string, value: string): string {
   if (!key.startsWith("node.platform.")) return value;
   const word = value.toLowerCase();
   return architectures[word] ?? word;
@@ -34,16 +34,19 @@ export function compilePlatform(service: Section): readonly Constraint[] {
   const constraints: Constraint[] = [{ key: "node.platform.os", operator: "==", value: os }];
   if (arch !== undefined) {
     const key = "node.platform.arch";
-    constraints.push({ key, operator: "==", value: platformWord(key, arch) });
+    constraints.push({ key, operator: "==", value: normalisePlatformValue(key, arch) });
   }
   return constraints;
 }
 
 /** Compiles `x-machines`, which restricts a service to the listed nodes. */
-export function compileMachines(service: Section, diagnostics: Diagnostics): readonly Constraint[] {
+export function compileNodeNames(
+  service: Section,
+  diagnostics: Diagnostics,
+): readonly Constraint[] {
   const names = service.texts("x-machines").flatMap(({ text, position }) => {
     if (/^[A-Za-z0-9](?:[A-Za-z0-9._-]{0,62})$/.test(text)) return [text];
-    diagnostics.problem(position, `\`${shortened(text)}\` is not a valid node name`);
+    diagnostics.problem(position, `\`${excerpt(text)}\` is not a valid node name`);
     return [];
   });
   const [first, ...others] = [...new Set(names)].sort();

@@ -1,7 +1,7 @@
 import type { Amounts, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
-import { compileEquipment } from "./compile-equipment.ts";
+import { compileDeviceRequests } from "./compile-equipment.ts";
 
 type Resources = Pick<
   TaskTemplate,
@@ -18,35 +18,35 @@ export function compileResources(
   const limits = resources?.child("limits");
   const reservations = resources?.child("reservations");
 
-  const agreed = (
+  const mergeForms = (
     long: number | undefined,
     short: { readonly key: string; readonly value: number | undefined },
   ) => {
     if (long !== undefined && short.value !== undefined && long !== short.value) {
-      const what = `\`${short.key}\` conflicts with \`deploy.resources\``;
-      diagnostics.problem(service.positionOf(short.key), what, "keep one of them");
+      const message = `\`${short.key}\` conflicts with \`deploy.resources\``;
+      diagnostics.problem(service.positionOf(short.key), message, "keep one of them");
     }
     return long ?? short.value;
   };
   const result: Resources = {
     limits: amounts(
-      agreed(limits?.cpuMillis("cpus"), { key: "cpus", value: service.cpuMillis("cpus") }),
-      agreed(limits?.bytes("memory"), { key: "mem_limit", value: service.bytes("mem_limit") }),
+      mergeForms(limits?.cpuMillis("cpus"), { key: "cpus", value: service.cpuMillis("cpus") }),
+      mergeForms(limits?.bytes("memory"), { key: "mem_limit", value: service.bytes("mem_limit") }),
     ),
     reservations: amounts(
       reservations?.cpuMillis("cpus"),
-      agreed(reservations?.bytes("memory"), {
+      mergeForms(reservations?.bytes("memory"), {
         key: "mem_reservation",
         value: service.bytes("mem_reservation"),
       }),
     ),
   };
-  checkOrder(result, reservations ?? service, diagnostics);
-  return { ...result, ...compileEquipment(service, reservations) };
+  checkReservations(result, reservations ?? service, diagnostics);
+  return { ...result, ...compileDeviceRequests(service, reservations) };
 }
 
 /** A reservation above the limit could never be used, so it must be a mistake. */
-function checkOrder(resources: Resources, at: Section, diagnostics: Diagnostics): void {
+function checkReservations(resources: Resources, at: Section, diagnostics: Diagnostics): void {
   const { limits, reservations } = resources;
   for (const [key, word] of [
     ["cpuMillis", "CPUs"],

@@ -10,7 +10,7 @@ import { compileRollback, compileStrategy } from "./compile-rollout.ts";
 /**
  * Compiles how a service's tasks are replaced: on update, on rollback, and after a node failure.
  */
-export function compileRolling(
+export function compileReplacement(
   section: Section,
   deploy: Section | undefined,
   {
@@ -27,19 +27,21 @@ export function compileRolling(
   },
 ): Pick<ServiceSpec, "update" | "rollback" | "failover" | "balance"> {
   const failover = compileFailover(section, { kind, template, diagnostics });
-  const said = section.child("x-update")?.tree("strategy");
-  const asked = said?.kind === "scalar" ? said.text : undefined;
-  const rolling = compileUpdate(deploy, { stopsFirst: stopsFirst(template, failover, asked) });
+  const declared = section.child("x-update")?.tree("strategy");
+  const strategyName = declared?.kind === "scalar" ? declared.text : undefined;
+  const rolling = compileUpdate(deploy, {
+    stopsFirst: stopsFirst(template, failover, strategyName),
+  });
   if (failover?.isFenced === true && rolling.order === "start-first") {
-    const what = "a fenced service cannot run two tasks in one slot, even during an update";
-    diagnostics.problem(deploy?.position ?? position, what, "write `order: stop-first`");
+    const message = "a fenced service cannot run two tasks in one slot, even during an update";
+    diagnostics.problem(deploy?.position ?? position, message, "write `order: stop-first`");
   }
   const strategy = compileStrategy(section, { update: rolling, kind, diagnostics });
   const rollback = compileRollback(deploy, rolling);
   if (template.networkMode === "host" && [rolling.order, rollback?.order].includes("start-first")) {
-    const what =
+    const message =
       "with `network_mode: host`, a new task cannot bind the ports that the old one still holds";
-    diagnostics.problem(deploy?.position ?? position, what, "write `order: stop-first`");
+    diagnostics.problem(deploy?.position ?? position, message, "write `order: stop-first`");
   }
   return {
     update: { ...rolling, ...(strategy && { strategy }) },

@@ -14,22 +14,23 @@ export function compileRollback(
 ): RolloutSpec | undefined {
   const section = deploy?.child("rollback_config");
   if (section === undefined) return undefined;
-  const usual = usualRollback(update);
-  const said: RolloutSpec = {
-    parallelism: section.integer("parallelism") ?? usual.parallelism,
-    delayMs: section.durationMs("delay") ?? usual.delayMs,
-    order: section.choice("order", updateOrders) ?? usual.order,
-    monitorMs: section.durationMs("monitor") ?? usual.monitorMs,
-    failureAction: section.choice("failure_action", rollbackFailureActions) ?? usual.failureAction,
-    maxFailureRatio: section.number("max_failure_ratio") ?? usual.maxFailureRatio,
+  const defaults = usualRollback(update);
+  const declared: RolloutSpec = {
+    parallelism: section.integer("parallelism") ?? defaults.parallelism,
+    delayMs: section.durationMs("delay") ?? defaults.delayMs,
+    order: section.choice("order", updateOrders) ?? defaults.order,
+    monitorMs: section.durationMs("monitor") ?? defaults.monitorMs,
+    failureAction:
+      section.choice("failure_action", rollbackFailureActions) ?? defaults.failureAction,
+    maxFailureRatio: section.number("max_failure_ratio") ?? defaults.maxFailureRatio,
   };
-  return JSON.stringify(said) === JSON.stringify(usual) ? undefined : said;
+  return JSON.stringify(declared) === JSON.stringify(defaults) ? undefined : declared;
 }
 
 type CanaryShare = Extract<StrategySpec, { readonly kind: "canary" }>["share"];
 
 /** The keys of `x-update` that apply to only one strategy. */
-const keysOf = {
+const keysByStrategy = {
   rolling: [],
   "blue-green": ["keep"],
   canary: ["canary", "weight", "bake", "pause"],
@@ -56,14 +57,14 @@ export function compileStrategy(
     return undefined;
   }
   if (kind === "replicated-job" || kind === "global-job") {
-    const what = "a job has no rollout: each run uses the latest revision";
-    diagnostics.problem(section.position, what, "remove `x-update`");
+    const message = "a job has no rollout: each run uses the latest revision";
+    diagnostics.problem(section.position, message, "remove `x-update`");
   }
-  const keys: readonly string[] = keysOf[strategy];
-  for (const key of Object.values(keysOf).flat()) {
+  const keys: readonly string[] = keysByStrategy[strategy];
+  for (const key of Object.values(keysByStrategy).flat()) {
     if (!section.has(key) || keys.includes(key)) continue;
-    const what = `\`x-update.${key}\` does not apply to \`strategy: ${strategy}\``;
-    diagnostics.problem(section.positionOf(key), what, `remove \`${key}\``);
+    const message = `\`x-update.${key}\` does not apply to \`strategy: ${strategy}\``;
+    diagnostics.problem(section.positionOf(key), message, `remove \`${key}\``);
   }
   if (strategy === "rolling") return undefined;
   if (strategy === "canary") {

@@ -2,14 +2,14 @@
 
 import type { TaskTemplate } from "../../../model/spec/service-spec.ts";
 import type { Section } from "../../load/section.ts";
-import { compileExpose, compilePorts, type PlacedPort } from "../network/compile-ports.ts";
-import { compileIngress, type PlacedRule } from "./compile-ingress.ts";
+import { compileExpose, compilePorts, type PositionedPort } from "../network/compile-ports.ts";
+import { compileIngress, type PositionedRule } from "./compile-ingress.ts";
 
 type Access = {
-  readonly ports: readonly PlacedPort[];
+  readonly ports: readonly PositionedPort[];
   /** The container ports in `ports` and `expose`, except long ranges. */
-  readonly ownPorts: readonly number[];
-  readonly rules: readonly PlacedRule[];
+  readonly containerPorts: readonly number[];
+  readonly rules: readonly PositionedRule[];
 };
 
 /** As in Compose, `network_mode: host` and `none` publish no ports. */
@@ -17,17 +17,17 @@ export function compileAccess(section: Section, mode: TaskTemplate["networkMode"
   const { diagnostics } = section;
   const ports = compilePorts(section, diagnostics);
   const exposed = compileExpose(section, diagnostics);
-  const withExposed = (some: readonly PlacedPort[]) => [
+  const withExposed = (some: readonly PositionedPort[]) => [
     ...some.flatMap(({ port }) => (port.count === undefined ? port.target : [])),
     ...exposed,
   ];
   const tcpPorts = withExposed(ports.filter(({ port }) => port.protocol === "tcp"));
-  const ownPorts = withExposed(ports);
+  const containerPorts = withExposed(ports);
   const rules = compileIngress(section, {
-    ports: tcpPorts.length > 0 ? tcpPorts : ownPorts,
+    ports: tcpPorts.length > 0 ? tcpPorts : containerPorts,
     diagnostics,
   });
-  if (mode === undefined) return { ports, ownPorts, rules };
+  if (mode === undefined) return { ports, containerPorts, rules };
   if (ports[0] !== undefined) {
     diagnostics.notice(
       ports[0].position,
@@ -35,14 +35,14 @@ export function compileAccess(section: Section, mode: TaskTemplate["networkMode"
       mode === "host" ? "the process listens directly on the ports of its host" : undefined,
     );
   }
-  if (mode === "host") return { ports: [], ownPorts: exposed, rules };
-  const unreached = "cannot reach a container with `network_mode: none`";
+  if (mode === "host") return { ports: [], containerPorts: exposed, rules };
+  const cannotReach = "cannot reach a container with `network_mode: none`";
   for (const { position } of rules) {
-    diagnostics.problem(position, `requests ${unreached}`, "put it on an `internal` network");
+    diagnostics.problem(position, `requests ${cannotReach}`, "put it on an `internal` network");
   }
   if (section.has("x-healthcheck")) {
     const hint = "use `healthcheck`, which runs inside the container";
-    diagnostics.problem(section.positionOf("x-healthcheck"), `the daemon ${unreached}`, hint);
+    diagnostics.problem(section.positionOf("x-healthcheck"), `the daemon ${cannotReach}`, hint);
   }
-  return { ports: [], ownPorts: [], rules };
+  return { ports: [], containerPorts: [], rules };
 }

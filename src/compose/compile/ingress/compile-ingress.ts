@@ -2,38 +2,40 @@ import type { RouteOptions } from "../../../model/spec/network/ingress-spec.ts";
 import { plainPath } from "../../../model/spec/network/route-texts.ts";
 import type { IngressRule, Position } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
-import { type Placed, Section } from "../../load/section.ts";
-import { shortened } from "../../schema/tree.ts";
+import { type PositionedText, Section } from "../../load/section.ts";
+import { excerpt } from "../../schema/tree.ts";
 import { splitPort } from "../network/compile-ports.ts";
-import { escaped } from "./compile-route-rules.ts";
+import { encodeNonAscii } from "./compile-route-rules.ts";
 import { readHttps } from "./ingress-https.ts";
 import { readRouteOptions } from "./ingress-options.ts";
-import { checkPitfalls } from "./route-pitfalls.ts";
+import { checkRoutePitfalls } from "./route-pitfalls.ts";
 
 const hostName =
   /^(?:\*\.)?(?!.{254})[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?(?:\.[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?)*$/;
 
-export type PlacedRule = { readonly rule: IngressRule; readonly position: Position };
+export type PositionedRule = { readonly rule: IngressRule; readonly position: Position };
 
 /** Compiles `x-ingress` and `x-ports` into ingress rules. `ports` supplies the default port. */
 export function compileIngress(
   service: Section,
   options: { readonly ports: readonly number[]; readonly diagnostics: Diagnostics },
-): readonly PlacedRule[] {
+): readonly PositionedRule[] {
   const drafts: (Draft | undefined)[] = [];
   for (const item of service.items("x-ingress")) {
-    drafts.push(item instanceof Section ? longRule(item, options.diagnostics) : shortRule(item));
+    drafts.push(
+      item instanceof Section ? parseLongRule(item, options.diagnostics) : parseShortRule(item),
+    );
   }
   for (const item of service.items("x-ports")) {
     // Entries with `@host` are published ports, not routes.
     if (!(item instanceof Section) && !item.text.endsWith("@host"))
-      drafts.push(unclouded(item, options.diagnostics));
+      drafts.push(parseUncloudRule(item, options.diagnostics));
   }
   // Every rule has a port, though a redirect does not use it.
   const anyPort = options.ports[0] ?? drafts.find((draft) => draft?.port)?.port ?? 80;
   return drafts.flatMap((draft) => {
     const port = draft?.port ?? (draft?.options?.redirect && anyPort);
-    const rule = draft === undefined ? undefined : finish({ ...draft, port }, options);
+    const rule = draft === undefined ? undefined : finishRule({ ...draft, port }, options);
     return rule === undefined ? [] : [rule];
   });
 }
@@ -48,7 +50,7 @@ type Draft = {
 };
 
 /** `HOST[/PATH][:PORT]`. */
-function shortRule({ text, position }: Placed): Draft {
+function parseShortRule({ text, position }: PositionedText): Draft {
   const { before, port } = splitPort(text);
   const slash = before.indexOf("/");
   return {
@@ -59,7 +61,7 @@ function shortRule({ text, position }: Placed): Draft {
   };
 }
 
-function longRule(item: Section, diagnostics: Diagnostics): Draft | undefined {
+function parseLongRule(item: Section, diagnostics: Diagnostics): Draft | undefined {
   const host = item.text("host");
   const path = item.text("path") ?? "/";
   const port = item.integer("port");
@@ -69,54 +71,54 @@ function longRule(item: Section, diagnostics: Diagnostics): Draft | undefined {
     diagnostics.problem(item.position, "the ingress rule has no `host`", "name the host to route");
   }
   if ([options?.stripsPrefix, options?.rewrite, options?.redirect].filter(Boolean).length > 1) {
-    const what = "`strip_prefix`, `rewrite` and `redirect` cannot be combined";
-    diagnostics.problem(item.position, what, "keep one of them");
+    const message = "`strip_prefix`, `rewrite` and `redirect` cannot be combined";
+    diagnostics.problem(item.position, message, "keep one of them");
   }
   const isPortWrong = item.has("port") && port === undefined;
   if (host === undefined || isPortWrong) return undefined;
   if (/[:/]/.test(host)) {
     const hint = "write only the name, and use the `port` and `path` keys";
-    diagnostics.problem(item.position, `\`${shortened(host)}\` is not a valid host name`, hint);
+    diagnostics.problem(item.position, `\`${excerpt(host)}\` is not a valid host name`, hint);
     return undefined;
   }
   return { host, path, port, options, https, position: item.position };
 }
 
 /** uncloud's `HOST:PORT/http` and `/https`. */
-function unclouded(item: Placed, diagnostics: Diagnostics): Draft | undefined {
+function parseUncloudRule(item: PositionedText, diagnostics: Diagnostics): Draft | undefined {
   const [, text, scheme] = /^([^:/@]+:\d+)\/(https?)$/.exec(item.text) ?? [];
   const https = scheme === "https" ? { redirects: true } : undefined;
-  if (text !== undefined) return { ...shortRule({ ...item, text }), https };
-  diagnostics.notYet(
+  if (text !== undefined) return { ...parseShortRule({ ...item, text }), https };
+  diagnostics.unsupported(
     item.position,
-    `\`x-ports: ${shortened(item.text)}\` is not supported yet`,
+    `\`x-ports: ${excerpt(item.text)}\` is not supported yet`,
     "write `HOST:PORT/http`, or use `ports` and `x-ingress`",
   );
   return undefined;
 }
 
 /** Converts to Punycode, as browsers do: `bücher.example` becomes `xn--bcher-kva.example`. */
-function asciiHost(host: string): string {
+function toAsciiHost(host: string): string {
   const isInternational = /\P{ASCII}/u.test(host) && /^[\P{ASCII}\w.*-]+$/u.test(host);
   return (isInternational && URL.parse(`http://${host}`)?.hostname) || host.toLowerCase();
 }
 
-function finish(
+function finishRule(
   draft: Draft,
   options: { readonly ports: readonly number[]; readonly diagnostics: Diagnostics },
-): PlacedRule | undefined {
+): PositionedRule | undefined {
   const { position } = draft;
-  const path = escaped(draft.path);
+  const path = encodeNonAscii(draft.path);
   const { diagnostics } = options;
-  const host = asciiHost(draft.host);
+  const host = toAsciiHost(draft.host);
   if (!hostName.test(host)) {
-    const what = `\`${shortened(draft.host)}\` is not a valid host name`;
-    diagnostics.problem(position, what, "write a name such as `shop.example.com:8080`");
+    const message = `\`${excerpt(draft.host)}\` is not a valid host name`;
+    diagnostics.problem(position, message, "write a name such as `shop.example.com:8080`");
     return undefined;
   }
   if (!plainPath.test(path)) {
-    const what = `\`${shortened(path)}\` is not a valid path`;
-    diagnostics.problem(position, what, "a path starts with `/` and has no spaces, `?` or `#`");
+    const message = `\`${excerpt(path)}\` is not a valid path`;
+    diagnostics.problem(position, message, "a path starts with `/` and has no spaces, `?` or `#`");
     return undefined;
   }
   const ports = [...new Set(options.ports)];
@@ -137,6 +139,6 @@ function finish(
     ...(draft.options && { options: draft.options }),
     ...(draft.https && { https: draft.https }),
   };
-  checkPitfalls(rule, position, diagnostics);
+  checkRoutePitfalls(rule, position, diagnostics);
   return { rule, position };
 }

@@ -14,19 +14,19 @@ import {
 } from "../../../model/spec/network/route-texts.ts";
 import { readBoolean, readDuration } from "../../../model/spec/values.ts";
 import { Section } from "../../load/section.ts";
-import { shortened } from "../../schema/tree.ts";
+import { excerpt } from "../../schema/tree.ts";
 
 const yearMs = 365 * 86_400_000;
 
 /** Percent-encodes non-ASCII characters as UTF-8, as browsers do. */
-export function escaped(path: string): string {
+export function encodeNonAscii(path: string): string {
   return path.toWellFormed().replace(/\P{ASCII}+/gu, encodeURIComponent);
 }
 
 export function readRewrite(entry: Section, key: string): string | undefined {
   const text = entry.text(key);
   if (text === undefined) return undefined;
-  if (plainPath.test(escaped(text))) return escaped(text);
+  if (plainPath.test(encodeNonAscii(text))) return encodeNonAscii(text);
   entry.reject(key, "a path", "a path starts with `/` and has no spaces, `?` or `#`");
   return undefined;
 }
@@ -35,7 +35,7 @@ export function readRedirect(entry: Section, key: string): RouteOptions["redirec
   const value = entry.short(key);
   if (value === undefined) return undefined;
   const long = value instanceof Section ? value : undefined;
-  const to = escaped((value instanceof Section ? value.text("to") : value.text) ?? "");
+  const to = encodeNonAscii((value instanceof Section ? value.text("to") : value.text) ?? "");
   if (!redirectTarget.test(to)) {
     (long ?? entry).reject(
       long ? "to" : key,
@@ -52,16 +52,17 @@ export function readRedirect(entry: Section, key: string): RouteOptions["redirec
 }
 
 export function readHeaders(entry: Section, key: string): RouteOptions["requestHeaders"] {
-  const rules = [...entry.pairs(key)].map(([name, { position, text = "" }]) => {
+  const headers = [...entry.pairs(key)].map(([name, { position, text = "" }]) => {
     const value = text.trim();
-    const fault = headerFault(name, value);
-    if (fault) entry.diagnostics.problem(position, `\`${shortened(name)}\` in \`${key}\` ${fault}`);
+    const problem = validateHeader(name, value);
+    if (problem)
+      entry.diagnostics.problem(position, `\`${excerpt(name)}\` in \`${key}\` ${problem}`);
     return { name, value };
   });
-  return rules.length === 0 ? undefined : rules;
+  return headers.length === 0 ? undefined : headers;
 }
 
-function headerFault(name: string, value: string): string | undefined {
+function validateHeader(name: string, value: string): string | undefined {
   if (!fieldName.test(name)) return "is not a valid header name";
   if (framingField.test(name)) return "is managed by the proxy and cannot be set";
   if (value === "" && name.toLowerCase() === "host") return "can be set, but not removed";
@@ -105,21 +106,21 @@ export function readUsers(entry: Section, key: string): RouteOptions["users"] {
     // Caddy used to print bcrypt in Base64.
     const hash = /^JDJ[+/A-Za-z\d]{77}$/.test(written) ? atob(written) : written;
     if (kindOfHash(hash) === undefined) {
-      const what = `an entry of \`${key}\` is not \`NAME:HASH\` with a hash of bcrypt, Argon2id, MD5 or SHA-1`;
-      diagnostics.problem(position, what, hint);
+      const message = `an entry of \`${key}\` is not \`NAME:HASH\` with a hash of bcrypt, Argon2id, MD5 or SHA-1`;
+      diagnostics.problem(position, message, hint);
     } else if (users.has(name)) {
-      diagnostics.problem(position, `\`${key}\` lists \`${shortened(name)}\` twice`, "keep one");
+      diagnostics.problem(position, `\`${key}\` lists \`${excerpt(name)}\` twice`, "keep one");
     }
     users.set(name, hash);
   }
   return [...users].map(([name, hash]) => ({ name, hash }));
 }
 
-export function readPage(entry: Section, key: string): string | undefined {
+export function readMaintenancePage(entry: Section, key: string): string | undefined {
   const page = entry.text(key);
   if (page === undefined || page.length <= maxPageLength) return page;
-  const what = `\`${key}\` has ${page.length} characters; at most ${maxPageLength} are allowed`;
-  entry.diagnostics.problem(entry.positionOf(key), what, "load images from another host");
+  const message = `\`${key}\` has ${page.length} characters; at most ${maxPageLength} are allowed`;
+  entry.diagnostics.problem(entry.positionOf(key), message, "load images from another host");
   return undefined;
 }
 
@@ -133,18 +134,15 @@ export function readHsts(entry: Section, key: string): RouteOptions["hsts"] {
       ...(value.boolean("preload") && { isPreloaded: true }),
     };
   }
-  const isWanted = readBoolean(value.text);
-  if (isWanted === undefined) entry.reject(key, "true, false or a map", "write `{max_age: 24h}`");
-  return isWanted ? { maxAgeMs: yearMs } : undefined;
+  const isEnabled = readBoolean(value.text);
+  if (isEnabled === undefined) entry.reject(key, "true, false or a map", "write `{max_age: 24h}`");
+  return isEnabled ? { maxAgeMs: yearMs } : undefined;
 }
 
 export function readRanges(entry: Section, key: string): string[] | undefined {
   const ranges = entry.texts(key);
   for (const { text, position } of ranges.filter(({ text }) => !isAddressRange(text))) {
-    entry.diagnostics.problem(
-      position,
-      `\`${shortened(text)}\` in \`${key}\` is not ${rangeShapes}`,
-    );
+    entry.diagnostics.problem(position, `\`${excerpt(text)}\` in \`${key}\` is not ${rangeShapes}`);
   }
   return ranges.length === 0 ? undefined : ranges.map(({ text }) => text);
 }

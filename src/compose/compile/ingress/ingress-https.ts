@@ -1,7 +1,7 @@
 import type { IngressRule, Position } from "../../../model/spec/service-spec.ts";
 import type { Section } from "../../load/section.ts";
 import type { DeclaredFiles } from "../storage/compile-files.ts";
-import { declaredName } from "../storage/compile-value-uses.ts";
+import { resolveDeclaredName } from "../storage/compile-value-uses.ts";
 
 type Https = IngressRule["https"];
 
@@ -10,8 +10,8 @@ export function readHttps(entry: Section): Https {
   const mode = entry.choice("tls", ["auto", "local", "off"]);
   const redirects = entry.boolean("https_redirect");
   const [certificate, key] = [entry.text("certificate"), entry.text("key")];
-  const refuse = (at: string, what: string, hint: string) =>
-    entry.diagnostics.problem(entry.positionOf(at), what, hint);
+  const refuse = (at: string, message: string, hint: string) =>
+    entry.diagnostics.problem(entry.positionOf(at), message, hint);
   const isChosen = mode === "local" || mode === "off";
   if (key !== undefined && !entry.has("certificate")) {
     refuse(
@@ -42,9 +42,9 @@ export function withSecretNames(
 ): IngressRule {
   const { declaredFiles, diagnostics } = context;
   if (rule.https?.certificate === undefined || declaredFiles === undefined) return rule;
-  const among = { kind: "secret", declared: declaredFiles.secrets, diagnostics } as const;
-  const named = (text: string) => declaredName({ text, position }, among) ?? text;
+  const lookup = { kind: "secret", declared: declaredFiles.secrets, diagnostics } as const;
+  const resolveName = (text: string) => resolveDeclaredName({ text, position }, lookup) ?? text;
   const { certificate, key } = rule.https;
-  const secrets = { certificate: named(certificate), ...(key && { key: named(key) }) };
+  const secrets = { certificate: resolveName(certificate), ...(key && { key: resolveName(key) }) };
   return { ...rule, https: { ...rule.https, ...secrets } };
 }

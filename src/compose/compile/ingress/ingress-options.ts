@@ -3,11 +3,11 @@
 import { fields, table } from "../../../model/spec/diff/route-keys.ts";
 import type { RouteOptions } from "../../../model/spec/network/ingress-spec.ts";
 import type { Section } from "../../load/section.ts";
-import { h2cWords } from "../../schema/ingress-keys.ts";
+import { h2cProtocols } from "../../schema/ingress-keys.ts";
 import {
   readHeaders,
   readHsts,
-  readPage,
+  readMaintenancePage,
   readRanges,
   readRateLimit,
   readRedirect,
@@ -15,30 +15,30 @@ import {
   readUsers,
 } from "./compile-route-rules.ts";
 
-const onlyTrue = (entry: Section, key: string) => entry.boolean(key) || undefined;
-const time = (entry: Section, key: string) => entry.durationMs(key);
+const readFlag = (entry: Section, key: string) => entry.boolean(key) || undefined;
+const readDuration = (entry: Section, key: string) => entry.durationMs(key);
 
 /** Each returns undefined for an absent, default or invalid value, and reports an invalid one. */
 const readers: {
   readonly [F in keyof RouteOptions & string]: (entry: Section, key: string) => RouteOptions[F];
 } = {
-  isSticky: onlyTrue,
+  isSticky: readFlag,
   weight: (entry, key) => entry.integer(key),
   isH2c: (entry, key) =>
-    (entry.choice(key, ["http", ...h2cWords]) ?? "http") !== "http" || undefined,
-  stripsPrefix: onlyTrue,
+    (entry.choice(key, ["http", ...h2cProtocols]) ?? "http") !== "http" || undefined,
+  stripsPrefix: readFlag,
   rewrite: readRewrite,
   redirect: readRedirect,
   requestHeaders: readHeaders,
   responseHeaders: readHeaders,
   maxBodyBytes: (entry, key) => entry.bytes(key),
-  timeoutMs: time,
-  idleTimeoutMs: time,
+  timeoutMs: readDuration,
+  idleTimeoutMs: readDuration,
   rateLimit: readRateLimit,
   users: readUsers,
-  compresses: onlyTrue,
-  isInMaintenance: onlyTrue,
-  maintenancePage: readPage,
+  compresses: readFlag,
+  isInMaintenance: readFlag,
+  maintenancePage: readMaintenancePage,
   hsts: readHsts,
   trustedProxies: readRanges,
 };

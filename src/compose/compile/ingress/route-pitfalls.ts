@@ -2,41 +2,41 @@
 
 import type { IngressRule, Position } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
-import { shortened } from "../../schema/tree.ts";
+import { excerpt } from "../../schema/tree.ts";
 
 /** Caddy's `{uri}` and the common variables of nginx. */
 const placeholder =
   /\{[a-z][\w.-]*\}|\$(?:host|scheme|uri|args|(?:request|remote|server|proxy|http)_[a-z_]+)\b/;
 
-const bare = (path: string) => path.replace(/\/$/, "");
+const trimTrailingSlash = (path: string) => path.replace(/\/$/, "");
 
-export function checkPitfalls(
+export function checkRoutePitfalls(
   rule: IngressRule,
   position: Position,
   diagnostics: Diagnostics,
 ): void {
   const { path, options } = rule;
   if (path.includes("*")) {
-    const what = `the \`*\` in \`${shortened(path)}\` is not a wildcard`;
-    const prefix = bare(path.slice(0, path.indexOf("*"))) || "/";
-    const hint = `write \`${shortened(prefix)}\`, which matches all paths below it`;
+    const message = `the \`*\` in \`${excerpt(path)}\` is not a wildcard`;
+    const prefix = trimTrailingSlash(path.slice(0, path.indexOf("*"))) || "/";
+    const hint = `write \`${excerpt(prefix)}\`, which matches all paths below it`;
     // Basic auth on such a rule would protect nothing. Without options, version 0.1 accepted it.
-    if (options === undefined) diagnostics.notice(position, what, hint);
-    else diagnostics.problem(position, what, hint);
+    if (options === undefined) diagnostics.notice(position, message, hint);
+    else diagnostics.problem(position, message, hint);
   }
   if (redirectsToItself(rule)) {
-    const what = `\`${shortened(rule.host + path)}\` redirects to itself`;
+    const message = `\`${excerpt(rule.host + path)}\` redirects to itself`;
     const hint =
       "use another host or path; to redirect HTTP to HTTPS, write `https_redirect: true`";
-    diagnostics.notice(position, what, hint);
+    diagnostics.notice(position, message, hint);
   }
-  for (const [key, text = ""] of Object.entries(sentTexts(rule))) {
+  for (const [key, text = ""] of Object.entries(literalValues(rule))) {
     const [found] = placeholder.exec(text) ?? [];
     if (found === undefined) continue;
     const hint = key.endsWith("headers")
       ? "variables are not supported; replicas always get `X-Forwarded-For`, `-Proto` and `-Host`"
       : "variables are not supported; the rest of the path and the query are appended automatically";
-    diagnostics.notice(position, `\`${shortened(found)}\` in \`${key}\` is sent literally`, hint);
+    diagnostics.notice(position, `\`${excerpt(found)}\` in \`${key}\` is sent literally`, hint);
   }
 }
 
@@ -44,10 +44,10 @@ function redirectsToItself({ host, path, options, https }: IngressRule): boolean
   const target = options?.redirect && URL.parse(options.redirect.to, `http://${host}`);
   // With `tls: off`, another server may handle HTTPS for this host.
   if (!target || (target.protocol === "https:" && https?.mode === "off")) return false;
-  return target.host === host && bare(target.pathname) === bare(path);
+  return target.host === host && trimTrailingSlash(target.pathname) === trimTrailingSlash(path);
 }
 
-function sentTexts({ options }: IngressRule): Record<string, string | undefined> {
+function literalValues({ options }: IngressRule): Record<string, string | undefined> {
   return {
     redirect: options?.redirect?.to,
     rewrite: options?.rewrite,

@@ -2,26 +2,26 @@
 
 import { replaceAddresses, soleSubnet } from "../../../model/spec/network/replace-addresses.ts";
 import type { ServiceSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
-import { asksForNothing, ruleOf } from "../../load/check-key.ts";
+import { findKeySchema, isDefaultValue } from "../../load/check-key.ts";
 import type { Section } from "../../load/section.ts";
-import { shortened, type Tree } from "../../schema/tree.ts";
+import { excerpt, type Tree } from "../../schema/tree.ts";
 import type { CompiledService } from "../compile-service.ts";
-import { withChosenAddresses } from "./chosen-addresses.ts";
-import type { Membership, Networks } from "./compile-networks.ts";
+import { withStaticAddresses } from "./chosen-addresses.ts";
+import type { NetworkMembership, Networks } from "./compile-networks.ts";
 
-type Memberships = ReadonlyMap<string, Membership>;
+type Memberships = ReadonlyMap<string, NetworkMembership>;
 
-const onTheLan = "publish the service's `ports`, or give it `network_mode: host`";
+const lanHint = "publish the service's `ports`, or give it `network_mode: host`";
 /** Drivers that do something other than connect services, with an alternative for each. */
-const foreignDrivers = new Map([
-  ["macvlan", { does: "gives containers addresses on the host's LAN", hint: onTheLan }],
-  ["ipvlan", { does: "gives containers addresses on the host's LAN", hint: onTheLan }],
-  ["host", { does: "uses the host's network", hint: "write `network_mode: host`" }],
-  ["null", { does: "disables networking", hint: "write `network_mode: none`" }],
+const unsupportedDrivers = new Map([
+  ["macvlan", { effect: "gives containers addresses on the host's LAN", hint: lanHint }],
+  ["ipvlan", { effect: "gives containers addresses on the host's LAN", hint: lanHint }],
+  ["host", { effect: "uses the host's network", hint: "write `network_mode: host`" }],
+  ["null", { effect: "disables networking", hint: "write `network_mode: none`" }],
 ]);
 
 /** Matched against `NAME=VALUE`. Ignoring one would leave a network more open than intended. */
-const closingOptions = [
+const isolationOptions = [
   { pattern: /\.enable_icc=(?:false|f|0)$/i, hint: "use `x-network.allow`" },
   {
     pattern:
@@ -34,13 +34,13 @@ const closingOptions = [
   },
 ];
 
-const byName = "services get addresses from the cluster's range: connect to them by name";
+const useNameHint = "services get addresses from the cluster's range: connect to them by name";
 /** Keys whose values a service's settings may refer to, with a hint for each. */
-const toldKeys = new Map([
-  ["ipam", byName],
-  ["ipv4_address", byName],
-  ["ipv6_address", byName],
-  ["link_local_ips", byName],
+const referenceableKeys = new Map([
+  ["ipam", useNameHint],
+  ["ipv4_address", useNameHint],
+  ["ipv6_address", useNameHint],
+  ["link_local_ips", useNameHint],
   ["interface_name", "a container has one interface, `eth0`"],
 ]);
 
@@ -54,27 +54,29 @@ export function checkNetworkKeys(
   services: readonly CompiledService[],
   plain: Memberships,
 ): Memberships {
-  const memberships = withChosenAddresses(plain, services, networks);
+  const memberships = withStaticAddresses(plain, services, networks);
   const keys = [
-    ...networks.values().flatMap(({ section }) => idleKeysOf(section, "network")),
+    ...networks.values().flatMap(({ section }) => findIgnoredKeys(section, "network")),
     ...services
       .flatMap(({ section }) => section.references("networks"))
-      .flatMap(({ section }) => idleKeysOf(section, "attachment")),
+      .flatMap(({ section }) => findIgnoredKeys(section, "attachment")),
   ];
-  const told = keys.some(({ key }) => toldKeys.has(key)) ? services : [];
-  const mentions = mentionsIn(told.map(({ spec }) => withoutReplaced(spec, memberships)));
-  const allMentions = mentionsIn(told.map(({ spec }) => spec));
+  const candidates = keys.some(({ key }) => referenceableKeys.has(key)) ? services : [];
+  const mentions = collectMentions(
+    candidates.map(({ spec }) => withoutReplaced(spec, memberships)),
+  );
+  const allMentions = collectMentions(candidates.map(({ spec }) => spec));
   for (const { section, kind, key, keyPosition, value } of keys) {
     const { diagnostics } = section;
-    const refusal = kind === "network" ? refusalOf(section, key) : undefined;
-    const hint = toldKeys.get(key);
-    const named = hint && valuesIn(value).find((text) => mentions.has(text));
+    const refusal = kind === "network" ? findUnsupported(section, key) : undefined;
+    const hint = referenceableKeys.get(key);
+    const referenced = hint && collectValues(value).find((text) => mentions.has(text));
     if (refusal !== undefined) {
-      diagnostics.neverIgnored(value.position, refusal.what, refusal.hint);
-    } else if (named) {
-      const what = `${mentions.get(named)} relies on \`${shortened(named)}\`, but \`${key}\` is not supported`;
-      diagnostics.notYet(value.position, what, hint);
-    } else if (hint && valuesIn(value).some((text) => allMentions.has(text))) {
+      diagnostics.neverIgnored(value.position, refusal.message, refusal.hint);
+    } else if (referenced) {
+      const message = `${mentions.get(referenced)} relies on \`${excerpt(referenced)}\`, but \`${key}\` is not supported`;
+      diagnostics.unsupported(value.position, message, hint);
+    } else if (hint && collectValues(value).some((text) => allMentions.has(text))) {
       diagnostics.notice(
         keyPosition,
         `where a service's settings refer to the value of \`${key}\`, the cluster's own address is substituted`,
@@ -92,46 +94,46 @@ function withoutReplaced(spec: ServiceSpec, memberships: Memberships): ServiceSp
     written === soleSubnet(memberships.get(spec.name)?.attachments) ||
     memberships
       .values()
-      .some(({ attachments }) => attachments.some((on) => on.address === written));
+      .some(({ attachments }) => attachments.some((attachment) => attachment.address === written));
   const template = replaceAddresses(spec.template, (each) => (isReplaced(each) ? "" : each));
   return { ...spec, template };
 }
 
-function idleKeysOf(section: Section, kind: "network" | "attachment") {
+function findIgnoredKeys(section: Section, kind: "network" | "attachment") {
   return [...section.entries].flatMap(([key, entry]) => {
-    const rule = ruleOf(kind, key);
-    const isIdle = rule?.status === "no-effect" && !asksForNothing(entry.value, rule.defaults);
-    return isIdle ? { section, kind, key, ...entry } : [];
+    const rule = findKeySchema(kind, key);
+    const isIgnored = rule?.status === "no-effect" && !isDefaultValue(entry.value, rule.defaults);
+    return isIgnored ? { section, kind, key, ...entry } : [];
   });
 }
 
-function refusalOf(network: Section, key: string) {
+function findUnsupported(network: Section, key: string) {
   if (key === "driver") {
     const name = network.text(key) ?? "";
-    const driver = foreignDrivers.get(name);
+    const driver = unsupportedDrivers.get(name);
     if (driver === undefined) return undefined;
     return {
-      what: `\`driver: ${name}\` ${driver.does}, which is not supported`,
+      message: `\`driver: ${name}\` ${driver.effect}, which is not supported`,
       hint: driver.hint,
     };
   }
   for (const [name, { text }] of key === "driver_opts" ? network.pairs(key) : []) {
-    const option = closingOptions.find(({ pattern }) => pattern.test(`${name}=${text}`));
+    const option = isolationOptions.find(({ pattern }) => pattern.test(`${name}=${text}`));
     if (option === undefined) continue;
-    const what = `\`${name.split(".").at(-1)}\` restricts a network in a way that is not supported`;
-    return { what, hint: option.hint };
+    const message = `\`${name.split(".").at(-1)}\` restricts a network in a way that is not supported`;
+    return { message, hint: option.hint };
   }
   return undefined;
 }
 
 /** Collects addresses, with a subnet as its first address. Skips the IPAM driver and options. */
-function valuesIn(tree: Tree): readonly string[] {
+function collectValues(tree: Tree): readonly string[] {
   // No connection comes from an IPv6 subnet, so trusting one has no effect.
   if (tree.kind === "scalar" && /:.*\//.test(tree.text)) return [];
   if (tree.kind === "scalar") return [tree.text.replace(/\/\d+$/, "").toLowerCase()];
-  if (tree.kind === "list") return tree.items.flatMap(valuesIn);
+  if (tree.kind === "list") return tree.items.flatMap(collectValues);
   return [...tree.entries].flatMap(([key, { value }]) =>
-    key === "driver" || key === "options" ? [] : valuesIn(value),
+    key === "driver" || key === "options" ? [] : collectValues(value),
   );
 }
 
@@ -139,21 +141,21 @@ function valuesIn(tree: Tree): readonly string[] {
 const wordPatterns = [/\w+(?:\.\w+)*/g, /[\da-f:]{3,}/g];
 
 /** Maps each word in the services' settings to one location where it occurs. */
-function mentionsIn(specs: readonly ServiceSpec[]): ReadonlyMap<string, string> {
+function collectMentions(specs: readonly ServiceSpec[]): ReadonlyMap<string, string> {
   const mentions = new Map<string, string>();
   for (const spec of specs) {
-    for (const [key, texts = []] of Object.entries(settingsOf(spec.template))) {
+    for (const [key, texts = []] of Object.entries(listSettings(spec.template))) {
       const text = texts.join(" ").toLowerCase();
-      const place = `\`${key}\` of \`${spec.name}\``;
+      const location = `\`${key}\` of \`${spec.name}\``;
       for (const word of wordPatterns.flatMap((each) => text.match(each) ?? [])) {
-        mentions.set(word, place);
+        mentions.set(word, location);
       }
     }
   }
   return mentions;
 }
 
-function settingsOf({ environment, command, entrypoint, healthCheck, engine }: TaskTemplate) {
+function listSettings({ environment, command, entrypoint, healthCheck, engine }: TaskTemplate) {
   return {
     environment: Object.values(environment),
     command,

@@ -3,14 +3,14 @@
 import { didYouMean } from "../../../lib/nearest.ts";
 import type { DependencySpec } from "../../../model/spec/service-spec.ts";
 import type { Section } from "../../load/section.ts";
-import { shortened } from "../../schema/tree.ts";
+import { excerpt } from "../../schema/tree.ts";
 import type { CompiledService } from "../compile-service.ts";
 
 export type Link = {
   readonly target: string;
   readonly alias: string | undefined;
   /** Whether the target is a service in this manifest, which then starts first. */
-  readonly isOfFile: boolean;
+  readonly isLocal: boolean;
 };
 
 /** `known` maps each service name in the manifest to its cluster service. */
@@ -23,18 +23,18 @@ export function compileLinks(section: Section, known: ReadonlyMap<string, string
       const [, name, alias] = /^([^\s:]+)(?::([^\s:]+))?$/.exec(text) ?? [];
       if (name === undefined) {
         const hint = "write `SERVICE` or `SERVICE:NAME`";
-        diagnostics.problem(position, `\`${shortened(text)}\` is not a valid link`, hint);
+        diagnostics.problem(position, `\`${excerpt(text)}\` is not a valid link`, hint);
         return [];
       }
       const service = key === "links" ? known.get(name) : undefined;
       if (key === "links" && service === undefined) {
-        const what = `there is no service \`${shortened(name)}\` in this file to link to`;
-        diagnostics.notice(position, what, () => didYouMean(name, known.keys()));
+        const message = `there is no service \`${excerpt(name)}\` in this file to link to`;
+        diagnostics.notice(position, message, () => didYouMean(name, known.keys()));
       }
       return {
         target: service ?? name,
         alias: alias === name || alias === service ? undefined : alias,
-        isOfFile: service !== undefined,
+        isLocal: service !== undefined,
       };
     });
   });
@@ -44,19 +44,21 @@ export function compileLinks(section: Section, known: ReadonlyMap<string, string
  * Makes services depend on their link targets, as Compose does. Swarm does not, so its files may
  * have link cycles. The link that would close a cycle adds no dependency.
  */
-export function waitingForLinks(
+export function addLinkDependencies(
   services: readonly (CompiledService & { readonly links: readonly Link[] })[],
 ): readonly CompiledService[] {
-  const waits = new Map(services.map(({ spec }) => [spec.name, [...(spec.dependsOn ?? [])]]));
+  const dependencies = new Map(
+    services.map(({ spec }) => [spec.name, [...(spec.dependsOn ?? [])]]),
+  );
   return services.map(({ links, ...service }) => {
     const { spec } = service;
-    const targets = new Set(links.flatMap(({ target, isOfFile }) => (isOfFile ? target : [])));
+    const targets = new Set(links.flatMap(({ target, isLocal }) => (isLocal ? target : [])));
     if (targets.size === 0) return service;
-    const dependsOn = waits.get(spec.name) ?? [];
-    const later = waitersFor(spec.name, waits);
+    const dependsOn = dependencies.get(spec.name) ?? [];
+    const dependents = findDependents(spec.name, dependencies);
     for (const each of dependsOn) targets.delete(each.service);
     for (const target of targets) {
-      if (later.has(target) || !waits.has(target)) continue;
+      if (dependents.has(target) || !dependencies.has(target)) continue;
       dependsOn.push({ service: target, condition: "started", isRequired: true, restart: false });
     }
     dependsOn.sort((a, b) => (a.service < b.service ? -1 : 1));
@@ -65,14 +67,14 @@ export function waitingForLinks(
 }
 
 /** Returns the service and its transitive dependents. */
-function waitersFor(
+function findDependents(
   name: string,
-  waits: ReadonlyMap<string, readonly DependencySpec[]>,
+  dependencies: ReadonlyMap<string, readonly DependencySpec[]>,
 ): ReadonlySet<string> {
-  const direct = new Map<string, string[]>(waits.keys().map((each) => [each, []]));
-  for (const [waiter, all] of waits)
-    for (const { service } of all) direct.get(service)?.push(waiter);
+  const direct = new Map<string, string[]>(dependencies.keys().map((each) => [each, []]));
+  for (const [dependent, all] of dependencies)
+    for (const { service } of all) direct.get(service)?.push(dependent);
   const found = new Set([name]);
-  for (const each of found) for (const waiter of direct.get(each) ?? []) found.add(waiter);
+  for (const each of found) for (const dependent of direct.get(each) ?? []) found.add(dependent);
   return found;
 }

@@ -6,12 +6,12 @@ import type { Attachment } from "../../../model/spec/network/network-spec.ts";
 import type { TaskTemplate } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
-import { shortened } from "../../schema/tree.ts";
+import { excerpt } from "../../schema/tree.ts";
 import { compileLabels } from "../container/compile-environment.ts";
 import { readExternal } from "../external.ts";
-import type { PodGroup, Related } from "../pods/pod-groups.ts";
+import type { PodGroup, RelatedService } from "../pods/pod-groups.ts";
 
-type Member = Related & { readonly section: Section };
+type Member = RelatedService & { readonly section: Section };
 type Mode = TaskTemplate["networkMode"];
 
 /** The top-level `networks`, by key. */
@@ -21,25 +21,28 @@ export type Networks = ReadonlyMap<
 >;
 
 /** A service's networks. Without attachments or a `mode`, it is on the default network. */
-export type Membership = { readonly mode: Mode; readonly attachments: readonly Attachment[] };
+export type NetworkMembership = {
+  readonly mode: Mode;
+  readonly attachments: readonly Attachment[];
+};
 
 /** An unused network must be well-formed, but may have unsupported settings. */
 export function compileNetworks(
   top: Section,
   services: readonly Member[],
-  { namespace, leftOut }: { readonly namespace: string; readonly leftOut: Diagnostics },
+  { namespace, inactive }: { readonly namespace: string; readonly inactive: Diagnostics },
 ): Networks {
   const used = new Set(
     services.flatMap(({ section, relations }) => {
       const keys = section.references("networks").map(({ name }) => name);
-      const isElsewhere = (relations.networkMode ?? relations.networkOf) !== undefined;
+      const isElsewhere = (relations.networkMode ?? relations.networkOwner) !== undefined;
       return keys.length > 0 || isElsewhere ? keys : usualAttachment.key;
     }),
   );
   const declared = top.named(
     "networks",
     (key) => `in network \`${key}\``,
-    (_tree, key) => (used.has(key) ? top.diagnostics : leftOut),
+    (_tree, key) => (used.has(key) ? top.diagnostics : inactive),
   );
   return new Map(
     declared.map(({ name: key, section }) => {
@@ -62,34 +65,34 @@ export function compileMemberships(
   groups: readonly PodGroup[],
   services: readonly Member[],
   networks: Networks,
-): ReadonlyMap<string, Membership> {
+): ReadonlyMap<string, NetworkMembership> {
   const byName = new Map(services.map((each) => [each.name, each]));
   return new Map(
     groups.flatMap(({ members }) => {
       const containers = members.flatMap((name) => byName.get(name) ?? []);
-      const membership = membershipOf(containers, networks);
+      const membership = compileMembership(containers, networks);
       return members.map((name) => [name, membership] as const);
     }),
   );
 }
 
-function membershipOf(containers: readonly Member[], networks: Networks): Membership {
-  const usual = networks.get(usualAttachment.key)?.network ?? usualAttachment;
-  const said = containers.flatMap((member) => {
-    const attachments = attachmentsOf(member, networks);
-    const { networkOf } = member.relations;
-    if (networkOf === undefined) {
-      return { member, attachments, mode: modeOf(member, attachments, usual) };
+function compileMembership(containers: readonly Member[], networks: Networks): NetworkMembership {
+  const defaultNetwork = networks.get(usualAttachment.key)?.network ?? usualAttachment;
+  const declared = containers.flatMap((member) => {
+    const attachments = compileAttachments(member, networks);
+    const { networkOwner } = member.relations;
+    if (networkOwner === undefined) {
+      return { member, attachments, mode: resolveMode(member, attachments, defaultNetwork) };
     }
     if (attachments.length > 0) {
-      const what = `\`networks\` has no effect here, because the container uses the network of \`${networkOf.text}\``;
-      member.diagnostics.notice(member.section.positionOf("networks"), what, "set it there");
+      const message = `\`networks\` has no effect here, because the container uses the network of \`${networkOwner.text}\``;
+      member.diagnostics.notice(member.section.positionOf("networks"), message, "set it there");
     }
     return [];
   });
-  const [first] = said;
+  const [first] = declared;
   const mode = first?.mode;
-  for (const { member } of said.filter((each) => each.mode !== mode)) {
+  for (const { member } of declared.filter((each) => each.mode !== mode)) {
     member.diagnostics.problem(
       member.section.positionOf("network_mode"),
       `\`${member.name}\` is in the same pod as \`${first?.member.name}\`, but has a different \`network_mode\``,
@@ -97,72 +100,80 @@ function membershipOf(containers: readonly Member[], networks: Networks): Member
     );
   }
   // On the host network, a service resolves the names of `default` and always has outbound access.
-  if (mode === "none" || (mode === "host" && (usual.isInternal || modeBehind(usual)))) {
+  if (
+    mode === "none" ||
+    (mode === "host" && (defaultNetwork.isInternal || impliedMode(defaultNetwork)))
+  ) {
     return { mode, attachments: [] };
   }
-  const named = mode === undefined ? joined(said.flatMap(({ attachments }) => attachments)) : [];
-  const attachments = named.length > 0 ? named : [usual];
-  return { mode, attachments: attachments.every(isUsual) ? [] : attachments };
+  const named =
+    mode === undefined ? mergeAttachments(declared.flatMap(({ attachments }) => attachments)) : [];
+  const attachments = named.length > 0 ? named : [defaultNetwork];
+  return { mode, attachments: attachments.every(isDefault) ? [] : attachments };
 }
 
-function attachmentsOf(
+function compileAttachments(
   { section, relations, diagnostics }: Member,
   networks: Networks,
 ): Attachment[] {
   if (relations.network !== undefined) {
     if (section.has("networks")) section.reject("network_mode", "omitted when `networks` is set");
     const key = relations.network;
-    const what = `\`network_mode\` is read as the external network \`${shortened(key)}\``;
-    diagnostics.remark(section.positionOf("network_mode"), what);
+    const message = `\`network_mode\` is read as the external network \`${excerpt(key)}\``;
+    diagnostics.remark(section.positionOf("network_mode"), message);
     return [{ key, name: key, isExternal: true }];
   }
   return section.references("networks").map(({ name: key, position, section: entry }) => {
     if (key !== usualAttachment.key && !networks.has(key)) {
       const hint = () =>
         didYouMean(key, networks.keys()) ??
-        `add \`${shortened(key)}:\` under the top-level \`networks:\``;
-      diagnostics.problem(position, `the network \`${shortened(key)}\` is not declared`, hint);
+        `add \`${excerpt(key)}:\` under the top-level \`networks:\``;
+      diagnostics.problem(position, `the network \`${excerpt(key)}\` is not declared`, hint);
     }
     const aliases = entry.texts("aliases").flatMap(({ text }) => text || []);
     return { key, ...networks.get(key)?.network, aliases };
   });
 }
 
-function modeOf(member: Member, attachments: readonly Attachment[], usual: Attachment): Mode {
+function resolveMode(
+  member: Member,
+  attachments: readonly Attachment[],
+  defaultNetwork: Attachment,
+): Mode {
   const { section, relations, diagnostics } = member;
   const { networkMode } = relations;
   if (attachments.length === 0) {
     if (section.text("network_mode") === "bridge") {
-      const what = "`network_mode: bridge` is read as the network `default`";
+      const message = "`network_mode: bridge` is read as the network `default`";
       diagnostics.remark(
         section.positionOf("network_mode"),
-        what,
+        message,
         "use `networks` to isolate services",
       );
     }
-    return networkMode ?? modeBehind(usual);
+    return networkMode ?? impliedMode(defaultNetwork);
   }
   const position = section.positionOf("networks");
   if (networkMode !== undefined) {
-    const what = `a service with \`network_mode: ${networkMode}\` cannot be on \`networks\``;
-    diagnostics.problem(position, what, "remove one of the two keys");
+    const message = `a service with \`network_mode: ${networkMode}\` cannot be on \`networks\``;
+    diagnostics.problem(position, message, "remove one of the two keys");
     return networkMode;
   }
-  const mode = attachments.map(modeBehind).find((each) => each !== undefined);
+  const mode = attachments.map(impliedMode).find((each) => each !== undefined);
   if (mode !== undefined && attachments.length > 1) {
-    const what = `a service on the network \`${mode}\` cannot be on others as well`;
-    diagnostics.problem(position, what, "keep that one, or the others");
+    const message = `a service on the network \`${mode}\` cannot be on others as well`;
+    diagnostics.problem(position, message, "keep that one, or the others");
   }
   return mode;
 }
 
 /** Swarm has no `network_mode`. Its files use the engine's built-in `host` and `none` networks. */
-function modeBehind({ name, isExternal }: Attachment): Mode {
+function impliedMode({ name, isExternal }: Attachment): Mode {
   return isExternal && (name === "host" || name === "none") ? name : undefined;
 }
 
 /** Deduplicates and sorts, so that the order does not change the spec. */
-function joined(attachments: readonly Attachment[]): readonly Attachment[] {
+function mergeAttachments(attachments: readonly Attachment[]): readonly Attachment[] {
   const byKey = new Map<string, Attachment>();
   for (const { aliases: own = [], ...network } of attachments) {
     const aliases = [...new Set([...own, ...(byKey.get(network.key)?.aliases ?? [])])].sort();
@@ -171,6 +182,6 @@ function joined(attachments: readonly Attachment[]): readonly Attachment[] {
   return [...byKey.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
 }
 
-function isUsual({ key, ...rest }: Attachment): boolean {
+function isDefault({ key, ...rest }: Attachment): boolean {
   return key === usualAttachment.key && Object.keys(rest).length === 0;
 }

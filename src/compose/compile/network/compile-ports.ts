@@ -5,47 +5,50 @@ import { portText } from "../../../model/spec/network/port-claims.ts";
 import type { PortSpec, Position } from "../../../model/spec/service-spec.ts";
 import { readPort, readPortRange } from "../../../model/spec/values.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
-import { type Placed, Section } from "../../load/section.ts";
-import { h2cWords } from "../../schema/ingress-keys.ts";
+import { type PositionedText, Section } from "../../load/section.ts";
+import { h2cProtocols } from "../../schema/ingress-keys.ts";
 import { appProtocols, portModes, protocols, proxyProtocols } from "../../schema/service-keys.ts";
-import { shortened } from "../../schema/tree.ts";
-import { noticeHiddenClients } from "./hidden-clients.ts";
+import { excerpt } from "../../schema/tree.ts";
+import { reportMaskedClients } from "./hidden-clients.ts";
 
 /** Limits individual ports, each of which appears in the template, task reports and routes. */
 const maxPorts = 1_000;
 /** Limits the ports in ranges, each of which needs a socket on every node. */
 const maxRangePorts = 20_000;
 /** The range for an ingress port without a published number, as in Swarm. */
-const usualChoice = { first: 30_000, last: 32_767 };
+const defaultPublishedRange = { first: 30_000, last: 32_767 };
 
-export type PlacedPort = { readonly port: PortSpec; readonly position: Position };
+export type PositionedPort = { readonly port: PortSpec; readonly position: Position };
 
 type Range = { readonly first: number; readonly last: number };
 
 /** Compiles a service's `ports`. Expands ranges, shortest first, up to `maxPorts`. */
-export function compilePorts(service: Section, diagnostics: Diagnostics): readonly PlacedPort[] {
-  const written = writtenPorts(service, diagnostics);
-  noticeHiddenClients(written, diagnostics);
-  const whole = rangesLeftWhole(written.map(({ port }) => port));
+export function compilePorts(
+  service: Section,
+  diagnostics: Diagnostics,
+): readonly PositionedPort[] {
+  const written = readPorts(service, diagnostics);
+  reportMaskedClients(written, diagnostics);
+  const unexpanded = findUnexpandedRanges(written.map(({ port }) => port));
   const position = service.positionOf("ports");
   const hint = "use `network_mode: host`, which gives it all ports of its host";
-  if (whole.values().some(({ mode, count }) => mode === "host" || count === undefined)) {
-    const what = `\`ports\` has more than ${maxPorts} ports`;
+  if (unexpanded.values().some(({ mode, count }) => mode === "host" || count === undefined)) {
+    const message = `\`ports\` has more than ${maxPorts} ports`;
     const remedy = `more are allowed in ranges such as \`10000-20000:10000-20000\`; or ${hint}`;
-    diagnostics.problem(position, what, remedy);
+    diagnostics.problem(position, message, remedy);
     return [];
   }
-  const total = whole.values().reduce((sum, { count = 1 }) => sum + count, 0);
+  const total = unexpanded.values().reduce((sum, { count = 1 }) => sum + count, 0);
   if (total > maxRangePorts) {
-    const what = `the ranges in \`ports\` contain ${total} ports; at most ${maxRangePorts} are allowed`;
-    diagnostics.problem(position, what, hint);
+    const message = `the ranges in \`ports\` contain ${total} ports; at most ${maxRangePorts} are allowed`;
+    diagnostics.problem(position, message, hint);
     return [];
   }
   // If two files define the same port, the later definition wins.
-  const ports = new Map<string, PlacedPort>();
+  const ports = new Map<string, PositionedPort>();
   for (const each of written) {
-    const parts = whole.has(identityOf(each.port)) ? [each.port] : takenApart(each.port);
-    for (const port of parts) ports.set(identityOf(port), { ...each, port });
+    const parts = unexpanded.has(portKey(each.port)) ? [each.port] : expandRange(each.port);
+    for (const port of parts) ports.set(portKey(port), { ...each, port });
   }
   return [...ports.values()].sort(
     ({ port: left }, { port: right }) =>
@@ -55,28 +58,28 @@ export function compilePorts(service: Section, diagnostics: Diagnostics): readon
   );
 }
 
-function writtenPorts(service: Section, diagnostics: Diagnostics): readonly PlacedPort[] {
-  const placed = (ports: readonly PortSpec[], { position }: Placed | Section) =>
+function readPorts(service: Section, diagnostics: Diagnostics): readonly PositionedPort[] {
+  const withPosition = (ports: readonly PortSpec[], { position }: PositionedText | Section) =>
     ports.map((port) => ({ port, position }));
-  const usual = service
+  const standard = service
     .items("ports")
     .flatMap((item) =>
-      placed(
+      withPosition(
         item instanceof Section
-          ? withAffinity(longPort(item, diagnostics), item, diagnostics)
-          : shortPort(item, diagnostics),
+          ? withAffinity(parseLongPort(item, diagnostics), item, diagnostics)
+          : parseShortPort(item, diagnostics),
         item,
       ),
     );
   const onHost = service.items("x-ports").flatMap((item) => {
     if (item instanceof Section || !item.text.endsWith("@host")) return [];
     const plain = { ...item, text: item.text.slice(0, -"@host".length) };
-    return placed(shortPort(plain, diagnostics, "host"), item);
+    return withPosition(parseShortPort(plain, diagnostics, "host"), item);
   });
-  return [...usual, ...onHost];
+  return [...standard, ...onHost];
 }
 
-function identityOf(port: PortSpec): string {
+function portKey(port: PortSpec): string {
   return `${portText(port)} ${port.mode}`;
 }
 
@@ -84,19 +87,19 @@ function identityOf(port: PortSpec): string {
  * Finds the ranges that are too large to expand, by key. Host ports are expanded first, because the
  * engine needs them individually.
  */
-function rangesLeftWhole(ports: readonly PortSpec[]): ReadonlyMap<string, PortSpec> {
-  const turnOf = ({ mode, count = 1 }: PortSpec) => (mode === "host" ? 0 : count);
-  const whole = new Map<string, PortSpec>();
+function findUnexpandedRanges(ports: readonly PortSpec[]): ReadonlyMap<string, PortSpec> {
+  const priority = ({ mode, count = 1 }: PortSpec) => (mode === "host" ? 0 : count);
+  const unexpanded = new Map<string, PortSpec>();
   const parts = new Set<string>();
-  for (const port of ports.toSorted((a, b) => turnOf(a) - turnOf(b))) {
-    const mayFit = whole.size === 0 && (port.count ?? 1) <= maxPorts;
-    if (mayFit) for (const part of takenApart(port)) parts.add(identityOf(part));
-    if (!mayFit || parts.size > maxPorts) whole.set(identityOf(port), port);
+  for (const port of ports.toSorted((a, b) => priority(a) - priority(b))) {
+    const mayFit = unexpanded.size === 0 && (port.count ?? 1) <= maxPorts;
+    if (mayFit) for (const part of expandRange(port)) parts.add(portKey(part));
+    if (!mayFit || parts.size > maxPorts) unexpanded.set(portKey(port), port);
   }
-  return whole;
+  return unexpanded;
 }
 
-function takenApart({ count = 1, ...port }: PortSpec): readonly PortSpec[] {
+function expandRange({ count = 1, ...port }: PortSpec): readonly PortSpec[] {
   return Array.from({ length: count }, (_, index) => ({
     ...port,
     target: port.target + index,
@@ -113,8 +116,8 @@ const leadingAddress =
   /^(?:\[([\da-f:.]+)\]|(\d{1,3}(?:\.\d{1,3}){3})|([\da-f:]*::[\da-f:]*)(?=:[^:]*:[^:]*$)):/i;
 
 /** `[ADDRESS:][PUBLISHED:]TARGET[/PROTOCOL]`. */
-function shortPort(
-  item: Placed,
+function parseShortPort(
+  item: PositionedText,
   diagnostics: Diagnostics,
   givenMode?: PortSpec["mode"],
 ): readonly PortSpec[] {
@@ -122,8 +125,8 @@ function shortPort(
   const [addresses = "", protocolWord = "tcp", ...rest] = text.split("/");
   const protocol = protocols.find((word) => word === protocolWord.toLowerCase());
   if (protocol === undefined || rest.length > 0) {
-    const what = `\`${shortened(text)}\` has no valid protocol`;
-    diagnostics.problem(position, what, "write `tcp` or `udp` after the `/`");
+    const message = `\`${excerpt(text)}\` has no valid protocol`;
+    diagnostics.problem(position, message, "write `tcp` or `udp` after the `/`");
     return [];
   }
   const [prefix = "", ...found] = leadingAddress.exec(addresses) ?? [];
@@ -131,7 +134,7 @@ function shortPort(
   if (address === undefined || /^[a-z[].*:.*:/i.test(addresses.slice(prefix.length))) {
     diagnostics.problem(
       position,
-      `\`${shortened(text)}\` does not start with a valid IP address`,
+      `\`${excerpt(text)}\` does not start with a valid IP address`,
       addressHint,
     );
     return [];
@@ -145,25 +148,25 @@ function shortPort(
   if (targets === undefined || (published === undefined && before !== "" && before !== "0")) {
     diagnostics.problem(
       position,
-      `\`${shortened(text)}\` is not a valid port`,
+      `\`${excerpt(text)}\` is not a valid port`,
       "write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
     );
     return [];
   }
   const mode = givenMode ?? (published === undefined ? "host" : "ingress");
-  return pairUp(
+  return pairRanges(
     { targets, published, address, protocol, mode, appProtocol: "auto" },
     item,
     diagnostics,
   );
 }
 
-function longPort(item: Section, diagnostics: Diagnostics): readonly PortSpec[] {
+function parseLongPort(item: Section, diagnostics: Diagnostics): readonly PortSpec[] {
   const target = item.integer("target");
   const publishedText = item.text("published");
   const protocol = item.choice("protocol", protocols) ?? "tcp";
-  const spoken = item.text("app_protocol")?.toLowerCase() ?? "auto";
-  const appProtocol = appProtocols.find((word) => word === spoken) ?? "tcp";
+  const declaredProtocol = item.text("app_protocol")?.toLowerCase() ?? "auto";
+  const appProtocol = appProtocols.find((word) => word === declaredProtocol) ?? "tcp";
   const givenMode = item.choice("mode", portModes);
   if (!item.has("target")) {
     diagnostics.problem(item.position, "the port has no `target`", "name the container's port");
@@ -179,15 +182,17 @@ function longPort(item: Section, diagnostics: Diagnostics): readonly PortSpec[] 
   }
   if (item.has("published") && publishedText === undefined) return [];
   const mode = givenMode ?? (isDynamic ? "host" : "ingress");
-  const header = proxyHeaderOf(item, { protocol, mode, appProtocol });
+  const header = compileProxyProtocol(item, { protocol, mode, appProtocol });
   const targets = { first: target, last: target };
-  const asked = published ?? (mode === "ingress" ? usualChoice : undefined);
+  const requested = published ?? (mode === "ingress" ? defaultPublishedRange : undefined);
   const isH2c =
-    mode === "ingress" && protocol === "tcp" && h2cWords.some((word) => word === spoken);
-  return pairUp(
+    mode === "ingress" &&
+    protocol === "tcp" &&
+    h2cProtocols.some((word) => word === declaredProtocol);
+  return pairRanges(
     {
       targets,
-      published: asked,
+      published: requested,
       address,
       protocol,
       mode,
@@ -207,13 +212,13 @@ function withAffinity(
 ): readonly PortSpec[] {
   if (item.boolean("x-sticky") !== true) return ports;
   if (ports.some(({ mode, protocol }) => mode !== "ingress" || protocol !== "tcp")) {
-    const what = "`x-sticky` is for TCP ports in mode `ingress`";
-    diagnostics.problem(item.positionOf("x-sticky"), what, "remove it, or publish such a port");
+    const message = "`x-sticky` is for TCP ports in mode `ingress`";
+    diagnostics.problem(item.positionOf("x-sticky"), message, "remove it, or publish such a port");
   }
   return ports.map((port) => ({ ...port, isSticky: true }));
 }
 
-function proxyHeaderOf(
+function compileProxyProtocol(
   item: Section,
   { protocol, mode, appProtocol }: Pick<PortSpec, "protocol" | "mode" | "appProtocol">,
 ): Pick<PortSpec, "proxyProtocol"> {
@@ -229,7 +234,7 @@ function proxyHeaderOf(
   return { proxyProtocol };
 }
 
-function pairUp(
+function pairRanges(
   ports: Pick<PortSpec, "protocol" | "mode" | "appProtocol" | "isH2c"> & {
     readonly address: string;
     readonly targets: Range;
@@ -261,14 +266,14 @@ export function compileExpose(service: Section, diagnostics: Diagnostics): reado
     const range = readPortRange(text.replace(/^\d+:|\/(?:tcp|udp)$/g, ""));
     if (range === undefined) {
       const hint = "write a port such as `8080`, or a range such as `8080-8090`";
-      diagnostics.problem(position, `\`${shortened(text)}\` is not a valid port`, hint);
+      diagnostics.problem(position, `\`${excerpt(text)}\` is not a valid port`, hint);
       return [];
     }
     if (range.last - range.first >= maxPorts) {
-      const what = `\`${text}\` has more than ${maxPorts} ports and is ignored`;
+      const message = `\`${text}\` has more than ${maxPorts} ports and is ignored`;
       diagnostics.notice(
         position,
-        what,
+        message,
         "other services can still reach every port that it listens on",
       );
       return [];

@@ -5,13 +5,13 @@ import { networksOf } from "../../../model/spec/network/network-names.ts";
 import type { NetworkSpec } from "../../../model/spec/network/network-spec.ts";
 import { isLoopback } from "../../../model/spec/network/port-address.ts";
 import { servicePattern } from "../../../model/spec/service-name.ts";
-import type { Placed, Section } from "../../load/section.ts";
-import { shortened } from "../../schema/tree.ts";
+import type { PositionedText, Section } from "../../load/section.ts";
+import { excerpt } from "../../schema/tree.ts";
 import { compileExternals } from "../compile-externals.ts";
 import type { CompiledService } from "../compile-service.ts";
 import type { PodGroup } from "../pods/pod-groups.ts";
-import { compileLinks, waitingForLinks } from "./compile-links.ts";
-import type { Membership } from "./compile-networks.ts";
+import { addLinkDependencies, compileLinks } from "./compile-links.ts";
+import type { NetworkMembership } from "./compile-networks.ts";
 
 type File = {
   readonly top: Section;
@@ -19,7 +19,7 @@ type File = {
   readonly groups: readonly PodGroup[];
   /** By Compose service name. Includes services of inactive profiles. */
   readonly sections: ReadonlyMap<string, Section>;
-  readonly memberships: ReadonlyMap<string, Membership>;
+  readonly memberships: ReadonlyMap<string, NetworkMembership>;
 };
 
 /** `known` maps each service name in the manifest to its cluster service. */
@@ -35,10 +35,10 @@ export function connectServices(
   for (const { name, members } of file.groups) {
     for (const each of [name, ...members]) known.set(each, name);
   }
-  const membersOf = new Map(file.groups.map(({ name, members }) => [name, members]));
+  const membersByPod = new Map(file.groups.map(({ name, members }) => [name, members]));
   const read = services.map((service) => {
     const { name } = service.spec;
-    const members = membersOf.get(name) ?? [];
+    const members = membersByPod.get(name) ?? [];
     return { service, ...readNetwork({ name, members }, { ...file, known }) };
   });
   const taken = read.flatMap(({ service, names }) =>
@@ -51,10 +51,10 @@ export function connectServices(
     const spec = { ...service.spec, ...(Object.keys(network).length > 0 && { network }) };
     return { ...service, spec, links };
   });
-  noticeLetterCase(connected);
-  noticeAllowedInVain(connected);
-  for (const service of connected) noticeOpenings(service);
-  return waitingForLinks(connected);
+  reportCaseCollisions(connected);
+  reportUnreachableCallers(connected);
+  for (const service of connected) reportExposure(service);
+  return addLinkDependencies(connected);
 }
 
 function readNetwork({ name, members }: PodGroup, context: Context) {
@@ -71,7 +71,12 @@ function readNetwork({ name, members }: PodGroup, context: Context) {
     ...(renamed.length > 0 && { links: Object.fromEntries(renamed) }),
     ...(allow && { allow }),
   };
-  const names = [name, ...members, ...aliases, ...attachments.flatMap((on) => on.aliases ?? [])];
+  const names = [
+    name,
+    ...members,
+    ...aliases,
+    ...attachments.flatMap((attachment) => attachment.aliases ?? []),
+  ];
   return { network, links, names };
 }
 
@@ -79,30 +84,33 @@ function readNetwork({ name, members }: PodGroup, context: Context) {
 function compileAllow(containers: readonly Section[], context: Context): string[] | undefined {
   const [section, ...others] = containers.flatMap((each) => each.child("x-network") ?? []);
   for (const { position, diagnostics } of others) {
-    const what =
+    const message =
       "`x-network` applies to the whole pod, and another of its containers already sets it";
-    diagnostics.problem(position, what, "keep one of them");
+    diagnostics.problem(position, message, "keep one of them");
   }
   if (!section?.has("allow")) return undefined;
-  return [...new Set(section.texts("allow").map((item) => callerOf(item, context)))].sort();
+  return [...new Set(section.texts("allow").map((item) => resolveCaller(item, context)))].sort();
 }
 
-function callerOf({ text, position }: Placed, { known, namespace, top }: Context): string {
-  const [, space, name = text] = /^([a-z\d][a-z\d_-]{0,62})\/(.*)$/.exec(text) ?? [];
+function resolveCaller(
+  { text, position }: PositionedText,
+  { known, namespace, top }: Context,
+): string {
+  const [, callerNamespace, name = text] = /^([a-z\d][a-z\d_-]{0,62})\/(.*)$/.exec(text) ?? [];
   if (!serviceName.test(name)) {
-    const what = `\`${shortened(text)}\` is not a valid service name`;
-    top.diagnostics.problem(position, what, "write `NAME` or `NAMESPACE/NAME`");
-  } else if (space === undefined && !known.has(name)) {
+    const message = `\`${excerpt(text)}\` is not a valid service name`;
+    top.diagnostics.problem(position, message, "write `NAME` or `NAMESPACE/NAME`");
+  } else if (callerNamespace === undefined && !known.has(name)) {
     const hint = () =>
       didYouMean(name, known.keys()) ?? "write `NAMESPACE/NAME` for a service in another project";
     top.diagnostics.problem(position, `there is no service \`${name}\``, hint);
   }
-  return (space ?? namespace) === namespace ? (known.get(name) ?? name) : text;
+  return (callerNamespace ?? namespace) === namespace ? (known.get(name) ?? name) : text;
 }
 
-function noticeLetterCase(services: readonly CompiledService[]): void {
-  const alike = Map.groupBy(services, ({ spec }) => spec.name.toLowerCase());
-  for (const [first, second] of alike.values()) {
+function reportCaseCollisions(services: readonly CompiledService[]): void {
+  const byLowerCase = Map.groupBy(services, ({ spec }) => spec.name.toLowerCase());
+  for (const [first, second] of byLowerCase.values()) {
     second?.section.diagnostics.notice(
       second.position,
       `\`${first?.spec.name}\` and \`${second.spec.name}\` have the same DNS name, which is case-insensitive: a connection may reach either`,
@@ -111,31 +119,33 @@ function noticeLetterCase(services: readonly CompiledService[]): void {
   }
 }
 
-function noticeAllowedInVain(services: readonly CompiledService[]): void {
+function reportUnreachableCallers(services: readonly CompiledService[]): void {
   const networks = new Map(services.map(({ spec }) => [spec.name, networksOf(spec)]));
   for (const { spec, section } of services) {
     const own = networksOf(spec);
-    const apart = spec.network?.allow?.find((name) => networks.get(name)?.isDisjointFrom(own));
-    if (apart === undefined) continue;
-    const what = `\`${apart}\` is allowed to connect to \`${spec.name}\`, but shares no network with it`;
+    const unreachable = spec.network?.allow?.find((name) =>
+      networks.get(name)?.isDisjointFrom(own),
+    );
+    if (unreachable === undefined) continue;
+    const message = `\`${unreachable}\` is allowed to connect to \`${spec.name}\`, but shares no network with it`;
     section.diagnostics.notice(
       section.positionOf("x-network"),
-      what,
+      message,
       "put both on the same network",
     );
   }
 }
 
 /** Warns if a service that appears isolated is reachable from outside. */
-function noticeOpenings({ spec, section, ports }: CompiledService): void {
+function reportExposure({ spec, section, ports }: CompiledService): void {
   const { diagnostics } = section;
   const { allow, attachments } = spec.network ?? {};
   if (allow !== undefined && spec.template.networkMode === "host") {
-    const what = `\`${spec.name}\` listens on its host's addresses, which \`x-network.allow\` does not protect`;
-    diagnostics.notice(section.positionOf("x-network"), what, "use the host's firewall");
+    const message = `\`${spec.name}\` listens on its host's addresses, which \`x-network.allow\` does not protect`;
+    diagnostics.notice(section.positionOf("x-network"), message, "use the host's firewall");
   }
   const port = ports.find((each) => !isLoopback(each.port.address));
-  const isInternal = attachments?.every((on) => on.isInternal) ?? false;
+  const isInternal = attachments?.every((attachment) => attachment.isInternal) ?? false;
   if (port === undefined || (allow === undefined && !isInternal)) return;
   diagnostics.notice(
     port.position,

@@ -5,13 +5,13 @@ import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Dependency } from "../compile-relations.ts";
 import type { CompiledService } from "../compile-service.ts";
 import { compileAutoscale } from "../deploy/autoscale.ts";
-import { compileRolling } from "../deploy/compile-rolling.ts";
-import { startOrder } from "../start-order.ts";
-import { storageOf } from "../storage/compile-volumes.ts";
-import type { PodGroup, Related } from "./pod-groups.ts";
-import { checkGuest, checkSetup, chooseHead } from "./pod-keys.ts";
+import { compileReplacement } from "../deploy/compile-rolling.ts";
+import { sortByDependencies } from "../start-order.ts";
+import { mergeStorage } from "../storage/compile-volumes.ts";
+import type { PodGroup, RelatedService } from "./pod-groups.ts";
+import { checkInitContainer, checkSidecar, findPodHead } from "./pod-keys.ts";
 
-type Member = Related & { readonly compiled: CompiledService };
+type Member = RelatedService & { readonly compiled: CompiledService };
 
 /**
  * Merges the containers of a pod into one service. Those whose completion others wait for become
@@ -23,61 +23,65 @@ export function compilePod(
   diagnostics: Diagnostics,
 ): CompiledService {
   const byName = new Map(members.map((each) => [each.name, each]));
-  const setups = setupsOf(members);
-  const ordered = inStartOrder(members, setups, diagnostics);
-  const runsFirst = ordered.filter(({ name }) => setups.has(name));
-  const [main, ...companions] = ordered.filter(({ name }) => !setups.has(name));
+  const initContainers = findInitContainers(members);
+  const ordered = sortContainers(members, initContainers, diagnostics);
+  const runsFirst = ordered.filter(({ name }) => initContainers.has(name));
+  const [main, ...sidecars] = ordered.filter(({ name }) => !initContainers.has(name));
   const [any] = members;
   if (main === undefined || any === undefined) return fallback(members);
-  for (const each of runsFirst) checkSetup(each, byName, setups);
-  for (const each of companions) checkGuest(each, main.name);
-  const head = chooseHead(members) ?? main;
+  for (const each of runsFirst) checkInitContainer(each, byName, initContainers);
+  for (const each of sidecars) checkSidecar(each, main.name);
+  const head = findPodHead(members) ?? main;
   const { spec } = head.compiled;
   if (head !== main && isSwitchedOff(spec)) {
-    const what = `\`${head.name}\` has no replicas, which disables the whole pod \`${group.name}\``;
-    diagnostics.notice(head.position, what, "to disable one container, give it `profiles`");
+    const message = `\`${head.name}\` has no replicas, which disables the whole pod \`${group.name}\``;
+    diagnostics.notice(head.position, message, "to disable one container, give it `profiles`");
   }
   const isJob = isJobMode(spec.mode);
   const own = main.compiled.spec.template;
   const others: PodContainer[] = [
-    ...runsFirst.map((each) => containerOf(each, { role: "init", byName, isJob })),
-    ...companions.map((each) => containerOf(each, { role: "companion", byName, isJob })),
+    ...runsFirst.map((each) => toPodContainer(each, { role: "init", byName, isJob })),
+    ...sidecars.map((each) => toPodContainer(each, { role: "companion", byName, isJob })),
   ];
   if (others.length > maxPodContainers) {
-    const what = `the pod \`${group.name}\` has ${others.length + 1} containers; at most ${maxPodContainers + 1} are allowed`;
-    diagnostics.problem(main.position, what);
+    const message = `the pod \`${group.name}\` has ${others.length + 1} containers; at most ${maxPodContainers + 1} are allowed`;
+    diagnostics.problem(main.position, message);
   }
-  const together = [main, ...companions].map(({ compiled }) => compiled);
+  const longRunning = [main, ...sidecars].map(({ compiled }) => compiled);
   const template: TaskTemplate = {
     ...own,
     // The containers share a network namespace, so the ports belong to the pod.
-    exposedPorts: numbers(together.flatMap((each) => each.spec.template.exposedPorts)),
-    hostPorts: together.flatMap((each) => each.spec.template.hostPorts),
+    exposedPorts: sortUnique(longRunning.flatMap((each) => each.spec.template.exposedPorts)),
+    hostPorts: longRunning.flatMap((each) => each.spec.template.hostPorts),
     restart: spec.template.restart,
     ...mountSources(main),
     ...(others.length > 0 && { pod: { main: main.name, others } }),
   };
-  const rolling = compileRolling(head.compiled.section, head.compiled.section.child("deploy"), {
-    kind: spec.mode.kind,
-    template,
-    position: head.position,
-    diagnostics: head.diagnostics,
-  });
-  const extensions = extensionsOf(main, [...runsFirst, ...companions]);
+  const replacement = compileReplacement(
+    head.compiled.section,
+    head.compiled.section.child("deploy"),
+    {
+      kind: spec.mode.kind,
+      template,
+      position: head.position,
+      diagnostics: head.diagnostics,
+    },
+  );
+  const extensions = collectExtensions(main, [...runsFirst, ...sidecars]);
   const { extensions: _own, rollback: _rollback, failover: _failover, ...rest } = spec;
   return {
     ...main.compiled,
-    ports: together.flatMap(({ ports }) => ports),
-    rules: together.flatMap(({ rules }) => rules),
+    ports: longRunning.flatMap(({ ports }) => ports),
+    rules: longRunning.flatMap(({ rules }) => rules),
     spec: {
       ...rest,
       name: group.name,
       template,
-      ports: together.flatMap((each) => each.spec.ports),
-      ingress: together.flatMap((each) => each.spec.ingress),
-      ...rolling,
+      ports: longRunning.flatMap((each) => each.spec.ports),
+      ingress: longRunning.flatMap((each) => each.spec.ingress),
+      ...replacement,
       ...compileAutoscale(head.compiled.section, { mode: spec.mode, template }),
-      ...storageOf(members.map(({ compiled }) => compiled.spec)),
+      ...mergeStorage(members.map(({ compiled }) => compiled.spec)),
       ...extensions,
     },
   };
@@ -90,7 +94,7 @@ function fallback([first]: readonly Member[]): CompiledService {
 }
 
 /** Returns the containers whose completion another container of the pod waits for. */
-function setupsOf(members: readonly Member[]): ReadonlySet<string> {
+function findInitContainers(members: readonly Member[]): ReadonlySet<string> {
   const names = new Set(members.map(({ name }) => name));
   return new Set(
     members.flatMap(({ relations }) =>
@@ -101,59 +105,59 @@ function setupsOf(members: readonly Member[]): ReadonlySet<string> {
   );
 }
 
-function inStartOrder(
+function sortContainers(
   members: readonly Member[],
-  setups: ReadonlySet<string>,
+  initContainers: ReadonlySet<string>,
   diagnostics: Diagnostics,
 ): readonly Member[] {
   const byName = new Map(members.map((each) => [each.name, each]));
   const before = (name: string): readonly string[] => {
-    const { dependsOn = [], networkOf, volumesFrom = [] } = byName.get(name)?.relations ?? {};
+    const { dependsOn = [], networkOwner, volumesFrom = [] } = byName.get(name)?.relations ?? {};
     return [
-      ...(networkOf === undefined ? [] : [networkOf.text]),
+      ...(networkOwner === undefined ? [] : [networkOwner.text]),
       ...dependsOn.map((each) => each.name),
       ...volumesFrom.map((each) => each.name),
     ];
   };
   // File order determines the order of init containers and the main container. Sidecars are sorted
   // by name, so that reordering them does not change the spec.
-  const isFirst = new Set<string>(setups);
+  const isFirst = new Set<string>(initContainers);
   const written = members.map(({ name }) => name);
-  const order = startOrder(written, before);
+  const order = sortByDependencies(written, before);
   if (order.kind === "cycle") {
-    reportCircle(order.items, members, diagnostics);
+    reportCycle(order.items, members, diagnostics);
     return members;
   }
-  const main = order.items.find((name) => !setups.has(name));
+  const main = order.items.find((name) => !initContainers.has(name));
   if (main !== undefined) isFirst.add(main);
-  const companions = written.filter((name) => !isFirst.has(name)).sort();
-  const all = startOrder(
-    [...order.items.filter((name) => isFirst.has(name)), ...companions],
+  const sidecars = written.filter((name) => !isFirst.has(name)).sort();
+  const all = sortByDependencies(
+    [...order.items.filter((name) => isFirst.has(name)), ...sidecars],
     before,
   );
   return all.items.flatMap((name) => byName.get(name) ?? []);
 }
 
 /** Reports a dependency cycle, in which each item depends on the next. */
-export function reportCircle(
-  circle: readonly string[],
-  members: readonly Related[],
+export function reportCycle(
+  cycle: readonly string[],
+  members: readonly RelatedService[],
   diagnostics: Diagnostics,
 ): void {
-  const [first = "", second = first] = circle;
+  const [first = "", second = first] = cycle;
   const one = members.find(({ name }) => name === first);
-  const place =
+  const position =
     one?.relations.dependsOn.find(({ name }) => name === second)?.position ??
-    one?.relations.networkOf?.position ??
+    one?.relations.networkOwner?.position ??
     one?.position;
-  if (place === undefined) return;
-  const names = [...circle, first].map((name) => `\`${name}\``).join(" -> ");
-  diagnostics.problem(place, `dependency cycle: ${names}`, "remove one of the dependencies");
+  if (position === undefined) return;
+  const names = [...cycle, first].map((name) => `\`${name}\``).join(" -> ");
+  diagnostics.problem(position, `dependency cycle: ${names}`, "remove one of the dependencies");
 }
 
-function containerOf(
+function toPodContainer(
   member: Member,
-  of: {
+  options: {
     readonly role: PodContainer["role"];
     readonly byName: ReadonlyMap<string, Member>;
     readonly isJob: boolean;
@@ -162,30 +166,30 @@ function containerOf(
   const { name, compiled, relations } = member;
   const { pod: _pod, networkMode: _mode, ...template } = compiled.spec.template;
   const healthy = relations.dependsOn
-    .filter((each) => each.condition === "healthy" && of.byName.has(each.name))
+    .filter((each) => each.condition === "healthy" && options.byName.has(each.name))
     .map((each) => each.name);
   return {
     ...template,
     name,
-    role: of.role,
+    role: options.role,
     // Ports belong to the main container.
     exposedPorts: [],
     hostPorts: [],
-    restart: restartOf(member, of),
+    restart: compileContainerRestart(member, options),
     ...mountSources(member),
     ...(healthy.length > 0 && { startsAfterHealthy: [...new Set(healthy)].sort() }),
   };
 }
 
 /** A pod restarts as a whole, so the policy only decides whether a container may exit cleanly. */
-function restartOf(
+function compileContainerRestart(
   { compiled }: Member,
   { role, isJob }: { readonly role: PodContainer["role"]; readonly isJob: boolean },
 ): TaskTemplate["restart"] {
   const { condition } = compiled.spec.template.restart;
-  const isSaid = compiled.section.has("restart");
-  const mayEnd = role === "init" || (isSaid ? condition !== "any" : isJob);
-  return { condition: mayEnd ? "on-failure" : "any", delayMs: 0, windowMs: 0 };
+  const isExplicit = compiled.section.has("restart");
+  const mayExit = role === "init" || (isExplicit ? condition !== "any" : isJob);
+  return { condition: mayExit ? "on-failure" : "any", delayMs: 0, windowMs: 0 };
 }
 
 function mountSources({ relations }: Member): Pick<TaskTemplate, "volumesFrom"> {
@@ -195,7 +199,7 @@ function mountSources({ relations }: Member): Pick<TaskTemplate, "volumesFrom"> 
   return volumesFrom.length > 0 ? { volumesFrom } : {};
 }
 
-function extensionsOf(main: Member, others: readonly Member[]) {
+function collectExtensions(main: Member, others: readonly Member[]) {
   const { extensions } = main.compiled.spec;
   const theirs = others.flatMap(({ name, compiled }) =>
     compiled.spec.extensions === undefined ? [] : [[name, compiled.spec.extensions] as const],
@@ -206,14 +210,14 @@ function extensionsOf(main: Member, others: readonly Member[]) {
   };
 }
 
-function numbers(all: readonly number[]): number[] {
+function sortUnique(all: readonly number[]): number[] {
   return [...new Set(all)].sort((left, right) => left - right);
 }
 
 /** Returns the dependencies on services outside the pod. */
-export function outerDependencies(
+export function externalDependencies(
   group: PodGroup,
-  members: readonly Related[],
+  members: readonly RelatedService[],
 ): readonly Dependency[] {
   const own = new Set(group.members);
   return members.flatMap(({ relations }) =>

@@ -5,11 +5,11 @@ import { serviceNameRule, servicePattern } from "../../../model/spec/service-nam
 import type { Manifest, Position } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
-import { shortened } from "../../schema/tree.ts";
+import { excerpt } from "../../schema/tree.ts";
 import type { Relations } from "../compile-relations.ts";
 
 /** A Compose service with its references to other services. */
-export type Related = {
+export type RelatedService = {
   readonly name: string;
   readonly position: Position;
   readonly relations: Relations;
@@ -30,7 +30,7 @@ const podName = new RegExp(servicePattern);
  * Services form a pod if they have the same `x-pod`, or if one uses another's network or mounts.
  * The pod is named by `x-pod`, or else after the service that owns the network.
  */
-export function groupPods(services: readonly Related[]): readonly PodGroup[] {
+export function groupPods(services: readonly RelatedService[]): readonly PodGroup[] {
   const known = new Map(services.map((each) => [each.name, each]));
   const groups = new Map<string, readonly string[]>(services.map(({ name }) => [name, [name]]));
   const join = (left: string, right: string): void => {
@@ -41,44 +41,47 @@ export function groupPods(services: readonly Related[]): readonly PodGroup[] {
   };
   const firstOfPod = new Map<string, string>();
   for (const { name, relations, diagnostics } of services) {
-    const { pod, networkOf } = relations;
+    const { pod, networkOwner } = relations;
     if (pod !== undefined) {
       if (!podName.test(pod.text)) {
-        const what = `\`${shortened(pod.text)}\` is not a valid pod name`;
-        diagnostics.problem(pod.position, what, serviceNameRule);
+        const message = `\`${excerpt(pod.text)}\` is not a valid pod name`;
+        diagnostics.problem(pod.position, message, serviceNameRule);
       }
       join(firstOfPod.get(pod.text) ?? name, name);
       firstOfPod.set(pod.text, firstOfPod.get(pod.text) ?? name);
     }
-    if (networkOf === undefined) continue;
-    if (known.has(networkOf.text)) join(networkOf.text, name);
-    else reportUnknown(networkOf, known.keys(), diagnostics);
+    if (networkOwner === undefined) continue;
+    if (known.has(networkOwner.text)) join(networkOwner.text, name);
+    else reportUnknownService(networkOwner, known.keys(), diagnostics);
   }
   for (const { name, relations, diagnostics } of services) {
     for (const { name: source, makesPod, position } of relations.volumesFrom) {
       if (!makesPod || !known.has(source) || groups.get(source) === groups.get(name)) continue;
-      const what = `\`${name}\` forms a pod with \`${source}\` to share its mounts: they start together, and cannot listen on the same port`;
-      diagnostics.remark(position, what);
+      const message = `\`${name}\` forms a pod with \`${source}\` to share its mounts: they start together, and cannot listen on the same port`;
+      diagnostics.remark(position, message);
       join(source, name);
     }
   }
   const order = new Map(services.map(({ name }, i) => [name, i]));
   return [...new Set(groups.values())].map((names) => {
     const members = names.toSorted((a, b) => (order.get(a) ?? 0) - (order.get(b) ?? 0));
-    return { name: nameOf(members, known), members };
+    return { name: choosePodName(members, known), members };
   });
 }
 
-function nameOf(members: readonly string[], known: ReadonlyMap<string, Related>): string {
-  const said = members.flatMap((name) => known.get(name)?.relations.pod ?? []);
-  const [first] = said;
-  const other = said.find(({ text }) => text !== first?.text);
+function choosePodName(
+  members: readonly string[],
+  known: ReadonlyMap<string, RelatedService>,
+): string {
+  const declared = members.flatMap((name) => known.get(name)?.relations.pod ?? []);
+  const [first] = declared;
+  const other = declared.find(({ text }) => text !== first?.text);
   if (first !== undefined && other !== undefined) {
-    const what = `\`${shortened(other.text)}\` and \`${shortened(first.text)}\` name the same pod`;
+    const message = `\`${excerpt(other.text)}\` and \`${excerpt(first.text)}\` name the same pod`;
     const hint = "use one name, or stop sharing the network between them";
-    known.get(members[0] ?? "")?.diagnostics.problem(other.position, what, hint);
+    known.get(members[0] ?? "")?.diagnostics.problem(other.position, message, hint);
   }
-  const owner = members.find((name) => known.get(name)?.relations.networkOf === undefined);
+  const owner = members.find((name) => known.get(name)?.relations.networkOwner === undefined);
   return first?.text ?? owner ?? members[0] ?? "";
 }
 
@@ -96,11 +99,11 @@ export function containerNamesInPods(
 }
 
 /** Reports a reference to a service that the manifest does not define. */
-export function reportUnknown(
+export function reportUnknownService(
   { text, position }: { readonly text: string; readonly position: Position },
   known: Iterable<string>,
   diagnostics: Diagnostics,
 ): void {
-  const what = `there is no service \`${shortened(text)}\``;
-  diagnostics.problem(position, what, () => didYouMean(text, known));
+  const message = `there is no service \`${excerpt(text)}\``;
+  diagnostics.problem(position, message, () => didYouMean(text, known));
 }

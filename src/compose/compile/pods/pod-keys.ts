@@ -1,11 +1,11 @@
 // Checks which keys the containers of a pod may set.
 
-import { jsonOf, type Tree } from "../../schema/tree.ts";
+import { type Tree, treeToJson } from "../../schema/tree.ts";
 import { networkKeys } from "../compile-relations.ts";
 import type { CompiledService } from "../compile-service.ts";
-import type { Related } from "./pod-groups.ts";
+import type { RelatedService } from "./pod-groups.ts";
 
-type Member = Related & { readonly compiled: CompiledService };
+type Member = RelatedService & { readonly compiled: CompiledService };
 
 /** Service keys that apply to the whole pod. */
 const podKeys = [
@@ -24,27 +24,27 @@ const podKeys = [
 const containerKeysOfDeploy = ["resources"];
 
 /** Returns the one container that sets the pod-level keys, if any. */
-export function chooseHead(members: readonly Member[]): Member | undefined {
-  const [head, ...others] = members.filter(({ compiled }) => keysOfPod(compiled).length > 0);
-  const said = new Map(
-    head && keysOfPod(head.compiled).map(({ key, value }) => [key, contentOf(value)]),
+export function findPodHead(members: readonly Member[]): Member | undefined {
+  const [head, ...others] = members.filter(({ compiled }) => listPodKeys(compiled).length > 0);
+  const declared = new Map(
+    head && listPodKeys(head.compiled).map(({ key, value }) => [key, serialize(value)]),
   );
   for (const { compiled, diagnostics } of others) {
-    for (const { key, position, value } of keysOfPod(compiled)) {
+    for (const { key, position, value } of listPodKeys(compiled)) {
       // Allow equal values, such as those from a shared YAML anchor.
-      if (said.get(key) === contentOf(value)) continue;
-      const what = `\`${key}\` applies to the whole pod, whose other pod-level keys are set on \`${head?.name}\``;
-      diagnostics.problem(position, what, `move it there`);
+      if (declared.get(key) === serialize(value)) continue;
+      const message = `\`${key}\` applies to the whole pod, whose other pod-level keys are set on \`${head?.name}\``;
+      diagnostics.problem(position, message, `move it there`);
     }
   }
   return head;
 }
 
-function contentOf(tree: Tree | undefined): string {
-  return JSON.stringify(tree && jsonOf(tree));
+function serialize(tree: Tree | undefined): string {
+  return JSON.stringify(tree && treeToJson(tree));
 }
 
-function keysOfPod({ section }: CompiledService) {
+function listPodKeys({ section }: CompiledService) {
   const plain = podKeys
     .filter((key) => section.has(key))
     .map((key) => ({ key, position: section.positionOf(key), value: section.tree(key) }));
@@ -63,12 +63,12 @@ function keysOfPod({ section }: CompiledService) {
 }
 
 /** Rejects keys that a sidecar cannot set. */
-export function checkGuest({ compiled, diagnostics }: Member, main: string): void {
+export function checkSidecar({ compiled, diagnostics }: Member, main: string): void {
   const { section } = compiled;
   for (const key of networkKeys) {
     if (!section.has(key)) continue;
-    const what = `\`${key}\` cannot be set here, because the container uses the network of \`${main}\``;
-    diagnostics.problem(section.positionOf(key), what, "set it there");
+    const message = `\`${key}\` cannot be set here, because the container uses the network of \`${main}\``;
+    diagnostics.problem(section.positionOf(key), message, "set it there");
   }
   for (const key of ["pid", "ipc"] as const) {
     const mode = compiled.spec.template.engine?.[key];
@@ -76,25 +76,29 @@ export function checkGuest({ compiled, diagnostics }: Member, main: string): voi
     section.reject(key, `\`service:${main}\`, the main container of its pod`);
   }
   if (!/^on-failure:/.test(section.text("restart") ?? "")) return;
-  const what = `the pod of \`${main}\` restarts as a whole, so a container cannot have its own attempt limit`;
-  diagnostics.problem(section.positionOf("restart"), what, "write `on-failure`");
+  const message = `the pod of \`${main}\` restarts as a whole, so a container cannot have its own attempt limit`;
+  diagnostics.problem(section.positionOf("restart"), message, "write `on-failure`");
 }
 
 /** Rejects keys that an init container cannot set. */
-export function checkSetup(
+export function checkInitContainer(
   { name, compiled, relations, diagnostics }: Member,
   byName: ReadonlyMap<string, Member>,
-  setups: ReadonlySet<string>,
+  initContainers: ReadonlySet<string>,
 ): void {
   const { section } = compiled;
   const why = `\`${name}\` is an init container`;
-  if (relations.networkOf !== undefined) {
-    const what = `${why}, so it cannot use the network of another container in its pod`;
-    diagnostics.problem(relations.networkOf.position, what, "set `x-pod: NAME` on all of them");
+  if (relations.networkOwner !== undefined) {
+    const message = `${why}, so it cannot use the network of another container in its pod`;
+    diagnostics.problem(
+      relations.networkOwner.position,
+      message,
+      "set `x-pod: NAME` on all of them",
+    );
   }
   const others = [...relations.dependsOn, ...relations.volumesFrom];
   for (const other of others) {
-    if (!byName.has(other.name) || setups.has(other.name)) continue;
+    if (!byName.has(other.name) || initContainers.has(other.name)) continue;
     diagnostics.problem(other.position, `${why}, so it cannot wait for \`${other.name}\``);
   }
   for (const key of ["ports", "expose", "x-ports", "x-ingress", "healthcheck", "x-healthcheck"]) {
@@ -102,7 +106,7 @@ export function checkSetup(
     diagnostics.problem(section.positionOf(key), `${why}, so \`${key}\` does not apply`);
   }
   if (/^(?:always|unless-stopped)$/.test(section.text("restart") ?? "")) {
-    const what = `${why}, so it cannot restart after it succeeds`;
-    diagnostics.problem(section.positionOf("restart"), what, "write `on-failure`");
+    const message = `${why}, so it cannot restart after it succeeds`;
+    diagnostics.problem(section.positionOf("restart"), message, "write `on-failure`");
   }
 }

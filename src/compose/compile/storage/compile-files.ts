@@ -33,16 +33,19 @@ export function compileFiles(
 
 function compileFile(
   section: Section,
-  of: {
+  options: {
     readonly kind: Kind;
     readonly key: string;
     readonly namespace: string;
     readonly included: Variables | undefined;
   },
 ): FileSpec {
-  const { kind, key, namespace } = of;
+  const { kind, key, namespace } = options;
   const { isExternal, name } = readExternal(section);
-  const sources = [...sourcesOf(section, kind, of.included), ...(isExternal ? [external] : [])];
+  const sources = [
+    ...readSources(section, kind, options.included),
+    ...(isExternal ? [external] : []),
+  ];
   if (sources.length !== 1) {
     const words = kind === "config" ? "`file`, `environment`, `content`" : "`file`, `environment`";
     section.diagnostics.problem(
@@ -62,14 +65,14 @@ function compileFile(
 
 const external = { kind: "external" } as const;
 
-function sourcesOf(
+function readSources(
   section: Section,
   kind: Kind,
   included: Variables | undefined,
 ): readonly FileSpec["source"][] {
   const path = section.text("file");
   const variable = section.text("environment");
-  const content = kind === "config" ? contentOf(section) : undefined;
+  const content = kind === "config" ? readContent(section) : undefined;
   return [
     ...(path === undefined ? [] : [{ kind: "file", path } as const]),
     ...(variable === undefined
@@ -86,7 +89,7 @@ function sourcesOf(
 }
 
 /** The content may be empty, which blanks a file of the image. */
-function contentOf(section: Section): string | undefined {
+function readContent(section: Section): string | undefined {
   const tree = section.tree("content");
   return tree?.kind === "scalar" && tree.type !== "null" ? tree.text : section.text("content");
 }

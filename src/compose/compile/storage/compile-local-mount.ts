@@ -1,27 +1,27 @@
 import type { MountSpec } from "../../../model/spec/service-spec.ts";
 import { localPath } from "../../../model/spec/storage/posix-paths.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
-import type { Placed } from "../../load/section.ts";
-import { shortened } from "../../schema/tree.ts";
+import type { PositionedText } from "../../load/section.ts";
+import { excerpt } from "../../schema/tree.ts";
 
 /** Compiles a bind mount with a relative source. Its files are not read until deployment. */
 export function compileLocalMount(
   { propagation, ...mount }: MountSpec,
-  { text, position }: Placed,
+  { text, position }: PositionedText,
   diagnostics: Diagnostics,
 ): MountSpec | undefined {
   const refuse = (why: string, hint: string) => {
-    diagnostics.problem(position, `the source \`${shortened(text)}\` ${why}`, hint);
+    diagnostics.problem(position, `the source \`${excerpt(text)}\` ${why}`, hint);
     return undefined;
   };
-  const ofNodes = "use the absolute path of a directory on the nodes";
+  const hostPathHint = "use the absolute path of a directory on the nodes";
   if (text === "") return refuse("is empty", "write `.` for the directory of the manifest");
   if (/^~[^/]/.test(text))
-    return refuse("is in another user's home directory", `write \`~/\`, or ${ofNodes}`);
-  if (text.includes("{{")) return refuse("is read before templates are expanded", ofNodes);
-  if (mount.isShared) return refuse("is relative, so it cannot be `x-shared`", ofNodes);
+    return refuse("is in another user's home directory", `write \`~/\`, or ${hostPathHint}`);
+  if (text.includes("{{")) return refuse("is read before templates are expanded", hostPathHint);
+  if (mount.isShared) return refuse("is relative, so it cannot be `x-shared`", hostPathHint);
   if (propagation?.endsWith("shared")) {
-    return refuse("is synced as a copy, so it cannot propagate mounts", ofNodes);
+    return refuse("is synced as a copy, so it cannot propagate mounts", hostPathHint);
   }
   return { ...mount, source: localPath("", text) };
 }

@@ -4,12 +4,12 @@ import { isImageName } from "../../../model/spec/images/image-name.ts";
 import type { MountSpec, Position } from "../../../model/spec/service-spec.ts";
 import { storageKind } from "../../../model/spec/storage/volume-drivers.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
-import { type Placed, Section } from "../../load/section.ts";
+import { type PositionedText, Section } from "../../load/section.ts";
 import { mountKinds, propagations, recursions, selinuxRemedy } from "../../schema/service-keys.ts";
-import { shortened } from "../../schema/tree.ts";
+import { excerpt } from "../../schema/tree.ts";
 import { compileLabels } from "../container/compile-environment.ts";
 import { compileLocalMount } from "./compile-local-mount.ts";
-import { compileMemoryMode, memoryMount } from "./compile-tmpfs.ts";
+import { compileTmpfsMode, parseTmpfsMount } from "./compile-tmpfs.ts";
 import type { Volumes } from "./compile-volumes.ts";
 
 type Context = {
@@ -19,10 +19,10 @@ type Context = {
   readonly file: string;
   readonly diagnostics: Diagnostics;
 };
-type PlacedMount = { readonly mount: MountSpec; readonly position: Position };
+type PositionedMount = { readonly mount: MountSpec; readonly position: Position };
 
 /** The last three are Docker Desktop hints, which all engines ignore. */
-const shortWords = [
+const shortOptionNames = [
   "",
   "ro",
   "rw",
@@ -41,14 +41,19 @@ export function compileMounts(
   { volumes, diagnostics, environment }: Omit<Context, "file">,
 ): readonly MountSpec[] {
   const context = { volumes, diagnostics, environment, file: position.file };
-  const mounts = new Map<string, PlacedMount>();
+  const mounts = new Map<string, PositionedMount>();
   for (const item of section.items("volumes")) {
-    const mount = item instanceof Section ? longMount(item, context) : shortMount(item, context);
-    if (mount !== undefined) add(mounts, { mount, position: item.position }, diagnostics);
+    const mount =
+      item instanceof Section ? parseLongMount(item, context) : parseShortMount(item, context);
+    if (mount !== undefined) addMount(mounts, { mount, position: item.position }, diagnostics);
   }
   for (const item of section.items("tmpfs")) {
     if (item instanceof Section) continue;
-    add(mounts, { mount: memoryMount(item, diagnostics), position: item.position }, diagnostics);
+    addMount(
+      mounts,
+      { mount: parseTmpfsMount(item, diagnostics), position: item.position },
+      diagnostics,
+    );
   }
   return [...mounts.values()]
     .map(({ mount }) => mount)
@@ -56,15 +61,15 @@ export function compileMounts(
 }
 
 /** The later mount of a target wins, as in Compose. A duplicate within one file gets a notice. */
-function add(
-  mounts: Map<string, PlacedMount>,
-  placed: PlacedMount,
+function addMount(
+  mounts: Map<string, PositionedMount>,
+  entry: PositionedMount,
   diagnostics: Diagnostics,
 ): void {
-  const { mount, position } = placed;
+  const { mount, position } = entry;
   if (!mount.target.startsWith("/")) {
-    const what = `the mount point \`${shortened(mount.target)}\` is not an absolute path`;
-    diagnostics.problem(position, what, "write a container path that starts with `/`");
+    const message = `the mount point \`${excerpt(mount.target)}\` is not an absolute path`;
+    diagnostics.problem(position, message, "write a container path that starts with `/`");
     return;
   }
   const target = mount.target.replace(/(?<=.)\/+$/, "");
@@ -77,44 +82,44 @@ function add(
 }
 
 /** `[SOURCE:]TARGET[:OPTIONS]`. */
-function shortMount(item: Placed, context: Context): MountSpec | undefined {
+function parseShortMount(item: PositionedText, context: Context): MountSpec | undefined {
   const { position } = item;
   const parts = item.text.split(":");
   const [source, target, options = "", ...rest] =
     parts.length === 1 ? [undefined, ...parts] : parts;
   if (source === "") {
-    const what = `the mount \`${shortened(item.text)}\` has an empty source`;
+    const message = `the mount \`${excerpt(item.text)}\` has an empty source`;
     const hint = "add a source, or write only the path for an anonymous volume";
-    context.diagnostics.problem(position, what, hint);
+    context.diagnostics.problem(position, message, hint);
     return undefined;
   }
   if (target === undefined || target === "" || rest.length > 0) {
-    const what = `\`${shortened(item.text)}\` is not a valid mount`;
-    context.diagnostics.problem(position, what, "write `SOURCE:TARGET` or `SOURCE:TARGET:ro`");
+    const message = `\`${excerpt(item.text)}\` is not a valid mount`;
+    context.diagnostics.problem(position, message, "write `SOURCE:TARGET` or `SOURCE:TARGET:ro`");
     return undefined;
   }
-  const extra = shortOptions({ text: options, position }, source, context);
+  const extra = parseShortOptions({ text: options, position }, source, context);
   if (source === undefined) return { kind: "volume", target, ...extra };
   const kind = /^[./~]/.test(source) ? "bind" : "volume";
   return withSource({ kind, target, ...extra }, { text: source, position }, context);
 }
 
-function shortOptions(
-  { text, position }: Placed,
+function parseShortOptions(
+  { text, position }: PositionedText,
   source: string | undefined,
   context: Context,
 ): Pick<MountSpec, "readOnly" | "propagation" | "noCopy"> {
   const { diagnostics } = context;
   // Users often omit the comma in `ro,z`.
   const options = text.split(/,|(?<=\bro)(?=[zZ]\b)/);
-  for (const option of options.filter((each) => !shortWords.includes(each))) {
-    const what = `unknown mount option \`${shortened(option)}\``;
+  for (const option of options.filter((each) => !shortOptionNames.includes(each))) {
+    const message = `unknown mount option \`${excerpt(option)}\``;
     // Compose ignores unknown options, but a misspelt `ro` would leave the mount writable.
-    const say = /^\W*(?:r[o0]|or\b|r$|read)|\bro\b/i.test(option) ? "problem" : "notice";
-    diagnostics[say](position, what, "write for example `ro`, or remove it");
+    const severity = /^\W*(?:r[o0]|or\b|r$|read)|\bro\b/i.test(option) ? "problem" : "notice";
+    diagnostics[severity](position, message, "write for example `ro`, or remove it");
   }
   if (options.some((option) => /^z$/i.test(option))) {
-    noticeLabel("the mount option `z` or `Z`", { text: source ?? "", position }, context);
+    reportSelinuxLabel("the mount option `z` or `Z`", { text: source ?? "", position }, context);
   }
   const propagation = options
     .flatMap((option) => propagations.filter((word) => word === option))
@@ -127,15 +132,22 @@ function shortOptions(
 }
 
 /** Only host paths need the notice: engines label volumes themselves, including synced ones. */
-function noticeLabel(option: string, source: Placed, { diagnostics, environment }: Context): void {
+function reportSelinuxLabel(
+  option: string,
+  source: PositionedText,
+  { diagnostics, environment }: Context,
+): void {
   const { text, position } = source;
   if (!text.startsWith("/")) return;
-  const here = environment["PWD"];
-  const doubt = here && `${text}/`.startsWith(`${here}/`) ? ", unless it is synced" : "";
-  diagnostics.remark(position, `${option} has no effect`, selinuxRemedy + doubt);
+  const workingDirectory = environment["PWD"];
+  const caveat =
+    workingDirectory && `${text}/`.startsWith(`${workingDirectory}/`)
+      ? ", unless it is synced"
+      : "";
+  diagnostics.remark(position, `${option} has no effect`, selinuxRemedy + caveat);
 }
 
-function longMount(item: Section, context: Context): MountSpec | undefined {
+function parseLongMount(item: Section, context: Context): MountSpec | undefined {
   const kind = item.choice("type", mountKinds);
   const source = item.text("source");
   const target = item.text("target");
@@ -152,13 +164,14 @@ function longMount(item: Section, context: Context): MountSpec | undefined {
     return undefined;
   }
   if (kind === "tmpfs") {
-    const what = "a mount of type `tmpfs` has no source";
-    context.diagnostics.problem(item.positionOf("source"), what, "remove `source`");
+    const message = "a mount of type `tmpfs` has no source";
+    context.diagnostics.problem(item.positionOf("source"), message, "remove `source`");
     return undefined;
   }
   const bind = item.tree("bind");
   const label = bind?.kind === "map" ? bind.entries.get("selinux") : undefined;
-  if (label) noticeLabel("`bind.selinux`", { text: source, position: label.keyPosition }, context);
+  if (label)
+    reportSelinuxLabel("`bind.selinux`", { text: source, position: label.keyPosition }, context);
   const position = item.positionOf("source");
   const mount = { kind, target, readOnly, ...mountOptions(item, kind, context) };
   return withSource(mount, { text: source, position }, context);
@@ -181,11 +194,11 @@ function mountOptions(
   }
   const memory = item.child("tmpfs");
   const sizeBytes = memory?.bytes("size");
-  const mode = memory && compileMemoryMode(memory);
+  const mode = memory && compileTmpfsMode(memory);
   for (const key of mountKinds) {
     if (key === kind || !item.has(key)) continue;
-    const what = `\`${key}\` does not apply to a mount of type \`${kind}\``;
-    diagnostics.problem(item.positionOf(key), what, `remove it, or write \`type: ${key}\``);
+    const message = `\`${key}\` does not apply to a mount of type \`${kind}\``;
+    diagnostics.problem(item.positionOf(key), message, `remove it, or write \`type: ${key}\``);
   }
   return {
     ...bindOptions(item.child("bind")),
@@ -228,7 +241,11 @@ function compileSubpath(options: Section | undefined): string | undefined {
   return parts.join("/") || undefined;
 }
 
-function withSource(mount: MountSpec, source: Placed, context: Context): MountSpec | undefined {
+function withSource(
+  mount: MountSpec,
+  source: PositionedText,
+  context: Context,
+): MountSpec | undefined {
   const { text, position } = source;
   const volume = context.volumes.get(text);
   if (mount.kind === "bind") {
@@ -237,7 +254,7 @@ function withSource(mount: MountSpec, source: Placed, context: Context): MountSp
   }
   if (mount.kind === "image") {
     if (isImageName(text)) return { ...mount, source: text };
-    context.diagnostics.problem(position, `\`${shortened(text)}\` is not a valid image name`);
+    context.diagnostics.problem(position, `\`${excerpt(text)}\` is not a valid image name`);
     return undefined;
   }
   if (volume !== undefined) {
@@ -257,8 +274,8 @@ function withSource(mount: MountSpec, source: Placed, context: Context): MountSp
   const where = position.file === context.file ? "" : ` in ${context.file}`;
   context.diagnostics.problem(
     position,
-    `the volume \`${shortened(text)}\` is not declared${where}`,
-    `add \`${shortened(text)}:\` under the top-level \`volumes:\``,
+    `the volume \`${excerpt(text)}\` is not declared${where}`,
+    `add \`${excerpt(text)}:\` under the top-level \`volumes:\``,
   );
   return undefined;
 }

@@ -3,17 +3,20 @@
 import { parseBytes } from "../../../lib/units.ts";
 import type { MountSpec } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
-import type { Placed, Section } from "../../load/section.ts";
-import { shortened } from "../../schema/tree.ts";
+import type { PositionedText, Section } from "../../load/section.ts";
+import { excerpt } from "../../schema/tree.ts";
 
 /** The options of tmpfs(5) and mount(8) that engines pass on. */
 const tmpfsOption =
   /^(?:exec|suid|dev|a?sync|dirsync|(?:no)?(?:mand|(?:dir|rel|strict)?atime)|[ug]id=\d+|nr_(?:inodes|blocks)=\d+[kmg]?|size=(?:0|\d+%)|mpol=[\w=:-]+)$/;
 
-const usualModes = [0o700, 0o750, 0o755, 0o770, 0o775, 0o777, 0o1770, 0o1777];
+const commonModes = [0o700, 0o750, 0o755, 0o770, 0o775, 0o777, 0o1770, 0o1777];
 
 /** `PATH[:OPTIONS]` of `tmpfs`. */
-export function memoryMount({ text, position }: Placed, diagnostics: Diagnostics): MountSpec {
+export function parseTmpfsMount(
+  { text, position }: PositionedText,
+  diagnostics: Diagnostics,
+): MountSpec {
   const [target = "", options = ""] = text.split(/:(.*)/);
   const mount: MountSpec = { kind: "tmpfs", target, readOnly: false };
   for (const option of options.split(",").filter(Boolean)) {
@@ -26,25 +29,25 @@ export function memoryMount({ text, position }: Placed, diagnostics: Diagnostics
     else if (tmpfsOption.test(option)) mount.tmpfsOptions = [...(mount.tmpfsOptions ?? []), option];
     // These are the defaults of all engines.
     else if (!["defaults", "rw", "noexec", "nosuid", "nodev"].includes(option)) {
-      const what = `\`tmpfs\` has no option \`${shortened(option)}\``;
-      diagnostics.problem(position, what, "write for example `size=64m,mode=1777,uid=70,exec`");
+      const message = `\`tmpfs\` has no option \`${excerpt(option)}\``;
+      diagnostics.problem(position, message, "write for example `size=64m,mode=1777,uid=70,exec`");
     }
   }
   return mount;
 }
 
 /** Compiles `tmpfs.mode`. Users write it in octal, but tools that rewrite YAML emit decimal. */
-export function compileMemoryMode(memory: Section): number | undefined {
-  const text = memory.text("mode");
+export function compileTmpfsMode(tmpfs: Section): number | undefined {
+  const text = tmpfs.text("mode");
   if (text === undefined) return undefined;
   const octal = readMode(text);
-  const decimal = usualModes.find((mode) => String(mode) === text);
+  const decimal = commonModes.find((mode) => String(mode) === text);
   if (octal === undefined && decimal === undefined) {
-    memory.reject("mode", "an octal number such as `1777`");
+    tmpfs.reject("mode", "an octal number such as `1777`");
   } else if (octal !== undefined && decimal !== undefined) {
-    const what = `\`mode: ${text}\` is read as octal, which denies the owner full access to the directory`;
+    const message = `\`mode: ${text}\` is read as octal, which denies the owner full access to the directory`;
     const hint = `to match Docker's interpretation, write \`0${decimal.toString(8)}\``;
-    memory.diagnostics.notice(memory.positionOf("mode"), what, hint);
+    tmpfs.diagnostics.notice(tmpfs.positionOf("mode"), message, hint);
   }
   return octal ?? decimal;
 }

@@ -7,9 +7,9 @@ import {
   valueNameRule,
 } from "../../../model/spec/storage/value-spec.ts";
 import { valuePath } from "../../../model/spec/storage/value-uses.ts";
-import { asksForNothing } from "../../load/check-key.ts";
-import { type Placed, Section } from "../../load/section.ts";
-import { shortened } from "../../schema/tree.ts";
+import { isDefaultValue } from "../../load/check-key.ts";
+import { type PositionedText, Section } from "../../load/section.ts";
+import { excerpt } from "../../schema/tree.ts";
 import type { DeclaredFiles } from "./compile-files.ts";
 
 type Context = {
@@ -19,7 +19,7 @@ type Context = {
 };
 
 /** Compiles a service's `configs` and `secrets`, sorted by target so that order does not matter. */
-export function compileValueUses(
+export function compileFileReferences(
   service: Section,
   files: DeclaredFiles,
   mounts: readonly MountSpec[],
@@ -28,15 +28,15 @@ export function compileValueUses(
   const uses = new Map<string, ValueUse>();
   for (const kind of ["config", "secret"] as const) {
     const tree = service.tree(`${kind}s`);
-    if (tree === undefined || asksForNothing(tree, [])) continue;
+    if (tree === undefined || isDefaultValue(tree, [])) continue;
     for (const item of service.items(`${kind}s`)) {
-      const use = compileUse(item, { kind, declared: files[`${kind}s`], diagnostics });
+      const use = compileReference(item, { kind, declared: files[`${kind}s`], diagnostics });
       if (use === undefined) continue;
       const { target } = use;
-      const isOther = JSON.stringify(uses.get(target) ?? use) !== JSON.stringify(use);
-      if (isOther || target === "/" || mounts.some((mount) => mount.target === target)) {
-        const what = `the target \`${shortened(target)}\` is already in use in the container`;
-        diagnostics.problem(item.position, what, `give the ${kind} another \`target\``);
+      const isConflict = JSON.stringify(uses.get(target) ?? use) !== JSON.stringify(use);
+      if (isConflict || target === "/" || mounts.some((mount) => mount.target === target)) {
+        const message = `the target \`${excerpt(target)}\` is already in use in the container`;
+        diagnostics.problem(item.position, message, `give the ${kind} another \`target\``);
       }
       uses.set(target, use);
     }
@@ -45,17 +45,17 @@ export function compileValueUses(
   return values.length === 0 ? {} : { values };
 }
 
-function compileUse(item: Placed | Section, context: Context): ValueUse | undefined {
+function compileReference(item: PositionedText | Section, context: Context): ValueUse | undefined {
   const { kind } = context;
   if (!(item instanceof Section)) {
-    const name = declaredName(item, context);
+    const name = resolveDeclaredName(item, context);
     return name === undefined ? undefined : { kind, name, target: valuePath(kind, item.text) };
   }
   if (!item.has("source")) item.reject("source", `a key of the top-level \`${kind}s\``);
   const [text, target] = [item.text("source"), item.text("target")];
   const [mode, uid, gid] = [compileMode(item), item.integer("uid"), item.integer("gid")];
   if (text === undefined) return undefined;
-  const use = compileUse({ text, position: item.positionOf("source") }, context);
+  const use = compileReference({ text, position: item.positionOf("source") }, context);
   return (
     use && {
       ...use,
@@ -68,27 +68,32 @@ function compileUse(item: Placed | Section, context: Context): ValueUse | undefi
 }
 
 /** Resolves the manifest key of a config or secret to its name in the cluster. */
-export function declaredName({ text, position }: Placed, context: Context): string | undefined {
+export function resolveDeclaredName(
+  { text, position }: PositionedText,
+  context: Context,
+): string | undefined {
   const { kind, declared, diagnostics } = context;
-  const it = `the ${kind} \`${shortened(text)}\``;
+  const subject = `the ${kind} \`${excerpt(text)}\``;
   const file = declared.find(({ key }) => key === text);
   if (file === undefined) {
     const keys = declared.map(({ key }) => key);
-    const meant = nearest(text, keys);
-    const hint = meant ? `did you mean \`${meant}\`?` : `add it to the top-level \`${kind}s\``;
-    diagnostics.problem(position, `${it} is not declared`, hint);
+    const suggestion = nearest(text, keys);
+    const hint = suggestion
+      ? `did you mean \`${suggestion}\`?`
+      : `add it to the top-level \`${kind}s\``;
+    diagnostics.problem(position, `${subject} is not declared`, hint);
     return undefined;
   }
   const { name, source } = file;
-  const rival = declared.find(
+  const conflicting = declared.find(
     (each) => each.name === name && JSON.stringify(each.source) !== JSON.stringify(source),
   );
-  if (rival !== undefined) {
-    const what = `${it} has the same name as \`${shortened(rival.key)}\`, but a different source`;
-    diagnostics.problem(position, what, "give one of them another `name`");
+  if (conflicting !== undefined) {
+    const message = `${subject} has the same name as \`${excerpt(conflicting.key)}\`, but a different source`;
+    diagnostics.problem(position, message, "give one of them another `name`");
   } else if (!isValueName(kind, name)) {
-    const what = `${it} cannot be named \`${shortened(name)}\``;
-    diagnostics.problem(position, what, `give it a \`name\` of ${valueNameRule}`);
+    const message = `${subject} cannot be named \`${excerpt(name)}\``;
+    diagnostics.problem(position, message, `give it a \`name\` of ${valueNameRule}`);
   }
   return name;
 }
@@ -100,8 +105,8 @@ function compileMode(use: Section): number {
   if (text === undefined || tree?.kind !== "scalar") return usualValueMode;
   if (tree.type === "number" && /^[1-9]\d*$/.test(text) && Number(text) <= 0o777) {
     if (/^(?:400|440|444|500)$/.test(text)) {
-      const what = `\`mode: ${text}\` is decimal, and means 0${Number(text).toString(8)}`;
-      use.diagnostics.notice(tree.position, what, `write \`0${text}\``);
+      const message = `\`mode: ${text}\` is decimal, and means 0${Number(text).toString(8)}`;
+      use.diagnostics.notice(tree.position, message, `write \`0${text}\``);
     }
     return Number(text);
   }

@@ -2,38 +2,38 @@
 
 import type { MountSpec, ServiceSpec, VolumeCare } from "../../../model/spec/service-spec.ts";
 import { Section } from "../../load/section.ts";
-import { shortened } from "../../schema/tree.ts";
+import { excerpt } from "../../schema/tree.ts";
 import { defaultKeptExports } from "../../schema/volume-keys.ts";
 import { compileLabels } from "../container/compile-environment.ts";
-import { compileTimes } from "../deploy/compile-job.ts";
+import { compileCron } from "../deploy/compile-job.ts";
 import { readExternal } from "../external.ts";
 
-type Declared = {
+type DeclaredVolume = {
   readonly name: string;
   /** The fields that every mount of the volume gets. */
   readonly mount: Pick<MountSpec, "driver" | "volumeLabels" | "isShared">;
-  readonly care: VolumeCare;
+  readonly policy: VolumeCare;
 };
 
 /** The declared volumes, by their keys under the top-level `volumes`. */
-export type Volumes = ReadonlyMap<string, Declared>;
+export type Volumes = ReadonlyMap<string, DeclaredVolume>;
 
 type Storage = Pick<ServiceSpec, "volumes" | "requiredPaths">;
 
 export function compileVolumes(top: Section, namespace: string): Volumes {
-  const volumes = new Map<string, Declared>();
+  const volumes = new Map<string, DeclaredVolume>();
   for (const { name: key, section } of top.named("volumes", (key) => `in volume \`${key}\``)) {
     const { isExternal, name = isExternal ? key : `${namespace}_${key}` } = readExternal(section);
     const driver = compileDriver(section);
     const volumeLabels = compileLabels(section, section.diagnostics);
     const exported = compileExport(section);
-    const mount: Declared["mount"] = {
+    const mount: DeclaredVolume["mount"] = {
       ...(driver && { driver }),
       ...(Object.keys(volumeLabels).length > 0 && { volumeLabels }),
       ...(section.boolean("x-shared") && { isShared: true }),
     };
-    const care = { ...(isExternal && { isExternal }), ...(exported && { export: exported }) };
-    volumes.set(key, { name, mount, care });
+    const policy = { ...(isExternal && { isExternal }), ...(exported && { export: exported }) };
+    volumes.set(key, { name, mount, policy });
   }
   return volumes;
 }
@@ -44,25 +44,25 @@ export function compileStorage(
   mounts: readonly MountSpec[],
   volumes: Volumes,
 ): Storage {
-  const cared = [...volumes.values()]
-    .filter(({ care }) => Object.keys(care).length > 0)
+  const policies = [...volumes.values()]
+    .filter(({ policy }) => Object.keys(policy).length > 0)
     .filter(({ name }) => mounts.some(({ kind, source }) => kind === "volume" && source === name))
-    .map(({ name, care }) => [name, care]);
+    .map(({ name, policy }) => [name, policy]);
   const requiredPaths = service
     .items("volumes")
     .filter((item) => item instanceof Section)
     .filter((item) => item.child("bind")?.boolean("create_host_path") === false)
     .flatMap((item) => item.text("source") ?? [])
     .filter((path) => path.startsWith("/"));
-  return storageOf([{ volumes: Object.fromEntries(cared), requiredPaths }]);
+  return mergeStorage([{ volumes: Object.fromEntries(policies), requiredPaths }]);
 }
 
 /** Merges the storage settings of several containers. */
-export function storageOf(parts: readonly Storage[]): Storage {
+export function mergeStorage(parts: readonly Storage[]): Storage {
   const volumes = parts.flatMap((each) => Object.entries(each.volumes ?? {}));
   const paths = new Set(parts.flatMap((each) => each.requiredPaths ?? []));
   return {
-    ...(volumes.length > 0 && { volumes: sorted(volumes) }),
+    ...(volumes.length > 0 && { volumes: toSortedRecord(volumes) }),
     ...(paths.size > 0 && { requiredPaths: [...paths].sort() }),
   };
 }
@@ -70,14 +70,14 @@ export function storageOf(parts: readonly Storage[]): Storage {
 function compileDriver(volume: Section): MountSpec["driver"] {
   const name = volume.text("driver") || "local";
   const given = volume.pairs("driver_opts");
-  const options = sorted([...given].map(([key, { text = "" }]) => [key, text]));
+  const options = toSortedRecord([...given].map(([key, { text = "" }]) => [key, text]));
   if (name !== "local") return { name, options };
   // All options can be empty if variables choose between a file server and a plain volume.
   if (Object.values(options).every((value) => value === "")) return undefined;
   for (const [key, { position }] of given) {
     if (["type", "device", "o", "size"].includes(key)) continue;
-    const what = `the driver \`local\` has no option \`${shortened(key)}\``;
-    volume.diagnostics.problem(position, what, "put mount options in `o`, separated by commas");
+    const message = `the driver \`local\` has no option \`${excerpt(key)}\``;
+    volume.diagnostics.problem(position, message, "put mount options in `o`, separated by commas");
   }
   if (given.keys().some((key) => key !== "size") && !(given.has("type") && options["device"])) {
     volume.diagnostics.problem(
@@ -90,9 +90,9 @@ function compileDriver(volume: Section): MountSpec["driver"] {
 }
 
 function compileExport(volume: Section): VolumeCare["export"] {
-  const times = compileTimes(volume, "x-export");
-  if (times === undefined) return undefined;
-  const { cron, timezone, section } = times;
+  const schedule = compileCron(volume, "x-export");
+  if (schedule === undefined) return undefined;
+  const { cron, timezone, section } = schedule;
   const directory = section?.text("directory");
   if (directory?.startsWith("/") === false) section?.reject("directory", "an absolute path");
   return {
@@ -104,6 +104,8 @@ function compileExport(volume: Section): VolumeCare["export"] {
   };
 }
 
-function sorted<Value>(entries: readonly (readonly [string, Value])[]): Record<string, Value> {
+function toSortedRecord<Value>(
+  entries: readonly (readonly [string, Value])[],
+): Record<string, Value> {
   return Object.fromEntries(entries.toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }

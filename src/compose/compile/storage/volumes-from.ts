@@ -2,12 +2,12 @@ import { isSwitchedOff } from "../../../model/spec/service-queries.ts";
 import type { MountSpec, VolumeSource } from "../../../model/spec/service-spec.ts";
 import type { Dependency, MountSource } from "../compile-relations.ts";
 import type { CompiledService } from "../compile-service.ts";
-import { compileRolling } from "../deploy/compile-rolling.ts";
-import type { PodGroup, Related } from "../pods/pod-groups.ts";
-import { startOrder } from "../start-order.ts";
-import { storageOf } from "./compile-volumes.ts";
+import { compileReplacement } from "../deploy/compile-rolling.ts";
+import type { PodGroup, RelatedService } from "../pods/pod-groups.ts";
+import { sortByDependencies } from "../start-order.ts";
+import { mergeStorage } from "./compile-volumes.ts";
 
-type Member = Related & { readonly compiled: CompiledService };
+type Member = RelatedService & { readonly compiled: CompiledService };
 
 /**
  * Compiles `volumes_from` between pods and services. Named volumes and paths are copied into the
@@ -24,7 +24,9 @@ export function resolveVolumesFrom<Service extends Member>(
   const resolved = new Map<string, Member>();
   const visible = new Map<string, readonly MountSpec[]>();
   // A cycle or an unknown source is reported later, as a dependency.
-  const order = startOrder([...byName.keys()], (name) => sourcesOf(name).map((each) => each.name));
+  const order = sortByDependencies([...byName.keys()], (name) =>
+    sourcesOf(name).map((each) => each.name),
+  );
   for (const name of order.kind === "ordered" ? order.items : byName.keys()) {
     const member = byName.get(name);
     if (member === undefined) continue;
@@ -85,14 +87,14 @@ function withSources(
     ),
     requiredPaths: each.spec?.requiredPaths?.filter(isMounted),
   }));
-  const rolling = compileRolling(section, section.child("deploy"), {
+  const replacement = compileReplacement(section, section.child("deploy"), {
     kind: spec.mode.kind,
     template,
     position,
     diagnostics,
   });
   // An updated source may have different volumes, or run on another node.
-  const waits = outer.map(
+  const dependencies = outer.map(
     (each): Dependency => ({
       name: each.name,
       position: each.position,
@@ -105,14 +107,14 @@ function withSources(
     ...member,
     relations: {
       ...relations,
-      dependsOn: [...relations.dependsOn, ...waits],
+      dependsOn: [...relations.dependsOn, ...dependencies],
       volumesFrom: relations.volumesFrom.filter(
         ({ name }) => !outer.some((each) => each.name === name),
       ),
     },
     compiled: {
       ...compiled,
-      spec: { ...spec, template, ...rolling, ...storageOf([spec, ...storage]) },
+      spec: { ...spec, template, ...replacement, ...mergeStorage([spec, ...storage]) },
     },
   };
 }
