@@ -1,13 +1,13 @@
 import { dirname } from "node:path";
 import type { Command } from "commander";
-import type { Launched } from "../daemon/run-daemon.ts";
+import type { LaunchInfo } from "../daemon/run-daemon.ts";
 import type { DaemonFlags } from "../node/settings.ts";
 import { addOptions, localAction } from "./client-command.ts";
 import { yesFlag } from "./groups/arguments.ts";
 import type { RunningPackage } from "./install/install.ts";
 
 /** Adds `skein daemon`, `install` and `uninstall`. The code of each is loaded only when it runs. */
-export function addDaemonCommand(program: Command, skein: Launched): void {
+export function addDaemonCommand(program: Command, skein: LaunchInfo): void {
   const daemon = program
     .command("daemon")
     .description("run the daemon; without --join it starts a new cluster")

@@ -16,16 +16,16 @@ import { startDaemon } from "./start-daemon.ts";
 /** The process exits after this time, so that it never blocks a host's shutdown. */
 const stopTimeoutMs = 4_500;
 
-export type Launched = Pick<DaemonOptions, "version" | "mainPath" | "trial">;
+export type LaunchInfo = Pick<DaemonOptions, "version" | "mainPath" | "trial">;
 
 /**
  * Runs the daemon until SIGTERM or SIGINT and resolves with the exit status. SIGTERM leaves
  * containers and the proxy running, for a restart or an upgrade; SIGINT stops the proxy too.
  */
-export async function runDaemon(settings: Settings, launched: Launched): Promise<number> {
-  const ownLog = new OwnLog(settings.logLevel);
+export async function runDaemon(settings: Settings, launched: LaunchInfo): Promise<number> {
+  const daemonLog = new OwnLog(settings.logLevel);
   const logger = makeLogger({
-    ownLog,
+    ownLog: daemonLog,
     node: settings.name,
     isTerminal: process.stderr.isTTY === true,
   });
@@ -65,7 +65,7 @@ export async function runDaemon(settings: Settings, launched: Launched): Promise
       ...launched,
       relaunch,
       logger,
-      ownLog,
+      ownLog: daemonLog,
       onFatal: fatal.reject,
       print: (text) => process.stdout.write(text),
       isTerminal: process.stdout.isTTY === true,
@@ -77,7 +77,7 @@ export async function runDaemon(settings: Settings, launched: Launched): Promise
     using running = new DisposableStack();
     const { signal } = running.adopt(new AbortController(), (each) => each.abort());
     void returnFreedMemory(systemClock, signal);
-    await Promise.race([aborted(stopping.signal), fatal.promise]);
+    await Promise.race([waitForAbort(stopping.signal), fatal.promise]);
     logger.info({ signal: signalled }, "stopping");
     await daemon.stop({ keepProxy: signalled !== "SIGINT" });
     return 0;
@@ -90,7 +90,7 @@ export async function runDaemon(settings: Settings, launched: Launched): Promise
         "daemon exiting after a fatal error",
       );
     }
-    throw hasStarted ? error : inWords(error, settings);
+    throw hasStarted ? error : wrapStartupError(error, settings);
   } finally {
     launchUnlessSignalled();
   }
@@ -100,14 +100,14 @@ export async function runDaemon(settings: Settings, launched: Launched): Promise
  * Adds the data directory to filesystem errors, since those of a full or read-only disk may have no
  * path.
  */
-function inWords(error: unknown, { dataDirectory }: Settings): unknown {
-  const isOfFiles = error instanceof Error && messageOf(error) !== error.message;
-  if (!isOfFiles) return error;
+function wrapStartupError(error: unknown, { dataDirectory }: Settings): unknown {
+  const isFileError = error instanceof Error && messageOf(error) !== error.message;
+  if (!isFileError) return error;
   const text = `The daemon cannot start with its data in ${dataDirectory}: ${messageOf(error)}.`;
   return new CodedError("storage_failed", text, { cause: error });
 }
 
-async function aborted(signal: AbortSignal): Promise<void> {
+async function waitForAbort(signal: AbortSignal): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   onAbort(signal, () => resolve());
   await promise;

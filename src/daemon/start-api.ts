@@ -23,17 +23,17 @@ type Started = Features & { readonly events: EventRecorder; readonly audit: Audi
 
 /** Starts the features that serve requests, then the API servers. */
 export async function startApi(context: NodeContext, started: Started): Promise<void> {
-  const door = { takes: "token", nodeId: context.self } as const;
+  const authMode = { takes: "token", nodeId: context.self } as const;
   await serveApi(
     context,
     startApiFeatures(context, started),
-    (refusalOf) => new BrowserDoor({ door, refusalOf }),
+    (refusalOf) => new BrowserDoor({ door: authMode, refusalOf }),
   );
 }
 
 /** Starts the features that serve requests, and collects the handlers of all features. */
 function startApiFeatures(context: NodeContext, started: Started) {
-  const { events, pending, pinImage, figures } = started;
+  const { events, pending, pinImage, figures: collectors } = started;
   const eventQueries = startEventQueries(context, events);
   const audit = startAudit(context, started.audit);
   const queue = startIntents(context, events, audit.note);
@@ -45,7 +45,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     backend: { ...eventQueries.history, facts, intents: queue },
     warnings: () => [...started.warnings(), ...queue.losses()],
   });
-  const metrics = startMetrics(context, { facts, figures });
+  const metrics = startMetrics(context, { facts, figures: collectors });
   const { handlers } = combineFeatures([
     started,
     eventQueries,

@@ -41,21 +41,21 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     onIncident: (incident) => recordIncident(context, events, incident),
   });
   const { statuses, hasListed } = agent;
-  const figures = startFigures(context, agent);
-  const explainScaling = startScaling(context, { events, meter: figures.taskMeter, statuses });
+  const metrics = startFigures(context, agent);
+  const explainScaling = startScaling(context, { events, meter: metrics.taskMeter, statuses });
   recordObservations(context, events, { statuses, explanations });
   const upgrades = startUpgrades(context, {
     events,
     hasLooked: hasListed,
     routesIndex: routes.routesIndex,
   });
-  const all = combineFeatures([firewall, workload, figures, upgrades, watchDataDirectory(context)]);
+  const all = combineFeatures([firewall, workload, metrics, upgrades, watchDataDirectory(context)]);
   const report = await startReporting(context, {
     agent,
     routes,
     pending,
     ensureImage: images.ensure,
-    meter: figures.machineMeter,
+    meter: metrics.machineMeter,
     volumes: volumes.probes,
     eventsHead: events.journal.head,
     upgrade: upgrades.news,
@@ -71,7 +71,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     portProblems: routes.problems,
     discoverOwners: volumes.discoverOwners,
     pinImage: images.pin,
-    figures,
+    figures: metrics,
     explainScaling,
   };
 }

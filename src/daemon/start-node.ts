@@ -24,8 +24,8 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
   const libp2p = resources.use(await startNetwork(local));
   const proxy = await startProxy({ ...local, libp2p });
   // Starts before Raft, because it must see the timestamps of replayed entries.
-  const tokenTime = resources.use(new TokenTime(local));
-  const connected = { ...local, network: libp2p, libp2p, proxy, tokenTime };
+  const tokenClock = resources.use(new TokenTime(local));
+  const connected = { ...local, network: libp2p, libp2p, proxy, tokenTime: tokenClock };
 
   const knownHead = new Cell(0);
   const raft = await startLog(connected, storage, knownHead);
@@ -37,7 +37,7 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
     log: raft,
     observations,
     now: () => clock.now(),
-    tokenNow: (tokenId) => tokenTime.now(tokenId),
+    tokenNow: (tokenId) => tokenClock.now(tokenId),
   });
   const { runtime, runtimeKind } = await startRuntime(local);
   const member = { ...connected, raft, gossip, observations, submit, runtime, runtimeKind };
