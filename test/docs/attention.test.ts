@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
-import { reasons } from "../../src/features/alerts/index.ts";
+import { alertReasons } from "../../src/features/alerts/index.ts";
 
 t.test("the alerts reference lists exactly the alert reasons", async (t) => {
   const page = new URL("../../docs/reference/alerts.md", import.meta.url);
   const table = /^\| Reason \|.*?\n\n/ms.exec(readFileSync(page, "utf8"))?.[0] ?? "";
   const rows = [...table.matchAll(/^\| `(\w+)` \| (.*) \|$/gm)].map((row) => row.slice(1));
-  t.strictSame(rows, Object.entries(reasons));
+  t.strictSame(rows, Object.entries(alertReasons));
 });

@@ -1,8 +1,8 @@
 import { type ServiceKey, splitServiceKey } from "../../lib/index.ts";
-import type { Action } from "./actions.ts";
+import type { AlertAction } from "./actions.ts";
 
 /** The reason codes of alerts, each with its description. */
-export const reasons = {
+export const alertReasons = {
   no_quorum: "Too few voters respond, or there is no leader: changes cannot be committed.",
   node_lost: "A node does not respond, or its daemon was stopped.",
   engine_silent: "A node's container engine does not respond.",
@@ -37,14 +37,14 @@ export const reasons = {
   change_refused: "A change that was queued on the queried node was later rejected.",
 } as const;
 
-export type Reason = keyof typeof reasons;
+export type AlertReason = keyof typeof alertReasons;
 
 /** A problem that needs an operator, with its cause and remedy. */
-export type Concern = {
+export type Alert = {
   /** Stable for as long as the problem lasts. */
   readonly id: string;
   readonly severity: "broken" | "warning";
-  readonly reason: Reason;
+  readonly reason: AlertReason;
   /** `service/shop/web`, `node/n2` or `cluster`, as in events. */
   readonly object: string;
   readonly namespace: string | null;
@@ -53,35 +53,35 @@ export type Concern = {
   readonly sinceMs: number;
   readonly cause: string;
   readonly remedy: string;
-  readonly actions: readonly Action[];
+  readonly actions: readonly AlertAction[];
 };
 
 /**
  * A problem detected in one evaluation. `AlertEvaluator` turns it into an alert after its delay.
  */
-export type Finding = Omit<Concern, "sinceMs"> & {
+export type AlertCandidate = Omit<Alert, "sinceMs"> & {
   /** Undefined if the inputs do not record a start time. */
   readonly sinceMs: number | undefined;
   /** How long the problem must last before it raises an alert. */
-  readonly patienceMs?: number;
+  readonly delayMs?: number;
 };
 
-type Subject = Pick<Finding, "id" | "reason" | "object" | "namespace">;
+type Subject = Pick<AlertCandidate, "id" | "reason" | "object" | "namespace">;
 
-export function ofService(key: ServiceKey, reason: Reason, detail?: string): Subject {
+export function serviceSubject(key: ServiceKey, reason: AlertReason, detail?: string): Subject {
   const { namespace } = splitServiceKey(key);
   return { ...subject(`service/${key}`, reason, detail), namespace };
 }
 
-export function ofNode(name: string, reason: Reason, detail?: string): Subject {
+export function nodeSubject(name: string, reason: AlertReason, detail?: string): Subject {
   return subject(`node/${name}`, reason, detail);
 }
 
-export function ofCluster(reason: Reason, detail?: string): Subject {
+export function clusterSubject(reason: AlertReason, detail?: string): Subject {
   return subject("cluster", reason, detail);
 }
 
-function subject(object: string, reason: Reason, detail: string | undefined): Subject {
+function subject(object: string, reason: AlertReason, detail: string | undefined): Subject {
   const id = `${object}:${reason}${detail === undefined ? "" : `:${detail}`}`;
   return { id, reason, object, namespace: null };
 }

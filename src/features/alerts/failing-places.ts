@@ -9,45 +9,49 @@ import {
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import { nodeName, type TaskStatus, templateOf } from "../../model/state/index.ts";
 import type { Pending } from "../../scheduler/index.ts";
-import { describeFailure, type Failure, type TaskContext } from "./failure.ts";
-import type { Case, Scene } from "./scene.ts";
-import type { Sighting } from "./survey.ts";
+import { describeFailure, type FailureContext, type FailureDescription } from "./failure.ts";
+import type { AlertContext, EvaluatedService } from "./scene.ts";
+import type { TaskObservation } from "./survey.ts";
 import { byCount } from "./words.ts";
 
-const unexplained: TaskFailure = { reason: "unknown", message: "", details: {} };
+const unknownFailure: TaskFailure = { reason: "unknown", message: "", details: {} };
 
-export type FailingPlace = Pick<ReplicaFailure, "sinceMs" | "isNew" | "isServed"> & {
-  readonly failure: Failure;
+export type FailingSlot = Pick<ReplicaFailure, "sinceMs" | "isNew" | "isServed"> & {
+  readonly failure: FailureDescription;
 };
 
 /** Most task lists keep their identity between evaluations, and need no second scan. */
-const areAllWell = new WeakMap<readonly Sighting[], boolean>();
+const allHealthyCache = new WeakMap<readonly TaskObservation[], boolean>();
 
-export function failingPlaces(
-  scene: Scene,
-  { service, sightings: tasks, places: slots }: Case,
+export function findFailingSlots(
+  context: AlertContext,
+  { service, taskObservations: tasks, slotCount: slots }: EvaluatedService,
   unplaced: readonly Pending[],
-): readonly FailingPlace[] {
-  if (areAllWell.getOrInsertComputed(tasks, () => tasks.every(({ isWell }) => isWell))) return [];
-  const failures = findReplicaFailures(scene, { service, tasks, slots, unplaced });
-  return failures.map((each) => ({ ...each, failure: describe(scene, each) }));
+): readonly FailingSlot[] {
+  if (allHealthyCache.getOrInsertComputed(tasks, () => tasks.every(({ isWell }) => isWell)))
+    return [];
+  const failures = findReplicaFailures(context, { service, tasks, slots, unplaced });
+  return failures.map((each) => ({ ...each, failure: describeSlotFailure(context, each) }));
 }
 
-function describe(
-  { state, audience }: Scene,
-  { task, status, reason, failure = unexplained, isRepeated = false }: ReplicaFailure,
-): Failure {
+function describeSlotFailure(
+  { state, audience }: AlertContext,
+  { task, status, reason, failure = unknownFailure, isRepeated = false }: ReplicaFailure,
+): FailureDescription {
   const node = nodeName(state, task.nodeId);
   const context = { audience, template: templateOf(state, task), node, isRepeated };
-  if (reason === "task_failed") return failedForGood(failure, context);
-  if (reason === "start_slow") return slowStart(status, node);
+  if (reason === "task_failed") return describePermanentFailure(failure, context);
+  if (reason === "start_slow") return describeSlowStart(status, node);
   // In an unhealthy pod, the status may hold another container's failure, or none.
   const isProbe =
     shouldRun(task) && status?.health === "unhealthy" && failure.reason !== "hook_failed";
   return describeFailure(isProbe ? { ...failure, reason: "probe_failed" } : failure, context);
 }
 
-function failedForGood(reported: TaskFailure, context: TaskContext): Failure {
+function describePermanentFailure(
+  reported: TaskFailure,
+  context: FailureContext,
+): FailureDescription {
   const { predicate } = describeFailure(reported, context);
   const what = (count: number) =>
     isInterruption(reported)
@@ -61,7 +65,7 @@ function failedForGood(reported: TaskFailure, context: TaskContext): Failure {
   };
 }
 
-function slowStart(status: TaskStatus | undefined, node: string): Failure {
+function describeSlowStart(status: TaskStatus | undefined, node: string): FailureDescription {
   const step =
     status === undefined
       ? `${node} has reported no status`

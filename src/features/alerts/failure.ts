@@ -4,14 +4,19 @@ import { formatCheckResult } from "../../model/reasons/legacy/format.ts";
 import { redactFailure } from "../../model/reasons/redact.ts";
 import type { FailureCode, FailureDetails, TaskFailure } from "../../model/reasons/schemas.ts";
 import { containersOf, type TaskTemplate } from "../../model/spec/index.ts";
-import { type Action, findHolder, typed, typedOn } from "./actions.ts";
-import type { Reason } from "./concern.ts";
-import type { Scene } from "./scene.ts";
-import { byCount, clause, sentence } from "./words.ts";
+import {
+  type AlertAction,
+  commandAction,
+  findPortOwnerAction,
+  nodeCommandAction,
+} from "./actions.ts";
+import type { AlertReason } from "./concern.ts";
+import type { AlertContext } from "./scene.ts";
+import { byCount, toClause, toSentence } from "./words.ts";
 
 /** The alert text for a task failure, usable for any number of tasks. */
-export type Failure = {
-  readonly reason: Reason;
+export type FailureDescription = {
+  readonly reason: AlertReason;
   /** Completes a sentence whose subject is, for example, `2 of 3 tasks`. */
   readonly predicate: (count: number) => string;
   /** Completes `a new task` in the past tense. Defaults to `predicate(1)`. */
@@ -19,10 +24,10 @@ export type Failure = {
   /** Why the container did not start, if that is the failure. */
   readonly startError?: string;
   readonly remedy: string;
-  readonly actions?: readonly Action[];
+  readonly actions?: readonly AlertAction[];
 };
 
-export type TaskContext = Pick<Scene, "audience"> & {
+export type FailureContext = Pick<AlertContext, "audience"> & {
   readonly template: TaskTemplate | undefined;
   readonly node: string;
   /** Whether the failure has occurred more than once. */
@@ -30,40 +35,47 @@ export type TaskContext = Pick<Scene, "audience"> & {
 };
 
 /** Describes a task failure. All task text enters alerts here, so it is redacted here. */
-export function describeFailure(reported: TaskFailure, context: TaskContext): Failure {
+export function describeFailure(
+  reported: TaskFailure,
+  context: FailureContext,
+): FailureDescription {
   const failure = context.audience ? redactFailure(reported, context.audience) : reported;
   switch (failure.reason) {
     case "oom_killed":
-      return outOfMemory(context, failure.details);
+      return describeOutOfMemory(context, failure.details);
     case "exited":
-      return exited(context, failure);
+      return describeExit(context, failure);
     case "killed":
-      return killed(context);
+      return describeKill(context);
     case "paused":
-      return paused(context, failure.details);
+      return describePause(context, failure.details);
     case "probe_failed":
     case "unhealthy":
     case "hook_failed":
-      return unhealthy(failure);
+      return describeUnhealthy(failure);
     case "not_listening":
-      return notListening(failure.details);
+      return describeNotListening(failure.details);
     case "image_unavailable":
-      return { ...notStarted(context, failure), ...noImage(failure.details) };
+      return {
+        ...describeStartFailure(context, failure),
+        ...describeMissingImage(failure.details),
+      };
     default:
-      return notStarted(context, failure);
+      return describeStartFailure(context, failure);
   }
 }
 
-function outOfMemory(
-  { template, node, isRepeated }: TaskContext,
+function describeOutOfMemory(
+  { template, node, isRepeated }: FailureContext,
   { container: name }: FailureDetails,
-): Failure {
-  const own = template && containersOf(template).find((each) => each.name === name)?.template;
-  const limit = (own ?? template)?.limits.memoryBytes;
+): FailureDescription {
+  const containerTemplate =
+    template && containersOf(template).find((each) => each.name === name)?.template;
+  const limit = (containerTemplate ?? template)?.limits.memoryBytes;
   const how =
     limit === undefined
       ? `because ${node} ran out of memory`
-      : `for exceeding the memory limit of ${formatBytes(limit)}${within(name)}`;
+      : `for exceeding the memory limit of ${formatBytes(limit)}${containerSuffix(name)}`;
   return {
     reason: "out_of_memory",
     predicate: (count) =>
@@ -75,13 +87,13 @@ function outOfMemory(
   };
 }
 
-function unhealthy(failure: TaskFailure): Failure {
+function describeUnhealthy(failure: TaskFailure): FailureDescription {
   const { reason, message, details } = failure;
   const what = reason === "hook_failed" ? `the ${formatHook(details)}` : "the health check";
-  const found = clause(
+  const result = toClause(
     reason === "probe_failed" ? message : (details.summary ?? formatCheckResult(failure)),
   );
-  const rest = `${what}${within(details.container)}${found && `: ${found}`}`;
+  const rest = `${what}${containerSuffix(details.container)}${result && `: ${result}`}`;
   return {
     reason: "unhealthy",
     predicate: (count) => `${byCount(count, "fails", "fail")} ${rest}`,
@@ -90,21 +102,24 @@ function unhealthy(failure: TaskFailure): Failure {
   };
 }
 
-function exited({ isRepeated, template }: TaskContext, { details, output }: TaskFailure): Failure {
+function describeExit(
+  { isRepeated, template }: FailureContext,
+  { details, output }: TaskFailure,
+): FailureDescription {
   const { container: name, exitCode: code } = details;
   const printed = output === undefined ? "" : `, after printing "${output}"`;
   const runsOnce = code === 0 && template?.restart.condition === "any";
   return {
     reason: "crash_loop",
     predicate: (count) =>
-      `${isRepeated ? byCount(count, "keeps exiting", "keep exiting") : "exited"} with code ${code}${within(name)}${printed}`,
+      `${isRepeated ? byCount(count, "keeps exiting", "keep exiting") : "exited"} with code ${code}${containerSuffix(name)}${printed}`,
     remedy: runsOnce
       ? 'A container that exits is restarted: to run it only once, set restart: "no" and redeploy.'
       : `Fix ${output === undefined ? "the cause of the exit" : "the error in the program's output"}, and redeploy.`,
   };
 }
 
-function killed({ isRepeated, node }: TaskContext): Failure {
+function describeKill({ isRepeated, node }: FailureContext): FailureDescription {
   return {
     reason: "crash_loop",
     predicate: (count) =>
@@ -113,17 +128,20 @@ function killed({ isRepeated, node }: TaskContext): Failure {
   };
 }
 
-function paused({ node }: TaskContext, { engineName: name }: FailureDetails): Failure {
+function describePause(
+  { node }: FailureContext,
+  { engineName: name }: FailureDetails,
+): FailureDescription {
   return {
     reason: "task_paused",
     predicate: (count) =>
       `${byCount(count, "was", "were")} paused externally on ${node}, and ${byCount(count, "gets", "get")} no requests`,
     remedy: `Unpause the container with the container engine on ${node}.`,
-    actions: [typedOn(node, "Unpause", `sudo docker unpause ${name}`)],
+    actions: [nodeCommandAction(node, "Unpause", `sudo docker unpause ${name}`)],
   };
 }
 
-function notListening(details: FailureDetails): Failure {
+function describeNotListening(details: FailureDetails): FailureDescription {
   const ports = details.ports?.join(", ");
   const others = details.otherPorts?.join(", ");
   const instead = others === undefined ? ", or only on localhost" : `, but on ${others}`;
@@ -138,12 +156,12 @@ function notListening(details: FailureDetails): Failure {
   };
 }
 
-function noImage({
+function describeMissingImage({
   image,
   imageProblem,
   registry,
   remedy,
-}: FailureDetails): Pick<Failure, "reason" | "remedy" | "actions"> {
+}: FailureDetails): Pick<FailureDescription, "reason" | "remedy" | "actions"> {
   const reason = "image_unavailable";
   switch (imageProblem) {
     case "denied":
@@ -151,13 +169,13 @@ function noImage({
         reason,
         remedy:
           "Correct the image name or, if the image is private, add credentials for its registry.",
-        actions: registry ? [typed("Log in", `skein registry login ${registry}`)] : [],
+        actions: registry ? [commandAction("Log in", `skein registry login ${registry}`)] : [],
       };
     case "not_pushed":
       return {
         reason,
         remedy: "Push the image from the host that has it, or rebuild it and redeploy.",
-        actions: image ? [typed("Push", `skein image push ${image}`)] : [],
+        actions: image ? [commandAction("Push", `skein image push ${image}`)] : [],
       };
     case "unreachable":
     case "timeout":
@@ -169,17 +187,20 @@ function noImage({
     case undefined:
       return {
         reason,
-        remedy: sentence(remedy ?? "correct the image name and redeploy"),
+        remedy: toSentence(remedy ?? "correct the image name and redeploy"),
       };
   }
 }
 
-function notStarted({ node }: TaskContext, { reason, message, details }: TaskFailure): Failure {
+function describeStartFailure(
+  { node }: FailureContext,
+  { reason, message, details }: TaskFailure,
+): FailureDescription {
   const ports = reason === "port_in_use" ? (details.ports ?? []) : [];
   const startError =
     ports.length > 0
       ? `port ${ports.join(", ")} is in use on ${node}`
-      : clause(details.summary ?? message);
+      : toClause(details.summary ?? message);
   const needsNode = reason === "port_in_use" ? ports.length === 0 : details.isNodeSpecific;
   const where = needsNode ? ` on ${node}` : "";
   const remedies: Partial<Record<FailureCode, string>> = {
@@ -196,11 +217,11 @@ function notStarted({ node }: TaskContext, { reason, message, details }: TaskFai
     startError,
     predicate: () => `cannot start${where}: ${startError}`,
     pastPredicate: `could not start${where}: ${startError}`,
-    remedy: sentence(remedy),
-    actions: ports.map((port) => findHolder(node, port)),
+    remedy: toSentence(remedy),
+    actions: ports.map((port) => findPortOwnerAction(node, port)),
   };
 }
 
-function within(name: string | undefined): string {
+function containerSuffix(name: string | undefined): string {
   return name === undefined ? "" : ` in container ${name}`;
 }

@@ -1,55 +1,52 @@
 import { issuerWarnings } from "../../model/state/certificates/issuer-choice.ts";
 import { certificateViews } from "../../model/state/certificates/views.ts";
 import { storedHost } from "../../model/state/index.ts";
-import { typed } from "./actions.ts";
-import { type Finding, ofCluster, ofService } from "./concern.ts";
-import type { Scene } from "./scene.ts";
-import { clause, sentence } from "./words.ts";
+import { commandAction } from "./actions.ts";
+import { type AlertCandidate, clusterSubject, serviceSubject } from "./concern.ts";
+import type { AlertContext } from "./scene.ts";
+import { toClause, toSentence } from "./words.ts";
 
 /**
  * Detects missing or expiring certificates. Each is attributed to the first service that uses the
  * host name.
  */
-export function certificateFindings(scene: Scene): readonly Finding[] {
-  const { state, nowMs } = scene;
+export function detectCertificateAlerts(context: AlertContext): readonly AlertCandidate[] {
+  const { state, nowMs } = context;
   if (state.https === undefined) return [];
-  const list = typed("Certificates", "skein certificate ls");
-  const findings = issuerWarnings(scene).map(({ message, details }): Finding => {
+  const list = commandAction("Certificates", "skein certificate ls");
+  const candidates = issuerWarnings(context).map(({ message, details }): AlertCandidate => {
     const { summary: cause = message, remedy = "" } = details;
     return {
-      ...ofCluster("issuer_differs"),
+      ...clusterSubject("issuer_differs"),
       severity: "warning",
       tasks: 0,
       sinceMs: undefined,
-      cause: sentence(cause),
-      remedy: sentence(remedy),
+      cause: toSentence(cause),
+      remedy: toSentence(remedy),
       actions: [list],
     };
   });
-  for (const { host, state: standing, endsAt, problem } of certificateViews(
-    state,
-    nowMs,
-  ).values()) {
-    const isOver = standing === "expired";
-    if (problem === undefined && !isOver) continue;
+  for (const { host, state: status, endsAt, problem } of certificateViews(state, nowMs).values()) {
+    const isExpired = status === "expired";
+    if (problem === undefined && !isExpired) continue;
     const [key] =
       state.services
         .entries()
-        .find(([, { spec }]) => spec.ingress.some((is) => is.host === host)) ?? [];
+        .find(([, { spec }]) => spec.ingress.some((rule) => rule.host === host)) ?? [];
     if (key === undefined) continue;
     const what =
       endsAt === undefined
         ? `${host} has no certificate`
-        : `The certificate of ${host} ${isOver ? "expired" : "expires"} on ${endsAt.slice(0, 10)}`;
-    findings.push({
-      ...ofService(key, "certificate", host),
-      severity: standing === "valid" ? "warning" : "broken",
+        : `The certificate of ${host} ${isExpired ? "expired" : "expires"} on ${endsAt.slice(0, 10)}`;
+    candidates.push({
+      ...serviceSubject(key, "certificate", host),
+      severity: status === "valid" ? "warning" : "broken",
       tasks: 0,
-      sinceMs: isOver ? storedHost(state, host).record.certificate?.untilMs : undefined,
-      cause: `${what}${problem === undefined ? "" : `: ${clause(problem.cause)}`}.`,
-      remedy: sentence(clause(problem?.remedy || "The leader renews it as soon as it can.")),
+      sinceMs: isExpired ? storedHost(state, host).record.certificate?.untilMs : undefined,
+      cause: `${what}${problem === undefined ? "" : `: ${toClause(problem.cause)}`}.`,
+      remedy: toSentence(toClause(problem?.remedy || "The leader renews it as soon as it can.")),
       actions: [list],
     });
   }
-  return findings;
+  return candidates;
 }

@@ -14,42 +14,54 @@ import {
   type PortProblem,
   storageLeftOn,
 } from "../../model/state/index.ts";
-import { doctor, findHolder, removeNode, startDaemon, typed, typedOn } from "./actions.ts";
-import { type Finding, ofNode } from "./concern.ts";
-import { isToldOfByQuorum } from "./decisions.ts";
-import { onsetOf, type Scene, silentSinceMs } from "./scene.ts";
-import { warningFinding } from "./warnings.ts";
-import { byCount, clause, sentence } from "./words.ts";
+import {
+  commandAction,
+  doctorAction,
+  findPortOwnerAction,
+  nodeCommandAction,
+  removeNodeAction,
+  startDaemonAction,
+} from "./actions.ts";
+import { type AlertCandidate, nodeSubject } from "./concern.ts";
+import { isCoveredByQuorumAlert } from "./decisions.ts";
+import { type AlertContext, findOnset, unreachableSinceMs } from "./scene.ts";
+import { nodeWarningAlert } from "./warnings.ts";
+import { byCount, toClause, toSentence } from "./words.ts";
 
 /**
  * Detects the problems of one node. The report of an unreachable node is ignored, since it may be
  * stale.
  */
-export function machineFindings(scene: Scene, node: ClusterNode): readonly Finding[] {
-  const sinceMs = silentSinceMs(scene, node);
+export function detectNodeAlerts(
+  context: AlertContext,
+  node: ClusterNode,
+): readonly AlertCandidate[] {
+  const sinceMs = unreachableSinceMs(context, node);
   if (sinceMs !== undefined)
-    return isToldOfByQuorum(scene, node.id) ? [] : [lost(scene, node, sinceMs)];
-  const report = scene.observations.reports.get(node.id);
-  const warnings = node.id === scene.self ? scene.warnings : (report?.warnings ?? []);
-  const away = warnings.find(({ reason }) => reason === "engine_away");
-  const others = warnings.filter((warning) => warning !== away);
+    return isCoveredByQuorumAlert(context, node.id) ? [] : [nodeLostAlert(context, node, sinceMs)];
+  const report = context.observations.reports.get(node.id);
+  const warnings = node.id === context.self ? context.warnings : (report?.warnings ?? []);
+  const engineWarning = warnings.find(({ reason }) => reason === "engine_away");
+  const others = warnings.filter((warning) => warning !== engineWarning);
   const isSilent = report?.isEngineSilent === true;
   return [
-    ...(isSilent || away ? [silentEngine(scene, node, away, isSilent)] : []),
-    ...(report === undefined ? [] : fullDisk(scene, node, report)),
-    ...(report?.portProblems ?? []).map((problem) => closedPort(scene, node, problem)),
+    ...(isSilent || engineWarning ? [engineDownAlert(context, node, engineWarning, isSilent)] : []),
+    ...(report === undefined ? [] : detectFullDisk(context, node, report)),
+    ...(report?.portProblems ?? []).map((problem) => portClosedAlert(context, node, problem)),
     ...others.map((warning) =>
-      warningFinding(scene, node, truncateTexts(warning, maxReasonLength)),
+      nodeWarningAlert(context, node, truncateTexts(warning, maxReasonLength)),
     ),
   ];
 }
 
-function lost(scene: Scene, node: ClusterNode, sinceMs: number): Finding {
-  const { state, observations } = scene;
+function nodeLostAlert(context: AlertContext, node: ClusterNode, sinceMs: number): AlertCandidate {
+  const { state, observations } = context;
   const { id, name, eligibility } = node;
   const member = observations.members.get(id);
-  const left = [...state.tasks.values()].filter((task) => task.nodeId === id && shouldRun(task));
-  const movable = left.filter(({ service }) => {
+  const remaining = [...state.tasks.values()].filter(
+    (task) => task.nodeId === id && shouldRun(task),
+  );
+  const movable = remaining.filter(({ service }) => {
     const mode = state.services.get(service)?.spec.mode;
     return mode !== undefined && !runsPerNode(mode);
   }).length;
@@ -60,86 +72,103 @@ function lost(scene: Scene, node: ClusterNode, sinceMs: number): Finding {
       ? `The daemon on ${name} has exited`
       : `${name} is unreachable`;
   const rest = `, and ${counted(movable, "task")} on it ${byCount(movable, "is", "are")} not replaced yet`;
-  const hasEnded = hasStopped || member?.isGone === true;
-  const back = hasEnded
+  const hasExited = hasStopped || member?.isGone === true;
+  const recovery = hasExited
     ? `Start the daemon on ${name}, or boot the host if it is off`
     : `Check that ${name} is up, its daemon is running and ${node.address} is reachable`;
   const hasData =
-    (storageLeftOn(state, [id], scene.observations) ?? neededVolumesOn(state, [id])).length > 0;
-  const forGood = hasData
+    (storageLeftOn(state, [id], context.observations) ?? neededVolumesOn(state, [id])).length > 0;
+  const removalAdvice = hasData
     ? "it holds the only copy of some volumes"
     : "if it is permanently lost, remove it";
   const removal =
-    left.length === 0 ? removeNode(name) : typed("Remove", `skein node rm --force ${name}`, name);
+    remaining.length === 0
+      ? removeNodeAction(name)
+      : commandAction("Remove", `skein node rm --force ${name}`, name);
   // systemd restarts a daemon that fails. If it stays down, the journal has the cause.
-  const there = [
-    startDaemon(name),
-    ...(hasStopped ? [] : [typedOn(name, "Journal", "sudo journalctl -u skein")]),
+  const hostActions = [
+    startDaemonAction(name),
+    ...(hasStopped ? [] : [nodeCommandAction(name, "Journal", "sudo journalctl -u skein")]),
   ];
-  const mayRemove = !hasData && movable === 0 && scene.log.hasQuorum;
+  const mayRemove = !hasData && movable === 0 && context.log.hasQuorum;
   return {
-    ...ofNode(name, "node_lost"),
+    ...nodeSubject(name, "node_lost"),
     severity: eligibility === "drain" && movable === 0 ? "warning" : "broken",
     tasks: movable,
     sinceMs,
     cause: `${what}${movable === 0 ? "" : rest}.`,
-    remedy: `${back}; ${forGood}.`,
-    actions: [doctor(name), ...(hasEnded ? there : []), ...(mayRemove ? [removal] : [])],
+    remedy: `${recovery}; ${removalAdvice}.`,
+    actions: [
+      doctorAction(name),
+      ...(hasExited ? hostActions : []),
+      ...(mayRemove ? [removal] : []),
+    ],
   };
 }
 
 /** @param isSustained the outage is longer than an engine restart, so failover has begun */
-function silentEngine(
-  scene: Scene,
+function engineDownAlert(
+  context: AlertContext,
   { id, name }: ClusterNode,
-  away: NodeWarning | undefined,
-  isLong: boolean,
-): Finding {
-  const first = away && onsetOf(scene, id, onsetKeys.warning(away));
-  const effect = isLong
+  engineWarning: NodeWarning | undefined,
+  isSustained: boolean,
+): AlertCandidate {
+  const first = engineWarning && findOnset(context, id, onsetKeys.warning(engineWarning));
+  const effect = isSustained
     ? "no new tasks are scheduled there, and its tasks are rescheduled where possible"
     : "if this continues, its tasks will be rescheduled";
   return {
-    ...ofNode(name, "engine_silent"),
-    severity: isLong ? "broken" : "warning",
+    ...nodeSubject(name, "engine_silent"),
+    severity: isSustained ? "broken" : "warning",
     tasks: 0,
-    sinceMs: (first ?? onsetOf(scene, id, onsetKeys.engine))?.sinceMs,
+    sinceMs: (first ?? findOnset(context, id, onsetKeys.engine))?.sinceMs,
     cause: `The container engine on ${name} is not responding: ${effect}.`,
-    remedy: `Restart the container engine on ${name}${isLong ? "" : ", unless it is already restarting"}.`,
-    actions: [typedOn(name, "Restart", "sudo systemctl restart docker"), doctor(name)],
+    remedy: `Restart the container engine on ${name}${isSustained ? "" : ", unless it is already restarting"}.`,
+    actions: [
+      nodeCommandAction(name, "Restart", "sudo systemctl restart docker"),
+      doctorAction(name),
+    ],
   };
 }
 
-function fullDisk(scene: Scene, { id, name }: ClusterNode, report: NodeReport): Finding[] {
+function detectFullDisk(
+  context: AlertContext,
+  { id, name }: ClusterNode,
+  report: NodeReport,
+): AlertCandidate[] {
   const percent = fullDiskPercent(report);
   if (percent === undefined) return [];
   return [
     {
-      ...ofNode(name, "disk_full"),
+      ...nodeSubject(name, "disk_full"),
       severity: "warning",
       tasks: 0,
-      sinceMs: onsetOf(scene, id, onsetKeys.disk)?.sinceMs,
+      sinceMs: findOnset(context, id, onsetKeys.disk)?.sinceMs,
       cause: `The disk of ${name} is ${percent}% full, and the daemon exits if it cannot write the Raft log.`,
       remedy: `Free disk space on ${name}, for example by pruning unused images.`,
-      actions: [typed("Prune images", "skein image prune", name)],
+      actions: [commandAction("Prune images", "skein image prune", name)],
     },
   ];
 }
 
-function closedPort(scene: Scene, { id, name }: ClusterNode, problem: PortProblem): Finding {
+function portClosedAlert(
+  context: AlertContext,
+  { id, name }: ClusterNode,
+  problem: PortProblem,
+): AlertCandidate {
   const key = onsetKeys.port(problem);
-  const { reason, message, details } = scene.audience ? redactWarning(problem) : problem;
+  const { reason, message, details } = context.audience ? redactWarning(problem) : problem;
   const { summary = message, remedy, service } = details ?? {};
   const namespace = service?.split("/")[0] ?? null;
-  const holder = findHolder(name, problem.port);
+  const holder = findPortOwnerAction(name, problem.port);
   return {
-    ...ofNode(name, "port_closed", service === undefined ? key : `${key}:${service}`),
+    ...nodeSubject(name, "port_closed", service === undefined ? key : `${key}:${service}`),
     namespace,
     severity: "broken",
     tasks: 0,
-    sinceMs: onsetOf(scene, id, key)?.sinceMs,
-    cause: `On ${name}, ${clause(summary)}.`,
-    remedy: sentence(remedy ?? `free the port on ${name}, or publish a different one`),
-    actions: [...(reason === "port_taken" ? [holder] : []), doctor(name)],
+    sinceMs: findOnset(context, id, key)?.sinceMs,
+    cause: `On ${name}, ${toClause(summary)}.`,
+    remedy: toSentence(remedy ?? `free the port on ${name}, or publish a different one`),
+    actions: [...(reason === "port_taken" ? [holder] : []), doctorAction(name)],
   };
 }

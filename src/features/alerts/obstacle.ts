@@ -8,27 +8,27 @@ import {
   unmetConstraint,
 } from "../../model/state/index.ts";
 import { leastShort, type Refusal, type RefusalCode } from "../../scheduler/index.ts";
-import { type Action, doctor, labelNode, resumeNode } from "./actions.ts";
-import { type Case, type Scene, silentSinceMs } from "./scene.ts";
-import { lostDataRemedy, startEmpty, useCopy } from "./storage.ts";
-import { byCount, listed } from "./words.ts";
+import { type AlertAction, doctorAction, labelNodeAction, resumeNodeAction } from "./actions.ts";
+import { type AlertContext, type EvaluatedService, unreachableSinceMs } from "./scene.ts";
+import { adoptVolumeAction, lostDataRemedy, resetVolumeAction } from "./storage.ts";
+import { byCount, formatShortList } from "./words.ts";
 
 /** The main reason why a task fits on no node. */
-export type Obstacle = {
+export type SchedulingBlocker = {
   /** `cause` and `remedy` are sentence fragments. */
   readonly cause: string;
   readonly remedy: string;
-  readonly actions?: readonly Action[];
+  readonly actions?: readonly AlertAction[];
   /**
    * Set if only draining nodes fit. Replaces `cause` in a sentence that already mentions the drain.
    */
-  readonly causeOfDrain?: string;
+  readonly drainCause?: string;
   /** Likely to clear within seconds. */
-  readonly isPassing?: boolean;
+  readonly isTransient?: boolean;
 };
 
 /** The scheduler's filter order. A node rejected by one filter has passed all earlier ones. */
-const tests: readonly RefusalCode[] = [
+const filterOrder: readonly RefusalCode[] = [
   "volume_elsewhere",
   "constraint",
   "not_alive",
@@ -42,64 +42,72 @@ const tests: readonly RefusalCode[] = [
   "no_report",
 ];
 
-type Refused = Refusal & { readonly node: ClusterNode };
+type NodeRejection = Refusal & { readonly node: ClusterNode };
 
 /**
  * Describes the blocker on the nodes that passed the most filters. Other rejections are irrelevant.
  */
-export function obstacleOf(
-  scene: Scene,
-  found: Case,
+export function findSchedulingBlocker(
+  context: AlertContext,
+  subject: EvaluatedService,
   refusals: readonly Refusal[],
   tasks: number,
-): Obstacle {
+): SchedulingBlocker {
   const all = refusals
-    .flatMap((refusal) => refusedBy(scene, found, refusal))
+    .flatMap((refusal) => resolveRejection(context, subject, refusal))
     .sort((a, b) => (a.nodeName < b.nodeName ? -1 : 1));
-  const furthest = Math.max(...all.map(({ code }) => tests.indexOf(code)));
-  const nearest = all.filter(({ code }) => code === tests[furthest]);
+  const furthest = Math.max(...all.map(({ code }) => filterOrder.indexOf(code)));
+  const nearest = all.filter(({ code }) => code === filterOrder[furthest]);
   const [first] = nearest;
   if (first === undefined) {
-    return { cause: "the cluster has no nodes", remedy: "add one", isPassing: true };
+    return { cause: "the cluster has no nodes", remedy: "add one", isTransient: true };
   }
   const volume = all.find(
     (each) => each.volume !== undefined && each.decision === undefined,
   )?.volume;
-  const obstacle = obstacleAt(scene, found, { first, nearest, all, volume, tasks });
-  const away = all.filter(({ code }) => code === "not_alive");
-  if (away.some(({ node }) => silentSinceMs(scene, node) === undefined)) {
-    return { ...obstacle, isPassing: true };
+  const blocker = describeBlocker(context, subject, { first, nearest, all, volume, tasks });
+  const unreachable = all.filter(({ code }) => code === "not_alive");
+  if (unreachable.some(({ node }) => unreachableSinceMs(context, node) === undefined)) {
+    return { ...blocker, isTransient: true };
   }
-  if (away.length === 0 || first.code === "not_alive") return obstacle;
-  return { ...obstacle, remedy: `bring back ${namesOf(away)}, or ${obstacle.remedy}` };
+  if (unreachable.length === 0 || first.code === "not_alive") return blocker;
+  return { ...blocker, remedy: `bring back ${formatNodeNames(unreachable)}, or ${blocker.remedy}` };
 }
 
 /**
  * An unavailable node that also violates a constraint counts as the latter: restoring it would not
  * help.
  */
-function refusedBy({ state, observations }: Scene, { service }: Case, refusal: Refusal): Refused[] {
+function resolveRejection(
+  { state, observations }: AlertContext,
+  { service }: EvaluatedService,
+  refusal: Refusal,
+): NodeRejection[] {
   const node = state.nodes.get(refusal.nodeId);
   if (node === undefined) return [];
-  const isAway = refusal.code === "not_alive" || refusal.code === "draining";
+  const isUnavailable = refusal.code === "not_alive" || refusal.code === "draining";
   const known = { node, report: observations.reports.get(node.id) };
-  const isUnfit = isAway && unmetConstraint(service.spec, known) !== undefined;
+  const isUnfit = isUnavailable && unmetConstraint(service.spec, known) !== undefined;
   return [{ ...refusal, node, ...(isUnfit && { code: "constraint", message: "" }) }];
 }
 
-type Refusals = {
-  readonly first: Refused;
-  readonly nearest: readonly Refused[];
-  readonly all: readonly Refused[];
+type RejectionSummary = {
+  readonly first: NodeRejection;
+  readonly nearest: readonly NodeRejection[];
+  readonly all: readonly NodeRejection[];
   /** The volume that pins the task to certain nodes. */
   readonly volume: string | undefined;
   /** The number of tasks that the text refers to. */
   readonly tasks: number;
 };
 
-function obstacleAt(scene: Scene, found: Case, refusals: Refusals): Obstacle {
+function describeBlocker(
+  context: AlertContext,
+  subject: EvaluatedService,
+  refusals: RejectionSummary,
+): SchedulingBlocker {
   const { first, nearest, volume, tasks } = refusals;
-  const names = namesOf(nearest);
+  const names = formatNodeNames(nearest);
   const count = nearest.length;
   const them = byCount(tasks, "it", "them");
   const only = (state: string) =>
@@ -109,24 +117,27 @@ function obstacleAt(scene: Scene, found: Case, refusals: Refusals): Obstacle {
   const orAnother = volume === undefined ? ", or add a suitable node" : "";
   switch (first.code) {
     case "volume_elsewhere":
-      return storageObstacle(scene, refusals);
+      return describeStorageBlocker(context, refusals);
     case "constraint":
-      return unmet(scene, found, refusals);
+      return describeUnmetConstraints(context, subject, refusals);
     case "not_alive":
       return {
         cause: only(`${byCount(count, "is", "are")} unreachable`),
         remedy: `bring back ${names}${orAnother}`,
-        actions: [doctor(first.nodeName), ...(volume === undefined ? [] : [startEmpty(volume)])],
+        actions: [
+          doctorAction(first.nodeName),
+          ...(volume === undefined ? [] : [resetVolumeAction(volume)]),
+        ],
       };
     case "draining":
       return {
         cause: only(`${byCount(count, "is", "are")} drained`),
-        causeOfDrain:
+        drainCause:
           volume === undefined
             ? `only ${names} could run ${them}`
             : `${describeData(volume)} is on ${names}`,
         remedy: `resume ${first.nodeName}${orAnother || ", or copy the volume to another node, adding one if needed"}`,
-        actions: [resumeNode(first.nodeName)],
+        actions: [resumeNodeAction(first.nodeName)],
       };
     case "engine_silent":
       return {
@@ -134,9 +145,9 @@ function obstacleAt(scene: Scene, found: Case, refusals: Refusals): Obstacle {
         remedy: `start the container engine on ${names}`,
       };
     case "max_replicas_per_node": {
-      const most = found.service.spec.placement.maxReplicasPerNode ?? 0;
+      const max = subject.service.spec.placement.maxReplicasPerNode ?? 0;
       return {
-        cause: `every node eligible for ${them} already has the ${counted(most, "task")} that max_replicas_per_node allows`,
+        cause: `every node eligible for ${them} already has the ${counted(max, "task")} that max_replicas_per_node allows`,
         remedy: "raise max_replicas_per_node, run fewer replicas, or add a node",
       };
     }
@@ -147,7 +158,7 @@ function obstacleAt(scene: Scene, found: Case, refusals: Refusals): Obstacle {
       };
     case "insufficient_cpu":
     case "insufficient_memory":
-      return shortage(found, refusals);
+      return describeShortage(subject, refusals);
     case "host_port_in_use":
       return {
         cause: `no node has the service's host port free (${first.nodeName}: ${first.message})`,
@@ -157,23 +168,26 @@ function obstacleAt(scene: Scene, found: Case, refusals: Refusals): Obstacle {
       return {
         cause: `${names} ${byCount(count, "has", "have")} not reported capacity yet`,
         remedy: `check the daemon on ${names}`,
-        actions: [doctor(first.nodeName)],
-        isPassing: true,
+        actions: [doctorAction(first.nodeName)],
+        isTransient: true,
       };
   }
 }
 
-function storageObstacle({ observations }: Scene, { all }: Refusals): Obstacle {
+function describeStorageBlocker(
+  { observations }: AlertContext,
+  { all }: RejectionSummary,
+): SchedulingBlocker {
   const { volume, decision, message = "" } = all.find((each) => each.decision !== undefined) ?? {};
   if (volume === undefined) {
     return {
-      cause: listed([...new Set(all.map((each) => each.message))]),
+      cause: formatShortList([...new Set(all.map((each) => each.message))]),
       remedy: "wait, or move the volume to a single node that is eligible for the service",
-      isPassing: true,
+      isTransient: true,
     };
   }
   if (decision === "lost")
-    return { cause: message, remedy: lostDataRemedy, actions: [startEmpty(volume)] };
+    return { cause: message, remedy: lostDataRemedy, actions: [resetVolumeAction(volume)] };
   const holders = all.filter(({ nodeId }) => {
     const probe = reportedProbe(observations, nodeId, volume);
     return probe?.isThere && !probe.isEmpty;
@@ -181,56 +195,69 @@ function storageObstacle({ observations }: Scene, { all }: Refusals): Obstacle {
   return {
     cause: message,
     remedy: "adopt the copy that the service should use, or remove the others",
-    actions: holders.map(({ nodeName }) => useCopy(volume, nodeName)),
+    actions: holders.map(({ nodeName }) => adoptVolumeAction(volume, nodeName)),
   };
 }
 
-function unmet(scene: Scene, { service }: Case, refusals: Refusals): Obstacle {
+function describeUnmetConstraints(
+  context: AlertContext,
+  { service }: EvaluatedService,
+  refusals: RejectionSummary,
+): SchedulingBlocker {
   const { first, nearest, volume } = refusals;
   const { spec } = service;
   const { constraints } = spec.placement;
   const meets = (node: ClusterNode, some: typeof constraints) => {
-    const asked = { ...spec, placement: { ...spec.placement, constraints: some } };
-    return !unmetConstraint(asked, { node, report: scene.observations.reports.get(node.id) });
+    const candidateSpec = { ...spec, placement: { ...spec.placement, constraints: some } };
+    return !unmetConstraint(candidateSpec, {
+      node,
+      report: context.observations.reports.get(node.id),
+    });
   };
   const { address } = first;
   if (address !== undefined) {
     return {
       cause: `no eligible node has the host port's address ${address}`,
       remedy: "use an address that a node has, and redeploy",
-      isPassing: true,
+      isTransient: true,
     };
   }
-  const hopeless = constraints.find((each) => !nearest.some(({ node }) => meets(node, [each])));
-  const texts = (hopeless ? [hopeless] : constraints).map(
+  const unsatisfiable = constraints.find(
+    (each) => !nearest.some(({ node }) => meets(node, [each])),
+  );
+  const texts = (unsatisfiable ? [unsatisfiable] : constraints).map(
     ({ key, operator, value }) => `${key} ${operator} ${value}`,
   );
-  const what = hopeless ? `the constraint ${texts[0]}` : `all of ${listed(texts)}`;
-  const isLabel = hopeless?.key.startsWith("node.labels.") === true && hopeless.operator === "==";
-  const name = hopeless?.key.slice("node.labels.".length) ?? "";
-  const label = isLabel ? `${name}=${hopeless.value}` : "";
-  const others = constraints.filter((each) => each !== hopeless);
+  const what = unsatisfiable ? `the constraint ${texts[0]}` : `all of ${formatShortList(texts)}`;
+  const isLabel =
+    unsatisfiable?.key.startsWith("node.labels.") === true && unsatisfiable.operator === "==";
+  const name = unsatisfiable?.key.slice("node.labels.".length) ?? "";
+  const label = isLabel ? `${name}=${unsatisfiable.value}` : "";
+  const others = constraints.filter((each) => each !== unsatisfiable);
   // Skip nodes with another value for the label: other services may depend on it.
   const fitting = nearest.find(
     ({ node }) =>
       node.eligibility === "active" &&
-      silentSinceMs(scene, node) === undefined &&
+      unreachableSinceMs(context, node) === undefined &&
       !Object.hasOwn(node.labels, name) &&
       meets(node, others),
   );
   return {
-    ...(isLabel && fitting && { actions: [labelNode(fitting.nodeName, label)] }),
+    ...(isLabel && fitting && { actions: [labelNodeAction(fitting.nodeName, label)] }),
     cause:
       volume === undefined
         ? `no node meets ${what}`
-        : `${describeData(volume)} is on ${namesOf(nearest)}, which does not meet ${what}`,
+        : `${describeData(volume)} is on ${formatNodeNames(nearest)}, which does not meet ${what}`,
     remedy: isLabel
       ? `give ${volume === undefined ? "a node" : first.nodeName} the label ${label}, or change the constraint`
       : "change the constraints in the Compose file and redeploy, or add a node that meets them",
   };
 }
 
-function shortage({ service }: Case, { first, nearest, all, volume, tasks }: Refusals): Obstacle {
+function describeShortage(
+  { service }: EvaluatedService,
+  { first, nearest, all, volume, tasks }: RejectionSummary,
+): SchedulingBlocker {
   // The same node that `skein why` names.
   const best = leastShort(all);
   const { code } = best ?? first;
@@ -239,29 +266,32 @@ function shortage({ service }: Case, { first, nearest, all, volume, tasks }: Ref
   const needed = reservationOf(service.spec.template)[what] ?? 0;
   const needs = `${byCount(tasks, "it", "each")} reserves ${text(needed)}${what === "memoryBytes" ? " of memory" : ""}`;
   const less = "reserve less in deploy.resources.reservations";
-  const tied = volume === undefined ? "" : `, which holds ${describeData(volume)}`;
+  const volumeClause = volume === undefined ? "" : `, which holds ${describeData(volume)}`;
   if (best === undefined) {
-    const most = Math.max(...nearest.map(({ tooSmall }) => tooSmall?.capacity[what] ?? 0));
-    const open = `eligible for ${byCount(tasks, "it", "them")}`;
-    const who = tied === "" ? `the largest node ${open}` : `${namesOf(nearest)}${tied},`;
+    const max = Math.max(...nearest.map(({ tooSmall }) => tooSmall?.capacity[what] ?? 0));
+    const eligible = `eligible for ${byCount(tasks, "it", "them")}`;
+    const who =
+      volumeClause === ""
+        ? `the largest node ${eligible}`
+        : `${formatNodeNames(nearest)}${volumeClause},`;
     return {
       cause:
-        most < needed
-          ? `${needs}, and ${who} has ${text(most)}`
-          : `no node ${open} has both the CPUs and the memory that the service reserves`,
-      remedy: tied === "" ? `${less}, or add a larger node` : less,
+        max < needed
+          ? `${needs}, and ${who} has ${text(max)}`
+          : `no node ${eligible} has both the CPUs and the memory that the service reserves`,
+      remedy: volumeClause === "" ? `${less}, or add a larger node` : less,
     };
   }
   const missing = best.missing?.[what] ?? 0;
-  const free = `${text(Math.max(0, needed - missing))} on ${best.nodeName}${tied}`;
+  const free = `${text(Math.max(0, needed - missing))} on ${best.nodeName}${volumeClause}`;
   // A node that lacks the other resource may have more of this one.
   const isMost = all.every((each) => each.missing === undefined || each.code === code);
   return {
     cause: `${needs}, and ${isMost ? "the most available" : "the available amount"} is ${free}`,
-    remedy: `free ${text(missing)} on ${best.nodeName}, ${tied === "" ? `${less}, or add a node` : `or ${less}`}`,
+    remedy: `free ${text(missing)} on ${best.nodeName}, ${volumeClause === "" ? `${less}, or add a node` : `or ${less}`}`,
   };
 }
 
-function namesOf(refusals: readonly Refused[]): string {
-  return listed(refusals.map(({ nodeName }) => nodeName));
+function formatNodeNames(refusals: readonly NodeRejection[]): string {
+  return formatShortList(refusals.map(({ nodeName }) => nodeName));
 }

@@ -7,181 +7,214 @@ import { conditionTexts } from "../../model/reasons/codes.ts";
 import { isJobMode } from "../../model/spec/index.ts";
 import { heldOf, isAlike, nodeName, onsetKeys } from "../../model/state/index.ts";
 import type { Pending } from "../../scheduler/index.ts";
-import { resumeNode, scale, start, why } from "./actions.ts";
-import { type Finding, ofNode, ofService } from "./concern.ts";
+import { resumeNodeAction, scaleAction, startAction, whyAction } from "./actions.ts";
+import { type AlertCandidate, nodeSubject, serviceSubject } from "./concern.ts";
 import { isQuorumLost } from "./decisions.ts";
-import { type Obstacle, obstacleOf } from "./obstacle.ts";
-import { type Case, isUpdating, onsetOf, type Scene } from "./scene.ts";
-import type { Sighting } from "./survey.ts";
-import { rolloutName, wayBack } from "./ways-back.ts";
-import { byCount, sentence, tasksText } from "./words.ts";
+import { findSchedulingBlocker, type SchedulingBlocker } from "./obstacle.ts";
+import { type AlertContext, type EvaluatedService, findOnset, isUpdating } from "./scene.ts";
+import type { TaskObservation } from "./survey.ts";
+import { formatRolloutName, suggestRollback } from "./ways-back.ts";
+import { byCount, formatTaskShare, toSentence } from "./words.ts";
 
 /** Stopping tasks release their resources within their grace period, usually ten seconds. */
-const passingMs = 20_000;
+const transientDelayMs = 20_000;
 
 /** Whether the leader reports the service as pending. Its report lists only the first few. */
 export function isPendingAtLeader(
-  { log: { leader }, observations }: Scene,
+  { log: { leader }, observations }: AlertContext,
   key: ServiceKey,
 ): boolean {
-  const said = leader === undefined ? undefined : observations.reports.get(leader)?.pending;
-  return said?.some((each) => each.service === key) ?? false;
+  const reported = leader === undefined ? undefined : observations.reports.get(leader)?.pending;
+  return reported?.some((each) => each.service === key) ?? false;
 }
 
 /** Whether the service may lack a task or have one to replace, so that the planner must be run. */
-export function mayBePending(scene: Scene, { key, service, sightings, places }: Case): boolean {
-  if (isPendingAtLeader(scene, key)) return true;
+export function mayBePending(
+  context: AlertContext,
+  { key, service, taskObservations, slotCount: slots }: EvaluatedService,
+): boolean {
+  if (isPendingAtLeader(context, key)) return true;
   if (isJobMode(service.spec.mode))
     return (service.runs ?? []).some(({ state }) => state === "active");
   let settled = 0;
-  for (const { task, isHeard, isWell } of sightings) {
+  for (const { task, isHeard: isReachable, isWell } of taskObservations) {
     if (task.desired !== "running") continue;
-    const isAtHome =
-      isWell || (isHeard && scene.state.nodes.get(task.nodeId)?.eligibility === "active");
-    if (!isAtHome || !isAlike(service, task.revision, service.revision)) return true;
+    const canStay =
+      isWell || (isReachable && context.state.nodes.get(task.nodeId)?.eligibility === "active");
+    if (!canStay || !isAlike(service, task.revision, service.revision)) return true;
     settled += 1;
   }
-  return settled < places;
+  return settled < slots;
 }
 
 /** Returns the unschedulable slots that have no task at all. */
-export function vacancies(
-  scene: Scene,
-  found: Case,
+export function findVacantSlots(
+  context: AlertContext,
+  subject: EvaluatedService,
   pending: readonly Pending[],
 ): readonly Pending[] {
   return pending.filter(
-    (each) => each.cause === "unplaceable" && tenantsOf(scene, found, each).length === 0,
+    (each) => each.cause === "unplaceable" && findSlotTasks(context, subject, each).length === 0,
   );
 }
 
 /** Detects unschedulable tasks: for empty slots, for an update, and for leaving a draining node. */
-export function unplacedFindings(
-  scene: Scene,
-  found: Case,
+export function detectPendingAlerts(
+  context: AlertContext,
+  subject: EvaluatedService,
   pending: readonly Pending[],
-): readonly Finding[] {
+): readonly AlertCandidate[] {
   // Without a quorum nothing is replaced, and tasks on unreachable nodes may still be running.
   const groups = Map.groupBy(
-    isQuorumLost(scene)
-      ? vacancies(scene, found, pending)
+    isQuorumLost(context)
+      ? findVacantSlots(context, subject, pending)
       : pending.filter(({ cause }) => cause === "unplaceable"),
     (each) => {
-      const tenant = tenantsOf(scene, found, each).find(({ isHeard }) => isHeard);
-      const node = tenant && scene.state.nodes.get(tenant.task.nodeId);
+      const occupant = findSlotTasks(context, subject, each).find(
+        ({ isHeard: isReachable }) => isReachable,
+      );
+      const node = occupant && context.state.nodes.get(occupant.task.nodeId);
       return node === undefined ? "empty" : node.eligibility === "drain" ? node : "held";
     },
   );
-  return [...groups].map(([kind, places]) => {
-    const tasks = kind === "held" && isUpdating(found) ? 1 : places.length;
-    const obstacle = obstacleOf(scene, found, places[0]?.nodes ?? [], tasks);
-    const finding =
+  return [...groups].map(([kind, slots]) => {
+    const tasks = kind === "held" && isUpdating(subject) ? 1 : slots.length;
+    const blocker = findSchedulingBlocker(context, subject, slots[0]?.nodes ?? [], tasks);
+    const candidate =
       kind === "empty"
-        ? noPlace(scene, found, obstacle, places.length)
+        ? pendingAlert(context, subject, blocker, slots.length)
         : kind === "held"
-          ? noSuccessor(scene, found, obstacle, places.length)
-          : blockedDrain(found, kind.name, obstacle, places.length);
+          ? pendingReplacementAlert(context, subject, blocker, slots.length)
+          : drainBlockedAlert(subject, kind.name, blocker, slots.length);
     const sinceMs =
       typeof kind === "string"
-        ? pendingSinceMs(scene, found)
-        : onsetOf(scene, kind.id, onsetKeys.drain)?.sinceMs;
-    const isPassing = obstacle.isPassing === true || isRoomComing(scene, places[0]);
-    return { ...finding, tasks: places.length, sinceMs, patienceMs: isPassing ? passingMs : 0 };
+        ? pendingSinceMs(context, subject)
+        : findOnset(context, kind.id, onsetKeys.drain)?.sinceMs;
+    const isTransient = blocker.isTransient === true || isCapacityBeingFreed(context, slots[0]);
+    return {
+      ...candidate,
+      tasks: slots.length,
+      sinceMs,
+      delayMs: isTransient ? transientDelayMs : 0,
+    };
   });
 }
 
-type Told = Omit<Finding, "tasks" | "sinceMs">;
+type AlertText = Omit<AlertCandidate, "tasks" | "sinceMs">;
 
-function noPlace(scene: Scene, found: Case, obstacle: Obstacle, count: number): Told {
-  const { key, service, places } = found;
+function pendingAlert(
+  context: AlertContext,
+  subject: EvaluatedService,
+  blocker: SchedulingBlocker,
+  count: number,
+): AlertText {
+  const { key, service, slotCount: slots } = subject;
   const { mode, autoscale } = service.spec;
-  const fitting = places - count;
+  const fitting = slots - count;
   const mayScale = mode.kind === "replicated" && autoscale === undefined && fitting > 0;
-  const isWhole = count === places;
+  const areAllPending = count === slots;
   return {
-    ...ofService(key, "no_place"),
+    ...serviceSubject(key, "no_place"),
     severity: "broken",
-    cause: sentence(
-      `${tasksText(count, places)} ${byCount(count, "is", "are")} pending: ${obstacle.cause}`,
+    cause: toSentence(
+      `${formatTaskShare(count, slots)} ${byCount(count, "is", "are")} pending: ${blocker.cause}`,
     ),
-    remedy: sentence(obstacle.remedy),
+    remedy: toSentence(blocker.remedy),
     actions: [
-      why(key),
-      ...(obstacle.actions ?? []),
-      ...(mayScale ? [scale(key, fitting)] : []),
-      ...(isWhole && obstacle.actions === undefined ? wayBack(scene, found) : []),
+      whyAction(key),
+      ...(blocker.actions ?? []),
+      ...(mayScale ? [scaleAction(key, fitting)] : []),
+      ...(areAllPending && blocker.actions === undefined ? suggestRollback(context, subject) : []),
     ],
   };
 }
 
-function noSuccessor(scene: Scene, found: Case, obstacle: Obstacle, count: number): Told {
-  const { key, service } = found;
-  const isUpdate = isUpdating(found);
+function pendingReplacementAlert(
+  context: AlertContext,
+  subject: EvaluatedService,
+  blocker: SchedulingBlocker,
+  count: number,
+): AlertText {
+  const { key, service } = subject;
+  const isUpdate = isUpdating(subject);
   const what = isUpdate
-    ? `${rolloutName(service)} cannot schedule a new task`
+    ? `${formatRolloutName(service)} cannot schedule a new task`
     : `${counted(count, "task")} should move but cannot be scheduled`;
   return {
-    ...ofService(key, "no_place", "successor"),
+    ...serviceSubject(key, "no_place", "successor"),
     severity: "warning",
-    cause: `${what}: ${obstacle.cause}.`,
-    remedy: sentence(obstacle.remedy),
-    actions: [why(key), ...(obstacle.actions ?? []), ...(isUpdate ? wayBack(scene, found) : [])],
+    cause: `${what}: ${blocker.cause}.`,
+    remedy: toSentence(blocker.remedy),
+    actions: [
+      whyAction(key),
+      ...(blocker.actions ?? []),
+      ...(isUpdate ? suggestRollback(context, subject) : []),
+    ],
   };
 }
 
-function blockedDrain({ key }: Case, name: string, obstacle: Obstacle, count: number): Told {
-  const isOnlyOne = obstacle.causeOfDrain !== undefined;
-  const cause = obstacle.causeOfDrain ?? obstacle.cause;
+function drainBlockedAlert(
+  { key }: EvaluatedService,
+  name: string,
+  blocker: SchedulingBlocker,
+  count: number,
+): AlertText {
+  const isOnlyOne = blocker.drainCause !== undefined;
+  const cause = blocker.drainCause ?? blocker.cause;
   return {
-    ...ofNode(name, "drain_blocked", key),
-    namespace: ofService(key, "drain_blocked").namespace,
+    ...nodeSubject(name, "drain_blocked", key),
+    namespace: serviceSubject(key, "drain_blocked").namespace,
     severity: "warning",
     cause: `The drain of ${name} is blocked, because ${counted(count, "task")} of ${key} cannot be rescheduled: ${cause}.`,
-    remedy: sentence(isOnlyOne ? obstacle.remedy : `${obstacle.remedy}; otherwise resume ${name}`),
-    actions: [why(key), resumeNode(name)],
+    remedy: toSentence(isOnlyOne ? blocker.remedy : `${blocker.remedy}; otherwise resume ${name}`),
+    actions: [whyAction(key), resumeNodeAction(name)],
   };
 }
 
 /** Detects a dependency that is missing, stopped or broken. Waiting for a healthy one is normal. */
-export function dependencyFindings(
-  scene: Scene,
-  found: Case,
+export function detectDependencyAlerts(
+  context: AlertContext,
+  subject: EvaluatedService,
   pending: readonly Pending[],
   broken: ReadonlySet<string>,
-): readonly Finding[] {
-  const { key, service, sightings } = found;
+): readonly AlertCandidate[] {
+  const { key, service, taskObservations } = subject;
   const waiting = pending.filter(({ cause }) => cause === "waiting_for_dependency");
   const { dependency: name, condition } = waiting[0]?.details ?? {};
   if (name === undefined || condition === undefined) return [];
   const other = serviceKey(service.spec.namespace, name);
-  const hindrance = hindranceOf(scene, other, broken);
-  if (hindrance === undefined) return [];
-  const isUpdate = sightings.some(({ task }) => shouldRun(task));
+  const blocker = findDependencyBlocker(context, other, broken);
+  if (blocker === undefined) return [];
+  const isUpdate = taskObservations.some(({ task }) => shouldRun(task));
   return [
     {
-      ...ofService(key, "dependency"),
+      ...serviceSubject(key, "dependency"),
       severity: isUpdate ? "warning" : "broken",
       tasks: waiting.length,
-      sinceMs: pendingSinceMs(scene, found),
-      cause: `${isUpdate ? "Its update" : "It"} is waiting for ${name} ${conditionTexts[condition]}, but ${hindrance.cause}.`,
-      remedy: sentence(hindrance.remedy),
-      actions: [why(key), ...(hindrance.actions ?? [])],
+      sinceMs: pendingSinceMs(context, subject),
+      cause: `${isUpdate ? "Its update" : "It"} is waiting for ${name} ${conditionTexts[condition]}, but ${blocker.cause}.`,
+      remedy: toSentence(blocker.remedy),
+      actions: [whyAction(key), ...(blocker.actions ?? [])],
     },
   ];
 }
 
-function hindranceOf(
-  { state }: Scene,
+function findDependencyBlocker(
+  { state }: AlertContext,
   key: ServiceKey,
   broken: ReadonlySet<string>,
-): Obstacle | undefined {
+): SchedulingBlocker | undefined {
   const other = state.services.get(key);
   if (other === undefined) {
     const remedy = `deploy ${key}, or remove it from depends_on`;
     return { cause: "that service does not exist", remedy };
   }
   if (other.spec.isStopped === true) {
-    return { cause: "that service is stopped", remedy: `start ${key}`, actions: [start(key)] };
+    return {
+      cause: "that service is stopped",
+      remedy: `start ${key}`,
+      actions: [startAction(key)],
+    };
   }
   if (!broken.has(`service/${key}`)) return undefined;
   return {
@@ -191,17 +224,17 @@ function hindranceOf(
 }
 
 /** Returns the start time that the leader recorded. */
-function pendingSinceMs(scene: Scene, { key }: Case): number | undefined {
-  const { leader } = scene.log;
-  return leader && onsetOf(scene, leader, onsetKeys.pending(key))?.sinceMs;
+function pendingSinceMs(context: AlertContext, { key }: EvaluatedService): number | undefined {
+  const { leader } = context.log;
+  return leader && findOnset(context, leader, onsetKeys.pending(key))?.sinceMs;
 }
 
-function tenantsOf(
-  { state }: Scene,
-  { sightings }: Case,
+function findSlotTasks(
+  { state }: AlertContext,
+  { taskObservations }: EvaluatedService,
   { slot, nodeName: only }: Pending,
-): readonly Sighting[] {
-  return sightings.filter(
+): readonly TaskObservation[] {
+  return taskObservations.filter(
     ({ task }) =>
       shouldRun(task) &&
       (only === undefined ? task.slot === slot : nodeName(state, task.nodeId) === only),
@@ -209,19 +242,22 @@ function tenantsOf(
 }
 
 /** Whether stopping tasks are about to release resources on a node that lacks them. */
-function isRoomComing({ state, sightings }: Scene, place: Pending | undefined): boolean {
+function isCapacityBeingFreed(
+  { state, taskObservations }: AlertContext,
+  slot: Pending | undefined,
+): boolean {
   const short = new Set(
-    place?.nodes
+    slot?.nodes
       .filter(
         ({ code, missing, tooSmall }) => code === "host_port_in_use" || (missing && !tooSmall),
       )
       .map(({ nodeId }) => nodeId),
   );
   if (short.size === 0) return false;
-  return sightings.values().some((list) =>
+  return taskObservations.values().some((list) =>
     list.some(({ task, status }) => {
-      const isGoing = task.desired === "stopped" && status?.phase !== "failed";
-      if (!isGoing || task.result !== undefined || !short.has(task.nodeId)) return false;
+      const isStopping = task.desired === "stopped" && status?.phase !== "failed";
+      if (!isStopping || task.result !== undefined || !short.has(task.nodeId)) return false;
       const { cpuMillis, memoryBytes, hostPorts, resources } = heldOf(state, task);
       return Boolean(cpuMillis || memoryBytes || hostPorts?.length || resources);
     }),

@@ -14,13 +14,13 @@ import {
   unknownAfterMs,
   unmetConstraint,
 } from "../../model/state/index.ts";
-import type { Sighting, Sightings } from "./survey.ts";
+import type { TaskObservation, TaskObservations } from "./survey.ts";
 
 /**
  * The inputs of alert evaluation: one node's current view of the cluster. Times are by its wall
  * clock.
  */
-export type Circumstances = {
+export type AlertInputs = {
   readonly self: NodeId;
   readonly state: ClusterState;
   readonly observations: Observations;
@@ -34,7 +34,7 @@ export type Circumstances = {
   /** Set if the alerts are to be redacted. */
   readonly audience?: Audience | undefined;
   /** The changes queued on this node. */
-  readonly intents: readonly {
+  readonly queuedChanges: readonly {
     readonly number: number;
     readonly change: string;
     readonly services: readonly string[];
@@ -42,33 +42,37 @@ export type Circumstances = {
     readonly refusal?: string | undefined;
   }[];
   /** Looks up the last failure of a revision whose tasks may have been pruned. */
-  readonly recall: (
+  readonly findPastFailure: (
     key: ServiceKey,
     of: { readonly revision: number; readonly atMs: number },
   ) => TaskFailure | undefined;
 };
 
-export type Scene = Circumstances & {
-  readonly sightings: Sightings;
+export type AlertContext = AlertInputs & {
+  readonly taskObservations: TaskObservations;
   /** Returns the revision that a rollback would restore, if it could be scheduled. */
-  readonly revisionBack: (found: Case) => number | undefined;
+  readonly rollbackTarget: (subject: EvaluatedService) => number | undefined;
 };
 
 /** A service under evaluation. */
-export type Case = {
+export type EvaluatedService = {
   readonly key: ServiceKey;
   readonly service: Service;
-  readonly sightings: readonly Sighting[];
+  readonly taskObservations: readonly TaskObservation[];
   /** The desired number of tasks. */
-  readonly places: number;
+  readonly slotCount: number;
 };
 
-export function caseOf(scene: Scene, key: ServiceKey, service: Service): Case {
-  const sightings = scene.sightings.get(key) ?? [];
-  return { key, service, sightings, places: placesOf(scene, service) };
+export function toEvaluatedService(
+  context: AlertContext,
+  key: ServiceKey,
+  service: Service,
+): EvaluatedService {
+  const taskObservations = context.taskObservations.get(key) ?? [];
+  return { key, service, taskObservations, slotCount: countDesiredTasks(context, service) };
 }
 
-function placesOf({ state, observations }: Scene, service: Service): number {
+function countDesiredTasks({ state, observations }: AlertContext, service: Service): number {
   const { spec } = service;
   if (spec.mode.kind === "replicated") return replicasOf(service);
   if (spec.mode.kind === "replicated-job") return spec.mode.completions;
@@ -83,26 +87,33 @@ function placesOf({ state, observations }: Scene, service: Service): number {
 }
 
 /** Whether any desired task has yet to be replaced by the current revision. */
-export function isUpdating({ service, sightings }: Case): boolean {
-  return sightings.some(
+export function isUpdating({ service, taskObservations }: EvaluatedService): boolean {
+  return taskObservations.some(
     ({ task }) => shouldRun(task) && !isAlike(service, task.revision, service.revision),
   );
 }
 
-export function onsetOf({ observations }: Scene, node: NodeId, key: string): Onset | undefined {
+export function findOnset(
+  { observations }: AlertContext,
+  node: NodeId,
+  key: string,
+): Onset | undefined {
   return observations.reports.get(node)?.onsets?.find((onset) => onset.key === key);
 }
 
 /** A daemon that exits for an upgrade is back within this time, in either version. */
-const upgradeMs = 60_000;
+const upgradeGraceMs = 60_000;
 
 /** Returns when a node became unreachable. Undefined if it is alive or within its grace period. */
-export function silentSinceMs(scene: Scene, { id, admittedAtMs }: ClusterNode): number | undefined {
-  const member = scene.observations.members.get(id);
-  if (member?.status === "alive" || id === scene.self) return undefined;
-  const sinceMs = member?.sinceMs ?? Math.max(admittedAtMs, scene.startedAtMs);
-  const isUpgrading = scene.observations.reports.get(id)?.isUpgrading === true;
-  const isSure = member !== undefined && member.status !== "suspect";
-  const patienceMs = isUpgrading ? upgradeMs : isSure ? 0 : unknownAfterMs;
-  return patienceMs === 0 || elapsedMs(sinceMs, scene.nowMs) > patienceMs ? sinceMs : undefined;
+export function unreachableSinceMs(
+  context: AlertContext,
+  { id, admittedAtMs }: ClusterNode,
+): number | undefined {
+  const member = context.observations.members.get(id);
+  if (member?.status === "alive" || id === context.self) return undefined;
+  const sinceMs = member?.sinceMs ?? Math.max(admittedAtMs, context.startedAtMs);
+  const isUpgrading = context.observations.reports.get(id)?.isUpgrading === true;
+  const isConfirmed = member !== undefined && member.status !== "suspect";
+  const graceMs = isUpgrading ? upgradeGraceMs : isConfirmed ? 0 : unknownAfterMs;
+  return graceMs === 0 || elapsedMs(sinceMs, context.nowMs) > graceMs ? sinceMs : undefined;
 }

@@ -7,18 +7,31 @@ import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import { isJobMode, type TaskTemplate } from "../../model/spec/index.ts";
 import { imagesAhead, isAlike, isServing, nodeName, templateOf } from "../../model/state/index.ts";
 import type { Pending } from "../../scheduler/index.ts";
-import { type Action, logs, restart, resumeRollout, rollBack, typed, why } from "./actions.ts";
-import { type Finding, ofService, type Reason } from "./concern.ts";
-import { type FailingPlace, failingPlaces } from "./failing-places.ts";
-import { describeFailure, type Failure } from "./failure.ts";
-import { type Case, isUpdating, type Scene } from "./scene.ts";
-import { isRestarted, rolloutName, sourceOf, wayBack } from "./ways-back.ts";
-import { byCount, clause, sentence, tasksText } from "./words.ts";
+import {
+  type AlertAction,
+  commandAction,
+  logsAction,
+  restartAction,
+  resumeRolloutAction,
+  rollbackAction,
+  whyAction,
+} from "./actions.ts";
+import { type AlertCandidate, type AlertReason, serviceSubject } from "./concern.ts";
+import { type FailingSlot, findFailingSlots } from "./failing-places.ts";
+import { describeFailure, type FailureDescription } from "./failure.ts";
+import { type AlertContext, type EvaluatedService, isUpdating } from "./scene.ts";
+import {
+  formatRolloutName,
+  isRestartRevision,
+  restoredRevisionOf,
+  suggestRollback,
+} from "./ways-back.ts";
+import { byCount, formatTaskShare, toClause, toSentence } from "./words.ts";
 
-const rolledBackMs = 86_400_000;
+const rolledBackAlertMs = 86_400_000;
 
 /** Failures after which the task may have logs. */
-const haveRun: ReadonlySet<Reason> = new Set([
+const reasonsWithLogs: ReadonlySet<AlertReason> = new Set([
   "crash_loop",
   "out_of_memory",
   "unhealthy",
@@ -26,25 +39,25 @@ const haveRun: ReadonlySet<Reason> = new Set([
   "task_failed",
 ]);
 
-export function serviceFindings(
-  scene: Scene,
-  found: Case,
+export function detectServiceAlerts(
+  context: AlertContext,
+  subject: EvaluatedService,
   unplaced: readonly Pending[],
-): readonly Finding[] {
-  const { service } = found;
-  const failing = failingPlaces(scene, found, unplaced);
+): readonly AlertCandidate[] {
+  const { service } = subject;
+  const failing = findFailingSlots(context, subject, unplaced);
   const hasFailed = service.rollout === "paused" && (service.pauseCause ?? "failed") === "failed";
-  const ofUpdate = hasFailed ? placesOfUpdate(scene, found, failing) : [];
-  const others = failing.filter((each) => !ofUpdate.includes(each));
+  const rolloutFailures = hasFailed ? selectRolloutFailures(context, subject, failing) : [];
+  const others = failing.filter((each) => !rolloutFailures.includes(each));
   return [
     ...Map.groupBy(others, ({ failure }) => failure.reason)
       .values()
-      .flatMap((places) => failingTasks(scene, found, places)),
-    ...(hasFailed ? [failedRollout(scene, found, ofUpdate)] : []),
-    ...(service.rollout === "paused" && !hasFailed ? [waitingUpdate(scene, found)] : []),
-    ...rolledBack(scene, found),
-    ...imageAhead(scene, found),
-    ...failedRun(scene, found),
+      .flatMap((slots) => detectFailingTasks(context, subject, slots)),
+    ...(hasFailed ? [failedRolloutAlert(context, subject, rolloutFailures)] : []),
+    ...(service.rollout === "paused" && !hasFailed ? [pausedRolloutAlert(context, subject)] : []),
+    ...detectRolledBack(context, subject),
+    ...detectPrefetchFailure(context, subject),
+    ...detectFailedRun(context, subject),
   ];
 }
 
@@ -52,179 +65,230 @@ export function serviceFindings(
  * Returns the slots that fail because of the rollout. A restart keeps the template, so old tasks
  * that fail the same way count too.
  */
-function placesOfUpdate(scene: Scene, found: Case, failing: readonly FailingPlace[]) {
-  const { service } = found;
+function selectRolloutFailures(
+  context: AlertContext,
+  subject: EvaluatedService,
+  failing: readonly FailingSlot[],
+) {
+  const { service } = subject;
   const own = failing.filter(({ isNew }) => isNew);
-  if (!isRestarted(service)) return own;
-  const like = own[0]?.failure ?? recalled(scene, found, service.revision) ?? failing[0]?.failure;
-  const older = failing.filter(({ isNew, failure }) => !isNew && failure.reason === like?.reason);
+  if (!isRestartRevision(service)) return own;
+  const reference =
+    own[0]?.failure ??
+    describeRevisionFailure(context, subject, service.revision) ??
+    failing[0]?.failure;
+  const older = failing.filter(
+    ({ isNew, failure }) => !isNew && failure.reason === reference?.reason,
+  );
   return [...own, ...older];
 }
 
-function failingTasks(scene: Scene, found: Case, places: readonly FailingPlace[]): Finding[] {
-  const { key } = found;
-  const [first] = places;
+function detectFailingTasks(
+  context: AlertContext,
+  subject: EvaluatedService,
+  slots: readonly FailingSlot[],
+): AlertCandidate[] {
+  const { key } = subject;
+  const [first] = slots;
   if (first === undefined) return [];
   const { failure } = first;
-  const count = places.length;
-  const who = isUpdating(found) && first.isNew ? newTasks(count) : tasksText(count, found.places);
+  const count = slots.length;
+  const tasks =
+    isUpdating(subject) && first.isNew
+      ? formatNewTasks(count)
+      : formatTaskShare(count, subject.slotCount);
   const isRevisionsFault = first.isNew && failure.reason !== "task_paused";
   return [
     {
-      ...ofService(key, failure.reason),
-      severity: places.every(({ isServed }) => isServed) ? "warning" : "broken",
+      ...serviceSubject(key, failure.reason),
+      severity: slots.every(({ isServed }) => isServed) ? "warning" : "broken",
       tasks: count,
-      sinceMs: Math.min(...places.map(({ sinceMs }) => sinceMs)),
-      cause: sentence(`${who} ${failure.predicate(count)}`),
+      sinceMs: Math.min(...slots.map(({ sinceMs }) => sinceMs)),
+      cause: toSentence(`${tasks} ${failure.predicate(count)}`),
       remedy: failure.remedy,
       actions: [
-        ...lookingAt(found, failure),
-        ...(failure.reason === "task_failed" ? [restart(key)] : []),
-        ...(isRevisionsFault ? wayOutOf(scene, found, failure) : []),
+        ...inspectionActions(subject, failure),
+        ...(failure.reason === "task_failed" ? [restartAction(key)] : []),
+        ...(isRevisionsFault ? suggestUsefulRollback(context, subject, failure) : []),
       ],
     },
   ];
 }
 
-function failedRollout(scene: Scene, found: Case, places: readonly FailingPlace[]): Finding {
-  const { key, service } = found;
-  const failure = places[0]?.failure ?? recalled(scene, found, service.revision);
-  const count = places.length;
-  const who = places.every(({ isNew }) => isNew) ? newTasks(count) : tasksText(count, found.places);
-  const what = places[0] ? `${who} ${places[0].failure.predicate(count)}` : pastFailure(failure);
-  const failed = { what, isFailing: places.length > 0, back: wayOutOf(scene, found, failure) };
-  const told =
-    sourceOf(service) === undefined ? failedUpdate(found, failed) : failedRollBack(found, failed);
+function failedRolloutAlert(
+  context: AlertContext,
+  subject: EvaluatedService,
+  slots: readonly FailingSlot[],
+): AlertCandidate {
+  const { key, service } = subject;
+  const failure = slots[0]?.failure ?? describeRevisionFailure(context, subject, service.revision);
+  const count = slots.length;
+  const tasks = slots.every(({ isNew }) => isNew)
+    ? formatNewTasks(count)
+    : formatTaskShare(count, subject.slotCount);
+  const what = slots[0]
+    ? `${tasks} ${slots[0].failure.predicate(count)}`
+    : formatPastFailure(failure);
+  const failed = {
+    what,
+    isFailing: slots.length > 0,
+    rollbackActions: suggestUsefulRollback(context, subject, failure),
+  };
+  const text =
+    restoredRevisionOf(service) === undefined
+      ? describeFailedUpdate(subject, failed)
+      : describeFailedRollback(subject, failed);
   return {
-    ...ofService(key, "update_failed"),
-    severity: places.every(({ isServed }) => isServed) ? "warning" : "broken",
+    ...serviceSubject(key, "update_failed"),
+    severity: slots.every(({ isServed }) => isServed) ? "warning" : "broken",
     tasks: count,
     sinceMs: service.revisions?.at(-1)?.atMs ?? service.updatedAtMs,
-    ...told,
-    actions: [...lookingAt(found, failure), ...told.actions],
+    ...text,
+    actions: [...inspectionActions(subject, failure), ...text.actions],
   };
 }
 
-type Failed = {
+type RolloutFailure = {
   readonly what: string;
   /** False if no task is failing now. */
   readonly isFailing: boolean;
-  readonly back: readonly Action[];
+  readonly rollbackActions: readonly AlertAction[];
 };
 
-type Told = Pick<Finding, "cause" | "remedy" | "actions">;
+type AlertText = Pick<AlertCandidate, "cause" | "remedy" | "actions">;
 
-function failedUpdate({ key, service, sightings }: Case, { what, isFailing, back }: Failed): Told {
-  const old = sightings.filter(
-    ({ task, status, isHeard }) =>
+function describeFailedUpdate(
+  { key, service, taskObservations }: EvaluatedService,
+  { what, isFailing, rollbackActions }: RolloutFailure,
+): AlertText {
+  const old = taskObservations.filter(
+    ({ task, status, isHeard: isReachable }) =>
       shouldRun(task) &&
-      isHeard &&
+      isReachable &&
       status !== undefined &&
       isServing(status) &&
       !isAlike(service, task.revision, service.revision),
   ).length;
   const meanwhile =
     old === 0 ? "" : `${counted(old, "old task")} ${byCount(old, "is", "are")} still serving: `;
-  const ways = `fix the cause and redeploy${isFailing ? "" : ", or resume the rollout"}`;
+  const advice = `fix the cause and redeploy${isFailing ? "" : ", or resume the rollout"}`;
   return {
-    cause: `${rolloutName(service)} is paused: ${what}.`,
-    remedy: sentence(`${meanwhile}${ways}${back.length === 0 ? "" : "; otherwise roll back"}`),
-    actions: [...back, ...(isFailing ? [] : [resumeRollout(key)])],
+    cause: `${formatRolloutName(service)} is paused: ${what}.`,
+    remedy: toSentence(
+      `${meanwhile}${advice}${rollbackActions.length === 0 ? "" : "; otherwise roll back"}`,
+    ),
+    actions: [...rollbackActions, ...(isFailing ? [] : [resumeRolloutAction(key)])],
   };
 }
 
 /** The restored revision fails too, so the change may not be the cause. */
-function failedRollBack({ key, service }: Case, { what, isFailing, back }: Failed): Told {
+function describeFailedRollback(
+  { key, service }: EvaluatedService,
+  { what, isFailing, rollbackActions }: RolloutFailure,
+): AlertText {
   const isAutomatic = service.revisions?.at(-1)?.cause === "failed";
   const failed = isAutomatic
-    ? `The update to revision ${service.revision - 1} failed, and so did the rollback to revision ${sourceOf(service)}`
-    : `${rolloutName(service)} failed`;
+    ? `The update to revision ${service.revision - 1} failed, and so did the rollback to revision ${restoredRevisionOf(service)}`
+    : `${formatRolloutName(service)} failed`;
   const outside = "look for a cause outside the service, such as its data or its dependencies";
   const cause = isAutomatic
     ? `the previous revision fails too: ${outside}`
     : `if that revision has ever worked, ${outside}`;
-  const ways = isFailing
+  const advice = isFailing
     ? cause
     : "no task is failing now: finish the rollback, or deploy a fixed version";
   const further = `; otherwise roll back ${isAutomatic ? "further" : "from it"}`;
   return {
     cause: `${failed}: ${what}.`,
-    remedy: sentence(`${ways}${back.length === 0 ? "" : further}`),
-    actions: [...back, ...(isFailing ? [] : [resumeRollout(key, "Finish rollback")])],
+    remedy: toSentence(`${advice}${rollbackActions.length === 0 ? "" : further}`),
+    actions: [
+      ...rollbackActions,
+      ...(isFailing ? [] : [resumeRolloutAction(key, "Finish rollback")]),
+    ],
   };
 }
 
-function waitingUpdate(scene: Scene, found: Case): Finding {
-  const { key, service } = found;
+function pausedRolloutAlert(context: AlertContext, subject: EvaluatedService): AlertCandidate {
+  const { key, service } = subject;
   const isCanary = service.pauseCause === "canary";
   return {
-    ...ofService(key, "update_waits"),
+    ...serviceSubject(key, "update_waits"),
     severity: "warning",
     tasks: 0,
     sinceMs: service.updatedAtMs,
-    cause: `${rolloutName(service)} ${isCanary ? "is waiting after its canary" : "was paused manually"}.`,
+    cause: `${formatRolloutName(service)} ${isCanary ? "is waiting after its canary" : "was paused manually"}.`,
     remedy: "Resume it if the new tasks are healthy; otherwise roll back.",
-    actions: [logs(key), resumeRollout(key), ...wayBack(scene, found)],
+    actions: [logsAction(key), resumeRolloutAction(key), ...suggestRollback(context, subject)],
   };
 }
 
-function rolledBack(scene: Scene, found: Case): Finding[] {
-  const { key, service } = found;
+function detectRolledBack(context: AlertContext, subject: EvaluatedService): AlertCandidate[] {
+  const { key, service } = subject;
   if (service.rollout !== "rolled_back") return [];
   const { atMs = service.updatedAtMs, source } = service.revisions?.at(-1) ?? {};
-  if (elapsedMs(atMs, scene.nowMs) > rolledBackMs) return [];
+  if (elapsedMs(atMs, context.nowMs) > rolledBackAlertMs) return [];
   const revision = service.revision - 1;
-  const failure = recalled(scene, found, revision);
+  const failure = describeRevisionFailure(context, subject, revision);
   const isRestart = service.revisions?.at(-2)?.cause === "restart";
   const before = source === undefined ? "The previous revision" : `Revision ${source}`;
   return [
     {
-      ...ofService(key, "update_rolled_back"),
+      ...serviceSubject(key, "update_rolled_back"),
       severity: "warning",
       tasks: 0,
       sinceMs: atMs,
-      cause: `The ${isRestart ? "restart" : `update to revision ${revision}`} was rolled back: ${pastFailure(failure)}.`,
+      cause: `The ${isRestart ? "restart" : `update to revision ${revision}`} was rolled back: ${formatPastFailure(failure)}.`,
       remedy: isRestart
         ? "Fix what prevents new tasks from running, then restart or redeploy."
         : `${before} was restored: fix or revert the change, and redeploy.`,
       actions: [
-        why(key),
+        whyAction(key),
         ...(failure?.actions ?? []),
-        ...(isRestart ? [] : [typed("Show changes", `skein history ${key}`, key)]),
+        ...(isRestart ? [] : [commandAction("Show changes", `skein history ${key}`, key)]),
       ],
     },
   ];
 }
 
 /** Suggests a rollback, unless the target revision is not serving and failed the same way. */
-function wayOutOf(scene: Scene, found: Case, failure: Failure | undefined): readonly Action[] {
-  const revision = scene.revisionBack(found);
+function suggestUsefulRollback(
+  context: AlertContext,
+  subject: EvaluatedService,
+  failure: FailureDescription | undefined,
+): readonly AlertAction[] {
+  const revision = context.rollbackTarget(subject);
   if (revision === undefined) return [];
-  const serves = found.sightings.some(
+  const serves = subject.taskObservations.some(
     ({ task, isWell }) =>
-      isWell && shouldRun(task) && isAlike(found.service, task.revision, revision),
+      isWell && shouldRun(task) && isAlike(subject.service, task.revision, revision),
   );
-  const before = serves ? undefined : recalled(scene, found, revision);
-  return before !== undefined && before.reason === failure?.reason ? [] : [rollBack(found.key)];
+  const before = serves ? undefined : describeRevisionFailure(context, subject, revision);
+  return before !== undefined && before.reason === failure?.reason
+    ? []
+    : [rollbackAction(subject.key)];
 }
 
-function recalled(scene: Scene, { key, service }: Case, revision: number): Failure | undefined {
+function describeRevisionFailure(
+  context: AlertContext,
+  { key, service }: EvaluatedService,
+  revision: number,
+): FailureDescription | undefined {
   const { atMs = service.createdAtMs } =
     service.revisions?.find((each) => each.revision === revision) ?? {};
-  const reported = scene.recall(key, { revision, atMs });
-  return reported && describeOnce(scene, reported, service.templates.get(revision));
+  const reported = context.findPastFailure(key, { revision, atMs });
+  return reported && describeOnce(context, reported, service.templates.get(revision));
 }
 
 function describeOnce(
-  { audience }: Scene,
+  { audience }: AlertContext,
   reported: TaskFailure,
   template: TaskTemplate | undefined,
   node = "its node",
-): Failure {
+): FailureDescription {
   return describeFailure(reported, { audience, template, node, isRepeated: false });
 }
 
-function pastFailure(failure: Failure | undefined): string {
+function formatPastFailure(failure: FailureDescription | undefined): string {
   if (failure === undefined) return "its new tasks failed";
   return `a new task ${failure.pastPredicate ?? failure.predicate(1)}`;
 }
@@ -232,71 +296,77 @@ function pastFailure(failure: Failure | undefined): string {
 /**
  * Detects a failed image prefetch. A stop-first update fetches its image before it stops any task.
  */
-function imageAhead(scene: Scene, found: Case): Finding[] {
-  const { state, observations } = scene;
-  const { key, service } = found;
-  for (const { task, status, isHeard } of found.sightings) {
-    if (task.revision === service.revision || !isHeard || !templateOf(state, task)) continue;
-    const wanted = imagesAhead(state, task, status);
+function detectPrefetchFailure(context: AlertContext, subject: EvaluatedService): AlertCandidate[] {
+  const { state, observations } = context;
+  const { key, service } = subject;
+  for (const { task, status, isHeard: isReachable } of subject.taskObservations) {
+    if (task.revision === service.revision || !isReachable || !templateOf(state, task)) continue;
+    const prefetched = imagesAhead(state, task, status);
     const missing = observations.reports
       .get(task.nodeId)
       ?.images?.find(({ image, isThere, failures }) => {
-        return !isThere && failures > 0 && wanted.includes(image);
+        return !isThere && failures > 0 && prefetched.includes(image);
       });
     if (missing === undefined) continue;
     const node = nodeName(state, task.nodeId);
     const { message = "", details = {} } = missing;
     const failure = describeOnce(
-      scene,
+      context,
       { reason: "image_unavailable", message, details },
       undefined,
       node,
     );
     return [
       {
-        ...ofService(key, "image_unavailable", "ahead"),
+        ...serviceSubject(key, "image_unavailable", "ahead"),
         severity: "warning",
         tasks: 0,
         sinceMs: service.updatedAtMs,
-        cause: `${rolloutName(service)} cannot start on ${node}: ${failure.startError}.`,
+        cause: `${formatRolloutName(service)} cannot start on ${node}: ${failure.startError}.`,
         remedy: failure.remedy,
-        actions: [...lookingAt(found, failure), ...wayBack(scene, found)],
+        actions: [...inspectionActions(subject, failure), ...suggestRollback(context, subject)],
       },
     ];
   }
   return [];
 }
 
-function failedRun(scene: Scene, { key, service }: Case): Finding[] {
+function detectFailedRun(
+  context: AlertContext,
+  { key, service }: EvaluatedService,
+): AlertCandidate[] {
   const run = service.runs?.findLast(({ state }) => state === "succeeded" || state === "failed");
   // The client of a one-off command gets the result directly.
   if (run?.state !== "failed" || service.spec.removedAtEnd) return [];
   if (!isJobMode(service.spec.mode) || !isAlike(service, run.revision, service.revision)) return [];
   const reported = decodeStoredFailure(run.message);
-  const failure = reported && describeOnce(scene, reported, service.spec.template);
-  const cause = failure ? `its last attempt ${failure.predicate(1)}` : clause(run.message);
+  const failure = reported && describeOnce(context, reported, service.spec.template);
+  const cause = failure ? `its last attempt ${failure.predicate(1)}` : toClause(run.message);
   const hasNoOutput = failure?.startError !== undefined;
   return [
     {
-      ...ofService(key, "job_failed"),
+      ...serviceSubject(key, "job_failed"),
       severity: "broken",
       tasks: 0,
       sinceMs: run.endedAtMs,
       cause: `Run ${run.number} of the job failed: ${cause}.`,
       remedy: "Fix the cause, and run the job again.",
       actions: [
-        hasNoOutput ? why(key) : logs(key),
-        typed("Run again", `skein job run ${key}`, key),
+        hasNoOutput ? whyAction(key) : logsAction(key),
+        commandAction("Run again", `skein job run ${key}`, key),
       ],
     },
   ];
 }
 
-function lookingAt({ key }: Case, failure: Failure | undefined): readonly Action[] {
-  const hasRun = failure === undefined || haveRun.has(failure.reason);
-  return [why(key), ...(hasRun ? [logs(key)] : []), ...(failure?.actions ?? [])];
+function inspectionActions(
+  { key }: EvaluatedService,
+  failure: FailureDescription | undefined,
+): readonly AlertAction[] {
+  const hasRun = failure === undefined || reasonsWithLogs.has(failure.reason);
+  return [whyAction(key), ...(hasRun ? [logsAction(key)] : []), ...(failure?.actions ?? [])];
 }
 
-function newTasks(count: number): string {
+function formatNewTasks(count: number): string {
   return count === 1 ? "its new task" : `${count} of its new tasks`;
 }

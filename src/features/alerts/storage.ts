@@ -1,21 +1,25 @@
 import { quoted } from "../../lib/index.ts";
 import { allStorageMounts, describeLoss, locationNodeName } from "../../model/state/index.ts";
 import type { Pending } from "../../scheduler/index.ts";
-import { type Action, typed } from "./actions.ts";
-import { type Finding, ofService } from "./concern.ts";
-import type { Scene } from "./scene.ts";
-import { sentence } from "./words.ts";
+import { type AlertAction, commandAction } from "./actions.ts";
+import { type AlertCandidate, serviceSubject } from "./concern.ts";
+import type { AlertContext } from "./scene.ts";
+import { toSentence } from "./words.ts";
 
 export const lostDataRemedy =
   "import a backup, restore the data and adopt it, or reset the volume to start empty";
 
-export function startEmpty(volume: string, node?: string): Action {
+export function resetVolumeAction(volume: string, node?: string): AlertAction {
   const command = `skein volume reset ${quoted(volume)}`;
-  return typed("Start empty", node === undefined ? command : `${command} --node ${node}`, volume);
+  return commandAction(
+    "Start empty",
+    node === undefined ? command : `${command} --node ${node}`,
+    volume,
+  );
 }
 
-export function useCopy(volume: string, node: string): Action {
-  return typed(
+export function adoptVolumeAction(volume: string, node: string): AlertAction {
+  return commandAction(
     `Use the files on ${node}`,
     `skein volume adopt ${quoted(volume)} --node ${node}`,
     volume,
@@ -23,7 +27,7 @@ export function useCopy(volume: string, node: string): Action {
 }
 
 /** Detects lost data of existing services, including stopped and still running ones. */
-export function storageFindings({ state }: Scene): readonly Finding[] {
+export function detectStorageAlerts({ state }: AlertContext): readonly AlertCandidate[] {
   return [...(state.storage ?? [])].flatMap(([name, { kind, locations }]) =>
     locations.flatMap((location) => {
       if (location.lost === undefined) return [];
@@ -33,21 +37,27 @@ export function storageFindings({ state }: Scene): readonly Finding[] {
         .filter((mount) => mount.name === name && mount.slot === location.slot)
         .filter(({ service }) => kind !== "path" || location.users.includes(service));
       return users.map(({ service }) => ({
-        ...ofService(service, "data_lost", `${name}@${node}`),
+        ...serviceSubject(service, "data_lost", `${name}@${node}`),
         severity: "broken" as const,
         tasks: 1,
         sinceMs: undefined,
-        cause: sentence(describeLoss(state, name, location)),
-        remedy: sentence(lostDataRemedy),
-        actions: [...(isMember ? [useCopy(name, node)] : []), startEmpty(name, node)],
+        cause: toSentence(describeLoss(state, name, location)),
+        remedy: toSentence(lostDataRemedy),
+        actions: [
+          ...(isMember ? [adoptVolumeAction(name, node)] : []),
+          resetVolumeAction(name, node),
+        ],
       }));
     }),
   );
 }
 
 /** Whether a replica is pending for lost data that has its own alert. */
-export function isExplainedBy(losses: readonly Finding[], { service, nodes }: Pending): boolean {
-  const { object } = ofService(service, "data_lost");
+export function isCoveredByDataLoss(
+  losses: readonly AlertCandidate[],
+  { service, nodes }: Pending,
+): boolean {
+  const { object } = serviceSubject(service, "data_lost");
   return (
     nodes.some(({ decision }) => decision === "lost") &&
     losses.some((each) => each.object === object)

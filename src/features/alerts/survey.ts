@@ -11,15 +11,15 @@ import {
 } from "../../model/state/index.ts";
 
 /** A task joined with its observed status. The object keeps its identity until either changes. */
-export type Sighting = ObservedTask & {
+export type TaskObservation = ObservedTask & {
   /** The task is desired and serving, has had no failure, and is on an active node. */
   readonly isWell: boolean;
 };
 
 /** Tasks by service. A list keeps its identity until one of its tasks changes. */
-export type Sightings = ReadonlyMap<ServiceKey, readonly Sighting[]>;
+export type TaskObservations = ReadonlyMap<ServiceKey, readonly TaskObservation[]>;
 
-type Machine = {
+type NodeSnapshot = {
   /** Encodes the node properties that affect how its tasks are shown. */
   readonly standing: string;
   readonly isHeard: boolean;
@@ -32,103 +32,116 @@ type Machine = {
  * Incrementally joins desired and observed task state. Most reports change few tasks or none, so
  * unchanged objects are reused and callers can memoize on them.
  */
-export class Survey {
+export class TaskObserver {
   #tasks: ClusterState["tasks"] | undefined;
-  #machines: ReadonlyMap<NodeId, Machine> = new Map();
+  #nodes: ReadonlyMap<NodeId, NodeSnapshot> = new Map();
   #tasksByNode: ReadonlyMap<NodeId, readonly Task[]> = new Map();
-  readonly #known = new Map<TaskId, { readonly sighting: Sighting; readonly standing: string }>();
-  #sightings: Sightings = new Map();
+  readonly #cache = new Map<
+    TaskId,
+    { readonly observation: TaskObservation; readonly fingerprint: string }
+  >();
+  #byService: TaskObservations = new Map();
 
-  look(state: ClusterState, observations: Observations, nowMs: number): Sightings {
-    const before = this.#machines;
-    this.#machines = machinesOf(state, observations, nowMs, before);
-    if (state.tasks !== this.#tasks) this.#lookAtAll(state.tasks);
+  update(state: ClusterState, observations: Observations, nowMs: number): TaskObservations {
+    const before = this.#nodes;
+    this.#nodes = snapshotNodes(state, observations, nowMs, before);
+    if (state.tasks !== this.#tasks) this.#rebuild(state.tasks);
     else {
       for (const [id, tasks] of this.#tasksByNode) {
-        if (this.#machines.get(id) !== before.get(id)) this.#lookAt(tasks);
+        if (this.#nodes.get(id) !== before.get(id)) this.#refresh(tasks);
       }
     }
-    return this.#sightings;
+    return this.#byService;
   }
 
-  #lookAtAll(tasks: ClusterState["tasks"]): void {
+  #rebuild(tasks: ClusterState["tasks"]): void {
     this.#tasks = tasks;
     const all = [...tasks.values()];
     this.#tasksByNode = Map.groupBy(all, ({ nodeId }) => nodeId);
-    const sightings = new Map<ServiceKey, readonly Sighting[]>();
+    const byService = new Map<ServiceKey, readonly TaskObservation[]>();
     for (const [key, own] of Map.groupBy(all, ({ service }) => service)) {
-      const list = own.map((task) => this.#sightingOf(task));
-      const before = this.#sightings.get(key);
+      const list = own.map((task) => this.#observe(task));
+      const before = this.#byService.get(key);
       const isSame = before?.length === list.length && list.every((each, i) => each === before[i]);
-      sightings.set(key, isSame ? before : list);
+      byService.set(key, isSame ? before : list);
     }
-    this.#sightings = sightings;
-    if (this.#known.size === tasks.size) return;
-    for (const id of this.#known.keys()) if (!tasks.has(id)) this.#known.delete(id);
+    this.#byService = byService;
+    if (this.#cache.size === tasks.size) return;
+    for (const id of this.#cache.keys()) if (!tasks.has(id)) this.#cache.delete(id);
   }
 
-  #lookAt(tasks: readonly Task[]): void {
+  #refresh(tasks: readonly Task[]): void {
     const changed = tasks.filter(
-      (task) => this.#known.get(task.id)?.sighting !== this.#sightingOf(task),
+      (task) => this.#cache.get(task.id)?.observation !== this.#observe(task),
     );
     if (changed.length === 0) return;
-    const sightings = new Map(this.#sightings);
+    const byService = new Map(this.#byService);
     for (const key of new Set(changed.map(({ service }) => service))) {
-      const list = sightings.get(key) ?? [];
-      sightings.set(
+      const list = byService.get(key) ?? [];
+      byService.set(
         key,
-        list.map(({ task }) => this.#sightingOf(task)),
+        list.map(({ task }) => this.#observe(task)),
       );
     }
-    this.#sightings = sightings;
+    this.#byService = byService;
   }
 
-  #sightingOf(task: Task): Sighting {
-    const machine = this.#machines.get(task.nodeId);
-    const { standing = "", isHeard = false, isActive = false } = machine ?? {};
-    const status = machine?.statuses.get(task.id);
-    const known = this.#known.get(task.id);
-    if (known?.sighting.task === task && known.sighting.status === status) {
-      if (known.standing === standing) return known.sighting;
+  #observe(task: Task): TaskObservation {
+    const node = this.#nodes.get(task.nodeId);
+    const {
+      standing: fingerprint = "",
+      isHeard: isReachable = false,
+      isActive = false,
+    } = node ?? {};
+    const status = node?.statuses.get(task.id);
+    const cached = this.#cache.get(task.id);
+    if (cached?.observation.task === task && cached.observation.status === status) {
+      if (cached.fingerprint === fingerprint) return cached.observation;
     }
-    const isWell = isActive && runsCleanly({ task, status, isHeard });
-    const sighting = { task, status, isHeard, isWell };
-    this.#known.set(task.id, { sighting, standing });
-    return sighting;
+    const isHealthy = isActive && runsCleanly({ task, status, isHeard: isReachable });
+    const observation = { task, status, isHeard: isReachable, isWell: isHealthy };
+    this.#cache.set(task.id, { observation, fingerprint });
+    return observation;
   }
 }
 
 /** Reuses a node's previous snapshot if nothing that affects its tasks has changed. */
-function machinesOf(
+function snapshotNodes(
   { nodes }: ClusterState,
   observations: Observations,
   nowMs: number,
-  known: ReadonlyMap<NodeId, Machine>,
-): ReadonlyMap<NodeId, Machine> {
-  const machines = new Map<NodeId, Machine>();
+  cached: ReadonlyMap<NodeId, NodeSnapshot>,
+): ReadonlyMap<NodeId, NodeSnapshot> {
+  const snapshots = new Map<NodeId, NodeSnapshot>();
   for (const { id, name, eligibility } of nodes.values()) {
-    const before = known.get(id);
-    const isHeard = isWithinReach(observations, id, nowMs);
-    const standing = `${name} ${eligibility} ${memberStatus(observations, id)} ${isHeard}`;
+    const before = cached.get(id);
+    const isReachable = isWithinReach(observations, id, nowMs);
+    const fingerprint = `${name} ${eligibility} ${memberStatus(observations, id)} ${isReachable}`;
     const reported = observations.reports.get(id)?.tasks;
-    if (before?.standing === standing && before.reported === reported) machines.set(id, before);
+    if (before?.standing === fingerprint && before.reported === reported) snapshots.set(id, before);
     else {
-      const statuses = statusesOf(reported ?? [], before?.statuses);
+      const statuses = indexStatuses(reported ?? [], before?.statuses);
       const isActive = eligibility === "active";
-      machines.set(id, { standing, isHeard, isActive, reported, statuses });
+      snapshots.set(id, {
+        standing: fingerprint,
+        isHeard: isReachable,
+        isActive,
+        reported,
+        statuses,
+      });
     }
   }
-  return machines;
+  return snapshots;
 }
 
-function statusesOf(
+function indexStatuses(
   reported: readonly TaskStatus[],
-  before: Machine["statuses"] | undefined,
-): Machine["statuses"] {
+  before: NodeSnapshot["statuses"] | undefined,
+): NodeSnapshot["statuses"] {
   return new Map(
     reported.map((status) => {
-      const known = before?.get(status.taskId);
-      return [status.taskId, known !== undefined && sameValue(known, status) ? known : status];
+      const cached = before?.get(status.taskId);
+      return [status.taskId, cached !== undefined && sameValue(cached, status) ? cached : status];
     }),
   );
 }

@@ -12,7 +12,7 @@ import {
   Wakeup,
 } from "../../lib/index.ts";
 import type { FactsSource } from "../../node/facts.ts";
-import { type Circumstances, Lookout, type Outlook } from "../alerts/index.ts";
+import { type AlertEvaluation, AlertEvaluator, type AlertInputs } from "../alerts/index.ts";
 import type { EventsBackend } from "../events/event-handlers.ts";
 import { Feed, type FeedOptions } from "./feed.ts";
 import { type Asking, isShown, readerOf } from "./reader.ts";
@@ -36,7 +36,7 @@ export type LiveOptions = {
   readonly cells: readonly ReadableCell<unknown>[];
   /** Inputs that are local to this daemon. */
   readonly own: () => Pick<
-    Circumstances,
+    AlertInputs,
     "warnings" | "startedAtMs" | "leaderlessSinceMs" | "audience"
   >;
   /** How many row changes are kept. */
@@ -51,7 +51,7 @@ export type LiveOptions = {
 /** Does no work while there are no requests. */
 export class Live {
   readonly #options: LiveOptions;
-  readonly #lookout = new Lookout();
+  readonly #lookout = new AlertEvaluator();
   readonly #recollection: Recollection;
   #feed: Feed | undefined;
   #keeping: AbortController | undefined;
@@ -73,9 +73,9 @@ export class Live {
       await come.wait(clock, { atMostMs: recallMs, signal: asking.signal });
       outlook = this.#look(backend.facts());
     }
-    if (this.#feed === undefined) this.#lookout.rest();
+    if (this.#feed === undefined) this.#lookout.clearCaches();
     const reader = readerOf(asking);
-    return outlook.concerns.map(attentionRow).filter((row) => isShown(reader, "attention", row));
+    return outlook.alerts.map(attentionRow).filter((row) => isShown(reader, "attention", row));
   }
 
   async *watch(
@@ -91,13 +91,22 @@ export class Live {
     }
   }
 
-  #look(facts: ClusterFacts, options?: { readonly looksAgain: boolean }): Outlook {
+  #look(facts: ClusterFacts, options?: { readonly looksAgain: boolean }): AlertEvaluation {
     const { backend, own, clock } = this.#options;
     const { self, state, observations, log, nowMs = clock.now() } = facts;
     const { recall } = this.#recollection;
     const intents = backend.intents.views();
-    const circumstances = { self, state, observations, log, nowMs, intents, recall, ...own() };
-    return this.#lookout.look(circumstances, options);
+    const circumstances = {
+      self,
+      state,
+      observations,
+      log,
+      nowMs,
+      queuedChanges: intents,
+      findPastFailure: recall,
+      ...own(),
+    };
+    return this.#lookout.evaluate(circumstances, options);
   }
 
   #newFeed(): Feed {
@@ -119,7 +128,7 @@ export class Live {
     const drop = () => {
       if (this.#feed?.hasReaders) return;
       this.#feed = undefined;
-      this.#lookout.rest();
+      this.#lookout.clearCaches();
     };
     const signal = AbortSignal.any([this.#keeping.signal, this.#options.signal]);
     // Rejects only on abort.

@@ -1,7 +1,7 @@
 import type { Topic } from "../../api/contract/index.ts";
 import { isClusterWideEvent } from "../../api/contract/observability/events.ts";
 import { topics } from "../../api/contract/observability/watch.ts";
-import type { Reason } from "../alerts/index.ts";
+import type { AlertReason } from "../alerts/index.ts";
 import type { Rows } from "./tables.ts";
 
 /** Access control for watch rows and alerts: decides which rows a subscriber may see. */
@@ -23,7 +23,7 @@ export type Reader = {
   readonly maySeeAll: boolean;
 };
 
-const commonConcerns: ReadonlySet<string> = new Set<Reason>([
+const commonConcerns: ReadonlySet<string> = new Set<AlertReason>([
   "no_quorum",
   "node_lost",
   "engine_silent",

@@ -3,7 +3,7 @@
 
 import type { Clock } from "../../lib/index.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
-import type { Circumstances } from "../alerts/index.ts";
+import type { AlertInputs } from "../alerts/index.ts";
 import type { EventsBackend } from "../events/event-handlers.ts";
 
 /** A miss is retried, since the node with the event may have been unreachable. */
@@ -35,7 +35,7 @@ export class Recollection {
     return this.#asking.size === 0 ? undefined : Promise.all(this.#asking);
   }
 
-  readonly recall: Circumstances["recall"] = (key, { revision, atMs }) => {
+  readonly recall: AlertInputs["findPastFailure"] = (key, { revision, atMs }) => {
     const { history, clock, onFound, signal } = this.#options;
     const id = `${key} ${revision} ${atMs}`;
     const known = this.#answers.get(id);

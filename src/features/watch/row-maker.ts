@@ -12,20 +12,20 @@ import { type ClusterFacts, serviceView, taskView } from "../../api/views/views-
 import type { ServiceKey } from "../../lib/index.ts";
 import { timeText } from "../../lib/time-text.ts";
 import { earlierRevisions, nodeName, type Service } from "../../model/state/index.ts";
-import type { Concern, Outlook, Sighting } from "../alerts/index.ts";
+import type { AlertEvaluation, Alert as Concern, TaskObservation } from "../alerts/index.ts";
 import type { Contents } from "./tables.ts";
 
-const none: readonly Sighting[] = [];
+const none: readonly TaskObservation[] = [];
 
 /** Builds watch rows from the API views. A row is rebuilt only when its inputs change. */
 export class RowMaker {
   readonly #services = new WeakMap<Service, Memo<LiveService>>();
-  readonly #tasks = new WeakMap<Sighting, Memo<LiveTask>>();
-  readonly #tasksOfService = new WeakMap<readonly Sighting[], Memo<readonly LiveTask[]>>();
+  readonly #tasks = new WeakMap<TaskObservation, Memo<LiveTask>>();
+  readonly #tasksOfService = new WeakMap<readonly TaskObservation[], Memo<readonly LiveTask[]>>();
   readonly #allTasks = new Memo<readonly LiveTask[]>();
   readonly #nodes = new Memo<readonly LiveNode[]>();
 
-  rows(facts: ClusterFacts, outlook: Outlook): Contents {
+  rows(facts: ClusterFacts, outlook: AlertEvaluation): Contents {
     const { state, log } = facts;
     const machines = machinesText(facts);
     // A service's endpoints depend on the nodes, and on the time because certificates expire.
@@ -42,18 +42,18 @@ export class RowMaker {
           quorum: quorumView(facts),
         },
       ],
-      attention: outlook.concerns.map(attentionRow),
+      attention: outlook.alerts.map(attentionRow),
       services: [...state.services].map(([key, service]) => {
-        const sightings = outlook.sightings.get(key) ?? none;
+        const sightings = outlook.taskObservations.get(key) ?? none;
         const unplaced = outlook.unplaced.get(key) ?? 0;
         return memoOf(this.#services, service).of([sightings, unplaced, ...around], () =>
           serviceRow(facts, { key, service, sightings, unplaced }),
         );
       }),
-      tasks: this.#allTasks.of([outlook.sightings, state.services], () =>
+      tasks: this.#allTasks.of([outlook.taskObservations, state.services], () =>
         // Much faster than `flatMap`, which inspects every element.
         ([] as LiveTask[]).concat(
-          ...[...outlook.sightings].map(([key, list]) => this.#taskRows(facts, key, list)),
+          ...[...outlook.taskObservations].map(([key, list]) => this.#taskRows(facts, key, list)),
         ),
       ),
       nodes: this.#nodes.of([machines, state.nodes, state.tasks, ...roles], () =>
@@ -62,7 +62,11 @@ export class RowMaker {
     };
   }
 
-  #taskRows(facts: ClusterFacts, key: ServiceKey, list: readonly Sighting[]): readonly LiveTask[] {
+  #taskRows(
+    facts: ClusterFacts,
+    key: ServiceKey,
+    list: readonly TaskObservation[],
+  ): readonly LiveTask[] {
     const from = [facts.state.services.get(key)];
     return memoOf(this.#tasksOfService, list).of(from, () =>
       list.map((sighting) =>
@@ -81,7 +85,7 @@ function serviceRow(
   of: {
     readonly key: ServiceKey;
     readonly service: Service;
-    readonly sightings: readonly Sighting[];
+    readonly sightings: readonly TaskObservation[];
     readonly unplaced: number;
   },
 ): LiveService {

@@ -1,4 +1,8 @@
-import { type Circumstances, type Concern, Lookout } from "../../../src/features/alerts/index.ts";
+import {
+  type Alert,
+  AlertEvaluator,
+  type AlertInputs,
+} from "../../../src/features/alerts/index.ts";
 import { type NodeId, nodeId } from "../../../src/lib/index.ts";
 import { upgradeStatus } from "../../../src/model/reasons/legacy/failures.ts";
 import type { LogStatus, NodeReport, Observations } from "../../../src/model/state/index.ts";
@@ -19,16 +23,16 @@ export const leading: LogStatus = {
 export class Looking {
   /** Extra report fields, by node. */
   readonly said = new Map<string, Partial<NodeReport>>();
-  own: Partial<Circumstances> = {};
+  own: Partial<AlertInputs> = {};
   readonly #world: World;
-  readonly #lookout = new Lookout();
+  readonly #lookout = new AlertEvaluator();
   readonly #reports = new Map<NodeId, NodeReport>();
 
   constructor(world: World) {
     this.#world = world;
   }
 
-  get circumstances(): Circumstances {
+  get circumstances(): AlertInputs {
     return {
       self: nodeId("n1"),
       state: this.#world.state,
@@ -38,14 +42,14 @@ export class Looking {
       startedAtMs: 0,
       leaderlessSinceMs: undefined,
       warnings: [],
-      intents: [],
-      recall: () => undefined,
+      queuedChanges: [],
+      findPastFailure: () => undefined,
       ...this.own,
     };
   }
 
-  concerns(): readonly Concern[] {
-    return this.#lookout.look(this.circumstances).concerns;
+  concerns(): readonly Alert[] {
+    return this.#lookout.evaluate(this.circumstances).alerts;
   }
 
   /** Returns the cause, remedy and commands of each alert. */

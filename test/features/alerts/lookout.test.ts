@@ -1,5 +1,5 @@
 import t from "tap";
-import { Lookout } from "../../../src/features/alerts/index.ts";
+import { AlertEvaluator } from "../../../src/features/alerts/index.ts";
 import { nodeId, randomBelow, seededRandom } from "../../../src/lib/index.ts";
 import { parseLegacyFailure } from "../../../src/model/reasons/legacy/failures.ts";
 import type { TaskFailure } from "../../../src/model/reasons/schemas.ts";
@@ -159,7 +159,11 @@ t.test(
       cause: '1 of 3 tasks keeps exiting with code 3, after printing "No db. Bye".',
       sinceMs: beganAtMs,
     });
-    t.equal(new Lookout().look(looking.circumstances).concerns[0]?.sinceMs, beganAtMs, "anywhere");
+    t.equal(
+      new AlertEvaluator().evaluate(looking.circumstances).alerts[0]?.sinceMs,
+      beganAtMs,
+      "anywhere",
+    );
     const [first] = world.running();
     if (first !== undefined) world.fail(first.id, crashed);
     t.strictSame(
@@ -167,7 +171,7 @@ t.test(
       ["service/shop/web:crash_loop"],
       "the alert survives a task replacement",
     );
-    t.equal(new Lookout().look(looking.circumstances).concerns[0]?.sinceMs, beganAtMs);
+    t.equal(new AlertEvaluator().evaluate(looking.circumstances).alerts[0]?.sinceMs, beganAtMs);
     t.strictSame(looking.run(10_000), ["service/shop/web:crash_loop", ""]);
   },
 );
@@ -258,8 +262,11 @@ t.test("no rollback is suggested to a revision that failed the same way", async 
   looking.run(60_000);
   set({ restarts: 3, message: crashed });
   const offers = (before: TaskFailure | undefined) => {
-    const { concerns } = new Lookout().look({ ...looking.circumstances, recall: () => before });
-    return concerns[0]?.actions.some(({ kind }) => kind === "rollback");
+    const { alerts } = new AlertEvaluator().evaluate({
+      ...looking.circumstances,
+      findPastFailure: () => before,
+    });
+    return alerts[0]?.actions.some(({ kind }) => kind === "rollback");
   };
   t.strictSame([offers(undefined), offers(parseLegacyFailure(crashed))], [true, false]);
 });

@@ -1,5 +1,5 @@
 import t from "tap";
-import { Lookout } from "../../../src/features/alerts/index.ts";
+import { AlertEvaluator } from "../../../src/features/alerts/index.ts";
 import { Cell } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { TwinWatch } from "../../../src/node/identity/twin-watch.ts";
@@ -184,8 +184,8 @@ t.test("issuer_differs clears when all daemons have the same issuer", async (t) 
     looking.said.set("n1", { httpsPort: 443, issuer: "local" });
     looking.said.set("n2", { httpsPort: 443, issuer });
     const state = { ...world.state, https };
-    const { concerns } = new Lookout().look({ ...looking.circumstances, state });
-    return concerns.map(({ id, cause, remedy }) => [id, cause, remedy]);
+    const { alerts } = new AlertEvaluator().evaluate({ ...looking.circumstances, state });
+    return alerts.map(({ id, cause, remedy }) => [id, cause, remedy]);
   };
   t.strictSame(alertsFor("https://ca.test/directory"), [
     [
@@ -202,8 +202,9 @@ t.test(
   async (t) => {
     const toldAt = (isSaidByLeader: boolean) => {
       const { world, looking } = cluster();
-      const lookout = new Lookout();
-      const look = () => lookout.look(looking.circumstances, { looksAgain: true }).concerns.length;
+      const lookout = new AlertEvaluator();
+      const look = () =>
+        lookout.evaluate(looking.circumstances, { looksAgain: true }).alerts.length;
       world.put(version("web:1", { cpuMillis: 9_000 }));
       if (isSaidByLeader) world.plan();
       return [look(), look()];

@@ -1,6 +1,6 @@
 import t from "tap";
 import type { Alert } from "../../../src/api/contract/index.ts";
-import { scale } from "../../../src/features/alerts/actions.ts";
+import { scaleAction } from "../../../src/features/alerts/actions.ts";
 import { asRemedied, mergedFindings, needsOf, shownState } from "../../../src/ui/model/index.ts";
 import { attention, mirrorOf, put, task } from "./rows.ts";
 
@@ -56,7 +56,7 @@ t.test("scaling presets the count that the service's own alert suggests", async 
   const change = { kind: "scale", service: "shop/web", replicas: 4 } as const;
   const proposed = (...actions: Alert["actions"]) =>
     asRemedied(change, mirrorOf({ attention: put(attention("service/shop/web", { actions })) }));
-  const action = (service: string) => scale(service as Parameters<typeof scale>[0], 3);
+  const action = (service: string) => scaleAction(service as Parameters<typeof scaleAction>[0], 3);
   t.match(proposed(action("shop/web")), { replicas: 3 });
   t.strictSame([proposed(), proposed(action("shop/db"))], [change, change]);
 });
