@@ -1,5 +1,5 @@
 import { withOpenApi } from "../api/server/io/openapi/openapi-handlers.ts";
-import type { AuditWitness } from "../features/audit/io/audit-witness.ts";
+import type { AuditRecorder } from "../features/audit/io/audit-witness.ts";
 import { startAudit } from "../features/audit/io/start-audit.ts";
 import { startDebugging } from "../features/diagnostics/debug/io/start-debugging.ts";
 import { startDiagnostics } from "../features/diagnostics/io/start-diagnostics.ts";
@@ -19,7 +19,7 @@ import { serveApi } from "../node/serve-api.ts";
 import { BrowserDoor } from "../ui/server/io/browser-door.ts";
 import type { Features } from "./start-features.ts";
 
-type Started = Features & { readonly events: EventRecorder; readonly audit: AuditWitness };
+type Started = Features & { readonly events: EventRecorder; readonly audit: AuditRecorder };
 
 /** Starts the features that serve requests, then the API servers. */
 export async function startApi(context: NodeContext, started: Started): Promise<void> {

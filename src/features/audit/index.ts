@@ -3,6 +3,6 @@
  * events.
  */
 export { auditLimits } from "./limits.ts";
-export { fitted, recordOfNote, recordsOf } from "./records.ts";
+export { deriveAuditEvents, noteToAuditEvent, truncateAuditRecord } from "./records.ts";
 export { type AuditSelection, isSelectedRecord } from "./selection.ts";
-export { narrowed, type Stretch } from "./stretches.ts";
+export { type IndexRange, intersectRanges } from "./stretches.ts";

@@ -1,8 +1,11 @@
 /** An inclusive range of Raft log indexes. */
-export type Stretch = { readonly from: number; readonly to: number };
+export type IndexRange = { readonly from: number; readonly to: number };
 
 /** Returns the ranges that are still missing after copying from a peer that lacks `lacked`. */
-export function narrowed(missing: readonly Stretch[], lacked: readonly Stretch[]): Stretch[] {
+export function intersectRanges(
+  missing: readonly IndexRange[],
+  lacked: readonly IndexRange[],
+): IndexRange[] {
   return missing
     .flatMap((each) =>
       lacked.map(({ from, to }) => ({

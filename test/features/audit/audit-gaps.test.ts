@@ -2,8 +2,8 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { auditLimits } from "../../../src/features/audit/index.ts";
-import { AuditGaps } from "../../../src/features/audit/io/audit-gaps.ts";
-import { auditView } from "../../../src/features/audit/io/audit-view.ts";
+import { AuditBackfill } from "../../../src/features/audit/io/audit-gaps.ts";
+import { queryAuditLog } from "../../../src/features/audit/io/audit-view.ts";
 import type { ClusterEvent } from "../../../src/features/events/index.ts";
 import {
   type EventJournal,
@@ -38,7 +38,7 @@ async function write(journal: EventJournal, some: readonly ClusterEvent[]): Prom
 async function viewOf(journal: EventJournal, limit = 1_000) {
   const query = { object: "", action: "", by: "", limit };
   const request = { params: {}, query, body: undefined, author: "local", signal };
-  const { records: found, isWhole } = await auditView(journal, request);
+  const { records: found, isWhole } = await queryAuditLog(journal, request);
   return { isWhole, indexes: found.map(({ index }) => index) };
 }
 
@@ -67,7 +67,7 @@ async function cluster(t: Test) {
     const parts = { self, journal, state, observations, logger, signal };
     return {
       journal,
-      gaps: new AuditGaps({
+      gaps: new AuditBackfill({
         ...parts,
         clock: systemClock,
         network: hub.join(self),

@@ -1,5 +1,5 @@
 import t from "tap";
-import { narrowed, recordsOf } from "../../../src/features/audit/index.ts";
+import { deriveAuditEvents, intersectRanges } from "../../../src/features/audit/index.ts";
 import { objectText, readEvent } from "../../../src/features/events/index.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import {
@@ -27,7 +27,7 @@ function recordsAfter(commands: readonly Command[], by: typeof asker | null = as
   for (const [at, command] of [first, ...commands].entries()) {
     store.apply({ index: at + 1, data: encodeCommand(command, 5, undefined, by ?? undefined) });
   }
-  return entries.flatMap((entry) => recordsOf(entry, { timeMs: 5 }));
+  return entries.flatMap((entry) => deriveAuditEvents(entry, { timeMs: 5 }));
 }
 
 const nowMs = 5;
@@ -99,9 +99,9 @@ t.test("the ranges that a peer also lacks stay missing", async (t) => {
     { from: 1, to: 10 },
     { from: 20, to: 30 },
   ];
-  t.strictSame(narrowed(missing, []), []);
+  t.strictSame(intersectRanges(missing, []), []);
   t.strictSame(
-    narrowed(missing, [
+    intersectRanges(missing, [
       { from: 10, to: 20 },
       { from: 31, to: 99 },
     ]),

@@ -6,15 +6,15 @@ import { CodedError, type NodeId } from "../../../lib/index.ts";
 import { type RpcHost, serveStream, streamProtocol } from "../../../transport/index.ts";
 import { type ClusterEvent, readEvent } from "../../events/index.ts";
 import type { EventJournal } from "../../events/io/event-journal.ts";
-import type { Stretch } from "../index.ts";
+import type { IndexRange } from "../index.ts";
 
 /** At up to 30 kB per record, a frame stays well below the stream's size limit. */
 const recordsPerFrame = 20;
 /** Enough for a full year of records. */
-const answerMs = 300_000;
+const transferTimeoutMs = 300_000;
 
 const index = z.int().nonnegative();
-const stretches = z
+const ranges = z
   .array(z.object({ from: index, to: index }))
   .max(2_048)
   .readonly();
@@ -22,16 +22,16 @@ const stretches = z
 const frameSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("records"), records: z.array(z.unknown()).max(recordsPerFrame) }),
   /** `lacked` lists the ranges that the responding node is missing too. */
-  z.object({ kind: z.literal("end"), lacked: stretches }),
+  z.object({ kind: z.literal("end"), lacked: ranges }),
 ]);
 
 export const auditProtocol = streamProtocol({
   id: "/skein/audit/1",
-  request: stretches,
+  request: ranges,
   response: frameSchema,
   openTimeoutMs: 5_000,
-  timeoutMs: answerMs,
-  handlerTimeoutMs: answerMs,
+  timeoutMs: transferTimeoutMs,
+  handlerTimeoutMs: transferTimeoutMs,
   maxConcurrent: 4,
 });
 
@@ -41,10 +41,10 @@ export const auditProtocol = streamProtocol({
  */
 export type FetchAudit = (
   node: NodeId,
-  missing: readonly Stretch[],
-  take: (records: readonly ClusterEvent[]) => Promise<void>,
+  missing: readonly IndexRange[],
+  onRecords: (records: readonly ClusterEvent[]) => Promise<void>,
   options: Abortable,
-) => Promise<readonly Stretch[]>;
+) => Promise<readonly IndexRange[]>;
 
 /** Serves audit records to nodes that skipped log entries by a snapshot, and returns the client. */
 export function serveAudit(
@@ -53,27 +53,30 @@ export function serveAudit(
   appliedIndex: () => number,
 ): FetchAudit {
   const call = serveStream(host, auditProtocol, async function* (missing, { signal }) {
-    const ahead = { from: appliedIndex() + 1, to: Number.MAX_SAFE_INTEGER };
-    const lacked = [...journal.gaps.map(({ from, to }) => ({ from, to })), ahead];
+    const notYetApplied = { from: appliedIndex() + 1, to: Number.MAX_SAFE_INTEGER };
+    const lacked = [...journal.gaps.map(({ from, to }) => ({ from, to })), notYetApplied];
     const records: ClusterEvent[] = [];
     for await (const record of journal.read(0, { signal })) {
-      if (isIn(missing, record)) records.push(record);
+      if (isInIndexRanges(missing, record)) records.push(record);
       if (records.length === recordsPerFrame) yield { kind: "records", records: records.splice(0) };
     }
     yield { kind: "records", records };
     yield { kind: "end", lacked };
   });
 
-  return async (node, missing, take, options) => {
+  return async (node, missing, onRecords, options) => {
     for await (const frame of call(node, missing, options)) {
       if (frame.kind === "end") return frame.lacked;
       const records = frame.records.flatMap((value) => readEvent(value) ?? []);
-      await take(records.filter((record) => isIn(missing, record)));
+      await onRecords(records.filter((record) => isInIndexRanges(missing, record)));
     }
     throw new CodedError("incomplete", `The response from ${node} was incomplete.`);
   };
 }
 
-export function isIn(stretches: readonly Stretch[], { by, index: at }: ClusterEvent): boolean {
-  return by === "log" && stretches.some(({ from, to }) => at >= from && at <= to);
+export function isInIndexRanges(
+  ranges: readonly IndexRange[],
+  { by, index: at }: ClusterEvent,
+): boolean {
+  return by === "log" && ranges.some(({ from, to }) => at >= from && at <= to);
 }

@@ -9,7 +9,7 @@ import { askerView } from "../../events/io/events-backend.ts";
 import { type AuditSelection, isSelectedRecord } from "../index.ts";
 
 /** Returns the newest matching records in this node's audit log. */
-export async function auditView(
+export async function queryAuditLog(
   journal: EventJournal,
   { query, within, mayRead, signal }: RouteRequest<"listAudit">,
 ): Promise<AuditView> {
@@ -18,7 +18,7 @@ export async function auditView(
     within,
     objects: splitCommaList(query.object),
     reasons: splitCommaList(query.action),
-    askers: splitCommaList(query.by),
+    actors: splitCommaList(query.by),
     types: [],
     sinceMs: msOf(query.since) ?? 0,
     untilMs: msOf(query.until),
@@ -37,17 +37,27 @@ export async function auditView(
 }
 
 function recordView(record: ClusterEvent): AuditRecordView {
-  const { timeMs, asker, reason, object, message, details = [message], key, by, index } = record;
+  const {
+    timeMs,
+    asker: actor,
+    reason,
+    object,
+    message,
+    details = [message],
+    key,
+    by,
+    index,
+  } = record;
   return {
     version: 1,
     id: identityOf(record),
     time: timeText(timeMs),
-    by: asker === undefined ? null : askerView(asker),
+    by: actor === undefined ? null : askerView(actor),
     action: reason,
     object: objectText(object.kind === "namespace" ? { ...object, namespace: undefined } : object),
     namespace: object.namespace ?? null,
     details: [...details],
     index: key === undefined && by === "log" ? index : null,
-    queuedAt: asker?.queuedAtMs === undefined ? null : timeText(asker.queuedAtMs),
+    queuedAt: actor?.queuedAtMs === undefined ? null : timeText(actor.queuedAtMs),
   };
 }

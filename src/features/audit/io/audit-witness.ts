@@ -1,10 +1,10 @@
 import type { Clock } from "../../../lib/index.ts";
 import type { AppliedEntry, ClusterState, StoreWitness } from "../../../model/state/index.ts";
 import type { EventJournal } from "../../events/io/event-journal.ts";
-import { auditLimits, recordsOf } from "../index.ts";
+import { auditLimits, deriveAuditEvents } from "../index.ts";
 
 /** Writes user commands to the audit journal as this node applies them. */
-export class AuditWitness implements StoreWitness {
+export class AuditRecorder implements StoreWitness {
   readonly journal: EventJournal;
   readonly #clock: Clock;
   /** Called when there is a new gap. */
@@ -20,7 +20,8 @@ export class AuditWitness implements StoreWitness {
     if (entry.after.index <= this.journal.lastIndex) return;
     const now = this.#clock.now();
     const timeMs = entry.atMs ?? now;
-    if (timeMs >= now - auditLimits.keepMs) this.journal.record(recordsOf(entry, { timeMs }));
+    if (timeMs >= now - auditLimits.keepMs)
+      this.journal.record(deriveAuditEvents(entry, { timeMs }));
   }
 
   restored(_before: ClusterState, after: ClusterState): void {

@@ -23,19 +23,19 @@ import {
 } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { EventJournal } from "../../events/io/event-journal.ts";
-import { fitted, recordOfNote } from "../index.ts";
+import { noteToAuditEvent, truncateAuditRecord } from "../index.ts";
 
 /** Beyond this, the oldest records stay in the local audit log only. */
-const maxWaiting = 1_000;
+const maxPending = 1_000;
 /** Port forwarding opens a stream per connection. Only the first in this window is recorded. */
-const forwardingMs = 60_000;
+const portForwardWindowMs = 60_000;
 const idLength = 24;
 const resyncMs = 3_600_000;
 const retryMaxMs = 5_000;
 
 const fileSchema = z.object({ version: z.literal(1), notes: z.array(deedCommandSchema) });
 
-export type DeedNotesOptions = Pick<
+export type AuditOutboxOptions = Pick<
   NodeContext,
   "self" | "state" | "submit" | "clock" | "random" | "logger"
 > & {
@@ -49,18 +49,18 @@ export type DeedNotesOptions = Pick<
  * Writes a record to the local audit log at once, and replicates it in the background when there is
  * a quorum and the cluster version supports it.
  */
-export class DeedNotes implements AsyncDisposable {
-  readonly #options: DeedNotesOptions;
+export class AuditOutbox implements AsyncDisposable {
+  readonly #options: AuditOutboxOptions;
   readonly #controller: Controller;
-  #waiting: readonly DeedCommand[];
-  #forwardings: readonly { readonly key: string; readonly untilMs: number }[] = [];
+  #pending: readonly DeedCommand[];
+  #recentForwards: readonly { readonly key: string; readonly untilMs: number }[] = [];
 
-  constructor(options: DeedNotesOptions) {
+  constructor(options: AuditOutboxOptions) {
     this.#options = options;
     const { state, log, clock, logger } = options;
-    this.#waiting = this.#load();
+    this.#pending = this.#load();
     this.#controller = startController({
-      watch: [filterChanges([log, state], () => this.#waiting.length > 0)],
+      watch: [filterChanges([log, state], () => this.#pending.length > 0)],
       reconcile: (pass) => this.#propose(pass),
       resyncMs,
       retryMaxMs,
@@ -71,13 +71,19 @@ export class DeedNotes implements AsyncDisposable {
     });
   }
 
-  note(deed: Deed, by: Asker): void {
+  add(record: Deed, by: Asker): void {
     const { self, journal, state, clock, random } = this.#options;
-    if (deed.action === "port-forward" && this.#isRepeated(JSON.stringify([deed, by]))) return;
+    if (record.action === "port-forward" && this.#isRepeated(JSON.stringify([record, by]))) return;
     const id = randomName(random, idLength);
-    const note: DeedCommand = { kind: "note_deed", id, deed: fitted(deed), by, nowMs: clock.now() };
-    journal.record([recordOfNote(note, { by: self, index: state.get().index })]);
-    this.#keep([...this.#waiting, note].slice(-maxWaiting));
+    const note: DeedCommand = {
+      kind: "note_deed",
+      id,
+      deed: truncateAuditRecord(record),
+      by,
+      nowMs: clock.now(),
+    };
+    journal.record([noteToAuditEvent(note, { by: self, index: state.get().index })]);
+    this.#persist([...this.#pending, note].slice(-maxPending));
     this.#controller.wake();
   }
 
@@ -87,9 +93,11 @@ export class DeedNotes implements AsyncDisposable {
 
   #isRepeated(key: string): boolean {
     const nowMs = this.#options.clock.monotonic();
-    const recent = this.#forwardings.filter(({ untilMs }) => untilMs > nowMs);
+    const recent = this.#recentForwards.filter(({ untilMs }) => untilMs > nowMs);
     if (recent.some((each) => each.key === key)) return true;
-    this.#forwardings = [...recent, { key, untilMs: nowMs + forwardingMs }].slice(-maxWaiting);
+    this.#recentForwards = [...recent, { key, untilMs: nowMs + portForwardWindowMs }].slice(
+      -maxPending,
+    );
     return false;
   }
 
@@ -98,21 +106,21 @@ export class DeedNotes implements AsyncDisposable {
     if (!log.get().hasQuorum || rulesOf(state.get()) < rolesRules) return;
     const done = new Set<DeedCommand>();
     try {
-      for (const note of this.#waiting) {
+      for (const note of this.#pending) {
         // Submitted without a token: the record must be committed even if the token was revoked
         // since.
         await submit(note, { id: note.id, signal });
         done.add(note);
       }
     } finally {
-      if (done.size > 0) this.#keep(this.#waiting.filter((note) => !done.has(note)));
+      if (done.size > 0) this.#persist(this.#pending.filter((note) => !done.has(note)));
     }
   }
 
   /** If the write fails, the records are kept in memory until the daemon exits. */
-  #keep(notes: readonly DeedCommand[]): void {
+  #persist(notes: readonly DeedCommand[]): void {
     const { file, logger } = this.#options;
-    this.#waiting = notes;
+    this.#pending = notes;
     try {
       if (notes.length === 0) removeFileSync(file);
       else writeFileAtomicSync(file, JSON.stringify({ version: 1, notes }));

@@ -8,10 +8,10 @@ import { askerOf } from "../../../model/state/index.ts";
 import type { LocalContext, NodeContext } from "../../../node/context.ts";
 import { openEventJournal } from "../../events/io/event-journal.ts";
 import { auditLimits } from "../index.ts";
-import { AuditGaps } from "./audit-gaps.ts";
+import { AuditBackfill } from "./audit-gaps.ts";
 import { auditHandlers } from "./audit-handlers.ts";
-import { AuditWitness } from "./audit-witness.ts";
-import { DeedNotes } from "./deed-notes.ts";
+import { AuditRecorder as AuditWitness } from "./audit-witness.ts";
+import { AuditOutbox } from "./deed-notes.ts";
 
 /** The storage format version, used as the directory name. */
 const format = "1";
@@ -43,8 +43,8 @@ export function startAudit(
   const { self, paths, state, raft, clock, resources } = context;
   const { journal } = audit;
   const logger = context.logger.child({ part: "audit" });
-  const notes = resources.use(
-    new DeedNotes({
+  const outbox = resources.use(
+    new AuditOutbox({
       ...context,
       journal,
       file: join(paths.audit, "waiting.json"),
@@ -52,15 +52,15 @@ export function startAudit(
       logger,
     }),
   );
-  const gaps = startFilling({ ...context, logger }, audit);
+  const backfill = startBackfill({ ...context, logger }, audit);
   return {
-    note: (deed, asking) => notes.note(deed, askerOf(state.get(), { ...asking, self })),
-    handlers: bindHandlers(auditHandlers, { journal, gaps, clock }),
+    note: (record, caller) => outbox.add(record, askerOf(state.get(), { ...caller, self })),
+    handlers: bindHandlers(auditHandlers, { journal, backfill, clock }),
   };
 }
 
 /** Voters backfill eagerly. The other nodes, which may be many, do so only when queried. */
-function startFilling(context: NodeContext, audit: AuditWitness): AuditGaps {
+function startBackfill(context: NodeContext, audit: AuditWitness): AuditBackfill {
   const { self, raft, clock, logger, resources } = context;
   const { journal } = audit;
   const voters = () => raft.status.get().voters;
@@ -68,7 +68,7 @@ function startFilling(context: NodeContext, audit: AuditWitness): AuditGaps {
   const controller = startController({
     watch: [filterChanges([raft.status], isDue)],
     reconcile: async () => {
-      if (isDue()) await gaps.fill();
+      if (isDue()) await backfill.fill();
     },
     resyncMs,
     retryMaxMs,
@@ -78,7 +78,12 @@ function startFilling(context: NodeContext, audit: AuditWitness): AuditGaps {
     logger,
   });
   resources.use(controller);
-  const gaps: AuditGaps = new AuditGaps({ ...context, journal, voters, signal: controller.signal });
+  const backfill: AuditBackfill = new AuditBackfill({
+    ...context,
+    journal,
+    voters,
+    signal: controller.signal,
+  });
   audit.onGap = () => controller.wake();
-  return gaps;
+  return backfill;
 }
