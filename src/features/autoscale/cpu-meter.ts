@@ -20,25 +20,25 @@ export class CpuMeter {
    */
   measure(tasks: readonly TaskStatus[]): ReadonlyMap<TaskId, number> {
     const atMs = this.#clock.monotonic();
-    const wanted = new Set(tasks.map(({ taskId }) => taskId));
-    const totals = this.#meter.read((task) => wanted.has(task));
-    const counted = new Map<string, number>();
-    const used = new Map<TaskId, number>();
+    const taskIds = new Set(tasks.map(({ taskId }) => taskId));
+    const totals = this.#meter.read((task) => taskIds.has(task));
+    const samples = new Map<string, number>();
+    const usage = new Map<TaskId, number>();
     for (const task of tasks) {
       const cpuMs = totals.get(task.taskId)?.cpuMs;
       if (cpuMs === undefined) continue;
-      counted.set(lifeOf(task), cpuMs);
-      const before = this.#cpuMs.get(lifeOf(task)) ?? cpuMs;
+      samples.set(sampleKey(task), cpuMs);
+      const before = this.#cpuMs.get(sampleKey(task)) ?? cpuMs;
       const cpus = atMs > this.#atMs ? (cpuMs - before) / (atMs - this.#atMs) : 0;
-      used.set(task.taskId, Math.max(0, cpus * 1_000));
+      usage.set(task.taskId, Math.max(0, cpus * 1_000));
     }
-    this.#cpuMs = counted;
+    this.#cpuMs = samples;
     this.#atMs = atMs;
-    return used;
+    return usage;
   }
 }
 
 /** Includes the restart count, so that the CPU time of a restart is not counted as load. */
-function lifeOf({ taskId, restarts }: TaskStatus): string {
+function sampleKey({ taskId, restarts }: TaskStatus): string {
   return `${taskId} ${restarts}`;
 }

@@ -4,7 +4,7 @@ import { z } from "zod";
 
 const amount = z.number().min(0).max(1e9);
 
-const serviceFiguresSchema = z.object({
+const serviceLoadReportSchema = z.object({
   /** Measured at this node's proxy, wherever the replicas run. */
   concurrency: amount,
   /** CPU usage of the replicas that serve on this node. */
@@ -15,7 +15,7 @@ const serviceFiguresSchema = z.object({
 });
 
 /** Averages by service since the node was last polled. Services without any load are omitted. */
-export const nodeFiguresSchema = z.record(z.string(), serviceFiguresSchema);
+export const nodeLoadReportSchema = z.record(z.string(), serviceLoadReportSchema);
 
-export type ServiceFigures = z.infer<typeof serviceFiguresSchema>;
-export type NodeFigures = z.infer<typeof nodeFiguresSchema>;
+export type ServiceLoadReport = z.infer<typeof serviceLoadReportSchema>;
+export type NodeLoadReport = z.infer<typeof nodeLoadReportSchema>;

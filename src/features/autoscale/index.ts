@@ -1,6 +1,6 @@
 /** Autoscaling: the leader derives replica counts from the load metrics of all nodes. */
-export { type NodeFigures, nodeFiguresSchema, type ServiceFigures } from "./figures.ts";
-export { policyOf } from "./need.ts";
+export { type NodeLoadReport, nodeLoadReportSchema, type ServiceLoadReport } from "./figures.ts";
+export { resolveScalingPolicy } from "./need.ts";
 export { ScalingLoop } from "./scaling-loop.ts";
-export { type SupposedLoad, supposeLoad } from "./suppose.ts";
-export { targetsText } from "./texts.ts";
+export { type SimulatedLoad, simulateLoad } from "./suppose.ts";
+export { formatScalingPolicy } from "./texts.ts";

@@ -12,7 +12,7 @@ export type Load = {
   readonly cpuMillis: number;
 };
 
-export type Policy = AutoscaleSpec & {
+export type ScalingPolicy = AutoscaleSpec & {
   /** The millicores that correspond to a `cpuPercent` of 100. */
   readonly cpuBaseMillis: number;
 };
@@ -22,17 +22,26 @@ const tolerance = 1.1;
 /** The floating-point mean of equal numbers can be slightly greater than they are. */
 const roundingError = 1e-9;
 
-export function policyOf(autoscale: AutoscaleSpec, template: TaskTemplate): Policy {
-  const stated = containersOf(template)
+export function resolveScalingPolicy(
+  autoscale: AutoscaleSpec,
+  template: TaskTemplate,
+): ScalingPolicy {
+  const declaredMillis = containersOf(template)
     .filter(({ role }) => role !== "init")
     .map(
       ({ template: { reservations, limits } }) => reservations.cpuMillis ?? limits.cpuMillis ?? 0,
     );
-  return { ...autoscale, cpuBaseMillis: stated.reduce((sum, each) => sum + each, 0) || 1_000 };
+  return {
+    ...autoscale,
+    cpuBaseMillis: declaredMillis.reduce((sum, each) => sum + each, 0) || 1_000,
+  };
 }
 
 /** Returns the fractional replica count that meets the target exactly, ignoring `min` and `max`. */
-export function needOf({ concurrency, cpuPercent, cpuBaseMillis }: Policy, load: Load): number {
+export function fractionalReplicas(
+  { concurrency, cpuPercent, cpuBaseMillis }: ScalingPolicy,
+  load: Load,
+): number {
   return Math.max(
     concurrency === undefined ? 0 : load.concurrency / concurrency,
     cpuPercent === undefined ? 0 : load.cpuMillis / ((cpuBaseMillis * cpuPercent) / 100),
@@ -43,12 +52,14 @@ export function isOverloaded(replicas: number, need: number): boolean {
   return need > replicas * tolerance;
 }
 
-export function enoughFor(policy: Policy, load: Load): number {
-  return awakeWithin(policy, Math.ceil(needOf(policy, load) - roundingError));
+export function requiredReplicas(policy: ScalingPolicy, load: Load): number {
+  return awakeWithin(policy, Math.ceil(fractionalReplicas(policy, load) - roundingError));
 }
 
 /** Returns the replica count at which an awake service settles under a sustained load. */
-export function replicasFor(policy: Policy, load: Load, present: number): number {
-  const enough = enoughFor(policy, load);
-  return enough < present || isOverloaded(present, needOf(policy, load)) ? enough : present;
+export function steadyStateReplicas(policy: ScalingPolicy, load: Load, current: number): number {
+  const required = requiredReplicas(policy, load);
+  return required < current || isOverloaded(current, fractionalReplicas(policy, load))
+    ? required
+    : current;
 }

@@ -18,31 +18,31 @@ import {
   type Task,
   type TaskStatus,
 } from "../../model/state/index.ts";
-import type { NodeFigures } from "./figures.ts";
-import type { Reading } from "./scaler.ts";
+import type { NodeLoadReport } from "./figures.ts";
+import type { LoadSample } from "./scaler.ts";
 
 /** The result of polling all nodes once. */
-export type Round = {
+export type PollRound = {
   readonly state: ClusterState;
   readonly observations: Observations;
   /** The report of every relevant node, or undefined if the node did not respond. */
-  readonly figures: ReadonlyMap<NodeId, NodeFigures | undefined>;
+  readonly reports: ReadonlyMap<NodeId, NodeLoadReport | undefined>;
   /** Monotonic. */
   readonly atMs: number;
 };
 
 /** Builds the sample of one service. `tasks` are its tasks whose desired state is running. */
-export function readingOf(
-  round: Round,
+export function sampleService(
+  round: PollRound,
   service: Service,
   tasks: readonly Task[],
-): Reading & { readonly ports: ListeningPorts } {
+): LoadSample & { readonly ports: ListeningPorts } {
   const key = keyOf(service.spec);
-  const parts = [...round.figures.values()].flatMap((figures) => figures?.[key] ?? []);
+  const parts = [...round.reports.values()].flatMap((reports) => reports?.[key] ?? []);
   const serving = tasks
     .flatMap((task) => statusOf(round.observations, task) ?? [])
     .filter(isServing);
-  const portsOf = (protocol: keyof ListeningPorts) =>
+  const listPorts = (protocol: keyof ListeningPorts) =>
     [...new Set(serving.flatMap(({ network }) => network?.[protocol] ?? []))].slice(
       0,
       maxListeningPorts,
@@ -56,20 +56,21 @@ export function readingOf(
     },
     // Startup time does not count as idle time.
     isUsed: serving.length === 0 || parts.some(({ isUsed }) => isUsed),
-    missing: whatIsMissing(round, key),
-    whyNotFewer:
+    missing: describeMissingReports(round, key),
+    scaleDownBlocker:
       serving.length === 0
         ? "No replica was serving at the last poll."
-        : updateUnderWay(service, tasks),
-    whyAwake: whyAwake(round, service, serving),
-    ports: { tcp: portsOf("tcp"), udp: portsOf("udp") },
+        : findRolloutBlocker(service, tasks),
+    sleepBlocker: findSleepBlocker(round, service, serving),
+    ports: { tcp: listPorts("tcp"), udp: listPorts("udp") },
   };
 }
 
-function whatIsMissing({ state, figures }: Round, key: string): string | undefined {
-  for (const [node, ofNode] of figures) {
-    const why = ofNode === undefined ? "its daemon is not responding" : ofNode[key]?.missing;
-    if (why !== undefined) return `Metrics from ${nodeName(state, node)} are missing: ${why}.`;
+function describeMissingReports({ state, reports }: PollRound, key: string): string | undefined {
+  for (const [node, report] of reports) {
+    const reason = report === undefined ? "its daemon is not responding" : report[key]?.missing;
+    if (reason !== undefined)
+      return `Metrics from ${nodeName(state, node)} are missing: ${reason}.`;
   }
   return undefined;
 }
@@ -78,13 +79,13 @@ function whatIsMissing({ state, figures }: Round, key: string): string | undefin
  * Blocks scale-down during a rollout: old replicas would stop first, leaving only an unproven
  * revision.
  */
-function updateUnderWay(service: Service, tasks: readonly Task[]): string | undefined {
-  const isOver = tasks.every(({ revision }) => isAlike(service, revision, service.revision));
-  return isOver ? undefined : "A rollout is in progress.";
+function findRolloutBlocker(service: Service, tasks: readonly Task[]): string | undefined {
+  const isComplete = tasks.every(({ revision }) => isAlike(service, revision, service.revision));
+  return isComplete ? undefined : "A rollout is in progress.";
 }
 
-function whyAwake(
-  { state, observations }: Round,
+function findSleepBlocker(
+  { state, observations }: PollRound,
   { spec }: Service,
   serving: readonly TaskStatus[],
 ): string | undefined {
@@ -95,11 +96,11 @@ function whyAwake(
   if (!listens || wayPastProxy(spec.template) !== undefined) {
     return "Cannot scale to zero: it listens on no port through which the proxy could wake it.";
   }
-  const away = state.nodes
+  const stoppedNode = state.nodes
     .values()
     .find(({ id }) => standingOf(observations.members.get(id)) === "ended");
   return (
-    away &&
-    `Cannot scale to zero: the daemon on ${away.name} is down and could not wake it. Start the daemon, or run: skein node rm ${away.name}`
+    stoppedNode &&
+    `Cannot scale to zero: the daemon on ${stoppedNode.name} is down and could not wake it. Start the daemon, or run: skein node rm ${stoppedNode.name}`
   );
 }

@@ -1,11 +1,17 @@
 // The autoscaling algorithm for one service: a moving average with surge detection and a cooldown.
 
 import { durationLiteral } from "../../lib/units.ts";
-import { enoughFor, type Load, needOf, type Policy, replicasFor } from "./need.ts";
-import { loadText, secondsText } from "./texts.ts";
+import {
+  fractionalReplicas,
+  type Load,
+  requiredReplicas,
+  type ScalingPolicy,
+  steadyStateReplicas,
+} from "./need.ts";
+import { formatScalingLoad, formatWholeSeconds } from "./texts.ts";
 
 /** One load sample of a service. The string fields hold complete sentences. */
-export type Reading = {
+export type LoadSample = {
   /** Monotonic. */
   readonly atMs: number;
   readonly replicas: number;
@@ -15,14 +21,14 @@ export type Reading = {
   readonly isUsed: boolean;
   /** Set if metrics are missing, so that the real load may be higher. */
   readonly missing?: string | undefined;
-  readonly whyNotFewer?: string | undefined;
-  readonly whyAwake?: string | undefined;
+  readonly scaleDownBlocker?: string | undefined;
+  readonly sleepBlocker?: string | undefined;
 };
 
 /** The desired replica count, which may equal the current one, and the reason for it. */
-export type Verdict = { readonly replicas: number; readonly reason: string };
+export type ScalingDecision = { readonly replicas: number; readonly reason: string };
 
-type Stretch = { readonly fromMs: number; readonly toMs: number; readonly load: Load };
+type Interval = { readonly fromMs: number; readonly toMs: number; readonly load: Load };
 
 /** A load whose replicas are retained for one cooldown after `atMs`. */
 type Peak = { readonly atMs: number; readonly load: Load };
@@ -31,17 +37,17 @@ type Peak = { readonly atMs: number; readonly load: Load };
  * A load of this multiple of the target, for this fraction of a window, bypasses the moving
  * average.
  */
-const surge = { times: 2, windowFraction: 1 / 3 };
+const surge = { factor: 2, windowFraction: 1 / 3 };
 
 /**
  * Makes the scaling decisions for one awake service. It starts as if it had just scaled in both
  * directions, so a new leader does not undo its predecessor's decision and need not compare clocks.
  */
 export class Scaler {
-  readonly #policy: Policy;
-  #last: Reading;
+  readonly #policy: ScalingPolicy;
+  #last: LoadSample;
   /** The sample intervals that overlap the last window. */
-  #stretches: readonly Stretch[] = [];
+  #intervals: readonly Interval[] = [];
   /** The peaks within the last cooldown that no later peak has reached, highest first. */
   #peaks: readonly Peak[] = [];
   /**
@@ -49,107 +55,128 @@ export class Scaler {
    * short.
    */
   #risesUntilMs = Number.NEGATIVE_INFINITY;
-  #growsFromMs: number;
-  #shrinksFromMs: number;
-  #sleepsFromMs: number;
+  #scaleUpAfterMs: number;
+  #scaleDownAfterMs: number;
+  #sleepAfterMs: number;
 
-  constructor(policy: Policy, first: Reading) {
+  constructor(policy: ScalingPolicy, first: LoadSample) {
     this.#policy = policy;
     this.#last = first;
-    this.#growsFromMs = first.atMs + policy.windowMs;
-    this.#shrinksFromMs = first.atMs + policy.cooldownMs;
-    this.#sleepsFromMs = first.atMs + policy.idleMs;
+    this.#scaleUpAfterMs = first.atMs + policy.windowMs;
+    this.#scaleDownAfterMs = first.atMs + policy.cooldownMs;
+    this.#sleepAfterMs = first.atMs + policy.idleMs;
   }
 
-  judge(reading: Reading): Verdict {
+  decide(sample: LoadSample): ScalingDecision {
     const policy = this.#policy;
-    const { atMs, replicas } = reading;
-    const { mean, peak } = this.#measure(reading);
-    this.#putOff(reading);
-    this.#last = reading;
+    const { atMs, replicas } = sample;
+    const { mean, peak } = this.#measure(sample);
+    this.#updateDelays(sample);
+    this.#last = sample;
 
-    const seen = `Average over ${durationLiteral(policy.windowMs)}: ${loadText(policy, mean)}.`;
-    const stay = (why?: string) => ({ replicas, reason: why ? `${seen} ${why}` : seen });
+    const summary = `Average over ${durationLiteral(policy.windowMs)}: ${formatScalingLoad(policy, mean)}.`;
+    const hold = (detail?: string) => ({
+      replicas,
+      reason: detail ? `${summary} ${detail}` : summary,
+    });
     const isRising = atMs < this.#risesUntilMs;
-    const wanted = isRising ? enoughFor(policy, mean) : replicasFor(policy, mean, replicas);
-    const lasting = this.#lastingLoad(reading);
-    const isSurge = isRising || needOf(policy, lasting) >= surge.times * replicas;
-    const mayGrow = atMs >= this.#growsFromMs;
-    if (isSurge && mayGrow && enoughFor(policy, lasting) > Math.max(wanted, replicas)) {
-      const time = secondsText(policy.windowMs * surge.windowFraction);
-      const reason = `For about ${time}: at least ${loadText(policy, lasting)}.`;
-      return { replicas: enoughFor(policy, lasting), reason };
+    const desired = isRising
+      ? requiredReplicas(policy, mean)
+      : steadyStateReplicas(policy, mean, replicas);
+    const sustained = this.#sustainedLoad(sample);
+    const isSurge = isRising || fractionalReplicas(policy, sustained) >= surge.factor * replicas;
+    const canScaleUp = atMs >= this.#scaleUpAfterMs;
+    if (
+      isSurge &&
+      canScaleUp &&
+      requiredReplicas(policy, sustained) > Math.max(desired, replicas)
+    ) {
+      const time = formatWholeSeconds(policy.windowMs * surge.windowFraction);
+      const reason = `For about ${time}: at least ${formatScalingLoad(policy, sustained)}.`;
+      return { replicas: requiredReplicas(policy, sustained), reason };
     }
-    if (wanted > replicas) {
-      if (mayGrow) return { replicas: wanted, reason: seen };
-      return stay(`Can scale up in ${secondsText(this.#growsFromMs - atMs)}.`);
+    if (desired > replicas) {
+      if (canScaleUp) return { replicas: desired, reason: summary };
+      return hold(`Can scale up in ${formatWholeSeconds(this.#scaleUpAfterMs - atMs)}.`);
     }
-    const hindrance = reading.missing ?? reading.whyNotFewer;
-    if (hindrance !== undefined) return stay(`${hindrance} Scale-down is paused.`);
+    const blocker = sample.missing ?? sample.scaleDownBlocker;
+    if (blocker !== undefined) return hold(`${blocker} Scale-down is paused.`);
 
-    const isIdle = policy.min === 0 && wanted === 1 && !reading.isUsed;
-    if (isIdle && reading.whyAwake === undefined && atMs >= this.#sleepsFromMs) {
+    const isIdle = policy.min === 0 && desired === 1 && !sample.isUsed;
+    if (isIdle && sample.sleepBlocker === undefined && atMs >= this.#sleepAfterMs) {
       return { replicas: 0, reason: `Idle for ${durationLiteral(policy.idleMs)}.` };
     }
     const cooldown = durationLiteral(policy.cooldownMs);
-    const enough = enoughFor(policy, peak);
-    if (enough < replicas && atMs >= this.#shrinksFromMs) {
-      return { replicas: enough, reason: `For ${cooldown}: at most ${loadText(policy, peak)}.` };
+    const required = requiredReplicas(policy, peak);
+    if (required < replicas && atMs >= this.#scaleDownAfterMs) {
+      return {
+        replicas: required,
+        reason: `For ${cooldown}: at most ${formatScalingLoad(policy, peak)}.`,
+      };
     }
-    if (wanted < replicas)
-      return stay(`Scales down once the load has stayed this low for ${cooldown}.`);
-    if (!isIdle) return stay();
-    return stay(reading.whyAwake ?? `Scales to zero in ${secondsText(this.#sleepsFromMs - atMs)}.`);
+    if (desired < replicas)
+      return hold(`Scales down once the load has stayed this low for ${cooldown}.`);
+    if (!isIdle) return hold();
+    return hold(
+      sample.sleepBlocker ?? `Scales to zero in ${formatWholeSeconds(this.#sleepAfterMs - atMs)}.`,
+    );
   }
 
   /** Returns the average load of the last window, and of the busiest window within the cooldown. */
-  #measure({ atMs, load }: Reading): { readonly mean: Load; readonly peak: Load } {
+  #measure({ atMs, load }: LoadSample): { readonly mean: Load; readonly peak: Load } {
     const policy = this.#policy;
     const fromMs = atMs - policy.windowMs;
     const newest = { fromMs: this.#last.atMs, toMs: atMs, load };
-    this.#stretches = [...this.#stretches.filter(({ toMs }) => toMs > fromMs), newest];
-    const mean = meanSince(fromMs, this.#stretches);
+    this.#intervals = [...this.#intervals.filter(({ toMs }) => toMs > fromMs), newest];
+    const mean = meanSince(fromMs, this.#intervals);
     this.#peaks = this.#peaks.filter((peak) => peak.atMs >= atMs - policy.cooldownMs);
-    this.#notePeak({ atMs: fromMs, load: mean });
+    this.#recordPeak({ atMs: fromMs, load: mean });
     // The average lags behind a drop. The load that remains is dated now, not one window ago.
-    this.#notePeak({ atMs, load: needOf(policy, load) < needOf(policy, mean) ? load : mean });
+    this.#recordPeak({
+      atMs,
+      load: fractionalReplicas(policy, load) < fractionalReplicas(policy, mean) ? load : mean,
+    });
     return { mean, peak: this.#peaks[0]?.load ?? mean };
   }
 
-  #notePeak(next: Peak): void {
-    const need = ({ load }: Peak) => needOf(this.#policy, load);
+  #recordPeak(next: Peak): void {
+    const need = ({ load }: Peak) => fractionalReplicas(this.#policy, load);
     const others = this.#peaks.filter((peak) => peak.atMs > next.atMs || need(peak) > need(next));
     this.#peaks = [...others, next].sort((a, b) => need(b) - need(a));
   }
 
   /** Returns the minimum load over the surge fraction of the last window. */
-  #lastingLoad({ atMs, load }: Reading): Load {
+  #sustainedLoad({ atMs, load }: LoadSample): Load {
     const policy = this.#policy;
-    return this.#stretches
+    return this.#intervals
       .filter(({ toMs }) => toMs > atMs - policy.windowMs * surge.windowFraction)
-      .map((stretch) => stretch.load)
-      .reduce((least, each) => (needOf(policy, each) < needOf(policy, least) ? each : least), load);
+      .map((interval) => interval.load)
+      .reduce(
+        (least, each) =>
+          fractionalReplicas(policy, each) < fractionalReplicas(policy, least) ? each : least,
+        load,
+      );
   }
 
   /**
    * Delays run from when a change is observed, because the outcome of a proposal is not always
    * known.
    */
-  #putOff({ atMs, replicas, isUsed, missing }: Reading): void {
+  #updateDelays({ atMs, replicas, isUsed, missing }: LoadSample): void {
     const { windowMs, cooldownMs, idleMs } = this.#policy;
     const hasGrown = replicas > this.#last.replicas;
     const mayNeedAll = hasGrown || missing !== undefined;
     if (hasGrown) this.#risesUntilMs = atMs + windowMs;
-    if (replicas < this.#last.replicas) this.#growsFromMs = atMs + windowMs;
-    if (mayNeedAll) this.#shrinksFromMs = atMs + cooldownMs;
-    if (mayNeedAll || isUsed) this.#sleepsFromMs = atMs + idleMs;
+    if (replicas < this.#last.replicas) this.#scaleUpAfterMs = atMs + windowMs;
+    if (mayNeedAll) this.#scaleDownAfterMs = atMs + cooldownMs;
+    if (mayNeedAll || isUsed) this.#sleepAfterMs = atMs + idleMs;
   }
 }
 
-function meanSince(sinceMs: number, stretches: readonly Stretch[]): Load {
-  const sum = (of: (load: Load) => number) =>
-    stretches.reduce(
-      (all, { fromMs, toMs, load }) => all + of(load) * (toMs - Math.max(fromMs, sinceMs)),
+function meanSince(sinceMs: number, intervals: readonly Interval[]): Load {
+  const sum = (select: (load: Load) => number) =>
+    intervals.reduce(
+      (all, { fromMs, toMs, load }) => all + select(load) * (toMs - Math.max(fromMs, sinceMs)),
       0,
     );
   const ms = sum(() => 1) || 1;

@@ -19,37 +19,37 @@ import {
   type Task,
 } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
-import type { NodeFigures } from "./figures.ts";
-import { policyOf } from "./need.ts";
-import { type Round, readingOf } from "./reading.ts";
+import type { NodeLoadReport } from "./figures.ts";
+import { resolveScalingPolicy } from "./need.ts";
+import { type PollRound, sampleService } from "./reading.ts";
 import { Scaler } from "./scaler.ts";
 
 const roundsPerWindow = 5;
-const maxPauseMs = 2_000;
+const maxIntervalMs = 2_000;
 /** A proxy keeps serving while its daemon is down. After this long its unknown load is ignored. */
-const daemonAwayMs = 300_000;
+const daemonDownGraceMs = 300_000;
 /** Shorter gaps in the metrics, such as a daemon restart, cause no warning. */
 const warnAfterMs = 15_000;
 
-export type Step = Extract<Command, { readonly kind: "autoscale_service" }>;
+export type AutoscaleCommand = Extract<Command, { readonly kind: "autoscale_service" }>;
 
 type ScalingLoopOptions = Pick<
   NodeContext,
   "state" | "observations" | "clock" | "logger" | "isLeader"
 > & {
   /** Rejects quickly if the node does not respond. */
-  readonly figuresOf: (node: NodeId, options: Abortable) => Promise<NodeFigures>;
-  readonly submit: (step: Step, options: Abortable) => Promise<unknown>;
+  readonly fetchLoad: (node: NodeId, options: Abortable) => Promise<NodeLoadReport>;
+  readonly submit: (command: AutoscaleCommand, options: Abortable) => Promise<unknown>;
   readonly onMissing: (service: ServiceKey, message: string) => void;
 };
 
-type Awake = {
+type AwakeService = {
   readonly key: ServiceKey;
   readonly service: Service;
   readonly autoscale: AutoscaleSpec;
 };
 
-type Watched = {
+type TrackedService = {
   /** The service's version. A change by a user resets the windows. */
   readonly version: number;
   readonly scaler: Scaler;
@@ -64,10 +64,10 @@ type Watched = {
 export class ScalingLoop implements AsyncDisposable {
   readonly #options: ScalingLoopOptions;
   readonly #controller: Controller;
-  readonly #watched = new Map<ServiceKey, Watched>();
+  readonly #tracked = new Map<ServiceKey, TrackedService>();
   readonly #running = new AsyncDisposableStack();
   #nextRoundAtMs = Number.NEGATIVE_INFINITY;
-  #answers: Round["figures"] = new Map();
+  #lastReports: PollRound["reports"] = new Map();
 
   constructor(options: ScalingLoopOptions) {
     this.#options = options;
@@ -76,19 +76,19 @@ export class ScalingLoop implements AsyncDisposable {
       watch: [isLeader, state],
       reconcile: (pass) => this.#reconcile(pass),
       delayMs: () => this.#nextRoundAtMs - clock.monotonic(),
-      retryMaxMs: maxPauseMs,
+      retryMaxMs: maxIntervalMs,
       failureMessage: "autoscaling failed",
       clock,
       logger,
     });
     this.#running.use(this.#controller);
-    this.#running.defer(isLeader.subscribe(() => this.#watched.clear()));
+    this.#running.defer(isLeader.subscribe(() => this.#tracked.clear()));
     this.#running.defer(state.subscribe(() => this.#forgetChanged()));
   }
 
   /** Returns the reason for the latest decision on a service. */
   explain(service: ServiceKey): string | undefined {
-    return this.#watched.get(service)?.reason;
+    return this.#tracked.get(service)?.reason;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -96,22 +96,24 @@ export class ScalingLoop implements AsyncDisposable {
   }
 
   async #reconcile({ signal }: Abortable): Promise<void> {
-    const pauses = this.#awake().map(({ autoscale }) => autoscale.windowMs / roundsPerWindow);
-    if (pauses.length === 0) {
-      this.#answers = new Map();
+    const intervals = this.#listAwake().map(
+      ({ autoscale }) => autoscale.windowMs / roundsPerWindow,
+    );
+    if (intervals.length === 0) {
+      this.#lastReports = new Map();
       return;
     }
     try {
-      await this.#round(signal);
+      await this.#runRound(signal);
     } finally {
-      this.#nextRoundAtMs = this.#options.clock.monotonic() + Math.min(maxPauseMs, ...pauses);
+      this.#nextRoundAtMs = this.#options.clock.monotonic() + Math.min(maxIntervalMs, ...intervals);
       this.#controller.wake();
     }
   }
 
-  #awake(): readonly Awake[] {
+  #listAwake(): readonly AwakeService[] {
     const { isLeader, state } = this.#options;
-    const awake: Awake[] = [];
+    const awake: AwakeService[] = [];
     for (const [key, service] of isLeader.get() ? state.get().services : []) {
       const autoscale = autoscaleOf(service);
       if (autoscale !== undefined && !isAsleep(service)) awake.push({ key, service, autoscale });
@@ -120,76 +122,77 @@ export class ScalingLoop implements AsyncDisposable {
   }
 
   #forgetChanged(): void {
-    for (const [key, { version }] of this.#watched) {
+    for (const [key, { version }] of this.#tracked) {
       const service = this.#options.state.get().services.get(key);
-      if (service?.version !== version || isAsleep(service)) this.#watched.delete(key);
+      if (service?.version !== version || isAsleep(service)) this.#tracked.delete(key);
     }
   }
 
-  async #round(signal: AbortSignal): Promise<void> {
+  async #runRound(signal: AbortSignal): Promise<void> {
     const { state, observations, submit, clock } = this.#options;
-    const figures = await this.#gather(signal);
+    const reports = await this.#pollNodes(signal);
     signal.throwIfAborted();
     const round = {
       state: state.get(),
       observations: observations.get(),
-      figures,
+      reports,
       atMs: clock.monotonic(),
     };
-    const wanted = round.state.tasks.values().filter(({ desired }) => desired === "running");
-    const tasks = Map.groupBy(wanted, ({ service }) => service);
-    const steps = this.#awake().flatMap(
-      (each) => this.#judge(round, each, tasks.get(each.key) ?? []) ?? [],
+    const running = round.state.tasks.values().filter(({ desired }) => desired === "running");
+    const tasks = Map.groupBy(running, ({ service }) => service);
+    const commands = this.#listAwake().flatMap(
+      (each) => this.#decide(round, each, tasks.get(each.key) ?? []) ?? [],
     );
-    await Promise.all(steps.map((step) => submit(step, { signal })));
+    await Promise.all(commands.map((command) => submit(command, { signal })));
   }
 
-  async #gather(signal: AbortSignal): Promise<Round["figures"]> {
-    const { state, observations, figuresOf, clock } = this.#options;
-    const answers = new Map<NodeId, NodeFigures | undefined>();
-    const ask = async (node: NodeId) => {
+  async #pollNodes(signal: AbortSignal): Promise<PollRound["reports"]> {
+    const { state, observations, fetchLoad, clock } = this.#options;
+    const reports = new Map<NodeId, NodeLoadReport | undefined>();
+    const poll = async (node: NodeId) => {
       const member = observations.get().members.get(node);
-      const standing = standingOf(member);
-      if (member === undefined || standing === undefined) return;
-      if (standing !== "ended")
-        answers.set(node, await figuresOf(node, { signal }).catch(() => undefined));
-      else if (elapsedMs(member.sinceMs, clock.now()) < daemonAwayMs) answers.set(node, undefined);
+      const status = standingOf(member);
+      if (member === undefined || status === undefined) return;
+      if (status !== "ended")
+        reports.set(node, await fetchLoad(node, { signal }).catch(() => undefined));
+      else if (elapsedMs(member.sinceMs, clock.now()) < daemonDownGraceMs)
+        reports.set(node, undefined);
     };
-    await Promise.all(state.get().nodes.keys().map(ask));
+    await Promise.all(state.get().nodes.keys().map(poll));
     // A missing report falls back to the previous one: in a large cluster, some node is late in
     // every cooldown.
-    const before = this.#answers;
-    this.#answers = answers;
-    return new Map([...answers].map(([node, figures]) => [node, figures ?? before.get(node)]));
+    const before = this.#lastReports;
+    this.#lastReports = reports;
+    return new Map([...reports].map(([node, reports]) => [node, reports ?? before.get(node)]));
   }
 
-  #judge(
-    round: Round,
-    { key, service, autoscale }: Awake,
+  #decide(
+    round: PollRound,
+    { key, service, autoscale }: AwakeService,
     tasks: readonly Task[],
-  ): Step | undefined {
-    const reading = readingOf(round, service, tasks);
-    const watched = this.#watched.get(key);
+  ): AutoscaleCommand | undefined {
+    const sample = sampleService(round, service, tasks);
+    const tracked = this.#tracked.get(key);
     const warnsAtMs = round.atMs + warnAfterMs;
-    if (watched === undefined) {
-      const scaler = new Scaler(policyOf(autoscale, service.spec.template), reading);
-      this.#watched.set(key, { version: service.version, scaler, warnsAtMs });
+    if (tracked === undefined) {
+      const scaler = new Scaler(resolveScalingPolicy(autoscale, service.spec.template), sample);
+      this.#tracked.set(key, { version: service.version, scaler, warnsAtMs });
       return undefined;
     }
-    if (reading.missing === undefined) watched.warnsAtMs = warnsAtMs;
-    else if (round.atMs >= watched.warnsAtMs) {
-      watched.warnsAtMs = Number.POSITIVE_INFINITY;
-      this.#options.onMissing(key, reading.missing);
+    if (sample.missing === undefined) tracked.warnsAtMs = warnsAtMs;
+    else if (round.atMs >= tracked.warnsAtMs) {
+      tracked.warnsAtMs = Number.POSITIVE_INFINITY;
+      this.#options.onMissing(key, sample.missing);
     }
-    const verdict = watched.scaler.judge(reading);
-    watched.reason = verdict.reason;
-    if (verdict.replicas === reading.replicas) return undefined;
+    const decision = tracked.scaler.decide(sample);
+    tracked.reason = decision.reason;
+    if (decision.replicas === sample.replicas) return undefined;
     return {
       kind: "autoscale_service",
       service: key,
       basedOn: scalingVersion(service),
-      ...verdict,
-      ...(verdict.replicas === 0 && { ports: reading.ports }),
+      ...decision,
+      ...(decision.replicas === 0 && { ports: sample.ports }),
     };
   }
 }

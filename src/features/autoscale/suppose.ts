@@ -6,11 +6,11 @@ import {
   replicasOf,
   scalingVersion,
 } from "../../model/state/index.ts";
-import { policyOf, replicasFor } from "./need.ts";
-import type { Step } from "./scaling-loop.ts";
-import { loadText } from "./texts.ts";
+import { resolveScalingPolicy, steadyStateReplicas } from "./need.ts";
+import type { AutoscaleCommand } from "./scaling-loop.ts";
+import { formatScalingLoad } from "./texts.ts";
 
-export type SupposedLoad = {
+export type SimulatedLoad = {
   readonly service: ServiceKey;
   readonly concurrency?: number | undefined;
   readonly cpuMillis?: number | undefined;
@@ -20,10 +20,10 @@ export type SupposedLoad = {
  * Predicts how a service would scale under a sustained load. Returns an error message if that load
  * cannot scale it.
  */
-export function supposeLoad(
+export function simulateLoad(
   state: ClusterState,
-  { service: key, concurrency = 0, cpuMillis = 0 }: SupposedLoad,
-): Step | string {
+  { service: key, concurrency = 0, cpuMillis = 0 }: SimulatedLoad,
+): AutoscaleCommand | string {
   const service = state.services.get(key);
   if (service === undefined) return `Service ${key} not found. See: skein ls`;
   if (service.spec.isStopped) return `${key} is stopped. Start it with: skein start ${key}`;
@@ -35,23 +35,23 @@ export function supposeLoad(
   if (concurrency > 0 && autoscale.concurrency === undefined && autoscale.min > 0) {
     return `${key} does not scale by requests. Specify CPUs, such as ${key}=2cpu`;
   }
-  const step = {
+  const command = {
     kind: "autoscale_service",
     service: key,
     basedOn: scalingVersion(service),
   } as const;
   if (autoscale.min === 0 && concurrency + cpuMillis === 0) {
     return {
-      ...step,
+      ...command,
       replicas: 0,
       reason: `no load: scales to zero after ${durationLiteral(autoscale.idleMs)}`,
     };
   }
-  const policy = policyOf(autoscale, service.spec.template);
+  const policy = resolveScalingPolicy(autoscale, service.spec.template);
   const load = { concurrency, cpuMillis };
-  const present = replicasOf(service);
-  const replicas = replicasFor(policy, load, Math.max(1, present));
-  const takes = durationLiteral(replicas > present ? policy.windowMs : policy.cooldownMs);
-  const when = replicas === present ? "" : `, after about ${takes}`;
-  return { ...step, replicas, reason: `${loadText(policy, load)}${when}` };
+  const current = replicasOf(service);
+  const replicas = steadyStateReplicas(policy, load, Math.max(1, current));
+  const delay = durationLiteral(replicas > current ? policy.windowMs : policy.cooldownMs);
+  const when = replicas === current ? "" : `, after about ${delay}`;
+  return { ...command, replicas, reason: `${formatScalingLoad(policy, load)}${when}` };
 }

@@ -1,22 +1,24 @@
 import { counted } from "../../lib/index.ts";
 import { durationLiteral, formatCpus } from "../../lib/units.ts";
-import { isOverloaded, type Load, needOf, type Policy } from "./need.ts";
+import { fractionalReplicas, isOverloaded, type Load, type ScalingPolicy } from "./need.ts";
 
 /** Formats the metrics that a service scales by: `200 concurrent requests (20 per replica)`. */
-export function loadText(policy: Policy, load: Load): string {
+export function formatScalingLoad(policy: ScalingPolicy, load: Load): string {
   const { concurrency, cpuPercent, cpuBaseMillis, max } = policy;
-  const requests = counted(rounded(load.concurrency, 1), "concurrent request");
+  const requests = counted(round(load.concurrency, 1), "concurrent request");
   const parts = [
     concurrency && `${requests} (${concurrency} per replica)`,
     cpuPercent &&
       `${formatCpus(load.cpuMillis)} (${formatCpus((cpuBaseMillis * cpuPercent) / 100)} per replica)`,
   ];
   const text = parts.filter(Boolean).join(" and ") || requests;
-  return isOverloaded(max, needOf(policy, load)) ? `${text}, too much for \`max: ${max}\`` : text;
+  return isOverloaded(max, fractionalReplicas(policy, load))
+    ? `${text}, too much for \`max: ${max}\``
+    : text;
 }
 
 /** Formats a scaling policy as a sentence, including its defaults. */
-export function targetsText(policy: Policy): string {
+export function formatScalingPolicy(policy: ScalingPolicy): string {
   const { min, max, concurrency, cpuPercent, cpuBaseMillis, windowMs, cooldownMs, idleMs } = policy;
   const parts = [
     `From ${min} to ${counted(max, "replica")}`,
@@ -29,10 +31,10 @@ export function targetsText(policy: Policy): string {
   return `${parts.filter(Boolean).join(", ")}.`;
 }
 
-export function secondsText(ms: number): string {
+export function formatWholeSeconds(ms: number): string {
   return durationLiteral(Math.ceil(ms / 1_000) * 1_000);
 }
 
-function rounded(value: number, digits: number): number {
+function round(value: number, digits: number): number {
   return Number(value.toFixed(digits));
 }

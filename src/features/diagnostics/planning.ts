@@ -26,7 +26,7 @@ import {
   whatWouldHelp,
   withoutLost,
 } from "../../scheduler/index.ts";
-import { type SupposedLoad, supposeLoad } from "../autoscale/index.ts";
+import { type SimulatedLoad, simulateLoad } from "../autoscale/index.ts";
 
 /** Dry runs of the scheduler, for `skein why` and `skein plan`. */
 
@@ -83,13 +83,13 @@ type Supposed = {
  */
 export function whatIfView(
   facts: ClusterFacts,
-  { load = [], ...wanted }: Supposed & { readonly load?: readonly SupposedLoad[] },
+  { load = [], ...wanted }: Supposed & { readonly load?: readonly SimulatedLoad[] },
   now: number,
 ): Omit<WhatIfView, "changes" | "others"> {
   if (load.length === 0) return outcomeView(facts, wanted, now);
   let state = wanted.commands.reduce(stateAfter, facts.state);
   const steps = load.map((supposed) => {
-    const step = supposeLoad(state, supposed);
+    const step = simulateLoad(state, supposed);
     if (typeof step === "string") throw new ApiError("conflict", step);
     state = stateAfter(state, step);
     return step;

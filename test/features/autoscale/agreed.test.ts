@@ -1,6 +1,6 @@
 import t from "tap";
-import { supposeLoad } from "../../../src/features/autoscale/index.ts";
-import { readingOf } from "../../../src/features/autoscale/reading.ts";
+import { simulateLoad } from "../../../src/features/autoscale/index.ts";
+import { sampleService } from "../../../src/features/autoscale/reading.ts";
 import { nodeId, taskId } from "../../../src/lib/index.ts";
 import {
   apply,
@@ -140,22 +140,22 @@ t.test(
   async (t) => {
     const state = scaledTo(1);
     const read = (...how: Parameters<typeof observed>) =>
-      readingOf(
-        { state, observations: observed(...how), figures: new Map(), atMs: 0 },
+      sampleService(
+        { state, observations: observed(...how), reports: new Map(), atMs: 0 },
         webIn(state),
         [task()],
       );
-    t.equal(read().whyAwake, undefined);
-    t.match(read({ holdsVolumes: true }).whyAwake, "anonymous volumes");
-    t.match(read({ network: { tcp: [], udp: [] } }).whyAwake, "listens on no port");
-    t.match(read({}, "left").whyAwake, "n1 is down and could not wake it");
+    t.equal(read().sleepBlocker, undefined);
+    t.match(read({ holdsVolumes: true }).sleepBlocker, "anonymous volumes");
+    t.match(read({ network: { tcp: [], udp: [] } }).sleepBlocker, "listens on no port");
+    t.match(read({}, "left").sleepBlocker, "n1 is down and could not wake it");
     t.ok(read({ health: "starting" }).isUsed);
   },
 );
 
 t.test("simulateLoad predicts the leader's decision", async (t) => {
   const suppose = (concurrency: number, cpuMillis = 0, state = scaledTo(3)) =>
-    supposeLoad(state, { service: web, concurrency, cpuMillis });
+    simulateLoad(state, { service: web, concurrency, cpuMillis });
   for (const [load, replicas] of [
     [0, 0],
     [40, 2],

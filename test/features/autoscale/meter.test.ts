@@ -1,7 +1,7 @@
 import t from "tap";
 import type { Container } from "../../../src/agent/runtime/index.ts";
 import { CpuMeter } from "../../../src/features/autoscale/cpu-meter.ts";
-import { measureNode } from "../../../src/features/autoscale/io/node-meter.ts";
+import { measureNodeLoad } from "../../../src/features/autoscale/io/node-meter.ts";
 import { Cell } from "../../../src/lib/index.ts";
 import { ProxyError } from "../../../src/proxy/errors.ts";
 import { task, updateTasks } from "../../builders.ts";
@@ -44,8 +44,8 @@ t.test("measureNodeLoad reads CPU usage from cgroup v1 and v2", async (t) => {
       "/sys/fs/cgroup/abc/cpu.stat": `usage_usec ${seconds * 25e4}\nuser_usec 1\n`,
     })),
   ]) {
-    t.equal((await measureNode(node, options))[web]?.cpuMillis, 0, "the first sample is 0");
-    t.strictSame(await measureNode(node, options), {
+    t.equal((await measureNodeLoad(node, options))[web]?.cpuMillis, 0, "the first sample is 0");
+    t.strictSame(await measureNodeLoad(node, options), {
       [web]: { concurrency: 3, isUsed: true, cpuMillis: 250 },
     });
   }
@@ -53,7 +53,7 @@ t.test("measureNodeLoad reads CPU usage from cgroup v1 and v2", async (t) => {
 
 t.test("measureNodeLoad reports load that it cannot measure as missing", async (t) => {
   const node = nodeWith(() => ({}));
-  t.match((await measureNode(node, options))[web]?.missing, "cgroups");
+  t.match((await measureNodeLoad(node, options))[web]?.missing, "cgroups");
   node.proxy.takeDemand = () => Promise.reject(new ProxyError("proxy_refused", "Not understood."));
-  t.match((await measureNode(node, options))[web]?.missing, "since the upgrade");
+  t.match((await measureNodeLoad(node, options))[web]?.missing, "since the upgrade");
 });

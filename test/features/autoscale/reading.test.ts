@@ -1,5 +1,5 @@
 import t from "tap";
-import { readingOf } from "../../../src/features/autoscale/reading.ts";
+import { sampleService } from "../../../src/features/autoscale/reading.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import { task } from "../../builders.ts";
 import { reportOf, taskStatus } from "../../model/state/reports.ts";
@@ -16,8 +16,13 @@ t.test("sampleService sums the load of all nodes, and ignores other services", a
         { "blog/web": bystander, [web]: { concurrency, cpuMillis, isUsed: node === usedOn } },
       ] as const;
     const figures = new Map([on("n1", 3, 700), on("n2", 11, 20)]);
-    const round = { state, observations: { members: new Map(), reports }, figures, atMs: 0 };
-    const { load, isUsed, missing } = readingOf(round, webIn(state), [task()]);
+    const round = {
+      state,
+      observations: { members: new Map(), reports },
+      reports: figures,
+      atMs: 0,
+    };
+    const { load, isUsed, missing } = sampleService(round, webIn(state), [task()]);
     t.strictSame(
       [load, isUsed, missing],
       [{ concurrency: 14, cpuMillis: 720 }, usedOn !== "neither", undefined],

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { setImmediate as settled } from "node:timers/promises";
-import { type NodeFigures, ScalingLoop } from "../../../src/features/autoscale/index.ts";
+import { type NodeLoadReport, ScalingLoop } from "../../../src/features/autoscale/index.ts";
 import {
   Cell,
   type Clock,
@@ -105,7 +105,7 @@ export class World {
       isLeader,
       state: this.#state,
       observations: new Cell(observations),
-      figuresOf: async (node) => this.#figuresOf(node),
+      fetchLoad: async (node) => this.#figuresOf(node),
       submit: async (step) => {
         this.#apply(step);
         if (this.#happens(0.2)) throw new Error("committed, but the response was lost");
@@ -116,7 +116,7 @@ export class World {
     });
   }
 
-  #figuresOf(node: NodeId): NodeFigures {
+  #figuresOf(node: NodeId): NodeLoadReport {
     if (node === "n2" && this.#isSilent) throw new Error("no response");
     const half = (this.#needs.at(-1) ?? 0) / 2;
     return { [web]: { concurrency: half * 20, cpuMillis: half * 500, isUsed: half > 0 } };

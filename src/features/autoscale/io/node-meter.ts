@@ -14,7 +14,7 @@ import type { NodeContext } from "../../../node/context.ts";
 import type { ReadCallers } from "../../../proxy/controller/open-calls.ts";
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 import type { CpuMeter } from "../cpu-meter.ts";
-import type { NodeFigures, ServiceFigures } from "../index.ts";
+import type { NodeLoadReport, ServiceLoadReport } from "../index.ts";
 
 type Sources = Pick<NodeContext, "state"> & {
   readonly statuses: ReadableCell<readonly TaskStatus[]>;
@@ -24,7 +24,10 @@ type Sources = Pick<NodeContext, "state"> & {
 };
 
 /** Measures the load of autoscaled services on this node since the previous poll. */
-export async function measureNode(sources: Sources, options: Abortable): Promise<NodeFigures> {
+export async function measureNodeLoad(
+  sources: Sources,
+  options: Abortable,
+): Promise<NodeLoadReport> {
   const state = sources.state.get();
   const scaled = [...state.services].filter(([, service]) => autoscaleOf(service) !== undefined);
   // CPU time spent on startup is not load.
@@ -32,14 +35,16 @@ export async function measureNode(sources: Sources, options: Abortable): Promise
     sources.statuses.get().filter(isServing),
     ({ taskId }) => state.tasks.get(taskId)?.service,
   );
-  const timedOf = (key: ServiceKey, { spec }: Service) =>
+  const cpuMeteredTasks = (key: ServiceKey, { spec }: Service) =>
     spec.autoscale?.cpuPercent === undefined ? [] : (serving.get(key) ?? []);
-  const cpu = sources.cpu.measure(scaled.flatMap(([key, service]) => timedOf(key, service)));
-  const demandOf = await askProxy(sources, options);
-  const figures: NodeFigures = {};
+  const cpu = sources.cpu.measure(
+    scaled.flatMap(([key, service]) => cpuMeteredTasks(key, service)),
+  );
+  const demandOf = await fetchProxyDemand(sources, options);
+  const report: NodeLoadReport = {};
   for (const [key, service] of scaled) {
-    const used = timedOf(key, service).map(({ taskId }) => cpu.get(taskId));
-    const own: ServiceFigures = {
+    const used = cpuMeteredTasks(key, service).map(({ taskId }) => cpu.get(taskId));
+    const load: ServiceLoadReport = {
       concurrency: 0,
       isUsed: false,
       cpuMillis: used.reduce((sum: number, each = 0) => sum + each, 0),
@@ -49,16 +54,16 @@ export async function measureNode(sources: Sources, options: Abortable): Promise
       ...(isMetered(service) && demandOf(key)),
     };
     if (service.spec.autoscale?.min === 0)
-      own.isUsed ||= await hasCallers(sources, key, serving.get(key) ?? []);
-    if (Object.values(own).some(Boolean)) figures[key] = own;
+      load.isUsed ||= await hasOpenConnections(sources, key, serving.get(key) ?? []);
+    if (Object.values(load).some(Boolean)) report[key] = load;
   }
-  return figures;
+  return report;
 }
 
-async function askProxy(
+async function fetchProxyDemand(
   { proxy }: Sources,
   options: Abortable,
-): Promise<(service: ServiceKey) => Partial<ServiceFigures>> {
+): Promise<(service: ServiceKey) => Partial<ServiceLoadReport>> {
   try {
     const demand = await proxy.takeDemand(options);
     return (service) => demand[service] ?? { missing: "its proxy is not counting requests yet" };
@@ -71,7 +76,7 @@ async function askProxy(
 }
 
 /** Asks the kernel for open connections: those that predate `x-autoscale` bypass the proxy. */
-async function hasCallers(
+async function hasOpenConnections(
   sources: Sources,
   key: ServiceKey,
   serving: readonly TaskStatus[],
@@ -79,12 +84,12 @@ async function hasCallers(
   const state = sources.state.get();
   if (state.addresses === undefined) return false;
   const range = rangeOf(state.addresses.range);
-  const isCaller = ({ peer }: { readonly peer: string }) =>
+  const isClient = ({ peer }: { readonly peer: string }) =>
     isInRange(range, peer) &&
     !tasksOf(state, key).some((task) => taskAddress(state, task) === peer);
   for (const { network } of serving) {
     if (network?.address === undefined || network.pid === undefined) continue;
-    if ((await sources.readCallers(network.pid).catch(() => [])).some(isCaller)) return true;
+    if ((await sources.readCallers(network.pid).catch(() => [])).some(isClient)) return true;
   }
   return false;
 }

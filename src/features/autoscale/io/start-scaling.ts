@@ -15,19 +15,24 @@ import { serveUnary, unaryProtocol } from "../../../transport/index.ts";
 import { serviceObject } from "../../events/index.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { CpuMeter } from "../cpu-meter.ts";
-import { nodeFiguresSchema, policyOf, ScalingLoop, targetsText } from "../index.ts";
-import { measureNode } from "./node-meter.ts";
+import {
+  formatScalingPolicy,
+  nodeLoadReportSchema,
+  resolveScalingPolicy,
+  ScalingLoop,
+} from "../index.ts";
+import { measureNodeLoad } from "./node-meter.ts";
 import { startWakeLoop } from "./wake-loop.ts";
 
-const answerMs = 1_500;
-const agreeMs = 5_000;
+const rpcTimeoutMs = 1_500;
+const commitTimeoutMs = 5_000;
 
 /** The load of each service on one node. */
 export const loadProtocol = unaryProtocol({
   id: "/skein/figures/1",
   request: z.object({}),
-  response: nodeFiguresSchema,
-  timeoutMs: answerMs,
+  response: nodeLoadReportSchema,
+  timeoutMs: rpcTimeoutMs,
 });
 
 /** The leader's explanation of its last decision on a service. */
@@ -35,10 +40,10 @@ export const scalingProtocol = unaryProtocol({
   id: "/skein/scaling/1",
   request: z.object({ namespace: z.string(), name: z.string() }),
   response: z.string(),
-  timeoutMs: answerMs,
+  timeoutMs: rpcTimeoutMs,
 });
 
-type ScalingParts = {
+type ScalingDeps = {
   readonly events: EventRecorder;
   readonly meter: TaskMeter;
   readonly statuses: ReadableCell<readonly TaskStatus[]>;
@@ -50,58 +55,59 @@ export type ExplainScaling = (
 ) => Promise<Pick<WhyView, "scaling">>;
 
 /** Starts autoscaling. Every node measures load and wakes services; the leader decides the rest. */
-export function startScaling(context: NodeContext, parts: ScalingParts): ExplainScaling {
+export function startScaling(context: NodeContext, deps: ScalingDeps): ExplainScaling {
   const { state, network, raft, clock, resources } = context;
-  const { events } = parts;
+  const { events } = deps;
   const submit: Submit = (command, { signal }) =>
-    withTimeout(clock, { timeoutMs: agreeMs, signal }, (signal) =>
+    withTimeout(clock, { timeoutMs: commitTimeoutMs, signal }, (signal) =>
       context.submit(command, { signal }),
     );
   const shared = {
     ...context,
-    ...parts,
+    ...deps,
     submit,
     logger: context.logger.child({ part: "scaling" }),
   };
-  const cpu = new CpuMeter(parts.meter, clock);
-  const askFigures = serveUnary({ network, clock }, loadProtocol, (_, wanted) =>
-    measureNode({ ...shared, cpu, readCallers: readInboundConnections }, wanted),
+  const cpu = new CpuMeter(deps.meter, clock);
+  const requestLoad = serveUnary({ network, clock }, loadProtocol, (_, options) =>
+    measureNodeLoad({ ...shared, cpu, readCallers: readInboundConnections }, options),
   );
   resources.use(startWakeLoop(shared));
   const loop = resources.use(
     new ScalingLoop({
       ...shared,
-      figuresOf: (node, wanted) => askFigures(node, {}, wanted),
+      fetchLoad: (node, options) => requestLoad(node, {}, options),
       onMissing: (key, message) =>
         events.note({ reason: "LoadUnknown", object: serviceObject(key), message }),
     }),
   );
-  const askVerdict = serveUnary({ network, clock }, scalingProtocol, async (service) => {
+  const requestDecision = serveUnary({ network, clock }, scalingProtocol, async (service) => {
     const { namespace, name } = service;
     return (
       loop.explain(serviceKey(namespace, name)) ?? "The leader has only just started measuring."
     );
   });
 
-  async function verdictOn(key: ServiceKey, wanted: Abortable): Promise<string> {
+  async function explainDecision(key: ServiceKey, options: Abortable): Promise<string> {
     const { leader } = raft.status.get();
-    const answer =
-      leader && (await askVerdict(leader, splitServiceKey(key), wanted).catch(() => undefined));
-    return answer ?? "The leader is unreachable, so the replica count stays unchanged.";
+    const response =
+      leader &&
+      (await requestDecision(leader, splitServiceKey(key), options).catch(() => undefined));
+    return response ?? "The leader is unreachable, so the replica count stays unchanged.";
   }
 
-  return async (key, wanted) => {
+  return async (key, options) => {
     const service = state.get().services.get(key);
     const autoscale = service && autoscaleOf(service);
     if (service === undefined || autoscale === undefined) return {};
     return {
       scaling: {
         replicas: replicasOf(service),
-        rule: targetsText(policyOf(autoscale, service.spec.template)),
+        rule: formatScalingPolicy(resolveScalingPolicy(autoscale, service.spec.template)),
         because: service.scaling?.reason ?? "Initial replica count.",
         now: isAsleep(service)
           ? "Scaled to zero: the next request or connection wakes it."
-          : await verdictOn(key, wanted),
+          : await explainDecision(key, options),
       },
     };
   };

@@ -24,7 +24,7 @@ type WakeLoopOptions = Pick<NodeContext, "self" | "state" | "submit" | "clock" |
  */
 export function startWakeLoop(options: WakeLoopOptions): AsyncDisposable {
   const { self, state, proxy, submit, clock, logger } = options;
-  const sleepers = selectChanges(state, sleepersOf);
+  const sleeping = selectChanges(state, listSleepingServices);
 
   /** If several nodes wake a service at once, all but one are rejected as stale. */
   async function wake(key: ServiceKey, signal: AbortSignal): Promise<void> {
@@ -40,25 +40,25 @@ export function startWakeLoop(options: WakeLoopOptions): AsyncDisposable {
   }
 
   async function reconcile({ signal }: Abortable): Promise<void> {
-    const asleep = sleepersOf(state.get());
+    const asleep = listSleepingServices(state.get());
     if (asleep.length === 0) return;
     // The request is a long poll, which is out of date once the set of sleeping services changes.
     const outdated = new AbortController();
     using subscriptions = new DisposableStack();
-    subscriptions.defer(sleepers.subscribe(() => outdated.abort()));
+    subscriptions.defer(sleeping.subscribe(() => outdated.abort()));
     subscriptions.use(onAbort(signal, () => outdated.abort()));
-    const wanted = await proxy
+    const requested = await proxy
       .wanted(asleep, { signal: outdated.signal })
       .catch((error: unknown) => {
         if (outdated.signal.aborted) return [];
         throw error;
       });
-    await Promise.all(wanted.map((key) => wake(key, signal)));
+    await Promise.all(requested.map((key) => wake(key, signal)));
     controller.wake();
   }
 
   const controller = startController({
-    watch: [sleepers],
+    watch: [sleeping],
     reconcile,
     resyncMs: 3_600_000,
     retryMaxMs: 2_000,
@@ -69,7 +69,7 @@ export function startWakeLoop(options: WakeLoopOptions): AsyncDisposable {
   return controller;
 }
 
-function sleepersOf({ services }: ClusterState): readonly ServiceKey[] {
+function listSleepingServices({ services }: ClusterState): readonly ServiceKey[] {
   const keys: ServiceKey[] = [];
   for (const [key, service] of services) if (isAsleep(service)) keys.push(key);
   return keys;
