@@ -7,16 +7,16 @@ import {
   type StoredHost,
   storedHost,
 } from "../../model/state/index.ts";
-import type { IssuingParts } from "./parts.ts";
+import type { IssuingDeps } from "./parts.ts";
 
 /** Commits a command and returns its log index. @throws if it is rejected. */
-export async function agree(
-  { submit }: Pick<IssuingParts, "submit">,
+export async function commitHttpsCommand(
+  { submit }: Pick<IssuingDeps, "submit">,
   command: HttpsCommand,
-  wanted: Abortable,
+  options: Abortable,
 ): Promise<number> {
-  wanted.signal.throwIfAborted();
-  const outcome = await submit(command, wanted);
+  options.signal.throwIfAborted();
+  const outcome = await submit(command, options);
   if (outcome.kind === "rejected") throw new CodedError(outcome.code, outcome.message);
   return outcome.index;
 }
@@ -24,15 +24,15 @@ export async function agree(
 /**
  * Updates one host name's record by compare-and-swap, so a job fails if another writer changes it.
  */
-export class HostFile {
-  readonly #parts: IssuingParts;
+export class HostRecordWriter {
+  readonly #deps: IssuingDeps;
   readonly #host: string;
   #stored: StoredHost;
 
-  constructor(parts: IssuingParts, host: string) {
-    this.#parts = parts;
+  constructor(deps: IssuingDeps, host: string) {
+    this.#deps = deps;
     this.#host = host;
-    this.#stored = storedHost(parts.state.get(), host);
+    this.#stored = storedHost(deps.state.get(), host);
   }
 
   get record(): HostRecord {
@@ -41,7 +41,11 @@ export class HostFile {
 
   async write(record: HostRecord, { signal }: Abortable): Promise<void> {
     const changes = [{ host: this.#host, seen: this.#stored.version, record }];
-    const version = await agree(this.#parts, { kind: "put_hosts", changes }, { signal });
+    const version = await commitHttpsCommand(
+      this.#deps,
+      { kind: "put_hosts", changes },
+      { signal },
+    );
     this.#stored = { version, record };
   }
 }

@@ -3,5 +3,5 @@
  */
 export { startIssuing } from "./issuing-loop.ts";
 export { ensureAuthority } from "./obtain.ts";
-export type { Challenge, IssuingParts } from "./parts.ts";
-export { openWays } from "./ways.ts";
+export type { Challenge, IssuingDeps } from "./parts.ts";
+export { selectChallengeTypes } from "./ways.ts";

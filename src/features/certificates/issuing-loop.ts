@@ -11,44 +11,47 @@ import {
 } from "../../model/state/certificates/wanted.ts";
 import { storedHost } from "../../model/state/index.ts";
 import { accountKey, ticketKey } from "../secrets/index.ts";
-import { agree } from "./host-file.ts";
-import { Jobs } from "./jobs.ts";
+import { commitHttpsCommand } from "./host-file.ts";
+import { IssuanceJobs } from "./jobs.ts";
 import { signLocally } from "./obtain.ts";
-import type { IssuingParts } from "./parts.ts";
+import type { IssuingDeps } from "./parts.ts";
 
 /** Maximum number of host names in one Raft log entry. */
 const maxChanges = 100;
 /** Bounds the time until a jump of the wall clock is noticed. */
 const resyncMs = 60_000;
-const ticketLifeMs = dayMs / 2;
+const ticketKeyLifetimeMs = dayMs / 2;
 
 /** Obtains and renews the certificates for ingress routes while this node is the leader. */
-export function startIssuing(parts: IssuingParts): AsyncDisposable {
-  const { state, isLeader, issuer, clock, logger } = parts;
+export function startIssuing(deps: IssuingDeps): AsyncDisposable {
+  const { state, isLeader, issuer, clock, logger } = deps;
   const running = new AsyncDisposableStack();
-  const jobs = new Jobs(parts, () => controller.wake());
-  running.defer(() => jobs.end());
-  running.defer(isLeader.subscribe(() => jobs.keep(new Map())));
+  const jobs = new IssuanceJobs(deps, () => controller.wake());
+  running.defer(() => jobs.stop());
+  running.defer(isLeader.subscribe(() => jobs.retain(new Map())));
 
-  async function reconcile(wanted: Abortable): Promise<void> {
+  async function reconcile(options: Abortable): Promise<void> {
     if (!isLeader.get()) return;
-    await settleIssuer(parts, wanted);
-    await forgetHosts(parts, wanted);
-    const wishes = wantedHosts(state.get());
-    jobs.keep(wishes);
-    await provideKeys(parts, [...wishes.values()], wanted);
+    await syncIssuer(deps, options);
+    await pruneHosts(deps, options);
+    const desiredHosts = wantedHosts(state.get());
+    jobs.retain(desiredHosts);
+    await ensureSharedKeys(deps, [...desiredHosts.values()], options);
     if (!isLeader.get()) return;
     const nowMs = clock.now();
     const local: Wish[] = [];
     let nextMs = resyncMs;
-    for (const wish of wishes.values()) {
-      const { record } = storedHost(state.get(), wish.host);
-      const waitMs = Math.max(dueAtMs(wish, record, nowMs) - nowMs, jobs.pauseMs(wish));
+    for (const desired of desiredHosts.values()) {
+      const { record } = storedHost(state.get(), desired.host);
+      const waitMs = Math.max(
+        dueAtMs(desired, record, nowMs) - nowMs,
+        jobs.remainingBackoffMs(desired),
+      );
       if (waitMs > 0) nextMs = Math.min(nextMs, waitMs);
-      else if (wish.source === "local") local.push(wish);
-      else jobs.start(wish);
+      else if (desired.source === "local") local.push(desired);
+      else jobs.start(desired);
     }
-    if (local.length > 0) await signLocally(parts, local.slice(0, maxChanges), wanted);
+    if (local.length > 0) await signLocally(deps, local.slice(0, maxChanges), options);
     if (nextMs < resyncMs) controller.wakeAfter(nextMs);
   }
 
@@ -66,33 +69,38 @@ export function startIssuing(parts: IssuingParts): AsyncDisposable {
 }
 
 /** Commits a changed issuer. A cluster without ingress hosts writes nothing. */
-async function settleIssuer(parts: IssuingParts, wanted: Abortable): Promise<void> {
-  const [state, issuer] = [parts.state.get(), parts.issuer.get()];
+async function syncIssuer(deps: IssuingDeps, options: Abortable): Promise<void> {
+  const [state, issuer] = [deps.state.get(), deps.issuer.get()];
   if (issuer === (state.https?.issuer ?? "off") || ingressRules(state).length === 0) return;
-  await agree(parts, { kind: "put_https", shared: { issuer } }, wanted);
+  await commitHttpsCommand(deps, { kind: "put_https", shared: { issuer } }, options);
 }
 
-async function provideKeys(parts: IssuingParts, wishes: readonly Wish[], wanted: Abortable) {
-  const { seal, mint } = parts;
-  const { account, tickets } = parts.state.get().https ?? {};
-  const sinceMs = parts.clock.now();
-  const isFresh = tickets !== undefined && Math.abs(sinceMs - tickets.sinceMs) < ticketLifeMs;
-  const needsTickets = wishes.length > 0 && !isFresh;
-  const needsAccount = account === undefined && wishes.some(({ source }) => isAcme(source));
+async function ensureSharedKeys(
+  deps: IssuingDeps,
+  desiredHosts: readonly Wish[],
+  options: Abortable,
+) {
+  const { seal, crypto } = deps;
+  const { account, tickets } = deps.state.get().https ?? {};
+  const sinceMs = deps.clock.now();
+  const isFresh =
+    tickets !== undefined && Math.abs(sinceMs - tickets.sinceMs) < ticketKeyLifetimeMs;
+  const needsTickets = desiredHosts.length > 0 && !isFresh;
+  const needsAccount = account === undefined && desiredHosts.some(({ source }) => isAcme(source));
   if (!needsTickets && !needsAccount) return;
   const shared = {
-    ...(needsTickets && { tickets: { sinceMs, key: seal(ticketKey, mint.newTicketKey()) } }),
-    ...(needsAccount && { account: seal(accountKey, mint.newKey()) }),
+    ...(needsTickets && { tickets: { sinceMs, key: seal(ticketKey, crypto.newTicketKey()) } }),
+    ...(needsAccount && { account: seal(accountKey, crypto.newKey()) }),
   };
-  await agree(parts, { kind: "put_https", shared }, wanted);
+  await commitHttpsCommand(deps, { kind: "put_https", shared }, options);
 }
 
-async function forgetHosts(parts: IssuingParts, wanted: Abortable): Promise<void> {
-  const [state, nowMs] = [parts.state.get(), parts.clock.now()];
+async function pruneHosts(deps: IssuingDeps, options: Abortable): Promise<void> {
+  const [state, nowMs] = [deps.state.get(), deps.clock.now()];
   const routed = new Set(ingressRules(state).map(({ host }) => host));
   const changes = [...(state.https?.hosts ?? [])]
     .filter(([host, { record }]) => !routed.has(host) && keptUntilMs(record) <= nowMs)
     .slice(0, maxChanges)
     .map(([host, { version }]) => ({ host, seen: version }));
-  if (changes.length > 0) await agree(parts, { kind: "put_hosts", changes }, wanted);
+  if (changes.length > 0) await commitHttpsCommand(deps, { kind: "put_hosts", changes }, options);
 }

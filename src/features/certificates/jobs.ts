@@ -3,16 +3,16 @@
 import { messageOf } from "../../lib/index.ts";
 import type { Wish } from "../../model/state/certificates/wanted.ts";
 import { storedHost } from "../../model/state/index.ts";
-import { HostFile } from "./host-file.ts";
-import { obtain } from "./obtain.ts";
-import type { IssuingParts } from "./parts.ts";
+import { HostRecordWriter } from "./host-file.ts";
+import { obtainCertificate } from "./obtain.ts";
+import type { IssuingDeps } from "./parts.ts";
 
 const maxJobs = 8;
-const firstPauseMs = 2_000;
-const maxPauseMs = 300_000;
+const initialBackoffMs = 2_000;
+const maxBackoffMs = 300_000;
 
-type Running = { readonly source: string; readonly ending: AbortController; done: Promise<void> };
-type Pause = {
+type RunningJob = { readonly source: string; readonly abort: AbortController; done: Promise<void> };
+type Backoff = {
   readonly source: string;
   /** The host record's version. Any change to the record cancels the backoff. */
   readonly version: number;
@@ -25,14 +25,14 @@ type Pause = {
  * issuer, such as DNS that points elsewhere, back off in memory, so retries write nothing to the
  * Raft log.
  */
-export class Jobs {
-  readonly #parts: IssuingParts;
+export class IssuanceJobs {
+  readonly #deps: IssuingDeps;
   readonly #onEnd: () => void;
-  readonly #running = new Map<string, Running>();
-  readonly #pauses = new Map<string, Pause>();
+  readonly #running = new Map<string, RunningJob>();
+  readonly #backoffs = new Map<string, Backoff>();
 
-  constructor(parts: IssuingParts, onEnd: () => void) {
-    this.#parts = parts;
+  constructor(deps: IssuingDeps, onEnd: () => void) {
+    this.#deps = deps;
     this.#onEnd = onEnd;
   }
 
@@ -40,55 +40,65 @@ export class Jobs {
    * Does nothing if the host has a job or the limit is reached. `onEnd` prompts the caller to
    * retry.
    */
-  start(wish: Wish): void {
-    const { host, source } = wish;
+  start(desired: Wish): void {
+    const { host, source } = desired;
     if (this.#running.has(host) || this.#running.size >= maxJobs) return;
-    const ending = new AbortController();
-    this.#running.set(host, { source, ending, done: this.#run(wish, ending.signal) });
+    const abort = new AbortController();
+    this.#running.set(host, { source, abort, done: this.#run(desired, abort.signal) });
   }
 
-  pauseMs({ host }: Wish): number {
-    const { state, clock } = this.#parts;
-    const pause = this.#pauses.get(host);
-    const holds = pause?.version === storedHost(state.get(), host).version;
-    return holds ? pause.untilMs - clock.monotonic() : 0;
+  remainingBackoffMs({ host }: Wish): number {
+    const { state, clock } = this.#deps;
+    const backoff = this.#backoffs.get(host);
+    const applies = backoff?.version === storedHost(state.get(), host).version;
+    return applies ? backoff.untilMs - clock.monotonic() : 0;
   }
 
   /**
    * Cancels the jobs and backoffs of hosts that are no longer desired or whose source has changed.
    */
-  keep(wishes: ReadonlyMap<string, Wish>): void {
-    for (const [host, { source, ending }] of this.#running) {
-      if (wishes.get(host)?.source !== source) ending.abort();
+  retain(desiredHosts: ReadonlyMap<string, Wish>): void {
+    for (const [host, { source, abort }] of this.#running) {
+      if (desiredHosts.get(host)?.source !== source) abort.abort();
     }
-    for (const [host, { source }] of this.#pauses) {
-      if (wishes.get(host)?.source !== source) this.#pauses.delete(host);
+    for (const [host, { source }] of this.#backoffs) {
+      if (desiredHosts.get(host)?.source !== source) this.#backoffs.delete(host);
     }
   }
 
-  async end(): Promise<void> {
-    this.keep(new Map());
+  async stop(): Promise<void> {
+    this.retain(new Map());
     await Promise.all([...this.#running.values()].map(({ done }) => done));
   }
 
-  async #run(wish: Wish, signal: AbortSignal): Promise<void> {
-    const { state, clock, logger } = this.#parts;
-    const { host, source } = wish;
-    const file = new HostFile(this.#parts, host);
-    const needsPause = await obtain({ ...this.#parts, ...wish, file, signal }).then(
-      () => file.record.problem?.kind === "setup",
+  async #run(desired: Wish, signal: AbortSignal): Promise<void> {
+    const { state, clock, logger } = this.#deps;
+    const { host, source } = desired;
+    const writer = new HostRecordWriter(this.#deps, host);
+    const needsBackoff = await obtainCertificate({
+      ...this.#deps,
+      ...desired,
+      writer,
+      signal,
+    }).then(
+      () => writer.record.problem?.kind === "setup",
       (error: unknown) => {
         if (!signal.aborted)
           logger.warn({ host, error: messageOf(error) }, "failed to obtain certificate");
         return !signal.aborted;
       },
     );
-    if (needsPause) {
-      const before = this.#pauses.get(host);
-      const lengthMs = before ? Math.min(1.5 * before.lengthMs, maxPauseMs) : firstPauseMs;
+    if (needsBackoff) {
+      const before = this.#backoffs.get(host);
+      const lengthMs = before ? Math.min(1.5 * before.lengthMs, maxBackoffMs) : initialBackoffMs;
       const { version } = storedHost(state.get(), host);
-      this.#pauses.set(host, { source, version, lengthMs, untilMs: clock.monotonic() + lengthMs });
-    } else this.#pauses.delete(host);
+      this.#backoffs.set(host, {
+        source,
+        version,
+        lengthMs,
+        untilMs: clock.monotonic() + lengthMs,
+      });
+    } else this.#backoffs.delete(host);
     this.#running.delete(host);
     this.#onEnd();
   }

@@ -12,27 +12,27 @@ import {
   storedHost,
 } from "../../model/state/index.ts";
 import { authorityKey, certificateKey } from "../secrets/index.ts";
-import { agree } from "./host-file.ts";
-import { type Job, orderCertificate } from "./order.ts";
-import type { IssuingParts, KeyPair } from "./parts.ts";
+import { commitHttpsCommand } from "./host-file.ts";
+import { type IssuanceJob, orderCertificate } from "./order.ts";
+import type { IssuingDeps, KeyPair } from "./parts.ts";
 
 /** Grace period for a chain and key in separate secrets, which are updated one after the other. */
-const secondSecretMs = 1_000;
+const secondSecretGraceMs = 1_000;
 
 /** Makes one attempt to order a certificate or load a custom one, and commits the outcome. */
-export async function obtain(job: Job): Promise<void> {
-  const { file, source, clock } = job;
+export async function obtainCertificate(job: IssuanceJob): Promise<void> {
+  const { writer, source, clock } = job;
   try {
-    const pair = await (isAcme(source) ? orderCertificate(job) : ownCertificate(job));
-    await file.write(withCertificate(file.record, sealed(job, job, pair)), job);
+    const pair = await (isAcme(source) ? orderCertificate(job) : loadCustomCertificate(job));
+    await writer.write(withCertificate(writer.record, sealCertificate(job, job, pair)), job);
   } catch (error) {
     if (!(error instanceof CertificateError)) throw error;
-    const record = afterFailure(file.record, error, { source, nowMs: clock.now() });
-    if (!sameValue(record, file.record)) await file.write(record, job);
+    const record = afterFailure(writer.record, error, { source, nowMs: clock.now() });
+    if (!sameValue(record, writer.record)) await writer.write(record, job);
   }
 }
 
-async function ownCertificate(job: Job): Promise<KeyPair> {
+async function loadCustomCertificate(job: IssuanceJob): Promise<KeyPair> {
   const { host, secrets, clock, signal } = job;
   const texts = secrets.map((name) => {
     const secret = { kind: "secret", name } as const;
@@ -43,9 +43,9 @@ async function ownCertificate(job: Job): Promise<KeyPair> {
       remedy: `Create it with: skein secret set ${name} FILE`,
     });
   });
-  const pair = job.mint.read(texts.join("\n"), host, clock.now());
+  const pair = job.crypto.read(texts.join("\n"), host, clock.now());
   if (typeof pair !== "string") return pair;
-  if (secrets.length > 1) await clock.sleep(secondSecretMs, { signal });
+  if (secrets.length > 1) await clock.sleep(secondSecretGraceMs, { signal });
   throw new CertificateError("setup", {
     cause: `The certificate in ${secrets.join(" and ")} cannot be used: ${pair}`,
     remedy: `Store ${toStore(secrets)}`,
@@ -53,36 +53,44 @@ async function ownCertificate(job: Job): Promise<KeyPair> {
 }
 
 /** Signs certificates for all given hosts with the local CA, in one Raft log entry. */
-export async function signLocally(parts: IssuingParts, wishes: readonly Wish[], wanted: Abortable) {
-  const state = parts.state.get();
-  const { rootPem, key } = await ensureAuthority(parts, wanted);
-  const authority = { rootPem, keyPem: parts.open(authorityKey, key) };
+export async function signLocally(
+  deps: IssuingDeps,
+  desiredHosts: readonly Wish[],
+  options: Abortable,
+) {
+  const state = deps.state.get();
+  const { rootPem, key } = await ensureAuthority(deps, options);
+  const authority = { rootPem, keyPem: deps.open(authorityKey, key) };
   const changes = [];
-  for (const wish of wishes) {
-    const { host } = wish;
-    const pair = await parts.mint.sign(authority, host, parts.clock.now());
+  for (const desired of desiredHosts) {
+    const { host } = desired;
+    const pair = await deps.crypto.sign(authority, host, deps.clock.now());
     const { version: seen, record } = storedHost(state, host);
-    changes.push({ host, seen, record: withCertificate(record, sealed(parts, wish, pair)) });
+    changes.push({
+      host,
+      seen,
+      record: withCertificate(record, sealCertificate(deps, desired, pair)),
+    });
   }
-  await agree(parts, { kind: "put_hosts", changes }, wanted);
+  await commitHttpsCommand(deps, { kind: "put_hosts", changes }, options);
 }
 
 /**
  * Returns the local CA, creating it if needed. Any node may do so: the first one committed wins.
  */
-export async function ensureAuthority(parts: IssuingParts, wanted: Abortable) {
-  const { https, clusterId } = parts.state.get();
+export async function ensureAuthority(deps: IssuingDeps, options: Abortable) {
+  const { https, clusterId } = deps.state.get();
   if (https?.authority !== undefined) return https.authority;
-  const { rootPem, keyPem } = await parts.mint.newAuthority(clusterId);
-  const shared = { authority: { rootPem, key: parts.seal(authorityKey, keyPem) } };
-  await agree(parts, { kind: "put_https", shared }, wanted);
-  const agreed = parts.state.get().https?.authority;
-  assert(agreed !== undefined, "the committed CA is in the state");
-  return agreed;
+  const { rootPem, keyPem } = await deps.crypto.newAuthority(clusterId);
+  const shared = { authority: { rootPem, key: deps.seal(authorityKey, keyPem) } };
+  await commitHttpsCommand(deps, { kind: "put_https", shared }, options);
+  const committed = deps.state.get().https?.authority;
+  assert(committed !== undefined, "the committed CA is in the state");
+  return committed;
 }
 
-function sealed(
-  { seal, clock }: IssuingParts,
+function sealCertificate(
+  { seal, clock }: IssuingDeps,
   { host, source }: Wish,
   { chainPem, keyPem, untilMs }: KeyPair,
 ): HostCertificate {

@@ -10,44 +10,45 @@ import {
 import type { Wish } from "../../model/state/certificates/wanted.ts";
 import type { HostRecord } from "../../model/state/index.ts";
 import { accountKey, certificateKey } from "../secrets/index.ts";
-import type { HostFile } from "./host-file.ts";
+import type { HostRecordWriter } from "./host-file.ts";
 import {
+  type ChallengeType,
   type Issuer,
-  type IssuingParts,
-  issuerCallMs,
+  type IssuingDeps,
+  issuerTimeoutMs,
   type KeyPair,
   type OfferedChallenge,
-  type Way,
 } from "./parts.ts";
 
-export type Job = IssuingParts & Wish & Abortable & { readonly file: HostFile };
+export type IssuanceJob = IssuingDeps & Wish & Abortable & { readonly writer: HostRecordWriter };
 
 /** About three minutes. */
-const maxLooks = 40;
+const maxPolls = 40;
 
 /**
  * Orders a certificate, or resumes the order in the replicated state. An order is committed before
  * it is sent to the issuer, and is validated only once its URL is committed too.
  */
-export async function orderCertificate(job: Job): Promise<KeyPair> {
-  const { host, source, file, signal } = job;
+export async function orderCertificate(job: IssuanceJob): Promise<KeyPair> {
+  const { host, source, writer, signal } = job;
   const { account } = job.state.get().https ?? {};
   assert(account !== undefined, "the account key is committed before the first order");
-  const begun = file.record.order?.source === source ? file.record.order : undefined;
-  let seen: Promise<readonly Way[]> | undefined;
-  const ways = () => (seen ??= job.waysTo(host, { signal }));
-  if (begun?.url === undefined) await ways();
+  const existing = writer.record.order?.source === source ? writer.record.order : undefined;
+  let cachedTypes: Promise<readonly ChallengeType[]> | undefined;
+  const challengeTypes = () => (cachedTypes ??= job.findChallengeTypes(host, { signal }));
+  if (existing?.url === undefined) await challengeTypes();
   const accountKeyPem = job.open(accountKey, account);
   const issuer = await job.connect({ directory: source, accountKeyPem, host }, { signal });
-  const order = begun ?? { source, key: job.seal(certificateKey(host), job.mint.newKey()) };
-  let url = begun?.url;
+  const order = existing ?? { source, key: job.seal(certificateKey(host), job.crypto.newKey()) };
+  let url = existing?.url;
   if (url === undefined) {
-    url = (begun && (await findLostOrder(job, issuer))) ?? (await placeOrder(job, issuer, order));
-    await file.write({ ...file.record, order: { ...order, url } }, job);
+    url =
+      (existing && (await findLostOrder(job, issuer))) ?? (await createOrder(job, issuer, order));
+    await writer.write({ ...writer.record, order: { ...order, url } }, job);
   }
   const keyPem = job.open(certificateKey(host), order.key);
-  const chainPem = await followOrder(job, issuer, { url, keyPem, ways });
-  const pair = job.mint.read(`${chainPem}\n${keyPem}`, host, job.clock.now());
+  const chainPem = await completeOrder(job, issuer, { url, keyPem, challengeTypes });
+  const pair = job.crypto.read(`${chainPem}\n${keyPem}`, host, job.clock.now());
   if (typeof pair !== "string") return pair;
   throw new CertificateError("refused", {
     cause: `The issuer returned an unusable certificate: ${pair}`,
@@ -60,51 +61,60 @@ export async function orderCertificate(job: Job): Promise<KeyPair> {
 /**
  * Looks for an order that was committed without a URL. The request for it may still be in flight.
  */
-async function findLostOrder({ clock, signal }: Job, issuer: Issuer): Promise<string | undefined> {
+async function findLostOrder(
+  { clock, signal }: IssuanceJob,
+  issuer: Issuer,
+): Promise<string | undefined> {
   const found = await issuer.findOrder();
   if (found !== undefined) return found;
-  await clock.sleep(2 * issuerCallMs, { signal });
+  await clock.sleep(2 * issuerTimeoutMs, { signal });
   return await issuer.findOrder();
 }
 
-async function placeOrder(job: Job, issuer: Issuer, order: HostRecord["order"]) {
-  const { file, clock } = job;
+async function createOrder(job: IssuanceJob, issuer: Issuer, order: HostRecord["order"]) {
+  const { writer, clock } = job;
   const nowMs = clock.now();
   requireRoomForOrder(job.state.get(), nowMs);
-  const orderedAtMs = [...recentOrders(file.record, nowMs), nowMs];
-  const { order: _lost, ...before } = file.record;
-  const askedAtMs = clock.monotonic();
-  await file.write({ ...before, order, orderedAtMs }, job);
+  const orderedAtMs = [...recentOrders(writer.record, nowMs), nowMs];
+  const { order: _lost, ...before } = writer.record;
+  const startedAtMs = clock.monotonic();
+  await writer.write({ ...before, order, orderedAtMs }, job);
   // By now another leader may have searched for this order and concluded that it does not exist.
-  if (clock.monotonic() - askedAtMs >= issuerCallMs)
+  if (clock.monotonic() - startedAtMs >= issuerTimeoutMs)
     throw new Error("Committing the order took too long.");
   return await issuer.order().catch(async (error: unknown) => {
     // The issuer rejected the order, so there is no lost order to search for later.
-    if (codeOf(error) === "limit") await file.write({ ...before, orderedAtMs }, job);
+    if (codeOf(error) === "limit") await writer.write({ ...before, orderedAtMs }, job);
     throw error;
   });
 }
 
-async function followOrder(
-  job: Job,
+async function completeOrder(
+  job: IssuanceJob,
   issuer: Issuer,
-  order: { readonly url: string; readonly keyPem: string; ways(): Promise<readonly Way[]> },
+  order: {
+    readonly url: string;
+    readonly keyPem: string;
+    challengeTypes(): Promise<readonly ChallengeType[]>;
+  },
 ): Promise<string> {
   const { clock, signal } = job;
   await using presented = new AsyncDisposableStack();
   let challenge: OfferedChallenge | undefined;
-  for (let look = 0; look < maxLooks; look++) {
+  for (let attempt = 0; attempt < maxPolls; attempt++) {
     const status = await issuer.status(order.url);
     if (status.kind === "valid") return status.chainPem;
     if (status.kind === "ready") await issuer.finalize(order.url, order.keyPem);
     if (status.kind === "pending" && challenge === undefined) {
       challenge =
         status.challenges.find(({ isStarted }) => isStarted) ??
-        chosen(job, status.challenges, await order.ways());
+        selectChallenge(job, status.challenges, await order.challengeTypes());
       presented.use(await job.present(challenge, { signal }));
       if (!challenge.isStarted) await issuer.start(challenge);
     }
-    await clock.sleep(backoffMs(look, { initialMs: 250, maxMs: 5_000, factor: 1.5 }), { signal });
+    await clock.sleep(backoffMs(attempt, { initialMs: 250, maxMs: 5_000, factor: 1.5 }), {
+      signal,
+    });
   }
   throw new CertificateError("away", {
     cause: "The issuer did not complete the order within three minutes",
@@ -116,12 +126,16 @@ async function followOrder(
  * Rotates the challenge type after each rejection: a port that is open from here may be closed to
  * the issuer.
  */
-function chosen({ file }: Job, offered: readonly OfferedChallenge[], ways: readonly Way[]) {
-  const possible = ways.flatMap((way) => offered.filter((each) => each.way === way));
-  const challenge = possible[(file.record.failures?.refused ?? 0) % possible.length];
+function selectChallenge(
+  { writer }: IssuanceJob,
+  offered: readonly OfferedChallenge[],
+  challengeTypes: readonly ChallengeType[],
+) {
+  const possible = challengeTypes.flatMap((type) => offered.filter((each) => each.type === type));
+  const challenge = possible[(writer.record.failures?.refused ?? 0) % possible.length];
   if (challenge !== undefined) return challenge;
   throw new CertificateError("refused", {
-    cause: `The issuer offers none of the usable challenge types: ${ways.join(", ")}`,
+    cause: `The issuer offers none of the usable challenge types: ${challengeTypes.join(", ")}`,
     remedy: "Open ports 80 and 443, or start the daemons with --dns-hook PROGRAM.",
   });
 }

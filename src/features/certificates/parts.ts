@@ -5,13 +5,13 @@ import type { Envelope, HttpsCommand, Outcome } from "../../model/state/index.ts
 import type { NodeContext } from "../../node/context.ts";
 import type { SealedName } from "../secrets/index.ts";
 
-export const ways = ["http-01", "tls-alpn-01", "dns-01"] as const;
+export const acmeChallengeTypes = ["http-01", "tls-alpn-01", "dns-01"] as const;
 /** An ACME method of proving control of a host name. */
-export type Way = (typeof ways)[number];
+export type ChallengeType = (typeof acmeChallengeTypes)[number];
 
 export type Challenge = {
   readonly host: string;
-  readonly way: Way;
+  readonly type: ChallengeType;
   readonly token: string;
   readonly answer: string;
 };
@@ -24,7 +24,7 @@ export type OrderStatus =
   | { readonly kind: "valid"; readonly chainPem: string };
 
 /** Timeout of an {@link Issuer} call. After it the request has either arrived or been abandoned. */
-export const issuerCallMs = 20_000;
+export const issuerTimeoutMs = 20_000;
 
 /** An ACME account, bound to one host name. All methods throw `CertificateError`. */
 export interface Issuer {
@@ -46,7 +46,7 @@ export type KeyPair = {
 export type Authority = { readonly rootPem: string; readonly keyPem: string };
 
 /** Generates keys, and signs and parses X.509 certificates. */
-export interface Mint {
+export interface CertificateCrypto {
   newKey(): string;
   newTicketKey(): string;
   newAuthority(clusterId: string): Promise<Authority>;
@@ -56,23 +56,26 @@ export interface Mint {
 }
 
 /** The leader's dependencies for obtaining certificates. */
-export type IssuingParts = Pick<NodeContext, "state" | "clock" | "logger" | "isLeader"> & {
+export type IssuingDeps = Pick<NodeContext, "state" | "clock" | "logger" | "isLeader"> & {
   /** The issuer selected from the settings of all nodes. */
   readonly issuer: ReadableCell<string>;
   /** Resolves once `state` reflects the command. */
-  readonly submit: (command: HttpsCommand, wanted: Abortable) => Promise<Outcome>;
+  readonly submit: (command: HttpsCommand, options: Abortable) => Promise<Outcome>;
   readonly seal: (name: SealedName, text: string) => Envelope;
   readonly open: (name: SealedName, envelope: Envelope) => string;
-  readonly mint: Mint;
+  readonly crypto: CertificateCrypto;
   readonly connect: (
-    to: { readonly directory: string; readonly accountKeyPem: string; readonly host: string },
-    wanted: Abortable,
+    account: { readonly directory: string; readonly accountKeyPem: string; readonly host: string },
+    options: Abortable,
   ) => Promise<Issuer>;
   /**
    * Returns the usable challenge types, best first. @throws CertificateError if the host name does
    * not point to this cluster.
    */
-  readonly waysTo: (host: string, wanted: Abortable) => Promise<readonly Way[]>;
+  readonly findChallengeTypes: (
+    host: string,
+    options: Abortable,
+  ) => Promise<readonly ChallengeType[]>;
   /** Resolves once the challenge response is served. Disposing the result withdraws it. */
-  readonly present: (challenge: Challenge, wanted: Abortable) => Promise<AsyncDisposable>;
+  readonly present: (challenge: Challenge, options: Abortable) => Promise<AsyncDisposable>;
 };

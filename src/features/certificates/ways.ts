@@ -1,10 +1,10 @@
 // Selects ACME challenge types from the results of probing a host name's addresses.
 
 import { CertificateError } from "../../model/state/certificates/errors.ts";
-import type { Way } from "./parts.ts";
+import type { ChallengeType } from "./parts.ts";
 
 /** The result of probing one address of a host name. */
-export type Knock = {
+export type ChallengeProbeResult = {
   readonly address: string;
   readonly http: "ours" | "other" | "closed";
   readonly tls: "ours" | "other" | "closed";
@@ -13,25 +13,29 @@ export type Knock = {
 /** Private ranges (RFC 1918, 6598 and 4193), which a public issuer cannot reach. */
 const privateAddress =
   /^(?:(?:10|192\.168|172\.(?:1[6-9]|2\d|3[01])|100\.(?:6[4-9]|[7-9]\d|1[01]\d|12[0-7]))\.|f[cd]\w\w:)/;
-const otherwise = "For a private host name, set `tls: local` in its ingress rule.";
+const privateHostHint = "For a private host name, set `tls: local` in its ingress rule.";
 
 /**
  * Returns the challenge types that can succeed. The issuer may try any address, so a foreign server
  * on one address rules a port out. An unreachable address, such as a failed node's, does not.
  * @throws CertificateError if the host name does not point to this cluster.
  */
-export function openWays(host: string, knocks: readonly Knock[], hasHook: boolean): readonly Way[] {
-  const at = (port: "http" | "tls", who: Knock["http"]) =>
-    knocks.filter((knock) => knock[port] === who).length;
+export function selectChallengeTypes(
+  host: string,
+  probes: readonly ChallengeProbeResult[],
+  hasHook: boolean,
+): readonly ChallengeType[] {
+  const count = (port: "http" | "tls", result: ChallengeProbeResult["http"]) =>
+    probes.filter((probe) => probe[port] === result).length;
   const ports = (["http", "tls"] as const)
-    .filter((port) => at(port, "ours") > 0 && at(port, "other") === 0)
-    .sort((a, b) => at(a, "closed") - at(b, "closed"));
-  if (ports.length === 0) throw new CertificateError("setup", whyNotHere(host, knocks));
-  const direct = ports.map((port): Way => (port === "http" ? "http-01" : "tls-alpn-01"));
+    .filter((port) => count(port, "ours") > 0 && count(port, "other") === 0)
+    .sort((a, b) => count(a, "closed") - count(b, "closed"));
+  if (ports.length === 0) throw new CertificateError("setup", explainUnreachable(host, probes));
+  const direct = ports.map((port): ChallengeType => (port === "http" ? "http-01" : "tls-alpn-01"));
   if (!host.startsWith("*.")) {
     if (!hasHook) return direct;
-    const isInside = knocks.every(({ address }) => privateAddress.test(address));
-    return isInside ? ["dns-01", ...direct] : [...direct, "dns-01"];
+    const isPrivate = probes.every(({ address }) => privateAddress.test(address));
+    return isPrivate ? ["dns-01", ...direct] : [...direct, "dns-01"];
   }
   if (hasHook) return ["dns-01"];
   throw new CertificateError("setup", {
@@ -40,25 +44,28 @@ export function openWays(host: string, knocks: readonly Knock[], hasHook: boolea
   });
 }
 
-function whyNotHere(host: string, knocks: readonly Knock[]) {
-  const point = `Point the A and AAAA records of ${host} at nodes of this cluster`;
-  if (knocks.length === 0) {
-    return { cause: "The host name has no address in DNS", remedy: `${point}. ${otherwise}` };
+function explainUnreachable(host: string, probes: readonly ChallengeProbeResult[]) {
+  const dnsHint = `Point the A and AAAA records of ${host} at nodes of this cluster`;
+  if (probes.length === 0) {
+    return {
+      cause: "The host name has no address in DNS",
+      remedy: `${dnsHint}. ${privateHostHint}`,
+    };
   }
-  const list = (some: readonly Knock[]) =>
+  const list = (some: readonly ChallengeProbeResult[]) =>
     some
       .map(({ address }) => address)
       .sort()
       .join(", ");
-  const others = knocks.filter(({ http, tls }) => http === "other" || tls === "other");
+  const others = probes.filter(({ http, tls }) => http === "other" || tls === "other");
   if (others.length > 0) {
     return {
       cause: `The host name resolves to ${list(others)}, where no running daemon of this cluster responds`,
-      remedy: `${point} only. Behind a proxy that terminates TLS, set \`tls: off\` in its ingress rule.`,
+      remedy: `${dnsHint} only. Behind a proxy that terminates TLS, set \`tls: off\` in its ingress rule.`,
     };
   }
   return {
-    cause: `The host name resolves to ${list(knocks)}, where ports 80 and 443 are closed`,
-    remedy: `${point}, and open these ports in their firewall. ${otherwise}`,
+    cause: `The host name resolves to ${list(probes)}, where ports 80 and 443 are closed`,
+    remedy: `${dnsHint}, and open these ports in their firewall. ${privateHostHint}`,
   };
 }

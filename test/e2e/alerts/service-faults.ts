@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { machine } from "node:os";
 import { join } from "node:path";
 import type { Test } from "tap";
-import { mint } from "../../../src/features/certificates/io/mint.ts";
+import { certificateCrypto } from "../../../src/features/certificates/io/mint.ts";
 import { program, rests, type Scene } from "./scene.ts";
 
 /** Each fault has its own namespace, so that they can run concurrently on three nodes. */
@@ -346,8 +346,8 @@ export const serviceFaults: readonly Fault[] = [
   {
     name: "a custom certificate with the wrong key raises certificate",
     run: async (t, scene) => {
-      const authority = await mint.newAuthority("company");
-      const sign = () => mint.sign(authority, "own.localhost", Date.now());
+      const authority = await certificateCrypto.newAuthority("company");
+      const sign = () => certificateCrypto.sign(authority, "own.localhost", Date.now());
       const [own, other] = [await sign(), await sign()];
       const file = (name: string, text: string) => {
         writeFileSync(join(scene.directory, name), text);

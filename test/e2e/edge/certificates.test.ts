@@ -6,7 +6,7 @@ import t from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
-import { mint } from "../../../src/features/certificates/io/mint.ts";
+import { certificateCrypto } from "../../../src/features/certificates/io/mint.ts";
 import {
   filesIn,
   filesWithKeys,
@@ -81,8 +81,8 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
       ({ status, serial }) => status === 503 && serial !== not,
     );
   const plain = (host: string) => outside.call("http", { address, host });
-  const company = await mint.newAuthority("company");
-  const own = await mint.sign(company, "own.test", Date.now());
+  const company = await certificateCrypto.newAuthority("company");
+  const own = await certificateCrypto.sign(company, "own.test", Date.now());
   writeFileSync(file("chain.pem"), own.chainPem);
   writeFileSync(file("key.pem"), own.keyPem);
   writeFileSync(file("compose.yaml"), compose);
@@ -123,7 +123,7 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
     async (t) => {
       const trust = { ca: company.rootPem };
       const { serial } = await served("own.test", trust);
-      const next = await mint.sign(company, "own.test", Date.now());
+      const next = await certificateCrypto.sign(company, "own.test", Date.now());
       const store = (name: string, pem: string) => {
         writeFileSync(file(name), pem);
         return node.skein("secret", "set", name, file(name));

@@ -5,9 +5,12 @@ import type { AddressInfo, Server } from "node:net";
 import { join } from "node:path";
 import tls from "node:tls";
 import t from "tap";
-import { presentByHook } from "../../../src/features/certificates/io/dns-hook.ts";
-import { knock } from "../../../src/features/certificates/io/knock.ts";
-import { challengeCertificate, mint } from "../../../src/features/certificates/io/mint.ts";
+import { presentDnsChallenge } from "../../../src/features/certificates/io/dns-hook.ts";
+import { probeChallenge } from "../../../src/features/certificates/io/knock.ts";
+import {
+  certificateCrypto,
+  challengeCertificate,
+} from "../../../src/features/certificates/io/mint.ts";
 import { silentLogger as logger } from "../../../src/lib/index.ts";
 import { dayMs } from "../../../src/model/state/certificates/schedule.ts";
 
@@ -16,10 +19,10 @@ const question = { host: "a.test", token: "token", answer: "answer" };
 
 t.test("readKeyPair accepts PEM blocks in any order, and explains a rejection", async (t) => {
   const nowMs = Date.UTC(2030, 0);
-  const authority = await mint.newAuthority("c1");
-  const { chainPem, keyPem } = await mint.sign(authority, "*.a.test", nowMs);
+  const authority = await certificateCrypto.newAuthority("c1");
+  const { chainPem, keyPem } = await certificateCrypto.sign(authority, "*.a.test", nowMs);
   const read = (pem: string, host = "b.a.test", days = 0) =>
-    mint.read(pem, host, nowMs + days * dayMs);
+    certificateCrypto.read(pem, host, nowMs + days * dayMs);
   const whole = (keyPem + authority.rootPem + chainPem).replaceAll("\n", "\r\n");
   const pair = { chainPem: chainPem + authority.rootPem, keyPem, untilMs: nowMs + 90 * dayMs };
   t.strictSame(read(whole), pair);
@@ -29,7 +32,7 @@ t.test("readKeyPair accepts PEM blocks in any order, and explains a rejection", 
   t.match(read(whole, "b.a.test", -2), /not valid before 2029-12-31/);
   t.match(read(chainPem), /no PEM private key/);
   t.match(read(keyPem), /no PEM certificate/);
-  t.match(read(chainPem + mint.newKey()), /does not match the certificate/);
+  t.match(read(chainPem + certificateCrypto.newKey()), /does not match the certificate/);
   t.match(read(chainPem.replace("MII", "AAA") + keyPem), /TLS rejects it/);
 });
 
@@ -44,14 +47,15 @@ t.test("probeChallenge distinguishes this cluster from another server", async (t
   const httpPort = await portOf(createServer((_, response) => response.end("answer")));
   const httpsPort = await portOf(tls.createServer({ cert, key }));
   const at = { address, httpPort, httpsPort };
-  t.match(await knock(at, question, { signal }), { http: "ours", tls: "ours" });
+  t.match(await probeChallenge(at, question, { signal }), { http: "ours", tls: "ours" });
   const other = { ...question, answer: "else" };
-  t.match(await knock(at, other, { signal }), { http: "other", tls: "other" });
+  t.match(await probeChallenge(at, other, { signal }), { http: "other", tls: "other" });
 });
 
 t.test("a failing DNS hook is reported with its last line of stderr", async (t) => {
   const hook = join(t.testdir(), "hook");
-  const present = () => presentByHook(hook, { ...question, way: "dns-01" }, { signal, logger });
+  const present = () =>
+    presentDnsChallenge(hook, { ...question, type: "dns-01" }, { signal, logger });
   await t.rejects(present(), { code: "setup", message: /ENOENT/ });
   writeFileSync(hook, '#!/bin/sh\necho "cannot $*" >&2; exit 1\n', { mode: 0o755 });
   await t.rejects(present(), { message: /cannot present _acme-challenge\.a\.test\. answer/ });

@@ -1,6 +1,6 @@
 import t from "tap";
-import { openWays } from "../../../src/features/certificates/index.ts";
-import type { Knock } from "../../../src/features/certificates/ways.ts";
+import { selectChallengeTypes } from "../../../src/features/certificates/index.ts";
+import type { ChallengeProbeResult } from "../../../src/features/certificates/ways.ts";
 import { keysNeededOn } from "../../../src/features/secrets/index.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import { CertificateError } from "../../../src/model/state/certificates/errors.ts";
@@ -122,20 +122,25 @@ t.test("failures are backed off within the issuer's limits", async (t) => {
 t.test(
   "an order requires a host name that points to the cluster, and uses an open port",
   async (t) => {
-    const at = (http: Knock["http"], tls = http, address = "192.0.2.1") => ({ address, http, tls });
-    const ways = (...knocks: readonly Knock[]) => openWays(host, knocks, false);
+    const at = (http: ChallengeProbeResult["http"], tls = http, address = "192.0.2.1") => ({
+      address,
+      http,
+      tls,
+    });
+    const ways = (...knocks: readonly ChallengeProbeResult[]) =>
+      selectChallengeTypes(host, knocks, false);
     t.strictSame(ways(at("ours"), at("closed")), ["http-01", "tls-alpn-01"]);
     t.strictSame(ways(at("closed", "ours")), ["tls-alpn-01"]);
     t.strictSame(ways(at("ours"), at("closed", "ours")), ["tls-alpn-01", "http-01"]);
-    t.equal(openWays(host, [at("ours")], true).at(-1), "dns-01");
-    t.equal(openWays(host, [at("ours", "ours", "10.0.0.1")], true)[0], "dns-01");
+    t.equal(selectChallengeTypes(host, [at("ours")], true).at(-1), "dns-01");
+    t.equal(selectChallengeTypes(host, [at("ours", "ours", "10.0.0.1")], true)[0], "dns-01");
     t.throws(() => ways(at("closed")), /ports 80 and 443 are closed/);
     t.throws(
       () => ways(at("ours"), at("other", "other", "192.0.2.9")),
       /resolves to 192\.0\.2\.9, /,
     );
-    t.throws(() => openWays("*.a.test", [at("ours")], false), /has no DNS hook/);
-    t.throws(() => openWays("*.a.test", [], true), /no address/);
+    t.throws(() => selectChallengeTypes("*.a.test", [at("ours")], false), /has no DNS hook/);
+    t.throws(() => selectChallengeTypes("*.a.test", [], true), /no address/);
   },
 );
 

@@ -10,7 +10,7 @@ import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import packet from "dns-packet";
-import { mint } from "../../../src/features/certificates/io/mint.ts";
+import { certificateCrypto } from "../../../src/features/certificates/io/mint.ts";
 
 /**
  * Simulates the internet for certificate tests: Debian's pebble behind a counting, fault-injecting
@@ -28,8 +28,8 @@ type Visit = { address: string; host: string; path?: string; ca?: string; sessio
 
 const { address, directory, ports }: Setup = JSON.parse(process.argv[2] ?? "");
 const file = (name: string) => join(directory, name);
-const authority = await mint.newAuthority("outside");
-const own = await mint.sign(authority, address, Date.now());
+const authority = await certificateCrypto.newAuthority("outside");
+const own = await certificateCrypto.sign(authority, address, Date.now());
 const ca = authority.rootPem;
 const names = new Map<string, readonly string[]>();
 const seen = { orders: 0, finalized: 0, turnedAway: 0, held: 0, tokens: [] as string[] };

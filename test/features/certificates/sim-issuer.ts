@@ -1,6 +1,6 @@
 import {
   type Issuer,
-  issuerCallMs,
+  issuerTimeoutMs,
   type OrderStatus,
 } from "../../../src/features/certificates/parts.ts";
 import type { Clock } from "../../../src/lib/index.ts";
@@ -42,7 +42,7 @@ export class SimIssuer {
     /** A request that was sent arrives, even if its sender has aborted by then. */
     const call = async <T>(act: () => T): Promise<T> => {
       signal.throwIfAborted();
-      await delay(issuerCallMs);
+      await delay(issuerTimeoutMs);
       if (befalls(0.03)) throw failure("away");
       const result = act();
       await delay(2_000);
@@ -84,6 +84,13 @@ function statusOf(order: Order | undefined): OrderStatus {
   const { host, url, status: kind, keyPem = "" } = order;
   if (kind === "valid") return { kind, chainPem: keyPem };
   if (kind === "ready") return { kind };
-  const challenge = { host, url, way: "http-01", token: "", answer: "", isStarted: false } as const;
+  const challenge = {
+    host,
+    url,
+    type: "http-01",
+    token: "",
+    answer: "",
+    isStarted: false,
+  } as const;
   return { kind, challenges: [challenge] };
 }

@@ -1,6 +1,6 @@
 import { VirtualTime } from "../../../sim/virtual-time.ts";
 import { startIssuing } from "../../../src/features/certificates/issuing-loop.ts";
-import type { IssuingParts, Mint } from "../../../src/features/certificates/parts.ts";
+import type { CertificateCrypto, IssuingDeps } from "../../../src/features/certificates/parts.ts";
 import {
   Cell,
   type Clock,
@@ -33,7 +33,7 @@ export async function runOrders(seed: number): Promise<void> {
   let agreed = routing(hosts.map((host) => rule(host)));
   const nodes = [0, 1, 2].map(() => ({ state: new Cell(agreed), isLeader: new Cell(false) }));
   const submitter =
-    (state: Cell<ClusterState>): IssuingParts["submit"] =>
+    (state: Cell<ClusterState>): IssuingDeps["submit"] =>
     async (command) => {
       await delay(5_000);
       const next = { ...agreed, index: agreed.index + 1 };
@@ -54,9 +54,9 @@ export async function runOrders(seed: number): Promise<void> {
       submit: submitter(node.state),
       seal: (_name, box) => ({ key: "", box }),
       open: (_name, { box }) => box,
-      mint,
+      crypto: mint,
       connect: async ({ host }, { signal }) => acme.accountFor(host, signal),
-      waysTo: () => delay(3_000).then(() => ["http-01"]),
+      findChallengeTypes: () => delay(3_000).then(() => ["http-01"]),
       present: async () => new AsyncDisposableStack(),
       clock,
       logger: silentLogger,
@@ -75,7 +75,7 @@ export async function runOrders(seed: number): Promise<void> {
   if ((await time.until(dayMs, isDone, 120_000)) === undefined) throw new Error("no certificate");
 }
 
-function plainMint(): Mint {
+function plainMint(): CertificateCrypto {
   let keys = 0;
   const unused = () => Promise.reject(new Error("no name is local"));
   return {

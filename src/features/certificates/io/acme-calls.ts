@@ -7,17 +7,18 @@ import { messageOf } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { formatSeconds } from "../../../lib/units.ts";
 import { CertificateError } from "../../../model/state/certificates/errors.ts";
-import { issuerCallMs } from "../parts.ts";
+import { issuerTimeoutMs } from "../parts.ts";
 
 const problemSchema = z
   .object({ type: z.string().default(""), detail: z.string().optional() })
   .catch({ type: "" });
 
-const reach = "Check that the issuer can reach ports 80 and 443 on every address of the host name.";
+const openPortsHint =
+  "Check that the issuer can reach ports 80 and 443 on every address of the host name.";
 /** Keyed by the last segment of the error type (RFC 8555, section 6.7). */
 const remedies: ReadonlyMap<string | undefined, string> = new Map([
-  ["connection", reach],
-  ["tls", reach],
+  ["connection", openPortsHint],
+  ["tls", openPortsHint],
   ["unauthorized", "Check that the host name also points to this cluster from the internet."],
   ["dns", "Check that the host name exists in public DNS."],
   ["caa", "Allow this issuer in the CAA records of the host name."],
@@ -37,25 +38,25 @@ interceptors.request.use((request) => Object.assign(request, { signal: signals.g
 interceptors.response.use((response) => {
   const { status, data, headers } = response;
   if (status < 400 || problemSchema.parse(data).type.endsWith(":badNonce")) return response;
-  throw failureOf(status, data, waitOf(headers["retry-after"]));
+  throw toCertificateError(status, data, parseRetryAfter(headers["retry-after"]));
 });
 
 /** Runs calls to the ACME library with a timeout. @throws CertificateError */
-export async function ask<T>(signal: AbortSignal, calls: () => Promise<T>): Promise<T> {
-  const limit = timeoutSignal(issuerCallMs);
+export async function callIssuer<T>(signal: AbortSignal, calls: () => Promise<T>): Promise<T> {
+  const timeout = timeoutSignal(issuerTimeoutMs);
   try {
-    return await signals.run(AbortSignal.any([signal, limit]), calls);
+    return await signals.run(AbortSignal.any([signal, timeout]), calls);
   } catch (error) {
     signal.throwIfAborted();
     if (error instanceof CertificateError) throw error;
-    throw away(
-      limit.aborted ? `no response within ${formatSeconds(issuerCallMs)}` : messageOf(error),
+    throw unreachableError(
+      timeout.aborted ? `no response within ${formatSeconds(issuerTimeoutMs)}` : messageOf(error),
     );
   }
 }
 
 /** Builds the error for an order that has failed permanently. */
-export function refusal(problem: unknown): CertificateError {
+export function orderRejectedError(problem: unknown): CertificateError {
   const { type, detail = "the order is no longer valid" } = problemSchema.parse(problem);
   return new CertificateError("refused", {
     cause: `The issuer rejected the order: ${detail}`,
@@ -65,7 +66,11 @@ export function refusal(problem: unknown): CertificateError {
   });
 }
 
-function failureOf(status: number, body: unknown, waitMs: number | undefined): CertificateError {
+function toCertificateError(
+  status: number,
+  body: unknown,
+  waitMs: number | undefined,
+): CertificateError {
   const { type, detail = `status ${status}` } = problemSchema.parse(body);
   if (status === 429 || type.endsWith(":rateLimited")) {
     const cause = `The issuer's rate limit was reached: ${detail}`;
@@ -74,20 +79,20 @@ function failureOf(status: number, body: unknown, waitMs: number | undefined): C
     return new CertificateError("limit", { cause, remedy, waitMs });
   }
   // An error without a type does not come from the issuer, so the order is still valid.
-  const isPassing = status >= 500 || (type === "" && status !== 404);
-  return isPassing ? away(detail, waitMs) : refusal({ type, detail });
+  const isTransient = status >= 500 || (type === "" && status !== 404);
+  return isTransient ? unreachableError(detail, waitMs) : orderRejectedError({ type, detail });
 }
 
-function away(why: string, waitMs?: number): CertificateError {
+function unreachableError(reason: string, waitMs?: number): CertificateError {
   return new CertificateError("away", {
-    cause: `The issuer cannot be reached: ${why}`,
+    cause: `The issuer cannot be reached: ${reason}`,
     remedy: "Skein retries automatically. Without internet access, use --issuer local.",
     waitMs,
   });
 }
 
 /** Parses `Retry-After`, which holds seconds or a date, into milliseconds. */
-function waitOf(field: unknown): number | undefined {
+function parseRetryAfter(field: unknown): number | undefined {
   const text = String(field);
   const waitMs = /^\d+$/.test(text) ? Number(text) * 1_000 : Date.parse(text) - Date.now();
   return Number.isNaN(waitMs) ? undefined : waitMs;

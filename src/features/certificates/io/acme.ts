@@ -4,14 +4,14 @@ import acme, { type Authorization, type Client, type Order } from "acme-client";
 import { z } from "zod";
 import { codeOf } from "../../../lib/index.ts";
 import {
+  acmeChallengeTypes,
   type Issuer,
-  type IssuingParts,
+  type IssuingDeps,
   type OfferedChallenge,
   type OrderStatus,
-  ways,
 } from "../parts.ts";
-import { ask, refusal } from "./acme-calls.ts";
-import { createRequest } from "./x509.ts";
+import { callIssuer, orderRejectedError } from "./acme-calls.ts";
+import { createCsr } from "./x509.ts";
 
 type AcmeChallenge = Authorization["challenges"][number];
 
@@ -20,46 +20,52 @@ const maxOrdersSearched = 50;
 const orderListSchema = z.object({ orders: z.array(z.string()).nullish() });
 
 /** Returns a function that finds the ACME account by its key, or registers it. */
-export function acmeConnector(email: string | undefined): IssuingParts["connect"] {
+export function createAcmeConnector(email: string | undefined): IssuingDeps["connect"] {
   // Serialized, because two concurrent first calls could create two accounts.
-  let turn: Promise<unknown> = Promise.resolve();
+  let queue: Promise<unknown> = Promise.resolve();
   return async ({ directory, accountKeyPem, host }, { signal }) => {
     const client = new acme.Client({ directoryUrl: directory, accountKey: accountKeyPem });
-    const about = email === undefined ? {} : { contact: [`mailto:${email}`] };
-    const account = ask(signal, async () => {
-      await turn;
-      const known = client.createAccount({ ...about, onlyReturnExisting: true }).catch(unlessGone);
-      return (await known) ?? client.createAccount({ ...about, termsOfServiceAgreed: true });
+    const contact = email === undefined ? {} : { contact: [`mailto:${email}`] };
+    const account = callIssuer(signal, async () => {
+      await queue;
+      const known = client
+        .createAccount({ ...contact, onlyReturnExisting: true })
+        .catch(ignoreRefused);
+      return (await known) ?? client.createAccount({ ...contact, termsOfServiceAgreed: true });
     });
-    turn = account.catch(() => undefined);
-    return issuerOf(client, { host, signal, listUrl: (await account).orders });
+    queue = account.catch(() => undefined);
+    return createIssuer(client, { host, signal, listUrl: (await account).orders });
   };
 }
 
 /** The casts are safe: the library reads only the URL of an order or challenge. */
-function issuerOf(
+function createIssuer(
   client: Client,
-  of: { readonly host: string; readonly listUrl: string | undefined; readonly signal: AbortSignal },
+  options: {
+    readonly host: string;
+    readonly listUrl: string | undefined;
+    readonly signal: AbortSignal;
+  },
 ): Issuer {
-  const { host, listUrl, signal } = of;
-  const read = (url: string) => ask(signal, () => client.getOrder({ url } as Order));
+  const { host, listUrl, signal } = options;
+  const read = (url: string) => callIssuer(signal, () => client.getOrder({ url } as Order));
   /** Tolerates a step that the previous leader has just taken. The next poll returns the result. */
   const advance = async (step: () => Promise<unknown>, isTaken: () => Promise<boolean>) => {
-    await ask(signal, step).catch(async (error: unknown) => {
+    await callIssuer(signal, step).catch(async (error: unknown) => {
       if (codeOf(error) !== "refused" || !(await isTaken())) throw error;
     });
   };
   return {
     order: async () => {
       const identifiers = [{ type: "dns", value: host }];
-      return (await ask(signal, () => client.createOrder({ identifiers }))).url;
+      return (await callIssuer(signal, () => client.createOrder({ identifiers }))).url;
     },
     findOrder: async () => {
       // Let's Encrypt lists no orders, but returns the existing one for a duplicate.
-      const list = listUrl ? await read(listUrl).catch(unlessGone) : undefined;
+      const list = listUrl ? await read(listUrl).catch(ignoreRefused) : undefined;
       const urls = orderListSchema.safeParse(list).data?.orders ?? [];
       for (const url of urls.slice(-maxOrdersSearched).reverse()) {
-        const order = await read(url).catch(unlessGone);
+        const order = await read(url).catch(ignoreRefused);
         const isOpen = order?.status === "pending" || order?.status === "ready";
         if (isOpen && order.identifiers.every(({ value }) => value === host)) return url;
       }
@@ -67,7 +73,7 @@ function issuerOf(
     },
     status: async (url) => {
       const order = await read(url);
-      return await ask(signal, () => statusOf(client, order, host));
+      return await callIssuer(signal, () => fetchOrderStatus(client, order, host));
     },
     start: ({ url }) =>
       advance(
@@ -75,7 +81,7 @@ function issuerOf(
         async () => (await read(url)).status !== "pending",
       ),
     finalize: async (url, keyPem) => {
-      const [order, request] = [await read(url), await createRequest(host, keyPem)];
+      const [order, request] = [await read(url), await createCsr(host, keyPem)];
       await advance(
         () => client.finalizeOrder(order, request),
         async () => (await read(url)).status !== "ready",
@@ -84,21 +90,22 @@ function issuerOf(
   };
 }
 
-async function statusOf(client: Client, order: Order, host: string): Promise<OrderStatus> {
+async function fetchOrderStatus(client: Client, order: Order, host: string): Promise<OrderStatus> {
   const { status } = order;
   if (status === "valid") return { kind: status, chainPem: await client.getCertificate(order) };
   if (status === "ready" || status === "processing") return { kind: status };
   const offered = (await client.getAuthorizations(order)).flatMap(({ challenges }) => challenges);
-  if (status !== "pending") throw refusal(offered.find(({ error }) => error)?.error ?? order.error);
+  if (status !== "pending")
+    throw orderRejectedError(offered.find(({ error }) => error)?.error ?? order.error);
   const challenges: OfferedChallenge[] = [];
-  for (const each of offered.filter(({ type }) => ways.includes(type))) {
-    const { type: way, url, token } = each;
+  for (const each of offered.filter(({ type }) => acmeChallengeTypes.includes(type))) {
+    const { type, url, token } = each;
     const answer = await client.getChallengeKeyAuthorization(each);
-    challenges.push({ host, way, url, token, answer, isStarted: each.status !== "pending" });
+    challenges.push({ host, type, url, token, answer, isStarted: each.status !== "pending" });
   }
   return { kind: status, challenges };
 }
 
-function unlessGone(error: unknown): undefined {
+function ignoreRefused(error: unknown): undefined {
   if (codeOf(error) !== "refused") throw error;
 }

@@ -6,14 +6,14 @@ import { type Envelope, httpsRules, rulesOf, storedHost } from "../../../model/s
 import type { NodeContext } from "../../../node/context.ts";
 import { accountKey, authorityKey, certificateKey, type SealedName } from "../../secrets/index.ts";
 import type { KeyDesk } from "../../secrets/io/key-desk.ts";
-import type { IssuingParts } from "../index.ts";
-import { submitterFor } from "./certificate-handlers.ts";
+import type { IssuingDeps } from "../index.ts";
+import { createHttpsSubmitter } from "./certificate-handlers.ts";
 
-type Restored = RouteInput<"restoreHttps">["body"];
+type RestoreBody = RouteInput<"restoreHttps">["body"];
 
 type Deps = Pick<NodeContext, "state" | "submit"> & {
-  readonly issuing: IssuingParts;
-  readonly desk: Pick<KeyDesk, "sealFor">;
+  readonly issuing: IssuingDeps;
+  readonly keyService: Pick<KeyDesk, "sealFor">;
 };
 
 /**
@@ -26,24 +26,24 @@ export const certificateBackupHandlers: Handlers<"certificateBackup", Deps> = {
     audit: ({ body }) =>
       body.publicKey !== undefined &&
       auditEntry("export", { kind: "certificate", name: "*" }, "keys"),
-    handle: async ({ body: { publicKey } }, { state, desk }) => {
+    handle: async ({ body: { publicKey } }, { state, keyService }) => {
       if (rulesOf(state.get()) < httpsRules) return {};
       const { authority, account, plainHosts = [], hosts = [] } = state.get().https ?? {};
       if (publicKey === undefined) {
         return { https: { plainHosts }, isLeftOut: (authority ?? account) !== undefined };
       }
-      const locked = (name: SealedName, key: Envelope) =>
-        desk.sealFor(Buffer.from(publicKey, "base64url"), name, key);
+      const reseal = (name: SealedName, key: Envelope) =>
+        keyService.sealFor(Buffer.from(publicKey, "base64url"), name, key);
       const certificates = [...hosts].flatMap(([host, { record }]) => {
         if (record.certificate === undefined || !isAcme(record.certificate.source)) return [];
         const { source, chainPem, sinceMs, key } = record.certificate;
-        return { host, source, chainPem, sinceMs, key: locked(certificateKey(host), key) };
+        return { host, source, chainPem, sinceMs, key: reseal(certificateKey(host), key) };
       });
       return {
         https: {
           plainHosts,
-          authority: authority && { ...authority, key: locked(authorityKey, authority.key) },
-          account: account && locked(accountKey, account),
+          authority: authority && { ...authority, key: reseal(authorityKey, authority.key) },
+          account: account && reseal(accountKey, account),
           certificates,
         },
       };
@@ -54,7 +54,7 @@ export const certificateBackupHandlers: Handlers<"certificateBackup", Deps> = {
     audit: "raft-log",
     handle: async (request, { submit, state, issuing }) => {
       const { plainHosts = [], authority, account, certificates } = request.body;
-      const agree = submitterFor(request, submit);
+      const commit = createHttpsSubmitter(request, submit);
       // At an older cluster version this is unnecessary: raising the version marks all hosts as
       // plain HTTP.
       const hasPlain = plainHosts.length > 0 && rulesOf(state.get()) >= httpsRules;
@@ -65,23 +65,23 @@ export const certificateBackupHandlers: Handlers<"certificateBackup", Deps> = {
         }),
         ...(account && { account: issuing.seal(accountKey, account) }),
       };
-      if (Object.keys(shared).length > 0) await agree({ kind: "put_https", shared });
-      const changes = restoredHosts(issuing, certificates);
-      if (changes.length > 0) await agree({ kind: "put_hosts", changes });
-      const kept = state.get().https?.authority?.rootPem;
-      return { hasOtherAuthority: authority !== undefined && authority.rootPem !== kept };
+      if (Object.keys(shared).length > 0) await commit({ kind: "put_https", shared });
+      const changes = planHostRestore(issuing, certificates);
+      if (changes.length > 0) await commit({ kind: "put_hosts", changes });
+      const currentRoot = state.get().https?.authority?.rootPem;
+      return { hasOtherAuthority: authority !== undefined && authority.rootPem !== currentRoot };
     },
   },
 };
 
 /** Returns changes that restore each still valid certificate whose host has none. */
-function restoredHosts(
-  { state, seal, mint, clock }: IssuingParts,
-  certificates: Restored["certificates"] = [],
+function planHostRestore(
+  { state, seal, crypto, clock }: IssuingDeps,
+  certificates: RestoreBody["certificates"] = [],
 ) {
   return certificates.flatMap(({ host, source, sinceMs, ...saved }) => {
     const { version: seen, record } = storedHost(state.get(), host);
-    const pair = mint.read(`${saved.chainPem}\n${saved.key}`, host, clock.now());
+    const pair = crypto.read(`${saved.chainPem}\n${saved.key}`, host, clock.now());
     if (typeof pair === "string" || record.certificate !== undefined) return [];
     const { chainPem, untilMs, keyPem } = pair;
     const key = seal(certificateKey(host), keyPem);

@@ -18,9 +18,9 @@ import {
   storedHost,
 } from "../../../model/state/index.ts";
 import type { NodeContext, Submit } from "../../../node/context.ts";
-import { ensureAuthority, type IssuingParts } from "../index.ts";
+import { ensureAuthority, type IssuingDeps } from "../index.ts";
 
-type Deps = Pick<NodeContext, "state" | "clock" | "submit"> & { readonly issuing: IssuingParts };
+type Deps = Pick<NodeContext, "state" | "clock" | "submit"> & { readonly issuing: IssuingDeps };
 
 export const certificateHandlers: Handlers<"certificates", Deps> = {
   listCertificates: {
@@ -41,8 +41,12 @@ export const certificateHandlers: Handlers<"certificates", Deps> = {
     },
     audit: "raft-log",
     handle: async (request, { state, clock, submit }) => {
-      const command = renewalOf(state.get(), request.body.host.toLowerCase(), clock.now());
-      const { index } = await submitterFor(request, submit)(command);
+      const command = buildRenewalCommand(
+        state.get(),
+        request.body.host.toLowerCase(),
+        clock.now(),
+      );
+      const { index } = await createHttpsSubmitter(request, submit)(command);
       return { index };
     },
   },
@@ -51,8 +55,8 @@ export const certificateHandlers: Handlers<"certificates", Deps> = {
     permission: anyDeployer,
     audit: "raft-log",
     handle: async (request, { issuing, submit }) => {
-      const asked = { ...issuing, submit: submitterFor(request, submit) };
-      const { rootPem } = await ensureAuthority(asked, request);
+      const deps = { ...issuing, submit: createHttpsSubmitter(request, submit) };
+      const { rootPem } = await ensureAuthority(deps, request);
       return { rootPem, fingerprint: new X509Certificate(rootPem).fingerprint256 };
     },
   },
@@ -62,7 +66,7 @@ export const certificateHandlers: Handlers<"certificates", Deps> = {
  * Returns a function that submits on behalf of the API caller and throws a rejection as an API
  * error.
  */
-export function submitterFor({ author, from, signal }: Abortable & Asked, submit: Submit) {
+export function createHttpsSubmitter({ author, from, signal }: Abortable & Asked, submit: Submit) {
   return async (command: HttpsCommand) => {
     const outcome = await submit(command, { author, from, signal });
     if (outcome.kind === "rejected") throw rejectionError(outcome);
@@ -70,19 +74,19 @@ export function submitterFor({ author, from, signal }: Abortable & Asked, submit
   };
 }
 
-function renewalOf(state: ClusterState, host: string, nowMs: number): HttpsCommand {
-  const wish = wantedHosts(state).get(host);
-  if (wish === undefined) {
+function buildRenewalCommand(state: ClusterState, host: string, nowMs: number): HttpsCommand {
+  const desired = wantedHosts(state).get(host);
+  if (desired === undefined) {
     throw new ApiError("not_found", `${host} is not served over HTTPS. See: skein certificate ls`);
   }
-  if (wish.secrets.length > 0) {
-    const remedy = `To replace it, store ${toStore(wish.secrets)}`;
+  if (desired.secrets.length > 0) {
+    const remedy = `To replace it, store ${toStore(desired.secrets)}`;
     throw new ApiError("invalid", `Cannot renew ${host}: it uses a custom certificate. ${remedy}`);
   }
   const { version: seen, record } = storedHost(state, host);
   const { problem, ...rest } = record;
   const { kind, source, cause, retryAtMs = 0 } = problem ?? {};
-  if (kind === "limit" && source === wish.source && retryAtMs > nowMs) {
+  if (kind === "limit" && source === desired.source && retryAtMs > nowMs) {
     throw new ApiError(
       "conflict",
       `${cause} The next order for ${host} is at ${timeText(retryAtMs)}.`,

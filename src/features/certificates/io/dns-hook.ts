@@ -6,22 +6,22 @@ import { CertificateError } from "../../../model/state/certificates/errors.ts";
 import type { Challenge } from "../parts.ts";
 
 /** `present` waits until the record is served, which takes some providers minutes. */
-const limitMs = { present: 600_000, cleanup: 30_000 } as const;
+const timeoutsMs = { present: 600_000, cleanup: 30_000 } as const;
 
 /** Runs `PROGRAM present NAME VALUE`, and `PROGRAM cleanup NAME VALUE` on disposal. */
-export async function presentByHook(
+export async function presentDnsChallenge(
   program: string,
   { host, answer }: Challenge,
   { signal, logger }: Abortable & { readonly logger: Logger },
 ): Promise<AsyncDisposable> {
   const name = `_acme-challenge.${host.replace(/^\*\./, "")}.`;
-  const run = (action: keyof typeof limitMs) =>
+  const run = (action: keyof typeof timeoutsMs) =>
     new Promise<void>((resolve, reject) => {
-      const options = { signal, timeout: limitMs[action], killSignal: "SIGKILL" } as const;
-      execFile(program, [action, name, answer], options, (error, _output, complaint) => {
+      const options = { signal, timeout: timeoutsMs[action], killSignal: "SIGKILL" } as const;
+      execFile(program, [action, name, answer], options, (error, _output, stderr) => {
         if (error === null) return resolve();
-        const end = error.killed ? "timed out" : `exited with ${error.code}`;
-        reject(new Error(complaint.trim().split("\n").at(-1) || end));
+        const fallback = error.killed ? "timed out" : `exited with ${error.code}`;
+        reject(new Error(stderr.trim().split("\n").at(-1) || fallback));
       }).stdin?.end();
     });
   await run("present").catch((error: unknown) => {

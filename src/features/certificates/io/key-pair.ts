@@ -9,7 +9,7 @@ import type { KeyPair } from "../parts.ts";
 
 const maxPemLength = 64 * 1024;
 /** Tolerates an issuer whose clock is slightly ahead. */
-const leewayMs = 300_000;
+const clockSkewMs = 300_000;
 
 /** Parses a chain and key in any order, or returns why they are not valid for the host now. */
 export function readKeyPair(pem: string, host: string, nowMs: number): KeyPair | string {
@@ -28,18 +28,28 @@ export function readKeyPair(pem: string, host: string, nowMs: number): KeyPair |
     const keyPem = key.export({ format: "pem", type: "pkcs8" }).toString();
     // Throws for anything that the proxy would reject, such as a short key.
     createSecureContext({ cert: chainPem, key: keyPem });
-    return whyUnfit(leaf, host, nowMs) ?? { chainPem, keyPem, untilMs: leaf.validToDate.getTime() };
+    return (
+      findValidityProblem(leaf, host, nowMs) ?? {
+        chainPem,
+        keyPem,
+        untilMs: leaf.validToDate.getTime(),
+      }
+    );
   } catch (error) {
     return `TLS rejects it (${messageOf(error)})`;
   }
 }
 
-function whyUnfit(leaf: X509Certificate, host: string, nowMs: number): string | undefined {
+function findValidityProblem(
+  leaf: X509Certificate,
+  host: string,
+  nowMs: number,
+): string | undefined {
   const { validFromDate: from, validToDate: to, subjectAltName = "no alternative name" } = leaf;
   const match = isIP(host) ? leaf.checkIP(host) : leaf.checkHost(host, { subject: "never" });
   if (match === undefined) return `the certificate is for ${subjectAltName}, not for ${host}`;
   if (to.getTime() <= nowMs) return `the certificate expired at ${to.toISOString()}`;
-  if (from.getTime() > nowMs + leewayMs)
+  if (from.getTime() > nowMs + clockSkewMs)
     return `the certificate is not valid before ${from.toISOString()}`;
   return undefined;
 }

@@ -1,11 +1,11 @@
 import { generateKeyPairSync, randomBytes } from "node:crypto";
-import type { Mint } from "../parts.ts";
+import type { CertificateCrypto } from "../parts.ts";
 import { readKeyPair } from "./key-pair.ts";
 
 const x509 = () => import("./x509.ts");
 
 /** Generates keys and certificates. The X.509 library is large, so it is loaded on first use. */
-export const mint: Mint = {
+export const certificateCrypto: CertificateCrypto = {
   newKey,
   newTicketKey: () => randomBytes(48).toString("base64"),
   newAuthority: async (clusterId) => (await x509()).createRoot(clusterId, newKey()),
@@ -18,9 +18,13 @@ export const mint: Mint = {
  * Creates a TLS-ALPN-01 challenge certificate. Its key proves nothing, so each node generates its
  * own.
  */
-export async function challengeCertificate(name: string, answer: string) {
+export async function challengeCertificate(name: string, keyAuthorization: string) {
   const keyPem = newKey();
-  return { name, keyPem, chainPem: await (await x509()).createAnswer(name, answer, keyPem) };
+  return {
+    name,
+    keyPem,
+    chainPem: await (await x509()).createAlpnCertificate(name, keyAuthorization, keyPem),
+  };
 }
 
 function newKey(): string {

@@ -22,23 +22,23 @@ type Options = Pick<NodeContext, "state" | "clock" | "logger"> & {
   /** The proxy keeps its current keys until this is true. */
   readonly isReady: ReadableCell<boolean>;
   readonly servesHttps: boolean;
-  readonly desk: Pick<KeyDesk, "open" | "isGranted" | "saveGrants">;
+  readonly keyService: Pick<KeyDesk, "open" | "isGranted" | "saveGrants">;
   readonly proxy: Pick<ProxyClient, "setKeys">;
 };
 
 /** A sealed key. The session ticket key has no chain. */
-type Sealed = { readonly name: SealedName; readonly key: Envelope; readonly chainPem?: string };
-type Opened = Sealed & { readonly text: string };
+type SealedKey = { readonly name: SealedName; readonly key: Envelope; readonly chainPem?: string };
+type OpenedKey = SealedKey & { readonly text: string };
 
-const idOf = ({ name }: Sealed) => `${name.kind} ${name.name}`;
+const idOf = ({ name }: SealedKey) => `${name.kind} ${name.name}`;
 
 /**
  * Keeps the proxy's certificates equal to the committed ones. Decrypted keys exist only in memory.
  */
-export class ServedKeys implements AsyncDisposable {
+export class ProxyKeySync implements AsyncDisposable {
   readonly #options: Options;
-  readonly #opened = new Map<string, Opened>();
-  readonly #hasLooked = new Cell(false);
+  readonly #opened = new Map<string, OpenedKey>();
+  readonly #hasReconciled = new Cell(false);
   readonly #controller: Controller;
   #challenges: ServingKeys["challenges"] = { http: [], alpn: [] };
   #isSent = false;
@@ -58,17 +58,17 @@ export class ServedKeys implements AsyncDisposable {
   }
 
   /** Resolves once the proxy serves exactly these challenges. */
-  async answer(challenges: ServingKeys["challenges"], wanted: Abortable): Promise<void> {
+  async setChallenges(challenges: ServingKeys["challenges"], options: Abortable): Promise<void> {
     this.#challenges = challenges;
-    await whenCell(this.#hasLooked, (has) => has, wanted);
-    await this.#send(wanted);
+    await whenCell(this.#hasReconciled, (has) => has, options);
+    await this.#send(options);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#controller[Symbol.asyncDispose]();
   }
 
-  async #reconcile(wanted: Abortable): Promise<void> {
+  async #reconcile(options: Abortable): Promise<void> {
     const { state, isReady, servesHttps } = this.#options;
     if (!isReady.get() || state.get().https === undefined) return;
     const needed = servesHttps ? neededKeys(state.get()) : [];
@@ -76,10 +76,10 @@ export class ServedKeys implements AsyncDisposable {
       this.#opened.delete(id);
       this.#isSent = false;
     }
-    const isNew = (each: Sealed) => this.#opened.get(idOf(each))?.key.key !== each.key.key;
-    const failure = await this.#open(needed.filter(isNew), wanted);
-    this.#hasLooked.set(true);
-    if (!this.#isSent) await this.#send(wanted);
+    const isNew = (each: SealedKey) => this.#opened.get(idOf(each))?.key.key !== each.key.key;
+    const failure = await this.#open(needed.filter(isNew), options);
+    this.#hasReconciled.set(true);
+    if (!this.#isSent) await this.#send(options);
     this.#isSent = true;
     if (failure !== undefined) throw failure;
   }
@@ -88,14 +88,14 @@ export class ServedKeys implements AsyncDisposable {
    * Decrypts keys and resolves with the last failure. If a key is unavailable, its predecessor
    * stays in use.
    */
-  async #open(missing: readonly Sealed[], { signal }: Abortable): Promise<unknown> {
-    const { desk } = this.#options;
+  async #open(missing: readonly SealedKey[], { signal }: Abortable): Promise<unknown> {
+    const { keyService } = this.#options;
     let failure: unknown;
     for (const each of missing) {
-      if (codeOf(failure) === "no_quorum" && !desk.isGranted(each.key)) continue;
+      if (codeOf(failure) === "no_quorum" && !keyService.isGranted(each.key)) continue;
       await nextTurn(undefined, { signal });
       try {
-        const plain = await desk.open(each.name, each.key, { signal, isSavedLater: true });
+        const plain = await keyService.open(each.name, each.key, { signal, isSavedLater: true });
         this.#opened.set(idOf(each), { ...each, text: Buffer.from(plain).toString() });
         this.#isSent = false;
       } catch (error) {
@@ -103,11 +103,11 @@ export class ServedKeys implements AsyncDisposable {
       }
     }
     signal.throwIfAborted();
-    if (!this.#isSent) desk.saveGrants();
+    if (!this.#isSent) keyService.saveGrants();
     return failure;
   }
 
-  async #send(wanted: Abortable): Promise<void> {
+  async #send(options: Abortable): Promise<void> {
     const opened = [...this.#opened.values()];
     const certificates = opened.flatMap(({ name, chainPem, text }) =>
       chainPem === undefined ? [] : { names: [name.name], chainPem, keyPem: text },
@@ -115,11 +115,11 @@ export class ServedKeys implements AsyncDisposable {
     const tickets = opened.find(({ name }) => name === ticketKey);
     const ticketKeys = tickets && Buffer.from(tickets.text, "base64");
     const keys = { certificates, challenges: this.#challenges, ...(ticketKeys && { ticketKeys }) };
-    await this.#options.proxy.setKeys(keys, wanted);
+    await this.#options.proxy.setKeys(keys, options);
   }
 }
 
-function neededKeys(state: ClusterState): readonly Sealed[] {
+function neededKeys(state: ClusterState): readonly SealedKey[] {
   const certificates = [...wantedHosts(state).keys()].flatMap((host) => {
     const { certificate } = storedHost(state, host).record;
     return certificate === undefined ? [] : { ...certificate, name: certificateKey(host) };

@@ -5,27 +5,27 @@ import { certificateWarnings } from "../../../model/state/certificates/views.ts"
 import { httpsRules, rulesOf } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { KeyDesk } from "../../secrets/io/key-desk.ts";
-import { type IssuingParts, startIssuing } from "../index.ts";
+import { type IssuingDeps, startIssuing } from "../index.ts";
 import { certificateBackupHandlers } from "./backup-handlers.ts";
 import { certificateHandlers } from "./certificate-handlers.ts";
-import { ChallengeBoard } from "./challenge-board.ts";
-import { mint } from "./mint.ts";
-import { proofsOf } from "./proofs.ts";
-import { ServedKeys } from "./served-keys.ts";
+import { ChallengePublisher } from "./challenge-board.ts";
+import { certificateCrypto } from "./mint.ts";
+import { createChallengeSolver } from "./proofs.ts";
+import { ProxyKeySync } from "./served-keys.ts";
 
 /**
  * Starts TLS certificate management: the leader obtains certificates, and every node loads them
  * into its proxy.
  */
-export function startCertificates(context: NodeContext, desk: KeyDesk) {
+export function startCertificates(context: NodeContext, keyService: KeyDesk) {
   const { network, raft, observations, isLeader, isReady, proxy, submit, resources } = context;
   const { self, settings, state, clock } = context;
   const logger = context.logger.child({ part: "certificates" });
   const servesHttps = settings.httpsPort !== undefined;
   const served = resources.use(
-    new ServedKeys({ state, isReady, servesHttps, desk, proxy, clock, logger }),
+    new ProxyKeySync({ state, isReady, servesHttps, keyService, proxy, clock, logger }),
   );
-  const board = new ChallengeBoard({
+  const publisher = new ChallengePublisher({
     network,
     clock,
     others: () =>
@@ -36,16 +36,16 @@ export function startCertificates(context: NodeContext, desk: KeyDesk) {
     served,
     logger,
   });
-  const issuing: IssuingParts = {
+  const issuing: IssuingDeps = {
     state,
     isLeader,
-    issuer: followIssuer(context),
+    issuer: watchIssuer(context),
     submit,
-    seal: (name, text) => desk.seal(name, Buffer.from(text)),
-    open: (name, envelope) => desk.openAsVoter(name, envelope).toString(),
-    mint,
+    seal: (name, text) => keyService.seal(name, Buffer.from(text)),
+    open: (name, envelope) => keyService.openAsVoter(name, envelope).toString(),
+    crypto: certificateCrypto,
     connect: lazyConnector(settings.issuerEmail),
-    ...proofsOf({ settings, logger }, board),
+    ...createChallengeSolver({ settings, logger }, publisher),
     clock,
     logger,
   };
@@ -53,7 +53,7 @@ export function startCertificates(context: NodeContext, desk: KeyDesk) {
   return {
     handlers: {
       ...bindHandlers(certificateHandlers, { state, clock, submit, issuing }),
-      ...bindHandlers(certificateBackupHandlers, { state, submit, issuing, desk }),
+      ...bindHandlers(certificateBackupHandlers, { state, submit, issuing, keyService }),
     },
     statusWarnings: () => [
       ...issuerWarnings({ state: state.get(), observations: observations.get() }),
@@ -63,24 +63,24 @@ export function startCertificates(context: NodeContext, desk: KeyDesk) {
 }
 
 /** Tracks the selected issuer. The cell is updated only while this node is the leader. */
-function followIssuer({ store, observations, isLeader, resources }: NodeContext) {
+function watchIssuer({ store, observations, isLeader, resources }: NodeContext) {
   const issuer = new Cell("off");
-  const look = () => {
+  const update = () => {
     const state = store.state.get();
     if (!isLeader.get() || rulesOf(state) < httpsRules) return;
     issuer.set(chosenIssuer({ state, observations: observations.get() }));
   };
-  for (const cell of [store.state, observations, isLeader]) resources.defer(cell.subscribe(look));
-  look();
+  for (const cell of [store.state, observations, isLeader]) resources.defer(cell.subscribe(update));
+  update();
   return issuer;
 }
 
 /** Loads the ACME client on first use, since most daemons never order a certificate. */
-function lazyConnector(email: string | undefined): IssuingParts["connect"] {
-  let connect: IssuingParts["connect"] | undefined;
-  return async (to, wanted) => {
-    const { acmeConnector } = await import("./acme.ts");
-    connect ??= acmeConnector(email);
-    return await connect(to, wanted);
+function lazyConnector(email: string | undefined): IssuingDeps["connect"] {
+  let connect: IssuingDeps["connect"] | undefined;
+  return async (account, options) => {
+    const { createAcmeConnector } = await import("./acme.ts");
+    connect ??= createAcmeConnector(email);
+    return await connect(account, options);
   };
 }

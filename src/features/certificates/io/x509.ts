@@ -9,20 +9,23 @@ import { dayMs } from "../../../model/state/certificates/schedule.ts";
 import type { Authority, KeyPair } from "../parts.ts";
 
 const signingAlgorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
-const leafLifeMs = 90 * dayMs;
+const leafLifetimeMs = 90 * dayMs;
 /**
  * Users install the root in their browsers, so it must never need renewal or depend on a correct
  * clock.
  */
-const always = { notBefore: new Date(Date.UTC(2020, 0)), notAfter: new Date(Date.UTC(2120, 0)) };
+const permanentValidity = {
+  notBefore: new Date(Date.UTC(2020, 0)),
+  notAfter: new Date(Date.UTC(2120, 0)),
+};
 /** RFC 8737, section 6.1. */
 const acmeIdentifier = "1.3.6.1.5.5.7.1.31";
 
 export async function createRoot(clusterId: string, keyPem: string): Promise<Authority> {
-  const keys = keysOf(keyPem);
+  const keys = importKeyPair(keyPem);
   const root = await x509.X509CertificateGenerator.createSelfSigned({
     name: [{ CN: [`Skein local authority ${clusterId}`.slice(0, 64)] }],
-    ...always,
+    ...permanentValidity,
     keys,
     signingAlgorithm,
     extensions: [
@@ -36,20 +39,20 @@ export async function createRoot(clusterId: string, keyPem: string): Promise<Aut
 
 export async function createLeaf(
   authority: Authority,
-  of: { readonly host: string; readonly keyPem: string; readonly nowMs: number },
+  options: { readonly host: string; readonly keyPem: string; readonly nowMs: number },
 ): Promise<KeyPair> {
-  const { host, keyPem, nowMs } = of;
-  const signer = keysOf(authority.keyPem);
+  const { host, keyPem, nowMs } = options;
+  const signer = importKeyPair(authority.keyPem);
   const leaf = await x509.X509CertificateGenerator.create({
     subject: "O=Skein",
     issuer: new x509.X509Certificate(authority.rootPem).subjectName,
     notBefore: new Date(nowMs - dayMs),
-    notAfter: new Date(nowMs + leafLifeMs),
-    publicKey: keysOf(keyPem).publicKey,
+    notAfter: new Date(nowMs + leafLifetimeMs),
+    publicKey: importKeyPair(keyPem).publicKey,
     signingKey: signer.privateKey,
     signingAlgorithm,
     extensions: [
-      namesOf(host),
+      subjectAltName(host),
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
       new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
@@ -59,35 +62,39 @@ export async function createLeaf(
   return { chainPem: `${leaf.toString("pem")}\n`, keyPem, untilMs: leaf.notAfter.getTime() };
 }
 
-export async function createAnswer(host: string, answer: string, keyPem: string): Promise<string> {
-  const octetString = Uint8Array.of(0x04, 32, ...hash("sha256", answer, "buffer"));
+export async function createAlpnCertificate(
+  host: string,
+  keyAuthorization: string,
+  keyPem: string,
+): Promise<string> {
+  const octetString = Uint8Array.of(0x04, 32, ...hash("sha256", keyAuthorization, "buffer"));
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     name: "O=Skein",
-    ...always,
-    keys: keysOf(keyPem),
+    ...permanentValidity,
+    keys: importKeyPair(keyPem),
     signingAlgorithm,
-    extensions: [namesOf(host), new x509.Extension(acmeIdentifier, true, octetString)],
+    extensions: [subjectAltName(host), new x509.Extension(acmeIdentifier, true, octetString)],
   });
   return certificate.toString("pem");
 }
 
 /** Creates a CSR. It has no common name, because that field cannot hold a long host name. */
-export async function createRequest(host: string, keyPem: string): Promise<string> {
+export async function createCsr(host: string, keyPem: string): Promise<string> {
   const request = await x509.Pkcs10CertificateRequestGenerator.create({
-    keys: keysOf(keyPem),
+    keys: importKeyPair(keyPem),
     signingAlgorithm,
-    extensions: [namesOf(host)],
+    extensions: [subjectAltName(host)],
   });
   return request.toString("pem");
 }
 
-function namesOf(host: string): x509.Extension {
+function subjectAltName(host: string): x509.Extension {
   return new x509.SubjectAlternativeNameExtension([
     { type: isIP(host) ? "ip" : "dns", value: host },
   ]);
 }
 
-function keysOf(keyPem: string) {
+function importKeyPair(keyPem: string) {
   return {
     privateKey: createPrivateKey(keyPem).toCryptoKey(signingAlgorithm, false, ["sign"]),
     publicKey: createPublicKey(keyPem).toCryptoKey(signingAlgorithm, true, ["verify"]),
