@@ -5,8 +5,11 @@ import { auditProtocol } from "../../src/features/audit/io/audit-exchange.ts";
 import { loadProtocol, scalingProtocol } from "../../src/features/autoscale/io/start-scaling.ts";
 import { challengeProtocol } from "../../src/features/certificates/io/challenge-board.ts";
 import { debugProtocol } from "../../src/features/diagnostics/debug/io/debug-protocol.ts";
-import { examineProtocol, pingProtocol } from "../../src/features/diagnostics/doctor/io/doctor.ts";
-import { visitProtocol } from "../../src/features/diagnostics/network/io/visits.ts";
+import {
+  nodeCheckProtocol,
+  pingProtocol,
+} from "../../src/features/diagnostics/doctor/io/doctor.ts";
+import { remoteProbeProtocol } from "../../src/features/diagnostics/network/io/visits.ts";
 import { eventsProtocol } from "../../src/features/events/io/event-exchange.ts";
 import { consoleProtocols } from "../../src/features/exec/io/consoles.ts";
 import { deliveryCheckProtocol } from "../../src/features/file-sync/io/checks.ts";
@@ -40,7 +43,7 @@ const protocols = [
   deliveryCheckProtocol,
   dialBackProtocol,
   eventsProtocol,
-  examineProtocol,
+  nodeCheckProtocol,
   imagesProtocol,
   loadProtocol,
   logSearchProtocol,
@@ -54,7 +57,7 @@ const protocols = [
   upgradeProtocol,
   usageProtocol,
   valueKeyProtocol,
-  visitProtocol,
+  remoteProbeProtocol,
   ...Object.values(volumeProtocols),
 ];
 

@@ -55,23 +55,23 @@ export function whyView(
     revision: service.revision,
     index: state.index,
     leader: log.leader === undefined ? null : nodeName(state, log.leader),
-    rollout: describeHaltedRollout(key, service) || delayText(explained.delayedUntilMs, now),
+    rollout: describeHaltedRollout(key, service) || formatDelay(explained.delayedUntilMs, now),
     tasks,
     pending: explained.pending.map(pendingView),
-    nodes: byName(explained.nodes).map(({ nodeName, fits, message }) => {
+    nodes: sortByNodeName(explained.nodes).map(({ nodeName, fits, message }) => {
       return { node: nodeName, fits, message };
     }),
   };
 }
 
-function delayText(untilMs: number | undefined, now: number): string {
+function formatDelay(untilMs: number | undefined, now: number): string {
   if (untilMs === undefined) return "";
   const seconds = Math.ceil((untilMs - now) / 1_000);
   const span = seconds < 120 ? `${seconds} s` : formatDuration(untilMs - now);
   return `the rollout is waiting for its update delay; the next task follows in ${span}`;
 }
 
-type Supposed = {
+type Scenario = {
   readonly commands: readonly Command[];
   readonly kill: readonly string[];
   readonly addNodes: readonly { readonly cpuMillis: number; readonly memoryBytes: number }[];
@@ -83,24 +83,24 @@ type Supposed = {
  */
 export function whatIfView(
   facts: ClusterFacts,
-  { load = [], ...wanted }: Supposed & { readonly load?: readonly SimulatedLoad[] },
+  { load = [], ...scenario }: Scenario & { readonly load?: readonly SimulatedLoad[] },
   now: number,
 ): Omit<WhatIfView, "changes" | "others"> {
-  if (load.length === 0) return outcomeView(facts, wanted, now);
-  let state = wanted.commands.reduce(stateAfter, facts.state);
-  const steps = load.map((supposed) => {
-    const step = simulateLoad(state, supposed);
+  if (load.length === 0) return outcomeView(facts, scenario, now);
+  let state = scenario.commands.reduce(applyOrThrow, facts.state);
+  const steps = load.map((assumed) => {
+    const step = simulateLoad(state, assumed);
     if (typeof step === "string") throw new ApiError("conflict", step);
-    state = stateAfter(state, step);
+    state = applyOrThrow(state, step);
     return step;
   });
   return {
-    ...outcomeView(facts, { ...wanted, commands: [...wanted.commands, ...steps] }, now),
+    ...outcomeView(facts, { ...scenario, commands: [...scenario.commands, ...steps] }, now),
     loads: steps.map(({ service, replicas, reason }) => ({ service, replicas, reason })),
   };
 }
 
-function stateAfter(before: ClusterState, command: Command): ClusterState {
+function applyOrThrow(before: ClusterState, command: Command): ClusterState {
   const { state, outcome } = apply(before, before.index + 1, command);
   if (outcome.kind === "rejected") throw rejectionError(outcome);
   return state;
@@ -108,19 +108,19 @@ function stateAfter(before: ClusterState, command: Command): ClusterState {
 
 function outcomeView(
   facts: ClusterFacts,
-  wanted: Supposed,
+  scenario: Scenario,
   now: number,
 ): Omit<WhatIfView, "changes" | "others"> {
   const { state, observations } = facts;
-  const kill = wanted.kill.map((name) => {
+  const kill = scenario.kill.map((name) => {
     const node = [...state.nodes.values()].find((each) => each.name === name || each.id === name);
     if (node !== undefined) return node.id;
     throw new ApiError("not_found", `Node "${name}" not found. See: skein node ls`);
   });
-  const result = whatIf({ state, observations, now }, { ...wanted, kill });
+  const result = whatIf({ state, observations, now }, { ...scenario, kill });
   if (result.kind === "rejected") throw rejectionError(result);
   const killed = new Set(kill);
-  const undecided = whyUndecided(facts, killed);
+  const undecided = explainQuorumLoss(facts, killed);
   const after = undecided === "" ? result.state : withoutLost(state, killed);
   const services = compareOutcome(state, after).map(({ moves, ...counts }) => ({
     ...counts,
@@ -136,7 +136,10 @@ function outcomeView(
 }
 
 /** The planner ignores voters, so a loss of quorum is detected here. Empty if the quorum holds. */
-function whyUndecided({ observations, log }: ClusterFacts, killed: ReadonlySet<NodeId>): string {
+function explainQuorumLoss(
+  { observations, log }: ClusterFacts,
+  killed: ReadonlySet<NodeId>,
+): string {
   const { voters } = log;
   if (!voters.some((voter) => killed.has(voter))) return "";
   const left = voters.filter((voter) => {
@@ -147,7 +150,7 @@ function whyUndecided({ observations, log }: ClusterFacts, killed: ReadonlySet<N
   return `Only ${left.length} of ${voters.length} voters would be left, which is no quorum: tasks are not rescheduled, and containers on the other nodes keep running. To restore the quorum you would run: skein recover`;
 }
 
-function byName<Each extends { readonly nodeName: string }>(
+function sortByNodeName<Each extends { readonly nodeName: string }>(
   nodes: readonly Each[],
 ): readonly Each[] {
   return nodes.toSorted((a, b) => compareText(a.nodeName, b.nodeName));
@@ -163,7 +166,7 @@ function pendingView(pending: Pending): PendingView {
     reason,
     message,
     details,
-    nodes: byName(nodes).map((refusal) => ({
+    nodes: sortByNodeName(nodes).map((refusal) => ({
       node: refusal.nodeName,
       fits: false,
       message: refusal.message,

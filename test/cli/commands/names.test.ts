@@ -3,12 +3,12 @@ import { whyTo } from "../../../src/cli/commands/network/reach.ts";
 import { inspect } from "../../../src/cli/commands/observe/inspect.ts";
 import { listServices, listTasks } from "../../../src/cli/commands/observe/see.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
-import type { Sight } from "../../../src/features/diagnostics/network/io/on-site.ts";
-import type { MachineNames } from "../../../src/features/diagnostics/network/io/own-names.ts";
-import type { Probed } from "../../../src/features/diagnostics/network/io/probe.ts";
-import { reachView } from "../../../src/features/diagnostics/network/io/reach-view.ts";
-import { serveVisits } from "../../../src/features/diagnostics/network/io/visits.ts";
-import type { NamesBackend } from "../../../src/features/diagnostics/network/network-handlers.ts";
+import type { ProbeReport } from "../../../src/features/diagnostics/network/io/on-site.ts";
+import type { NodeDiscovery } from "../../../src/features/diagnostics/network/io/own-names.ts";
+import type { ProbeResult } from "../../../src/features/diagnostics/network/io/probe.ts";
+import { checkReachability } from "../../../src/features/diagnostics/network/io/reach-view.ts";
+import { serveRemoteProbes } from "../../../src/features/diagnostics/network/io/visits.ts";
+import type { ConnectivityBackend } from "../../../src/features/diagnostics/network/network-handlers.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import type { MemberStatus } from "../../../src/model/state/index.ts";
@@ -28,8 +28,8 @@ type Case = {
   readonly web?: Running;
   readonly db?: Running;
   /** The result of the probe on n1, where web runs. */
-  readonly sight?: Partial<Sight>;
-  readonly n2?: { readonly names?: MachineNames; readonly status?: MemberStatus };
+  readonly sight?: Partial<ProbeReport>;
+  readonly n2?: { readonly names?: NodeDiscovery; readonly status?: MemberStatus };
 };
 
 /** Runs a command against the handlers of n1, which queries n2 if it is alive. */
@@ -39,18 +39,18 @@ async function run(
 ) {
   const cluster = namedCluster({ web, db }, n2.status);
   const hub = createMemoryNetwork();
-  const serve = (node: string, names: MachineNames = namesOn) =>
-    serveVisits({
+  const serve = (node: string, names: NodeDiscovery = namesOn) =>
+    serveRemoteProbes({
       clock: systemClock,
       network: hub.join(nodeId(node)),
-      onSite: { call: async () => ({ names, untried: "no root", ...sight }) },
+      prober: { call: async () => ({ names, untried: "no root", ...sight }) },
       names: () => names,
       statuses: () => [],
     });
   const visit = serve("n1", sight?.names);
   if (n2.status === undefined) serve("n2", n2.names);
-  const reach: NamesBackend["reach"] = (from, target, { signal }) =>
-    reachView({ ...cluster, visit, signal }, from, target);
+  const reach: ConnectivityBackend["reach"] = (from, target, { signal }) =>
+    checkReachability({ ...cluster, probeNode: visit, signal }, from, target);
   const facts = () => ({ ...cluster, pending: new Map(), log: { voters: [], hasQuorum: true } });
   const deps = { facts, names: { reach }, attention: async () => [], views: () => [] } as never;
   const handlers = await declaredHandlers();
@@ -71,7 +71,7 @@ async function run(
   return { text: printed.join(""), status: statuses.at(-1) };
 }
 
-const seen = (outcome: Probed["outcome"]) => ({ probed: { address: "198.18.1.2", outcome } });
+const seen = (outcome: ProbeResult["outcome"]) => ({ probed: { address: "198.18.1.2", outcome } });
 const closed = { network: { allow: ["api"] } };
 const internal = { network: { attachments: [{ key: "back", isInternal: true as const }] } };
 const external = { network: { externals: { pay: "pay.example" } } };

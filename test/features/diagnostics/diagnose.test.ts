@@ -1,8 +1,8 @@
 import t from "tap";
 import {
+  type CheckedNode,
   diagnose,
-  type Examination,
-  type ExaminedNode,
+  type NodeCheckResult,
 } from "../../../src/features/diagnostics/doctor/io/diagnose.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import { clusterNode } from "../../builders.ts";
@@ -10,13 +10,13 @@ import { clusterNode } from "../../builders.ts";
 const names = ["n1", "n2", "n3"];
 const self = nodeId("n1");
 
-type Link = Examination["links"][number];
+type Link = NodeCheckResult["links"][number];
 
-function healthy(name: string, overrides: Partial<Examination> = {}): ExaminedNode {
+function healthy(name: string, overrides: Partial<NodeCheckResult> = {}): CheckedNode {
   const links = names
     .filter((other) => other !== name)
     .map((other): Link => ({ to: nodeId(other), roundTripMs: 2, clockAheadMs: 0, port: "open" }));
-  const result: Examination = {
+  const result: NodeCheckResult = {
     version: "0.1.0",
     engine: "docker 20.10",
     engineError: null,
@@ -33,12 +33,12 @@ function healthy(name: string, overrides: Partial<Examination> = {}): ExaminedNo
   return { node: clusterNode(name), result };
 }
 
-function silent(name: string): ExaminedNode {
+function silent(name: string): CheckedNode {
   return { node: clusterNode(name), error: "timed out" };
 }
 
 /** A healthy result with one link changed. */
-function withLink(name: string, to: string, change: Partial<Link>): ExaminedNode {
+function withLink(name: string, to: string, change: Partial<Link>): CheckedNode {
   const each = healthy(name);
   if (!("result" in each)) throw new Error("expected a result");
   const links = each.result.links.map((link) => (link.to === to ? { ...link, ...change } : link));
@@ -59,7 +59,7 @@ t.test("a healthy cluster has no findings", async (t) => {
 
 const cases: readonly {
   readonly title: string;
-  readonly nodes: readonly ExaminedNode[];
+  readonly nodes: readonly CheckedNode[];
   readonly findings: readonly (readonly [severity: string, message: RegExp, remedy: RegExp])[];
 }[] = [
   {

@@ -1,15 +1,15 @@
 import t from "tap";
-import { namesFindings } from "../../../src/features/diagnostics/doctor/io/names-findings.ts";
+import { findDiscoveryProblems } from "../../../src/features/diagnostics/doctor/io/names-findings.ts";
 import {
-  namelessNotices,
-  unenforcedNotices,
+  findMissingDiscoveryNotices,
+  findUnenforcedPolicyNotices,
 } from "../../../src/features/diagnostics/network/io/nameless.ts";
 import {
-  type MachineNames,
-  namesWarnings,
+  findDiscoveryWarnings,
+  type NodeDiscovery,
 } from "../../../src/features/diagnostics/network/io/own-names.ts";
-import { lacksWayOut } from "../../../src/features/diagnostics/network/io/way-out.ts";
-import { missingRule } from "../../../src/features/diagnostics/network/missing-rule.ts";
+import { isMasqueradeMissing } from "../../../src/features/diagnostics/network/io/way-out.ts";
+import { suggestFirewallRule } from "../../../src/features/diagnostics/network/missing-rule.ts";
 import type { EventDraft } from "../../../src/features/events/index.ts";
 import { watchRefusals } from "../../../src/features/events/io/refusal-events.ts";
 import { noticeLoneNetworks } from "../../../src/features/services/lone-networks.ts";
@@ -22,9 +22,9 @@ import { namedCluster, namesOff, namesOn, type Running, withoutNames } from "./n
 const { signal } = new AbortController();
 
 t.test("containers without service discovery get a notice only if they need it", async (t) => {
-  const told = async (services: Record<string, Running>, names: MachineNames) => {
-    const inquiry = { ...namedCluster(services), visit: async () => ({ names }), signal };
-    return (await namelessNotices(inquiry, "shop")).join("|");
+  const told = async (services: Record<string, Running>, names: NodeDiscovery) => {
+    const inquiry = { ...namedCluster(services), probeNode: async () => ({ names }), signal };
+    return (await findMissingDiscoveryNotices(inquiry, "shop")).join("|");
   };
   const both = { web: withoutNames, db: withoutNames };
   t.match(
@@ -44,8 +44,11 @@ t.test("replicas of a lone service get a notice only if a restart would fix them
   const { tasks } = cluster.state;
   const id = taskId("second");
   for (const first of [...tasks.values()]) tasks.set(id, { ...first, id, slot: 2 });
-  const told = (names: MachineNames, namespace = "shop") =>
-    namelessNotices({ ...cluster, visit: async () => ({ names }), signal }, namespace);
+  const told = (names: NodeDiscovery, namespace = "shop") =>
+    findMissingDiscoveryNotices(
+      { ...cluster, probeNode: async () => ({ names }), signal },
+      namespace,
+    );
   t.match((await told(namesOn)).join(), /skein restart shop\/web$/);
   t.strictSame([await told(namesOff), await told(namesOn, "blog")], [[], []]);
 });
@@ -56,8 +59,11 @@ t.test(
     const cluster = namedCluster({ web: { network: { allow: [] } } });
     for (const report of cluster.observations.reports.values())
       Object.assign(report, { warnings: ["any"] });
-    const told = (namespace: string, names: MachineNames) =>
-      unenforcedNotices({ ...cluster, visit: async () => ({ names }), signal }, namespace);
+    const told = (namespace: string, names: NodeDiscovery) =>
+      findUnenforcedPolicyNotices(
+        { ...cluster, probeNode: async () => ({ names }), signal },
+        namespace,
+      );
     t.match(
       (await told("shop", namesOff)).join(),
       /^n1: the separation of shop\/web .* not enforced/,
@@ -81,31 +87,34 @@ t.test("an external network without other members gets a spelling suggestion", a
 t.test("a node warns of unenforced network policy, and of an ignored address range", async (t) => {
   const apart = { network: { allow: [] } };
   const usual = { ...namedCluster({ web: apart }), names: namesOn, runtime: "docker" };
-  const warned = (machine: Partial<Parameters<typeof namesWarnings>[0]>) =>
-    namesWarnings({ ...usual, askedRange: "198.18.0.0/15", ...machine })
+  const warned = (machine: Partial<Parameters<typeof findDiscoveryWarnings>[0]>) =>
+    findDiscoveryWarnings({ ...usual, configuredRange: "198.18.0.0/15", ...machine })
       .map(({ message }) => message)
       .join("|");
   t.equal(warned({}), "");
   t.match(warned({ names: namesOff }), /shop\/web .* not enforced .* is disabled/);
   t.match(warned({ names: { way: "route", problems: ["taken"] } }), /^taken\|.*without a firewall/);
-  const starting = (isChosen: boolean) => ({ names: { ...namesOff, isChosen }, unheardForMs: 0 });
+  const starting = (isChosen: boolean) => ({
+    names: { ...namesOff, isChosen },
+    awaitingProxyMs: 0,
+  });
   t.equal(warned(starting(false)), "", "no warning before the proxy has reported");
   t.match(
-    warned({ ...starting(false), unheardForMs: 30_000 }),
+    warned({ ...starting(false), awaitingProxyMs: 30_000 }),
     /not enforced/,
     "the wait for the proxy is limited",
   );
   t.match(warned(starting(true)), /not enforced/);
   t.match(warned({ runtime: "process" }), /plain processes/);
   t.equal(warned({ ...namedCluster({ web: {}, db: apart }), names: namesOff }), "");
-  t.match(warned({ askedRange: "10.8.0.0/16" }), /10.8.0.0\/16 has no effect.*198.18.0.0\/15/);
+  t.match(warned({ configuredRange: "10.8.0.0/16" }), /10.8.0.0\/16 has no effect.*198.18.0.0\/15/);
 });
 
 t.test(
   "doctor reports a fallback backend as a warning, and a blocking firewall as a problem",
   async (t) => {
-    const found = (sight: Parameters<typeof namesFindings>[1]) =>
-      namesFindings("n1", sight)
+    const found = (sight: Parameters<typeof findDiscoveryProblems>[1]) =>
+      findDiscoveryProblems("n1", sight)
         .map(({ severity, remedy }) => `${severity} ${remedy}`)
         .join("|");
     t.equal(found({ names: namesOn }), "");
@@ -118,7 +127,9 @@ t.test(
   "masquerading counts as missing only if the rules are readable and none provides it",
   async (t) => {
     const lacks = (outputs: Record<string, string>) =>
-      lacksWayOut(async (tool) => outputs[tool] ?? Promise.reject(new Error("not installed")));
+      isMasqueradeMissing(
+        async (tool) => outputs[tool] ?? Promise.reject(new Error("not installed")),
+      );
     t.ok(await lacks({ iptables: "-P POSTROUTING ACCEPT", nft: "snat to ip saddr map @fixed" }));
     t.notOk(await lacks({ iptables: "-A POSTROUTING ! -o docker0 -j MASQUERADE" }));
     t.notOk(await lacks({ iptables: "", nft: "oifname eth0 snat ip to 192.0.2.1" }));
@@ -128,7 +139,7 @@ t.test(
 
 t.test("the suggested rule is for the firewall that the host uses", async (t) => {
   const rule = (outputs: Record<string, string>) =>
-    missingRule(
+    suggestFirewallRule(
       { bridge: "br0", subnet: "S", range: "R" },
       async (tool) => outputs[tool] ?? Promise.reject(new Error("not installed")),
     );

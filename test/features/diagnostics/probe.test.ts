@@ -3,7 +3,10 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { decode, encode } from "dns-packet";
 import t, { type Test } from "tap";
-import { type Probe, probeFrom } from "../../../src/features/diagnostics/network/io/probe.ts";
+import {
+  type ConnectionProbe,
+  probeFrom,
+} from "../../../src/features/diagnostics/network/io/probe.ts";
 import { listensOnLoopback } from "../../../src/features/exec/io/loopback-listener.ts";
 
 const host = "127.0.0.1";
@@ -37,7 +40,7 @@ t.test(
       patienceMs: 20_000,
       holdMs: 20_000,
     };
-    const tried = async (probe: Partial<Probe>) =>
+    const tried = async (probe: Partial<ConnectionProbe>) =>
       (await probeFrom(undefined, { ...usual, protocol: "tcp", ...probe }, signal)).outcome;
     t.equal(await tried({ host: "other" }), "no_name");
     t.equal(await tried({ port: await listen(t, () => undefined), holdMs: 1 }), "accepted");

@@ -6,7 +6,7 @@ import type { Warnings } from "../../../node/feature.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { Doctor } from "../doctor/io/doctor.ts";
 import { doctorHandlers } from "../doctor/io/doctor-handlers.ts";
-import { startInquiries } from "../network/io/start-inquiries.ts";
+import { startNetworkDiagnostics } from "../network/io/start-inquiries.ts";
 import { networkHandlers } from "../network/network-handlers.ts";
 import { type PlacementDeps, placementHandlers } from "../placement-handlers.ts";
 
@@ -20,19 +20,19 @@ export function startDiagnostics(
     readonly troubles: Warnings;
   },
 ) {
-  const names = startInquiries(context, sources.events);
+  const discovery = startNetworkDiagnostics(context, sources.events);
   const doctor = new Doctor({
     ...context,
     dataDirectory: context.paths.data,
     portProblems: () => sources.portProblems.get().map(({ message }) => message),
     warnings: sources.troubles,
-    examineNames: names.examine,
+    checkDiscovery: discovery.checkDiscovery,
     credentials: () => context.trust.credentials.get(),
   });
   return {
     handlers: {
       ...bindHandlers(doctorHandlers, doctor),
-      ...bindHandlers(networkHandlers, { facts: sources.facts, names }),
+      ...bindHandlers(networkHandlers, { facts: sources.facts, names: discovery }),
       ...bindHandlers(placementHandlers, { ...sources, clock: context.clock }),
     },
   };

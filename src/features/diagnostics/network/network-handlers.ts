@@ -30,7 +30,7 @@ import {
 } from "../../../proxy/discovery/index.ts";
 
 /** Checks that must run on the nodes of the tasks. */
-export interface NamesBackend {
+export interface ConnectivityBackend {
   /** @throws ApiError `not_found`, `conflict` */
   reach(
     from: { readonly service: ServiceKey; readonly task?: string | undefined },
@@ -40,7 +40,7 @@ export interface NamesBackend {
   nameless(namespace: string, options: Abortable): Promise<string[]>;
 }
 
-type Deps = FactsSource & { readonly names: NamesBackend };
+type Deps = FactsSource & { readonly names: ConnectivityBackend };
 
 export const networkHandlers: Handlers<"connectivity", Deps> = {
   serviceNetwork: {
@@ -74,7 +74,7 @@ function filterNetwork(
   };
 }
 
-type Listed = { readonly directory: Directory; readonly service: NamedService };
+type DirectoryMatch = { readonly directory: Directory; readonly service: NamedService };
 
 /**
  * Looks up a service in this node's discovery table.
@@ -83,7 +83,7 @@ type Listed = { readonly directory: Directory; readonly service: NamedService };
 export function findInDirectory(
   facts: Pick<ClusterFacts, "state" | "observations" | "self">,
   key: ServiceKey,
-): Listed {
+): DirectoryMatch {
   if (!facts.state.services.has(key)) {
     throw new ApiError("not_found", `Service ${key} not found. See: skein ls`);
   }
@@ -107,25 +107,27 @@ export function findInDirectory(
   );
 }
 
-function networkView({ directory, service }: Listed): NetworkView {
+function networkView({ directory, service }: DirectoryMatch): NetworkView {
   const { key, address, networks, allow, places } = service;
   const { namespace, name } = splitServiceKey(key);
   const others = directory.table.services.filter((each) => each !== service && !each.isRemoved);
   const own = [name, `${name}.${namespace}`, `${name}.${namespace}.${serviceZone}`];
   // A service name takes precedence over an alias.
-  const leadsHere = (each: string) => {
+  const resolvesToService = (each: string) => {
     const found = lookUp(directory, service, each);
     return found.kind === "addresses" && found.addresses.includes(address);
   };
   return {
     address,
-    names: [...new Set([...own, ...networks.flatMap(({ aliases }) => aliases)])].filter(leadsHere),
+    names: [...new Set([...own, ...networks.flatMap(({ aliases }) => aliases)])].filter(
+      resolvesToService,
+    ),
     networks: networks.map((each) => ({ name: each.name, aliases: [...each.aliases] })),
     isInternal: service.isInternal === true && networks.length > 0,
     allow: allow === undefined ? null : [...allow],
     callers: others.filter((each) => !barrierBetween(each, service)).map((each) => each.key),
     callees: others.filter((each) => !barrierBetween(service, each)).map((each) => each.key),
     otherNames: { ...service.externals, ...service.links },
-    places: places.map((place) => ({ name: `${name}.${place.name}`, address: place.address })),
+    places: places.map((slot) => ({ name: `${name}.${slot.name}`, address: slot.address })),
   };
 }

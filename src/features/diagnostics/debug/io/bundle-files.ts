@@ -13,68 +13,72 @@ import { redactResponse } from "../../../../api/server/rbac/redaction.ts";
 import { type Abortable, messageOf } from "../../../../lib/index.ts";
 import type { ClusterNode } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
-import type { MachineDesk } from "./machine-desk.ts";
+import type { DebugService } from "./machine-desk.ts";
 
 const maxEvents = 5_000;
 /** Limits how many nodes' logs are in memory at once. */
-const machinesAtOnce = 8;
+const nodeBatchSize = 8;
 
 /** The handlers whose responses make up a bundle. */
 export type BundleSources = Omit<Handlers, RouteName<"debug" | "openapi">>;
 
-type Parts = Pick<NodeContext, "state"> & {
+type Deps = Pick<NodeContext, "state"> & {
   readonly handlers: BundleSources;
-  readonly desk: MachineDesk;
+  readonly debugService: DebugService;
 };
 
-type Clean = ReturnType<typeof createRedactor>;
+type Redactor = ReturnType<typeof createRedactor>;
 
 /**
  * Yields the redacted files of a bundle. A file that cannot be collected holds the error instead.
  */
-export async function* bundleFiles(
-  { handlers, desk, state }: Parts,
+export async function* collectBundleFiles(
+  { handlers, debugService, state }: Deps,
   request: RouteRequest<"debugBundle">,
 ): AsyncIterable<BundleFile> {
-  const clean = createRedactor(state.get());
-  for (const [name, ask] of Object.entries(viewsOf(handlers, request))) {
-    yield await ask().then(
-      (view) => jsonFile(`${name}.json`, clean(view)),
-      (error: unknown) => missing(`${name}.json`, error, clean),
+  const redact = createRedactor(state.get());
+  for (const [name, load] of Object.entries(createViewLoaders(handlers, request))) {
+    yield await load().then(
+      (view) => jsonFile(`${name}.json`, redact(view)),
+      (error: unknown) => missingFile(`${name}.json`, error, redact),
     );
   }
-  const nodes = [...desk.nodes];
+  const nodes = [...debugService.nodes];
   while (nodes.length > 0) {
-    const some = nodes.splice(0, machinesAtOnce);
-    yield* (await Promise.all(some.map((node) => filesOf(node, { desk, clean }, request)))).flat();
+    const batch = nodes.splice(0, nodeBatchSize);
+    yield* (
+      await Promise.all(
+        batch.map((node) => collectNodeFiles(node, { debugService, redact }, request)),
+      )
+    ).flat();
   }
 }
 
-function viewsOf(
+function createViewLoaders(
   handlers: BundleSources,
-  asked: RouteRequest<"debugBundle">,
+  bundleRequest: RouteRequest<"debugBundle">,
 ): Readonly<Record<string, () => Promise<unknown>>> {
   const audience = "external";
-  const ask = async <Name extends keyof BundleSources>(name: Name, query = {}) => {
+  const load = async <Name extends keyof BundleSources>(name: Name, query = {}) => {
     const handler = handlers[name as keyof BundleSources] as AnyHandler;
-    const request = { ...asked, params: {}, query, audience };
+    const request = { ...bundleRequest, params: {}, query, audience };
     return redactResponse(handler, await handler.handle(request), audience) as RouteResponse<Name>;
   };
   const allEvents = { object: "", reason: "", limit: maxEvents };
   return {
-    status: () => ask("status"),
-    attention: () => ask("listAttention"),
-    nodes: () => ask("listNodes"),
+    status: () => load("status"),
+    attention: () => load("listAttention"),
+    nodes: () => load("listNodes"),
     services: async () =>
-      (await ask("listServices")).map((view) => ({
+      (await load("listServices")).map((view) => ({
         ...view,
         spec: maskSpecValues(view.spec),
       })),
-    tasks: () => ask("listTasks"),
-    queue: () => ask("listIntents"),
-    certificates: () => ask("listCertificates"),
+    tasks: () => load("listTasks"),
+    queue: () => load("listIntents"),
+    certificates: () => load("listCertificates"),
     volumes: async () => {
-      const view = await ask("listVolumes");
+      const view = await load("listVolumes");
       const volumes = view.volumes.map((each) => ({
         ...each,
         options: maskValues(each.options),
@@ -82,39 +86,39 @@ function viewsOf(
       }));
       return { ...view, volumes };
     },
-    events: () => ask("listEvents", allEvents),
-    doctor: () => ask("doctor"),
+    events: () => load("listEvents", allEvents),
+    doctor: () => load("doctor"),
   };
 }
 
-async function filesOf(
+async function collectNodeFiles(
   node: ClusterNode,
-  { desk, clean }: { readonly desk: MachineDesk; readonly clean: Clean },
-  wanted: Abortable,
+  { debugService, redact }: { readonly debugService: DebugService; readonly redact: Redactor },
+  options: Abortable,
 ): Promise<readonly BundleFile[]> {
   const folder = `machines/${node.name}`;
   const logFile = (name: string, lines: readonly string[]): BundleFile => {
-    const text = lines.map((line) => `${cleanLine(line, clean)}\n`).join("");
+    const text = lines.map((line) => `${redactLine(line, redact)}\n`).join("");
     return { name: `${folder}/${name}`, text, isMissing: false };
   };
   try {
-    const { about, daemonLog, proxyLog } = await desk.account(node, wanted);
+    const { about, daemonLog, proxyLog } = await debugService.fetchInfo(node, options);
     return [
-      jsonFile(`${folder}/about.json`, clean(about)),
+      jsonFile(`${folder}/about.json`, redact(about)),
       logFile("daemon.log", daemonLog),
       logFile("proxy.log", proxyLog),
     ];
   } catch (error) {
-    return [missing(folder, error, clean)];
+    return [missingFile(folder, error, redact)];
   }
 }
 
 /** Redacts a JSON line field by field, because escaping would hide secrets from a text search. */
-function cleanLine(line: string, clean: Clean): string {
+function redactLine(line: string, redact: Redactor): string {
   try {
-    return JSON.stringify(clean(redactLogRecord(JSON.parse(line))));
+    return JSON.stringify(redact(redactLogRecord(JSON.parse(line))));
   } catch {
-    return String(clean(line));
+    return String(redact(line));
   }
 }
 
@@ -122,6 +126,6 @@ function jsonFile(name: string, document: unknown): BundleFile {
   return { name, text: `${JSON.stringify(document, undefined, 2)}\n`, isMissing: false };
 }
 
-function missing(name: string, error: unknown, clean: Clean): BundleFile {
-  return { name, text: String(clean(messageOf(error))), isMissing: true };
+function missingFile(name: string, error: unknown, redact: Redactor): BundleFile {
+  return { name, text: String(redact(messageOf(error))), isMissing: true };
 }

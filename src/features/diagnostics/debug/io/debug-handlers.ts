@@ -4,17 +4,18 @@ import { auditEntry, auditedCluster } from "../../../../api/server/audit.ts";
 import type { Handlers } from "../../../../api/server/handler.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import type { BundleSources } from "./bundle-files.ts";
-import type { MachineDesk } from "./machine-desk.ts";
+import type { DebugService } from "./machine-desk.ts";
 
 type Deps = Pick<NodeContext, "state"> & {
-  readonly desk: () => Promise<MachineDesk>;
+  readonly debugService: () => Promise<DebugService>;
   readonly sources: BundleSources;
 };
 
 export const debugHandlers: Handlers<"debug", Deps> = {
   listLogLevels: {
     permission: { role: "admin" },
-    handle: async ({ query, signal }, { desk }) => (await desk()).levels(query.nodes, { signal }),
+    handle: async ({ query, signal }, { debugService }) =>
+      (await debugService()).levels(query.nodes, { signal }),
   },
   setLogLevel: {
     permission: { role: "admin" },
@@ -25,14 +26,17 @@ export const debugHandlers: Handlers<"debug", Deps> = {
         body.level ?? "default",
         query.nodes !== "" && query.nodes,
       ),
-    handle: async ({ query, body, signal }, { desk }) =>
-      (await desk()).levels(query.nodes, { change: body, signal }),
+    handle: async ({ query, body, signal }, { debugService }) =>
+      (await debugService()).levels(query.nodes, { change: body, signal }),
   },
   debugBundle: {
     permission: { role: "admin" },
-    handle: async function* (request, { sources, desk, state }) {
-      const { bundleFiles } = await import("./bundle-files.ts");
-      yield* bundleFiles({ handlers: sources, desk: await desk(), state }, request);
+    handle: async function* (request, { sources, debugService, state }) {
+      const { collectBundleFiles } = await import("./bundle-files.ts");
+      yield* collectBundleFiles(
+        { handlers: sources, debugService: await debugService(), state },
+        request,
+      );
     },
   },
 };

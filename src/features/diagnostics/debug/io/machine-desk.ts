@@ -15,7 +15,7 @@ import type { NodeContext } from "../../../../node/context.ts";
 import { describeFailure, NetworkError, type UnaryClient } from "../../../../transport/index.ts";
 import type { DebugRequest } from "./debug-protocol.ts";
 
-type DebugParts = Pick<
+type DebugDeps = Pick<
   NodeContext,
   "version" | "settings" | "paths" | "state" | "proxy" | "ownLog" | "logger"
 > & { readonly call: UnaryClient<DebugRequest, unknown> };
@@ -23,26 +23,26 @@ type DebugParts = Pick<
 /** Fits in one response together with the daemon's log. */
 const proxyLogBytes = 128 * 1024;
 
-const accountSchema = z.object({
+const debugInfoSchema = z.object({
   about: z.record(z.string(), z.unknown()),
   daemonLog: z.array(z.string()),
   proxyLog: z.array(z.string()),
 });
 
 /** A node's versions, settings and recent logs. */
-export type Account = z.infer<typeof accountSchema>;
+export type NodeDebugInfo = z.infer<typeof debugInfoSchema>;
 
 /** Queries the daemon and proxy of any node, and serves such queries for this node. */
-export class MachineDesk {
-  readonly #parts: DebugParts;
+export class DebugService {
+  readonly #deps: DebugDeps;
 
-  constructor(parts: DebugParts) {
-    this.#parts = parts;
+  constructor(deps: DebugDeps) {
+    this.#deps = deps;
   }
 
   /** Sorted by name. */
   get nodes(): readonly ClusterNode[] {
-    const { nodes } = this.#parts.state.get();
+    const { nodes } = this.#deps.state.get();
     return [...nodes.values()].sort((a, b) => compareText(a.name, b.name));
   }
 
@@ -54,38 +54,42 @@ export class MachineDesk {
     names: string,
     { change, signal }: Abortable & { readonly change?: LevelChange },
   ): Promise<LogLevelsView[]> {
-    const asked = names.split(",").filter((name) => name !== "");
-    const unknown = asked.find((name) => !this.nodes.some((node) => node.name === name));
+    const requested = names.split(",").filter((name) => name !== "");
+    const unknown = requested.find((name) => !this.nodes.some((node) => node.name === name));
     if (unknown !== undefined) {
       throw new ApiError("not_found", `Node "${unknown}" not found. See: skein node ls`);
     }
-    const rowOf = async (node: ClusterNode) => {
+    const fetchRow = async (node: ClusterNode) => {
       try {
-        return logLevelsViewSchema.parse(await this.#ask(node, { kind: "levels", change }, signal));
+        return logLevelsViewSchema.parse(
+          await this.#call(node, { kind: "levels", change }, signal),
+        );
       } catch (error) {
         return { node: node.name, daemon: null, proxy: null, problem: messageOf(error) };
       }
     };
-    const chosen = this.nodes.filter(({ name }) => asked.length === 0 || asked.includes(name));
-    return await Promise.all(chosen.map(rowOf));
+    const chosen = this.nodes.filter(
+      ({ name }) => requested.length === 0 || requested.includes(name),
+    );
+    return await Promise.all(chosen.map(fetchRow));
   }
 
-  async account(node: ClusterNode, { signal }: Abortable): Promise<Account> {
-    return accountSchema.parse(await this.#ask(node, { kind: "account" }, signal));
+  async fetchInfo(node: ClusterNode, { signal }: Abortable): Promise<NodeDebugInfo> {
+    return debugInfoSchema.parse(await this.#call(node, { kind: "account" }, signal));
   }
 
-  async #ask({ id }: ClusterNode, question: DebugRequest, signal: AbortSignal): Promise<unknown> {
+  async #call({ id }: ClusterNode, request: DebugRequest, signal: AbortSignal): Promise<unknown> {
     try {
-      return await this.#parts.call(id, question, { signal });
+      return await this.#deps.call(id, request, { signal });
     } catch (cause) {
       if (!(cause instanceof NetworkError)) throw cause;
       throw new ApiError("unreachable", describeFailure(cause, "It"), { cause });
     }
   }
 
-  async answer(question: DebugRequest, wanted: Abortable): Promise<LogLevelsView | Account> {
-    if (question.kind === "levels") return await this.#ownLevels(question.change, wanted);
-    const { version, settings, paths, ownLog } = this.#parts;
+  async handle(request: DebugRequest, options: Abortable): Promise<LogLevelsView | NodeDebugInfo> {
+    if (request.kind === "levels") return await this.#localLevels(request.change, options);
+    const { version, settings, paths, ownLog } = this.#deps;
     const about = {
       versions: { skein: version, node: process.versions.node, kernel: release() },
       platform: `${process.platform}/${process.arch}`,
@@ -93,22 +97,22 @@ export class MachineDesk {
       upSeconds: Math.round(process.uptime()),
       memoryBytes: process.memoryUsage(),
       loadAverage: loadavg(),
-      logLevels: await this.#ownLevels(undefined, wanted),
+      logLevels: await this.#localLevels(undefined, options),
       settings: redactSettings(settings),
     };
-    return { about, daemonLog: [...ownLog.recent], proxyLog: await lastLinesOf(paths.proxyLog) };
+    return { about, daemonLog: [...ownLog.recent], proxyLog: await readLastLines(paths.proxyLog) };
   }
 
-  async #ownLevels(change: LevelChange | undefined, wanted: Abortable): Promise<LogLevelsView> {
-    const { ownLog, settings, logger } = this.#parts;
+  async #localLevels(change: LevelChange | undefined, options: Abortable): Promise<LogLevelsView> {
+    const { ownLog, settings, logger } = this.#deps;
     if (change !== undefined) {
       // Logged first, since the new level may suppress it.
       logger.warn({ to: change.level ?? "usual", forMs: change.forMs }, "log level changed");
       ownLog.levels.set(change);
     }
-    const own = { node: settings.name, daemon: viewOf(ownLog.levels.inForce) };
+    const own = { node: settings.name, daemon: toLevelView(ownLog.levels.inForce) };
     try {
-      const proxy = viewOf(await this.#parts.proxy.logLevel(change, wanted));
+      const proxy = toLevelView(await this.#deps.proxy.logLevel(change, options));
       return { ...own, proxy, problem: null };
     } catch (error) {
       const isOld = codeOf(error) === "proxy_refused";
@@ -120,12 +124,16 @@ export class MachineDesk {
   }
 }
 
-function viewOf({ level, usual, untilMs }: LevelInForce): NonNullable<LogLevelsView["daemon"]> {
+function toLevelView({
+  level,
+  usual,
+  untilMs,
+}: LevelInForce): NonNullable<LogLevelsView["daemon"]> {
   return { level, usual, until: untilMs === undefined ? null : timeText(untilMs) };
 }
 
 /** Returns the last complete lines of a file. */
-async function lastLinesOf(path: string): Promise<string[]> {
+async function readLastLines(path: string): Promise<string[]> {
   try {
     await using file = await open(path);
     const position = Math.max(0, (await file.stat()).size - proxyLogBytes);

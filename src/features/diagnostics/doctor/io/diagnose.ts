@@ -11,11 +11,11 @@ import { formatDuration } from "../../../../lib/units.ts";
 import type { NodeWarning } from "../../../../model/reasons/schemas.ts";
 import type { ClusterNode } from "../../../../model/state/index.ts";
 import { clockProblemMs } from "../../../../node/report/clock-warning.ts";
-import type { Sight } from "../../network/io/on-site.ts";
-import { namesFindings, namesOfNode } from "./names-findings.ts";
+import type { ProbeReport } from "../../network/io/on-site.ts";
+import { findDiscoveryProblems, toDiscoveryView } from "./names-findings.ts";
 
 /** The result of a node's checks of itself and its links. */
-export type Examination = {
+export type NodeCheckResult = {
   readonly version: string;
   readonly engine: string;
   readonly engineError: string | null;
@@ -30,7 +30,7 @@ export type Examination = {
   readonly warningReasons?: readonly NodeWarning["reason"][] | undefined;
   /** Containers left running by a previous node identity on the same host. */
   readonly leftovers: readonly string[];
-  readonly names?: Sight | undefined;
+  readonly names?: ProbeReport | undefined;
   readonly links: readonly {
     readonly to: NodeId;
     /** Null if the peer did not respond. */
@@ -43,8 +43,8 @@ export type Examination = {
   }[];
 };
 
-export type ExaminedNode =
-  | { readonly node: ClusterNode; readonly result: Examination }
+export type CheckedNode =
+  | { readonly node: ClusterNode; readonly result: NodeCheckResult }
   | { readonly node: ClusterNode; readonly error: string };
 
 /** Elections and commits wait for fsync, so a slower disk slows the cluster. */
@@ -56,32 +56,37 @@ const clockWarningMs = 1_000;
 const clockStepMs = 1;
 const slowLinkMs = 500;
 
-type Judged = ExaminedNode & { readonly name: string };
+type NamedResult = CheckedNode & { readonly name: string };
 
 /** Derives the findings from the nodes' results. Pure. */
-export function diagnose(examined: readonly ExaminedNode[], self: NodeId): DoctorView {
-  const judged: readonly Judged[] = examined.map((each) => ({ ...each, name: each.node.name }));
-  const links = linksOf(judged);
-  const clocks = clocksOf(judged, self);
-  const by = judged.find(({ node }) => node.id === self)?.name ?? self;
+export function diagnose(checked: readonly CheckedNode[], self: NodeId): DoctorView {
+  const results: readonly NamedResult[] = checked.map((each) => ({
+    ...each,
+    name: each.node.name,
+  }));
+  const links = collectLinks(results);
+  const clocks = computeClockOffsets(results, self);
+  const by = results.find(({ node }) => node.id === self)?.name ?? self;
   return {
     by,
-    nodes: judged.map((each) => nodeOf(each, clocks.get(each.node.id))),
+    nodes: results.map((each) => toDoctorNode(each, clocks.get(each.node.id))),
     links,
     findings: [
-      ...nodesWithoutAnswer(judged, links, by),
-      ...brokenLinks(judged, links),
-      ...brokenDataPaths(judged),
-      ...judged.flatMap((each) => ("result" in each ? findingsOf(each.name, each.result) : [])),
-      ...judged.flatMap(({ node, name }) => clockFinding(name, clocks.get(node.id), by)),
-      ...differentVersions(judged),
+      ...findUnreachableNodes(results, links, by),
+      ...findBrokenLinks(results, links),
+      ...findBrokenDataPaths(results),
+      ...results.flatMap((each) =>
+        "result" in each ? findNodeProblems(each.name, each.result) : [],
+      ),
+      ...results.flatMap(({ node, name }) => findClockSkew(name, clocks.get(node.id), by)),
+      ...findVersionSkew(results),
     ],
   };
 }
 
-function linksOf(examined: readonly Judged[]): DoctorLink[] {
-  const nodes = new Map(examined.map(({ node }) => [node.id, node]));
-  return examined.flatMap((each) => {
+function collectLinks(checked: readonly NamedResult[]): DoctorLink[] {
+  const nodes = new Map(checked.map(({ node }) => [node.id, node]));
+  return checked.flatMap((each) => {
     if (!("result" in each)) return [];
     return each.result.links.flatMap(({ to, roundTripMs, port }) => {
       const target = nodes.get(to);
@@ -95,8 +100,11 @@ function linksOf(examined: readonly Judged[]): DoctorLink[] {
 }
 
 /** How far each node's clock is ahead of the local one. */
-function clocksOf(examined: readonly Judged[], self: NodeId): ReadonlyMap<NodeId, number> {
-  const own = examined.find(({ node }) => node.id === self);
+function computeClockOffsets(
+  checked: readonly NamedResult[],
+  self: NodeId,
+): ReadonlyMap<NodeId, number> {
+  const own = checked.find(({ node }) => node.id === self);
   const clocks = new Map<NodeId, number>([[self, 0]]);
   if (own === undefined || !("result" in own)) return clocks;
   for (const { to, clockAheadMs, roundTripMs } of own.result.links) {
@@ -108,7 +116,7 @@ function clocksOf(examined: readonly Judged[], self: NodeId): ReadonlyMap<NodeId
   return clocks;
 }
 
-function nodeOf(each: Judged, clockAheadMs: number | undefined): DoctorNode {
+function toDoctorNode(each: NamedResult, clockAheadMs: number | undefined): DoctorNode {
   const clock = clockAheadMs === undefined ? null : clockAheadMs;
   if (!("result" in each)) {
     return {
@@ -124,16 +132,16 @@ function nodeOf(each: Judged, clockAheadMs: number | undefined): DoctorNode {
   }
   const { version, engine, diskSyncMs, diskFreeBytes, diskCapacityBytes } = each.result;
   const disk = { diskSyncMs, diskFreeBytes, diskCapacityBytes };
-  const names = each.result.names && { names: namesOfNode(each.result.names) };
+  const names = each.result.names && { names: toDiscoveryView(each.result.names) };
   return { name: each.name, error: null, version, engine, ...disk, clockAheadMs: clock, ...names };
 }
 
-function nodesWithoutAnswer(
-  examined: readonly Judged[],
+function findUnreachableNodes(
+  checked: readonly NamedResult[],
   links: readonly DoctorLink[],
   by: string,
 ): Finding[] {
-  return examined.flatMap((each) => {
+  return checked.flatMap((each) => {
     if ("result" in each) return [];
     const reachedBy = links.filter(({ to, isUp }) => to === each.name && isUp);
     const others = links.filter(({ to }) => to === each.name);
@@ -147,12 +155,16 @@ function nodesWithoutAnswer(
       ];
     }
     const ports = new Set(others.map(({ port }) => port));
-    const silent = ports.has("refused") || ports.has("open") ? `${each.name}'s daemon` : each.name;
-    return [problem(`No node can reach ${silent}.`, remedyOfSilence(each, ports))];
+    const unreachable =
+      ports.has("refused") || ports.has("open") ? `${each.name}'s daemon` : each.name;
+    return [problem(`No node can reach ${unreachable}.`, unreachableRemedy(each, ports))];
   });
 }
 
-function remedyOfSilence({ name, node }: Judged, ports: ReadonlySet<DoctorLink["port"]>): string {
+function unreachableRemedy(
+  { name, node }: NamedResult,
+  ports: ReadonlySet<DoctorLink["port"]>,
+): string {
   const address = node.address;
   if (ports.has("refused")) {
     return `The host is up, but nothing listens at ${address}: start the daemon on ${name}.`;
@@ -164,14 +176,18 @@ function remedyOfSilence({ name, node }: Judged, ports: ReadonlySet<DoctorLink["
 }
 
 /** Checks the links to responding nodes. An unresponsive node gets a single finding instead. */
-function brokenLinks(examined: readonly Judged[], links: readonly DoctorLink[]): Finding[] {
-  const silent = new Set(examined.filter((each) => !("result" in each)).map(({ name }) => name));
+function findBrokenLinks(checked: readonly NamedResult[], links: readonly DoctorLink[]): Finding[] {
+  const unreachable = new Set(
+    checked.filter((each) => !("result" in each)).map(({ name }) => name),
+  );
   const findings: Finding[] = [];
   for (const link of links) {
     const { from, to, isUp, port, address, roundTripMs } = link;
-    if (silent.has(to)) continue;
+    if (unreachable.has(to)) continue;
     if (!isUp)
-      findings.push(problem(`${from} cannot reach ${to}: ${wordsFor(link)}.`, remedyOf(link)));
+      findings.push(
+        problem(`${from} cannot reach ${to}: ${describeLinkFailure(link)}.`, linkRemedy(link)),
+      );
     else if (port !== "open") {
       findings.push({
         severity: "warning",
@@ -190,11 +206,11 @@ function brokenLinks(examined: readonly Judged[], links: readonly DoctorLink[]):
 }
 
 /** Groups by target and cause, since a fault on one node affects all its peers. */
-function brokenDataPaths(examined: readonly Judged[]): Finding[] {
-  const broken = examined.flatMap((each) => {
+function findBrokenDataPaths(checked: readonly NamedResult[]): Finding[] {
+  const broken = checked.flatMap((each) => {
     if (!("result" in each)) return [];
     return each.result.links.flatMap(({ to, dataPathProblem, isDataPathTimeout }) => {
-      const target = examined.find(({ node }) => node.id === to);
+      const target = checked.find(({ node }) => node.id === to);
       if (dataPathProblem === undefined || target === undefined || !("result" in target)) return [];
       return [{ from: each.name, to: target.name, why: dataPathProblem, isDataPathTimeout }];
     });
@@ -215,7 +231,7 @@ function brokenDataPaths(examined: readonly Judged[]): Finding[] {
   });
 }
 
-function wordsFor({ port, address }: DoctorLink): string {
+function describeLinkFailure({ port, address }: DoctorLink): string {
   switch (port) {
     case "open":
       return `port ${address} is open, but the daemon does not respond`;
@@ -228,7 +244,7 @@ function wordsFor({ port, address }: DoctorLink): string {
   }
 }
 
-function remedyOf({ from, to, port, address }: DoctorLink): string {
+function linkRemedy({ from, to, port, address }: DoctorLink): string {
   switch (port) {
     case "open":
       return `Check the daemon's log and the load on ${to}: it may be overloaded, or another program or cluster may be listening at ${address}.`;
@@ -240,7 +256,7 @@ function remedyOf({ from, to, port, address }: DoctorLink): string {
   }
 }
 
-function findingsOf(name: string, result: Examination): Finding[] {
+function findNodeProblems(name: string, result: NodeCheckResult): Finding[] {
   const { engineError, diskSyncMs, diskFreeBytes, diskCapacityBytes } = result;
   const findings: Finding[] = [];
   if (engineError !== null) {
@@ -266,7 +282,7 @@ function findingsOf(name: string, result: Examination): Finding[] {
     );
   }
   for (const message of result.warnings) findings.push(problem(`${name}: ${message}`, ""));
-  if (result.names !== undefined) findings.push(...namesFindings(name, result.names));
+  if (result.names !== undefined) findings.push(...findDiscoveryProblems(name, result.names));
   if (result.forwardsPackets === false && result.engine.startsWith("docker")) {
     findings.push({
       severity: "warning",
@@ -303,7 +319,7 @@ function findingsOf(name: string, result: Examination): Finding[] {
   return findings;
 }
 
-function clockFinding(name: string, aheadMs: number | undefined, by: string): Finding[] {
+function findClockSkew(name: string, aheadMs: number | undefined, by: string): Finding[] {
   const offMs = Math.abs(aheadMs ?? 0);
   if (aheadMs === undefined || offMs < clockWarningMs) return [];
   return [
@@ -316,9 +332,9 @@ function clockFinding(name: string, aheadMs: number | undefined, by: string): Fi
   ];
 }
 
-function differentVersions(examined: readonly Judged[]): Finding[] {
+function findVersionSkew(checked: readonly NamedResult[]): Finding[] {
   const byVersion = Map.groupBy(
-    examined.flatMap((each) => ("result" in each ? [each] : [])),
+    checked.flatMap((each) => ("result" in each ? [each] : [])),
     // Ignore the digest suffix, which upgraded nodes have and freshly installed ones lack.
     ({ result }) => result.version.split("+")[0],
   );

@@ -23,8 +23,8 @@ import { tlsFiles } from "../../../../node/start-proxy.ts";
 import { tlsIdentity } from "../../../../proxy/io/mesh/data-path.ts";
 import { serveUnary, type UnaryClient, unaryProtocol } from "../../../../transport/index.ts";
 import type { Credentials } from "../../../../transport/io/pki/credentials.ts";
-import { type Sight, sightSchema } from "../../network/io/on-site.ts";
-import { diagnose, type Examination, type ExaminedNode } from "./diagnose.ts";
+import { type ProbeReport, probeReportSchema } from "../../network/io/on-site.ts";
+import { type CheckedNode, diagnose, type NodeCheckResult } from "./diagnose.ts";
 
 /** A node checks at most this many links, so larger clusters are sampled. */
 const maxLinks = 64;
@@ -32,16 +32,16 @@ const maxPortProblems = 20;
 const maxWarnings = 20;
 const maxLeftovers = 20;
 const maxTextLength = 500;
-const pingMs = 4_000;
-const engineMs = 3_000;
+const pingTimeoutMs = 4_000;
+const engineTimeoutMs = 3_000;
 /** Covers all of a node's checks, which run concurrently. */
-const examineMs = 8_000;
+const checkTimeoutMs = 8_000;
 /** Limits concurrent self-checks, since each writes to the disk. */
 const maxParallel = 4;
 
 const portState = z.enum(["open", "refused", "timed_out", "unreachable"]);
 
-const examinationSchema = z.object({
+const checkResultSchema = z.object({
   version: z.string().max(64),
   engine: z.string().max(128),
   engineError: z.string().max(2_000).nullable(),
@@ -57,7 +57,7 @@ const examinationSchema = z.object({
   warningReasons: z.array(nodeWarningSchema.shape.reason).max(maxWarnings).optional(),
   leftovers: z.array(z.string().max(256)).max(maxLeftovers).default([]),
   /** The service discovery check. Not sent by older nodes. */
-  names: sightSchema.optional(),
+  names: probeReportSchema.optional(),
   links: z
     .array(
       z.object({
@@ -74,12 +74,12 @@ const examinationSchema = z.object({
     .max(maxLinks),
 });
 
-export const examineProtocol = unaryProtocol<object, Examination>({
+export const nodeCheckProtocol = unaryProtocol<object, NodeCheckResult>({
   id: "/skein/doctor/1",
   request: z.object({}),
-  response: examinationSchema,
-  timeoutMs: examineMs + pingMs,
-  handlerTimeoutMs: examineMs,
+  response: checkResultSchema,
+  timeoutMs: checkTimeoutMs + pingTimeoutMs,
+  handlerTimeoutMs: checkTimeoutMs,
 });
 
 export const pingProtocol = unaryProtocol({
@@ -94,7 +94,7 @@ type DoctorOptions = Pick<NodeContext, "self" | "state" | "network" | "clock" | 
   /** Messages about ports that this node cannot serve. */
   readonly portProblems: () => readonly string[];
   readonly warnings: () => readonly NodeWarning[];
-  readonly examineNames: (signal: AbortSignal) => Promise<Sight>;
+  readonly checkDiscovery: (signal: AbortSignal) => Promise<ProbeReport>;
   /** The credentials that this node's proxy presents to its peers. */
   readonly credentials: () => Credentials;
 };
@@ -102,16 +102,16 @@ type DoctorOptions = Pick<NodeContext, "self" | "state" | "network" | "clock" | 
 /** Checks nodes and the links between them. Any node can coordinate a run. */
 export class Doctor {
   readonly #options: DoctorOptions;
-  readonly #callExamine: UnaryClient<object, Examination>;
+  readonly #callCheck: UnaryClient<object, NodeCheckResult>;
   readonly #callPing: UnaryClient<undefined, { readonly nowMs: number }>;
-  #underWay = 0;
+  #activeChecks = 0;
 
   constructor(options: DoctorOptions) {
     this.#options = options;
     const { clock } = options;
     this.#callPing = serveUnary(options, pingProtocol, async () => ({ nowMs: clock.now() }));
-    this.#callExamine = serveUnary(options, examineProtocol, (_, { signal }) =>
-      this.#examine(signal),
+    this.#callCheck = serveUnary(options, nodeCheckProtocol, (_, { signal }) =>
+      this.#checkSelf(signal),
     );
   }
 
@@ -124,41 +124,41 @@ export class Doctor {
   }): Promise<DoctorView> {
     const { self, state } = this.#options;
     const nodes = [...state.get().nodes.values()].sort((a, b) => compareText(a.name, b.name));
-    const examined = await Promise.all(nodes.map((node) => this.#ask(node, signal)));
+    const checked = await Promise.all(nodes.map((node) => this.#checkNode(node, signal)));
     signal.throwIfAborted();
     return diagnose(
-      examined.map((each) =>
-        "result" in each ? { ...each, result: readExamination(each.result, audience) } : each,
+      checked.map((each) =>
+        "result" in each ? { ...each, result: normalizeResult(each.result, audience) } : each,
       ),
       self,
     );
   }
 
-  async #ask(node: ClusterNode, signal: AbortSignal): Promise<ExaminedNode> {
+  async #checkNode(node: ClusterNode, signal: AbortSignal): Promise<CheckedNode> {
     try {
-      return { node, result: await this.#callExamine(node.id, {}, { signal }) };
+      return { node, result: await this.#callCheck(node.id, {}, { signal }) };
     } catch (error) {
       return { node, error: messageOf(error) };
     }
   }
 
-  async #examine(signal: AbortSignal): Promise<Examination> {
-    if (this.#underWay >= maxParallel)
+  async #checkSelf(signal: AbortSignal): Promise<NodeCheckResult> {
+    if (this.#activeChecks >= maxParallel)
       throw new Error("Too many checks are already running on this node. Try again.");
-    this.#underWay += 1;
+    this.#activeChecks += 1;
     try {
       const { self, state, version, dataDirectory, portProblems, warnings } = this.#options;
       const others = [...state.get().nodes.values()]
         .filter(({ id }) => id !== self)
         .slice(0, maxLinks);
       const [engine, leftovers, disk, diskSyncMs, forwards, names, links] = await Promise.all([
-        this.#examineEngine(signal),
-        this.#leftovers(signal),
+        this.#checkEngine(signal),
+        this.#findLeftovers(signal),
         diskSpace(dataDirectory),
         measureSync(dataDirectory),
         forwardsPackets(),
-        this.#options.examineNames(signal),
-        Promise.all(others.map((other) => this.#examineLink(other, signal))),
+        this.#options.checkDiscovery(signal),
+        Promise.all(others.map((other) => this.#checkLink(other, signal))),
       ]);
       const reported = warnings().slice(0, maxWarnings);
       return {
@@ -178,13 +178,15 @@ export class Doctor {
         links,
       };
     } finally {
-      this.#underWay -= 1;
+      this.#activeChecks -= 1;
     }
   }
 
-  async #examineEngine(signal: AbortSignal): Promise<Pick<Examination, "engine" | "engineError">> {
+  async #checkEngine(
+    signal: AbortSignal,
+  ): Promise<Pick<NodeCheckResult, "engine" | "engineError">> {
     try {
-      using limit = deadline(this.#options.clock, { timeoutMs: engineMs, signal });
+      using limit = deadline(this.#options.clock, { timeoutMs: engineTimeoutMs, signal });
       const { kind, version } = await this.#options.runtime.info(limit);
       return { engine: `${kind} ${version}`.trim(), engineError: null };
     } catch (error) {
@@ -192,28 +194,30 @@ export class Doctor {
     }
   }
 
-  async #leftovers(signal: AbortSignal): Promise<readonly string[]> {
-    using limit = deadline(this.#options.clock, { timeoutMs: engineMs, signal });
+  async #findLeftovers(signal: AbortSignal): Promise<readonly string[]> {
+    using limit = deadline(this.#options.clock, { timeoutMs: engineTimeoutMs, signal });
     // An unresponsive engine is reported separately.
     const names = await this.#options.runtime.listOrphans?.(limit).catch(() => []);
     return (names ?? []).slice(0, maxLeftovers).map((name) => name.slice(0, 256));
   }
 
-  async #examineLink(
+  async #checkLink(
     { id, address }: ClusterNode,
     signal: AbortSignal,
-  ): Promise<Examination["links"][number]> {
-    const [paths, answer] = await Promise.all([
+  ): Promise<NodeCheckResult["links"][number]> {
+    const [paths, ping] = await Promise.all([
       this.#tryPaths({ id, address }, signal),
       this.#ping(id, signal),
     ]);
-    return { to: id, ...paths, ...answer };
+    return { to: id, ...paths, ...ping };
   }
 
   async #tryPaths(
     node: Pick<ClusterNode, "id" | "address">,
     signal: AbortSignal,
-  ): Promise<Pick<Examination["links"][number], "port" | "dataPathProblem" | "isDataPathTimeout">> {
+  ): Promise<
+    Pick<NodeCheckResult["links"][number], "port" | "dataPathProblem" | "isDataPathTimeout">
+  > {
     const port = await tryPort(node.address, signal).catch(() => "unreachable" as const);
     if (port !== "open") return { port };
     const identity = tlsIdentity(tlsFiles(this.#options.credentials()));
@@ -232,7 +236,7 @@ export class Doctor {
     signal: AbortSignal,
   ): Promise<{ readonly roundTripMs: number | null; readonly clockAheadMs: number | null }> {
     const { clock } = this.#options;
-    using limit = deadline(clock, { timeoutMs: pingMs, signal });
+    using limit = deadline(clock, { timeoutMs: pingTimeoutMs, signal });
     try {
       await this.#callPing(to, undefined, limit);
       const sentMs = clock.now();
@@ -247,7 +251,7 @@ export class Doctor {
 }
 
 /** Adds the codes that an older node does not send, and redacts the node's warnings. */
-function readExamination(result: Examination, audience: Audience | undefined): Examination {
+function normalizeResult(result: NodeCheckResult, audience: Audience | undefined): NodeCheckResult {
   const warnings = result.warnings.map((message, index) => {
     const reason = result.warningReasons?.[index] ?? parseLegacyWarning(message).reason;
     return audience ? redactWarning({ reason, message }).message : message;

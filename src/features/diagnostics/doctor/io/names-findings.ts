@@ -1,22 +1,22 @@
 // Turns a node's service discovery check into findings for `skein doctor`.
 
 import type { DoctorNode, Finding } from "../../../../api/contract/index.ts";
-import { blockedWords, type Sight } from "../../network/io/on-site.ts";
-import { hasFirewall, wayWords } from "../../network/io/own-names.ts";
+import { describeBlockedResolver, type ProbeReport } from "../../network/io/on-site.ts";
+import { describeDiscoveryBackend, hasFirewall } from "../../network/io/own-names.ts";
 
-export function namesOfNode({ names, untried }: Sight): DoctorNode["names"] {
+export function toDiscoveryView({ names, untried }: ProbeReport): DoctorNode["names"] {
   const { way, reason = "", remedy = "" } = names;
   return { way, reason, remedy, untried: untried ?? null };
 }
 
 /** A fallback backend is only a warning: without root, everything but service connections works. */
-export function namesFindings(
+export function findDiscoveryProblems(
   node: string,
-  { names, blocked, lacksWayOut }: Sight,
+  { names, blocked, lacksWayOut }: ProbeReport,
 ): readonly Finding[] {
   const problems = names.problems.map((text) => ({ message: `${node}: ${text}`, remedy: "" }));
-  if (blocked !== undefined) problems.push(blockedWords(node, blocked));
-  const findings = problems.map((words): Finding => ({ severity: "problem", ...words }));
+  if (blocked !== undefined) problems.push(describeBlockedResolver(node, blocked));
+  const findings = problems.map((text): Finding => ({ severity: "problem", ...text }));
   // Only a warning, since the network may route to the containers directly.
   if (lacksWayOut) {
     findings.push({
@@ -26,9 +26,9 @@ export function namesFindings(
     });
   }
   if (names.way === "nftables") return findings;
-  const { message, remedy } = wayWords(node, names);
-  const lost = hasFirewall(names)
+  const { message, remedy } = describeDiscoveryBackend(node, names);
+  const isolationNote = hasFirewall(names)
     ? ""
     : " Its containers are not isolated from each other, nor internal ones from external hosts.";
-  return [...findings, { severity: "warning", message: message + lost, remedy }];
+  return [...findings, { severity: "warning", message: message + isolationNote, remedy }];
 }

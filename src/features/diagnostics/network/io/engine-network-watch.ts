@@ -8,7 +8,7 @@ import type { NodeContext } from "../../../../node/context.ts";
 import type { Warnings } from "../../../../node/feature.ts";
 import { forwardsPackets } from "../../../../node/report/doctor-checks.ts";
 import { machineRoutes } from "../../../../proxy/discovery/io/local-range.ts";
-import { lacksWayOut } from "./way-out.ts";
+import { isMasqueradeMissing } from "./way-out.ts";
 
 const checkEveryMs = 60_000;
 
@@ -82,6 +82,6 @@ async function inspectHost(containers: readonly string[]): Promise<Record<Part, 
   return {
     bridge: containers.every((address) => routes.some((route) => isInRange(route, address))),
     "IP forwarding": (await forwardsPackets()) !== false,
-    "masquerade rule": !(await lacksWayOut(runTool)),
+    "masquerade rule": !(await isMasqueradeMissing(runTool)),
   };
 }

@@ -27,7 +27,7 @@ import {
   serviceZone,
   takers,
 } from "../../../../proxy/discovery/index.ts";
-import { someOf } from "./own-names.ts";
+import { joinTruncated } from "./own-names.ts";
 
 /** Part of the JSON output: never rename these codes. */
 type Cause =
@@ -48,7 +48,7 @@ type Cause =
   | "failed"
   | "not_known";
 
-export type Verdict = {
+export type ConnectionVerdict = {
   /** Null if nothing blocks the connection. */
   readonly cause: Cause | null;
   readonly message: string;
@@ -56,11 +56,11 @@ export type Verdict = {
 };
 
 /** The expected result of a connection, from the replicated and observed state. */
-export type Expectation = Verdict & {
+export type ConnectionPrediction = ConnectionVerdict & {
   /** The port to probe. If none was requested, one on which a task listens. */
   readonly port?: number | undefined;
   /** The target name or address is outside the cluster. */
-  readonly isOutside?: boolean;
+  readonly isExternal?: boolean;
   /**
    * The tasks that accept the connection, or would if they listened. Absent unless the target is a
    * service.
@@ -68,7 +68,7 @@ export type Expectation = Verdict & {
   readonly tasks?: readonly NamedTask[];
 };
 
-export type Question = {
+export type ConnectionQuery = {
   readonly state: ClusterState;
   readonly observations: Observations;
   readonly directory: Directory;
@@ -77,12 +77,12 @@ export type Question = {
 };
 
 /** Traces a connection to its first obstacle, with the same functions that the proxy uses. */
-export function expectCall(question: Question): Expectation {
+export function predictConnection(query: ConnectionQuery): ConnectionPrediction {
   const {
     directory,
     from,
     target: { host },
-  } = question;
+  } = query;
   if (from.networks.length === 0) {
     return {
       cause: "no_network",
@@ -90,12 +90,12 @@ export function expectCall(question: Question): Expectation {
       remedy: "Remove `network_mode: none` from its Compose file.",
     };
   }
-  if (isAddress(host)) return toAddress(question, host);
+  if (isAddress(host)) return predictAddress(query, host);
   const found = lookUp(directory, from, host);
-  if (found.kind === "alias") return toOutside(question, found.name);
+  if (found.kind === "alias") return predictExternal(query, found.name);
   if (found.kind === "addresses") {
     const [address] = found.addresses;
-    if (address !== undefined) return toAddress(question, address);
+    if (address !== undefined) return predictAddress(query, address);
     const remedy = `See: skein why ${from.key} --to ${host.slice("tasks.".length)}`;
     return {
       cause: "not_healthy",
@@ -103,12 +103,12 @@ export function expectCall(question: Question): Expectation {
       remedy,
     };
   }
-  const hidden = found.hidden ?? elsewhere(question);
-  if (hidden !== undefined) return apart(from, hidden);
+  const hidden = found.hidden ?? findHiddenService(query);
+  if (hidden !== undefined) return noCommonNetworkVerdict(from, hidden);
   const labels = host.toLowerCase().replace(/\.$/, "");
-  const isOurs =
+  const isClusterName =
     !labels.includes(".") || /\.(\d+|svc)$/.test(labels) || labels.endsWith(serviceZone);
-  return isOurs ? unknownName(question) : toOutside(question, host);
+  return isClusterName ? unknownNameVerdict(query) : predictExternal(query, host);
 }
 
 export function isAddress(host: string): boolean {
@@ -116,29 +116,37 @@ export function isAddress(host: string): boolean {
 }
 
 /** Finds a matching service in another namespace, which the resolver hides from the client. */
-function elsewhere({ directory, from, target: { host } }: Question): NamedService | undefined {
+function findHiddenService({
+  directory,
+  from,
+  target: { host },
+}: ConnectionQuery): NamedService | undefined {
   const found = lookUp(directory, undefined, host);
-  const meant =
+  const suggestion =
     found.kind === "addresses"
       ? found.addresses.flatMap((address) => directory.entries.get(address)?.service ?? [])
       : directory.named.get(host.toLowerCase());
-  return meant?.find((service) => commonNetworks(from, service).length === 0);
+  return suggestion?.find((service) => commonNetworks(from, service).length === 0);
 }
 
-export function unknownName({ directory, from, target: { host } }: Question): Verdict {
+export function unknownNameVerdict({
+  directory,
+  from,
+  target: { host },
+}: ConnectionQuery): ConnectionVerdict {
   const known = directory.table.services.flatMap((service) => {
     const { namespace, name } = splitServiceKey(service.key);
     const own = [
       name,
       `${name}.${namespace}`,
-      ...service.places.map((place) => `${name}.${place.name}`),
+      ...service.places.map((slot) => `${name}.${slot.name}`),
     ];
     return service.isRemoved
       ? []
       : commonNetworks(from, service).flatMap(({ aliases }) => [...own, ...aliases]);
   });
   const names = [...known, ...Object.keys({ ...from.links, ...from.externals })];
-  const meant = nearest(
+  const suggestion = nearest(
     host,
     names.filter((name) => name !== host),
   );
@@ -146,27 +154,30 @@ export function unknownName({ directory, from, target: { host } }: Question): Ve
     cause: "unknown_name",
     message: `${from.key} cannot resolve the name "${host}".`,
     remedy:
-      meant === undefined
+      suggestion === undefined
         ? `List the services that it can reach: skein inspect ${from.key}`
-        : `Did you mean "${meant}"?`,
+        : `Did you mean "${suggestion}"?`,
   };
 }
 
-function apart(from: NamedService, to: NamedService): Verdict {
+function noCommonNetworkVerdict(from: NamedService, to: NamedService): ConnectionVerdict {
   const on = ({ key, networks }: NamedService) =>
-    `${key} is on ${someOf(networks.map(({ name }) => name)) || "none"}`;
-  const isBeside = splitServiceKey(from.key).namespace === splitServiceKey(to.key).namespace;
+    `${key} is on ${joinTruncated(networks.map(({ name }) => name)) || "none"}`;
+  const isSameNamespace = splitServiceKey(from.key).namespace === splitServiceKey(to.key).namespace;
   return {
     cause: "no_common_network",
     message: `The services share no network: ${on(from)}; ${on(to)}.`,
-    remedy: `Add the same network to \`networks\` of both${isBeside ? "" : ", with `external: true` in both files"}.`,
+    remedy: `Add the same network to \`networks\` of both${isSameNamespace ? "" : ", with `external: true` in both files"}.`,
   };
 }
 
-function toOutside({ from, target: { host } }: Question, outside: string): Expectation {
+function predictExternal(
+  { from, target: { host } }: ConnectionQuery,
+  outside: string,
+): ConnectionPrediction {
   const what = `${outside === host ? host : `${host} is an alias of ${outside}, which`} is outside the cluster`;
   if (!from.isInternal)
-    return { cause: null, message: `${what}.`, remedy: "", isOutside: outside === host };
+    return { cause: null, message: `${what}.`, remedy: "", isExternal: outside === host };
   return {
     cause: "internal",
     message: `${what}, and all networks of ${from.key} are internal.`,
@@ -174,12 +185,12 @@ function toOutside({ from, target: { host } }: Question, outside: string): Expec
   };
 }
 
-function toAddress(question: Question, address: string): Expectation {
-  const { directory, from, target } = question;
+function predictAddress(query: ConnectionQuery, address: string): ConnectionPrediction {
+  const { directory, from, target } = query;
   if (address.startsWith("127.")) {
     return {
       cause: null,
-      isOutside: true,
+      isExternal: true,
       message: `${address} is the task's own loopback address; use service names to reach other services.`,
       remedy: "",
     };
@@ -187,26 +198,29 @@ function toAddress(question: Question, address: string): Expectation {
   const entry = directory.entries.get(address);
   if (entry === undefined) {
     return isInRange(directory.range, address)
-      ? unknownName(question)
-      : toOutside(question, address);
+      ? unknownNameVerdict(query)
+      : predictExternal(query, address);
   }
   const to = entry.service;
   const port = target.port ?? callable(entry).flatMap((task) => task[target.protocol])[0];
   const barrier = barrierBetween(from, to);
   if (barrier === undefined)
-    return toSleeper(question, to) ?? { port, ...toTasks(question, entry, port) };
-  if (barrier === "no_common_network") return { port, ...apart(from, to) };
+    return predictWakeUp(query, to) ?? { port, ...predictTasks(query, entry, port) };
+  if (barrier === "no_common_network") return { port, ...noCommonNetworkVerdict(from, to) };
   const { namespace, name } = splitServiceKey(from.key);
   return {
     port,
     cause: barrier,
-    message: `${from.key} is not in x-network.allow of ${to.key}, which lists ${someOf(to.allow ?? []) || "no service"}.`,
+    message: `${from.key} is not in x-network.allow of ${to.key}, which lists ${joinTruncated(to.allow ?? []) || "no service"}.`,
     remedy: `Add "${splitServiceKey(to.key).namespace === namespace ? name : from.key}" to that list.`,
   };
 }
 
 /** Undefined unless the connection would wake a service that is scaled to zero. */
-function toSleeper({ state, target }: Question, to: NamedService): Expectation | undefined {
+function predictWakeUp(
+  { state, target }: ConnectionQuery,
+  to: NamedService,
+): ConnectionPrediction | undefined {
   const service = state.services.get(to.key);
   const port = to.wakesAt?.[target.protocol].find((each) => each === (target.port ?? each));
   if (service === undefined || !isAsleep(service) || port === undefined) return undefined;
@@ -214,18 +228,24 @@ function toSleeper({ state, target }: Question, to: NamedService): Expectation |
   return { port, tasks: [], cause: null, message, remedy: "" };
 }
 
-function toTasks(question: Question, entry: Entry, port: number | undefined): Expectation {
+function predictTasks(
+  query: ConnectionQuery,
+  entry: Entry,
+  port: number | undefined,
+): ConnectionPrediction {
   const {
     state,
     from,
     target: { protocol },
-  } = question;
-  const { service, place, address } = entry;
-  const name = place === undefined ? service.key : `${service.key}.${place}`;
+  } = query;
+  const { service, place: slot, address } = entry;
+  const name = slot === undefined ? service.key : `${service.key}.${slot}`;
   const tasks = port === undefined ? [] : takers(entry, protocol, port);
   if (tasks.length > 0) {
-    const networks = someOf(commonNetworks(from, service).map((each) => each.name));
-    const nodes = someOf([...new Set(tasks.map(({ nodeId }) => nodeName(state, nodeId)))].sort());
+    const networks = joinTruncated(commonNetworks(from, service).map((each) => each.name));
+    const nodes = joinTruncated(
+      [...new Set(tasks.map(({ nodeId }) => nodeName(state, nodeId)))].sort(),
+    );
     return {
       tasks,
       cause: null,
@@ -233,24 +253,30 @@ function toTasks(question: Question, entry: Entry, port: number | undefined): Ex
       remedy: "",
     };
   }
-  const able = callable(entry);
-  if (able.length > 0 && protocol === "udp" && port !== undefined && port >= firstEphemeralPort) {
+  const routable = callable(entry);
+  if (
+    routable.length > 0 &&
+    protocol === "udp" &&
+    port !== undefined &&
+    port >= firstEphemeralPort
+  ) {
     return {
-      tasks: able,
+      tasks: routable,
       cause: "not_listening",
       message: `No known listener on ${port}/udp of ${name}: UDP ports from ${firstEphemeralPort} up must be declared.`,
       remedy: `Add \`expose: ["${port}/udp"]\` to the service.`,
     };
   }
-  if (able.length > 0) {
-    const all = able.flatMap(formatListeningPorts);
+  if (routable.length > 0) {
+    const all = routable.flatMap(formatListeningPorts);
     // The list is truncated, so ports of the requested protocol come first.
     const ports = new Set([...all.filter((text) => text.endsWith(protocol)), ...all]);
-    const asked = port === undefined ? `any ${protocol.toUpperCase()} port` : `${port}/${protocol}`;
+    const requested =
+      port === undefined ? `any ${protocol.toUpperCase()} port` : `${port}/${protocol}`;
     return {
-      tasks: able,
+      tasks: routable,
       cause: "not_listening",
-      message: `${name} does not listen on ${asked}; it listens on ${someOf([...ports]) || "no port"}.`,
+      message: `${name} does not listen on ${requested}; it listens on ${joinTruncated([...ports]) || "no port"}.`,
       remedy:
         ports.size === 0
           ? `It may still be starting. See: skein logs ${service.key}`
@@ -262,22 +288,22 @@ function toTasks(question: Question, entry: Entry, port: number | undefined): Ex
     return { cause: "not_healthy", message: `No replica of ${name} is healthy.`, remedy };
   }
   return (
-    silence(
-      question,
+    unreachableNodesVerdict(
+      query,
       entry.tasks
         .map(({ nodeId }) => nodeId)
-        .filter((node) => memberStatus(question.observations, node) !== "alive"),
+        .filter((node) => memberStatus(query.observations, node) !== "alive"),
     ) ?? { cause: "no_replica", message: `No replica of ${name} is running.`, remedy }
   );
 }
 
 /** Undefined if `nodes` is empty. */
-export function silence(
-  { state, target }: Question,
+export function unreachableNodesVerdict(
+  { state, target }: ConnectionQuery,
   nodes: readonly NodeId[],
-): Verdict | undefined {
+): ConnectionVerdict | undefined {
   if (nodes.length === 0) return undefined;
-  const names = someOf([...new Set(nodes)].map((node) => nodeName(state, node)));
+  const names = joinTruncated([...new Set(nodes)].map((node) => nodeName(state, node)));
   return {
     cause: "silent_node",
     message: `No response from ${names}, where ${target.host} runs.`,

@@ -13,16 +13,16 @@ import {
   type TaskStatus,
 } from "../../../../model/state/index.ts";
 import { askerDomain, serviceZone } from "../../../../proxy/discovery/index.ts";
-import { missingRule } from "../missing-rule.ts";
-import { type MachineNames, machineNamesSchema } from "./own-names.ts";
-import { type Probe, probedSchema, probeFrom } from "./probe.ts";
-import { lacksWayOut } from "./way-out.ts";
+import { suggestFirewallRule } from "../missing-rule.ts";
+import { type NodeDiscovery, nodeDiscoverySchema } from "./own-names.ts";
+import { type ConnectionProbe, probeFrom, probeResultSchema } from "./probe.ts";
+import { isMasqueradeMissing } from "./way-out.ts";
 
 const text = z.string().max(2_000);
 
-export const sightSchema = z.object({
-  names: machineNamesSchema,
-  probed: probedSchema.optional(),
+export const probeReportSchema = z.object({
+  names: nodeDiscoverySchema,
+  probed: probeResultSchema.optional(),
   /** Why no probe could be run. */
   untried: text.optional(),
   /**
@@ -37,63 +37,67 @@ export const sightSchema = z.object({
  * The result of probing from a task. `names` is the node's discovery status, and `lacksWayOut`
  * means that the masquerade rule is missing.
  */
-export type Sight = z.infer<typeof sightSchema>;
+export type ProbeReport = z.infer<typeof probeReportSchema>;
 
-type OnSiteOptions = {
-  readonly names: () => MachineNames;
+type TaskProberOptions = {
+  readonly names: () => NodeDiscovery;
   readonly range: () => string | undefined;
   readonly statuses: () => readonly TaskStatus[];
 };
 
-const patienceMs = 2_000;
+const timeoutMs = 2_000;
 /** Each probe spawns one or two processes. */
 const maxParallel = 4;
 
 /** Runs probes from this node's tasks. Failures are returned as results, never thrown. */
-export class OnSite {
-  readonly #options: OnSiteOptions;
-  #underWay = 0;
+export class TaskProber {
+  readonly #options: TaskProberOptions;
+  #activeProbes = 0;
 
-  constructor(options: OnSiteOptions) {
+  constructor(options: TaskProberOptions) {
     this.#options = options;
   }
 
   /** Checks from the oldest running container whether service addresses are reachable. */
-  async examine(signal: AbortSignal): Promise<Sight> {
+  async checkDiscovery(signal: AbortSignal): Promise<ProbeReport> {
     const [oldest] = this.#options
       .statuses()
       .filter(({ phase, network }) => phase === "running" && network?.address !== undefined)
       .sort((a, b) => a.sinceMs - b.sinceMs);
-    return await this.#from(oldest?.network, async (place) => {
-      const [knocked, lacks] = await Promise.all([
-        this.#knock(place, signal),
-        lacksWayOut(runTool),
+    return await this.#runFrom(oldest?.network, async (origin) => {
+      const [resolverCheck, isMissing] = await Promise.all([
+        this.#checkResolver(origin, signal),
+        isMasqueradeMissing(runTool),
       ]);
-      return { ...knocked, ...(lacks && { lacksWayOut: true }) };
+      return { ...resolverCheck, ...(isMissing && { lacksWayOut: true }) };
     });
   }
 
   async call(
     task: string,
-    call: ReachTarget & Pick<Probe, "holdMs">,
+    call: ReachTarget & Pick<ConnectionProbe, "holdMs">,
     signal: AbortSignal,
-  ): Promise<Sight> {
+  ): Promise<ProbeReport> {
     const status = this.#options.statuses().find(({ taskId }) => taskId === task);
-    return await this.#from(status?.network, async (place) => {
-      const { pid, address, resolver } = place;
+    return await this.#runFrom(status?.network, async (origin) => {
+      const { pid, address, resolver } = origin;
       const searchDomain = address === undefined ? askerDomain(task) : undefined;
-      const probed = await probeFrom(pid, { ...call, resolver, searchDomain, patienceMs }, signal);
+      const probed = await probeFrom(
+        pid,
+        { ...call, resolver, searchDomain, patienceMs: timeoutMs },
+        signal,
+      );
       const mayBeBlocked = ["no_resolver", "timed_out", "unreachable", "refused"].includes(
         probed.outcome,
       );
-      return { probed, ...(mayBeBlocked && (await this.#knock(place, signal))) };
+      return { probed, ...(mayBeBlocked && (await this.#checkResolver(origin, signal))) };
     });
   }
 
-  async #from(
+  async #runFrom(
     network: TaskNetwork | undefined,
-    look: (place: Place) => Promise<Omit<Sight, "names">>,
-  ): Promise<Sight> {
+    probe: (origin: ProbeOrigin) => Promise<Omit<ProbeReport, "names">>,
+  ): Promise<ProbeReport> {
     const names = this.#options.names();
     const { resolver } = names;
     if (resolver === undefined)
@@ -106,55 +110,56 @@ export class OnSite {
         untried: "its container has just exited, or the daemon cannot see its processes",
       };
     }
-    if (this.#underWay >= maxParallel) return { names, untried: "too many probes are in progress" };
-    this.#underWay += 1;
+    if (this.#activeProbes >= maxParallel)
+      return { names, untried: "too many probes are in progress" };
+    this.#activeProbes += 1;
     try {
-      return { names, ...(await look({ resolver, ...(address && pid && { address, pid }) })) };
+      return { names, ...(await probe({ resolver, ...(address && pid && { address, pid }) })) };
     } catch (error) {
       const hint =
         address === undefined || process.getuid?.() === 0 ? "" : " (the daemon must run as root)";
       return { names, untried: `${messageOf(error).slice(0, 500)}${hint}` };
     } finally {
-      this.#underWay -= 1;
+      this.#activeProbes -= 1;
     }
   }
 
   /** If the host reaches the resolver but the container does not, a firewall is the cause. */
-  async #knock(
-    { pid, address, resolver }: Place,
+  async #checkResolver(
+    { pid, address, resolver }: ProbeOrigin,
     signal: AbortSignal,
-  ): Promise<Pick<Sight, "blocked">> {
-    if (await isResolverHeard(pid, resolver, signal)) return {};
+  ): Promise<Pick<ProbeReport, "blocked">> {
+    if (await isResolverReachable(pid, resolver, signal)) return {};
     const range = this.#options.range();
-    const bridge = address === undefined ? undefined : bridgeOf(address);
+    const bridge = address === undefined ? undefined : findBridge(address);
     if (
       range === undefined ||
       bridge === undefined ||
-      !(await isResolverHeard(undefined, resolver, signal))
+      !(await isResolverReachable(undefined, resolver, signal))
     )
       return { blocked: {} };
-    return { blocked: { rule: await missingRule({ ...bridge, range }, runTool) } };
+    return { blocked: { rule: await suggestFirewallRule({ ...bridge, range }, runTool) } };
   }
 }
 
 /** Without a `pid`, the probe runs in the host's network namespace. */
-type Place = Pick<TaskNetwork, "address" | "pid"> & { readonly resolver: string };
+type ProbeOrigin = Pick<TaskNetwork, "address" | "pid"> & { readonly resolver: string };
 
 /** Tests UDP and TCP, with a query that the resolver does not forward. */
-async function isResolverHeard(
+async function isResolverReachable(
   pid: number | undefined,
   resolver: string,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const probe = { resolver, protocol: "tcp", patienceMs, holdMs: 0 } as const;
-  const [asked, called] = await Promise.all([
+  const probe = { resolver, protocol: "tcp", patienceMs: timeoutMs, holdMs: 0 } as const;
+  const [udp, tcp] = await Promise.all([
     probeFrom(pid, { ...probe, host: `_doctor.${serviceZone}` }, signal),
     probeFrom(pid, { ...probe, host: resolver, port: 53 }, signal),
   ]);
-  return asked.outcome !== "no_resolver" && called.outcome === "accepted";
+  return udp.outcome !== "no_resolver" && tcp.outcome === "accepted";
 }
 
-function bridgeOf(container: string) {
+function findBridge(container: string) {
   for (const [bridge, addresses = []] of Object.entries(networkInterfaces())) {
     for (const { cidr } of addresses) {
       const { first: own, size } = rangeOf(cidr ?? "");
@@ -167,9 +172,9 @@ function bridgeOf(container: string) {
 }
 
 /** Describes an unreachable resolver, with the remedy. */
-export function blockedWords(
+export function describeBlockedResolver(
   node: string,
-  { rule }: NonNullable<Sight["blocked"]>,
+  { rule }: NonNullable<ProbeReport["blocked"]>,
 ): { readonly message: string; readonly remedy: string } {
   return rule === undefined
     ? {

@@ -10,7 +10,7 @@ import type { NodeContext } from "../../../../node/context.ts";
 import { type NamesStatus, namesStatusSchema } from "../../../../proxy/discovery/index.ts";
 import { toStopProxy } from "../../../../proxy/index.ts";
 
-export const machineNamesSchema = namesStatusSchema.extend({
+export const nodeDiscoverySchema = namesStatusSchema.extend({
   /** The backend (`way`) was set explicitly with `--names`. */
   isChosen: z.boolean(),
   /**
@@ -20,12 +20,12 @@ export const machineNamesSchema = namesStatusSchema.extend({
   isProxyOld: z.boolean().optional(),
 });
 
-export type MachineNames = z.infer<typeof machineNamesSchema>;
+export type NodeDiscovery = z.infer<typeof nodeDiscoverySchema>;
 
 /** Returns the status that the proxy reports, or the reason why it reports none. */
-export function ownNames(
+export function readLocalDiscovery(
   context: Pick<NodeContext, "settings" | "state" | "paths" | "proxy">,
-): MachineNames {
+): NodeDiscovery {
   const { settings, state, paths, proxy } = context;
   const status = proxy.names.get();
   if (status !== undefined) return { ...status, isChosen: status.way === settings.names };
@@ -44,7 +44,7 @@ export function ownNames(
 }
 
 /** Describes a node's discovery backend, why it is used, and how to get the preferred one. */
-export function wayWords(
+export function describeDiscoveryBackend(
   node: string,
   { way, reason, remedy }: NamesStatus,
 ): { readonly message: string; readonly remedy: string } {
@@ -56,44 +56,44 @@ export function wayWords(
 }
 
 /** Why a replacement task of the process runtime may still lack service discovery. */
-export const processesNeed =
+export const processRuntimeHint =
   "The process runtime supports service discovery only where `unshare --mount` is allowed.";
 
-type Machine = {
+type WarningInputs = {
   readonly self: NodeId;
   readonly state: ClusterState;
   readonly names: NamesStatus & { readonly isChosen?: boolean };
   readonly runtime: string;
   /** The value of `--address-range`. */
-  readonly askedRange: string | undefined;
+  readonly configuredRange: string | undefined;
   /**
    * The daemon's uptime, if the proxy has not reported yet. The proxy's firewall rules stay in
    * force meanwhile.
    */
-  readonly unheardForMs?: number | undefined;
+  readonly awaitingProxyMs?: number | undefined;
 };
 
 /** How long a starting daemon waits for the proxy's discovery status. */
-const proxyPatienceMs = 30_000;
+const proxyStatusWaitMs = 30_000;
 
 /** Returns this node's discovery warnings. Disabled discovery alone is not one. */
-export function namesWarnings(machine: Machine): readonly NodeWarning[] {
-  const { state, names, askedRange, unheardForMs = proxyPatienceMs } = machine;
+export function findDiscoveryWarnings(inputs: WarningInputs): readonly NodeWarning[] {
+  const { state, names, configuredRange, awaitingProxyMs = proxyStatusWaitMs } = inputs;
   const range = state.addresses?.range;
   if (range === undefined) return [];
-  const isUnknown = unheardForMs < proxyPatienceMs && !names.isChosen;
+  const isUnknown = awaitingProxyMs < proxyStatusWaitMs && !names.isChosen;
   const warnings = [
     ...names.problems.map((message) =>
       nodeWarning("discovery_degraded", (node) => (node ? `On ${node}: ${message}` : message)),
     ),
-    ...(isUnknown ? [] : unenforced(machine)),
+    ...(isUnknown ? [] : findUnenforcedIsolation(inputs)),
   ];
-  if (askedRange === undefined || askedRange === range) return warnings;
+  if (configuredRange === undefined || configuredRange === range) return warnings;
   return [
     ...warnings,
     nodeWarning(
       "address_range_ignored",
-      `--address-range ${askedRange} has no effect: the cluster already uses ${range}, and addresses never change`,
+      `--address-range ${configuredRange} has no effect: the cluster already uses ${range}, and addresses never change`,
       { remedy: "Remove the flag." },
     ),
   ];
@@ -104,12 +104,12 @@ export function hasFirewall({ way }: NamesStatus): boolean {
 }
 
 /** Warns of local services whose network policy is not enforced. `prefix` filters them by key. */
-export function unenforced(
-  { self, state, names, runtime }: Omit<Machine, "askedRange">,
+export function findUnenforcedIsolation(
+  { self, state, names, runtime }: Omit<WarningInputs, "configuredRange">,
   prefix = "",
 ): readonly NodeWarning[] {
   if (runtime !== "process" && hasFirewall(names)) return [];
-  const apart = [...state.tasks.values()]
+  const isolated = [...state.tasks.values()]
     .filter(({ nodeId }) => nodeId === self)
     .flatMap(({ desired, result, service }) => {
       if (desired !== "running" || result !== undefined) return [];
@@ -117,10 +117,10 @@ export function unenforced(
       const hasOwn = attachments.some(({ key, isInternal }) => key !== "default" || isInternal);
       return hasOwn || allow !== undefined ? [service] : [];
     });
-  const services = [...new Set(apart)].filter((key) => key.startsWith(prefix)).sort(compareText);
+  const services = [...new Set(isolated)].filter((key) => key.startsWith(prefix)).sort(compareText);
   if (services.length === 0) return [];
   const what = (node = "this machine") =>
-    `the separation of ${someOf(services)} (networks, internal, allow) is not enforced on ${node}`;
+    `the separation of ${joinTruncated(services)} (networks, internal, allow) is not enforced on ${node}`;
   const reason = "isolation_unenforced";
   if (runtime === "process") {
     const summary = (node?: string) =>
@@ -135,7 +135,7 @@ export function unenforced(
 const maxListed = 5;
 
 /** Joins the first few items, and counts the rest. */
-export function someOf(all: readonly string[]): string {
+export function joinTruncated(all: readonly string[]): string {
   const more = all.length - maxListed;
   return `${all.slice(0, maxListed).join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
 }

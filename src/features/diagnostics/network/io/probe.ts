@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import { z } from "zod";
 import type { ReachTarget } from "../../../../api/contract/index.ts";
 
-export type Probe = ReachTarget & {
+export type ConnectionProbe = ReachTarget & {
   readonly resolver: string;
   /** Appended to the name for the first lookup, as in a task on the host network. */
   readonly searchDomain?: string | undefined;
@@ -16,7 +16,7 @@ export type Probe = ReachTarget & {
   readonly holdMs: number;
 };
 
-export const probedSchema = z.object({
+export const probeResultSchema = z.object({
   /** The resolved address. */
   address: z.ipv4().optional(),
   outcome: z.enum([
@@ -36,7 +36,7 @@ export const probedSchema = z.object({
   ]),
 });
 
-export type Probed = z.infer<typeof probedSchema>;
+export type ProbeResult = z.infer<typeof probeResultSchema>;
 
 /**
  * Probes from the network namespace of `pid`, or of the host. It runs Skein's own Node, so the
@@ -44,10 +44,10 @@ export type Probed = z.infer<typeof probedSchema>;
  */
 export async function probeFrom(
   pid: number | undefined,
-  probe: Probe,
+  probe: ConnectionProbe,
   signal: AbortSignal,
-): Promise<Probed> {
-  const steps = `${JSON.stringify(probe)}, ${resolveName}, ${callAddress}`;
+): Promise<ProbeResult> {
+  const steps = `${JSON.stringify(probe)}, ${resolveName}, ${connectTo}`;
   const node = ["--disable-sigusr1", "--eval", `(${runProbe})(${steps})`];
   const [program, args] =
     pid === undefined
@@ -66,29 +66,38 @@ export async function probeFrom(
       else reject(new Error(stderr.trim().split("\n")[0] || "the probe timed out"));
     },
   );
-  return probedSchema.parse(JSON.parse(await promise));
+  return probeResultSchema.parse(JSON.parse(await promise));
 }
 
 // The functions below are passed to the child as source text, so they must be self-contained. The
 // child cannot import package files, which belong to another version during an upgrade.
 
-async function runProbe(probe: Probe, resolve: typeof resolveName, call: typeof callAddress) {
+async function runProbe(
+  probe: ConnectionProbe,
+  resolve: typeof resolveName,
+  connect: typeof connectTo,
+) {
   const { address, outcome } = await resolve(probe);
   const { port } = probe;
-  const isCalled = address !== undefined && port !== undefined;
-  const probed = { address, outcome: isCalled ? await call(probe, address, port) : outcome };
+  const canConnect = address !== undefined && port !== undefined;
+  const probed = { address, outcome: canConnect ? await connect(probe, address, port) : outcome };
   process.stdout.write(JSON.stringify(probed), () => process.exit());
 }
 
-async function resolveName({ host, resolver, searchDomain, patienceMs }: Probe): Promise<Probed> {
+async function resolveName({
+  host,
+  resolver,
+  searchDomain,
+  patienceMs: timeoutMs,
+}: ConnectionProbe): Promise<ProbeResult> {
   if (process.getBuiltinModule("node:net").isIPv4(host))
     return { address: host, outcome: "resolved" };
   const { Resolver } = process.getBuiltinModule("node:dns/promises");
-  const asker = new Resolver({ timeout: patienceMs, tries: 1 });
-  asker.setServers([resolver]);
+  const client = new Resolver({ timeout: timeoutMs, tries: 1 });
+  client.setServers([resolver]);
   for (const name of searchDomain === undefined ? [host] : [`${host}.${searchDomain}`, host]) {
     try {
-      return { address: (await asker.resolve4(name))[0], outcome: "resolved" };
+      return { address: (await client.resolve4(name))[0], outcome: "resolved" };
     } catch (error) {
       const { code = "" } = error as NodeJS.ErrnoException;
       if (["ETIMEOUT", "ECONNREFUSED"].includes(code)) return { outcome: "no_resolver" };
@@ -98,9 +107,13 @@ async function resolveName({ host, resolver, searchDomain, patienceMs }: Probe):
   return { outcome: "no_name" };
 }
 
-function callAddress({ protocol, patienceMs, holdMs }: Probe, host: string, port: number) {
-  const { promise, resolve } = Promise.withResolvers<Probed["outcome"]>();
-  const after = (ms: number, outcome: Probed["outcome"]) =>
+function connectTo(
+  { protocol, patienceMs: timeoutMs, holdMs }: ConnectionProbe,
+  host: string,
+  port: number,
+) {
+  const { promise, resolve } = Promise.withResolvers<ProbeResult["outcome"]>();
+  const after = (ms: number, outcome: ProbeResult["outcome"]) =>
     setTimeout(resolve, Math.min(ms, 60_000), outcome);
   const fail = ({ code }: NodeJS.ErrnoException) =>
     resolve(code === "ECONNREFUSED" ? "refused" : code === "ECONNRESET" ? "reset" : "unreachable");
@@ -111,7 +124,7 @@ function callAddress({ protocol, patienceMs, holdMs }: Probe, host: string, port
     after(holdMs, "sent");
     return promise;
   }
-  const connecting = after(patienceMs, "timed_out");
+  const connecting = after(timeoutMs, "timed_out");
   const socket = process.getBuiltinModule("node:net").connect({ host, port }, () => {
     clearTimeout(connecting);
     after(holdMs, "accepted");

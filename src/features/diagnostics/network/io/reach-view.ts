@@ -13,85 +13,100 @@ import {
   tasksOf,
 } from "../../../../model/state/index.ts";
 import { findInDirectory } from "../network-handlers.ts";
-import { type Expectation, expectCall, isAddress, type Question } from "./expect-call.ts";
-import { explainCall, type FarEnd, type NearEnd, probedText } from "./explain-call.ts";
-import { maxHoldMs, type Visit } from "./visits.ts";
+import {
+  type ConnectionPrediction,
+  type ConnectionQuery,
+  isAddress,
+  predictConnection,
+} from "./expect-call.ts";
+import {
+  type DestinationReport,
+  explainConnection,
+  formatProbeResult,
+  type SourceReport,
+} from "./explain-call.ts";
+import { maxHoldMs, type ProbeNode } from "./visits.ts";
 
 /** This node's view of the cluster, and its client for remote probes. */
-export type Inquiry = Pick<ClusterFacts, "self" | "state" | "observations"> & {
-  readonly visit: Visit;
+export type ProbeContext = Pick<ClusterFacts, "self" | "state" | "observations"> & {
+  readonly probeNode: ProbeNode;
   readonly signal: AbortSignal;
 };
 
 /** Applies to each end of the connection. */
-const maxVisited = 16;
+const maxProbedNodes = 16;
 /** The proxy fails over to the next node within this time. */
-const perMachineMs = 1_500;
+const failoverMs = 1_500;
 
 /**
  * Checks whether a service or one of its tasks can reach a target, by policy and by a real
  * connection.
  */
-export async function reachView(
-  inquiry: Inquiry,
+export async function checkReachability(
+  context: ProbeContext,
   from: { readonly service: ServiceKey; readonly task?: string | undefined },
-  asked: ReachTarget,
+  requested: ReachTarget,
 ): Promise<ReachView> {
-  const { state, observations } = inquiry;
-  const { directory, service } = findInDirectory(inquiry, from.service);
+  const { state, observations } = context;
+  const { directory, service } = findInDirectory(context, from.service);
   const only = from.task === undefined ? undefined : state.tasks.get(taskId(from.task));
   if (from.task !== undefined && only?.service !== from.service) {
     throw new ApiError("not_found", `Task ${from.task} not found. See: skein ps ${from.service}`);
   }
-  const host = hostsEntry(inquiry, from.service, asked.host) ?? asked.host;
-  const question: Question = {
+  const host = lookUpHostsFile(context, from.service, requested.host) ?? requested.host;
+  const query: ConnectionQuery = {
     state,
     observations,
     directory,
     from: service,
-    target: { ...asked, host },
+    target: { ...requested, host },
   };
-  const expected = expectCall(question);
-  const target = { ...question.target, port: asked.port ?? expected.port };
-  const callers = callersAmong(inquiry, only ? [only] : tasksOf(state, from.service));
-  const [far, nears] = await Promise.all([
-    farEnds(inquiry, expected, target),
-    Promise.all(callers.map((task) => nearEnd(inquiry, task, { expected, target }))),
+  const expected = predictConnection(query);
+  const target = { ...query.target, port: requested.port ?? expected.port };
+  const sourceTasks = pickSourceTasks(context, only ? [only] : tasksOf(state, from.service));
+  const [destinations, sources] = await Promise.all([
+    probeDestinations(context, expected, target),
+    Promise.all(sourceTasks.map((task) => probeSource(context, task, { expected, target }))),
   ]);
-  const verdicts = (nears.length === 0 ? [undefined] : nears).map((near) => {
-    const { cause, message, remedy } = explainCall(question, {
+  const verdicts = (sources.length === 0 ? [undefined] : sources).map((source) => {
+    const { cause, message, remedy } = explainConnection(query, {
       expected,
-      far,
-      ...(near && { near }),
+      destinations,
+      ...(source && { source }),
     });
     const {
       task = null,
       node = null,
       probed,
       untried = "it has no running container with a network",
-    } = near ?? {};
-    const byHosts = host === asked.host ? "" : `Its /etc/hosts maps ${asked.host} to ${host}. `;
-    const trial = probed === undefined ? untried : probedText(probed, target.port);
+    } = source ?? {};
+    const hostsNote =
+      host === requested.host ? "" : `Its /etc/hosts maps ${requested.host} to ${host}. `;
+    const probeSummary = probed === undefined ? untried : formatProbeResult(probed, target.port);
     return {
       task,
       node,
       cause,
-      message: byHosts + message,
+      message: hostsNote + message,
       remedy,
       isTried: probed !== undefined,
-      trial,
+      trial: probeSummary,
     };
   });
   return {
     from: only ? fullTaskName(state, only) : from.service,
-    to: `${asked.host}${asked.port ? `:${asked.port}` : ""}${asked.protocol === "udp" ? "/udp" : ""}`,
+    to: `${requested.host}${requested.port ? `:${requested.port}` : ""}${requested.protocol === "udp" ? "/udp" : ""}`,
     reaches: verdicts.every(({ cause }) => cause === null),
     verdicts,
   };
 }
 
 /** Looks up a name in the task's /etc/hosts, which takes precedence over DNS. */
-function hostsEntry({ state }: Inquiry, service: ServiceKey, host: string): string | undefined {
+function lookUpHostsFile(
+  { state }: ProbeContext,
+  service: ServiceKey,
+  host: string,
+): string | undefined {
   const extra = state.services.get(service)?.spec.template.engine?.extraHosts ?? [];
   const { address } =
     [{ host: "localhost", address: "127.0.0.1" }, ...extra].find(
@@ -105,52 +120,56 @@ function hostsEntry({ state }: Inquiry, service: ServiceKey, host: string): stri
 }
 
 /** Picks one task per node and discovery state, since the others would give the same result. */
-function callersAmong({ observations }: Inquiry, tasks: readonly Task[]): readonly Task[] {
+function pickSourceTasks({ observations }: ProbeContext, tasks: readonly Task[]): readonly Task[] {
   const kinds = new Map<string, Task>();
   for (const task of tasks.toSorted((a, b) => a.slot - b.slot)) {
     const network = statusOf(observations, task)?.network;
     const kind = `${task.nodeId} ${network?.hasNames}`;
     if (task.desired === "running" && network && !kinds.has(kind)) kinds.set(kind, task);
   }
-  return [...kinds.values()].slice(0, maxVisited);
+  return [...kinds.values()].slice(0, maxProbedNodes);
 }
 
-async function nearEnd(
-  { state, observations, visit, signal }: Inquiry,
+async function probeSource(
+  { state, observations, probeNode, signal }: ProbeContext,
   task: Task,
-  { expected, target }: { readonly expected: Expectation; readonly target: ReachTarget },
-): Promise<NearEnd & { readonly task: string }> {
+  { expected, target }: { readonly expected: ConnectionPrediction; readonly target: ReachTarget },
+): Promise<SourceReport & { readonly task: string }> {
   const hasNames = statusOf(observations, task)?.network?.hasNames === true;
   const isProcess = observations.reports.get(task.nodeId)?.runtime === "process";
-  const who = {
+  const source = {
     task: taskName(state, task),
     node: nodeName(state, task.nodeId),
     hasNames,
     isProcess,
   };
-  const silent = { ...who, untried: "its node is unreachable" };
+  const unreachable = { ...source, untried: "its node is unreachable" };
   // A quick request first, so that an unreachable node does not cost the long probe timeout.
-  const first = await visit(task.nodeId, { kind: "names" }, signal);
-  if (first === undefined) return silent;
+  const first = await probeNode(task.nodeId, { kind: "names" }, signal);
+  if (first === undefined) return unreachable;
   if (!hasNames && !isAddress(target.host)) {
-    return { ...who, ...first, untried: "it does not use the cluster's DNS resolver" };
+    return { ...source, ...first, untried: "it does not use the cluster's DNS resolver" };
   }
-  const machines = new Set(expected.tasks?.map(({ nodeId }) => nodeId)).size;
-  const holdMs = Math.min(maxHoldMs, 500 + machines * perMachineMs);
-  const sight = await visit(task.nodeId, { kind: "call", task: task.id, target, holdMs }, signal);
-  return sight === undefined ? silent : { ...who, ...sight };
+  const nodeCount = new Set(expected.tasks?.map(({ nodeId }) => nodeId)).size;
+  const holdMs = Math.min(maxHoldMs, 500 + nodeCount * failoverMs);
+  const report = await probeNode(
+    task.nodeId,
+    { kind: "call", task: task.id, target, holdMs },
+    signal,
+  );
+  return report === undefined ? unreachable : { ...source, ...report };
 }
 
-function farEnds(
-  { visit, signal }: Inquiry,
-  { tasks = [] }: Expectation,
+function probeDestinations(
+  { probeNode, signal }: ProbeContext,
+  { tasks = [] }: ConnectionPrediction,
   target: ReachTarget,
-): Promise<readonly FarEnd[]> {
-  const byNode = [...new Map(tasks.map(({ nodeId, id }) => [nodeId, id]))].slice(0, maxVisited);
+): Promise<readonly DestinationReport[]> {
+  const byNode = [...new Map(tasks.map(({ nodeId, id }) => [nodeId, id]))].slice(0, maxProbedNodes);
   return Promise.all(
     byNode.map(async ([node, task]) => ({
       node,
-      ...(await visit(node, { kind: "listener", task, target }, signal)),
+      ...(await probeNode(node, { kind: "listener", task, target }, signal)),
     })),
   );
 }

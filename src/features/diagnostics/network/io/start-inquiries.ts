@@ -2,43 +2,43 @@ import type { NodeContext } from "../../../../node/context.ts";
 import type { Warnings } from "../../../../node/feature.ts";
 import type { EventRecorder } from "../../../events/io/event-recorder.ts";
 import { watchRefusals } from "../../../events/io/refusal-events.ts";
-import type { NamesBackend } from "../network-handlers.ts";
+import type { ConnectivityBackend } from "../network-handlers.ts";
 import { watchEngineNetwork } from "./engine-network-watch.ts";
-import { namelessNotices, unenforcedNotices } from "./nameless.ts";
-import { OnSite } from "./on-site.ts";
-import { namesWarnings, ownNames } from "./own-names.ts";
-import { reachView } from "./reach-view.ts";
-import { serveVisits } from "./visits.ts";
+import { findMissingDiscoveryNotices, findUnenforcedPolicyNotices } from "./nameless.ts";
+import { TaskProber } from "./on-site.ts";
+import { findDiscoveryWarnings, readLocalDiscovery } from "./own-names.ts";
+import { checkReachability } from "./reach-view.ts";
+import { serveRemoteProbes } from "./visits.ts";
 
 /** Starts the network diagnostics: connectivity checks, and events for refused connections. */
-export function startInquiries(
+export function startNetworkDiagnostics(
   context: NodeContext,
   events: EventRecorder,
-): NamesBackend & Pick<OnSite, "examine"> {
+): ConnectivityBackend & Pick<TaskProber, "checkDiscovery"> {
   const { self, settings, state, observations, network, proxy, clock, logger, resources } = context;
   resources.use(watchRefusals({ node: settings.name, proxy, events, clock, logger }));
-  const here = {
-    names: () => ownNames(context),
+  const local = {
+    names: () => readLocalDiscovery(context),
     statuses: () => observations.get().reports.get(self)?.tasks ?? [],
   };
-  const onSite = new OnSite({ ...here, range: () => state.get().addresses?.range });
-  const visit = serveVisits({ ...here, network, clock, onSite });
-  const inquiry = (signal: AbortSignal) => ({
+  const prober = new TaskProber({ ...local, range: () => state.get().addresses?.range });
+  const probeNode = serveRemoteProbes({ ...local, network, clock, prober });
+  const probeContext = (signal: AbortSignal) => ({
     self,
     state: state.get(),
     observations: observations.get(),
-    visit,
+    probeNode,
     signal,
   });
   return {
-    reach: (from, target, { signal }) => reachView(inquiry(signal), from, target),
+    reach: (from, target, { signal }) => checkReachability(probeContext(signal), from, target),
     nameless: async (namespace, { signal }) => {
-      const asked = [namelessNotices, unenforcedNotices].map((ask) =>
-        ask(inquiry(signal), namespace),
+      const notices = [findMissingDiscoveryNotices, findUnenforcedPolicyNotices].map((find) =>
+        find(probeContext(signal), namespace),
       );
-      return (await Promise.all(asked)).flat();
+      return (await Promise.all(notices)).flat();
     },
-    examine: (signal) => onSite.examine(signal),
+    checkDiscovery: (signal) => prober.checkDiscovery(signal),
   };
 }
 
@@ -49,13 +49,13 @@ export function discoveryWarnings(context: NodeContext): Warnings {
   const hasBridge = runtimeKind === "docker" && settings.names !== "off";
   const engineWarnings = hasBridge ? watchEngineNetwork(context) : () => [];
   return () => [
-    ...namesWarnings({
+    ...findDiscoveryWarnings({
       self,
       state: state.get(),
-      names: ownNames(context),
+      names: readLocalDiscovery(context),
       runtime: runtimeKind,
-      askedRange: settings.addressRange,
-      unheardForMs:
+      configuredRange: settings.addressRange,
+      awaitingProxyMs:
         proxy.names.get() === undefined ? Math.round(clock.monotonic() - startedAtMs) : undefined,
     }),
     ...engineWarnings(),

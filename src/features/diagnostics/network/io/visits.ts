@@ -8,52 +8,52 @@ import type { TaskStatus } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import { serveUnary, unaryProtocol } from "../../../../transport/index.ts";
 import { listensOnLoopback } from "../../../exec/io/loopback-listener.ts";
-import { type OnSite, sightSchema } from "./on-site.ts";
-import type { MachineNames } from "./own-names.ts";
+import { probeReportSchema, type TaskProber } from "./on-site.ts";
+import type { NodeDiscovery } from "./own-names.ts";
 
 export const maxHoldMs = 5_000;
-const limitsMs = { names: 3_000, listener: 3_000, call: 15_000 };
+const timeoutsMs = { names: 3_000, listener: 3_000, call: 15_000 };
 
-const about = { task: z.string().max(64), target: reachTargetSchema };
-const errandSchema = z.discriminatedUnion("kind", [
+const taskAndTarget = { task: z.string().max(64), target: reachTargetSchema };
+const requestSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("names") }),
   /** Checks whether the task listens on the port only on localhost. */
-  z.object({ kind: z.literal("listener"), ...about }),
-  z.object({ kind: z.literal("call"), ...about, holdMs: z.int().min(0).max(maxHoldMs) }),
+  z.object({ kind: z.literal("listener"), ...taskAndTarget }),
+  z.object({ kind: z.literal("call"), ...taskAndTarget, holdMs: z.int().min(0).max(maxHoldMs) }),
 ]);
-const answerSchema = sightSchema.extend({ isOnLoopback: z.boolean().optional() });
+const responseSchema = probeReportSchema.extend({ isOnLoopback: z.boolean().optional() });
 
-export const visitProtocol = unaryProtocol({
+export const remoteProbeProtocol = unaryProtocol({
   id: "/skein/names-visit/1",
-  request: errandSchema,
-  response: answerSchema,
-  handlerTimeoutMs: limitsMs.call,
+  request: requestSchema,
+  response: responseSchema,
+  handlerTimeoutMs: timeoutsMs.call,
 });
 
-type Errand = z.infer<typeof errandSchema>;
-type Answer = z.infer<typeof answerSchema>;
+type ProbeRequest = z.infer<typeof requestSchema>;
+type ProbeResponse = z.infer<typeof responseSchema>;
 
 /** Runs a check on any node, including this one. Returns undefined if the node does not respond. */
-export type Visit = (
+export type ProbeNode = (
   node: NodeId,
-  errand: Errand,
+  request: ProbeRequest,
   signal: AbortSignal,
-) => Promise<Answer | undefined>;
+) => Promise<ProbeResponse | undefined>;
 
 /** Serves probe requests from peers, and returns the client. */
-export function serveVisits(
+export function serveRemoteProbes(
   options: Pick<NodeContext, "network" | "clock"> & {
-    readonly onSite: Pick<OnSite, "call">;
-    readonly names: () => MachineNames;
+    readonly prober: Pick<TaskProber, "call">;
+    readonly names: () => NodeDiscovery;
     readonly statuses: () => readonly TaskStatus[];
   },
-): Visit {
-  const { network, onSite, names, statuses } = options;
-  const call = serveUnary(options, visitProtocol, async (errand, { signal }) => {
-    if (errand.kind === "names") return { names: names() };
-    const { task, target } = errand;
-    if (errand.kind === "call") {
-      return await onSite.call(task, { ...target, holdMs: errand.holdMs }, signal);
+): ProbeNode {
+  const { network, prober, names, statuses } = options;
+  const call = serveUnary(options, remoteProbeProtocol, async (request, { signal }) => {
+    if (request.kind === "names") return { names: names() };
+    const { task, target } = request;
+    if (request.kind === "call") {
+      return await prober.call(task, { ...target, holdMs: request.holdMs }, signal);
     }
     const { pid, address } = statuses().find(({ taskId }) => taskId === task)?.network ?? {};
     if (pid === undefined || address === undefined || target.port === undefined)
@@ -63,9 +63,9 @@ export function serveVisits(
       isOnLoopback: await listensOnLoopback(pid, target.protocol, target.port),
     };
   });
-  return async (node, errand, signal) => {
+  return async (node, request, signal) => {
     try {
-      return await call(node, errand, { signal, timeoutMs: limitsMs[errand.kind] });
+      return await call(node, request, { signal, timeoutMs: timeoutsMs[request.kind] });
     } catch (error) {
       if (node === network.self) throw error;
       signal.throwIfAborted();
