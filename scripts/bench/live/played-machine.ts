@@ -1,7 +1,7 @@
-import { eventOf } from "../../../src/features/events/event.ts";
+import { createEvent } from "../../../src/features/events/event.ts";
 import {
-  aboutTask,
   type ClusterEvent,
+  taskEventFields,
   taskStatusEvents,
 } from "../../../src/features/events/index.ts";
 import { serveEvents } from "../../../src/features/events/io/event-exchange.ts";
@@ -32,9 +32,9 @@ export class PlayedMachine {
   constructor(id: NodeId, name: string, network: PeerNetwork) {
     this.id = id;
     this.name = name;
-    const journal: Pick<EventJournal, "head" | "seenAfter"> = {
+    const journal: Pick<EventJournal, "head" | "observedAfter"> = {
       head: this.#head,
-      seenAfter: (sequence) => this.#events.filter((event) => event.sequence > sequence),
+      observedAfter: (sequence) => this.#events.filter((event) => event.sequence > sequence),
     };
     serveEvents({ network, clock: systemClock }, journal as EventJournal);
   }
@@ -88,12 +88,12 @@ export class PlayedMachine {
   }
 
   #set(state: ClusterState, statuses: readonly TaskStatus[]): void {
-    const about = (id: TaskId) => ({ ...aboutTask(state, id), node: this.name });
+    const about = (id: TaskId) => ({ ...taskEventFields(state, id), node: this.name });
     const drafts = taskStatusEvents(this.#statuses, statuses, about, { startedAtMs: 0 });
     const events = drafts.map((draft) => {
       this.#head.set(this.#head.get() + 1);
       const place = { by: this.id, sequence: this.#head.get(), index: state.index };
-      return eventOf(draft, { ...place, timeMs: Date.now() });
+      return createEvent(draft, { ...place, timeMs: Date.now() });
     });
     this.#events = [...this.#events, ...events].slice(-maxEvents);
     this.#statuses = statuses;

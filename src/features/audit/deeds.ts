@@ -9,10 +9,10 @@ import {
   type Service,
   type Token,
 } from "../../model/state/index.ts";
-import { type AgreedStep, clusterObject, nodeObject, serviceObject } from "../events/index.ts";
+import { clusterObject, nodeObject, type StateTransition, serviceObject } from "../events/index.ts";
 
 /** Describes a committed command for the audit log: one record per object that it changed. */
-export function describeCommandForAudit(step: AgreedStep): readonly Deed[] {
+export function describeCommandForAudit(step: StateTransition): readonly Deed[] {
   const { command, before } = step;
   switch (command.kind) {
     case "put_services":
@@ -59,7 +59,7 @@ type ClusterCommand = Exclude<
 >;
 
 function describeClusterCommand(
-  { before, after }: AgreedStep,
+  { before, after }: StateTransition,
   command: ClusterCommand,
 ): readonly Deed[] {
   switch (command.kind) {
@@ -148,14 +148,14 @@ function tokenObject(id: string): Deed["object"] {
   return { kind: "token", name: id };
 }
 
-function changedServiceRecords(step: AgreedStep, action: string): readonly Deed[] {
+function changedServiceRecords(step: StateTransition, action: string): readonly Deed[] {
   const { before, after } = step;
   return [...new Set([...before.services.keys(), ...after.services.keys()])]
     .filter((key) => before.services.get(key) !== after.services.get(key))
     .map((key) => serviceRecord(step, key, after.services.has(key) ? action : "rm"));
 }
 
-function serviceRecord({ before, after }: AgreedStep, key: ServiceKey, action: string): Deed {
+function serviceRecord({ before, after }: StateTransition, key: ServiceKey, action: string): Deed {
   const details = diffService(before.services.get(key), after.services.get(key));
   return createRecord(action, serviceObject(key), details);
 }

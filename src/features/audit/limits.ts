@@ -6,7 +6,7 @@ export const auditLimits: JournalLimits = {
   fileBytes: 2 ** 19,
   maxFiles: 128,
   maxEvents: Number.POSITIVE_INFINITY,
-  keepMs: 366 * 86_400_000,
+  retentionMs: 366 * 86_400_000,
   // The audit log has no live subscribers.
   recentEvents: 1,
 };

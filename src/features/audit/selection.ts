@@ -1,4 +1,4 @@
-import { type ClusterEvent, type EventSelection, isSelected } from "../events/index.ts";
+import { type ClusterEvent, type EventSelection, matchesEventSelection } from "../events/index.ts";
 
 /** A filter for audit records. `reasons` holds actions. An empty list matches everything. */
 export type AuditSelection = EventSelection & {
@@ -7,7 +7,7 @@ export type AuditSelection = EventSelection & {
 };
 
 export function isSelectedRecord(record: ClusterEvent, selection: AuditSelection): boolean {
-  if (!isSelected(record, selection)) return false;
+  if (!matchesEventSelection(record, selection)) return false;
   const { tokenId = "local", tokenName, from } = record.asker ?? {};
   const { actors } = selection;
   return actors.length === 0 || actors.some((each) => [tokenId, tokenName, from].includes(each));

@@ -3,35 +3,35 @@
 import { certificateEvents } from "./agreed-certificate-events.ts";
 import { nodeEvents } from "./agreed-node-events.ts";
 import { serviceEvents } from "./agreed-service-events.ts";
-import type { AgreedStep } from "./agreed-step.ts";
+import type { StateTransition } from "./agreed-step.ts";
 import { storageEvents } from "./agreed-storage-events.ts";
 import { taskEvents } from "./agreed-task-events.ts";
-import { valueEvents } from "./agreed-value-events.ts";
-import { type ClusterEvent, clusterObject, type EventDraft, eventOf } from "./event.ts";
+import { storedValueEvents } from "./agreed-value-events.ts";
+import { type ClusterEvent, clusterObject, createEvent, type EventDraft } from "./event.ts";
 
 /** Further events of the same entry are only counted. */
 export const maxEventsPerEntry = 2_000;
 
 /** Deterministic, so every node derives the same events and can serve queries for them. */
-export function agreedEvents(
-  step: AgreedStep,
-  { timeMs, asker }: Pick<ClusterEvent, "timeMs" | "asker">,
+export function deriveCommittedEvents(
+  step: StateTransition,
+  { timeMs, asker: actor }: Pick<ClusterEvent, "timeMs" | "asker">,
 ): readonly ClusterEvent[] {
-  const drafts = draftsOf(step);
-  const told = drafts.slice(0, maxEventsPerEntry);
-  const left = drafts.length - told.length;
-  const message = `${left} more events of this Raft log entry were omitted.`;
-  if (left > 0) told.push({ reason: "EventsLost", object: clusterObject, message });
+  const drafts = collectDrafts(step);
+  const kept = drafts.slice(0, maxEventsPerEntry);
+  const omitted = drafts.length - kept.length;
+  const message = `${omitted} more events of this Raft log entry were omitted.`;
+  if (omitted > 0) kept.push({ reason: "EventsLost", object: clusterObject, message });
   const { index } = step.after;
-  const entry = { index, timeMs, ...(asker && { asker }) };
-  return told.map((draft, sequence) => eventOf(draft, { by: "log", sequence, ...entry }));
+  const entry = { index, timeMs, ...(actor && { asker: actor }) };
+  return kept.map((draft, sequence) => createEvent(draft, { by: "log", sequence, ...entry }));
 }
 
-function draftsOf(step: AgreedStep): EventDraft[] {
+function collectDrafts(step: StateTransition): EventDraft[] {
   return [
     ...clusterEvents(step),
     ...nodeEvents(step),
-    ...valueEvents(step),
+    ...storedValueEvents(step),
     ...certificateEvents(step),
     ...storageEvents(step),
     ...serviceEvents(step),
@@ -39,20 +39,20 @@ function draftsOf(step: AgreedStep): EventDraft[] {
   ];
 }
 
-function clusterEvents({ before, after }: AgreedStep): readonly EventDraft[] {
+function clusterEvents({ before, after }: StateTransition): readonly EventDraft[] {
   const drafts: EventDraft[] = [];
-  const tell = (reason: EventDraft["reason"], message: string) =>
+  const emit = (reason: EventDraft["reason"], message: string) =>
     drafts.push({ reason, object: clusterObject, message });
   if (before.clusterId === "" && after.clusterId !== "") {
-    tell("ClusterCreated", `Cluster ${after.clusterId} was created.`);
+    emit("ClusterCreated", `Cluster ${after.clusterId} was created.`);
   }
   if (before.maxVoters !== after.maxVoters && after.maxVoters !== undefined) {
-    tell("VoterLimitChanged", `The voter limit is now ${after.maxVoters}.`);
+    emit("VoterLimitChanged", `The voter limit is now ${after.maxVoters}.`);
   }
-  if (before.name !== after.name) tell("ClusterNamed", `The cluster is now named ${after.name}.`);
+  if (before.name !== after.name) emit("ClusterNamed", `The cluster is now named ${after.name}.`);
   if (before.tokens === after.tokens) return drafts;
   for (const { id, role } of after.tokens.values()) {
-    if (!before.tokens.has(id)) tell("TokenCreated", `Token ${id} was created with role ${role}.`);
+    if (!before.tokens.has(id)) emit("TokenCreated", `Token ${id} was created with role ${role}.`);
   }
   return drafts;
 }

@@ -1,57 +1,63 @@
 import type { NodeId } from "../../lib/index.ts";
 import { type ClusterNode, type ClusterState, sameValue } from "../../model/state/index.ts";
-import type { AgreedStep } from "./agreed-step.ts";
+import type { StateTransition } from "./agreed-step.ts";
 import { clusterObject, type EventDraft, nodeObject } from "./event.ts";
 
 /** Derives the events of a committed entry for nodes and revoked tokens. */
-export function nodeEvents(step: AgreedStep): readonly EventDraft[] {
+export function nodeEvents(step: StateTransition): readonly EventDraft[] {
   const { before, after, command } = step;
   const drafts: EventDraft[] = [];
   if (before.nodes !== after.nodes) {
-    for (const node of after.nodes.values()) drafts.push(...changesOf(before, after, node));
+    for (const node of after.nodes.values()) drafts.push(...diffNode(before, after, node));
     for (const node of before.nodes.values()) {
       if (after.nodes.has(node.id)) continue;
       const how = command.kind === "recover" ? "It was removed to recover the quorum." : "";
       const message = `${node.name} (${node.address}) is no longer a member. ${how}`;
-      drafts.push({ reason: "NodeRemoved", ...where(before, node), message });
+      drafts.push({ reason: "NodeRemoved", ...nodeFields(before, node), message });
     }
   }
   if (command.kind === "revoke_token" && !after.tokens.has(command.tokenId)) {
     const message = `Token ${command.tokenId} was revoked.`;
     drafts.push({ reason: "TokenRevoked", object: clusterObject, message });
   }
-  return [...drafts, ...drainedNodes(step)];
+  return [...drafts, ...drainedEvents(step)];
 }
 
-function changesOf(before: ClusterState, after: ClusterState, node: ClusterNode): EventDraft[] {
-  const known = before.nodes.get(node.id);
-  if (known === node) return [];
-  const about = where(after, node);
-  if (known === undefined) {
-    return [{ reason: "NodeJoined", ...about, message: `${node.name} joined at ${node.address}.` }];
+function diffNode(before: ClusterState, after: ClusterState, node: ClusterNode): EventDraft[] {
+  const previous = before.nodes.get(node.id);
+  if (previous === node) return [];
+  const subject = nodeFields(after, node);
+  if (previous === undefined) {
+    return [
+      { reason: "NodeJoined", ...subject, message: `${node.name} joined at ${node.address}.` },
+    ];
   }
   const drafts: EventDraft[] = [];
-  if (known.eligibility !== node.eligibility) {
+  if (previous.eligibility !== node.eligibility) {
     drafts.push(
       node.eligibility === "drain"
-        ? { reason: "NodeDraining", ...about, message: "Its tasks are moving to other nodes." }
-        : { reason: "NodeResumed", ...about, message: "It accepts tasks again." },
+        ? { reason: "NodeDraining", ...subject, message: "Its tasks are moving to other nodes." }
+        : { reason: "NodeResumed", ...subject, message: "It accepts tasks again." },
     );
   }
-  if (known.address !== node.address || known.name !== node.name) {
-    const message = `${known.name} at ${known.address} is now ${node.name} at ${node.address}.`;
-    drafts.push({ reason: "NodeChanged", ...about, message });
+  if (previous.address !== node.address || previous.name !== node.name) {
+    const message = `${previous.name} at ${previous.address} is now ${node.name} at ${node.address}.`;
+    drafts.push({ reason: "NodeChanged", ...subject, message });
   }
-  if (!sameValue(known.labels, node.labels)) {
-    drafts.push({ reason: "NodeLabelled", ...about, message: labelChanges(known, node) });
+  if (!sameValue(previous.labels, node.labels)) {
+    drafts.push({
+      reason: "NodeLabelled",
+      ...subject,
+      message: formatLabelChanges(previous, node),
+    });
   }
   return drafts;
 }
 
-function labelChanges(known: ClusterNode, node: ClusterNode): string {
-  const names = new Set([...Object.keys(known.labels), ...Object.keys(node.labels)]);
+function formatLabelChanges(previous: ClusterNode, node: ClusterNode): string {
+  const names = new Set([...Object.keys(previous.labels), ...Object.keys(node.labels)]);
   const changes = [...names].flatMap((name) => {
-    const [old, now] = [known.labels[name], node.labels[name]];
+    const [old, now] = [previous.labels[name], node.labels[name]];
     if (old === now) return [];
     return now === undefined ? [`${name} was removed`] : [`${name} is ${now}`];
   });
@@ -59,7 +65,7 @@ function labelChanges(known: ClusterNode, node: ClusterNode): string {
 }
 
 /** Finds draining nodes whose last task this entry stopped, or that had no tasks. */
-function drainedNodes({ before, after }: AgreedStep): readonly EventDraft[] {
+function drainedEvents({ before, after }: StateTransition): readonly EventDraft[] {
   if (before.nodes === after.nodes && before.tasks === after.tasks) return [];
   const draining = [...after.nodes.values()].filter(({ eligibility }) => eligibility === "drain");
   if (draining.length === 0) return [];
@@ -72,7 +78,7 @@ function drainedNodes({ before, after }: AgreedStep): readonly EventDraft[] {
     })
     .map((node) => ({
       reason: "NodeDrained",
-      ...where(after, node),
+      ...nodeFields(after, node),
       message: "No running tasks are assigned to it.",
     }));
 }
@@ -85,6 +91,6 @@ function busyNodes({ tasks }: ClusterState): ReadonlySet<NodeId> {
   return busy;
 }
 
-function where(state: ClusterState, { id, name }: ClusterNode) {
+function nodeFields(state: ClusterState, { id, name }: ClusterNode) {
   return { object: nodeObject(state, id), node: name };
 }

@@ -10,22 +10,22 @@ import {
   type Service,
   sameValue,
 } from "../../model/state/index.ts";
-import type { AgreedStep } from "./agreed-step.ts";
+import type { StateTransition } from "./agreed-step.ts";
 import { type EventDraft, type EventObject, serviceObject, taskObject } from "./event.ts";
 
 /** Derives the events of a committed entry for services, rollouts, job runs and schedules. */
-export function serviceEvents({ before, after }: AgreedStep): readonly EventDraft[] {
+export function serviceEvents({ before, after }: StateTransition): readonly EventDraft[] {
   if (before.services === after.services) return [];
   const drafts: EventDraft[] = [];
   for (const [key, service] of after.services) {
-    const known = before.services.get(key);
-    if (known === service) continue;
+    const previous = before.services.get(key);
+    if (previous === service) continue;
     const object = serviceObject(key);
     drafts.push(
-      ...(known === undefined
-        ? [created(object, service)]
-        : changed(after, key, { object, known, service })),
-      ...runEvents(object, known?.runs ?? [], service.runs ?? []),
+      ...(previous === undefined
+        ? [createdEvent(object, service)]
+        : changeEvents(after, key, { object, previous, service })),
+      ...runEvents(object, previous?.runs ?? [], service.runs ?? []),
     );
   }
   for (const key of before.services.keys()) {
@@ -36,7 +36,7 @@ export function serviceEvents({ before, after }: AgreedStep): readonly EventDraf
   return drafts;
 }
 
-function created(object: EventObject, service: Service): EventDraft {
+function createdEvent(object: EventObject, service: Service): EventDraft {
   const { spec, revision } = service;
   const { mode, template } = spec;
   const replicas = "replicas" in mode ? `, ${counted(replicasOf(service), "replica")}` : "";
@@ -46,17 +46,17 @@ function created(object: EventObject, service: Service): EventDraft {
 
 type Change = {
   readonly object: EventObject;
-  readonly known: Service;
+  readonly previous: Service;
   readonly service: Service;
 };
 
-function changed(state: ClusterState, key: ServiceKey, change: Change): EventDraft[] {
-  const { object, known, service } = change;
+function changeEvents(state: ClusterState, key: ServiceKey, change: Change): EventDraft[] {
+  const { object, previous, service } = change;
   const { revision } = service;
   const drafts: EventDraft[] = [];
-  if (revision !== known.revision) drafts.push(newRevision(state, key, change));
+  if (revision !== previous.revision) drafts.push(revisionEvent(state, key, change));
   drafts.push(...scalingEvents(change));
-  if (known.spec.isStopped !== service.spec.isStopped) {
+  if (previous.spec.isStopped !== service.spec.isStopped) {
     drafts.push(
       service.spec.isStopped === true
         ? { reason: "ServiceStopped", object, message: `Start it again with: skein start ${key}` }
@@ -64,7 +64,7 @@ function changed(state: ClusterState, key: ServiceKey, change: Change): EventDra
     );
   }
   drafts.push(...rolloutEvents(state, key, change));
-  const wasSuspended = known.spec.schedule?.isSuspended ?? false;
+  const wasSuspended = previous.spec.schedule?.isSuspended ?? false;
   const isSuspended = service.spec.schedule?.isSuspended ?? false;
   if (service.spec.schedule !== undefined && wasSuspended !== isSuspended) {
     drafts.push(
@@ -78,16 +78,16 @@ function changed(state: ClusterState, key: ServiceKey, change: Change): EventDra
     );
   }
   // Spec changes that no other event covers.
-  if (drafts.length === 0 && known.spec !== service.spec) {
-    const message = differenceOf(known, service);
+  if (drafts.length === 0 && previous.spec !== service.spec) {
+    const message = differenceOf(previous, service);
     if (message !== "") drafts.push({ reason: "ServiceChanged", object, revision, message });
   }
   return drafts;
 }
 
-function scalingEvents({ object, known, service }: Change): EventDraft[] {
-  const [old, now] = [replicasOf(known), replicasOf(service)];
-  if (old === now || [known, service].some(({ spec }) => spec.mode.kind !== "replicated"))
+function scalingEvents({ object, previous, service }: Change): EventDraft[] {
+  const [old, now] = [replicasOf(previous), replicasOf(service)];
+  if (old === now || [previous, service].some(({ spec }) => spec.mode.kind !== "replicated"))
     return [];
   const { revision, scaling } = service;
   const step = `${old} -> ${counted(now, "replica")}.`;
@@ -99,51 +99,52 @@ function scalingEvents({ object, known, service }: Change): EventDraft[] {
 function rolloutEvents(
   state: ClusterState,
   key: ServiceKey,
-  { object, known, service }: Change,
+  { object, previous, service }: Change,
 ): EventDraft[] {
   const { revision, rollout, pauseCause, promotedRevision, traffic } = service;
-  const about = { object, revision };
+  const subject = { object, revision };
   const drafts: EventDraft[] = [];
-  if (traffic !== undefined && !sameValue(traffic.revisions, known.traffic?.revisions)) {
+  if (traffic !== undefined && !sameValue(traffic.revisions, previous.traffic?.revisions)) {
     const list = traffic.revisions.map((each) => `revision ${each}`).join(" and ");
     const message = `All requests go to ${list}.`;
-    if (known.traffic !== undefined) drafts.push({ reason: "TrafficMoved", ...about, message });
+    if (previous.traffic !== undefined)
+      drafts.push({ reason: "TrafficMoved", ...subject, message });
   }
-  if (promotedRevision !== undefined && promotedRevision !== known.promotedRevision) {
+  if (promotedRevision !== undefined && promotedRevision !== previous.promotedRevision) {
     const message = `The canary of revision ${promotedRevision} was promoted; the rollout continues.`;
-    drafts.push({ reason: "CanaryProven", ...about, message });
+    drafts.push({ reason: "CanaryProven", ...subject, message });
   }
-  if (rollout === known.rollout && pauseCause === known.pauseCause) return drafts;
-  if (rollout === "normal" && known.rollout === "paused" && revision === known.revision) {
+  if (rollout === previous.rollout && pauseCause === previous.pauseCause) return drafts;
+  if (rollout === "normal" && previous.rollout === "paused" && revision === previous.revision) {
     drafts.push({
       reason: "RolloutResumed",
-      ...about,
+      ...subject,
       message: `The rollout of revision ${revision} was resumed.`,
     });
   }
-  if (rollout === "paused") drafts.push({ ...about, ...pauseOf(state, key, service) });
+  if (rollout === "paused") drafts.push({ ...subject, ...describePause(state, key, service) });
   return drafts;
 }
 
-function pauseOf(
+function describePause(
   state: ClusterState,
   key: ServiceKey,
   { revision, pauseCause }: Service,
 ): Pick<EventDraft, "reason" | "message" | "failure"> {
-  const goOn = `Resume it with: skein rollout resume ${key}`;
+  const resumeHint = `Resume it with: skein rollout resume ${key}`;
   switch (pauseCause) {
     case "canary":
       return {
         reason: "CanaryWaits",
-        message: `Revision ${revision} is waiting after its canary. ${goOn}`,
+        message: `Revision ${revision} is waiting after its canary. ${resumeHint}`,
       };
     case "asked":
       return {
         reason: "RolloutHalted",
-        message: `The rollout of revision ${revision} was paused. ${goOn}`,
+        message: `The rollout of revision ${revision} was paused. ${resumeHint}`,
       };
     default: {
-      const { why, ...cause } = failuresOf(state, key, revision);
+      const { why, ...cause } = findLatestFailure(state, key, revision);
       return {
         reason: "RolloutPaused",
         message: `Revision ${revision} goes no further: ${why}`,
@@ -153,40 +154,40 @@ function pauseOf(
   }
 }
 
-function newRevision(state: ClusterState, key: ServiceKey, change: Change): EventDraft {
-  const { object, known, service } = change;
+function revisionEvent(state: ClusterState, key: ServiceKey, change: Change): EventDraft {
+  const { object, previous, service } = change;
   const { revision } = service;
   const record = service.revisions?.findLast((each) => each.revision === revision);
-  const about = { object, revision };
+  const subject = { object, revision };
   switch (record?.cause) {
     case "failed": {
-      const { why, ...cause } = failuresOf(state, key, known.revision);
-      const message = `Revision ${known.revision} failed: ${why} ${broughtBack(record)}`;
-      return { reason: "RolledBack", ...about, message, ...cause };
+      const { why, ...cause } = findLatestFailure(state, key, previous.revision);
+      const message = `Revision ${previous.revision} failed: ${why} ${formatRestoredRevision(record)}`;
+      return { reason: "RolledBack", ...subject, message, ...cause };
     }
     case "restart": {
       const message = `Revision ${revision} restarts the previous one in new containers.`;
-      return { reason: "ServiceRestarted", ...about, message };
+      return { reason: "ServiceRestarted", ...subject, message };
     }
     case "rollback":
-      return { reason: "RollbackRequested", ...about, message: broughtBack(record) };
+      return { reason: "RollbackRequested", ...subject, message: formatRestoredRevision(record) };
     default: {
-      const message = `Revision ${revision}: ${differenceOf(known, service)}`;
-      return { reason: "ServiceUpdated", ...about, message };
+      const message = `Revision ${revision}: ${differenceOf(previous, service)}`;
+      return { reason: "ServiceUpdated", ...subject, message };
     }
   }
 }
 
-function broughtBack({ revision, source }: RevisionRecord): string {
+function formatRestoredRevision({ revision, source }: RevisionRecord): string {
   return `Revision ${revision} is revision ${source ?? revision - 1} again.`;
 }
 
-function differenceOf(known: Service, service: Service): string {
-  return describeDifference(known.spec, service.spec).join(", ");
+function differenceOf(previous: Service, service: Service): string {
+  return describeDifference(previous.spec, service.spec).join(", ");
 }
 
 /** Returns the most recent distinct stop reason among the tasks of a revision. */
-function failuresOf(
+function findLatestFailure(
   state: ClusterState,
   key: ServiceKey,
   revision: number,
@@ -211,21 +212,21 @@ function runEvents(
   after: readonly JobRun[],
 ): readonly EventDraft[] {
   if (before === after) return [];
-  const known = new Map(before.map((run) => [run.number, run]));
+  const previous = new Map(before.map((run) => [run.number, run]));
   return after.flatMap((run): EventDraft[] => {
-    const was = known.get(run.number);
+    const was = previous.get(run.number);
     if (was?.state === run.state) return [];
-    const about = { object, revision: run.revision };
+    const subject = { object, revision: run.revision };
     const began = `Run ${run.number} started (${triggers[run.trigger]}).`;
     const ended = `Run ${run.number}: ${run.message || endTexts[run.state]}`;
     const hasBegun = was === undefined && run.state !== "skipped";
     const reason = endReasons[run.state];
     const failure = decodeStoredFailure(run.message);
     return [
-      ...(hasBegun ? [{ reason: "RunStarted", ...about, message: began } as const] : []),
+      ...(hasBegun ? [{ reason: "RunStarted", ...subject, message: began } as const] : []),
       ...(reason === undefined
         ? []
-        : [{ reason, ...about, message: ended, ...(failure && { failure }) }]),
+        : [{ reason, ...subject, message: ended, ...(failure && { failure }) }]),
     ];
   });
 }

@@ -1,9 +1,9 @@
 import { describeLoss, locationNodeName } from "../../model/state/index.ts";
-import type { AgreedStep } from "./agreed-step.ts";
+import type { StateTransition } from "./agreed-step.ts";
 import type { EventDraft } from "./event.ts";
 
 /** Derives an event for each node on which a committed entry marks data as lost. */
-export function storageEvents({ before, after }: AgreedStep): readonly EventDraft[] {
+export function storageEvents({ before, after }: StateTransition): readonly EventDraft[] {
   if (before.storage === after.storage) return [];
   return [...(after.storage ?? [])].flatMap(([name, record]) => {
     const earlier = before.storage?.get(name);

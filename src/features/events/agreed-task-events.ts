@@ -8,22 +8,28 @@ import {
   sameValue,
   type Task,
 } from "../../model/state/index.ts";
-import type { AgreedStep } from "./agreed-step.ts";
-import { type ClusterEvent, type EventDraft, eventOf, serviceObject, taskObject } from "./event.ts";
-import { type EventSelection, isSelected } from "./selection.ts";
+import type { StateTransition } from "./agreed-step.ts";
+import {
+  type ClusterEvent,
+  createEvent,
+  type EventDraft,
+  serviceObject,
+  taskObject,
+} from "./event.ts";
+import { type EventSelection, matchesEventSelection } from "./selection.ts";
 
 /** Derives the task events of a committed entry, quoting the scheduler's reasons. */
-export function taskEvents({ before, after }: AgreedStep): readonly EventDraft[] {
+export function taskEvents({ before, after }: StateTransition): readonly EventDraft[] {
   if (before.tasks === after.tasks) return [];
   const created: Task[] = [];
   const drafts: EventDraft[] = [];
   const touched = new Set<ServiceKey>();
   for (const task of after.tasks.values()) {
-    const known = before.tasks.get(task.id);
-    if (known === task) continue;
-    if (known === undefined) created.push(task);
-    else if (known.desired === "running" && task.desired === "stopped") {
-      drafts.push(stopping(after, task, task.stopReason ?? ""));
+    const previous = before.tasks.get(task.id);
+    if (previous === task) continue;
+    if (previous === undefined) created.push(task);
+    else if (previous.desired === "running" && task.desired === "stopped") {
+      drafts.push(stoppingDraft(after, task, task.stopReason ?? ""));
     }
   }
   for (const task of before.tasks.values()) {
@@ -31,67 +37,72 @@ export function taskEvents({ before, after }: AgreedStep): readonly EventDraft[]
     touched.add(task.service);
     // Removing a node deletes its tasks.
     if (task.desired === "running" && task.result === undefined) {
-      drafts.push(stopping(before, task, "Its node was removed."));
+      drafts.push(stoppingDraft(before, task, "Its node was removed."));
     }
   }
-  const predecessors = predecessorsOf(after, created);
-  for (const task of created) drafts.push(placed(after, task, predecessors.get(placeOf(task))));
-  return [...drafts, ...rolledOut(before, after, touched)];
+  const predecessors = findPredecessors(after, created);
+  for (const task of created)
+    drafts.push(placementDraft(after, task, predecessors.get(slotKey(task))));
+  return [...drafts, ...rolledOutEvents(before, after, touched)];
 }
 
-function stopping(state: ClusterState, task: Task, message: string): EventDraft {
+function stoppingDraft(state: ClusterState, task: Task, message: string): EventDraft {
   const failure = decodeStoredFailure(task.stopReason);
-  return { reason: "Stopping", ...about(state, task), message, ...(failure && { failure }) };
+  return { reason: "Stopping", ...taskFields(state, task), message, ...(failure && { failure }) };
 }
 
-function placed(state: ClusterState, task: Task, predecessor: Task | undefined): EventDraft {
-  const words = [task.reason, task.placement].filter((text) => text !== undefined && text !== "");
+function placementDraft(
+  state: ClusterState,
+  task: Task,
+  predecessor: Task | undefined,
+): EventDraft {
+  const reasons = [task.reason, task.placement].filter((text) => text !== undefined && text !== "");
   const moved = predecessor !== undefined && isMove(state, predecessor, task);
-  const way = moved
+  const route = moved
     ? [`From ${nodeName(state, predecessor.nodeId)} to ${nodeName(state, task.nodeId)}.`]
     : [];
-  const message = [...way, ...words].join(" ");
-  return { reason: moved ? "Moved" : "Placed", ...about(state, task), message };
+  const message = [...route, ...reasons].join(" ");
+  return { reason: moved ? "Moved" : "Placed", ...taskFields(state, task), message };
 }
 
 /**
  * Reconstructs a task's placement event from the task. Undefined if `selection` does not match it.
  */
-export function placedEvent(
+export function reconstructPlacedEvent(
   state: ClusterState,
   task: Task,
   selection: EventSelection,
 ): ClusterEvent | undefined {
-  const draft = placed(state, task, undefined);
-  const place = { index: task.createdAtIndex ?? 0, timeMs: task.createdAtMs, sequence: 0 };
-  const event = eventOf(draft, { by: "log", ...place });
-  return isSelected(event, selection) ? event : undefined;
+  const draft = placementDraft(state, task, undefined);
+  const position = { index: task.createdAtIndex ?? 0, timeMs: task.createdAtMs, sequence: 0 };
+  const event = createEvent(draft, { by: "log", ...position });
+  return matchesEventSelection(event, selection) ? event : undefined;
 }
 
-function about(state: ClusterState, task: Task) {
+function taskFields(state: ClusterState, task: Task) {
   const node = nodeName(state, task.nodeId);
   return { object: taskObject(state, task), node, revision: task.revision };
 }
 
-function placeOf({ service, slot, run }: Task): string {
+function slotKey({ service, slot, run }: Task): string {
   return `${service}.${slot}.${run ?? ""}`;
 }
 
 /** Finds the newest earlier task in each slot that got a new one. */
-function predecessorsOf(
+function findPredecessors(
   state: ClusterState,
   created: readonly Task[],
 ): ReadonlyMap<string, Task | undefined> {
   const found = new Map<string, Task | undefined>(
-    created.map((task) => [placeOf(task), undefined]),
+    created.map((task) => [slotKey(task), undefined]),
   );
   if (found.size === 0) return found;
   const isNew = new Set(created.map(({ id }) => id));
   for (const task of state.tasks.values()) {
-    const place = placeOf(task);
-    if (!found.has(place) || isNew.has(task.id)) continue;
-    const known = found.get(place);
-    if (known === undefined || createdAt(known) <= createdAt(task)) found.set(place, task);
+    const position = slotKey(task);
+    if (!found.has(position) || isNew.has(task.id)) continue;
+    const previous = found.get(position);
+    if (previous === undefined || createdAt(previous) <= createdAt(task)) found.set(position, task);
   }
   return found;
 }
@@ -114,19 +125,21 @@ function isMove(state: ClusterState, before: Task, task: Task): boolean {
  * Detects finished rollouts. The scheduler keeps an outdated task until the new ones are stable, so
  * deleting the last one marks the end.
  */
-function rolledOut(
+function rolledOutEvents(
   before: ClusterState,
   after: ClusterState,
   touched: ReadonlySet<ServiceKey>,
 ): readonly EventDraft[] {
   if (touched.size === 0) return [];
-  const [tasksBefore, tasksAfter] = [before, after].map((state) => tasksOfAll(state, touched));
+  const [tasksBefore, tasksAfter] = [before, after].map((state) =>
+    groupTasksByService(state, touched),
+  );
   return [...touched].flatMap((key): EventDraft[] => {
     const service = after.services.get(key);
     if (service === undefined || isJobMode(service.spec.mode)) return [];
     const tasks = tasksAfter?.get(key) ?? [];
-    const wasUnderWay = (tasksBefore?.get(key) ?? []).some((task) => isOutdated(service, task));
-    if (!wasUnderWay || tasks.some((task) => isOutdated(service, task))) return [];
+    const wasInProgress = (tasksBefore?.get(key) ?? []).some((task) => isOutdated(service, task));
+    if (!wasInProgress || tasks.some((task) => isOutdated(service, task))) return [];
     const { revision, rollout } = service;
     const running = tasks.filter(({ desired }) => desired === "running").length;
     if (running === 0 || rollout === "paused") return [];
@@ -136,7 +149,7 @@ function rolledOut(
 }
 
 /** Groups tasks by service in a single pass. */
-function tasksOfAll(
+function groupTasksByService(
   { tasks }: ClusterState,
   services: ReadonlySet<ServiceKey>,
 ): ReadonlyMap<ServiceKey, readonly Task[]> {

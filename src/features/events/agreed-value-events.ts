@@ -1,10 +1,10 @@
-import type { AgreedStep } from "./agreed-step.ts";
+import type { StateTransition } from "./agreed-step.ts";
 import { clusterObject, type EventDraft } from "./event.ts";
 
 /**
  * Derives events for secrets, configs and registry credentials. They hold only names and versions.
  */
-export function valueEvents({ before, after }: AgreedStep): readonly EventDraft[] {
+export function storedValueEvents({ before, after }: StateTransition): readonly EventDraft[] {
   if (before.values === after.values) return [];
   const drafts: EventDraft[] = [];
   for (const [key, { current }] of after.values ?? []) {

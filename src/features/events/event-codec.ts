@@ -39,7 +39,7 @@ const eventSchema = z.object({
 });
 
 /** Returns undefined if the value is not a valid event. */
-export function readEvent(value: unknown): ClusterEvent | undefined {
+export function parseEvent(value: unknown): ClusterEvent | undefined {
   const parsed = eventSchema.safeParse(value);
   return parsed.success ? upgradeEvent(parsed.data) : undefined;
 }

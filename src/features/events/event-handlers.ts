@@ -35,7 +35,7 @@ export interface EventsBackend {
   followEvents(query: EventQuery, options: Abortable): AsyncIterable<EventsView>;
   /** @throws ApiError `not_found` */
   whyThen(
-    asked: {
+    query: {
       readonly namespace?: string | undefined;
       readonly within?: readonly string[] | undefined;
       readonly object: string;
@@ -53,8 +53,8 @@ export const eventHandlers: Handlers<"events", EventsBackend> = {
       filter: filterEvents,
       redact: redactEvents,
     },
-    handle: ({ query, within, signal }, history) =>
-      history.events({ ...queryOf(query), within }, { signal }),
+    handle: ({ query, within, signal }, backend) =>
+      backend.events({ ...toEventQuery(query), within }, { signal }),
   },
   watchEvents: {
     permission: {
@@ -63,8 +63,8 @@ export const eventHandlers: Handlers<"events", EventsBackend> = {
       filter: filterEvents,
       redact: redactEvents,
     },
-    handle: ({ query, within, signal }, history) =>
-      history.followEvents({ ...queryOf(query), within }, { signal }),
+    handle: ({ query, within, signal }, backend) =>
+      backend.followEvents({ ...toEventQuery(query), within }, { signal }),
   },
   whyThen: {
     permission: {
@@ -73,9 +73,12 @@ export const eventHandlers: Handlers<"events", EventsBackend> = {
       filter: filterPast,
       redact: redactPast,
     },
-    handle: ({ query, within, signal }, history) => {
+    handle: ({ query, within, signal }, backend) => {
       const { namespace, object, at } = query;
-      return history.whyThen({ namespace, within, object, atMs: msOf(at) ?? 0 }, { signal });
+      return backend.whyThen(
+        { namespace, within, object, atMs: parseOptionalTime(at) ?? 0 },
+        { signal },
+      );
     },
   },
 };
@@ -99,20 +102,20 @@ function isOwnEvent({ namespace, reason }: EventView, scope: Scope): boolean {
 
 type Selection = RouteInput<"listEvents">["query"];
 
-function queryOf(selection: Selection): EventQuery {
+function toEventQuery(selection: Selection): EventQuery {
   const { namespace, object, reason, type, since, until, limit } = selection;
   return {
     namespace,
     objects: splitCommaList(object),
     reasons: splitCommaList(reason),
     types: type === undefined ? [] : [type],
-    sinceMs: msOf(since) ?? 0,
-    untilMs: msOf(until),
+    sinceMs: parseOptionalTime(since) ?? 0,
+    untilMs: parseOptionalTime(until),
     limit,
   };
 }
 
-export function msOf(text: string | undefined): number | undefined {
+export function parseOptionalTime(text: string | undefined): number | undefined {
   // Parses text and reads no clock.
   // biome-ignore lint/style/noRestrictedGlobals: see above
   return text === undefined ? undefined : Date.parse(text);

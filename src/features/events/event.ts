@@ -76,12 +76,12 @@ export type ClusterEvent = EventCauses & {
 export const maxEventMessageLength = 1_000;
 
 /** Completes a draft, and truncates its texts. */
-export function eventOf(
+export function createEvent(
   { reason, object, message, node, revision, key, failure, pending }: EventDraft,
-  place: Pick<ClusterEvent, "by" | "sequence" | "index" | "timeMs" | "asker">,
+  origin: Pick<ClusterEvent, "by" | "sequence" | "index" | "timeMs" | "asker">,
 ): ClusterEvent {
   return {
-    ...place,
+    ...origin,
     type: eventReasons[reason].type,
     reason,
     object,
@@ -97,7 +97,7 @@ export function eventOf(
 }
 
 /** Returns an id that is the same whichever node reports the event. */
-export function identityOf({ by, sequence, index, key }: ClusterEvent): string {
+export function eventIdOf({ by, sequence, index, key }: ClusterEvent): string {
   return key ?? (by === "log" ? `${index}.${sequence}` : `${by}.${sequence}`);
 }
 
@@ -126,7 +126,7 @@ export function taskObject(state: ClusterState, task: Task): EventObject {
 }
 
 /** `task/shop/web.2`, `node/n1`, `cluster`. */
-export function objectText({ kind, namespace, name }: EventObject): string {
+export function formatEventObject({ kind, namespace, name }: EventObject): string {
   if (kind === "cluster") return kind;
   return [kind, ...(namespace === undefined ? [] : [namespace]), name].join("/");
 }

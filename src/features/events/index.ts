@@ -1,37 +1,37 @@
 /**
  * Cluster events, derived from committed and observed changes, and the journal that stores them.
  */
-export { agreedEvents } from "./agreed-events.ts";
-export type { AgreedStep } from "./agreed-step.ts";
-export { placedEvent } from "./agreed-task-events.ts";
+export { deriveCommittedEvents } from "./agreed-events.ts";
+export type { StateTransition } from "./agreed-step.ts";
+export { reconstructPlacedEvent } from "./agreed-task-events.ts";
 export {
   type ClusterEvent,
   clusterObject,
   type EventDraft,
   type EventObject,
-  identityOf,
+  eventIdOf,
+  formatEventObject,
   nodeObject,
-  objectText,
   serviceObject,
   taskObject,
 } from "./event.ts";
-export { readEvent } from "./event-codec.ts";
-export { defaultJournalLimits, type Gap, type JournalLimits } from "./journal-limits.ts";
+export { parseEvent } from "./event-codec.ts";
+export { defaultJournalLimits, type JournalGap, type JournalLimits } from "./journal-limits.ts";
 export {
-  logStatusEvents,
-  type MemberBelief,
   MemberWatch,
+  type ObservedMember,
   quorumEvent,
+  raftStatusEvents,
 } from "./observed-cluster-events.ts";
-export { aboutTask, taskStatusEvents } from "./observed-task-events.ts";
-export { pastOf } from "./past.ts";
+export { taskEventFields, taskStatusEvents } from "./observed-task-events.ts";
+export { reconstructPastState } from "./past.ts";
 export { type PendingReplica, PendingWatch } from "./pending-watch.ts";
 export { type EventReason, type EventType, eventReasons } from "./reasons.ts";
 export {
   type EventSelection,
-  isNamed,
-  isSelected,
-  isWithin,
+  isInNamespaces,
+  matchesEventSelection,
+  matchesObjectName,
   maxSelectedEvents,
   NewestEvents,
 } from "./selection.ts";

@@ -6,9 +6,9 @@ export type JournalLimits = {
   readonly maxFiles: number;
   readonly maxEvents: number;
   /** Older files are deleted, except the active one. */
-  readonly keepMs: number;
+  readonly retentionMs: number;
   /** The size of the write queue. Events beyond it are dropped and counted. */
-  readonly maxWaitingBytes: number;
+  readonly maxQueuedBytes: number;
   /** How many recent events are cached in memory. */
   readonly recentEvents: number;
   /** How many gaps are tracked. The newest are kept. */
@@ -19,14 +19,14 @@ export const defaultJournalLimits: JournalLimits = {
   fileBytes: 2 ** 20,
   maxFiles: 32,
   maxEvents: 100_000,
-  keepMs: 3 * 86_400_000,
-  maxWaitingBytes: 4 * 2 ** 20,
+  retentionMs: 3 * 86_400_000,
+  maxQueuedBytes: 4 * 2 ** 20,
   recentEvents: 2_000,
   maxGaps: 32,
 };
 
 /** An inclusive range of Raft indexes whose events this node lacks. */
-export type Gap = { readonly from: number; readonly to: number; readonly atMs: number };
+export type JournalGap = { readonly from: number; readonly to: number; readonly atMs: number };
 
 export type JournalFile = {
   readonly number: number;
@@ -46,8 +46,8 @@ export function filesToDrop(
   let events = files.reduce((sum, file) => sum + file.events, 0);
   let count = files.length;
   for (const file of files.slice(0, -1)) {
-    const isTooMuch = count > limits.maxFiles || events > limits.maxEvents;
-    if (!isTooMuch && file.newestMs >= now - limits.keepMs) break;
+    const isOverLimit = count > limits.maxFiles || events > limits.maxEvents;
+    if (!isOverLimit && file.newestMs >= now - limits.retentionMs) break;
     dropped.push(file);
     events -= file.events;
     count -= 1;

@@ -10,7 +10,7 @@ import {
 import { clusterObject, type EventDraft, nodeObject } from "./event.ts";
 
 /** A member's state according to gossip. */
-export type MemberBelief = { readonly status: MemberStatus; readonly incarnation: number };
+export type ObservedMember = { readonly status: MemberStatus; readonly incarnation: number };
 
 const memberReasons = {
   alive: "NodeAlive",
@@ -39,76 +39,80 @@ export class MemberWatch {
   /**
    * Members seen so far. One that was admitted but has not connected yet is not reported as down.
    */
-  readonly #heard: Set<NodeId>;
-  #told: ReadonlyMap<NodeId, MemberBelief>;
+  readonly #seen: Set<NodeId>;
+  #reported: ReadonlyMap<NodeId, ObservedMember>;
   #isIsolated = false;
   /** A starting node suspects every peer, until it reaches one or marks one failed. */
   #isSettled: boolean;
 
-  constructor(self: NodeId, members: ReadonlyMap<NodeId, MemberBelief>) {
+  constructor(self: NodeId, members: ReadonlyMap<NodeId, ObservedMember>) {
     this.#self = self;
-    this.#told = members;
-    this.#heard = new Set(members.keys());
-    this.#isSettled = this.#knowsOfAnother(members);
+    this.#reported = members;
+    this.#seen = new Set(members.keys());
+    this.#isSettled = this.#hasSettledPeer(members);
   }
 
   changes(
-    members: ReadonlyMap<NodeId, MemberBelief>,
+    members: ReadonlyMap<NodeId, ObservedMember>,
     state: ClusterState,
     isUpgrading?: (node: NodeId) => boolean,
   ): readonly EventDraft[] {
     const others = [...members].filter(([node]) => node !== this.#self && state.nodes.has(node));
-    this.#isSettled ||= this.#knowsOfAnother(members);
+    this.#isSettled ||= this.#hasSettledPeer(members);
     const isIsolated =
       this.#isSettled && others.length > 1 && others.every(([, { status }]) => status !== "alive");
     const drafts: EventDraft[] = [];
     if (isIsolated !== this.#isIsolated) {
       this.#isIsolated = isIsolated;
       const name = nodeName(state, this.#self);
-      const about = { object: nodeObject(state, this.#self), node: name };
+      const subject = { object: nodeObject(state, this.#self), node: name };
       drafts.push(
         isIsolated
-          ? { reason: "NodeIsolated", ...about, message: `${name} cannot reach any other node.` }
-          : { reason: "NodeConnected", ...about, message: `${name} can reach other nodes again.` },
+          ? { reason: "NodeIsolated", ...subject, message: `${name} cannot reach any other node.` }
+          : {
+              reason: "NodeConnected",
+              ...subject,
+              message: `${name} can reach other nodes again.`,
+            },
       );
     }
     if (isIsolated) return drafts;
-    for (const [node, belief] of others) {
-      const told = this.#told.get(node);
-      const isNew = !this.#heard.has(node);
-      if (belief.status === "alive") this.#heard.add(node);
+    for (const [node, member] of others) {
+      const reported = this.#reported.get(node);
+      const isNew = !this.#seen.has(node);
+      if (member.status === "alive") this.#seen.add(node);
       // A new node already gets an event on admission.
-      if (isNew || told === undefined || told.status === belief.status) continue;
+      if (isNew || reported === undefined || reported.status === member.status) continue;
       const name = nodeName(state, node);
-      const isInTurn = belief.status !== "alive" && isUpgrading?.(node);
-      const message = `${name} ${isInTurn ? upgradeText : memberTexts[belief.status]}`;
-      const reason = memberReasons[belief.status];
-      const key = `${reason}/${node}/${belief.incarnation}`;
+      const isRestarting = member.status !== "alive" && isUpgrading?.(node);
+      const message = `${name} ${isRestarting ? upgradeText : memberTexts[member.status]}`;
+      const reason = memberReasons[member.status];
+      const key = `${reason}/${node}/${member.incarnation}`;
       drafts.push({ reason, object: nodeObject(state, node), node: name, message, key });
     }
-    this.#told = members;
+    this.#reported = members;
     return drafts;
   }
 
-  #knowsOfAnother(members: ReadonlyMap<NodeId, MemberBelief>): boolean {
+  #hasSettledPeer(members: ReadonlyMap<NodeId, ObservedMember>): boolean {
     return members
       .entries()
       .some(([node, { status }]) => node !== this.#self && status !== "suspect");
   }
 }
 
-type LogView = Pick<LogStatus, "leader" | "term" | "voters">;
+type RaftView = Pick<LogStatus, "leader" | "term" | "voters">;
 
 /** Returns events for leader and voter changes. Every voter emits them, with the same key. */
-export function logStatusEvents(
-  before: LogView,
-  after: LogView,
+export function raftStatusEvents(
+  before: RaftView,
+  after: RaftView,
   { self, state }: { readonly self: NodeId; readonly state: ClusterState },
 ): readonly EventDraft[] {
   const drafts: EventDraft[] = [];
   const { leader, term, voters } = after;
-  const isTeller = voters.includes(self) || before.voters.includes(self);
-  if (!isTeller) return drafts;
+  const isVoter = voters.includes(self) || before.voters.includes(self);
+  if (!isVoter) return drafts;
   if (leader !== undefined && (leader !== before.leader || term !== before.term)) {
     const name = nodeName(state, leader);
     drafts.push({
@@ -135,12 +139,12 @@ export function quorumEvent(
   { self, state }: { readonly self: NodeId; readonly state: ClusterState },
 ): EventDraft {
   const name = nodeName(state, self);
-  const about = { object: nodeObject(state, self), node: name };
+  const subject = { object: nodeObject(state, self), node: name };
   return hasQuorum
-    ? { reason: "QuorumRegained", ...about, message: `${name} has regained the quorum.` }
+    ? { reason: "QuorumRegained", ...subject, message: `${name} has regained the quorum.` }
     : {
         reason: "QuorumLost",
-        ...about,
+        ...subject,
         message: `${name} has lost the quorum. Containers keep running, but changes are blocked.`,
       };
 }

@@ -11,101 +11,123 @@ import { type EventDraft, type EventObject, taskObject } from "./event.ts";
 export function taskStatusEvents(
   before: readonly TaskStatus[],
   after: readonly TaskStatus[],
-  about: (task: TaskId) => AboutTask & Pick<EventDraft, "node">,
+  fieldsFor: (task: TaskId) => TaskEventFields & Pick<EventDraft, "node">,
   { startedAtMs }: { readonly startedAtMs: number },
 ): readonly EventDraft[] {
   const known = new Map(before.map((status) => [status.taskId, status]));
   const drafts: EventDraft[] = [];
   for (const status of after) {
-    const was = known.get(status.taskId);
+    const previous = known.get(status.taskId);
     known.delete(status.taskId);
-    if (was === status) continue;
-    const { placedAtMs, ...where } = about(status.taskId);
-    const found = changesOf(was, status, { startedAtMs, placedAtMs });
+    if (previous === status) continue;
+    const { placedAtMs, ...fields } = fieldsFor(status.taskId);
+    const found = diffStatus(previous, status, { startedAtMs, placedAtMs });
     for (const [reason, message, failure] of found) {
-      drafts.push({ reason, ...where, message, ...(failure && { failure }) });
+      drafts.push({ reason, ...fields, message, ...(failure && { failure }) });
     }
   }
   for (const { taskId, phase, startFailures } of known.values()) {
     if (phase === "completed" || phase === "failed") continue;
-    const { placedAtMs: _, ...where } = about(taskId);
+    const { placedAtMs: _, ...fields } = fieldsFor(taskId);
     const message =
       phase === "preparing" || startFailures
         ? "The task stopped before its container started."
         : "The container has stopped.";
-    drafts.push({ reason: "Stopped", ...where, message });
+    drafts.push({ reason: "Stopped", ...fields, message });
   }
   return drafts;
 }
 
-type Told = readonly [
+type StatusEvent = readonly [
   reason: EventDraft["reason"],
   message: string,
   failure?: TaskFailure | undefined,
 ];
 
-function changesOf(
-  was: TaskStatus | undefined,
-  now: TaskStatus,
-  { startedAtMs, placedAtMs }: { readonly startedAtMs: number } & Pick<AboutTask, "placedAtMs">,
-): readonly Told[] {
-  const told: Told[] = [];
-  const isAdopted = was === undefined && now.phase === "running" && now.sinceMs < startedAtMs;
+function diffStatus(
+  previous: TaskStatus | undefined,
+  current: TaskStatus,
+  {
+    startedAtMs,
+    placedAtMs,
+  }: { readonly startedAtMs: number } & Pick<TaskEventFields, "placedAtMs">,
+): readonly StatusEvent[] {
+  const events: StatusEvent[] = [];
+  const isAdopted =
+    previous === undefined && current.phase === "running" && current.sinceMs < startedAtMs;
   // The restart count also reveals a container that started and exited between two checks.
-  const restarts = now.restarts - (was?.restarts ?? (isAdopted ? now.restarts : 0));
-  if (restarts > 0 && was !== undefined) told.push(restarted(was, now));
-  const isNewContainer = was?.phase !== "running" || restarts > 0;
-  if (now.phase === "running" && isNewContainer && !isAdopted) {
+  const restarts = current.restarts - (previous?.restarts ?? (isAdopted ? current.restarts : 0));
+  if (restarts > 0 && previous !== undefined) events.push(restartEvent(previous, current));
+  const isNewContainer = previous?.phase !== "running" || restarts > 0;
+  if (current.phase === "running" && isNewContainer && !isAdopted) {
     // A container that was removed while the daemon was down leaves no record of why.
-    const isInsteadOfNone = now.restarts === 0 && (placedAtMs ?? startedAtMs) < startedAtMs;
-    const why = isInsteadOfNone ? " The task had no container when the daemon started." : "";
-    told.push(["Started", `Container ${now.containerId?.slice(0, 12) ?? ""} is running.${why}`]);
-  }
-  const wasHealth = isNewContainer ? "starting" : was.health;
-  if (now.phase === "running" && now.health !== wasHealth) {
-    // An adopted container had already passed its health check, so its first result is no change.
-    // After that, it counts as up since that check.
-    const isFromBefore = isAdopted || (!isNewContainer && was.sinceMs < startedAtMs);
-    const isFirst = wasHealth === "starting" && isFromBefore;
-    if (now.health === "healthy" && !isFirst) told.push(["Healthy", "The health check passed."]);
-    if (now.health === "unhealthy") told.push(["Unhealthy", now.message, reportedFailure(now)]);
-  }
-  if (now.phase === "failed" && was?.phase !== "failed" && now.sinceMs >= startedAtMs) {
-    told.push([
-      "Failed",
-      `${now.message || "The task failed."}${codeText(now)}`,
-      reportedFailure(now),
+    const wasMissing = current.restarts === 0 && (placedAtMs ?? startedAtMs) < startedAtMs;
+    const why = wasMissing ? " The task had no container when the daemon started." : "";
+    events.push([
+      "Started",
+      `Container ${current.containerId?.slice(0, 12) ?? ""} is running.${why}`,
     ]);
   }
-  if (now.phase === "completed" && was?.phase !== "completed" && now.sinceMs >= startedAtMs) {
-    told.push(["Completed", `The task completed${codeText(now)}.`]);
+  const previousHealth = isNewContainer ? "starting" : previous.health;
+  if (current.phase === "running" && current.health !== previousHealth) {
+    // An adopted container had already passed its health check, so its first result is no change.
+    // After that, it counts as up since that check.
+    const predatesDaemon = isAdopted || (!isNewContainer && previous.sinceMs < startedAtMs);
+    const isFirst = previousHealth === "starting" && predatesDaemon;
+    if (current.health === "healthy" && !isFirst)
+      events.push(["Healthy", "The health check passed."]);
+    if (current.health === "unhealthy")
+      events.push(["Unhealthy", current.message, reportedFailure(current)]);
   }
-  return told;
+  if (
+    current.phase === "failed" &&
+    previous?.phase !== "failed" &&
+    current.sinceMs >= startedAtMs
+  ) {
+    events.push([
+      "Failed",
+      `${current.message || "The task failed."}${formatExitCode(current)}`,
+      reportedFailure(current),
+    ]);
+  }
+  if (
+    current.phase === "completed" &&
+    previous?.phase !== "completed" &&
+    current.sinceMs >= startedAtMs
+  ) {
+    events.push(["Completed", `The task completed${formatExitCode(current)}.`]);
+  }
+  return events;
 }
 
-function restarted(was: TaskStatus, now: TaskStatus): Told {
+function restartEvent(previous: TaskStatus, current: TaskStatus): StatusEvent {
   // An exit code shows that it ran, even if only between two checks.
-  const hasRun = was.phase === "running" || was.phase === "stopping" || now.exitCode !== undefined;
-  const pauseMs = Math.max(0, (now.retryAtMs ?? 0) - now.sinceMs);
+  const hasRun =
+    previous.phase === "running" || previous.phase === "stopping" || current.exitCode !== undefined;
+  const pauseMs = Math.max(0, (current.retryAtMs ?? 0) - current.sinceMs);
   const after = pauseMs === 0 ? "at once" : `in ${Math.round(pauseMs / 100) / 10} s`;
   // Messages from the engine or a probe may lack a final period.
-  const why = (now.message || "The container stopped.").replace(/(?<![.!?])$/, ".");
+  const why = (current.message || "The container stopped.").replace(/(?<![.!?])$/, ".");
   return hasRun
     ? [
         "Restarted",
-        `${why}${codeText(now)} Restart ${now.restarts}, ${after}.`,
-        reportedFailure(now),
+        `${why}${formatExitCode(current)} Restart ${current.restarts}, ${after}.`,
+        reportedFailure(current),
       ]
-    : ["StartFailed", `${why} Attempt ${now.restarts + 1}, ${after}.`, reportedFailure(now)];
+    : [
+        "StartFailed",
+        `${why} Attempt ${current.restarts + 1}, ${after}.`,
+        reportedFailure(current),
+      ];
 }
 
 /** Formats the exit code, unless the failure already includes it. */
-function codeText({ exitCode, details }: TaskStatus): string {
+function formatExitCode({ exitCode, details }: TaskStatus): string {
   if (exitCode === undefined || details?.exitCode === exitCode) return "";
   return ` (exit code ${exitCode})`;
 }
 
-type AboutTask = {
+type TaskEventFields = {
   readonly object: EventObject;
   readonly revision?: number;
   /** Wall-clock time at which the task was scheduled. */
@@ -113,7 +135,7 @@ type AboutTask = {
 };
 
 /** Returns a task's event fields. For a task that has left the state, only the id is known. */
-export function aboutTask(state: ClusterState, id: TaskId): AboutTask {
+export function taskEventFields(state: ClusterState, id: TaskId): TaskEventFields {
   const task = state.tasks.get(id);
   return task === undefined
     ? { object: { kind: "task", name: id, id } }

@@ -13,7 +13,7 @@ export type PastTask = {
   readonly events: readonly ClusterEvent[];
 };
 
-export type Past = {
+export type PastState = {
   /** Tasks that were scheduled and had not ended. */
   readonly tasks: readonly PastTask[];
   /** The latest event of each pending slot. */
@@ -24,12 +24,12 @@ export type Past = {
   readonly namespaces: readonly string[];
 };
 
-const placings = new Set(["Placed", "Moved"]);
-const waits = new Set(["Pending", "BackingOff"]);
+const placementReasons = new Set(["Placed", "Moved"]);
+const pendingReasons = new Set(["Pending", "BackingOff"]);
 
-export function pastOf(events: readonly ClusterEvent[], atMs: number): Past {
+export function reconstructPastState(events: readonly ClusterEvent[], atMs: number): PastState {
   const earlier = events.filter(({ timeMs }) => timeMs <= atMs).toSorted(compareEvents);
-  const lives = new Map<string, ClusterEvent[]>();
+  const histories = new Map<string, ClusterEvent[]>();
   const waiting = new Map<string, ClusterEvent>();
   const removed = new Set<string>();
   for (const event of earlier) {
@@ -38,26 +38,26 @@ export function pastOf(events: readonly ClusterEvent[], atMs: number): Past {
     if (event.reason === "ServiceCreated") removed.delete(service);
     if (event.reason === "ServiceRemoved") {
       removed.add(service);
-      for (const [place, wait] of waiting) if (ownerOf(wait) === service) waiting.delete(place);
+      for (const [slot, wait] of waiting) if (ownerOf(wait) === service) waiting.delete(slot);
     }
     if (kind !== "task") continue;
-    const place = `${event.object.namespace}/${event.object.name}`;
+    const slot = `${event.object.namespace}/${event.object.name}`;
     // The node that reported it as pending may have applied the removal late.
-    if (waits.has(event.reason) && !removed.has(service)) waiting.set(place, event);
-    if (placings.has(event.reason)) waiting.delete(place);
+    if (pendingReasons.has(event.reason) && !removed.has(service)) waiting.set(slot, event);
+    if (placementReasons.has(event.reason)) waiting.delete(slot);
     if (id === undefined) continue;
-    const life = lives.get(id);
-    if (life !== undefined) life.push(event);
-    else if (placings.has(event.reason)) lives.set(id, [event]);
+    const history = histories.get(id);
+    if (history !== undefined) history.push(event);
+    else if (placementReasons.has(event.reason)) histories.set(id, [event]);
   }
-  const tasks = [...lives].flatMap(([id, life]): PastTask[] => {
-    const [placed] = life;
-    const has = (wanted: string) => life.some(({ reason }) => reason === wanted);
+  const tasks = [...histories].flatMap(([id, history]): PastTask[] => {
+    const [placed] = history;
+    const has = (expected: string) => history.some(({ reason }) => reason === expected);
     // A failed task has no container left, so no `Stopped` event follows.
     const hasEnded = has("Stopped") || has("Completed") || (has("Failed") && has("Stopping"));
     if (placed === undefined || hasEnded) return [];
     const { object, node = "", revision } = placed;
-    return [{ id, name: object.name, node, revision, placed, events: life }];
+    return [{ id, name: object.name, node, revision, placed, events: history }];
   });
   const service = earlier.filter(({ object }) => object.kind === "service");
   const pending = [...waiting.values()];
@@ -66,8 +66,8 @@ export function pastOf(events: readonly ClusterEvent[], atMs: number): Past {
     ...pending,
     ...service.filter((event) => !removed.has(ownerOf(event))),
   ];
-  const places = (present.length === 0 ? service : present).map(({ object }) => object.namespace);
-  const namespaces = [...new Set(places)].filter((name) => name !== undefined).sort();
+  const found = (present.length === 0 ? service : present).map(({ object }) => object.namespace);
+  const namespaces = [...new Set(found)].filter((name) => name !== undefined).sort();
   return { tasks, pending, service, namespaces };
 }
 

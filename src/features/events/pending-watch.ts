@@ -20,7 +20,7 @@ export type PendingReplica = PendingReason & {
  * replicas and changing numbers add none.
  */
 export class PendingWatch {
-  #told: ReadonlySet<string> = new Set();
+  #reported: ReadonlySet<string> = new Set();
 
   changes(pending: Iterable<PendingReplica>): readonly EventDraft[] {
     const groups = new Map<string, PendingReplica[]>();
@@ -32,7 +32,7 @@ export class PendingWatch {
       else group.push(replica);
     }
     const drafts = [...groups].flatMap(([signature, [first, ...others]]): EventDraft[] => {
-      if (first === undefined || this.#told.has(signature)) return [];
+      if (first === undefined || this.#reported.has(signature)) return [];
       const more = others.length === 0 ? "" : ` (And ${others.length} more of this service.)`;
       const reason = first.cause === "backing_off" ? "BackingOff" : "Pending";
       const pending = { reason: first.reason, message: first.message, details: first.details };
@@ -40,7 +40,7 @@ export class PendingWatch {
         { reason, object: replicaObject(first), message: `${first.message}${more}`, pending },
       ];
     });
-    this.#told = new Set(groups.keys());
+    this.#reported = new Set(groups.keys());
     return drafts;
   }
 }

@@ -1,7 +1,7 @@
 import { eventReasons } from "./reasons.ts";
 
 /** Renders `docs/reference/events.md` from the table of event reasons. */
-export function reasonPage(): string {
+export function renderEventReference(): string {
   const rows = Object.entries(eventReasons).map(
     ([reason, { type, says }]) => `| \`${reason}\` | ${type} | ${says} |\n`,
   );

@@ -123,16 +123,16 @@ export const eventReasons = {
   IntentRefused: warning("A queued change was rejected because it no longer applied."),
   IntentCancelled: normal("A user cancelled a queued change."),
   EventsLost: warning("A node dropped events because it could not record them all."),
-} as const satisfies Readonly<Record<string, ReasonMeaning>>;
+} as const satisfies Readonly<Record<string, ReasonInfo>>;
 
 export type EventReason = keyof typeof eventReasons;
 
-type ReasonMeaning = { readonly type: EventType; readonly says: string };
+type ReasonInfo = { readonly type: EventType; readonly says: string };
 
-function normal(says: string): ReasonMeaning {
-  return { type: "Normal", says };
+function normal(description: string): ReasonInfo {
+  return { type: "Normal", says: description };
 }
 
-function warning(says: string): ReasonMeaning {
-  return { type: "Warning", says };
+function warning(description: string): ReasonInfo {
+  return { type: "Warning", says: description };
 }

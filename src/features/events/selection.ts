@@ -2,8 +2,8 @@ import {
   type ClusterEvent,
   compareEvents,
   type EventObject,
-  identityOf,
-  objectText,
+  eventIdOf,
+  formatEventObject,
 } from "./event.ts";
 import type { EventType } from "./reasons.ts";
 
@@ -26,25 +26,29 @@ export type EventSelection = {
 /** The upper bound of `limit`. */
 export const maxSelectedEvents = 10_000;
 
-export function isSelected(event: ClusterEvent, selection: EventSelection): boolean {
+export function matchesEventSelection(event: ClusterEvent, selection: EventSelection): boolean {
   const { sinceMs, untilMs, namespace, objects, reasons, types } = selection;
   if (event.timeMs < sinceMs || (untilMs !== undefined && event.timeMs > untilMs)) return false;
   if (namespace !== undefined && event.object.namespace !== namespace) return false;
-  if (!isWithin(event.object, selection.within)) return false;
+  if (!isInNamespaces(event.object, selection.within)) return false;
   if (types.length > 0 && !types.includes(event.type)) return false;
   const reason = event.reason.toLowerCase();
   if (reasons.length > 0 && !reasons.some((each) => each.toLowerCase() === reason)) return false;
-  return objects.length === 0 || objects.some((name) => isNamed(event.object, name));
+  return objects.length === 0 || objects.some((name) => matchesObjectName(event.object, name));
 }
 
-export function isWithin({ namespace }: EventObject, within: EventSelection["within"]): boolean {
+export function isInNamespaces(
+  { namespace }: EventObject,
+  within: EventSelection["within"],
+): boolean {
   return namespace === undefined || (within?.includes(namespace) ?? true);
 }
 
 /** Whether an entry of `objects` refers to this object. */
-export function isNamed(object: EventObject, text: string): boolean {
+export function matchesObjectName(object: EventObject, text: string): boolean {
   const { name, namespace, service, id } = object;
-  if (text === name || text === service || text === id || text === objectText(object)) return true;
+  if (text === name || text === service || text === id || text === formatEventObject(object))
+    return true;
   return (
     namespace !== undefined &&
     (text === `${namespace}/${name}` || text === `${namespace}/${service}`)
@@ -55,7 +59,7 @@ export function isNamed(object: EventObject, text: string): boolean {
 export class NewestEvents {
   readonly #limit: number;
   #events: ClusterEvent[] = [];
-  #isCut = false;
+  #isTruncated = false;
 
   constructor(limit: number) {
     this.#limit = Math.max(1, Math.min(limit, maxSelectedEvents));
@@ -70,17 +74,17 @@ export class NewestEvents {
    * Whether the limit is reached, so that older events need not be read. If so, marks the result
    * truncated.
    */
-  stopsHere(): boolean {
+  truncateIfFull(): boolean {
     this.#compact();
     if (this.#events.length < this.#limit) return false;
-    this.#isCut = true;
+    this.#isTruncated = true;
     return true;
   }
 
   /** Whether events were dropped. */
   get isCut(): boolean {
     this.#compact();
-    return this.#isCut;
+    return this.#isTruncated;
   }
 
   /** Oldest first. */
@@ -91,15 +95,15 @@ export class NewestEvents {
 
   #compact(): void {
     const seen = new Set<string>();
-    const once: ClusterEvent[] = [];
+    const unique: ClusterEvent[] = [];
     // Of duplicates from several nodes, the earliest is kept.
     for (const event of this.#events.sort(compareEvents)) {
-      const identity = identityOf(event);
+      const identity = eventIdOf(event);
       if (seen.has(identity)) continue;
       seen.add(identity);
-      once.push(event);
+      unique.push(event);
     }
-    if (once.length > this.#limit) this.#isCut = true;
-    this.#events = once.slice(-this.#limit);
+    if (unique.length > this.#limit) this.#isTruncated = true;
+    this.#events = unique.slice(-this.#limit);
   }
 }

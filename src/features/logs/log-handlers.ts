@@ -9,7 +9,7 @@ import { type ServiceKey, serviceKey, splitServiceKey } from "../../lib/index.ts
 import { containersOf } from "../../model/spec/index.ts";
 import { type ClusterState, type Task, taskName, tasksOf } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
-import { msOf } from "../events/event-handlers.ts";
+import { parseOptionalTime } from "../events/event-handlers.ts";
 
 export type LogOptions = {
   readonly follow: boolean;
@@ -67,8 +67,8 @@ export const logHandlers: Handlers<"logs", Deps> = {
         {
           follow: follow === "true" && until === undefined,
           tail,
-          sinceMs: msOf(since),
-          untilMs: msOf(until),
+          sinceMs: parseOptionalTime(since),
+          untilMs: parseOptionalTime(until),
           match: match === "" ? undefined : match,
           container,
           signal,

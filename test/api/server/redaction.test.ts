@@ -7,8 +7,8 @@ import { Guard } from "../../../src/api/server/rbac/guard.ts";
 import { redactError, redactResponse } from "../../../src/api/server/rbac/redaction.ts";
 import { Scope } from "../../../src/api/server/rbac/scope.ts";
 import type { ClusterFacts } from "../../../src/api/views/views-of-state.ts";
-import { readEvent } from "../../../src/features/events/index.ts";
-import { eventsBackend } from "../../../src/features/events/io/events-backend.ts";
+import { parseEvent } from "../../../src/features/events/index.ts";
+import { createEventsBackend } from "../../../src/features/events/io/events-backend.ts";
 import { startLive } from "../../../src/features/watch/io/start-live.ts";
 import { Cell, nodeId, seededRandom, silentLogger } from "../../../src/lib/index.ts";
 import type { FailureFields } from "../../../src/model/reasons/failure.ts";
@@ -93,7 +93,7 @@ function storedEvents(message: string) {
   const object = { kind: "service", namespace: "shop", name: "web" };
   return reasons.flatMap(
     (reason, sequence) =>
-      readEvent({
+      parseEvent({
         by: "n2",
         sequence,
         index: 1,
@@ -117,7 +117,7 @@ async function ask(
   const cluster = failingCluster(text, fields);
   const facts = () => cluster;
   const found = { events: storedEvents(text), unreachable: [], isCut: false };
-  const history = eventsBackend({
+  const history = createEventsBackend({
     state: new Cell(cluster.state),
     events: {
       list: async () => found,

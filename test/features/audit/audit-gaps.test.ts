@@ -61,7 +61,7 @@ async function cluster(t: Test) {
   };
   const start = async (name: string, leap: number, index: number) => {
     const [self, journal] = [nodeId(name), await open(name)];
-    journal.leap(leap);
+    journal.skipTo(leap);
     await write(journal, records(leap + 1, index));
     const state = new Cell({ ...clusterOf(...names), index });
     const parts = { self, journal, state, observations, logger, signal };

@@ -1,6 +1,6 @@
 import t from "tap";
 import { deriveAuditEvents, intersectRanges } from "../../../src/features/audit/index.ts";
-import { objectText, readEvent } from "../../../src/features/events/index.ts";
+import { formatEventObject, parseEvent } from "../../../src/features/events/index.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import {
   type AppliedEntry,
@@ -62,7 +62,8 @@ t.test("[O2] every accepted change is recorded with its diff, without secret val
   ]);
   t.strictSame(
     records.map(
-      ({ reason, object, details }) => `${reason} ${objectText(object)}: ${details?.join("; ")}`,
+      ({ reason, object, details }) =>
+        `${reason} ${formatEventObject(object)}: ${details?.join("; ")}`,
     ),
     [
       "up service/shop/web: new; image web:1; replicas 3",
@@ -91,7 +92,7 @@ t.test("a huge diff is truncated to a record that can be parsed", async (t) => {
     put({ template: template({ environment: Object.fromEntries(names) }) }),
   ]);
   t.equal(record?.details?.at(-1), "and 402 more");
-  t.strictSame(readEvent(JSON.parse(JSON.stringify(record))), record);
+  t.strictSame(parseEvent(JSON.parse(JSON.stringify(record))), record);
 });
 
 t.test("the ranges that a peer also lacks stay missing", async (t) => {

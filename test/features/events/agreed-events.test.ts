@@ -1,5 +1,9 @@
 import t from "tap";
-import { agreedEvents, eventReasons, objectText } from "../../../src/features/events/index.ts";
+import {
+  deriveCommittedEvents,
+  eventReasons,
+  formatEventObject,
+} from "../../../src/features/events/index.ts";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import {
   apply,
@@ -24,8 +28,8 @@ function told(commands: readonly Command[], from: ClusterState = emptyClusterSta
   for (const command of commands) {
     const { state: after, outcome } = apply(before, before.index + 1, command);
     if (outcome.kind === "rejected") throw new Error(outcome.message);
-    for (const event of agreedEvents({ before, after, command }, { timeMs: 5_000 })) {
-      lines.push(`${event.reason} ${objectText(event.object)}: ${event.message}`);
+    for (const event of deriveCommittedEvents({ before, after, command }, { timeMs: 5_000 })) {
+      lines.push(`${event.reason} ${formatEventObject(event.object)}: ${event.message}`);
     }
     before = after;
   }
@@ -337,8 +341,8 @@ t.test("an entry's events are deterministic, and truncated with EventsLost", asy
   const command = updateTasks({ create });
   const { state: after } = apply(before.state, 3, command);
   const step = { before: before.state, after, command };
-  const events = agreedEvents(step, { timeMs: 1 });
-  t.strictSame(agreedEvents(step, { timeMs: 1 }), events);
+  const events = deriveCommittedEvents(step, { timeMs: 1 });
+  t.strictSame(deriveCommittedEvents(step, { timeMs: 1 }), events);
   t.equal(events.length, 2_001);
   t.match(events.at(-1), { reason: "EventsLost", message: /^500 more/, by: "log", index: 3 });
   t.equal(new Set(events.map(({ sequence }) => sequence)).size, events.length);

@@ -1,8 +1,8 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { agreedEvents, type EventSelection } from "../../../src/features/events/index.ts";
-import { ClusterEvents, type EventsFound } from "../../../src/features/events/io/cluster-events.ts";
+import { deriveCommittedEvents, type EventSelection } from "../../../src/features/events/index.ts";
+import { ClusterEvents, type EventBatch } from "../../../src/features/events/io/cluster-events.ts";
 import {
   type EventJournal,
   openEventJournal,
@@ -74,7 +74,7 @@ async function cluster(t: Test, names: readonly string[]) {
     const nodes = new Map(before.nodes).set(nodeId(name), clusterNode(name));
     const after = { ...before, index: before.index + 1, nodes };
     const command = { kind: "set_max_voters", maxVoters: 3 } as const;
-    const events = agreedEvents({ before, after, command }, { timeMs: clock.now() });
+    const events = deriveCommittedEvents({ before, after, command }, { timeMs: clock.now() });
     for (const [each, { journal }] of members) {
       if (except.includes(each)) continue;
       journal.record(events);
@@ -101,7 +101,7 @@ function reportOf(node: NodeId, eventsHead: number) {
   };
 }
 
-const lines = ({ events }: EventsFound) =>
+const lines = ({ events }: EventBatch) =>
   events.map(({ reason, object, by }) => `${reason} ${object.name} ${by}`);
 
 t.test("every node lists the cluster's events in the same order, without duplicates", async (t) => {
@@ -136,7 +136,7 @@ t.test("unreachable nodes are reported, and gaps are filled from peers", async (
   const { signal } = new AbortController();
   const index = agree("n9", ["n1"]);
   t.strictSame(lines(await at("n1").events.list(everything, { signal })), []);
-  at("n1").journal.leap(index);
+  at("n1").journal.skipTo(index);
   agree("n8");
   statuses.set("n3", "failed");
   gossip();
@@ -163,7 +163,7 @@ t.test("follow streams the events of all nodes, and resumes after an outage", as
   at("n2").journal.observe([seen("before")], { index: 1 });
   const stream = at("n1").events.follow(everything, { signal: ending.signal });
   const iterator = stream[Symbol.asyncIterator]();
-  const next = async () => (await iterator.next()).value as EventsFound;
+  const next = async () => (await iterator.next()).value as EventBatch;
   t.strictSame(lines(await next()), ["Unhealthy before n2"]);
   at("n2").journal.observe([seen("web.1")], { index: 1 });
   gossip();
@@ -189,7 +189,7 @@ t.test("follow streams the events of all nodes, and resumes after an outage", as
     "a duplicate from another node is dropped",
   );
   const index = agree("n8", ["n1"]);
-  at("n1").journal.leap(index);
+  at("n1").journal.skipTo(index);
   t.strictSame(
     lines(await next()),
     ["NodeJoined n8 log"],
@@ -209,7 +209,7 @@ t.test("the limit of follow applies only to past events", async (t) => {
   at("n1").journal.observe([seen("web.3"), seen("web.4")], { index: 1 });
   at("n2").journal.observe([seen("web.5"), seen("web.6")], { index: 1 });
   gossip();
-  const next: EventsFound = (await iterator.next()).value;
+  const next: EventBatch = (await iterator.next()).value;
   t.strictSame(
     lines(next)
       .map((line) => line.split(" ")[1])

@@ -1,7 +1,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import type { MemberBelief } from "../../../src/features/events/index.ts";
+import type { ObservedMember } from "../../../src/features/events/index.ts";
 import { openEventJournal } from "../../../src/features/events/io/event-journal.ts";
 import { EventRecorder } from "../../../src/features/events/io/event-recorder.ts";
 import { Cell, type NodeId, nodeId, silentLogger } from "../../../src/lib/index.ts";
@@ -102,7 +102,7 @@ t.test("leader changes and a sustained quorum loss are recorded", async (t) => {
   const { recorder, kept, clock } = await live(t, directory);
   const status = { term: 1, commitIndex: 0, appliedIndex: 0, voters: [n1, n2], learners: [] };
   const statuses = new Cell<readonly TaskStatus[]>([]);
-  const members = new Cell<ReadonlyMap<NodeId, MemberBelief>>(
+  const members = new Cell<ReadonlyMap<NodeId, ObservedMember>>(
     new Map([[n2, { status: "alive", incarnation: 1 }]]),
   );
   const log = new Cell<LogStatus>({ ...status, leader: n2, hasQuorum: true });
@@ -143,7 +143,7 @@ t.test("membership events are recorded only by voters and by nodes without a quo
       data: encodeCommand({ kind: "admit_node", node: clusterNode("n2"), tokenId: "t", nowMs: 1 }),
     });
     const status = { leader: n2, term: 1, commitIndex: 0, appliedIndex: 0, learners: [] };
-    const members = new Cell<ReadonlyMap<NodeId, MemberBelief>>(
+    const members = new Cell<ReadonlyMap<NodeId, ObservedMember>>(
       new Map([[n2, { status: "alive", incarnation: 1 }]]),
     );
     const stop = recorder.watch({

@@ -2,9 +2,9 @@ import t from "tap";
 import {
   type ClusterEvent,
   type EventSelection,
-  isSelected,
+  matchesEventSelection,
 } from "../../../src/features/events/index.ts";
-import { eventsBackend } from "../../../src/features/events/io/events-backend.ts";
+import { createEventsBackend } from "../../../src/features/events/io/events-backend.ts";
 import { Cell } from "../../../src/lib/index.ts";
 import { applyAll, clusterOf, serviceSpec } from "../../builders.ts";
 
@@ -46,11 +46,11 @@ const state = applyAll(
   clusterOf("n1"),
 );
 const found = (selection: EventSelection) => ({
-  events: history.filter((event) => isSelected(event, selection)),
+  events: history.filter((event) => matchesEventSelection(event, selection)),
   unreachable: [],
   isCut: false,
 });
-const backend = eventsBackend({
+const backend = createEventsBackend({
   events: {
     list: async (selection) => found(selection),
     async *follow(selection) {

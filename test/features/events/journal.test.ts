@@ -150,7 +150,7 @@ t.test("[N3] the journal is bounded in files, in events and in age", async (t) =
   }
   const directory = t.testdir({ age: {} });
   const place = join(directory, "age");
-  const limits = { fileBytes: 500, keepMs: 86_400_000 };
+  const limits = { fileBytes: 500, retentionMs: 86_400_000 };
   {
     await using journal = await open(place, { limits });
     for (let index = 1; index <= 10; index += 1) {
@@ -170,8 +170,8 @@ t.test("a gap from a snapshot survives a restart", async (t) => {
   const directory = t.testdir();
   {
     await using journal = await open(directory, { limits: { fileBytes: 400 } });
-    journal.leap(50);
-    journal.leap(40);
+    journal.skipTo(50);
+    journal.skipTo(40);
     journal.record([agreed(51), agreed(52), agreed(53), agreed(54)]);
     await journal.flushed();
     journal.record([agreed(55)]);
@@ -226,22 +226,26 @@ t.test("recent events come from memory, and older ones need a read", async (t) =
   }
   await using journal = await open(directory, { limits: { recentEvents: 4 } });
   const first = journal.head.get();
-  t.equal(journal.seenAfter(first - 1), undefined, "events from before the restart are not cached");
-  t.strictSame(journal.seenAfter(first), []);
+  t.equal(
+    journal.observedAfter(first - 1),
+    undefined,
+    "events from before the restart are not cached",
+  );
+  t.strictSame(journal.observedAfter(first), []);
   journal.observe([seen, seen], { index: 1 });
   journal.record([agreed(1)]);
-  t.equal(journal.seenAfter(first)?.length, 2);
+  t.equal(journal.observedAfter(first)?.length, 2);
   t.equal(journal.after(0)?.length, 3);
   t.equal(journal.after(3)?.length, 0);
   for (let i = 0; i < 20; i += 1) journal.observe([seen], { index: 1 });
   t.equal(journal.after(0), undefined);
-  t.equal(journal.seenAfter(first), undefined);
-  t.equal(journal.seenAfter(journal.head.get() - 2)?.length, 2);
+  t.equal(journal.observedAfter(first), undefined);
+  t.equal(journal.observedAfter(journal.head.get() - 2)?.length, 2);
 });
 
 t.test("events that overflow the write queue are counted and reported", async (t) => {
   const directory = t.testdir();
-  await using journal = await open(directory, { limits: { maxWaitingBytes: 2_000 } });
+  await using journal = await open(directory, { limits: { maxQueuedBytes: 2_000 } });
   const events = Array.from({ length: 100 }, (_, i) => agreed(i + 1));
   journal.record(events);
   await journal.flushed();

@@ -1,9 +1,9 @@
 import t from "tap";
 import {
-  logStatusEvents,
   MemberWatch,
   PendingWatch,
   quorumEvent,
+  raftStatusEvents,
   taskStatusEvents,
 } from "../../../src/features/events/index.ts";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
@@ -214,14 +214,14 @@ t.test(
     const [n1, n2, n3] = [nodeId("n1"), nodeId("n2"), nodeId("n3")];
     const before = { leader: n1, term: 3, voters: [n1] };
     const after = { leader: n2, term: 4, voters: [n2, n1] };
-    const drafts = logStatusEvents(before, after, { self: n1, state });
+    const drafts = raftStatusEvents(before, after, { self: n1, state });
     t.strictSame(
       drafts.map(({ reason, message }) => `${reason}: ${message}`),
       ["LeaderChanged: n2 is the leader for term 4.", "VotersChanged: Voters are now n1, n2."],
     );
-    t.strictSame(logStatusEvents(before, after, { self: n2, state }), drafts);
-    t.strictSame(logStatusEvents(before, after, { self: n3, state }), []);
-    t.strictSame(logStatusEvents(after, after, { self: n1, state }), []);
+    t.strictSame(raftStatusEvents(before, after, { self: n2, state }), drafts);
+    t.strictSame(raftStatusEvents(before, after, { self: n3, state }), []);
+    t.strictSame(raftStatusEvents(after, after, { self: n1, state }), []);
     t.equal(quorumEvent(false, { self: n1, state }).reason, "QuorumLost");
   },
 );

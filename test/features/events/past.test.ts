@@ -1,6 +1,10 @@
 import t from "tap";
 import type { ClusterEvent } from "../../../src/features/events/index.ts";
-import { isSelected, NewestEvents, pastOf } from "../../../src/features/events/index.ts";
+import {
+  matchesEventSelection,
+  NewestEvents,
+  reconstructPastState,
+} from "../../../src/features/events/index.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 
 function event(
@@ -41,7 +45,7 @@ const history = [
 
 t.test("past state is reconstructed from the events up to that time", async (t) => {
   const at = (atMs: number) => {
-    const { tasks, pending, service } = pastOf(history.toReversed(), atMs);
+    const { tasks, pending, service } = reconstructPastState(history.toReversed(), atMs);
     return {
       tasks: tasks.map(({ id, node, events }) => `${id} ${node} ${events.at(-1)?.reason}`),
       pending: pending.map(({ object }) => object.name),
@@ -59,13 +63,16 @@ t.test("a failed task exists until it is stopped", async (t) => {
   const life = ["Placed", "Failed", "Stopping"].map((reason, at) =>
     event(at, reason, "web.1", { id: "a" }),
   );
-  t.strictSame([pastOf(life, 1).tasks.length, pastOf(life, 2).tasks.length], [1, 0]);
+  t.strictSame(
+    [reconstructPastState(life, 1).tasks.length, reconstructPastState(life, 2).tasks.length],
+    [1, 0],
+  );
 });
 
 t.test("events are filtered by object, namespace, reason, type and time", async (t) => {
   const all = { sinceMs: 0, objects: [], reasons: [], types: [], limit: 10 };
   const count = (selection: object) =>
-    history.filter((each) => isSelected(each, { ...all, ...selection })).length;
+    history.filter((each) => matchesEventSelection(each, { ...all, ...selection })).length;
   t.equal(count({}), history.length);
   t.equal(count({ objects: ["web"] }), history.length, "a service name matches its tasks");
   t.equal(count({ objects: ["shop/web"] }), history.length);

@@ -4,7 +4,7 @@ import { z } from "zod";
 import type { Abortable } from "../../../lib/async.ts";
 import { CodedError, type NodeId } from "../../../lib/index.ts";
 import { type RpcHost, serveStream, streamProtocol } from "../../../transport/index.ts";
-import { type ClusterEvent, readEvent } from "../../events/index.ts";
+import { type ClusterEvent, parseEvent } from "../../events/index.ts";
 import type { EventJournal } from "../../events/io/event-journal.ts";
 import type { IndexRange } from "../index.ts";
 
@@ -67,7 +67,7 @@ export function serveAudit(
   return async (node, missing, onRecords, options) => {
     for await (const frame of call(node, missing, options)) {
       if (frame.kind === "end") return frame.lacked;
-      const records = frame.records.flatMap((value) => readEvent(value) ?? []);
+      const records = frame.records.flatMap((value) => parseEvent(value) ?? []);
       await onRecords(records.filter((record) => isInIndexRanges(missing, record)));
     }
     throw new CodedError("incomplete", `The response from ${node} was incomplete.`);

@@ -71,7 +71,7 @@ export class AuditBackfill {
       );
     }
     // Records that no peer has predate the audit log, or were lost with their nodes.
-    for (const gap of gaps) journal.close(gap);
+    for (const gap of gaps) journal.closeGap(gap);
   }
 
   /** Returns a writer that skips duplicates, including those from an interrupted backfill. */

@@ -2,10 +2,15 @@ import { splitCommaList } from "../../../api/contract/common/queries.ts";
 import type { AuditRecordView, AuditView } from "../../../api/contract/index.ts";
 import type { RouteRequest } from "../../../api/server/handler.ts";
 import { timeText } from "../../../lib/time-text.ts";
-import { msOf } from "../../events/event-handlers.ts";
-import { type ClusterEvent, identityOf, NewestEvents, objectText } from "../../events/index.ts";
+import { parseOptionalTime } from "../../events/event-handlers.ts";
+import {
+  type ClusterEvent,
+  eventIdOf,
+  formatEventObject,
+  NewestEvents,
+} from "../../events/index.ts";
 import type { EventJournal } from "../../events/io/event-journal.ts";
-import { askerView } from "../../events/io/events-backend.ts";
+import { toActorView } from "../../events/io/events-backend.ts";
 import { type AuditSelection, isSelectedRecord } from "../index.ts";
 
 /** Returns the newest matching records in this node's audit log. */
@@ -20,15 +25,15 @@ export async function queryAuditLog(
     reasons: splitCommaList(query.action),
     actors: splitCommaList(query.by),
     types: [],
-    sinceMs: msOf(query.since) ?? 0,
-    untilMs: msOf(query.until),
+    sinceMs: parseOptionalTime(query.since) ?? 0,
+    untilMs: parseOptionalTime(query.until),
     limit: query.limit,
   };
   const isWhole = journal.gaps.length === 0;
   const newest = new NewestEvents(selection.limit);
   // Backfilled records are old but stored in a recent file.
   const isEnough = (newestLeftMs: number) =>
-    (newest.list()[0]?.timeMs ?? 0) > newestLeftMs && newest.stopsHere();
+    (newest.list()[0]?.timeMs ?? 0) > newestLeftMs && newest.truncateIfFull();
   for await (const record of journal.read(selection.sinceMs, { isEnough, signal })) {
     if (isSelectedRecord(record, selection) && (mayRead?.(recordView(record)) ?? true))
       newest.add(record);
@@ -50,11 +55,13 @@ function recordView(record: ClusterEvent): AuditRecordView {
   } = record;
   return {
     version: 1,
-    id: identityOf(record),
+    id: eventIdOf(record),
     time: timeText(timeMs),
-    by: actor === undefined ? null : askerView(actor),
+    by: actor === undefined ? null : toActorView(actor),
     action: reason,
-    object: objectText(object.kind === "namespace" ? { ...object, namespace: undefined } : object),
+    object: formatEventObject(
+      object.kind === "namespace" ? { ...object, namespace: undefined } : object,
+    ),
     namespace: object.namespace ?? null,
     details: [...details],
     index: key === undefined && by === "log" ? index : null,

@@ -20,12 +20,12 @@ export class AuditRecorder implements StoreWitness {
     if (entry.after.index <= this.journal.lastIndex) return;
     const now = this.#clock.now();
     const timeMs = entry.atMs ?? now;
-    if (timeMs >= now - auditLimits.keepMs)
+    if (timeMs >= now - auditLimits.retentionMs)
       this.journal.record(deriveAuditEvents(entry, { timeMs }));
   }
 
   restored(_before: ClusterState, after: ClusterState): void {
-    this.journal.leap(after.index);
+    this.journal.skipTo(after.index);
     this.onGap();
   }
 

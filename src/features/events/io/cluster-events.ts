@@ -8,13 +8,13 @@ import { fanOut } from "../../../transport/index.ts";
 import {
   type ClusterEvent,
   type EventSelection,
-  type Gap,
-  identityOf,
-  isSelected,
+  eventIdOf,
+  type JournalGap,
+  matchesEventSelection,
   maxSelectedEvents,
   NewestEvents,
 } from "../index.ts";
-import { type EventAnswer, type FetchEvents, serveEvents } from "./event-exchange.ts";
+import { type FetchEvents, type PeerEventsResponse, serveEvents } from "./event-exchange.ts";
 import type { EventJournal } from "./event-journal.ts";
 
 export type ClusterEventsOptions = Pick<
@@ -25,7 +25,7 @@ export type ClusterEventsOptions = Pick<
 };
 
 /** Events in order, and the unreachable nodes whose observed events are missing. */
-export type EventsFound = {
+export type EventBatch = {
   readonly events: readonly ClusterEvent[];
   readonly unreachable: readonly string[];
   /** Whether older events were omitted. */
@@ -33,14 +33,14 @@ export type EventsFound = {
 };
 
 /** A node that takes longer is reported as unreachable. */
-const askMs = 3_000;
+const nodeTimeoutMs = 3_000;
 /** Covers the requests to all nodes. */
-const askAllMs = 8_000;
-const maxAskedAtOnce = 16;
+const totalTimeoutMs = 8_000;
+const maxConcurrentRequests = 16;
 /** Changes within this time are sent as one batch. */
-const gatherMs = 100;
+const batchMs = 100;
 /** How soon a subscription retries unreachable nodes. */
-const askAgainMs = 2_000;
+const retryMs = 2_000;
 /** How many event ids a subscription keeps for deduplication. */
 const maxRemembered = 5_000;
 
@@ -48,15 +48,15 @@ const maxRemembered = 5_000;
 type Cursor = { readonly sequence: number; readonly sinceMs: number };
 
 /** The state of a subscription between polls. */
-type Following = {
+type Subscription = {
   /** The client's filter without its limit, which applies only to the initial batch. */
   readonly selection: EventSelection;
   /** Wall-clock time at which the initial batch begins. */
   readonly fromMs: number;
   readonly cursors: Map<NodeId, Cursor>;
   /** Per unreachable node, the monotonic time of the next attempt. */
-  readonly restsUntilMs: Map<NodeId, number>;
-  gaps: readonly Gap[];
+  readonly retryAtMs: Map<NodeId, number>;
+  gaps: readonly JournalGap[];
 };
 
 /** Reads committed events from the local journal, and fetches observed events from each peer. */
@@ -69,12 +69,12 @@ export class ClusterEvents {
     this.#fetch = serveEvents(options, options.journal);
   }
 
-  async list(selection: EventSelection, { signal }: Abortable): Promise<EventsFound> {
+  async list(selection: EventSelection, { signal }: Abortable): Promise<EventBatch> {
     return (await this.#collect(selection, { signal })).found;
   }
 
   /** Yields the stored events, then batches of new ones, until `signal` aborts. */
-  async *follow(selection: EventSelection, { signal }: Abortable): AsyncIterable<EventsFound> {
+  async *follow(selection: EventSelection, { signal }: Abortable): AsyncIterable<EventBatch> {
     const { journal, observations, clock } = this.#options;
     const wakeup = new Wakeup();
     const wake = () => wakeup.wake();
@@ -83,33 +83,35 @@ export class ClusterEvents {
       let position = journal.position.get();
       const { gaps } = journal;
       const { found, cursors } = await this.#collect(selection, { signal });
-      const following: Following = {
+      const subscription: Subscription = {
         selection: { ...selection, limit: maxSelectedEvents },
         fromMs: (found.isCut ? found.events[0]?.timeMs : undefined) ?? selection.sinceMs,
         cursors,
-        restsUntilMs: new Map(),
+        retryAtMs: new Map(),
         gaps,
       };
-      const told = new Set(found.events.map(identityOf));
+      const sentIds = new Set(found.events.map(eventIdOf));
       let missing = new Set(found.unreachable);
       yield found;
       while (!signal.aborted) {
-        await wakeup.wait(clock, { atMostMs: askAgainMs, signal });
-        await clock.sleep(gatherMs, { signal });
+        await wakeup.wait(clock, { atMostMs: retryMs, signal });
+        await clock.sleep(batchMs, { signal });
         wakeup.reset();
         const newest = new NewestEvents(maxSelectedEvents);
         const next = journal.position.get();
-        for await (const event of this.#ownAfter(position, { signal })) newest.add(event);
+        for await (const event of this.#readLocalAfter(position, { signal })) newest.add(event);
         position = next;
-        const unreachable = await this.#askForMore(following, newest, signal);
+        const unreachable = await this.#pollPeers(subscription, newest, signal);
         const events = newest
           .list()
-          .filter((event) => isSelected(event, selection) && !told.has(identityOf(event)));
-        remember(told, events);
-        const news = unreachable.filter((name) => !missing.has(name));
+          .filter(
+            (event) => matchesEventSelection(event, selection) && !sentIds.has(eventIdOf(event)),
+          );
+        remember(sentIds, events);
+        const newlyUnreachable = unreachable.filter((name) => !missing.has(name));
         missing = new Set(unreachable);
-        if (events.length > 0 || news.length > 0) {
-          yield { events, unreachable: news, isCut: newest.isCut };
+        if (events.length > 0 || newlyUnreachable.length > 0) {
+          yield { events, unreachable: newlyUnreachable, isCut: newest.isCut };
         }
       }
     } catch (error) {
@@ -122,39 +124,39 @@ export class ClusterEvents {
   async #collect(
     selection: EventSelection,
     { signal }: Abortable,
-  ): Promise<{ readonly found: EventsFound; readonly cursors: Map<NodeId, Cursor> }> {
+  ): Promise<{ readonly found: EventBatch; readonly cursors: Map<NodeId, Cursor> }> {
     const { journal, clock } = this.#options;
     const { sinceMs } = selection;
     const newest = new NewestEvents(selection.limit);
     const cursors = new Map<NodeId, Cursor>();
     let isCut = false;
     const gaps = journal.gaps.filter(({ atMs }) => atMs >= sinceMs);
-    const asked = this.#askAll(
-      this.#others(),
-      async (node, limited) => {
+    const peerQueries = this.#queryAll(
+      this.#peers(),
+      async (node, callOptions) => {
         const cursor = { sequence: -1, sinceMs };
-        const answer = await this.#fetch(node, { selection, ...cursor, gaps }, limited);
-        for (const event of answer.events) newest.add(event);
-        cursors.set(node, cursorAfter(cursor, answer, clock.now()));
-        isCut ||= answer.isCut;
+        const response = await this.#fetch(node, { selection, ...cursor, gaps }, callOptions);
+        for (const event of response.events) newest.add(event);
+        cursors.set(node, advanceCursor(cursor, response, clock.now()));
+        isCut ||= response.isCut;
       },
       signal,
     );
     // Counts the peers' results too: newer events there shorten the local read.
-    const isEnough = () => newest.stopsHere();
-    const readOwn = async () => {
+    const isEnough = () => newest.truncateIfFull();
+    const readLocal = async () => {
       for await (const event of journal.read(sinceMs, { isEnough, signal })) {
-        if (isSelected(event, selection)) newest.add(event);
+        if (matchesEventSelection(event, selection)) newest.add(event);
       }
     };
     // Awaited together, because an abort rejects both and an unhandled rejection ends the process.
-    const [unreachable] = await Promise.all([asked, readOwn()]);
+    const [unreachable] = await Promise.all([peerQueries, readLocal()]);
     const found = { events: newest.list(), unreachable, isCut: isCut || newest.isCut };
     return { found, cursors };
   }
 
   /** Yields the local events after a position, from disk if they have left the cache. */
-  async *#ownAfter(position: number, { signal }: Abortable): AsyncIterable<ClusterEvent> {
+  async *#readLocalAfter(position: number, { signal }: Abortable): AsyncIterable<ClusterEvent> {
     const { journal, clock } = this.#options;
     const added = journal.after(position);
     if (added !== undefined) yield* added;
@@ -165,48 +167,48 @@ export class ClusterEvents {
    * Polls the peers that report new events, or all peers if this node has a new gap. Returns the
    * names of the unreachable ones.
    */
-  async #askForMore(
-    following: Following,
+  async #pollPeers(
+    subscription: Subscription,
     newest: NewestEvents,
     signal: AbortSignal,
   ): Promise<readonly string[]> {
     const { journal, state, observations, clock } = this.#options;
-    const { selection, fromMs, cursors, restsUntilMs } = following;
+    const { selection, fromMs, cursors, retryAtMs } = subscription;
     const { reports } = observations.get();
-    const gaps = journal.gaps.filter((gap) => !following.gaps.includes(gap));
-    following.gaps = journal.gaps;
-    const nodes = this.#others().filter((node) => {
+    const gaps = journal.gaps.filter((gap) => !subscription.gaps.includes(gap));
+    subscription.gaps = journal.gaps;
+    const nodes = this.#peers().filter((node) => {
       const known = cursors.get(node);
       const head = reports.get(node)?.eventsHead ?? -1;
       const isBehind = known === undefined || head > known.sequence || gaps.length > 0;
-      return isBehind || !this.#mayAnswer(node);
+      return isBehind || !this.#mayBeReachable(node);
     });
-    const isResting = (node: NodeId) => (restsUntilMs.get(node) ?? 0) > clock.monotonic();
-    const resting = nodes.filter(isResting).map((node) => nodeName(state.get(), node));
-    const missing = await this.#askAll(
-      nodes.filter((node) => !isResting(node)),
-      async (node, limited) => {
+    const isBackingOff = (node: NodeId) => (retryAtMs.get(node) ?? 0) > clock.monotonic();
+    const backingOff = nodes.filter(isBackingOff).map((node) => nodeName(state.get(), node));
+    const missing = await this.#queryAll(
+      nodes.filter((node) => !isBackingOff(node)),
+      async (node, callOptions) => {
         const cursor = cursors.get(node) ?? { sequence: -1, sinceMs: fromMs };
         // Cleared on success.
-        restsUntilMs.set(node, clock.monotonic() + askAgainMs);
+        retryAtMs.set(node, clock.monotonic() + retryMs);
         const sinceMs = gaps.length > 0 ? fromMs : cursor.sinceMs;
-        const question = { selection, sequence: cursor.sequence, sinceMs, gaps };
-        const answer = await this.#fetch(node, question, limited);
-        restsUntilMs.delete(node);
-        for (const event of answer.events) newest.add(event);
-        cursors.set(node, cursorAfter(cursor, answer, clock.now()));
+        const request = { selection, sequence: cursor.sequence, sinceMs, gaps };
+        const response = await this.#fetch(node, request, callOptions);
+        retryAtMs.delete(node);
+        for (const event of response.events) newest.add(event);
+        cursors.set(node, advanceCursor(cursor, response, clock.now()));
       },
       signal,
     );
-    return [...missing, ...resting];
+    return [...missing, ...backingOff];
   }
 
-  #others(): readonly NodeId[] {
+  #peers(): readonly NodeId[] {
     const { self, state } = this.#options;
     return [...state.get().nodes.keys()].filter((node) => node !== self);
   }
 
-  #mayAnswer(node: NodeId): boolean {
+  #mayBeReachable(node: NodeId): boolean {
     const status = memberStatus(this.#options.observations.get(), node);
     return status === "alive" || status === "suspect";
   }
@@ -215,20 +217,20 @@ export class ClusterEvents {
    * Queries nodes with bounded concurrency and one deadline. Returns the names of the unreachable
    * ones.
    */
-  async #askAll(
+  async #queryAll(
     nodes: readonly NodeId[],
-    ask: (node: NodeId, options: Abortable) => Promise<void>,
+    query: (node: NodeId, options: Abortable) => Promise<void>,
     signal: AbortSignal,
   ): Promise<readonly string[]> {
     const { state, clock, logger } = this.#options;
-    using all = deadline(clock, { timeoutMs: askAllMs, signal });
-    const reachable = nodes.filter((node) => this.#mayAnswer(node));
-    const missing = nodes.filter((node) => !this.#mayAnswer(node));
-    const { failures } = await fanOut(reachable, ask, {
+    using all = deadline(clock, { timeoutMs: totalTimeoutMs, signal });
+    const reachable = nodes.filter((node) => this.#mayBeReachable(node));
+    const missing = nodes.filter((node) => !this.#mayBeReachable(node));
+    const { failures } = await fanOut(reachable, query, {
       clock,
       signal: all.signal,
-      timeoutMs: askMs,
-      concurrency: maxAskedAtOnce,
+      timeoutMs: nodeTimeoutMs,
+      concurrency: maxConcurrentRequests,
     });
     for (const [node, error] of failures) {
       logger.debug({ node, error: messageOf(error) }, "cannot fetch events");
@@ -242,17 +244,17 @@ export class ClusterEvents {
 /** How far back a subscription reads when it has fallen behind the cache. */
 const catchUpMs = 60_000;
 
-function cursorAfter(before: Cursor, { head, events }: EventAnswer, now: number): Cursor {
+function advanceCursor(before: Cursor, { head, events }: PeerEventsResponse, now: number): Cursor {
   // The overlap allows for clock skew. Duplicates are filtered later.
   const newestMs = events.at(-1)?.timeMs ?? before.sinceMs;
   const sinceMs = Math.min(Math.max(before.sinceMs, newestMs - catchUpMs), now);
   return { sequence: Math.max(before.sequence, head), sinceMs };
 }
 
-function remember(told: Set<string>, events: readonly ClusterEvent[]): void {
-  for (const event of events) told.add(identityOf(event));
-  for (const identity of told) {
-    if (told.size <= maxRemembered) return;
-    told.delete(identity);
+function remember(sentIds: Set<string>, events: readonly ClusterEvent[]): void {
+  for (const event of events) sentIds.add(eventIdOf(event));
+  for (const identity of sentIds) {
+    if (sentIds.size <= maxRemembered) return;
+    sentIds.delete(identity);
   }
 }

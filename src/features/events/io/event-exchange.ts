@@ -7,10 +7,10 @@ import { type RpcHost, serveStream, streamProtocol } from "../../../transport/in
 import {
   type ClusterEvent,
   type EventSelection,
-  isSelected,
+  matchesEventSelection,
   maxSelectedEvents,
   NewestEvents,
-  readEvent,
+  parseEvent,
 } from "../index.ts";
 import type { EventJournal } from "./event-journal.ts";
 
@@ -20,7 +20,7 @@ const eventsPerFrame = 200;
 const texts = z.array(z.string().max(300)).max(100);
 const index = z.int().nonnegative();
 
-const questionSchema = z.object({
+const requestSchema = z.object({
   sinceMs: z.number(),
   untilMs: z.number().optional(),
   namespace: z.string().max(300).optional(),
@@ -40,25 +40,25 @@ const frameSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("end"), head: index, isCut: z.boolean() }),
 ]);
 
-type Question = EventSelection & Pick<z.infer<typeof questionSchema>, "sequence" | "gaps">;
+type WireRequest = EventSelection & Pick<z.infer<typeof requestSchema>, "sequence" | "gaps">;
 type Frame = z.infer<typeof frameSchema>;
 
-export const eventsProtocol = streamProtocol<Question, Frame>({
+export const eventsProtocol = streamProtocol<WireRequest, Frame>({
   id: "/skein/events/1",
-  request: questionSchema,
+  request: requestSchema,
   response: frameSchema,
   handlerTimeoutMs: 10_000,
   maxConcurrent: 16,
 });
 
-type EventQuestion = {
+type EventsRequest = {
   readonly selection: EventSelection;
   readonly sequence: number;
   readonly sinceMs: number;
-  readonly gaps: Question["gaps"];
+  readonly gaps: WireRequest["gaps"];
 };
 
-export type EventAnswer = {
+export type PeerEventsResponse = {
   readonly events: readonly ClusterEvent[];
   /** The sequence number of the peer's latest observed event. */
   readonly head: number;
@@ -67,22 +67,22 @@ export type EventAnswer = {
 
 export type FetchEvents = (
   node: NodeId,
-  question: EventQuestion,
+  request: EventsRequest,
   options: Abortable,
-) => Promise<EventAnswer>;
+) => Promise<PeerEventsResponse>;
 
 /** Serves this node's events, and returns the client for those that only another node has. */
 export function serveEvents(host: RpcHost, journal: EventJournal): FetchEvents {
   const { self } = host.network;
-  const call = serveStream(host, eventsProtocol, async function* (question, { signal }) {
+  const call = serveStream(host, eventsProtocol, async function* (request, { signal }) {
     const head = journal.head.get();
-    const newest = new NewestEvents(question.limit);
-    const { sequence, gaps } = question;
-    const atHand = gaps.length === 0 ? journal.seenAfter(sequence) : undefined;
-    const isEnough = () => newest.stopsHere();
-    for await (const event of atHand ?? journal.read(question.sinceMs, { isEnough, signal })) {
-      const isWanted = isExpected(event, self, gaps) && isSelected(event, question);
-      if (isWanted && (event.by === "log" || event.sequence > sequence)) newest.add(event);
+    const newest = new NewestEvents(request.limit);
+    const { sequence, gaps } = request;
+    const cached = gaps.length === 0 ? journal.observedAfter(sequence) : undefined;
+    const isEnough = () => newest.truncateIfFull();
+    for await (const event of cached ?? journal.read(request.sinceMs, { isEnough, signal })) {
+      const matches = isExpected(event, self, gaps) && matchesEventSelection(event, request);
+      if (matches && (event.by === "log" || event.sequence > sequence)) newest.add(event);
     }
     const events = newest.list();
     for (let from = 0; from < events.length; from += eventsPerFrame) {
@@ -92,12 +92,12 @@ export function serveEvents(host: RpcHost, journal: EventJournal): FetchEvents {
   });
 
   return async (node, { selection, sequence, sinceMs, gaps }, options) => {
-    const question = { ...selection, sinceMs, sequence, gaps: gaps.slice(-64) };
+    const request = { ...selection, sinceMs, sequence, gaps: gaps.slice(-64) };
     const events: ClusterEvent[] = [];
-    for await (const frame of call(node, question, options)) {
+    for await (const frame of call(node, request, options)) {
       if (frame.kind === "end") return { events, head: frame.head, isCut: frame.isCut };
       for (const value of frame.events) {
-        const event = readEvent(value);
+        const event = parseEvent(value);
         // A peer may send only its own observed events, and committed events in the requested gaps.
         if (event !== undefined && isExpected(event, node, gaps)) events.push(event);
       }
@@ -107,6 +107,6 @@ export function serveEvents(host: RpcHost, journal: EventJournal): FetchEvents {
   };
 }
 
-function isExpected({ by, index: at }: ClusterEvent, node: NodeId, gaps: Question["gaps"]) {
+function isExpected({ by, index: at }: ClusterEvent, node: NodeId, gaps: WireRequest["gaps"]) {
   return by === "log" ? gaps.some(({ from, to }) => at >= from && at <= to) : by === node;
 }

@@ -11,17 +11,17 @@ import {
   type ReadableCell,
 } from "../../../lib/index.ts";
 import { syncDirectory, syncEntries } from "../../../lib/io/atomic-file.ts";
-import { type ClusterEvent, clusterObject, type EventDraft, eventOf } from "../event.ts";
+import { type ClusterEvent, clusterObject, createEvent, type EventDraft } from "../event.ts";
 import {
   defaultJournalLimits,
   filesToDrop,
-  type Gap,
   type JournalFile,
+  type JournalGap,
   type JournalLimits,
 } from "../journal-limits.ts";
-import { filePath, readRecords } from "./journal-files.ts";
+import { journalFilePath, readRecords } from "./journal-files.ts";
 import { encodeLine, type JournalRecord } from "./journal-line.ts";
-import { loadJournal, noteEvent } from "./journal-load.ts";
+import { countEvent, loadJournal } from "./journal-load.ts";
 
 export type EventJournalOptions = {
   readonly directory: string;
@@ -34,7 +34,7 @@ export type EventJournalOptions = {
 };
 
 /** A line in the write queue. `atMs` is set for events. */
-type Waiting = { readonly line: string; readonly atMs?: number };
+type QueuedLine = { readonly line: string; readonly atMs?: number };
 
 /** Opens the journal in a directory, truncating a line that a crash left incomplete. */
 export async function openEventJournal(options: EventJournalOptions): Promise<EventJournal> {
@@ -55,11 +55,11 @@ export class EventJournal implements AsyncDisposable {
   #files: JournalFile[] = [];
   #handle: FileHandle | undefined;
   #recent: ClusterEvent[] = [];
-  #gaps: Gap[] = [];
+  #gaps: JournalGap[] = [];
   #lastIndex = 0;
   #headAtOpen = 0;
-  #waiting: Waiting[] = [];
-  #waitingBytes = 0;
+  #queue: QueuedLine[] = [];
+  #queuedBytes = 0;
   #lost = 0;
   #writing: Promise<void> | undefined;
 
@@ -83,7 +83,7 @@ export class EventJournal implements AsyncDisposable {
     return this.#position;
   }
 
-  get gaps(): readonly Gap[] {
+  get gaps(): readonly JournalGap[] {
     return this.#gaps;
   }
 
@@ -112,7 +112,7 @@ export class EventJournal implements AsyncDisposable {
     for (const draft of drafts) {
       // Based on the clock, so that numbers are not reused after a crash loses the latest events.
       sequence = Math.max(sequence + 1, timeMs);
-      this.#add(eventOf(draft, { by: self, sequence, index, timeMs }));
+      this.#add(createEvent(draft, { by: self, sequence, index, timeMs }));
     }
     this.#head.set(sequence);
   }
@@ -125,7 +125,7 @@ export class EventJournal implements AsyncDisposable {
   }
 
   /** Records a gap after a snapshot moved the state to `index`. Its events must come from peers. */
-  leap(index: number): void {
+  skipTo(index: number): void {
     if (index <= this.#lastIndex) return;
     const gap = { from: this.#lastIndex + 1, to: index, atMs: this.#options.clock.now() };
     this.#gaps = [...this.#gaps, gap].slice(-this.#limits.maxGaps);
@@ -134,7 +134,7 @@ export class EventJournal implements AsyncDisposable {
   }
 
   /** Records that no more events can be fetched for a gap. */
-  close(gap: Gap): void {
+  closeGap(gap: JournalGap): void {
     this.#gaps = this.#gaps.filter((each) => each !== gap);
     this.#write({ kind: "closed", gap });
   }
@@ -147,13 +147,13 @@ export class EventJournal implements AsyncDisposable {
   }
 
   /** Returns the observed events after a sequence number, or undefined if some are not cached. */
-  seenAfter(sequence: number): readonly ClusterEvent[] | undefined {
+  observedAfter(sequence: number): readonly ClusterEvent[] | undefined {
     if (sequence >= this.#head.get()) return [];
     const own = this.#recent.filter(({ by }) => by !== "log");
     const reachesBack = (own[0]?.sequence ?? sequence + 1) <= sequence;
     // The cache has evicted nothing, and no event from before the journal was opened is requested.
-    const isWhole = this.#recent.length === this.#position.get() && sequence >= this.#headAtOpen;
-    if (!reachesBack && !isWhole) return undefined;
+    const isComplete = this.#recent.length === this.#position.get() && sequence >= this.#headAtOpen;
+    if (!reachesBack && !isComplete) return undefined;
     return own.filter((event) => event.sequence > sequence);
   }
 
@@ -207,12 +207,12 @@ export class EventJournal implements AsyncDisposable {
 
   #write(record: JournalRecord): void {
     const line = encodeLine(record);
-    if (this.#waitingBytes + line.length > this.#limits.maxWaitingBytes) {
+    if (this.#queuedBytes + line.length > this.#limits.maxQueuedBytes) {
       this.#lost += 1;
       return;
     }
-    this.#waiting.push(record.kind === "event" ? { line, atMs: record.event.timeMs } : { line });
-    this.#waitingBytes += line.length;
+    this.#queue.push(record.kind === "event" ? { line, atMs: record.event.timeMs } : { line });
+    this.#queuedBytes += line.length;
     this.#writing ??= this.#drain().finally(() => {
       this.#writing = undefined;
     });
@@ -220,38 +220,38 @@ export class EventJournal implements AsyncDisposable {
 
   /** Writes the queue in batches. Never rejects. */
   async #drain(): Promise<void> {
-    while (this.#waiting.length > 0) {
-      const waiting = this.#waiting.splice(0);
-      this.#waitingBytes = 0;
+    while (this.#queue.length > 0) {
+      const batch = this.#queue.splice(0);
+      this.#queuedBytes = 0;
       try {
-        await this.#append(waiting);
+        await this.#append(batch);
       } catch (error) {
-        this.#lost += waiting.length;
+        this.#lost += batch.length;
         this.#options.logger.warn({ error: messageOf(error) }, "cannot write events");
         await this.#handle?.close().catch(() => undefined);
         this.#handle = undefined;
         return;
       }
       // Reported only when the queue is empty, so that the report is not dropped too.
-      if (this.#lost > 0 && this.#waiting.length === 0) this.#tellLoss();
+      if (this.#lost > 0 && this.#queue.length === 0) this.#reportLoss();
     }
   }
 
-  async #append(waiting: readonly Waiting[]): Promise<void> {
+  async #append(batch: readonly QueuedLine[]): Promise<void> {
     const file = this.#current();
     this.#handle ??= await open(this.#pathOf(file.number), "a", 0o600);
-    const text = waiting.map(({ line }) => line).join("");
+    const text = batch.map(({ line }) => line).join("");
     await this.#handle.appendFile(text);
     file.bytes += Buffer.byteLength(text);
-    for (const { atMs } of waiting) if (atMs !== undefined) noteEvent(file, atMs);
-    if (this.#options.isDurable && waiting.some(({ atMs }) => atMs !== undefined)) {
+    for (const { atMs } of batch) if (atMs !== undefined) countEvent(file, atMs);
+    if (this.#options.isDurable && batch.some(({ atMs }) => atMs !== undefined)) {
       await syncEntries([this.#pathOf(file.number)]);
       await syncDirectory(this.#options.directory);
     }
-    if (file.bytes >= this.#limits.fileBytes) await this.#beginFile(file.number + 1);
+    if (file.bytes >= this.#limits.fileBytes) await this.#rotate(file.number + 1);
   }
 
-  #tellLoss(): void {
+  #reportLoss(): void {
     const message = `${this.#lost} events could not be written and were dropped.`;
     this.#lost = 0;
     this.observe([{ reason: "EventsLost", object: clusterObject, message }], {
@@ -267,7 +267,7 @@ export class EventJournal implements AsyncDisposable {
     return first;
   }
 
-  async #beginFile(number: number): Promise<void> {
+  async #rotate(number: number): Promise<void> {
     await this.#handle?.close();
     this.#handle = undefined;
     this.#files.push({ number, bytes: 0, events: 0, newestMs: 0 });
@@ -279,7 +279,7 @@ export class EventJournal implements AsyncDisposable {
 
   async #dropOld(): Promise<void> {
     const now = this.#options.clock.now();
-    this.#gaps = this.#gaps.filter(({ atMs }) => atMs >= now - this.#limits.keepMs);
+    this.#gaps = this.#gaps.filter(({ atMs }) => atMs >= now - this.#limits.retentionMs);
     const dropped = filesToDrop(this.#files, this.#limits, now);
     this.#files = this.#files.filter((file) => !dropped.includes(file));
     for (const { number } of dropped) await rm(this.#pathOf(number), { force: true });
@@ -296,6 +296,6 @@ export class EventJournal implements AsyncDisposable {
   }
 
   #pathOf(number: number): string {
-    return filePath(this.#options.directory, number);
+    return journalFilePath(this.#options.directory, number);
   }
 }

@@ -11,16 +11,16 @@ import {
 import type { NodeContext } from "../../../node/context.ts";
 import type { Explanations } from "../../../scheduler/index.ts";
 import {
-  aboutTask,
-  agreedEvents,
   defaultJournalLimits,
+  deriveCommittedEvents,
   type EventDraft,
-  logStatusEvents,
-  type MemberBelief,
   MemberWatch,
   nodeObject,
+  type ObservedMember,
   PendingWatch,
   quorumEvent,
+  raftStatusEvents,
+  taskEventFields,
   taskStatusEvents,
 } from "../index.ts";
 import type { EventJournal } from "./event-journal.ts";
@@ -33,18 +33,18 @@ type RecorderOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
 };
 
 /** The sources of observed events. */
-type Watched = {
+type ObservedSources = {
   readonly statuses: ReadableCell<readonly TaskStatus[]>;
-  readonly members: ReadableCell<ReadonlyMap<NodeId, MemberBelief>>;
+  readonly members: ReadableCell<ReadonlyMap<NodeId, ObservedMember>>;
   readonly log: ReadableCell<LogStatus>;
   readonly explanations: ReadableCell<Explanations>;
   readonly isUpgrading?: (node: NodeId) => boolean;
 };
 
 /** Keeps a leader election from being reported as a lost quorum. */
-const quorumPatienceMs = 3_000;
+const quorumGraceMs = 3_000;
 /** A starting daemon has no quorum until it has found its peers. */
-const startPatienceMs = 15_000;
+const startupGraceMs = 15_000;
 
 export class EventRecorder {
   readonly journal: EventJournal;
@@ -63,18 +63,20 @@ export class EventRecorder {
     this.journal.observe(drafts, { index: this.#options.state.get().index });
   }
 
-  applied({ before, after, command, atMs, asker }: AppliedEntry): void {
+  applied({ before, after, command, atMs, asker: actor }: AppliedEntry): void {
     // After a restart, the Raft log is replayed from the last snapshot.
     if (after.index <= this.journal.lastIndex) return;
     const now = this.#options.clock.now();
     const timeMs = atMs ?? ("nowMs" in command ? command.nowMs : now);
     // A new node replays old entries. Skip those that are already past retention.
-    if (timeMs < now - defaultJournalLimits.keepMs) return;
-    this.journal.record(agreedEvents({ before, after, command }, { timeMs, asker }));
+    if (timeMs < now - defaultJournalLimits.retentionMs) return;
+    this.journal.record(
+      deriveCommittedEvents({ before, after, command }, { timeMs, asker: actor }),
+    );
   }
 
   restored(_before: ClusterState, after: ClusterState): void {
-    this.journal.leap(after.index);
+    this.journal.skipTo(after.index);
   }
 
   snapshotTaken(index: number): void {
@@ -82,17 +84,17 @@ export class EventRecorder {
   }
 
   /** Starts recording observed changes. Returns a function that stops it. */
-  watch(watched: Watched): () => void {
-    const { statuses, log, explanations } = watched;
+  watch(sources: ObservedSources): () => void {
+    const { statuses, log, explanations } = sources;
     const stops = [
       this.#watchTasks(statuses),
-      this.#watchMembers(watched),
-      this.#watchLog(log),
+      this.#watchMembers(sources),
+      this.#watchRaft(log),
       this.#watchQuorum(log),
       this.#watchPending(explanations),
     ];
     const { self, version } = this.#options;
-    const state = this.#known();
+    const state = this.#stateWithSelf();
     const node = nodeName(state, self);
     const message = `Skein ${version} started on ${node}.`;
     this.note({ reason: "DaemonStarted", object: nodeObject(state, self), node, message });
@@ -102,88 +104,89 @@ export class EventRecorder {
   }
 
   /** Returns the replicated state, with this node added if it is not in it yet. */
-  #known(): ClusterState {
+  #stateWithSelf(): ClusterState {
     const { self, name, state } = this.#options;
-    const agreed = state.get();
-    if (agreed.nodes.has(self)) return agreed;
+    const committed = state.get();
+    if (committed.nodes.has(self)) return committed;
     const own = { id: self, name, address: "", labels: {}, admittedAtMs: 0 };
-    const nodes = new Map(agreed.nodes).set(self, { ...own, eligibility: "active" });
-    return { ...agreed, nodes };
+    const nodes = new Map(committed.nodes).set(self, { ...own, eligibility: "active" });
+    return { ...committed, nodes };
   }
 
   #watchTasks(statuses: ReadableCell<readonly TaskStatus[]>): () => void {
     const { self, clock } = this.#options;
     const startedAtMs = clock.now();
     let before: readonly TaskStatus[] = [];
-    const look = () => {
+    const check = () => {
       const after = statuses.get();
-      const state = this.#known();
+      const state = this.#stateWithSelf();
       const node = nodeName(state, self);
-      const about = (id: TaskStatus["taskId"]) => ({ ...aboutTask(state, id), node });
-      this.note(...taskStatusEvents(before, after, about, { startedAtMs }));
+      const fieldsFor = (id: TaskStatus["taskId"]) => ({ ...taskEventFields(state, id), node });
+      this.note(...taskStatusEvents(before, after, fieldsFor, { startedAtMs }));
       before = after;
     };
-    look();
-    return statuses.subscribe(look);
+    check();
+    return statuses.subscribe(check);
   }
 
-  #watchMembers({ members, log, isUpgrading }: Watched): () => void {
+  #watchMembers({ members, log, isUpgrading }: ObservedSources): () => void {
     const { self } = this.#options;
     const watch = new MemberWatch(self, members.get());
     return members.subscribe(() => {
-      const drafts = watch.changes(members.get(), this.#known(), isUpgrading);
+      const drafts = watch.changes(members.get(), this.#stateWithSelf(), isUpgrading);
       const { voters, hasQuorum } = log.get();
       // Only voters record what every node sees, unless this node has no quorum.
-      const isTeller = voters.includes(self) || !hasQuorum;
-      this.note(...drafts.filter(({ key }) => isTeller || key === undefined));
+      const isReporter = voters.includes(self) || !hasQuorum;
+      this.note(...drafts.filter(({ key }) => isReporter || key === undefined));
     });
   }
 
-  #watchLog(log: ReadableCell<LogStatus>): () => void {
+  #watchRaft(log: ReadableCell<LogStatus>): () => void {
     const { self } = this.#options;
     let before: LogStatus | undefined;
-    const look = () => {
+    const check = () => {
       const after = log.get();
       // The gap between two leaders is not an event.
       if (after.leader === undefined) return;
       const { voters } = after;
       // A leader elected before this daemon started was recorded by the other voters.
-      const isNews = before !== undefined || after.leader === self;
-      const known = before ?? { leader: undefined, term: 0, voters };
-      if (isNews) this.note(...logStatusEvents(known, after, { self, state: this.#known() }));
+      const isNew = before !== undefined || after.leader === self;
+      const previous = before ?? { leader: undefined, term: 0, voters };
+      if (isNew)
+        this.note(...raftStatusEvents(previous, after, { self, state: this.#stateWithSelf() }));
       before = after;
     };
-    look();
-    return log.subscribe(look);
+    check();
+    return log.subscribe(check);
   }
 
   #watchQuorum(log: ReadableCell<LogStatus>): () => void {
     const { self, clock } = this.#options;
-    let told: boolean | undefined;
+    let reported: boolean | undefined;
     let waiting: AbortController | undefined;
-    const tell = (hasQuorum: boolean) => {
-      if (told !== undefined || !hasQuorum) {
-        this.note(quorumEvent(hasQuorum, { self, state: this.#known() }));
+    const report = (hasQuorum: boolean) => {
+      if (reported !== undefined || !hasQuorum) {
+        this.note(quorumEvent(hasQuorum, { self, state: this.#stateWithSelf() }));
       }
-      told = hasQuorum;
+      reported = hasQuorum;
     };
-    const look = () => {
+    const check = () => {
       const { hasQuorum } = log.get();
       if (hasQuorum) {
         waiting?.abort();
         waiting = undefined;
-        if (told !== true) tell(true);
-      } else if (told !== false && waiting === undefined) {
+        if (reported !== true) report(true);
+      } else if (reported !== false && waiting === undefined) {
         waiting = new AbortController();
-        const patienceMs = told === undefined ? startPatienceMs : quorumPatienceMs;
-        clock.sleep(patienceMs, { signal: waiting.signal }).then(
-          () => tell(false),
+        const graceMs = reported === undefined ? startupGraceMs : quorumGraceMs;
+        clock.sleep(graceMs, { signal: waiting.signal }).then(
+          () => report(false),
           () => undefined,
         );
       }
     };
-    look();
-    const stop = log.subscribe(look);
+    check();
+    const stop = log.subscribe(check);
     return () => {
       stop();
       waiting?.abort();

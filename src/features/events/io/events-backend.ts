@@ -16,51 +16,51 @@ import type { EventsBackend } from "../event-handlers.ts";
 import {
   type ClusterEvent,
   type EventObject,
+  eventIdOf,
   eventReasons,
-  identityOf,
-  isNamed,
-  isWithin,
+  formatEventObject,
+  isInNamespaces,
+  matchesObjectName,
   maxSelectedEvents,
   nodeObject,
-  objectText,
-  pastOf,
-  placedEvent,
+  reconstructPastState,
+  reconstructPlacedEvent,
   serviceObject,
   taskObject,
 } from "../index.ts";
-import type { ClusterEvents, EventsFound } from "./cluster-events.ts";
+import type { ClusterEvents, EventBatch } from "./cluster-events.ts";
 
 /** The number of events shown per task or service in a view of the past. */
 const maxShownEvents = 20;
 
-export function eventsBackend({
+export function createEventsBackend({
   events,
   state,
 }: Pick<NodeContext, "state"> & {
   readonly events: Pick<ClusterEvents, "list" | "follow">;
 }): EventsBackend {
-  async function* follow(...wanted: Parameters<ClusterEvents["follow"]>) {
-    for await (const found of events.follow(...wanted)) yield eventsView(found);
+  async function* follow(...options: Parameters<ClusterEvents["follow"]>) {
+    for await (const found of events.follow(...options)) yield eventsView(found);
   }
 
   return {
-    events: async (query, wanted) => {
+    events: async (query, options) => {
       checkReasons(query.reasons);
-      const found = await events.list(query, wanted);
+      const found = await events.list(query, options);
       if (found.events.length === 0) {
         const past = { ...query, reasons: [], types: [], sinceMs: 0, limit: maxSelectedEvents };
         const unknown = query.objects.filter((name) => !isInState(state.get(), name, query.within));
-        const known = unknown.length === 0 ? [] : (await events.list(past, wanted)).events;
+        const known = unknown.length === 0 ? [] : (await events.list(past, options)).events;
         checkObjects(unknown, known);
       }
       return eventsView(found);
     },
     // Objects are not validated, since a followed object may not exist yet.
-    followEvents: (query, wanted) => {
+    followEvents: (query, options) => {
       checkReasons(query.reasons);
-      return follow(query, wanted);
+      return follow(query, options);
     },
-    whyThen: async ({ namespace, within, object, atMs }, wanted) => {
+    whyThen: async ({ namespace, within, object, atMs }, options) => {
       const selection = {
         namespace,
         within,
@@ -71,20 +71,20 @@ export function eventsBackend({
         untilMs: atMs,
         limit: maxSelectedEvents,
       };
-      const found = await events.list(selection, wanted);
-      const remembered = rememberedPlacings(state.get(), selection).filter((event) =>
-        isWithin(event.object, within),
+      const found = await events.list(selection, options);
+      const reconstructed = reconstructPlacements(state.get(), selection).filter((event) =>
+        isInNamespaces(event.object, within),
       );
       // A query for `web.1` does not match the events of `web`, so they are fetched separately.
-      const objects = othersOwning(found.events, object);
+      const objects = findOwningServices(found.events, object);
       const reasons = ["ServiceCreated", "ServiceRemoved"];
-      const lives =
+      const lifecycle =
         objects.length === 0
           ? []
-          : (await events.list({ ...selection, objects, reasons }, wanted)).events;
-      const known = withoutDoubles([...found.events, ...remembered, ...lives]);
-      const past = pastOf(known, atMs);
-      const service = past.service.filter((event) => isNamed(event.object, object));
+          : (await events.list({ ...selection, objects, reasons }, options)).events;
+      const known = dedupePlacements([...found.events, ...reconstructed, ...lifecycle]);
+      const past = reconstructPastState(known, atMs);
+      const service = past.service.filter((event) => matchesObjectName(event.object, object));
       if (past.tasks.length + past.pending.length + service.length === 0) {
         const what = `No events found for ${object} at ${timeText(atMs)}.`;
         throw new ApiError("not_found", `${what} See: skein events`);
@@ -107,10 +107,10 @@ export function eventsBackend({
           state: task.events.at(-1)?.reason ?? "",
           placedAt: timeText(task.placed.timeMs),
           index: task.placed.index,
-          events: lastOf(task.events),
+          events: abridge(task.events),
         })),
         pending: past.pending.map(eventView),
-        service: lastOf(service.filter((event) => event.object.namespace === only)),
+        service: abridge(service.filter((event) => event.object.namespace === only)),
         unreachable: [...found.unreachable],
       };
     },
@@ -120,11 +120,15 @@ export function eventsBackend({
 /**
  * Returns the services that own the tasks in these events, except one that was requested itself.
  */
-function othersOwning(events: readonly ClusterEvent[], asked: string): readonly string[] {
+function findOwningServices(events: readonly ClusterEvent[], requested: string): readonly string[] {
   const services = events.flatMap(({ object: { kind, namespace, service } }) =>
     kind === "task" && service !== undefined ? [{ kind: "service", namespace, name: service }] : [],
   );
-  return [...new Set(services.filter((each) => !isNamed(each, asked)).map(objectText))];
+  return [
+    ...new Set(
+      services.filter((each) => !matchesObjectName(each, requested)).map(formatEventObject),
+    ),
+  ];
 }
 
 function checkReasons(reasons: readonly string[]): void {
@@ -132,35 +136,36 @@ function checkReasons(reasons: readonly string[]): void {
   const names = new Set(known.map((each) => each.toLowerCase()));
   const wrong = reasons.find((each) => !names.has(each.toLowerCase()));
   if (wrong === undefined) return;
-  const meant = nearest(wrong, known);
+  const suggestion = nearest(wrong, known);
   const help =
-    meant === undefined ? `Valid reasons: ${known.join(", ")}` : `Did you mean ${meant}?`;
+    suggestion === undefined ? `Valid reasons: ${known.join(", ")}` : `Did you mean ${suggestion}?`;
   throw new ApiError("invalid", `Unknown event reason "${wrong}". ${help}`);
 }
 
 /** Rejects names that appear in no event either, since they are probably misspelled. */
 function checkObjects(names: readonly string[], past: readonly ClusterEvent[]): void {
-  const wrong = names.find((name) => !past.some(({ object }) => isNamed(object, name)));
+  const wrong = names.find((name) => !past.some(({ object }) => matchesObjectName(object, name)));
   if (wrong === undefined) return;
   const see = "See: skein ls, skein node ls";
   throw new ApiError("not_found", `No object or event matches "${wrong}". ${see}`);
 }
 
 function isInState(state: ClusterState, name: string, within?: readonly string[]): boolean {
-  const isMeant = (object: EventObject) => isNamed(object, name) && isWithin(object, within);
+  const matches = (object: EventObject) =>
+    matchesObjectName(object, name) && isInNamespaces(object, within);
   return (
     name === "cluster" ||
-    [...state.services.keys()].some((key) => isMeant(serviceObject(key))) ||
-    [...state.nodes.keys()].some((id) => isMeant(nodeObject(state, id))) ||
-    [...state.tasks.values()].some((task) => isMeant(taskObject(state, task)))
+    [...state.services.keys()].some((key) => matches(serviceObject(key))) ||
+    [...state.nodes.keys()].some((id) => matches(nodeObject(state, id))) ||
+    [...state.tasks.values()].some((task) => matches(taskObject(state, task)))
   );
 }
 
-const latelyMs = 86_400_000;
-const maxLately = 500;
+const recentWindowMs = 86_400_000;
+const maxRecentEvents = 500;
 
 /** Returns the last day's events of a service and its tasks, for `skein why`. */
-export async function lately(
+export async function listRecentEvents(
   events: ClusterEvents,
   service: ServiceKey,
   { now, signal }: { readonly now: number; readonly signal: AbortSignal },
@@ -169,23 +174,25 @@ export async function lately(
     objects: [service],
     reasons: [],
     types: [],
-    sinceMs: now - latelyMs,
-    limit: maxLately,
+    sinceMs: now - recentWindowMs,
+    limit: maxRecentEvents,
   };
   const view = eventsView(await events.list(selection, { signal }));
   return { events: view.events, unreachable: view.unreachable };
 }
 
 /** Reconstructs placement events from the state, for tasks older than the journal. */
-function rememberedPlacings(
+function reconstructPlacements(
   state: ClusterState,
-  selection: Parameters<typeof placedEvent>[2],
+  selection: Parameters<typeof reconstructPlacedEvent>[2],
 ): readonly ClusterEvent[] {
-  return [...state.tasks.values()].flatMap((task) => placedEvent(state, task, selection) ?? []);
+  return [...state.tasks.values()].flatMap(
+    (task) => reconstructPlacedEvent(state, task, selection) ?? [],
+  );
 }
 
 /** Keeps each task's first placement event, so a recorded one wins over a reconstructed one. */
-function withoutDoubles(events: readonly ClusterEvent[]): readonly ClusterEvent[] {
+function dedupePlacements(events: readonly ClusterEvent[]): readonly ClusterEvent[] {
   const placed = new Set<string>();
   return events.filter(({ reason, object: { id } }) => {
     if (id === undefined || (reason !== "Placed" && reason !== "Moved")) return true;
@@ -196,7 +203,7 @@ function withoutDoubles(events: readonly ClusterEvent[]): readonly ClusterEvent[
 }
 
 /** Keeps the first event and the most recent ones. */
-function lastOf(events: readonly ClusterEvent[]): EventView[] {
+function abridge(events: readonly ClusterEvent[]): EventView[] {
   const kept =
     events.length <= maxShownEvents
       ? events
@@ -204,18 +211,18 @@ function lastOf(events: readonly ClusterEvent[]): EventView[] {
   return kept.map(eventView);
 }
 
-function eventsView({ events, unreachable, isCut }: EventsFound): EventsView {
+function eventsView({ events, unreachable, isCut }: EventBatch): EventsView {
   return { events: events.map(eventView), unreachable: [...unreachable], isCut };
 }
 
 function eventView(event: ClusterEvent): EventView {
   const { object, timeMs, type, reason, node, message, revision, index, by } = event;
   return {
-    id: identityOf(event),
+    id: eventIdOf(event),
     time: timeText(timeMs),
     type,
     reason,
-    object: objectText(object),
+    object: formatEventObject(object),
     objectId: object.id ?? null,
     namespace: object.namespace ?? null,
     service: object.kind === "service" ? object.name : (object.service ?? null),
@@ -226,11 +233,11 @@ function eventView(event: ClusterEvent): EventView {
     isAgreed: by === "log",
     ...(event.failure && { failure: event.failure }),
     ...(event.pending && { pending: event.pending }),
-    ...(event.asker && { by: askerView(event.asker) }),
+    ...(event.asker && { by: toActorView(event.asker) }),
   };
 }
 
-export function askerView({ tokenId, tokenName, from, node }: Asker): ActorView {
+export function toActorView({ tokenId, tokenName, from, node }: Asker): ActorView {
   return {
     tokenId: tokenId ?? null,
     tokenName: tokenName ?? null,

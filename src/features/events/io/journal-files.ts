@@ -7,11 +7,11 @@ import { decodeLine, type JournalRecord } from "./journal-line.ts";
 
 const namePattern = /^(\d{8})\.events$/;
 /** The reader yields to the event loop after this many lines. */
-const linesAtOnce = 100;
+const linesPerBatch = 100;
 const newline = 0x0a;
 
 /** Returns the numbers of a journal's files, oldest first. */
-export async function fileNumbers(directory: string): Promise<readonly number[]> {
+export async function listJournalFiles(directory: string): Promise<readonly number[]> {
   const numbers = (await readdir(directory)).flatMap((name) => {
     const match = namePattern.exec(name);
     return match === null ? [] : [Number(match[1])];
@@ -19,7 +19,7 @@ export async function fileNumbers(directory: string): Promise<readonly number[]>
   return numbers.sort((a, b) => a - b);
 }
 
-export function filePath(directory: string, number: number): string {
+export function journalFilePath(directory: string, number: number): string {
   return join(directory, `${String(number).padStart(8, "0")}.events`);
 }
 
@@ -28,22 +28,22 @@ export async function* readRecords(
   path: string,
 ): AsyncIterable<readonly (JournalRecord | undefined)[]> {
   const data = await readFile(path);
-  let parcel: (JournalRecord | undefined)[] = [];
+  let batch: (JournalRecord | undefined)[] = [];
   let from = 0;
   // Bytes after the last newline are an unfinished write.
   for (let end = data.indexOf(newline); end >= 0; end = data.indexOf(newline, from)) {
-    parcel.push(readLine(data.toString("utf8", from, end)));
+    batch.push(readLine(data.toString("utf8", from, end)));
     from = end + 1;
-    if (parcel.length < linesAtOnce) continue;
-    yield parcel;
-    parcel = [];
+    if (batch.length < linesPerBatch) continue;
+    yield batch;
+    batch = [];
     await setImmediate();
   }
-  yield parcel;
+  yield batch;
 }
 
 /** Truncates an unfinished last line. */
-export async function cutTornTail(path: string): Promise<void> {
+export async function truncateTornTail(path: string): Promise<void> {
   const data = await readFile(path);
   const wholeBytes = data.lastIndexOf(newline) + 1;
   if (wholeBytes < data.byteLength) await truncate(path, wholeBytes);

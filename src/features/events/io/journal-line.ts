@@ -1,7 +1,7 @@
 import { crc32 } from "node:zlib";
 import type { ClusterEvent } from "../event.ts";
-import { readEvent } from "../event-codec.ts";
-import type { Gap, JournalFile } from "../journal-limits.ts";
+import { parseEvent } from "../event-codec.ts";
+import type { JournalFile, JournalGap } from "../journal-limits.ts";
 
 /** One line of an event journal file. */
 export type JournalRecord =
@@ -10,15 +10,15 @@ export type JournalRecord =
   | { readonly kind: "summary"; readonly summary: JournalSummary }
   /** All committed events up to this Raft index were recorded. */
   | { readonly kind: "mark"; readonly index: number }
-  | { readonly kind: "gap"; readonly gap: Gap }
+  | { readonly kind: "gap"; readonly gap: JournalGap }
   /** Everything available for this gap has been fetched. */
-  | { readonly kind: "closed"; readonly gap: Gap };
+  | { readonly kind: "closed"; readonly gap: JournalGap };
 
 export type JournalSummary = {
   readonly files: readonly JournalFile[];
   readonly head: number;
   readonly lastIndex: number;
-  readonly gaps: readonly Gap[];
+  readonly gaps: readonly JournalGap[];
 };
 
 /** Encodes `CHECKSUM JSON`, so that each torn or corrupt line can be detected on its own. */
@@ -34,7 +34,7 @@ export function decodeLine(line: string): JournalRecord | undefined {
   const value: unknown = JSON.parse(text);
   if (typeof value !== "object" || value === null || !("kind" in value)) return undefined;
   if (value.kind === "event" && "event" in value) {
-    const event = readEvent(value.event);
+    const event = parseEvent(value.event);
     return event === undefined ? undefined : { kind: "event", event };
   }
   // The checksum shows that a daemon wrote the record, so its fields are not validated.

@@ -1,22 +1,27 @@
 import { stat } from "node:fs/promises";
 import type { Logger } from "../../../lib/index.ts";
 import { createDirectorySync } from "../../../lib/io/atomic-file.ts";
-import type { Gap, JournalFile } from "../journal-limits.ts";
-import { cutTornTail, fileNumbers, filePath, readRecords } from "./journal-files.ts";
+import type { JournalFile, JournalGap } from "../journal-limits.ts";
+import {
+  journalFilePath,
+  listJournalFiles,
+  readRecords,
+  truncateTornTail,
+} from "./journal-files.ts";
 import type { JournalRecord, JournalSummary } from "./journal-line.ts";
 
 /** Restores a journal's file list, counters and gaps from disk. */
 export async function loadJournal(directory: string, logger: Logger): Promise<JournalSummary> {
   createDirectorySync(directory);
-  const numbers = await fileNumbers(directory);
+  const numbers = await listJournalFiles(directory);
   const last = numbers.at(-1);
   // Truncate first, so that an unfinished write is not counted.
-  if (last !== undefined) await cutTornTail(filePath(directory, last));
-  const found = new Found();
+  if (last !== undefined) await truncateTornTail(journalFilePath(directory, last));
+  const builder = new SummaryBuilder();
   let files: readonly JournalFile[] = [];
   // Read backwards to the newest file that has a summary.
   for (const number of numbers.toReversed()) {
-    const path = filePath(directory, number);
+    const path = journalFilePath(directory, number);
     const { size: bytes } = await stat(path);
     const file: JournalFile = { number, bytes, events: 0, newestMs: 0 };
     files = [file, ...files];
@@ -25,8 +30,8 @@ export async function loadJournal(directory: string, logger: Logger): Promise<Jo
     for await (const records of readRecords(path)) {
       for (const record of records) {
         if (record === undefined) damaged += 1;
-        else found.note(record);
-        if (record?.kind === "event") noteEvent(file, record.event.timeMs);
+        else builder.add(record);
+        if (record?.kind === "event") countEvent(file, record.event.timeMs);
         if (record?.kind === "summary") summary = record.summary;
       }
     }
@@ -35,26 +40,26 @@ export async function loadJournal(directory: string, logger: Logger): Promise<Jo
     files = [...summary.files.filter((each) => numbers.includes(each.number)), ...files];
     break;
   }
-  const { head, lastIndex, closed } = found;
-  const gaps = found.gaps.filter(({ from }) => !closed.has(from));
+  const { head, lastIndex, closed } = builder;
+  const gaps = builder.gaps.filter(({ from }) => !closed.has(from));
   return { files, head, lastIndex, gaps: gaps.toSorted((a, b) => a.from - b.from) };
 }
 
 /** Updates a file's statistics for one event. */
-export function noteEvent(file: JournalFile, atMs: number): void {
+export function countEvent(file: JournalFile, atMs: number): void {
   file.events += 1;
   file.newestMs = Math.max(file.newestMs, atMs);
 }
 
 /** Accumulates the journal's state from records in any order. */
-class Found {
+class SummaryBuilder {
   head = 0;
   lastIndex = 0;
-  readonly gaps: Gap[] = [];
+  readonly gaps: JournalGap[] = [];
   /** The first index of each closed gap. */
   readonly closed = new Set<number>();
 
-  note(record: JournalRecord): void {
+  add(record: JournalRecord): void {
     switch (record.kind) {
       case "event": {
         const { by, index, sequence } = record.event;
@@ -89,7 +94,7 @@ class Found {
     this.head = Math.max(this.head, sequence);
   }
 
-  #noteGap(gap: Gap): void {
+  #noteGap(gap: JournalGap): void {
     const isKnown = this.gaps.some(({ from, to }) => from === gap.from && to === gap.to);
     if (!isKnown) this.gaps.push(gap);
   }

@@ -12,7 +12,7 @@ import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 import { clusterObject, type EventDraft, serviceObject } from "../index.ts";
 import type { EventRecorder } from "./event-recorder.ts";
 
-const askEveryMs = 10_000;
+const pollIntervalMs = 10_000;
 /** The minimum interval between events for one pair of services. */
 const quietMs = 60_000;
 /** Further pairs share one counter, so that refusals cannot flood the journal. */
@@ -29,13 +29,13 @@ export function watchRefusals(options: {
   const { node, proxy, events, clock, logger } = options;
   const stopping = new AbortController();
   const { signal } = stopping;
-  const tally = new Tally();
+  const counter = new RefusalCounter();
   async function run(): Promise<void> {
     while (!signal.aborted) {
       try {
-        await clock.sleep(askEveryMs, { signal, slackMs: 1_000 });
-        for (const refusal of await proxy.takeRefusals({ signal })) tally.add(refusal);
-        for (const draft of tally.takeDue(clock.monotonic())) events.note({ ...draft, node });
+        await clock.sleep(pollIntervalMs, { signal, slackMs: 1_000 });
+        for (const refusal of await proxy.takeRefusals({ signal })) counter.add(refusal);
+        for (const draft of counter.takeDue(clock.monotonic())) events.note({ ...draft, node });
       } catch (error) {
         if (!signal.aborted)
           logger.debug({ error: messageOf(error) }, "cannot fetch refused connections");
@@ -46,7 +46,7 @@ export function watchRefusals(options: {
   return { [Symbol.dispose]: () => stopping.abort() };
 }
 
-class Tally {
+class RefusalCounter {
   /** The key `undefined` holds the pairs beyond `maxPairs`. */
   readonly #pairs = new Map<string | undefined, { last: Refusal; count: number; dueMs: number }>();
 
@@ -65,7 +65,7 @@ class Tally {
         continue;
       }
       this.#pairs.set(key, { last, count: 0, dueMs: nowMs + quietMs });
-      yield eventOf({ ...last, count }, { isRest: key === undefined });
+      yield toEventDraft({ ...last, count }, { isOverflow: key === undefined });
     }
   }
 }
@@ -76,19 +76,19 @@ const reasons: Readonly<Record<Refusal["why"], string>> = {
   unproven: "the source node does not run the task that it claimed",
 };
 
-function eventOf(
+function toEventDraft(
   { from, to, why, count }: Refusal,
-  { isRest }: { readonly isRest: boolean },
+  { isOverflow }: { readonly isOverflow: boolean },
 ): EventDraft {
   const isService = from !== "machine";
   const pair = `from ${isService ? from : "a host process"} to ${to}`;
-  const calls = `Refused ${counted(count, "connection")}`;
+  const summary = `Refused ${counted(count, "connection")}`;
   return {
     reason: "CallsRefused",
     // Attributed to the client, whose events a user reads when it fails.
-    object: isRest ? clusterObject : serviceObject((isService ? from : to) as ServiceKey),
-    message: isRest
-      ? `${calls} between other services, most recently ${pair}.`
-      : `${calls} ${pair}: ${reasons[why]}.`,
+    object: isOverflow ? clusterObject : serviceObject((isService ? from : to) as ServiceKey),
+    message: isOverflow
+      ? `${summary} between other services, most recently ${pair}.`
+      : `${summary} ${pair}: ${reasons[why]}.`,
   };
 }

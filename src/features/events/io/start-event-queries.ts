@@ -4,7 +4,7 @@ import type { NodeContext } from "../../../node/context.ts";
 import { eventHandlers } from "../event-handlers.ts";
 import { ClusterEvents } from "./cluster-events.ts";
 import type { EventRecorder } from "./event-recorder.ts";
-import { eventsBackend, lately } from "./events-backend.ts";
+import { createEventsBackend, listRecentEvents } from "./events-backend.ts";
 
 /** Serves this node's events to its peers, and the events of all nodes to clients. */
 export function startEventQueries(context: NodeContext, { journal }: EventRecorder) {
@@ -14,11 +14,11 @@ export function startEventQueries(context: NodeContext, { journal }: EventRecord
     journal,
     logger: logger.child({ part: "events" }),
   });
-  const history = eventsBackend({ events, state });
+  const history = createEventsBackend({ events, state });
   return {
     history,
     recentEvents: (service: ServiceKey, { signal }: Abortable) =>
-      lately(events, service, { now: clock.now(), signal }),
+      listRecentEvents(events, service, { now: clock.now(), signal }),
     handlers: bindHandlers(eventHandlers, history),
   };
 }

@@ -2,7 +2,7 @@ import type { Agent, TaskIncident } from "../../../agent/index.ts";
 import type { StoreWitness } from "../../../model/state/index.ts";
 import type { LocalContext, NodeContext } from "../../../node/context.ts";
 import type { Scheduling } from "../../../node/start-scheduler.ts";
-import { aboutTask } from "../index.ts";
+import { taskEventFields } from "../index.ts";
 import { openEventJournal } from "./event-journal.ts";
 import { EventRecorder } from "./event-recorder.ts";
 
@@ -58,6 +58,6 @@ export function recordIncident(
   recorder: EventRecorder,
   { taskId, ...incident }: TaskIncident,
 ): void {
-  const { placedAtMs: _, ...task } = aboutTask(state.get(), taskId);
+  const { placedAtMs: _, ...task } = taskEventFields(state.get(), taskId);
   recorder.note({ ...incident, ...task, node: state.get().nodes.get(self)?.name ?? settings.name });
 }
