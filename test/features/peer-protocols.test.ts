@@ -11,7 +11,7 @@ import {
 } from "../../src/features/diagnostics/doctor/io/doctor.ts";
 import { remoteProbeProtocol } from "../../src/features/diagnostics/network/io/visits.ts";
 import { eventsProtocol } from "../../src/features/events/io/event-exchange.ts";
-import { consoleProtocols } from "../../src/features/exec/io/consoles.ts";
+import { execProtocols } from "../../src/features/exec/io/consoles.ts";
 import { deliveryCheckProtocol } from "../../src/features/file-sync/io/checks.ts";
 import { receiptProtocol } from "../../src/features/file-sync/io/inheritance.ts";
 import { imagesProtocol } from "../../src/features/images/io/image-peers.ts";
@@ -82,7 +82,7 @@ t.test("the usage rows of release 0.2 are decoded", async (t) => {
 });
 
 t.test("the duplex protocols keep the ids of release 0.2", async (t) => {
-  const { exec, attach, stat, download, upload, connect } = consoleProtocols;
+  const { exec, attach, stat, download, upload, connect } = execProtocols;
   for (const { id } of [exec, attach]) t.equal(id, "/skein/console/1");
   for (const { id } of [stat, download, upload, connect]) t.equal(id, "/skein/console/2");
   t.equal(detourProtocol.id, "/skein/detour/1");

@@ -1,7 +1,7 @@
 import t from "tap";
 import { MemoryHost, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
 import { ExecLink, splitExecChunks } from "../../../src/api/contract/console/index.ts";
-import { Consoles } from "../../../src/features/exec/io/consoles.ts";
+import { ExecRouter } from "../../../src/features/exec/io/consoles.ts";
 import { Cell, nodeId, silentLogger, whenCell } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
 import type { ClusterState } from "../../../src/model/state/index.ts";
@@ -26,7 +26,7 @@ t.test("[D8] data piped through a command on another node returns intact", async
     const { self } = network;
     const runtime = new MemoryRuntime({ host: machine, nodeId: self, clusterId: "c1" });
     const shared = { state, clock, logger: silentLogger };
-    return { runtime, consoles: new Consoles({ self, network, runtime, ...shared }) };
+    return { runtime, consoles: new ExecRouter({ self, network, runtime, ...shared }) };
   };
   await consolesOf(far).runtime.run(request, { signal });
   const pair = memoryStreamPair(nodeId("client"), near.self, async () => undefined);

@@ -12,7 +12,7 @@ import {
   type ExecSessionRequest,
   type ExecStream,
 } from "../../../src/api/contract/console/index.ts";
-import { Consoles } from "../../../src/features/exec/io/consoles.ts";
+import { ExecRouter } from "../../../src/features/exec/io/consoles.ts";
 import { Cell, nodeId, silentLogger } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
 import type { ClusterState } from "../../../src/model/state/index.ts";
@@ -45,7 +45,7 @@ async function start(
     const { timing, maxServed } = options;
     const limits = { ...(timing && { timing }), ...(maxServed && { maxServed }) };
     const shared = { state, clock, logger: silentLogger, ...limits };
-    return { network, runtime, consoles: new Consoles({ self, network, runtime, ...shared }) };
+    return { network, runtime, consoles: new ExecRouter({ self, network, runtime, ...shared }) };
   });
   const [n1, n2] = nodes;
   if (n1 === undefined || n2 === undefined) throw new Error("expected two nodes");

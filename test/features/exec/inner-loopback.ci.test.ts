@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { text } from "node:stream/consumers";
 import t from "tap";
-import { connectWithin } from "../../../src/features/exec/io/inner-loopback.ts";
+import { connectToContainerLoopback } from "../../../src/features/exec/io/inner-loopback.ts";
 
 const skip = process.getuid?.() !== 0 && "needs root, to enter a network namespace";
 const { signal } = new AbortController();
@@ -16,13 +16,13 @@ t.test(
     const { port } = server.address() as AddressInfo;
     const here = { id: "here", pid: process.pid };
     const heard = Array.from({ length: 30 }, async () =>
-      text(await connectWithin(here, port, signal)),
+      text(await connectToContainerLoopback(here, port, signal)),
     );
     t.strictSame(new Set(await Promise.all(heard)), new Set(["hello"]));
     await once(server.close(), "close");
-    await t.rejects(connectWithin(here, port, signal), { code: "ECONNREFUSED" });
+    await t.rejects(connectToContainerLoopback(here, port, signal), { code: "ECONNREFUSED" });
     await t.rejects(
-      connectWithin({ id: "gone", pid: 2 ** 30 }, port, signal),
+      connectToContainerLoopback({ id: "gone", pid: 2 ** 30 }, port, signal),
       /cannot be entered: nsenter/,
     );
   },

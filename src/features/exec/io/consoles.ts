@@ -26,12 +26,12 @@ import {
   type PeerStream,
   serveDuplex,
 } from "../../../transport/index.ts";
-import { containersOf, openOwnConsole, StartError } from "./own-consoles.ts";
+import { listContainerNames, openLocalSession, StartError } from "./own-consoles.ts";
 
 const version1: DuplexProtocol = { id: "/skein/console/1" };
 const version2: DuplexProtocol = { id: "/skein/console/2" };
 /** A node that is too old for a request kind rejects its protocol. */
-export const consoleProtocols: Readonly<Record<ExecSessionRequest["kind"], DuplexProtocol>> = {
+export const execProtocols: Readonly<Record<ExecSessionRequest["kind"], DuplexProtocol>> = {
   exec: version1,
   attach: version1,
   stat: version2,
@@ -42,15 +42,15 @@ export const consoleProtocols: Readonly<Record<ExecSessionRequest["kind"], Duple
 /** The limit of concurrent commands on this node. */
 const maxServed = 64;
 /** The limit of concurrent forwarded connections to this node's tasks. */
-const maxConnected = 256;
+const maxForwarded = 256;
 /** The limit of concurrent sessions relayed to other nodes. */
 const maxRelayed = 256;
 const openStreamMs = 10_000;
 const requestMs = 10_000;
 /** How long a client has to accept the final error frame. */
-const farewellMs = 2_000;
+const errorSendTimeoutMs = 2_000;
 
-type ConsolesOptions = Pick<
+type ExecRouterOptions = Pick<
   NodeContext,
   "self" | "state" | "network" | "clock" | "logger" | "runtime"
 > & {
@@ -59,15 +59,15 @@ type ConsolesOptions = Pick<
 };
 
 /** Connects clients to containers on any node. */
-export class Consoles {
-  readonly #options: ConsolesOptions;
+export class ExecRouter {
+  readonly #options: ExecRouterOptions;
   readonly #served = { commands: 0, connections: 0 };
   #relayed = 0;
 
-  constructor(options: ConsolesOptions) {
+  constructor(options: ExecRouterOptions) {
     this.#options = options;
     for (const protocol of [version1, version2]) {
-      serveDuplex(options, protocol, (stream) => this.#answer(stream));
+      serveDuplex(options, protocol, (stream) => this.#servePeer(stream));
     }
   }
 
@@ -84,18 +84,18 @@ export class Consoles {
     } catch (error) {
       // After a deliberate abort, report its reason instead of the error that it caused.
       const why = signal.reason instanceof ApiError ? signal.reason : error;
-      const inTime = { signal: timeoutSignal(farewellMs) };
-      await client.send(endOfFailure(why), inTime).catch(() => undefined);
+      const sendOptions = { signal: timeoutSignal(errorSendTimeoutMs) };
+      await client.send(toErrorFrame(why), sendOptions).catch(() => undefined);
     }
     await client.close();
   };
 
-  async #answer(stream: PeerStream): Promise<void> {
+  async #servePeer(stream: PeerStream): Promise<void> {
     const { clock, timing = defaultExecTiming } = this.#options;
     const client = new ExecLink(stream, clock, timing);
     const { signal } = new AbortController();
-    const first = await withTimeout(clock, { timeoutMs: requestMs, signal }, async (late) => {
-      using _abort = onAbort(late, () =>
+    const first = await withTimeout(clock, { timeoutMs: requestMs, signal }, async (timeout) => {
+      using _abort = onAbort(timeout, () =>
         client.abort(new Error("timed out waiting for the request")),
       );
       return await client.next();
@@ -108,7 +108,7 @@ export class Consoles {
     try {
       await this.#serve(first.request, client, signal);
     } catch (error) {
-      await client.send(endOfFailure(error), { signal }).catch(() => undefined);
+      await client.send(toErrorFrame(error), { signal }).catch(() => undefined);
     }
     await client.close();
   }
@@ -118,7 +118,7 @@ export class Consoles {
     if (task === undefined) {
       throw new ApiError("not_found", `Task ${taskId} not found. See: skein ps`);
     }
-    const names = containersOf(task, this.#options.state.get());
+    const names = listContainerNames(task, this.#options.state.get());
     if (container !== undefined && !names.includes(container)) {
       const name = taskName(this.#options.state.get(), task);
       const message = `Task ${name} has no container "${container}", only ${names.map((each) => `"${each}"`).join(", ")}.`;
@@ -133,40 +133,41 @@ export class Consoles {
     signal: AbortSignal,
   ): Promise<void> {
     const isConnection = request.kind === "connect";
-    const sort = isConnection ? "connections" : "commands";
+    const category = isConnection ? "connections" : "commands";
     if (
-      this.#served[sort] >= (isConnection ? maxConnected : (this.#options.maxServed ?? maxServed))
+      this.#served[category] >=
+      (isConnection ? maxForwarded : (this.#options.maxServed ?? maxServed))
     ) {
       throw new ApiError(
         "busy",
-        `${this.#ownName()} has reached its limit of ${this.#served[sort]} concurrent ${sort}. Try again when one has finished.`,
+        `${this.#ownName()} has reached its limit of ${this.#served[category]} concurrent ${category}. Try again when one has finished.`,
       );
     }
-    this.#served[sort] += 1;
+    this.#served[category] += 1;
     const gone = new AbortController();
     const either = AbortSignal.any([signal, gone.signal]);
     const opening = Promise.withResolvers<ContainerSession>();
     opening.promise.catch(() => undefined);
     // Read from the start, since the client may disconnect before the session is open.
     let failure: unknown;
-    void takeInput(client, opening.promise)
+    void forwardInput(client, opening.promise)
       .catch((error: unknown) => {
         failure = error;
       })
       .finally(() => gone.abort(failure ?? new Error("The client disconnected.")));
     try {
       const task = this.#findTask(request);
-      await using console = await openOwnConsole(this.#options, { task, request }, either);
-      opening.resolve(console);
+      await using session = await openLocalSession(this.#options, { task, request }, either);
+      opening.resolve(session);
       await client.send({ kind: "ready" }, { signal: either });
-      if (request.size !== undefined) void console.resize(request.size);
-      for await (const { stream, bytes } of console.output()) {
+      if (request.size !== undefined) void session.resize(request.size);
+      for await (const { stream, bytes } of session.output()) {
         for (const chunk of splitExecChunks(bytes)) {
           await client.send({ kind: "output", stream, bytes: chunk }, { signal: either });
         }
       }
       if (isConnection) await client.send({ kind: "output_end" }, { signal: either });
-      await client.send(await console.outcome(), { signal: either });
+      await client.send(await session.outcome(), { signal: either });
     } catch (error) {
       opening.reject(error);
       if (!gone.signal.aborted) throw error;
@@ -175,7 +176,7 @@ export class Consoles {
       // If writing its input failed, the client is still connected and gets the error.
       if (failure !== undefined) throw failure;
     } finally {
-      this.#served[sort] -= 1;
+      this.#served[category] -= 1;
     }
   }
 
@@ -198,15 +199,15 @@ export class Consoles {
     using _stop = onAbort(signal, () => peer?.abort(new Error("this node is stopping")));
     try {
       using opening = deadline(clock, { timeoutMs: openStreamMs, signal });
-      const protocol = consoleProtocols[request.kind];
+      const protocol = execProtocols[request.kind];
       const stream = await openDuplex(this.#options, protocol, nodeId, opening);
       peer = new ExecLink(stream, clock, timing);
       await peer.send({ kind: "request", request }, opening);
       // When the client disconnects, abort the peer stream too.
       const gone = (error?: unknown) =>
         peer?.abort(new Error(error === undefined ? "the client disconnected" : messageOf(error)));
-      void carry(client, peer, signal).then(() => gone(), gone);
-      const last = await carry(peer, client, signal);
+      void forwardFrames(client, peer, signal).then(() => gone(), gone);
+      const last = await forwardFrames(peer, client, signal);
       if (!isEnd(last)) throw new Error("the stream closed without a result");
     } catch (error) {
       if (error instanceof NotServedError) {
@@ -214,8 +215,10 @@ export class Consoles {
         throw new ApiError("unreachable", message, { cause: error });
       }
       const why = messageOf(error).replaceAll(nodeId, name).replace(/\.$/, "");
-      const fate = peer ? " The outcome of the command is unknown." : " The command was not run.";
-      const unknown = request.kind === "connect" ? "" : fate;
+      const outcomeNote = peer
+        ? " The outcome of the command is unknown."
+        : " The command was not run.";
+      const unknown = request.kind === "connect" ? "" : outcomeNote;
       const message = `The connection to node ${name} was lost, or the node is unreachable (${why}).${unknown}`;
       throw new ApiError("unreachable", message, { cause: error });
     } finally {
@@ -231,7 +234,10 @@ export class Consoles {
 }
 
 /** Forwards the client's frames to the session until the client closes. */
-async function takeInput(client: ExecChannel, opening: Promise<ContainerSession>): Promise<void> {
+async function forwardInput(
+  client: ExecChannel,
+  opening: Promise<ContainerSession>,
+): Promise<void> {
   for (let frame = await client.next(); frame !== undefined; frame = await client.next()) {
     switch (frame.kind) {
       case "input":
@@ -253,7 +259,7 @@ async function takeInput(client: ExecChannel, opening: Promise<ContainerSession>
 }
 
 /** Forwards all frames in one direction, and returns the last one. */
-async function carry(
+async function forwardFrames(
   from: ExecChannel,
   to: ExecChannel,
   signal: AbortSignal,
@@ -270,19 +276,19 @@ function isEnd(frame: ExecFrame | undefined): frame is ExecEndFrame {
   return frame !== undefined && ["exited", "detached", "error"].includes(frame.kind);
 }
 
-function endOfFailure(error: unknown): ExecEndFrame {
+function toErrorFrame(error: unknown): ExecEndFrame {
   const exitCode = error instanceof StartError ? error.exitCode : undefined;
-  const said = exitCode === undefined ? {} : { exitCode };
+  const exit = exitCode === undefined ? {} : { exitCode };
   return {
     kind: "error",
-    code: problemCodeOf(error),
+    code: toProblemCode(error),
     message: messageOf(error),
     ...errorFieldsOf(error),
-    ...said,
+    ...exit,
   };
 }
 
-function problemCodeOf(error: unknown): Extract<ExecEndFrame, { kind: "error" }>["code"] {
+function toProblemCode(error: unknown): Extract<ExecEndFrame, { kind: "error" }>["code"] {
   if (error instanceof ApiError) return error.code;
   switch (codeOf(error)) {
     case "not_found":

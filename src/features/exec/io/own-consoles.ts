@@ -15,20 +15,23 @@ import {
 } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 
-type Parts = Pick<NodeContext, "self" | "state" | "runtime">;
+type Deps = Pick<NodeContext, "self" | "state" | "runtime">;
 
 /** Opens an exec, attach, file or port session to a task on this node. */
-export async function openOwnConsole(
-  parts: Parts,
+export async function openLocalSession(
+  deps: Deps,
   { task, request }: { readonly task: Task; readonly request: ExecSessionRequest },
   signal: AbortSignal,
 ): Promise<ContainerSession> {
-  if (request.kind === "attach") return await attach(parts, task, signal);
-  const { runtime, state, self } = parts;
+  if (request.kind === "attach") return await attach(deps, task, signal);
+  const { runtime, state, self } = deps;
   const name = taskName(state.get(), task);
   const node = nodeName(state.get(), self);
   const containers = (await runtime.list({ signal })).filter((each) => each.taskId === task.id);
-  const container = newestOf(containers, request.container ?? containersOf(task, state.get())[0]);
+  const container = findNewestContainer(
+    containers,
+    request.container ?? listContainerNames(task, state.get())[0],
+  );
   if ("path" in request) {
     if (runtime.files === undefined) {
       const message = `Task ${name} is a plain process, which uses the file system of its host ${node}. Copy files with scp, or through exec.`;
@@ -40,16 +43,16 @@ export async function openOwnConsole(
         `Task ${name} has no container on node ${node}. See: skein ps`,
       );
     }
-    const { openFileConsole } = await import("./file-consoles.ts");
-    return openFileConsole(runtime.files, container.id, { request, signal });
+    const { openFileSession } = await import("./file-consoles.ts");
+    return openFileSession(runtime.files, container.id, { request, signal });
   }
   if (container?.state.kind !== "running") {
     const message = `Task ${name} has no running container on node ${node}. See: skein ps`;
     throw new ApiError("conflict", message);
   }
   if (request.kind === "connect") {
-    const { openPortConsole } = await import("./port-console.ts");
-    return await openPortConsole({ name, main: container, containers }, request.port, { signal });
+    const { openPortSession } = await import("./port-console.ts");
+    return await openPortSession({ name, main: container, containers }, request.port, { signal });
   }
   const { command: argv, environment, workingDirectory, user, tty, stdin } = request;
   return await runtime.openExec(
@@ -64,14 +67,14 @@ export async function openOwnConsole(
 }
 
 /** Returns the names of a task's containers, the main one first. */
-export function containersOf(task: Task, state: ClusterState): readonly string[] {
+export function listContainerNames(task: Task, state: ClusterState): readonly string[] {
   const pod = templateOf(state, task)?.pod;
   if (pod === undefined) return [splitServiceKey(task.service).name];
   return [pod.main, ...pod.others.map(({ name }) => name)];
 }
 
 /** Finds the running container with this name, or else the most recently started one. */
-function newestOf(
+function findNewestContainer(
   containers: readonly Container[],
   name: string | undefined,
 ): Container | undefined {
@@ -88,25 +91,25 @@ function newestOf(
 
 /** Waits until the task's container starts, or the task ends without starting it. */
 async function attach(
-  { runtime, state }: Parts,
+  { runtime, state }: Deps,
   task: Task,
   signal: AbortSignal,
 ): Promise<ContainerSession> {
   const failed = new AbortController();
-  const look = () => {
+  const check = () => {
     const now = state.get().tasks.get(task.id);
     if (now?.desired === "running" && now.result === undefined) return;
     const why = now?.result?.message || now?.stopReason || "The task was removed.";
-    failed.abort(startFailure(why));
+    failed.abort(toStartError(why));
   };
-  const stop = state.subscribe(look);
+  const stop = state.subscribe(check);
   try {
-    look();
+    check();
     // A state change may abort only this wait, not the session that outlives it.
     failed.signal.throwIfAborted();
     return await raceAbort(runtime.attach(task.id, { signal }), failed.signal);
   } catch (error) {
-    throw codeOf(error) === "invalid_request" ? startFailure(messageOf(error)) : error;
+    throw codeOf(error) === "invalid_request" ? toStartError(messageOf(error)) : error;
   } finally {
     stop();
   }
@@ -122,7 +125,7 @@ export class StartError extends ApiError {
   }
 }
 
-function startFailure(message: string): StartError {
+function toStartError(message: string): StartError {
   if (/permission denied/i.test(message)) return new StartError(message, 126);
   const isMissing = /executable file not found|exec: .*no such file or directory/i.test(message);
   return new StartError(message, isMissing ? 127 : undefined);

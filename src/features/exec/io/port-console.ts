@@ -11,13 +11,13 @@ import { ApiError } from "../../../api/contract/index.ts";
 import { type Abortable, codeOf, messageOf } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { formatSeconds } from "../../../lib/units.ts";
-import { byteConsole } from "./byte-console.ts";
-import { connectWithin } from "./inner-loopback.ts";
+import { createByteSession } from "./byte-console.ts";
+import { connectToContainerLoopback } from "./inner-loopback.ts";
 import { listensOnLoopback } from "./loopback-listener.ts";
 
-const connectMs = 10_000;
+const connectTimeoutMs = 10_000;
 
-type Place = {
+type TargetTask = {
   /** The task's name, for error messages. */
   readonly name: string;
   readonly main: Container;
@@ -26,43 +26,46 @@ type Place = {
 };
 
 /** Wraps a TCP connection to a task's port as an exec session. Supports half-close. */
-export async function openPortConsole(
-  place: Place,
+export async function openPortSession(
+  task: TargetTask,
   port: number,
   { signal }: Abortable,
 ): Promise<ContainerSession> {
-  const inTime = timeoutSignal(connectMs, signal);
-  const socket = await socketTo(place, port, inTime).catch((cause: unknown) => {
+  const timeout = timeoutSignal(connectTimeoutMs, signal);
+  const socket = await connectToTask(task, port, timeout).catch((cause: unknown) => {
     signal.throwIfAborted();
-    const why = inTime.aborted ? `timed out after ${formatSeconds(connectMs)}` : messageOf(cause);
+    const why = timeout.aborted
+      ? `timed out after ${formatSeconds(connectTimeoutMs)}`
+      : messageOf(cause);
     const message =
       codeOf(cause) === "ECONNREFUSED"
-        ? `Nothing listens on port ${port} of ${place.name}.`
-        : `Cannot connect to port ${port} of ${place.name}: ${why}.`;
+        ? `Nothing listens on port ${port} of ${task.name}.`
+        : `Cannot connect to port ${port} of ${task.name}: ${why}.`;
     throw new ApiError("unreachable", message, { cause });
   });
   socket.allowHalfOpen = true;
   addAbortSignal(signal, socket.setNoDelay());
-  return byteConsole({
+  return createByteSession({
     input: socket,
     output: socket.iterator({ destroyOnReturn: false }),
     ended: () => finished(socket),
   });
 }
 
-async function socketTo({ main, containers }: Place, port: number, signal: AbortSignal) {
+async function connectToTask({ main, containers }: TargetTask, port: number, signal: AbortSignal) {
   const holder = findNetworkHolder(containers);
   // The task has only a loopback interface.
-  if (holder === undefined) return await connectWithin(main, port, signal);
+  if (holder === undefined) return await connectToContainerLoopback(main, port, signal);
   const { address } = holder.network;
   if (address === undefined)
-    return await dial(await placeOnMachine(holder, containers, port), signal);
+    return await dial(await findHostEndpoint(holder, containers, port), signal);
   try {
     return await dial({ address, port }, signal);
   } catch (error) {
-    const isInside = holder.pid !== undefined && (await listensOnLoopback(holder.pid, "tcp", port));
-    if (!isInside) throw error;
-    return await connectWithin(holder, port, signal);
+    const isOnLoopback =
+      holder.pid !== undefined && (await listensOnLoopback(holder.pid, "tcp", port));
+    if (!isOnLoopback) throw error;
+    return await connectToContainerLoopback(holder, port, signal);
   }
 }
 
@@ -70,13 +73,13 @@ async function socketTo({ main, containers }: Place, port: number, signal: Abort
  * Finds the address of a task on the host network. Ports of other processes must not be reachable
  * this way.
  */
-async function placeOnMachine(
+async function findHostEndpoint(
   holder: NonNullable<ReturnType<typeof findNetworkHolder>>,
   containers: readonly Container[],
   port: number,
 ): Promise<{ readonly address: string; readonly port: number }> {
-  const given = holder.endpoints.find(({ target }) => target === port);
-  if (given !== undefined) return given;
+  const endpoint = holder.endpoints.find(({ target }) => target === port);
+  if (endpoint !== undefined) return endpoint;
   const bound = holder.hostPorts.find((each) => each.target === port && each.protocol === "tcp");
   const owner = findSocketOwner(holder, containers);
   const listeners = owner && (await new ProcSocketScanner().listeners(owner));

@@ -4,15 +4,15 @@ import type { OpenExecSession } from "../../../api/server/io/console-upgrade.ts"
 import { splitServiceKey } from "../../../lib/index.ts";
 import { type ClusterState, type Deed, taskName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import { Consoles } from "./consoles.ts";
+import { ExecRouter } from "./consoles.ts";
 
 /** Serves exec sessions. Returns the function that audits and opens one for a client. */
 export function startExec(context: NodeContext, recordAudit: AuditRecorder): OpenExecSession {
-  const consoles = new Consoles({ ...context, logger: context.logger.child({ part: "api" }) });
+  const router = new ExecRouter({ ...context, logger: context.logger.child({ part: "api" }) });
   return async (request, client, caller) => {
-    const entry = consoleDeed(context.state.get(), request);
+    const entry = toExecAuditRecord(context.state.get(), request);
     if (entry !== undefined) recordAudit(entry, caller);
-    await consoles.open(request, client, caller);
+    await router.open(request, client, caller);
   };
 }
 
@@ -20,7 +20,10 @@ export function startExec(context: NodeContext, recordAudit: AuditRecorder): Ope
  * Returns the audit record of a request, or undefined for an unknown task or a `stat`. Command
  * arguments are not recorded.
  */
-export function consoleDeed(state: ClusterState, request: ExecSessionRequest): Deed | undefined {
+export function toExecAuditRecord(
+  state: ClusterState,
+  request: ExecSessionRequest,
+): Deed | undefined {
   const task = state.tasks.get(request.taskId);
   if (task === undefined) return undefined;
   const { namespace, name: service } = splitServiceKey(task.service);
