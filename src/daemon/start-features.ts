@@ -4,7 +4,7 @@ import { startCertificates } from "../features/certificates/io/start-certificate
 import { discoveryWarnings } from "../features/diagnostics/network/io/start-inquiries.ts";
 import type { EventRecorder } from "../features/events/io/event-recorder.ts";
 import { recordIncident, recordObservations } from "../features/events/io/start-events.ts";
-import { startDeliveries } from "../features/file-sync/io/start-deliveries.ts";
+import { startFileSync } from "../features/file-sync/io/start-deliveries.ts";
 import { startFirewall } from "../features/firewall/io/start-firewall.ts";
 import { startImages } from "../features/images/io/start-images.ts";
 import { startRegistries } from "../features/images/io/start-registries.ts";
@@ -80,7 +80,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
 function startWorkloadFeatures(context: NodeContext, events: EventRecorder) {
   const secrets = startValues(context);
   const certificates = startCertificates(context, secrets.desk);
-  const fileSync = startDeliveries(context, events);
+  const fileSync = startFileSync(context, events);
   const volumes = startVolumes(context, events, fileSync.beforeFilling);
   const registries = startRegistries(context, secrets.open);
   const images = startImages(context, registries);

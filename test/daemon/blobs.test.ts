@@ -2,7 +2,7 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import t, { type Test } from "tap";
-import { startDeliveries } from "../../src/features/file-sync/io/start-deliveries.ts";
+import { startFileSync } from "../../src/features/file-sync/io/start-deliveries.ts";
 import { startValues } from "../../src/features/secrets/io/start-values.ts";
 import { serviceKey } from "../../src/lib/index.ts";
 import type { NodeContext } from "../../src/node/context.ts";
@@ -27,7 +27,7 @@ async function deployed(t: Test) {
   const [a, b] = [await cluster.open("a"), await cluster.open("b")];
   for (const node of [a, b]) {
     startValues(node);
-    startDeliveries(node, { note: () => undefined } as never);
+    startFileSync(node, { note: () => undefined } as never);
   }
   const put = (blob: string) => a.content.put([Buffer.from(blob)], cluster);
   for (const namespace of ["shop", "blog"]) {

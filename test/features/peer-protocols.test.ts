@@ -12,8 +12,8 @@ import {
 import { remoteProbeProtocol } from "../../src/features/diagnostics/network/io/visits.ts";
 import { eventsProtocol } from "../../src/features/events/io/event-exchange.ts";
 import { execProtocols } from "../../src/features/exec/io/consoles.ts";
-import { deliveryCheckProtocol } from "../../src/features/file-sync/io/checks.ts";
-import { receiptProtocol } from "../../src/features/file-sync/io/inheritance.ts";
+import { syncCheckProtocol } from "../../src/features/file-sync/io/checks.ts";
+import { syncStateProtocol } from "../../src/features/file-sync/io/inheritance.ts";
 import { imagesProtocol } from "../../src/features/images/io/image-peers.ts";
 import { registryPinProtocol } from "../../src/features/images/io/start-registries.ts";
 import { logSearchProtocol, logsProtocol } from "../../src/features/logs/task-logs.ts";
@@ -40,7 +40,7 @@ const protocols = [
   challengeProtocol,
   checkProtocol,
   debugProtocol,
-  deliveryCheckProtocol,
+  syncCheckProtocol,
   dialBackProtocol,
   eventsProtocol,
   nodeCheckProtocol,
@@ -49,7 +49,7 @@ const protocols = [
   logSearchProtocol,
   logsProtocol,
   pingProtocol,
-  receiptProtocol,
+  syncStateProtocol,
   registryPinProtocol,
   scalingProtocol,
   takeProtocol,

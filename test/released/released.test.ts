@@ -11,7 +11,7 @@ import type {
   StatusView,
   TaskView,
 } from "../../src/api/contract/index.ts";
-import { Receipts } from "../../src/features/file-sync/io/receipts.ts";
+import { SyncStateStore } from "../../src/features/file-sync/io/receipts.ts";
 import { areAllVoters, clusterDirectory, formCluster, until } from "../e2e/process-cluster.ts";
 import { checkOut, release } from "./release.ts";
 
@@ -123,7 +123,7 @@ async function checkSecretAndBlobs(t: Test, node: DemoNode, directory: string): 
 
 t.test("the data of 5981e792 loads completely", async (t) => {
   const directory = unpacked(t, "5981e792");
-  const syncState = await new Receipts(join(directory, "n1/deliveries")).read(
+  const syncState = await new SyncStateStore(join(directory, "n1/deliveries")).read(
     "files_site-c6a28d7b",
   );
   t.strictSame(

@@ -2,7 +2,7 @@
 
 import { buffer } from "node:stream/consumers";
 import { z } from "zod";
-import { upload } from "../../features/file-sync/io/deploy/upload.ts";
+import { uploadMissingBlobs } from "../../features/file-sync/io/deploy/upload.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
 import type { Piece } from "../../lib/piece.ts";
 import { formatBytes } from "../../lib/units.ts";
@@ -69,7 +69,7 @@ export function prepareBlobRestore(
   const store = async () => {
     for (const own of whole.map(collectBlobs).filter(({ length }) => length > 0)) {
       const decode = ({ digest }: Piece) => Buffer.from(blobs[digest] ?? "", "base64");
-      await upload(
+      await uploadMissingBlobs(
         session,
         own.map((blob) => ({ ...blob, bytes: decode(blob) })),
       );

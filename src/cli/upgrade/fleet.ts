@@ -4,8 +4,8 @@ import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { upgradeClaimTtlMs, upgradeStartTimeoutMs } from "../../api/contract/cluster/upgrade.ts";
 import type { NodeView } from "../../api/contract/index.ts";
-import { upload } from "../../features/file-sync/io/deploy/upload.ts";
-import type { LoadedPiece } from "../../features/file-sync/io/parcel.ts";
+import { uploadMissingBlobs } from "../../features/file-sync/io/deploy/upload.ts";
+import type { LoadedBlob } from "../../features/file-sync/io/parcel.ts";
 import type { Machine } from "../../features/upgrade/index.ts";
 import { type Abortable, CodedError, codeOf, messageOf } from "../../lib/index.ts";
 import { systemClock as clock, timeoutSignal } from "../../lib/io/system.ts";
@@ -27,7 +27,7 @@ export type UpgradeTarget = Machine & {
 export async function connectTargets(
   session: Session,
   nodes: readonly NodeView[],
-  { rsh, tarball }: { readonly rsh: string | undefined; readonly tarball: LoadedPiece | undefined },
+  { rsh, tarball }: { readonly rsh: string | undefined; readonly tarball: LoadedBlob | undefined },
 ): Promise<readonly UpgradeTarget[]> {
   const targets: UpgradeTarget[] = [];
   // Sequential, because a remote shell may prompt for a password.
@@ -64,7 +64,7 @@ function ignoreMissingRoute(error: unknown): undefined {
 
 function createClusterChannel(session: Session, node: string): UpgradeChannel {
   return async (body, { signal, blobs }) => {
-    if (blobs !== undefined) await upload(session, blobs);
+    if (blobs !== undefined) await uploadMissingBlobs(session, blobs);
     return await session.client.call("askUpgrade", { params: { node }, body, signal });
   };
 }

@@ -9,7 +9,7 @@ import { join, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
 import type { ReleasePackage, UpgradeStatus, Version } from "../../api/contract/cluster/upgrade.ts";
-import type { LoadedPiece } from "../../features/file-sync/io/parcel.ts";
+import type { LoadedBlob } from "../../features/file-sync/io/parcel.ts";
 import { nodePackage, parseManifest, pinnedNode } from "../../features/upgrade/io/package.ts";
 import { filesOf } from "../../features/upgrade/io/tarball.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
@@ -25,12 +25,12 @@ const maxManifestBytes = 2 ** 20;
 /** A release descriptor and its blobs, starting with the package. */
 export type ReleaseUpload = {
   readonly release: ReleasePackage;
-  readonly blobs: readonly LoadedPiece[];
+  readonly blobs: readonly LoadedBlob[];
 };
 
 export type LoadedPackage = {
   readonly version: Version;
-  readonly blob: LoadedPiece;
+  readonly blob: LoadedBlob;
   /** Includes the pinned Node runtime if the node has a different one. */
   readonly uploadFor: (target: Pick<UpgradeStatus, "node" | "arch">) => Promise<ReleaseUpload>;
 };
@@ -61,7 +61,7 @@ export async function loadPackage(
       `${source} has no ${missing}: it was packed without being built. Pack it with npm scripts enabled.`,
     );
   const name = `${manifest.version.split("+")[0]}+${blob.digest.slice("sha256:".length).slice(0, 8)}`;
-  const nodes = new Map<string, Promise<LoadedPiece>>();
+  const nodes = new Map<string, Promise<LoadedBlob>>();
   for (const file of nodeFiles) {
     const node = await load(session, file, parsePackageSpec);
     nodes.set(node.metadata, Promise.resolve(node.blob));

@@ -7,14 +7,14 @@ import {
   upgradeStatusSchema,
 } from "../../api/contract/cluster/upgrade.ts";
 import type { NodeView } from "../../api/contract/index.ts";
-import type { LoadedPiece } from "../../features/file-sync/io/parcel.ts";
+import type { LoadedBlob } from "../../features/file-sync/io/parcel.ts";
 import { shellWord } from "../../lib/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 
 export type UpgradeChannel = (
   request: UpgradeRequest,
-  options: { readonly signal: AbortSignal; readonly blobs?: readonly LoadedPiece[] },
+  options: { readonly signal: AbortSignal; readonly blobs?: readonly LoadedBlob[] },
 ) => Promise<UpgradeStatus>;
 
 /** The exit code of ssh for its own errors. */
@@ -58,7 +58,7 @@ export async function openShellChannel(
     node,
     rsh,
     tarball,
-  }: { readonly node: NodeView; readonly rsh: string; readonly tarball: LoadedPiece | undefined },
+  }: { readonly node: NodeView; readonly rsh: string; readonly tarball: LoadedBlob | undefined },
 ): Promise<UpgradeChannel | undefined> {
   const run = createRemoteRunner(rsh, node, session.environment);
   const { signal } = session;

@@ -3,24 +3,31 @@
  * with what the application has written there.
  */
 export { hasOnlyPlaceholders, isDatabaseFile, isMassDeletion } from "./data-files.ts";
-export { DeliveryError } from "./errors.ts";
-export type { Folder } from "./folder.ts";
-export { Layout, mountPointsOf, type Place, placeIn, sharersOf, type Use } from "./layout.ts";
+export { FileSyncError } from "./errors.ts";
+export type { VolumeFolder } from "./folder.ts";
+export {
+  findSharers,
+  type LocalPath,
+  type LocalPathUse,
+  listMountPoints,
+  pathInVolume,
+  SyncLayout,
+} from "./layout.ts";
 export {
   decodeListing,
-  type Entries,
-  type Entry,
+  defaultDirectory,
   encodeListing,
-  placedAt,
-  plainDirectory,
+  type FileEntries,
+  type FileEntry,
+  indexEntries,
 } from "./listing.ts";
 export {
-  baseAfter,
-  copiedBackAfter,
   findLosses,
-  isWritten,
-  merge,
-  pathsToLookAt,
-  type Sides,
+  hasApplicationWrites,
+  type MergeSides,
+  pathsToInspect,
+  planMerge,
+  recoverMergeBase,
+  updateCopiedBack,
 } from "./merge.ts";
-export { ancestorsOf, below, inside, isInnerPath } from "./paths.ts";
+export { ancestorsOf, isInnerPath, joinPath, relativeWithin } from "./paths.ts";

@@ -1,10 +1,10 @@
 // Maps the local paths that a project mounts to synced volumes.
 
 import { isLocalMount, type MountSpec, type TaskTemplate } from "../../model/spec/index.ts";
-import { ancestorsOf, below, inside, nameOf } from "./paths.ts";
+import { ancestorsOf, baseName, joinPath, relativeWithin } from "./paths.ts";
 
 /** A mount source, resolved on the host that runs the CLI. */
-export type Place = {
+export type LocalPath = {
   readonly path: string;
   /** The absolute path, with symlinks resolved. */
   readonly real: string;
@@ -12,13 +12,13 @@ export type Place = {
 };
 
 /** One mount of a local path in one container. */
-export type Use = {
-  readonly place: Place;
+export type LocalPathUse = {
+  readonly local: LocalPath;
   readonly target: string;
   readonly readOnly: boolean;
   readonly isImplied: boolean;
   /** The path whose volume contains this one. Undefined if no container writes to it. */
-  readonly root: Place | undefined;
+  readonly root: LocalPath | undefined;
   /** The container's other mounts inside this one, by real path. */
   readonly covered: ReadonlyMap<string, "file" | "directory">;
 };
@@ -34,8 +34,8 @@ export type MountPoint = {
   readonly isHidden: boolean;
 };
 
-type Surroundings = {
-  readonly placeOf: (path: string) => Place;
+type LayoutOptions = {
+  readonly resolvePath: (path: string) => LocalPath;
   /** The paths that any service of the namespace may write to. */
   readonly writable: readonly string[];
   /** Whether the cluster has a volume for exactly this path. */
@@ -47,80 +47,83 @@ type Surroundings = {
  * they share the volume of the outermost writable path. Data never moves, though: a path that
  * already has a volume keeps it, and is mounted inside any path that contains it.
  */
-export class Layout {
-  readonly #placeOf: Surroundings["placeOf"];
+export class SyncLayout {
+  readonly #resolvePath: LayoutOptions["resolvePath"];
   /** Innermost first. */
-  readonly #roots: readonly Place[];
+  readonly #roots: readonly LocalPath[];
   /** The outermost writable paths of each volume. */
-  readonly #tops: readonly Place[];
+  readonly #outermost: readonly LocalPath[];
 
-  constructor({ placeOf, writable, hasVolume }: Surroundings) {
-    this.#placeOf = placeOf;
-    const places = [...new Set(writable)].sort().map(placeOf).sort(outermostFirst);
-    const roots = places.flatMap((place) => {
-      const known = [...ancestorsOf(place.path).slice(1), place.path].filter(hasVolume);
-      return known.map(placeOf).findLast((each) => holds(each, place)) ?? [];
+  constructor({ resolvePath, writable, hasVolume }: LayoutOptions) {
+    this.#resolvePath = resolvePath;
+    const locals = [...new Set(writable)].sort().map(resolvePath).sort(outermostFirst);
+    const roots = locals.flatMap((local) => {
+      const known = [...ancestorsOf(local.path).slice(1), local.path].filter(hasVolume);
+      return known.map(resolvePath).findLast((each) => contains(each, local)) ?? [];
     });
-    for (const place of places) if (!roots.some((root) => holds(root, place))) roots.push(place);
+    for (const local of locals) if (!roots.some((root) => contains(root, local))) roots.push(local);
     this.#roots = roots.sort(outermostFirst).reverse();
-    this.#tops = places.filter(
-      (place, index) =>
-        !places
+    this.#outermost = locals.filter(
+      (local, index) =>
+        !locals
           .slice(0, index)
-          .some((outer) => holds(outer, place) && this.#rootOf(outer) === this.#rootOf(place)),
+          .some(
+            (outer) => contains(outer, local) && this.#findRoot(outer) === this.#findRoot(local),
+          ),
     );
   }
 
   /** Returns a container's local mounts, including those implied by nested volumes. */
-  usesOf({ mounts, values = [] }: TaskTemplate): readonly Use[] {
+  listUses({ mounts, values = [] }: TaskTemplate): readonly LocalPathUse[] {
     const own = mounts.filter(isLocalMount);
-    const implied = own.flatMap((mount) => this.#impliedBy(mount, mounts));
+    const implied = own.flatMap((mount) => this.#listImpliedMounts(mount, mounts));
     return [...own, ...implied].map((mount) => {
       const { source = "", target, readOnly } = mount;
-      const place = this.#placeOf(source);
+      const local = this.#resolvePath(source);
       const covered = new Map<string, "file" | "directory">();
-      const root = this.#volumeOf(place);
+      const root = this.#findVolumeRoot(local);
       for (const other of [...mounts, ...implied]) {
-        const rest = inside(target, other.target);
+        const rest = relativeWithin(target, other.target);
         if (!rest) continue;
-        const kind = other.kind === "bind" ? this.#placeOf(other.source ?? "").kind : "directory";
+        const kind =
+          other.kind === "bind" ? this.#resolvePath(other.source ?? "").kind : "directory";
         // Only the node knows the type of a host path. Its engine creates the mount point if it
         // can.
         if (kind === "missing" && !isLocalMount(other) && !readOnly) continue;
-        covered.set(below(place.real, rest), kind === "file" ? kind : "directory");
+        covered.set(joinPath(local.real, rest), kind === "file" ? kind : "directory");
       }
       for (const value of values) {
-        const rest = inside(target, value.target);
-        if (rest) covered.set(below(place.real, rest), "file");
+        const rest = relativeWithin(target, value.target);
+        if (rest) covered.set(joinPath(local.real, rest), "file");
       }
       const isImplied = implied.includes(mount);
-      return { place, target, readOnly, isImplied, root, covered };
+      return { local, target, readOnly, isImplied, root, covered };
     });
   }
 
-  #impliedBy(mount: MountSpec, all: readonly MountSpec[]): readonly MountSpec[] {
-    const place = this.#placeOf(mount.source ?? "");
-    const inner = all.filter(({ target }) => inside(mount.target, target));
-    return this.#tops.flatMap((top) => {
-      const rest = inside(place.real, top.real);
+  #listImpliedMounts(mount: MountSpec, all: readonly MountSpec[]): readonly MountSpec[] {
+    const local = this.#resolvePath(mount.source ?? "");
+    const inner = all.filter(({ target }) => relativeWithin(mount.target, target));
+    return this.#outermost.flatMap((top) => {
+      const rest = relativeWithin(local.real, top.real);
       if (!rest) return [];
-      const target = below(mount.target, rest);
-      const isCovered = inner.some((each) => inside(each.target, target) !== undefined);
+      const target = joinPath(mount.target, rest);
+      const isCovered = inner.some((each) => relativeWithin(each.target, target) !== undefined);
       return isCovered ? [] : [{ ...mount, source: top.path, target }];
     });
   }
 
-  #volumeOf(place: Place): Place | undefined {
-    return this.#tops.some((top) => holds(top, place)) ? this.#rootOf(place) : undefined;
+  #findVolumeRoot(local: LocalPath): LocalPath | undefined {
+    return this.#outermost.some((top) => contains(top, local)) ? this.#findRoot(local) : undefined;
   }
 
-  #rootOf(place: Place): Place | undefined {
-    return this.#roots.find((root) => holds(root, place));
+  #findRoot(local: LocalPath): LocalPath | undefined {
+    return this.#roots.find((root) => contains(root, local));
   }
 }
 
 /** Returns the mounts that see the same files as `use`, including itself. */
-export function sharersOf<Each extends Use>(use: Each, all: readonly Each[]): readonly Each[] {
+export function findSharers<T extends LocalPathUse>(use: T, all: readonly T[]): readonly T[] {
   return use.root === undefined ? [use] : all.filter(({ root }) => root === use.root);
 }
 
@@ -128,15 +131,18 @@ export function sharersOf<Each extends Use>(use: Each, all: readonly Each[]): re
  * Returns the nested mount points. All sharers must get the same, or their syncs would undo each
  * other.
  */
-export function mountPointsOf({ place }: Use, sharers: readonly Use[]): readonly MountPoint[] {
+export function listMountPoints(
+  { local }: LocalPathUse,
+  sharers: readonly LocalPathUse[],
+): readonly MountPoint[] {
   const points = new Map(sharers.flatMap(({ covered }) => [...covered]));
   return [...points].flatMap(([real, kind]) => {
-    const path = inside(place.real, real);
+    const path = relativeWithin(local.real, real);
     if (!path) return [];
     const isHidden = sharers.every((each) =>
-      inside(each.place.real, real) === undefined
-        ? inside(real, each.place.real) === undefined
-        : each.covered.keys().some((point) => inside(point, real) !== undefined),
+      relativeWithin(each.local.real, real) === undefined
+        ? relativeWithin(real, each.local.real) === undefined
+        : each.covered.keys().some((point) => relativeWithin(point, real) !== undefined),
     );
     return [{ path, kind, isHidden }];
   });
@@ -145,14 +151,14 @@ export function mountPointsOf({ place }: Use, sharers: readonly Use[]): readonly
 /**
  * Returns a path relative to the volume of `root`. A volume is a directory even for a single file.
  */
-export function placeIn(root: Place, place: Place): string {
-  return root.kind === "file" ? nameOf(root.path) : (inside(root.real, place.real) ?? "");
+export function pathInVolume(root: LocalPath, local: LocalPath): string {
+  return root.kind === "file" ? baseName(root.path) : (relativeWithin(root.real, local.real) ?? "");
 }
 
-function holds(outer: Place, inner: Place): boolean {
-  return inside(outer.real, inner.real) !== undefined;
+function contains(outer: LocalPath, inner: LocalPath): boolean {
+  return relativeWithin(outer.real, inner.real) !== undefined;
 }
 
-function outermostFirst(left: Place, right: Place): number {
+function outermostFirst(left: LocalPath, right: LocalPath): number {
   return left.real.length - right.real.length;
 }

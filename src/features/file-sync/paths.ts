@@ -3,7 +3,7 @@
  * "".
  */
 
-export function below(directory: string, path: string): string {
+export function joinPath(directory: string, path: string): string {
   return directory === "" || path === "" ? directory + path : `${directory}/${path}`;
 }
 
@@ -11,7 +11,7 @@ export function parentOf(path: string): string {
   return path.slice(0, Math.max(0, path.lastIndexOf("/")));
 }
 
-export function nameOf(path: string): string {
+export function baseName(path: string): string {
   return path.slice(path.lastIndexOf("/") + 1);
 }
 
@@ -21,7 +21,7 @@ export function ancestorsOf(path: string): readonly string[] {
 }
 
 /** Returns `path` relative to `directory`, or undefined if it is outside. */
-export function inside(directory: string, path: string): string | undefined {
+export function relativeWithin(directory: string, path: string): string | undefined {
   if (directory === "") return path;
   return `${path}/`.startsWith(`${directory}/`) ? path.slice(directory.length + 1) : undefined;
 }
@@ -33,5 +33,5 @@ export function isInnerPath(path: string): boolean {
 
 /** Whether a normalized path is `directory` or inside it. `../..` is not inside `..`. */
 export function isWithin(directory: string, path: string): boolean {
-  return inside(directory, path)?.split("/").includes("..") === false;
+  return relativeWithin(directory, path)?.split("/").includes("..") === false;
 }

@@ -20,17 +20,20 @@ import {
 import { DockerVolumeStore } from "../../../src/agent/runtime/io/docker/volumes/docker-volume-store.ts";
 import {
   decodeListing,
+  defaultDirectory,
   encodeListing,
-  plainDirectory,
 } from "../../../src/features/file-sync/index.ts";
-import { Depot } from "../../../src/features/file-sync/io/depot.ts";
-import { Descent } from "../../../src/features/file-sync/io/descent.ts";
+import { SyncedVolumeStore } from "../../../src/features/file-sync/io/depot.ts";
+import { SafePathResolver } from "../../../src/features/file-sync/io/descent.ts";
 import { openDiskFolder } from "../../../src/features/file-sync/io/disk-folder.ts";
 import { EngineFolder } from "../../../src/features/file-sync/io/engine-folder.ts";
-import { shareReceipts } from "../../../src/features/file-sync/io/inheritance.ts";
-import { findPlace, listLocalFiles } from "../../../src/features/file-sync/io/local-files.ts";
-import { makeParcel } from "../../../src/features/file-sync/io/parcel.ts";
-import { Receipts } from "../../../src/features/file-sync/io/receipts.ts";
+import { serveSyncState } from "../../../src/features/file-sync/io/inheritance.ts";
+import {
+  listLocalFiles,
+  resolveLocalPath,
+} from "../../../src/features/file-sync/io/local-files.ts";
+import { packFiles } from "../../../src/features/file-sync/io/parcel.ts";
+import { SyncStateStore } from "../../../src/features/file-sync/io/receipts.ts";
 import { assert, randomBelow, seededRandom } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { contractOwner } from "../../agent/runtime/container-runtime.contract.ts";
@@ -49,11 +52,14 @@ async function setUp(t: Test, engine?: VolumeStore) {
   let index = 0;
   const mounted = new Set([volume]);
   async function pack(files: Files, within = "") {
-    const place = findPlace(`./${within}`, { project: writeFiles(local, files), home: root });
+    const place = resolveLocalPath(`./${within}`, {
+      project: writeFiles(local, files),
+      home: root,
+    });
     const { entries } = listLocalFiles(place, { mountPoints: [], project: root });
-    const parcel = makeParcel(place.real, entries);
+    const parcel = packFiles(place.real, entries);
     const pieces = await Promise.all(parcel.map(({ bytes }) => a.content.put([bytes], wanted)));
-    return { volume, within, pieces, isFile: place.kind === "file" };
+    return { volume, within, blobs: pieces, isFile: place.kind === "file" };
   }
   function node(member: typeof a) {
     const path = join(root, `volume-${member.id}`);
@@ -63,20 +69,20 @@ async function setUp(t: Test, engine?: VolumeStore) {
       create: async () => ({ ...made, mountpoint: writeFiles(path, {}) }),
     };
     const volumes = engine ?? (directory as VolumeStore);
-    const receipts = new Receipts(`${path}-sync-state`);
-    const depot = new Depot({
+    const receipts = new SyncStateStore(`${path}-sync-state`);
+    const depot = new SyncedVolumeStore({
       volumes,
       openFolder: async (each) => (await openDiskFolder(path)) ?? new EngineFolder(volumes, each),
       content: member.content,
-      receipts,
-      inherit: shareReceipts(receipts, { ...member, clock: systemClock }, () => [a.id, b.id]),
+      syncStates: receipts,
+      fetchBase: serveSyncState(receipts, { ...member, clock: systemClock }, () => [a.id, b.id]),
       index: () => ++index,
       isMounted: (name) => mounted.has(name),
     });
     const deliver = async (files: Files, within = "") =>
-      depot.deliver(await pack(files, within), wanted);
+      depot.sync(await pack(files, within), wanted);
     const check = async (files: Files, overwrite: boolean) => {
-      const [listing] = (await pack(files)).pieces;
+      const [listing] = (await pack(files)).blobs;
       assert(listing, "the first blob is the listing");
       return await depot.check({ volume, within: "", listing, overwrite }, wanted);
     };
@@ -150,15 +156,15 @@ t.test("neither a symlink nor .. escapes the volume", async (t) => {
   const { root, path, depot, deliver, check, wanted } = await setUp(t);
   const outside = writeFiles(join(root, "outside"), { a: "1", b: "1" });
   await deliver({ "sub/a": "1", "sub/b": "1", file: "1" });
-  await using descent = new Descent(path);
-  const name = await descent.to("sub/late");
+  await using descent = new SafePathResolver(path);
+  const name = await descent.resolve("sub/late");
   renameSync(join(path, "sub"), join(path, "moved"));
   symlinkSync(outside, join(path, "sub"));
   writeFileSync(name, "");
   symlinkSync(join(outside, "a"), join(writeFiles(path, { file: null }), "file"));
   await t.rejects(depot.locate({ volume, within: "sub/a" }, wanted), /"sub" .* is a link/);
   await t.rejects(depot.locate({ volume, within: "../outside" }, wanted), /is outside volume/);
-  t.throws(() => decodeListing(encodeListing([plainDirectory("../outside")])));
+  t.throws(() => decodeListing(encodeListing([defaultDirectory("../outside")])));
   const { conflicts } = await check({ "sub/a": "2", "sub/b": null, "sub/c": "2", file: "2" }, true);
   t.strictSame(conflicts, ["file", "sub/a", "sub/c"]);
   await deliver({});
@@ -177,27 +183,21 @@ t.test("a volume that was copied to another node keeps its merge base", async (t
 t.test("an interrupted sync is completed by the next", async (t) => {
   const { path, depot, pack, wanted } = await setUp(t);
   const to = await pack({ a: "", b: "1" });
-  await t.rejects(
-    depot.deliver({ ...to, pieces: to.pieces.slice(0, 1) }, wanted),
-    /"b" is missing/,
-  );
-  await depot.deliver(to, wanted);
+  await t.rejects(depot.sync({ ...to, blobs: to.blobs.slice(0, 1) }, wanted), /"b" is missing/);
+  await depot.sync(to, wanted);
   t.strictSame(readFiles(path), { a: "", b: "1" });
 });
 
 t.test("a rollback undoes an interrupted update", async (t) => {
   const { path, depot, pack, wanted } = await setUp(t);
   const old = await pack({ changed: "1", removed: "1", theirs: "1" });
-  await depot.deliver(old, wanted);
+  await depot.sync(old, wanted);
   const next = await pack({ added: "", changed: "", removed: null, theirs: "2" });
-  await t.rejects(
-    depot.deliver({ ...next, pieces: next.pieces.slice(0, 1) }, wanted),
-    /is missing/,
-  );
+  await t.rejects(depot.sync({ ...next, blobs: next.blobs.slice(0, 1) }, wanted), /is missing/);
   t.strictSame(readFiles(path), { added: "", changed: "", theirs: "1" });
-  t.notOk(depot.isDelivered(old));
+  t.notOk(depot.isSynced(old));
   writeFiles(path, { theirs: "own" });
-  t.strictSame(await depot.deliver(old, wanted), { conflicts: [], stuck: [], withheld: ["added"] });
+  t.strictSame(await depot.sync(old, wanted), { conflicts: [], stuck: [], withheld: ["added"] });
   t.strictSame(readFiles(path), { added: "", changed: "1", removed: "1", theirs: "own" });
 });
 
@@ -207,20 +207,20 @@ t.test("a write during the fetch of the blobs is kept", async (t) => {
   const next = await pack({ a: "2" });
   const { readFrom } = member.store;
   member.store.readFrom = (digest, offset) => {
-    if (digest === next.pieces[1]?.digest) writeFiles(other.path, { a: "own" });
+    if (digest === next.blobs[1]?.digest) writeFiles(other.path, { a: "own" });
     return readFrom(digest, offset);
   };
-  t.strictSame((await other.depot.deliver(next, wanted)).conflicts, ["a"]);
+  t.strictSame((await other.depot.sync(next, wanted)).conflicts, ["a"]);
   t.strictSame(readFiles(other.path), { a: "own" });
 });
 
 t.test("an import after a failed first sync is not overwritten", async (t) => {
   const { path, depot, pack, wanted } = await setUp(t);
   const to = await pack({ a: "1" });
-  await t.rejects(depot.deliver({ ...to, pieces: to.pieces.slice(0, 1) }, wanted), /is missing/);
-  await depot.beforeFilling(volume, wanted);
+  await t.rejects(depot.sync({ ...to, blobs: to.blobs.slice(0, 1) }, wanted), /is missing/);
+  await depot.invalidate(volume, wanted);
   writeFiles(path, { a: "imported" });
-  await depot.deliver(to, wanted);
+  await depot.sync(to, wanted);
   t.strictSame(readFiles(path), { a: "imported" });
 });
 
@@ -316,10 +316,10 @@ t.test("a revision with only placeholders deletes nothing, even without a check"
 t.test("a rollback keeps the application's files that were copied into the project", async (t) => {
   const { path, depot, deliver, pack, wanted } = await setUp(t);
   const old = await pack({ state: "seed", conf: "1" });
-  await depot.deliver(old, wanted);
+  await depot.sync(old, wanted);
   const live = readFiles(writeFiles(path, { state: "live", upload: "1" }));
   await deliver({ ...live, conf: "2" });
-  t.strictSame((await depot.deliver(old, wanted)).withheld, ["state", "upload"]);
+  t.strictSame((await depot.sync(old, wanted)).withheld, ["state", "upload"]);
   t.strictSame(readFiles(path), live);
 });
 

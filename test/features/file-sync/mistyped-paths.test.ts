@@ -1,5 +1,5 @@
 import t from "tap";
-import { mistypedPaths } from "../../../src/features/file-sync/io/deploy/mistyped-paths.ts";
+import { findMistypedPaths } from "../../../src/features/file-sync/io/deploy/mistyped-paths.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { writeFiles } from "./files.ts";
 
@@ -8,7 +8,7 @@ t.test(
   async (t) => {
     const project = writeFiles(shortDirectory(t), { "html/i": "x", "data1/i": "x" });
     const told = (...sources: string[]) =>
-      mistypedPaths(
+      findMistypedPaths(
         sources.map((source) => ({ kind: "bind", source, target: "/x", readOnly: false })),
         project,
       ).join("|");

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import t from "tap";
-import { withPathsFromHere } from "../../../src/features/file-sync/io/deploy/paths-from-here.ts";
+import { relativizePwdMounts } from "../../../src/features/file-sync/io/deploy/paths-from-here.ts";
 import { valid } from "../../compose/parse.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 
@@ -25,7 +25,7 @@ function submitted(
     projectPath,
   };
   const notes: string[] = [];
-  const services = withPathsFromHere(valid("", files), {
+  const services = relativizePwdMounts(valid("", files), {
     ...{ files, workingDirectory: here, isUpgraded, note: (text) => notes.push(text) },
     inPlace,
     running: valid(textOf(running)).services,

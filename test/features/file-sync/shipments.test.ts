@@ -5,9 +5,12 @@ import t, { type Test } from "tap";
 import type { FileSyncView } from "../../../src/api/contract/index.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
-import { shipmentsOf, withShipments } from "../../../src/features/file-sync/io/deploy/shipments.ts";
-import { describeShipments } from "../../../src/features/file-sync/io/deploy/shipments-text.ts";
-import { maxDeliveryBytes } from "../../../src/features/file-sync/listing.ts";
+import {
+  planSyncMounts,
+  withSyncMounts,
+} from "../../../src/features/file-sync/io/deploy/shipments.ts";
+import { formatSyncPlan } from "../../../src/features/file-sync/io/deploy/shipments-text.ts";
+import { maxSyncBytes } from "../../../src/features/file-sync/listing.ts";
 import { assert } from "../../../src/lib/index.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { type Files, writeFiles } from "./files.ts";
@@ -35,8 +38,8 @@ function projectOf(t: Test, files: Files) {
       { image: "x", volumes },
     ]);
     const manifest = parse(JSON.stringify({ services: Object.fromEntries(services) }));
-    const shipments = shipmentsOf(manifest, { project, home }, known);
-    const told = describeShipments(shipments, [], known);
+    const shipments = planSyncMounts(manifest, { project, home }, known);
+    const told = formatSyncPlan(shipments, [], known);
     known.mounts = shipments.map(({ spec, mount }) => ({ service: spec.name, mount }));
     const lines = known.mounts.map(({ service, mount: { target, source = "", delivery } }) =>
       [
@@ -48,8 +51,8 @@ function projectOf(t: Test, files: Files) {
         .filter(Boolean)
         .join(" "),
     );
-    const specs = manifest.services.map((spec) => withShipments(spec, shipments));
-    const load = shipments[0]?.load;
+    const specs = manifest.services.map((spec) => withSyncMounts(spec, shipments));
+    const load = shipments[0]?.bundle;
     return { manifest, specs, lines, told, load, paths: load?.entries.map(({ path }) => path) };
   }
   return { project, up };
@@ -128,7 +131,7 @@ t.test("hidden paths, .git and pipes are not uploaded", async (t) => {
   execFileSync("mkfifo", [join(project, "pipe")]);
   const a = [".:/app", "/app/node_modules", "/app/var/cache"];
   t.strictSame(up({ a }).paths, ["", "main", "node_modules", "var", "var/cache"]);
-  t.strictSame(up({ a }).load?.leftOut, [".git", "pipe"]);
+  t.strictSame(up({ a }).load?.skipped, [".git", "pipe"]);
   t.ok(
     up({ a, b: [".:/app"] }).paths?.includes("node_modules/a/b"),
     "unless another container sees them",
@@ -152,7 +155,7 @@ t.test(
       ...Object.fromEntries(small),
       large: "x".repeat(2 ** 20),
     });
-    const digests = () => new Set(up({ a: [".:/a:ro"] }).load?.pieces.map(({ digest }) => digest));
+    const digests = () => new Set(up({ a: [".:/a:ro"] }).load?.blobs.map(({ digest }) => digest));
     const before = digests();
     t.equal(before.size, 18);
     writeFiles(project, { f7: "changed" });
@@ -162,7 +165,7 @@ t.test(
 
 t.test("a path that cannot be synced is rejected with its name and a remedy", async (t) => {
   const { up, project } = projectOf(t, { "big/dump": "", "odd/a": "" });
-  truncateSync(join(project, "big/dump"), maxDeliveryBytes + 1);
+  truncateSync(join(project, "big/dump"), maxSyncBytes + 1);
   t.throws(() => up({ a: ["./big:/a"] }), /limit of 100 MiB.*big\/dump.*skein volume import/s);
   writeFileSync(Buffer.from(`${project}/odd/caf\xe9`, "latin1"), "");
   t.throws(() => up({ a: ["./odd:/a"] }), /odd\/caf. is not UTF-8; rename it/);

@@ -6,7 +6,10 @@ import { controlServices, scale } from "../../../src/cli/commands/deploy/change.
 import { warnOfSharedFolders } from "../../../src/cli/project/shared-folders.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
-import { shipmentsOf, withShipments } from "../../../src/features/file-sync/io/deploy/shipments.ts";
+import {
+  planSyncMounts,
+  withSyncMounts,
+} from "../../../src/features/file-sync/io/deploy/shipments.ts";
 import { checkWriters } from "../../../src/features/services/io/deploy/check-writers.ts";
 import { exportStorage, restoreStorage } from "../../../src/features/services/storage-backup.ts";
 import {
@@ -51,8 +54,15 @@ function setUp(t: Test, nodes = ["a", "b", "c"]) {
     };
     const parsed = parseManifest(files);
     assert(parsed.kind === "valid", JSON.stringify(parsed));
-    const shipments = shipmentsOf(parsed.manifest, { project, home }, { mounts: [], volumes: [] });
-    return { files, specs: parsed.manifest.services.map((spec) => withShipments(spec, shipments)) };
+    const shipments = planSyncMounts(
+      parsed.manifest,
+      { project, home },
+      { mounts: [], volumes: [] },
+    );
+    return {
+      files,
+      specs: parsed.manifest.services.map((spec) => withSyncMounts(spec, shipments)),
+    };
   };
   const put = (specs: readonly ServiceSpec[]) => {
     world.submit({ kind: "put_services", specs, nowMs: world.now });

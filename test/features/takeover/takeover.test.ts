@@ -4,7 +4,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { DeployContext } from "../../../src/api/client/deploy-context.ts";
 import { describeKeptStorage } from "../../../src/cli/output/kept-storage-text.ts";
-import { volumeNameOf } from "../../../src/features/file-sync/io/digest.ts";
+import { syncedVolumeName } from "../../../src/features/file-sync/io/digest.ts";
 import { keptStorage } from "../../../src/features/services/kept-storage.ts";
 import { refuseSharedDirectory } from "../../../src/features/takeover/check-promotion.ts";
 import { type Inventory, takeInventory } from "../../../src/features/takeover/inventory.ts";
@@ -321,7 +321,7 @@ t.test("a path stays synced if it was before, or if not all nodes are upgraded",
   const { up, submit } = setUp(t);
   await submit({
     kind: "adopt_storage",
-    name: volumeNameOf("shop", "./data"),
+    name: syncedVolumeName("shop", "./data"),
     nodeId: nodeId("n1"),
   });
   t.equal((await up(withData)).sources, "./data");

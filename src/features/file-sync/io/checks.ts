@@ -10,9 +10,9 @@ import type { Abortable } from "../../../lib/async.ts";
 import type { NodeId } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { serveUnary, unaryProtocol } from "../../../transport/index.ts";
-import { type Depot, emptyPreview } from "./depot.ts";
+import { emptyPreview, type SyncedVolumeStore } from "./depot.ts";
 
-export const deliveryCheckProtocol = unaryProtocol({
+export const syncCheckProtocol = unaryProtocol({
   id: "/skein/delivery-check/1",
   request: syncCheckRequestSchema,
   response: syncFindingsSchema,
@@ -20,7 +20,7 @@ export const deliveryCheckProtocol = unaryProtocol({
   timeoutMs: 60_000,
 });
 
-const maxNamedPaths = 20;
+const maxListedPaths = 20;
 
 export type CheckOnNode = (
   node: NodeId,
@@ -32,30 +32,30 @@ export type CheckOnNode = (
  * Serves the check that `skein up` runs before it submits. `store` is absent if this node has no
  * volumes.
  */
-export function serveChecks(
-  parts: Pick<NodeContext, "network" | "clock"> & {
-    readonly depot: Depot | undefined;
-    readonly living: () => readonly NodeId[];
+export function serveSyncChecks(
+  deps: Pick<NodeContext, "network" | "clock"> & {
+    readonly store: SyncedVolumeStore | undefined;
+    readonly liveNodes: () => readonly NodeId[];
   },
 ): CheckOnNode {
-  const { depot, network, living } = parts;
-  const checkOn = serveUnary(parts, deliveryCheckProtocol, async (check, wanted) => {
+  const { store, network, liveNodes } = deps;
+  const checkOn = serveUnary(deps, syncCheckProtocol, async (check, options) => {
     const { conflicts, stuck, withheld, deleted, replaced } =
-      (await depot?.check(check, wanted)) ?? emptyPreview;
+      (await store?.check(check, options)) ?? emptyPreview;
     return {
-      conflicts: someOf(conflicts),
-      stuck: someOf(stuck),
-      withheld: someOf(withheld),
-      deleted: someOf(deleted),
-      replaced: someOf(replaced),
+      conflicts: truncatePaths(conflicts),
+      stuck: truncatePaths(stuck),
+      withheld: truncatePaths(withheld),
+      deleted: truncatePaths(deleted),
+      replaced: truncatePaths(replaced),
     };
   });
   return async (node, check, options) => {
-    if (node !== network.self && !living().includes(node)) throw new Error("The node is down.");
+    if (node !== network.self && !liveNodes().includes(node)) throw new Error("The node is down.");
     return await checkOn(node, check, options);
   };
 }
 
-function someOf(paths: readonly string[]): SyncFindings["conflicts"] {
-  return { first: paths.slice(0, maxNamedPaths), count: paths.length };
+function truncatePaths(paths: readonly string[]): SyncFindings["conflicts"] {
+  return { first: paths.slice(0, maxListedPaths), count: paths.length };
 }

@@ -21,11 +21,11 @@ import { fanOut } from "../../../transport/index.ts";
 import type { CheckOnNode } from "./checks.ts";
 
 type Deps = Pick<NodeContext, "state" | "clock"> & {
-  readonly living: () => readonly NodeId[];
+  readonly liveNodes: () => readonly NodeId[];
   readonly checkOn: CheckOnNode;
 };
 
-export const deliveryHandlers: Handlers<"fileSync", Deps> = {
+export const fileSyncHandlers: Handlers<"fileSync", Deps> = {
   listDeliveries: {
     permission: {
       ...namespaceDeployer,
@@ -34,7 +34,7 @@ export const deliveryHandlers: Handlers<"fileSync", Deps> = {
         volumes: view.volumes.filter(({ name }) => scope.mayUse({ kind: "volume", name })),
       }),
     },
-    handle: async ({ params }, { state }) => deliveriesOf(state.get(), params.namespace),
+    handle: async ({ params }, { state }) => buildFileSyncView(state.get(), params.namespace),
   },
   checkDelivery: {
     permission: {
@@ -44,11 +44,11 @@ export const deliveryHandlers: Handlers<"fileSync", Deps> = {
     },
     audit: ({ body }) =>
       body.overwrite && auditEntry("overwrite", { kind: "volume", name: body.volume }),
-    handle: async ({ body, signal }, { state, clock, checkOn, living }) => {
-      const holders = holdersOf(state.get(), body.volume);
+    handle: async ({ body, signal }, { state, clock, checkOn, liveNodes }) => {
+      const holders = findVolumeNodes(state.get(), body.volume);
       const { results, failures } = await fanOut(
         // The volume of a removed service may be on any node.
-        holders.size > 0 ? holders : living(),
+        holders.size > 0 ? holders : liveNodes(),
         (node, options) => checkOn(node, body, options),
         { clock, signal },
       );
@@ -62,7 +62,7 @@ export const deliveryHandlers: Handlers<"fileSync", Deps> = {
   },
 };
 
-function deliveriesOf(state: ClusterState, namespace: string): FileSyncView {
+function buildFileSyncView(state: ClusterState, namespace: string): FileSyncView {
   const specs = [...state.services.values()].filter(({ spec }) => spec.namespace === namespace);
   const mounts = specs.flatMap(({ spec }) =>
     mountsOf(spec.template).flatMap((mount) =>
@@ -72,10 +72,10 @@ function deliveriesOf(state: ClusterState, namespace: string): FileSyncView {
   const volumes = [...storageOf(state)]
     .filter(([name, { kind }]) => kind !== "image" && name.startsWith(`${namespace}_`))
     .map(([name, { locations }]) => {
-      const homes = locations.filter(({ slot }) => slot !== perNodeSlot);
+      const pinned = locations.filter(({ slot }) => slot !== perNodeSlot);
       return {
         name,
-        nodes: [...new Set(homes.map((each) => locationNodeName(state, each)))].sort(),
+        nodes: [...new Set(pinned.map((each) => locationNodeName(state, each)))].sort(),
       };
     })
     .filter(({ nodes }) => nodes.length > 0);
@@ -84,7 +84,7 @@ function deliveriesOf(state: ClusterState, namespace: string): FileSyncView {
 }
 
 /** Returns the nodes that hold the volume, excluding any that it was copied away from. */
-function holdersOf(state: ClusterState, volume: string): ReadonlySet<NodeId> {
+function findVolumeNodes(state: ClusterState, volume: string): ReadonlySet<NodeId> {
   const holders = new Set(homesOfVolume(state, volume));
   for (const task of state.tasks.values()) {
     const template = task.desired === "running" ? templateOf(state, task) : undefined;

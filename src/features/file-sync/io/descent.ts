@@ -3,14 +3,14 @@
 import { constants, type FileHandle, open } from "node:fs/promises";
 
 /** `O_NONBLOCK` avoids hanging if the path has been replaced by a FIFO. */
-export const withoutFollowing = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
+export const noFollowFlags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
 
 /**
  * Emulates `openat`, which Node.js lacks. A container may replace any directory with a symlink at
  * any moment, so each directory is opened from its parent, and its entries are addressed through
  * its descriptor.
  */
-export class Descent implements AsyncDisposable {
+export class SafePathResolver implements AsyncDisposable {
   readonly #root: string;
   /** The open directories of the last resolved path. */
   readonly #open: { readonly name: string; readonly handle: FileHandle }[] = [];
@@ -24,25 +24,25 @@ export class Descent implements AsyncDisposable {
    * outside its directory is resolved.
    * @throws `ENOENT` or `ENOTDIR` if an ancestor is not a directory.
    */
-  async to(path: string): Promise<string> {
+  async resolve(path: string): Promise<string> {
     const names = path.split("/");
     const last = names.pop();
     const differing = this.#open.findIndex(({ name }, depth) => name !== names[depth]);
     if (differing >= 0) await this.#closeFrom(differing);
     for (const name of names.slice(this.#open.length)) {
-      const handle = await open(`${this.#here}/${name}`, withoutFollowing | constants.O_DIRECTORY);
+      const handle = await open(`${this.#current}/${name}`, noFollowFlags | constants.O_DIRECTORY);
       this.#open.push({ name, handle });
     }
-    return `${this.#here}/${last}`;
+    return `${this.#current}/${last}`;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#closeFrom(0);
   }
 
-  get #here(): string {
+  get #current(): string {
     const innermost = this.#open.at(-1);
-    return innermost === undefined ? this.#root : pathOf(innermost.handle);
+    return innermost === undefined ? this.#root : descriptorPath(innermost.handle);
   }
 
   async #closeFrom(depth: number): Promise<void> {
@@ -50,6 +50,6 @@ export class Descent implements AsyncDisposable {
   }
 }
 
-export function pathOf({ fd }: FileHandle): string {
+export function descriptorPath({ fd }: FileHandle): string {
   return `/proc/self/fd/${fd}`;
 }

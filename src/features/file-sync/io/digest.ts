@@ -2,20 +2,20 @@
 
 import { createHash, hash } from "node:crypto";
 
-export function digestOf(bytes: Uint8Array | string): string {
+export function digestContent(bytes: Uint8Array | string): string {
   return `sha256:${hash("sha256", bytes)}`;
 }
 
-export async function digestOfStream(chunks: AsyncIterable<Uint8Array>): Promise<string> {
+export async function digestStream(chunks: AsyncIterable<Uint8Array>): Promise<string> {
   const sum = createHash("sha256");
   for await (const chunk of chunks) sum.update(chunk);
   return `sha256:${sum.digest("hex")}`;
 }
 
 /** Ends with a digest, so that `./a/b` collides with neither `./a-b` nor a declared volume. */
-export function volumeNameOf(namespace: string, path: string): string {
+export function syncedVolumeName(namespace: string, path: string): string {
   const words = path.match(/[A-Za-z0-9]+/g)?.join("-") ?? "files";
-  return `${namespace}_${words.slice(0, 60)}-${digestOf(path).slice(-8)}`;
+  return `${namespace}_${words.slice(0, 60)}-${digestContent(path).slice(-8)}`;
 }
 
 /** Extracts the namespace from a name built by {@link syncedVolumeName}. */

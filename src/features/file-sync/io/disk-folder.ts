@@ -1,18 +1,18 @@
 import { watch } from "node:fs";
 import { access, constants, lstat, open, readdir, readlink, stat } from "node:fs/promises";
 import { codeOf } from "../../../lib/index.ts";
-import type { Folder } from "../folder.ts";
-import { maxDeliveryBytes } from "../listing.ts";
-import type { Found } from "../merge.ts";
+import type { VolumeFolder } from "../folder.ts";
+import { maxSyncBytes } from "../listing.ts";
+import type { FoundEntry } from "../merge.ts";
 import { parentOf } from "../paths.ts";
-import { Descent, pathOf, withoutFollowing } from "./descent.ts";
-import { digestOfStream } from "./digest.ts";
-import { takeSteps } from "./disk-steps.ts";
+import { descriptorPath, noFollowFlags, SafePathResolver } from "./descent.ts";
+import { digestStream } from "./digest.ts";
+import { applyDiskSteps } from "./disk-steps.ts";
 
 /**
  * Opens a volume through its directory. Returns undefined if this process cannot see or write it.
  */
-export async function openDiskFolder(mountpoint: string): Promise<Folder | undefined> {
+export async function openDiskFolder(mountpoint: string): Promise<VolumeFolder | undefined> {
   const stats = await access(mountpoint, constants.W_OK)
     .then(() => stat(mountpoint, { bigint: true }))
     .catch(() => undefined);
@@ -20,21 +20,21 @@ export async function openDiskFolder(mountpoint: string): Promise<Folder | undef
   return {
     identity: `${stats.ino}-${stats.birthtimeNs}`,
     mountpoint,
-    look: (paths, { signal }) => look(mountpoint, paths, signal),
-    impossible: () => [],
-    change: (steps, options) => takeSteps(mountpoint, steps, options),
+    inspect: (paths, { signal }) => inspect(mountpoint, paths, signal),
+    unsupported: () => [],
+    apply: (steps, options) => applyDiskSteps(mountpoint, steps, options),
     watch: (paths, listener) => watchAll(mountpoint, paths, listener),
   };
 }
 
-async function look(root: string, paths: readonly string[], signal: AbortSignal) {
-  await using descent = new Descent(root);
-  const found = new Map<string, Found>();
+async function inspect(root: string, paths: readonly string[], signal: AbortSignal) {
+  await using resolver = new SafePathResolver(root);
+  const found = new Map<string, FoundEntry>();
   for (const path of paths.toSorted()) {
     signal.throwIfAborted();
     if (path !== "" && !found.get(parentOf(path))?.children) continue;
     try {
-      found.set(path, await lookAt(await descent.to(path)));
+      found.set(path, await inspectPath(await resolver.resolve(path)));
     } catch (error) {
       if (codeOf(error) !== "ENOENT" && codeOf(error) !== "ENOTDIR") throw error;
     }
@@ -42,27 +42,34 @@ async function look(root: string, paths: readonly string[], signal: AbortSignal)
   return found;
 }
 
-async function lookAt(name: string): Promise<Found> {
+async function inspectPath(name: string): Promise<FoundEntry> {
   const stats = await lstat(name);
   const found = { content: "", mode: stats.mode & 0o7777, uid: stats.uid, gid: stats.gid };
   if (stats.isSymbolicLink()) return { ...found, kind: "link", content: await readlink(name) };
   if (!stats.isFile() && !stats.isDirectory()) return { ...found, kind: "other" };
-  await using handle = await open(name, withoutFollowing);
+  await using handle = await open(name, noFollowFlags);
   if (stats.isDirectory()) {
-    return { ...found, kind: "directory", children: (await readdir(pathOf(handle))).length };
+    return {
+      ...found,
+      kind: "directory",
+      children: (await readdir(descriptorPath(handle))).length,
+    };
   }
   // A file above the size limit cannot match a synced one, so the rest need not be hashed.
-  const chunks = handle.createReadStream({ end: Math.min(stats.size, maxDeliveryBytes) });
-  return { ...found, kind: "file", content: await digestOfStream(chunks) };
+  const chunks = handle.createReadStream({ end: Math.min(stats.size, maxSyncBytes) });
+  return { ...found, kind: "file", content: await digestStream(chunks) };
 }
 
 async function watchAll(root: string, paths: readonly string[], listener: () => void) {
-  await using descent = new Descent(root);
+  await using resolver = new SafePathResolver(root);
   using watchers = new DisposableStack();
   try {
     for (const path of paths) {
-      await using handle = await open(await descent.to(path), withoutFollowing);
-      const watcher = watch(pathOf(handle), { persistent: false }, listener).on("error", listener);
+      await using handle = await open(await resolver.resolve(path), noFollowFlags);
+      const watcher = watch(descriptorPath(handle), { persistent: false }, listener).on(
+        "error",
+        listener,
+      );
       watchers.defer(() => watcher.close());
     }
     return watchers.move();

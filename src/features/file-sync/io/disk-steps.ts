@@ -22,32 +22,32 @@ import {
   syncEntries,
   syncFileSystem,
 } from "../../../lib/io/atomic-file.ts";
-import type { ChangeOptions } from "../folder.ts";
-import type { Entry } from "../listing.ts";
-import type { Step } from "../merge.ts";
-import { Descent, pathOf, withoutFollowing } from "./descent.ts";
-import { digestOfStream } from "./digest.ts";
+import type { ApplyStepsOptions } from "../folder.ts";
+import type { FileEntry } from "../listing.ts";
+import type { SyncStep } from "../merge.ts";
+import { descriptorPath, noFollowFlags, SafePathResolver } from "./descent.ts";
+import { digestStream } from "./digest.ts";
 
 /** Up to this many steps are fsynced individually. For more, the file system is synced once. */
-const fewSteps = 64;
+const maxIndividualFlushes = 64;
 const replacedPrefix = ".replaced-";
 const maxReplaced = 3;
 
 /** Applies the steps. Each file appears atomically, and all are durable when this resolves. */
-export async function takeSteps(
+export async function applyDiskSteps(
   root: string,
-  steps: readonly Step[],
-  options: ChangeOptions,
+  steps: readonly SyncStep[],
+  options: ApplyStepsOptions,
 ): Promise<void> {
   const { signal, isFile } = options;
-  const flushesEach = steps.length <= fewSteps;
-  await using descent = new Descent(root);
+  const flushesEach = steps.length <= maxIndividualFlushes;
+  await using resolver = new SafePathResolver(root);
   for (const { kind, entry } of steps) {
     signal.throwIfAborted();
-    const name = await descent.to(entry.path);
+    const name = await resolver.resolve(entry.path);
     if (kind === "remove") await removeAll(name);
     else if (kind === "adjust") await adjust(name, entry);
-    else if (!(isFile && (await bringBack(name, entry)))) {
+    else if (!(isFile && (await restoreReplacedInode(name, entry)))) {
       await put(name, entry, { ...options, flushesEach });
       continue;
     }
@@ -60,29 +60,29 @@ export async function takeSteps(
 
 async function put(
   name: string,
-  entry: Entry,
-  { bytesOf, flushesEach }: ChangeOptions & { readonly flushesEach: boolean },
+  entry: FileEntry,
+  { readBytes, flushesEach }: ApplyStepsOptions & { readonly flushesEach: boolean },
 ): Promise<void> {
-  const draft = join(dirname(name), `.skein-${process.pid}`);
-  const makeDraft = async () => {
+  const tempPath = join(dirname(name), `.skein-${process.pid}`);
+  const writeTemp = async () => {
     if (entry.kind !== "file") {
-      await (entry.kind === "link" ? symlink(entry.content, draft) : mkdir(draft, 0o700));
-      return await adjust(draft, entry);
+      await (entry.kind === "link" ? symlink(entry.content, tempPath) : mkdir(tempPath, 0o700));
+      return await adjust(tempPath, entry);
     }
-    await using file = await open(draft, "wx", 0o600);
-    await file.writeFile(await bytesOf(entry));
+    await using file = await open(tempPath, "wx", 0o600);
+    await file.writeFile(await readBytes(entry));
     await setAttributes(file, entry);
   };
   const commit = flushesEach ? commitAtomic : rename;
   try {
-    await makeDraft();
-    await commit(draft, name).catch(async (error: unknown) => {
+    await writeTemp();
+    await commit(tempPath, name).catch(async (error: unknown) => {
       if (codeOf(error) !== "EISDIR" && codeOf(error) !== "ENOTDIR") throw error;
       await removeAll(name);
-      await commit(draft, name);
+      await commit(tempPath, name);
     });
   } catch (error) {
-    await removeAll(draft);
+    await removeAll(tempPath);
     throw error;
   }
 }
@@ -92,40 +92,42 @@ async function put(
  * content. Returns whether it restored one. A container holds the inode that it mounted, so one
  * that survives a failed update would otherwise write to an unlinked file.
  */
-async function bringBack(name: string, entry: Entry): Promise<boolean> {
+async function restoreReplacedInode(name: string, entry: FileEntry): Promise<boolean> {
   const volume = dirname(name);
-  const keptAs = (digest: string) => join(volume, replacedPrefix + digest.slice(-16));
+  const backupPath = (digest: string) => join(volume, replacedPrefix + digest.slice(-16));
   if (!(await lstat(name).catch(() => undefined))?.isFile()) return false;
   const kept: { readonly path: string; readonly atMs: number }[] = [];
   for (const each of await readdir(volume)) {
     const path = join(volume, each);
     if (each.startsWith(replacedPrefix)) kept.push({ path, atMs: (await lstat(path)).ctimeMs });
   }
-  await using present = await open(name, withoutFollowing);
-  const aside = keptAs(await digestOfStream(present.createReadStream()));
-  const earlier = kept.find(({ path }) => path === keptAs(entry.content));
+  await using current = await open(name, noFollowFlags);
+  const backup = backupPath(await digestStream(current.createReadStream()));
+  const earlier = kept.find(({ path }) => path === backupPath(entry.content));
   const others = kept.filter((each) => each !== earlier).sort((a, b) => b.atMs - a.atMs);
-  for (const { path } of [...others.slice(maxReplaced - 1), { path: aside }]) await removeAll(path);
-  await link(name, aside);
+  for (const { path } of [...others.slice(maxReplaced - 1), { path: backup }])
+    await removeAll(path);
+  await link(name, backup);
   if (earlier === undefined) return false;
   await adjust(earlier.path, entry);
   await rename(earlier.path, name);
   return true;
 }
 
-async function adjust(name: string, entry: Entry): Promise<void> {
-  if (entry.kind === "link") return await lchown(name, entry.uid, entry.gid).catch(unlessNotRoot);
-  await using handle = await open(name, withoutFollowing);
+async function adjust(name: string, entry: FileEntry): Promise<void> {
+  if (entry.kind === "link")
+    return await lchown(name, entry.uid, entry.gid).catch(ignoreUnprivileged);
+  await using handle = await open(name, noFollowFlags);
   await setAttributes(handle, entry);
 }
 
-async function setAttributes(handle: FileHandle, { uid, gid, mode }: Entry): Promise<void> {
-  await handle.chown(uid, gid).catch(unlessNotRoot);
+async function setAttributes(handle: FileHandle, { uid, gid, mode }: FileEntry): Promise<void> {
+  await handle.chown(uid, gid).catch(ignoreUnprivileged);
   await handle.chmod(mode);
 }
 
 /** Under a rootless engine, files belong to the engine's user, who is root in the containers. */
-function unlessNotRoot(error: unknown): void {
+function ignoreUnprivileged(error: unknown): void {
   if (codeOf(error) !== "EPERM" || process.getuid?.() === 0) throw error;
 }
 
@@ -137,9 +139,9 @@ async function removeAll(name: string | Buffer): Promise<void> {
     if (codeOf(error) === "ENOENT") return;
     if (codeOf(error) !== "EISDIR") throw error;
   }
-  await using directory = await open(name, withoutFollowing | constants.O_DIRECTORY);
-  for (const each of await readdir(pathOf(directory), { encoding: "buffer" })) {
-    await removeAll(Buffer.concat([Buffer.from(`${pathOf(directory)}/`), each]));
+  await using directory = await open(name, noFollowFlags | constants.O_DIRECTORY);
+  for (const each of await readdir(descriptorPath(directory), { encoding: "buffer" })) {
+    await removeAll(Buffer.concat([Buffer.from(`${descriptorPath(directory)}/`), each]));
   }
   await rmdir(name);
 }

@@ -4,37 +4,43 @@ import { Readable } from "node:stream";
 import { extract, type Header, pack } from "tar-stream";
 import type { VolumeStore } from "../../../agent/runtime/index.ts";
 import { type Abortable, codeOf } from "../../../lib/index.ts";
-import type { ChangeOptions, Folder } from "../folder.ts";
-import type { Found, Step } from "../merge.ts";
+import type { ApplyStepsOptions, VolumeFolder } from "../folder.ts";
+import type { FoundEntry, SyncStep } from "../merge.ts";
 import { parentOf } from "../paths.ts";
-import { digestOf, digestOfStream } from "./digest.ts";
+import { digestContent, digestStream } from "./digest.ts";
 
 /** Up to this many paths are requested individually. For more, the whole volume is read. */
-const fewPaths = 16;
+const maxIndividualReads = 16;
 
 /**
  * Volume access for a daemon that is not root or runs in a container. Archives can add and replace
  * files, but not delete them.
  */
-export class EngineFolder implements Folder {
+export class EngineFolder implements VolumeFolder {
   readonly identity = "";
   readonly mountpoint: string;
   readonly #volumes: VolumeStore;
   readonly #name: string;
 
-  constructor(volumes: VolumeStore, of: { readonly name: string; readonly mountpoint: string }) {
+  constructor(
+    volumes: VolumeStore,
+    volume: { readonly name: string; readonly mountpoint: string },
+  ) {
     this.#volumes = volumes;
-    this.#name = of.name;
-    this.mountpoint = of.mountpoint;
+    this.#name = volume.name;
+    this.mountpoint = volume.mountpoint;
   }
 
-  async look(paths: readonly string[], { signal }: Abortable): Promise<ReadonlyMap<string, Found>> {
-    const found = new Map<string, Found>();
-    if (paths.length > fewPaths) {
-      const asked = new Set(paths);
+  async inspect(
+    paths: readonly string[],
+    { signal }: Abortable,
+  ): Promise<ReadonlyMap<string, FoundEntry>> {
+    const found = new Map<string, FoundEntry>();
+    if (paths.length > maxIndividualReads) {
+      const requested = new Set(paths);
       for await (const entry of this.#entries("", signal)) {
         const path = entry.header.name.replace(/^\.\/|\/$/g, "");
-        if (asked.has(path)) found.set(path, await foundOf(entry.header, entry));
+        if (requested.has(path)) found.set(path, await toFoundEntry(entry.header, entry));
         else entry.resume();
       }
       return found;
@@ -42,18 +48,18 @@ export class EngineFolder implements Folder {
     for (const path of paths.toSorted()) {
       if (path !== "" && found.get(parentOf(path))?.kind !== "directory") continue;
       for await (const entry of this.#entries(path, signal)) {
-        found.set(path, await foundOf(entry.header, entry));
+        found.set(path, await toFoundEntry(entry.header, entry));
         break;
       }
     }
     return found;
   }
 
-  impossible(steps: readonly Step[]): readonly Step[] {
+  unsupported(steps: readonly SyncStep[]): readonly SyncStep[] {
     return steps.filter(({ kind }) => kind === "remove");
   }
 
-  async change(steps: readonly Step[], { bytesOf, signal }: ChangeOptions): Promise<void> {
+  async apply(steps: readonly SyncStep[], { readBytes, signal }: ApplyStepsOptions): Promise<void> {
     if (steps.length === 0) return;
     const archive = pack();
     for (const { kind, entry } of steps) {
@@ -65,10 +71,10 @@ export class EngineFolder implements Folder {
       else if (entry.kind === "link")
         archive.entry({ ...header, type: "symlink", linkname: content });
       else {
-        const bytes = Buffer.from(await bytesOf(entry));
+        const bytes = Buffer.from(await readBytes(entry));
         // Setting a mode requires rewriting the file, which must not undo the application's
         // changes.
-        if (kind === "put" || digestOf(bytes) === content) archive.entry(header, bytes);
+        if (kind === "put" || digestContent(bytes) === content) archive.entry(header, bytes);
       }
     }
     archive.finalize();
@@ -95,10 +101,10 @@ export class EngineFolder implements Folder {
   }
 }
 
-async function foundOf(header: Header, body: AsyncIterable<unknown>): Promise<Found> {
+async function toFoundEntry(header: Header, body: AsyncIterable<unknown>): Promise<FoundEntry> {
   const { type, mode = 0, uid = 0, gid = 0, linkname } = header;
   const found = {
-    content: await digestOfStream(Readable.from(body)),
+    content: await digestStream(Readable.from(body)),
     mode: mode & 0o7777,
     uid,
     gid,

@@ -4,28 +4,28 @@ import { existsSync, lstatSync, readdirSync, readlinkSync, realpathSync, statSyn
 import { basename, dirname, join, resolve } from "node:path";
 import { codeOf } from "../../../lib/index.ts";
 import { formatBytes } from "../../../lib/units.ts";
-import { DeliveryError } from "../errors.ts";
-import type { MountPoint, Place } from "../layout.ts";
-import { type Entry, maxDeliveryBytes, maxDeliveryEntries, plainDirectory } from "../listing.ts";
-import { ancestorsOf, below, inside, isInnerPath } from "../paths.ts";
+import { FileSyncError } from "../errors.ts";
+import type { LocalPath, MountPoint } from "../layout.ts";
+import { defaultDirectory, type FileEntry, maxSyncBytes, maxSyncEntries } from "../listing.ts";
+import { ancestorsOf, isInnerPath, joinPath, relativeWithin } from "../paths.ts";
 
 /** A listed entry. Files have not been read yet, so their `content` is empty. */
-export type LocalEntry = Entry & { readonly size: number };
+export type LocalEntry = FileEntry & { readonly size: number };
 
 export type LocalFiles = {
   /** Sorted by path. */
   readonly entries: readonly LocalEntry[];
   /** Sockets, pipes, devices, and the project's `.git`, which differs in every clone. */
-  readonly leftOut: readonly string[];
+  readonly skipped: readonly string[];
 };
 
 /** The real paths against which mount sources are resolved. */
-export type Origin = { readonly project: string; readonly home: string };
+export type BaseDirectories = { readonly project: string; readonly home: string };
 
-const ofNodes = "mount it by its absolute path, and select its node with `x-machines`";
+const hostPathHint = "mount it by its absolute path, and select its node with `x-machines`";
 
 /** Resolves a mount source. If it is a symlink, it is followed, as an engine would. */
-export function findPlace(path: string, { project, home }: Origin): Place {
+export function resolveLocalPath(path: string, { project, home }: BaseDirectories): LocalPath {
   // An absolute path refers to the nodes, and may be inaccessible to this user.
   if (path.startsWith("/") && !existsSync(path)) return { path, real: path, kind: "missing" };
   const real = realPath(path.startsWith("~") ? join(home, path.slice(1)) : resolve(project, path));
@@ -45,51 +45,53 @@ function realPath(path: string): string {
 
 /** Lists files without reading them. Throws as soon as a size or count limit is exceeded. */
 export function listLocalFiles(
-  place: Place,
+  local: LocalPath,
   {
     mountPoints,
     project,
   }: { readonly mountPoints: readonly MountPoint[]; readonly project: string },
 ): LocalFiles {
   const hidden = new Set(mountPoints.filter(({ isHidden }) => isHidden).map(({ path }) => path));
-  const entries = new Map<string, LocalEntry>([["", { ...plainDirectory(""), size: 0 }]]);
-  const leftOut: string[] = [];
+  const entries = new Map<string, LocalEntry>([["", { ...defaultDirectory(""), size: 0 }]]);
+  const skipped: string[] = [];
   let bytes = 0;
-  const visit = (path: string) => {
-    const real = below(place.real, path);
-    const isHistory = basename(path) === ".git" && inside(dirname(real), project) !== undefined;
-    const entry = isHistory ? undefined : entryAt(real, path);
-    if (entry === undefined) return void leftOut.push(path);
+  const walk = (path: string) => {
+    const real = joinPath(local.real, path);
+    const isGitDirectory =
+      basename(path) === ".git" && relativeWithin(dirname(real), project) !== undefined;
+    const entry = isGitDirectory ? undefined : statEntry(real, path);
+    if (entry === undefined) return void skipped.push(path);
     if (hidden.has(path) && entry.kind === "directory") return;
     entries.set(path, hidden.has(path) && entry.kind === "file" ? emptyFile(path) : entry);
     bytes += hidden.has(path) ? 0 : entry.size;
-    if (bytes > maxDeliveryBytes) throw tooMuch(formatBytes(maxDeliveryBytes), real);
-    if (entries.size > maxDeliveryEntries) throw tooMuch(`${maxDeliveryEntries} files`, real);
-    if (entry.kind === "directory") for (const name of namesIn(real)) visit(below(path, name));
+    if (bytes > maxSyncBytes) throw limitError(formatBytes(maxSyncBytes), real);
+    if (entries.size > maxSyncEntries) throw limitError(`${maxSyncEntries} files`, real);
+    if (entry.kind === "directory")
+      for (const name of listDirectory(real)) walk(joinPath(path, name));
   };
-  if (place.kind !== "missing") visit("");
-  if (leftOut.includes("")) {
-    throw new DeliveryError("usage", `it is a socket, a pipe or a device; ${ofNodes}`);
+  if (local.kind !== "missing") walk("");
+  if (skipped.includes("")) {
+    throw new FileSyncError("usage", `it is a socket, a pipe or a device; ${hostPathHint}`);
   }
   for (const point of mountPoints) addMountPoint(entries, point);
-  return { entries: [...entries.values()].sort((a, b) => (a.path < b.path ? -1 : 1)), leftOut };
+  return { entries: [...entries.values()].sort((a, b) => (a.path < b.path ? -1 : 1)), skipped };
 }
 
-function entryAt(real: string, path: string): LocalEntry | undefined {
+function statEntry(real: string, path: string): LocalEntry | undefined {
   const stats = lstatSync(real);
   const { uid, gid, mode, size } = stats;
-  const entry = { ...plainDirectory(path), uid, gid, size: 0 };
+  const entry = { ...defaultDirectory(path), uid, gid, size: 0 };
   if (stats.isDirectory()) return { ...entry, mode: mode & 0o7777 };
   if (stats.isFile()) return { ...entry, kind: "file", mode: mode & 0o777, size };
   if (!stats.isSymbolicLink()) return undefined;
   return { ...entry, kind: "link", content: readlinkSync(real), mode: 0o777 };
 }
 
-function namesIn(directory: string): readonly string[] {
+function listDirectory(directory: string): readonly string[] {
   return readdirSync(directory, { encoding: "buffer" }).map((bytes) => {
     const name = bytes.toString();
     if (bytes.equals(Buffer.from(name))) return name;
-    throw new DeliveryError(
+    throw new FileSyncError(
       "usage",
       `the name of ${join(directory, name)} is not UTF-8; rename it`,
     );
@@ -98,7 +100,7 @@ function namesIn(directory: string): readonly string[] {
 
 function addMountPoint(entries: Map<string, LocalEntry>, { path, kind }: MountPoint): void {
   if (!isInnerPath(path)) return;
-  const directory = (at: string) => ({ ...plainDirectory(at), size: 0 });
+  const directory = (at: string) => ({ ...defaultDirectory(at), size: 0 });
   for (const each of ancestorsOf(path)) {
     if (entries.getOrInsertComputed(each, directory).kind !== "directory") return;
   }
@@ -106,16 +108,16 @@ function addMountPoint(entries: Map<string, LocalEntry>, { path, kind }: MountPo
 }
 
 function emptyFile(path: string): LocalEntry {
-  return { ...plainDirectory(path), kind: "file", mode: 0o644, size: 0 };
+  return { ...defaultDirectory(path), kind: "file", mode: 0o644, size: 0 };
 }
 
-function tooMuch(limit: string, at: string): DeliveryError {
+function limitError(limit: string, at: string): FileSyncError {
   const lines = [
     `it exceeds the limit of ${limit} (reached at ${at}). Instead:`,
     "mount only the parts that are needed, or put programs into the image, with `build`",
     "for data, declare a volume and fill it with: skein volume import VOLUME FILE",
-    `to use it without copying, ${ofNodes}`,
+    `to use it without copying, ${hostPathHint}`,
     "or deploy on the node that has it, with --in-place",
   ];
-  return new DeliveryError("usage", lines.join("\n  - "));
+  return new FileSyncError("usage", lines.join("\n  - "));
 }

@@ -2,38 +2,38 @@
 
 import { readFileSync } from "node:fs";
 import type { Piece } from "../../../lib/piece.ts";
-import { type Entry, encodeListing } from "../listing.ts";
-import { below } from "../paths.ts";
-import { digestOf } from "./digest.ts";
+import { encodeListing, type FileEntry } from "../listing.ts";
+import { joinPath } from "../paths.ts";
+import { digestContent } from "./digest.ts";
 import type { LocalEntry } from "./local-files.ts";
 
 /** A file of at least this size gets its own pack, so changes to other files do not resend it. */
-const largeBytes = 2 ** 20;
+const largeFileBytes = 2 ** 20;
 /** Small files share a single pack if their total size is below this. */
-const littleBytes = 2 ** 16;
+const singlePackBytes = 2 ** 16;
 
-export type LoadedPiece = Piece & { readonly bytes: Uint8Array };
+export type LoadedBlob = Piece & { readonly bytes: Uint8Array };
 
 /**
  * Reads the files and returns their listing, followed by their packs. Small files are hashed by
  * path into 16 packs: thousands need only a few requests, the spec can list every blob, and a
  * change leaves most packs intact.
  */
-export function makeParcel(real: string, files: readonly LocalEntry[]): readonly LoadedPiece[] {
-  const smallBytes = files.reduce((sum, { size }) => sum + (size < largeBytes ? size : 0), 0);
+export function packFiles(real: string, files: readonly LocalEntry[]): readonly LoadedBlob[] {
+  const smallBytes = files.reduce((sum, { size }) => sum + (size < largeFileBytes ? size : 0), 0);
   const packs = new Map<string, { index: number; size: number; parts: Uint8Array[] }>();
-  const entries = files.map(({ size, ...entry }): Entry => {
+  const entries = files.map(({ size, ...entry }): FileEntry => {
     if (entry.kind !== "file") return entry;
-    if (size === 0) return { ...entry, content: digestOf("") };
-    const read = readFileSync(below(real, entry.path));
-    const shared = smallBytes < littleBytes ? "" : digestOf(entry.path).slice(-1);
-    const key = size < largeBytes ? shared : `/${entry.path}`;
+    if (size === 0) return { ...entry, content: digestContent("") };
+    const read = readFileSync(joinPath(real, entry.path));
+    const bucket = smallBytes < singlePackBytes ? "" : digestContent(entry.path).slice(-1);
+    const key = size < largeFileBytes ? bucket : `/${entry.path}`;
     const pack = packs.getOrInsert(key, { index: packs.size, size: 0, parts: [] });
     const bytes = { pack: pack.index, offset: pack.size, size: read.length };
     pack.parts.push(read);
     pack.size += read.length;
-    return { ...entry, content: digestOf(read), bytes };
+    return { ...entry, content: digestContent(read), bytes };
   });
   const all = [encodeListing(entries), ...packs.values().map(({ parts }) => Buffer.concat(parts))];
-  return all.map((bytes) => ({ digest: digestOf(bytes), size: bytes.length, bytes }));
+  return all.map((bytes) => ({ digest: digestContent(bytes), size: bytes.length, bytes }));
 }

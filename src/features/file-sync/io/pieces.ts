@@ -4,37 +4,41 @@ import { buffer } from "node:stream/consumers";
 import type { Abortable } from "../../../lib/index.ts";
 import type { Piece } from "../../../lib/piece.ts";
 import type { Content } from "../../../transport/blobs/index.ts";
-import { DeliveryError, decodeListing, type Entry } from "../index.ts";
+import { decodeListing, type FileEntry, FileSyncError } from "../index.ts";
 
-export async function readListing(content: Content, piece: Piece, wanted: Abortable) {
-  return decodeListing(await readPiece(content, piece, wanted));
+export async function readListing(content: Content, blob: Piece, options: Abortable) {
+  return decodeListing(await readBlob(content, blob, options));
 }
 
 /** Returns the packs that hold these files and are not on this node yet. */
-export function missingPacks(content: Content, packs: readonly Piece[], files: readonly Entry[]) {
+export function missingPacks(
+  content: Content,
+  packs: readonly Piece[],
+  files: readonly FileEntry[],
+) {
   const needed = new Set(files.map(({ bytes }) => bytes?.pack));
   return packs.filter(({ digest }, index) => needed.has(index) && !content.has(digest));
 }
 
 /** Returns a function that reads a file's content, fetching packs on demand. */
-export function packReader(content: Content, packs: readonly Piece[], wanted: Abortable) {
-  const read = new Map<Piece, Promise<Uint8Array>>();
-  return async ({ path, bytes }: Entry): Promise<Uint8Array> => {
+export function createPackReader(content: Content, packs: readonly Piece[], options: Abortable) {
+  const cache = new Map<Piece, Promise<Uint8Array>>();
+  return async ({ path, bytes }: FileEntry): Promise<Uint8Array> => {
     if (bytes === undefined) return new Uint8Array();
     const pack = packs[bytes.pack];
     if (pack === undefined || bytes.offset + bytes.size > pack.size) {
-      throw new DeliveryError(
+      throw new FileSyncError(
         "failed",
         `The content of "${path}" is missing from the uploaded blobs.`,
       );
     }
-    if (bytes.size === pack.size) return await readPiece(content, pack, wanted);
-    const all = await read.getOrInsertComputed(pack, () => readPiece(content, pack, wanted));
+    if (bytes.size === pack.size) return await readBlob(content, pack, options);
+    const all = await cache.getOrInsertComputed(pack, () => readBlob(content, pack, options));
     return all.subarray(bytes.offset, bytes.offset + bytes.size);
   };
 }
 
-async function readPiece(content: Content, piece: Piece, wanted: Abortable): Promise<Uint8Array> {
-  await content.fetch(piece, wanted);
-  return await buffer(content.read(piece.digest));
+async function readBlob(content: Content, blob: Piece, options: Abortable): Promise<Uint8Array> {
+  await content.fetch(blob, options);
+  return await buffer(content.read(blob.digest));
 }

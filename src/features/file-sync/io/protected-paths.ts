@@ -3,14 +3,14 @@
 import type { Abortable } from "../../../lib/index.ts";
 import {
   ancestorsOf,
-  type Folder,
   findLosses,
+  hasApplicationWrites,
   hasOnlyPlaceholders,
   isDatabaseFile,
-  isWritten,
-  type Sides,
+  type MergeSides,
+  type VolumeFolder,
 } from "../index.ts";
-import type { Receipt } from "./receipts.ts";
+import type { VolumeSyncState } from "./receipts.ts";
 
 type Options = Abortable & {
   readonly within: string;
@@ -23,14 +23,14 @@ type Options = Abortable & {
  * only copy. Edits to other files pass, so that a configuration can be changed and rolled back.
  */
 export async function findProtectedPaths(
-  { folder, receipt }: { readonly folder: Folder; readonly receipt: Receipt },
-  sides: Sides,
+  { folder, syncState }: { readonly folder: VolumeFolder; readonly syncState: VolumeSyncState },
+  sides: MergeSides,
   { within, isGuarded, signal }: Options,
 ): Promise<readonly string[]> {
-  const { base, wanted } = sides;
+  const { base, desired } = sides;
   const { deleted, replaced } = findLosses(sides);
-  const copiedBack = new Set(receipt.copiedBack);
-  const isEmptied = (path: string) => path === within && wanted.get(path)?.bytes === undefined;
+  const copiedBack = new Set(syncState.copiedBack);
+  const isEmptied = (path: string) => path === within && desired.get(path)?.bytes === undefined;
   const data = replaced.filter(
     (path) => copiedBack.has(path) || isDatabaseFile(path) || isEmptied(path),
   );
@@ -38,11 +38,11 @@ export async function findProtectedPaths(
   const holdsData =
     isGuarded ||
     copiedBack.size > 0 ||
-    hasOnlyPlaceholders(wanted.values()) ||
+    hasOnlyPlaceholders(desired.values()) ||
     base.keys().some(isDatabaseFile) ||
-    isWritten({
+    hasApplicationWrites({
       base,
-      found: await folder.look([...ancestorsOf(within), ...base.keys()], { signal }),
+      found: await folder.inspect([...ancestorsOf(within), ...base.keys()], { signal }),
     });
   return holdsData ? [...deleted, ...data].sort() : data;
 }

@@ -5,18 +5,18 @@ import { join } from "node:path";
 import { z } from "zod";
 import { codeOf } from "../../../lib/index.ts";
 import { createDirectorySync, writeFileAtomic } from "../../../lib/io/atomic-file.ts";
-import { entrySchema } from "../listing.ts";
+import { fileEntrySchema } from "../listing.ts";
 
-const receiptSchema = z.object({
+const syncStateSchema = z.object({
   version: z.literal(1),
   /** The identity of the volume's folder. The state is invalid for any other. */
   identity: z.string(),
   /** The Raft log index at the last sync. Absent until the first sync completes. */
   index: z.int().optional(),
   /** The base of the next merge. */
-  entries: z.array(entrySchema),
+  entries: z.array(fileEntrySchema),
   /** The target state of each path in an unfinished sync. No `entry` means deletion. */
-  begun: z.array(z.object({ path: z.string(), entry: entrySchema.optional() })).optional(),
+  begun: z.array(z.object({ path: z.string(), entry: fileEntrySchema.optional() })).optional(),
   /** Overwrite approvals: the paths at which a listing may replace the application's changes. */
   yields: z.array(z.object({ listing: z.string(), paths: z.array(z.string()) })),
   /** Listings that, by their last check, need approval to delete even from an unwritten volume. */
@@ -26,10 +26,10 @@ const receiptSchema = z.object({
 });
 
 /** A volume's sync state. It is stored outside the volume, hidden from a database or web server. */
-export type Receipt = z.infer<typeof receiptSchema>;
+export type VolumeSyncState = z.infer<typeof syncStateSchema>;
 
 /** Stores a node's sync state, in one file per volume. */
-export class Receipts {
+export class SyncStateStore {
   readonly #directory: string;
 
   constructor(directory: string) {
@@ -37,36 +37,36 @@ export class Receipts {
   }
 
   async volumes(): Promise<readonly string[]> {
-    const files = (await readdir(this.#directory).catch(unlessMissing)) ?? [];
+    const files = (await readdir(this.#directory).catch(ignoreMissing)) ?? [];
     return files.flatMap((file) => /^(.*)\.json$/.exec(file)?.[1] ?? []).map(decodeURIComponent);
   }
 
   /**
    * Treats a corrupt file as missing: without a base, every difference counts as the application's.
    */
-  async read(volume: string): Promise<Receipt | undefined> {
-    const text = await readFile(this.#fileOf(volume), "utf8").catch(unlessMissing);
+  async read(volume: string): Promise<VolumeSyncState | undefined> {
+    const text = await readFile(this.#filePath(volume), "utf8").catch(ignoreMissing);
     try {
-      return text === undefined ? undefined : receiptSchema.parse(JSON.parse(text));
+      return text === undefined ? undefined : syncStateSchema.parse(JSON.parse(text));
     } catch {
       return undefined;
     }
   }
 
-  async write(volume: string, receipt: Receipt): Promise<void> {
+  async write(volume: string, syncState: VolumeSyncState): Promise<void> {
     createDirectorySync(this.#directory);
-    await writeFileAtomic(this.#fileOf(volume), JSON.stringify(receipt));
+    await writeFileAtomic(this.#filePath(volume), JSON.stringify(syncState));
   }
 
   async remove(volume: string): Promise<void> {
-    await rm(this.#fileOf(volume), { force: true });
+    await rm(this.#filePath(volume), { force: true });
   }
 
-  #fileOf(volume: string): string {
+  #filePath(volume: string): string {
     return join(this.#directory, `${encodeURIComponent(volume)}.json`);
   }
 }
 
-function unlessMissing(error: unknown): undefined {
+function ignoreMissing(error: unknown): undefined {
   if (codeOf(error) !== "ENOENT") throw error;
 }

@@ -10,57 +10,57 @@ import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
 import { serviceObject } from "../../events/index.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
-import type { Folder } from "../index.ts";
-import { serveChecks } from "./checks.ts";
-import { deliveryHandlers } from "./delivery-handlers.ts";
-import { Depot } from "./depot.ts";
+import type { VolumeFolder } from "../index.ts";
+import { serveSyncChecks } from "./checks.ts";
+import { fileSyncHandlers } from "./delivery-handlers.ts";
+import { SyncedVolumeStore } from "./depot.ts";
 import { openDiskFolder } from "./disk-folder.ts";
-import { shareReceipts } from "./inheritance.ts";
-import { type Deliver, prepareDeliveries } from "./prepare.ts";
-import { Receipts } from "./receipts.ts";
-import { Upkeep } from "./upkeep.ts";
+import { serveSyncState } from "./inheritance.ts";
+import { createFileSyncPrestart, type SyncForTask } from "./prepare.ts";
+import { SyncStateStore } from "./receipts.ts";
+import { SyncReconciler } from "./upkeep.ts";
 
 const resyncMs = 600_000;
 const retryMaxMs = 30_000;
 /** Passes pause for ten times their duration, because every temporary file may trigger another. */
-const minRestMs = 200;
-const maxRestMs = 3_000;
-const maxNamedPaths = 10;
+const minPauseMs = 200;
+const maxPauseMs = 3_000;
+const maxListedPaths = 10;
 
 /** Makes the files uploaded by `skein up` available to this node's containers. */
-export function startDeliveries(context: NodeContext, events: EventRecorder) {
+export function startFileSync(context: NodeContext, events: EventRecorder) {
   const { self, paths, state, content, network, observations } = context;
   const { volumes } = context.runtime;
-  content.keep(() => deliveredPieces(state.get()));
-  const living = () =>
+  content.keep(() => referencedBlobs(state.get()));
+  const liveNodes = () =>
     [...state.get().nodes.keys()].filter(
       (id) => id === self || observations.get().members.get(id)?.status !== "failed",
     );
-  const receipts = new Receipts(paths.deliveries);
-  const depot =
+  const syncStates = new SyncStateStore(paths.deliveries);
+  const store =
     volumes &&
-    new Depot({
+    new SyncedVolumeStore({
       volumes,
       openFolder: (volume) => openFolder(volumes, volume),
       content,
-      receipts,
-      inherit: shareReceipts(receipts, context, living),
+      syncStates,
+      fetchBase: serveSyncState(syncStates, context, liveNodes),
       index: () => state.get().index,
       isMounted: (volume) => usesOfVolume(state.get(), volume).length > 0,
     });
   // A runtime without volumes rejects the mounts with its own error.
-  const prestart: PrestartHook = depot
-    ? prepareDeliveries(self, depot, startUpkeep(context, events, depot))
+  const prestart: PrestartHook = store
+    ? createFileSyncPrestart(self, store, startReconciler(context, events, store))
     : async (request) => request;
-  const beforeFilling: Depot["beforeFilling"] = async (volume, wanted) =>
-    await depot?.beforeFilling(volume, wanted);
-  const checkOn = serveChecks({ depot, network, clock: context.clock, living });
-  const handlers = bindHandlers(deliveryHandlers, { ...context, living, checkOn });
+  const beforeFilling: SyncedVolumeStore["invalidate"] = async (volume, options) =>
+    await store?.invalidate(volume, options);
+  const checkOn = serveSyncChecks({ store, network, clock: context.clock, liveNodes });
+  const handlers = bindHandlers(fileSyncHandlers, { ...context, liveNodes, checkOn });
   return { prestart, beforeFilling, handlers };
 }
 
 /** Returns the blobs of every revision that is running or can be rolled back to. */
-function deliveredPieces({ services }: ClusterState): Iterable<Piece> {
+function referencedBlobs({ services }: ClusterState): Iterable<Piece> {
   return services
     .values()
     .flatMap(({ templates }) => templates.values())
@@ -68,38 +68,44 @@ function deliveredPieces({ services }: ClusterState): Iterable<Piece> {
     .flatMap(({ delivery }) => delivery?.pieces ?? []);
 }
 
-async function openFolder(volumes: VolumeStore, volume: Volume): Promise<Folder> {
+async function openFolder(volumes: VolumeStore, volume: Volume): Promise<VolumeFolder> {
   const onDisk = await openDiskFolder(volume.mountpoint);
   if (onDisk !== undefined) return onDisk;
   const { EngineFolder } = await import("./engine-folder.ts");
   return new EngineFolder(volumes, volume);
 }
 
-function startUpkeep(context: NodeContext, events: EventRecorder, depot: Depot): Deliver {
+function startReconciler(
+  context: NodeContext,
+  events: EventRecorder,
+  store: SyncedVolumeStore,
+): SyncForTask {
   const { self, state, runtime, submit, isSettled, clock, logger, resources } = context;
   const wake = () => controller.wake();
-  const deliver: Deliver = async (taskId, to, wanted) => {
-    const { conflicts, stuck, withheld } = await depot.deliver(to, wanted);
-    upkeep.lookAgain(to);
+  const sync: SyncForTask = async (taskId, target, options) => {
+    const { conflicts, stuck, withheld } = await store.sync(target, options);
+    reconciler.recheck(target);
     const [task, paths] = [state.get().tasks.get(taskId), [...conflicts, ...stuck, ...withheld]];
     if (task === undefined || paths.length === 0) return;
-    const more = paths.length > maxNamedPaths ? ` and ${paths.length - maxNamedPaths} more` : "";
+    const more = paths.length > maxListedPaths ? ` and ${paths.length - maxListedPaths} more` : "";
     events.note({
       reason: "FilesKept",
       object: serviceObject(task.service),
-      message: `files in volume ${to.volume} were kept although they differ from revision ${task.revision}: ${paths.slice(0, maxNamedPaths).join(", ")}${more}`,
+      message: `files in volume ${target.volume} were kept although they differ from revision ${task.revision}: ${paths.slice(0, maxListedPaths).join(", ")}${more}`,
       node: state.get().nodes.get(self)?.name,
       revision: task.revision,
     });
   };
-  const upkeep = resources.use(new Upkeep({ self, state, runtime, depot, deliver, submit, wake }));
+  const reconciler = resources.use(
+    new SyncReconciler({ self, state, runtime, store, sync, submit, wake }),
+  );
   const signal = abortOnDispose(resources);
   const reconcile = async () => {
     if (!isSettled.get()) return;
-    const beganMs = clock.monotonic();
-    await upkeep.pass({ signal });
-    const restMs = minRestMs + 10 * (clock.monotonic() - beganMs);
-    await clock.sleep(Math.min(restMs, maxRestMs), { signal });
+    const startedAtMs = clock.monotonic();
+    await reconciler.reconcile({ signal });
+    const pauseMs = minPauseMs + 10 * (clock.monotonic() - startedAtMs);
+    await clock.sleep(Math.min(pauseMs, maxPauseMs), { signal });
   };
   const controller: Controller = startController({
     watch: [state, isSettled],
@@ -111,5 +117,5 @@ function startUpkeep(context: NodeContext, events: EventRecorder, depot: Depot):
     logger: logger.child({ part: "deliveries" }),
     signal,
   });
-  return deliver;
+  return sync;
 }

@@ -11,16 +11,16 @@ import {
   usesOfVolume,
 } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import type { Depot } from "./depot.ts";
-import { type Destination, destinationOf, isReadOnlyCopy } from "./destination.ts";
-import type { Deliver } from "./prepare.ts";
+import type { SyncedVolumeStore } from "./depot.ts";
+import { isReadOnlyCopy, resolveSyncTarget, type SyncTarget } from "./destination.ts";
+import type { SyncForTask } from "./prepare.ts";
 
-type Use = Destination & { readonly task: Task; readonly readOnly: boolean };
+type TargetUse = SyncTarget & { readonly task: Task; readonly readOnly: boolean };
 
-type UpkeepOptions = Pick<NodeContext, "self" | "state" | "submit"> & {
+type SyncReconcilerOptions = Pick<NodeContext, "self" | "state" | "submit"> & {
   readonly runtime: Pick<ContainerRuntime, "list">;
-  readonly depot: Depot;
-  readonly deliver: Deliver;
+  readonly store: SyncedVolumeStore;
+  readonly sync: SyncForTask;
   /** Requests another pass. */
   readonly wake: () => void;
 };
@@ -29,41 +29,41 @@ type UpkeepOptions = Pick<NodeContext, "self" | "state" | "submit"> & {
  * Restores files after a rollback, pins tasks to volumes that were written, and removes unused
  * volumes.
  */
-export class Upkeep implements Disposable {
-  readonly #options: UpkeepOptions;
+export class SyncReconciler implements Disposable {
+  readonly #options: SyncReconcilerOptions;
   /**
    * By target. A watch ends at the first possible write, so that the next pass checks the files.
    */
   readonly #watches = new Map<string, Disposable>();
 
-  constructor(options: UpkeepOptions) {
+  constructor(options: SyncReconcilerOptions) {
     this.#options = options;
   }
 
-  async pass(wanted: Abortable): Promise<void> {
-    const { state, depot } = this.#options;
-    const places = Map.groupBy(this.#uses(), placeOf);
+  async reconcile(options: Abortable): Promise<void> {
+    const { state, store } = this.#options;
+    const usesByTarget = Map.groupBy(this.#uses(), targetKey);
     const failures: unknown[] = [];
-    for (const place of new Set([...places.keys(), ...this.#watches.keys()])) {
-      const uses = places.get(place) ?? [];
-      const roaming = uses.filter(
+    for (const key of new Set([...usesByTarget.keys(), ...this.#watches.keys()])) {
+      const uses = usesByTarget.get(key) ?? [];
+      const unpinned = uses.filter(
         (use) => !use.readOnly && isRoaming(state.get(), use.task, use.volume),
       );
-      await this.#catchUp(uses, wanted).catch((error: unknown) => failures.push(error));
-      await this.#watch(place, roaming, wanted).catch((error: unknown) => failures.push(error));
+      await this.#catchUp(uses, options).catch((error: unknown) => failures.push(error));
+      await this.#watch(key, unpinned, options).catch((error: unknown) => failures.push(error));
     }
-    await depot.sweep((volume) => this.#isNeeded(volume), wanted);
+    await store.sweep((volume) => this.#isNeeded(volume), options);
     if (failures.length > 0) throw failures[0];
   }
 
   /** Restarts the watch, since a sync may have created the target or changed its directories. */
-  lookAgain(at: Destination): void {
-    this.#endWatch(placeOf(at));
+  recheck(target: SyncTarget): void {
+    this.#endWatch(targetKey(target));
     this.#options.wake();
   }
 
   [Symbol.dispose](): void {
-    for (const place of this.#watches.keys()) this.#endWatch(place);
+    for (const key of this.#watches.keys()) this.#endWatch(key);
   }
 
   /**
@@ -80,14 +80,14 @@ export class Upkeep implements Disposable {
     );
   }
 
-  #uses(): readonly Use[] {
+  #uses(): readonly TargetUse[] {
     const { self } = this.#options;
     const state = this.#options.state.get();
     return [...state.tasks.values()].flatMap((task) => {
       const template = task.nodeId === self ? templateOf(state, task) : undefined;
       return (template ? mountsOf(template) : []).flatMap((mount) => {
-        const to = destinationOf(mount, self);
-        return to === undefined ? [] : { ...to, task, readOnly: mount.readOnly };
+        const target = resolveSyncTarget(mount, self);
+        return target === undefined ? [] : { ...target, task, readOnly: mount.readOnly };
       });
     });
   }
@@ -96,27 +96,27 @@ export class Upkeep implements Disposable {
    * Restores the files of containers that survived a failed update, for which no prestart hook
    * runs.
    */
-  async #catchUp(uses: readonly Use[], wanted: Abortable): Promise<void> {
-    const { depot, runtime, deliver } = this.#options;
+  async #catchUp(uses: readonly TargetUse[], options: Abortable): Promise<void> {
+    const { store, runtime, sync } = this.#options;
     const live = uses.filter(({ task }) => task.desired === "running" && task.result === undefined);
-    const listings = new Set(live.map(({ pieces }) => pieces[0]?.digest));
-    if (listings.size !== 1 || live.some((use) => depot.isDelivered(use))) return;
-    const started = new Set((await runtime.list(wanted)).map(({ taskId }) => taskId));
+    const listings = new Set(live.map(({ blobs }) => blobs[0]?.digest));
+    if (listings.size !== 1 || live.some((use) => store.isSynced(use))) return;
+    const started = new Set((await runtime.list(options)).map(({ taskId }) => taskId));
     const use = live.find(({ task }) => started.has(task.id));
-    if (use !== undefined) await deliver(use.task.id, use, wanted);
+    if (use !== undefined) await sync(use.task.id, use, options);
   }
 
   /** Pins the replicas that use a target to this node as soon as they have written to it. */
-  async #watch(place: string, roaming: readonly Use[], wanted: Abortable): Promise<void> {
-    const { depot, submit } = this.#options;
-    const [first] = roaming;
-    if (first === undefined) return this.#endWatch(place);
-    if (this.#watches.has(place)) return;
+  async #watch(key: string, unpinned: readonly TargetUse[], options: Abortable): Promise<void> {
+    const { store, submit } = this.#options;
+    const [first] = unpinned;
+    if (first === undefined) return this.#endWatch(key);
+    if (this.#watches.has(key)) return;
     const watching = new DisposableStack();
-    this.#watches.set(place, watching);
-    const onSign = () => this.lookAgain(first);
-    const watch = await depot.watch(first, onSign, wanted).catch((error: unknown) => {
-      this.#endWatch(place);
+    this.#watches.set(key, watching);
+    const onChange = () => this.recheck(first);
+    const watch = await store.watch(first, onChange, options).catch((error: unknown) => {
+      this.#endWatch(key);
       throw error;
     });
     if (watch !== undefined) {
@@ -124,18 +124,18 @@ export class Upkeep implements Disposable {
       else watching.use(watch);
       return;
     }
-    this.#endWatch(place);
-    for (const { task, volume } of roaming) {
-      await submit({ kind: "bind_volume", taskId: task.id, volume }, wanted);
+    this.#endWatch(key);
+    for (const { task, volume } of unpinned) {
+      await submit({ kind: "bind_volume", taskId: task.id, volume }, options);
     }
   }
 
-  #endWatch(place: string): void {
-    this.#watches.get(place)?.[Symbol.dispose]();
-    this.#watches.delete(place);
+  #endWatch(key: string): void {
+    this.#watches.get(key)?.[Symbol.dispose]();
+    this.#watches.delete(key);
   }
 }
 
-function placeOf({ volume, within }: Destination): string {
+function targetKey({ volume, within }: SyncTarget): string {
   return `${volume}/${within}`;
 }

@@ -16,7 +16,7 @@ import {
 import { pathAliases } from "../../../model/state/volumes/path-aliases.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { fanOut, NotServedError } from "../../../transport/index.ts";
-import { volumeNameOf } from "../../file-sync/io/digest.ts";
+import { syncedVolumeName } from "../../file-sync/io/digest.ts";
 import type { InventoryQuery } from "../inventory.ts";
 import { planTakeover } from "../plan.ts";
 import { findStorage, type Host } from "../project.ts";
@@ -76,7 +76,7 @@ export async function surveyAndPlan(
     state: isAdmin ? state : withOwnStorage(namespace, state),
     hosts: isAdmin ? hosts : hosts.map((host) => restrictTo(namespace, host)),
     clientHost: directory && (local.length === 0 || isSameDirectory) ? self : undefined,
-    syncedVolumeOf: (path) => volumeNameOf(namespace, path),
+    syncedVolumeOf: (path) => syncedVolumeName(namespace, path),
   });
   const { adoptions, aliases, containers } = plan.steps;
   const chosen = services.filter(({ name }) => body.only?.includes(name) ?? true);

@@ -1,30 +1,30 @@
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import type { SyncCheckResult, SyncFindings } from "../../../../api/contract/index.ts";
 import { counted } from "../../../../lib/index.ts";
-import { below, inside } from "../../index.ts";
+import { joinPath, relativeWithin } from "../../index.ts";
 import type { FileSyncOptions } from "./options.ts";
-import type { Shipment } from "./shipments.ts";
-import { upload } from "./upload.ts";
+import type { SyncMount } from "./shipments.ts";
+import { uploadMissingBlobs } from "./upload.ts";
 
-type Preview = { readonly mount: Shipment["mount"]; readonly checked: SyncCheckResult };
+type Preview = { readonly mount: SyncMount["mount"]; readonly checked: SyncCheckResult };
 
 /**
  * Previews a file sync on the nodes, and rejects it if there are conflicts and no `onConflict`
  * choice.
  */
-export async function settleConflicts(
+export async function checkSyncConflicts(
   context: DeployContext,
-  changed: readonly Shipment[],
+  changed: readonly SyncMount[],
   { isDryRun, onConflict }: Pick<FileSyncOptions, "isDryRun" | "onConflict">,
 ): Promise<void> {
   const { client, signal, note } = context;
   const overwrite = onConflict === "overwrite" && !isDryRun;
   const previews: Preview[] = [];
-  for (const { mount, load } of new Map(changed.map((each) => [each.place, each])).values()) {
-    const { path, within = "", pieces } = mount.delivery;
-    const [listing] = pieces;
-    if (mount.kind !== "volume" || load === undefined || listing === undefined) continue;
-    await upload(context, load.pieces.slice(0, 1));
+  for (const { mount, bundle } of new Map(changed.map((each) => [each.local, each])).values()) {
+    const { path, within = "", pieces: blobs } = mount.delivery;
+    const [listing] = blobs;
+    if (mount.kind !== "volume" || bundle === undefined || listing === undefined) continue;
+    await uploadMissingBlobs(context, bundle.blobs.slice(0, 1));
     const body = { volume: mount.source, within, listing, overwrite };
     const checked = await client.call("checkDelivery", { body, signal });
     previews.push({ mount, checked });
@@ -44,7 +44,7 @@ function reportPreviews(
   onConflict: FileSyncOptions["onConflict"],
 ): void {
   const section = (kind: keyof SyncFindings, heading: (files: string) => string) => {
-    const lines = new Set(previews.flatMap((preview) => linesOf(preview, kind)));
+    const lines = new Set(previews.flatMap((preview) => formatPaths(preview, kind)));
     const count = previews
       .map(({ checked }) => Math.max(0, ...checked.answers.map((each) => each[kind]?.count ?? 0)))
       .reduce((sum, each) => sum + each, 0);
@@ -87,11 +87,11 @@ function reportPreviews(
   warn("replaced", (files) => `this replaces ${files} from an earlier deployment`);
 }
 
-function linesOf({ mount, checked }: Preview, kind: keyof SyncFindings): readonly string[] {
+function formatPaths({ mount, checked }: Preview, kind: keyof SyncFindings): readonly string[] {
   const { path, within = "" } = mount.delivery;
   return checked.answers.flatMap(({ node, [kind]: paths }) => {
     const { first = [], count = 0 } = paths ?? {};
-    const names = first.map((each) => below(path, inside(within, each) ?? each));
+    const names = first.map((each) => joinPath(path, relativeWithin(within, each) ?? each));
     if (count > first.length) names.push(`and ${count - first.length} more in ${path}`);
     return names.map((name) => `  ${name} (on ${node})\n`);
   });

@@ -5,18 +5,18 @@ import type { FileSyncView } from "../../../../api/contract/index.ts";
 import { codeOf } from "../../../../lib/index.ts";
 import { formatBytes } from "../../../../lib/units.ts";
 import type { Manifest, ServiceSpec } from "../../../../model/spec/index.ts";
-import { inside } from "../../index.ts";
-import { findPlace, type Origin } from "../local-files.ts";
-import { settleConflicts } from "./conflicts.ts";
+import { relativeWithin } from "../../index.ts";
+import { type BaseDirectories, resolveLocalPath } from "../local-files.ts";
+import { checkSyncConflicts } from "./conflicts.ts";
 import type { FileSyncOptions } from "./options.ts";
-import { type Shipment, shipmentsOf, withShipments } from "./shipments.ts";
-import { describeShipments } from "./shipments-text.ts";
-import { upload } from "./upload.ts";
+import { planSyncMounts, type SyncMount, withSyncMounts } from "./shipments.ts";
+import { formatSyncPlan } from "./shipments-text.ts";
+import { uploadMissingBlobs } from "./upload.ts";
 
 /**
  * Uploads the local files that the services mount, and returns specs that reference the uploads.
  */
-export async function deliver(
+export async function syncLocalFiles(
   context: DeployContext,
   manifest: Manifest,
   options: Pick<FileSyncOptions, "isDryRun" | "onConflict" | "only"> & {
@@ -24,11 +24,11 @@ export async function deliver(
   },
 ): Promise<ServiceSpec[]> {
   const { client, signal, environment } = context;
-  const known = await knownDeliveries(context, manifest.namespace);
+  const known = await fetchSyncedMounts(context, manifest.namespace);
   const origin = { project: realpathSync(options.project), home: environment["HOME"] || homedir() };
-  const all = shipmentsOf(manifest, origin, known);
-  const shipments = ofChosen(all, options.only);
-  const changed = shipments.filter(({ mount: { source, delivery } }) =>
+  const all = planSyncMounts(manifest, origin, known);
+  const syncMounts = selectMounts(all, options.only);
+  const changed = syncMounts.filter(({ mount: { source, delivery } }) =>
     known.mounts.every(
       ({ mount }) =>
         mount.source !== source ||
@@ -36,32 +36,35 @@ export async function deliver(
         mount.delivery.pieces[0]?.digest !== delivery.pieces[0]?.digest,
     ),
   );
-  await settleConflicts(context, changed, options);
-  for (const line of describeShipments(shipments, changed, known)) context.note(`${line}\n`);
-  warnOfSecrets(context, manifest, { shipments, origin });
+  await checkSyncConflicts(context, changed, options);
+  for (const line of formatSyncPlan(syncMounts, changed, known)) context.note(`${line}\n`);
+  warnAboutSyncedSecrets(context, manifest, { shipments: syncMounts, origin });
   if (!options.isDryRun) {
     // Unchanged blobs are included, so that a cluster that has lost them gets them back.
-    const sent = await upload(
+    const sent = await uploadMissingBlobs(
       context,
-      shipments.flatMap(({ load }) => load?.pieces ?? []),
+      syncMounts.flatMap(({ bundle }) => bundle?.blobs ?? []),
     );
-    const pieces = changed.flatMap(({ mount }) => mount.delivery.pieces);
-    if (pieces.length > 0) await client.call("spreadContent", { body: { pieces }, signal });
+    const blobs = changed.flatMap(({ mount }) => mount.delivery.pieces);
+    if (blobs.length > 0) await client.call("spreadContent", { body: { pieces: blobs }, signal });
     if (sent > 0) context.note(`files: sent ${formatBytes(sent)}\n`);
   }
-  return manifest.services.map((spec) => withShipments(spec, all));
+  return manifest.services.map((spec) => withSyncMounts(spec, all));
 }
 
 /**
  * Selects all mounts of the paths that the given services mount, including those of other services.
  */
-function ofChosen(all: readonly Shipment[], only: FileSyncOptions["only"]): readonly Shipment[] {
+function selectMounts(
+  all: readonly SyncMount[],
+  only: FileSyncOptions["only"],
+): readonly SyncMount[] {
   const own = all.filter(({ spec }) => only?.some(({ name }) => name === spec.name) ?? true);
-  const paths = new Set(own.map(({ place }) => place.path));
-  return all.filter(({ place }) => paths.has(place.path));
+  const paths = new Set(own.map(({ local }) => local.path));
+  return all.filter(({ local }) => paths.has(local.path));
 }
 
-async function knownDeliveries(
+async function fetchSyncedMounts(
   { client, signal }: DeployContext,
   namespace: string,
 ): Promise<FileSyncView> {
@@ -75,20 +78,25 @@ async function knownDeliveries(
   }
 }
 
-function warnOfSecrets(
+function warnAboutSyncedSecrets(
   { note }: DeployContext,
   { secrets }: Manifest,
-  { shipments, origin }: { readonly shipments: readonly Shipment[]; readonly origin: Origin },
+  {
+    shipments: syncMounts,
+    origin,
+  }: { readonly shipments: readonly SyncMount[]; readonly origin: BaseDirectories },
 ): void {
   for (const { key, source } of secrets) {
     if (source.kind !== "file") continue;
-    const { real } = findPlace(source.path, origin);
-    const holder = shipments.find(({ place, load }) =>
-      load?.entries.some(({ path, size }) => size > 0 && path === inside(place.real, real)),
+    const { real } = resolveLocalPath(source.path, origin);
+    const holder = syncMounts.find(({ local, bundle }) =>
+      bundle?.entries.some(
+        ({ path, size }) => size > 0 && path === relativeWithin(local.real, real),
+      ),
     );
     if (holder === undefined) continue;
     note(
-      `warning: the file of secret ${key} is also synced with \`${holder.place.path}\`, which is not encrypted on the nodes; move it out of the mounted path\n`,
+      `warning: the file of secret ${key} is also synced with \`${holder.local.path}\`, which is not encrypted on the nodes; move it out of the mounted path\n`,
     );
   }
 }

@@ -12,9 +12,9 @@ import {
   type ServiceSpec,
 } from "../../../../model/spec/index.ts";
 import { withMounts } from "../../../../model/spec/pod.ts";
-import { inside } from "../../index.ts";
+import { relativeWithin } from "../../index.ts";
 
-type Surroundings = {
+type Options = {
   readonly files: ParseManifestOptions;
   readonly workingDirectory: string;
   /** The namespace's deployed services. */
@@ -30,46 +30,49 @@ type Surroundings = {
  * Replaces `${PWD}/x` with `./x`. A literal absolute path always remains a host path on the nodes,
  * which is how users opt out of file sync.
  */
-export function withPathsFromHere({ services }: Manifest, around: Surroundings): ServiceSpec[] {
-  const { files, workingDirectory, note } = around;
-  const here = files.environment["PWD"] ?? "";
+export function relativizePwdMounts({ services }: Manifest, options: Options): ServiceSpec[] {
+  const { files, workingDirectory, note } = options;
+  const pwd = files.environment["PWD"] ?? "";
   // If `PWD` is set to another directory, it refers to a path on the nodes.
-  if (!existsSync(here) || realpathSync(here) !== realpathSync(workingDirectory))
+  if (!existsSync(pwd) || realpathSync(pwd) !== realpathSync(workingDirectory))
     return [...services];
   // Parsing with another spelling of the same directory reveals where the variable is used.
   const marked = parseManifest({
     ...files,
-    environment: { ...files.environment, PWD: `${here}/.` },
+    environment: { ...files.environment, PWD: `${pwd}/.` },
   });
   const mounts = allMounts(marked.kind === "valid" ? marked.manifest.services : []);
-  const restOf = ({ kind, source = "" }: MountSpec) =>
-    kind === "bind" ? inside(`${here}/.`, source) : undefined;
-  const ofMachines = mounts.filter((mount) => restOf(mount) === undefined || needsMachine(mount));
-  const deployed = allMounts(around.running).filter(
-    ({ source = "" }) => !around.inPlace?.some((path) => inside(path, source) !== undefined),
+  const relativeToPwd = ({ kind, source = "" }: MountSpec) =>
+    kind === "bind" ? relativeWithin(`${pwd}/.`, source) : undefined;
+  const hostMounts = mounts.filter(
+    (mount) => relativeToPwd(mount) === undefined || needsHostPath(mount),
   );
-  const held = [...ofMachines, ...deployed]
+  const deployed = allMounts(options.running).filter(
+    ({ source = "" }) =>
+      !options.inPlace?.some((path) => relativeWithin(path, source) !== undefined),
+  );
+  const hostPaths = [...hostMounts, ...deployed]
     .flatMap((mount) => machinePathOf(mount) ?? [])
     .flatMap((path) => (path.startsWith("/") ? resolve(path) : []));
   const project = resolve(workingDirectory, files.projectPath ?? ".");
   const local = new Map<string, string>();
-  for (const rest of new Set(mounts.flatMap((mount) => restOf(mount) ?? []))) {
-    const source = resolve(join(here, rest));
+  for (const rest of new Set(mounts.flatMap((mount) => relativeToPwd(mount) ?? []))) {
+    const source = resolve(join(pwd, rest));
     const path = localPath("", relative(project, join(workingDirectory, rest)));
-    const shared = held.find((each) => sharesFiles(source, each, here));
-    if (shared === undefined && around.isUpgraded) local.set(source, path);
+    const shared = hostPaths.find((each) => sharesFiles(source, each, pwd));
+    if (shared === undefined && options.isUpgraded) local.set(source, path);
     else {
-      const why = shared ? `a service uses ${shared} there` : "not all nodes are upgraded";
+      const reason = shared ? `a service uses ${shared} there` : "not all nodes are upgraded";
       note(
-        `notice: ${source} is mounted from each node, because ${why}; to sync it from here, write \`${path}\`\n`,
+        `notice: ${source} is mounted from each node, because ${reason}; to sync it from here, write \`${path}\`\n`,
       );
     }
   }
-  const changed = (mount: MountSpec): MountSpec => {
+  const rewrite = (mount: MountSpec): MountSpec => {
     const source = mount.source?.startsWith("/") ? local.get(resolve(mount.source)) : undefined;
     return source === undefined ? mount : { ...mount, source };
   };
-  return services.map((spec) => withMounts(spec, (own) => own.map(changed)));
+  return services.map((spec) => withMounts(spec, (own) => own.map(rewrite)));
 }
 
 function allMounts(services: readonly ServiceSpec[]): readonly MountSpec[] {
@@ -80,7 +83,7 @@ function allMounts(services: readonly ServiceSpec[]): readonly MountSpec[] {
  * Whether a copy cannot replace the host path. A container that mounts a path at itself passes it
  * to the engine.
  */
-function needsMachine({ source = "", target, propagation }: MountSpec): boolean {
+function needsHostPath({ source = "", target, propagation }: MountSpec): boolean {
   const stats = existsSync(source) ? statSync(source) : undefined;
   const isSpecial = stats !== undefined && !stats.isFile() && !stats.isDirectory();
   return (
@@ -89,7 +92,7 @@ function needsMachine({ source = "", target, propagation }: MountSpec): boolean 
 }
 
 /** Ignores paths above the project, such as the `/` that a monitoring agent mounts. */
-function sharesFiles(source: string, other: string, here: string): boolean {
-  const holds = (outer: string, inner: string) => inside(outer, inner) !== undefined;
-  return holds(source, other) || (holds(other, source) && holds(here, other));
+function sharesFiles(source: string, other: string, pwd: string): boolean {
+  const contains = (outer: string, inner: string) => relativeWithin(outer, inner) !== undefined;
+  return contains(source, other) || (contains(other, source) && contains(pwd, other));
 }

@@ -14,94 +14,100 @@ import {
 } from "../../../../model/spec/index.ts";
 import { withMounts } from "../../../../model/spec/pod.ts";
 import {
+  findSharers,
   hasOnlyPlaceholders,
   isDatabaseFile,
-  Layout,
-  mountPointsOf,
-  type Place,
-  placeIn,
-  sharersOf,
-  type Use,
+  type LocalPath,
+  type LocalPathUse,
+  listMountPoints,
+  pathInVolume,
+  SyncLayout,
 } from "../../index.ts";
-import { volumeNameOf } from "../digest.ts";
-import { findPlace, type LocalFiles, listLocalFiles, type Origin } from "../local-files.ts";
-import { type LoadedPiece, makeParcel } from "../parcel.ts";
+import { syncedVolumeName } from "../digest.ts";
+import {
+  type BaseDirectories,
+  type LocalFiles,
+  listLocalFiles,
+  resolveLocalPath,
+} from "../local-files.ts";
+import { type LoadedBlob, packFiles } from "../parcel.ts";
 
-type Delivery = NonNullable<MountSpec["delivery"]>;
-type Load = LocalFiles & { readonly pieces: readonly LoadedPiece[] };
+type SyncSpec = NonNullable<MountSpec["delivery"]>;
+type FileBundle = LocalFiles & { readonly blobs: readonly LoadedBlob[] };
 
 /** One synced mount of one container. */
-export type Shipment = {
+export type SyncMount = {
   readonly spec: ServiceSpec;
   readonly container: string;
-  readonly place: Place;
-  readonly mount: MountSpec & { readonly source: string; readonly delivery: Delivery };
+  readonly local: LocalPath;
+  readonly mount: MountSpec & { readonly source: string; readonly delivery: SyncSpec };
   /** The files to upload. Undefined if there are none. */
-  readonly load: Load | undefined;
+  readonly bundle: FileBundle | undefined;
 };
 
 type Project = Pick<Manifest, "namespace" | "services">;
 
 /** Reads all local paths that the services mount, and decides how each is stored. */
-export function shipmentsOf(
+export function planSyncMounts(
   project: Project,
-  origin: Origin,
+  origin: BaseDirectories,
   known: FileSyncView,
-): readonly Shipment[] {
+): readonly SyncMount[] {
   const { namespace, services } = project;
   const others = known.mounts.filter(
     ({ service }) => !services.some(({ name }) => name === service),
   );
-  const layout = layoutOf(project, origin, { ...known, others });
+  const layout = buildLayout(project, origin, { ...known, others });
   const uses = services.flatMap((spec) =>
     containersOf(spec.template).flatMap(({ name, template }) =>
-      layout.usesOf(template).map((use) => ({ ...use, spec, container: name })),
+      layout.listUses(template).map((use) => ({ ...use, spec, container: name })),
     ),
   );
-  const loads = new Map<string, Load>();
-  return uses.map((use): Shipment => {
-    const { spec, container, place, root } = use;
-    const source = root === undefined ? place.path : volumeNameOf(namespace, root.path);
-    const shipment = (delivery: Delivery, load?: Load) => ({
+  const bundles = new Map<string, FileBundle>();
+  return uses.map((use): SyncMount => {
+    const { spec, container, local, root } = use;
+    const source = root === undefined ? local.path : syncedVolumeName(namespace, root.path);
+    const toSyncMount = (sync: SyncSpec, bundle?: FileBundle) => ({
       spec,
       container,
-      place,
-      load,
-      mount: mountOf(use, source, delivery),
+      local,
+      bundle,
+      mount: buildMount(use, source, sync),
     });
-    const earlier = standingDelivery(use, source, known);
-    if (earlier !== undefined && (root ?? place).kind === "missing") return shipment(earlier);
-    const within = root === undefined ? "" : placeIn(root, place);
-    const where = { path: place.path, ...(within !== "" && { within }) };
-    if (place.kind === "missing" && root !== undefined) return shipment({ ...where, pieces: [] });
-    const sharers = sharersOf(use, uses);
-    const mountPoints = mountPointsOf(use, sharers);
-    const load = loads.getOrInsertComputed(JSON.stringify([place.real, mountPoints]), () =>
-      explained(`${place.path} of ${spec.name}`, () => {
-        const files = listLocalFiles(place, { mountPoints, project: origin.project });
-        return { ...files, pieces: makeParcel(place.real, files.entries) };
+    const deployed = findDeployedSync(use, source, known);
+    if (deployed !== undefined && (root ?? local).kind === "missing") return toSyncMount(deployed);
+    const within = root === undefined ? "" : pathInVolume(root, local);
+    const where = { path: local.path, ...(within !== "" && { within }) };
+    if (local.kind === "missing" && root !== undefined)
+      return toSyncMount({ ...where, pieces: [] });
+    const sharers = findSharers(use, uses);
+    const mountPoints = listMountPoints(use, sharers);
+    const bundle = bundles.getOrInsertComputed(JSON.stringify([local.real, mountPoints]), () =>
+      withUsageError(`${local.path} of ${spec.name}`, () => {
+        const files = listLocalFiles(local, { mountPoints, project: origin.project });
+        return { ...files, blobs: packFiles(local.real, files.entries) };
       }),
     );
-    if (earlier !== undefined && root !== undefined && isFreshClone(load, earlier))
-      return shipment(earlier);
-    const isFile = (root ?? place).kind === "file";
+    if (deployed !== undefined && root !== undefined && isFreshClone(bundle, deployed))
+      return toSyncMount(deployed);
+    const isFile = (root ?? local).kind === "file";
     const isShared =
       sharers.some((each) => each.spec !== spec) ||
       others.some(({ mount }) => mount.source === source);
     // Services that share a directory, or read another's file, must be on one node before the first
     // write.
-    const isTied = isShared && (!isFile || sharers.some(({ readOnly }) => readOnly));
-    const isRoaming = root !== undefined && !isTied && mayBeSettings(place, load);
-    const pieces = load.pieces.map(({ digest, size }) => ({ digest, size }));
-    return shipment(
-      { ...where, pieces, ...(isFile && { isFile }), ...(isRoaming && { isRoaming }) },
-      load,
+    const isPinned = isShared && (!isFile || sharers.some(({ readOnly }) => readOnly));
+    const isRoaming = root !== undefined && !isPinned && mayBeConfig(local, bundle);
+    const blobs = bundle.blobs.map(({ digest, size }) => ({ digest, size }));
+    return toSyncMount(
+      { ...where, pieces: blobs, ...(isFile && { isFile }), ...(isRoaming && { isRoaming }) },
+      bundle,
     );
   });
 }
 
 /** Returns the spec with its local mounts replaced by synced mounts. */
-export function withShipments(spec: ServiceSpec, all: readonly Shipment[]): ServiceSpec {
+export function withSyncMounts(spec: ServiceSpec, all: readonly SyncMount[]): ServiceSpec {
   return withMounts(spec, (mounts, name) => {
     const own = all.filter((each) => each.spec === spec && each.container === name);
     return [...mounts.filter((each) => !isLocalMount(each)), ...own.map(({ mount }) => mount)].sort(
@@ -111,30 +117,32 @@ export function withShipments(spec: ServiceSpec, all: readonly Shipment[]): Serv
 }
 
 /** `others` are the mounts of the namespace's services that are not part of this deploy. */
-function layoutOf(
+function buildLayout(
   { namespace, services }: Project,
-  origin: Origin,
+  origin: BaseDirectories,
   known: FileSyncView & { readonly others: FileSyncView["mounts"] },
-): Layout {
+): SyncLayout {
   const own = services.flatMap(({ template }) => mountsOf(template)).filter(isLocalMount);
   const writable = [...own, ...known.others.map(({ mount }) => mount)]
     .filter(({ readOnly }) => !readOnly)
-    .map(({ delivery, source = "" }) => delivery?.path ?? source);
+    .map(({ delivery: sync, source = "" }) => sync?.path ?? source);
   // The volumes of a global service have no recorded locations that would show that they hold data.
-  const isSettings = ({ service, mount }: FileSyncView["mounts"][number]) =>
+  const isConfig = ({ service, mount }: FileSyncView["mounts"][number]) =>
     mount.delivery?.isRoaming &&
     !writable.includes(mount.delivery.path) &&
     services.some(({ name, mode }) => name === service && !runsPerNode(mode));
   const volumes = new Set([
     ...known.volumes.map(({ name }) => name),
-    ...known.mounts.filter((each) => !isSettings(each)).map(({ mount }) => mount.source),
+    ...known.mounts.filter((each) => !isConfig(each)).map(({ mount }) => mount.source),
   ]);
-  const places = new Map<string, Place>();
-  return new Layout({
-    placeOf: (path) =>
-      places.getOrInsertComputed(path, () => explained(path, () => findPlace(path, origin))),
+  const cache = new Map<string, LocalPath>();
+  return new SyncLayout({
+    resolvePath: (path) =>
+      cache.getOrInsertComputed(path, () =>
+        withUsageError(path, () => resolveLocalPath(path, origin)),
+      ),
     writable,
-    hasVolume: (path) => volumes.has(volumeNameOf(namespace, path)),
+    hasVolume: (path) => volumes.has(syncedVolumeName(namespace, path)),
   });
 }
 
@@ -142,43 +150,41 @@ function layoutOf(
  * Returns the deployed sync of a path. It is reused if this checkout lacks the path, as when Git
  * ignores it.
  */
-function standingDelivery(
-  { place, spec }: Use & Pick<Shipment, "spec">,
+function findDeployedSync(
+  { local, spec }: LocalPathUse & Pick<SyncMount, "spec">,
   source: string,
   { mounts }: FileSyncView,
-): Delivery | undefined {
-  const alike = mounts.filter(
-    ({ mount }) => mount.source === source && mount.delivery?.path === place.path,
+): SyncSpec | undefined {
+  const matching = mounts.filter(
+    ({ mount }) => mount.source === source && mount.delivery?.path === local.path,
   );
-  const { kind, delivery } =
-    (alike.find(({ service }) => service === spec.name) ?? alike[0])?.mount ?? {};
+  const { kind, delivery: sync } =
+    (matching.find(({ service }) => service === spec.name) ?? matching[0])?.mount ?? {};
   // An empty read-only directory consists only of its mount points, which may have changed.
-  return kind === "bind" && delivery?.pieces.length === 1 && !delivery.isFile
-    ? undefined
-    : delivery;
+  return kind === "bind" && sync?.pieces.length === 1 && !sync.isFile ? undefined : sync;
 }
 
 /** Whether a folder has only placeholders, where an earlier sync had other content. */
-function isFreshClone({ entries, pieces }: Load, earlier: Delivery): boolean {
-  const [_listing, ...packs] = earlier.pieces;
+function isFreshClone({ entries, blobs }: FileBundle, deployed: SyncSpec): boolean {
+  const [_listing, ...packs] = deployed.pieces;
   return (
     hasOnlyPlaceholders(entries) &&
-    packs.some(({ digest }) => !pieces.some((piece) => piece.digest === digest))
+    packs.some(({ digest }) => !blobs.some((blob) => blob.digest === digest))
   );
 }
 
-function mountOf(
-  { root, target, readOnly, isImplied }: Use,
+function buildMount(
+  { root, target, readOnly, isImplied }: LocalPathUse,
   source: string,
-  { isImplied: _earlier, ...delivery }: Delivery,
-): Shipment["mount"] {
+  { isImplied: _earlier, ...sync }: SyncSpec,
+): SyncMount["mount"] {
   const kind = root === undefined ? "bind" : "volume";
   return {
     kind,
     source,
     target,
     readOnly,
-    delivery: { ...delivery, ...(isImplied && { isImplied }) },
+    delivery: { ...sync, ...(isImplied && { isImplied }) },
   };
 }
 
@@ -186,17 +192,17 @@ function mountOf(
  * Whether a path may hold configuration. One that is empty apart from Git placeholders is meant for
  * data.
  */
-function mayBeSettings(place: Place, { entries }: LocalFiles): boolean {
+function mayBeConfig(local: LocalPath, { entries }: LocalFiles): boolean {
   return (
     entries.some(({ path, size }) => size > 0 && !/(?:^|\/)\.git\w+$/.test(path)) &&
-    !entries.some(({ path }) => isDatabaseFile(path || place.path))
+    !entries.some(({ path }) => isDatabaseFile(path || local.path))
   );
 }
 
-function explained<T>(what: string, read: () => T): T {
+function withUsageError<T>(subject: string, read: () => T): T {
   try {
     return read();
   } catch (cause) {
-    throw new DeployError("usage", `Cannot sync ${what}: ${messageOf(cause)}`, { cause });
+    throw new DeployError("usage", `Cannot sync ${subject}: ${messageOf(cause)}`, { cause });
   }
 }

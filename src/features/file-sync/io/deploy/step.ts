@@ -4,7 +4,7 @@ import { isLocalMount, type Manifest, mountsOf } from "../../../../model/spec/in
 import type { FileSyncOptions } from "./options.ts";
 
 /** The deploy step that uploads the local files that the manifest's services mount. */
-export async function deliverFiles(
+export async function syncManifestFiles(
   context: DeployContext,
   manifest: Manifest,
   options: FileSyncOptions,
@@ -12,24 +12,27 @@ export async function deliverFiles(
   const mounts = manifest.services.flatMap(({ template }) => mountsOf(template));
   if (!mounts.some(({ kind }) => kind === "bind")) return manifest;
   const project = resolve(context.workingDirectory, options.files.projectPath ?? ".");
-  const { mistypedPaths } = await import("./mistyped-paths.ts");
-  for (const line of mistypedPaths(mounts, project)) context.note(`${line}\n`);
+  const { findMistypedPaths } = await import("./mistyped-paths.ts");
+  for (const line of findMistypedPaths(mounts, project)) context.note(`${line}\n`);
   if (!mounts.some(isLocalMount)) return manifest;
-  const { deliver } = await import("./deliver.ts");
-  return { ...manifest, services: await deliver(context, manifest, { ...options, project }) };
+  const { syncLocalFiles } = await import("./deliver.ts");
+  return {
+    ...manifest,
+    services: await syncLocalFiles(context, manifest, { ...options, project }),
+  };
 }
 
 /** Rewrites mount sources under `${PWD}` as relative paths. */
-export async function takePathsFromHere(
+export async function resolvePwdMounts(
   context: DeployContext,
   manifest: Manifest,
   { files }: FileSyncOptions,
 ): Promise<Manifest> {
   const { client, signal, workingDirectory, note } = context;
-  const here = files.environment["PWD"];
+  const pwd = files.environment["PWD"];
   const mounts = manifest.services.flatMap(({ template }) => mountsOf(template));
-  if (!here || !mounts.some(({ source }) => source?.startsWith(here))) return manifest;
-  const [{ withPathsFromHere }, views, nodes] = await Promise.all([
+  if (!pwd || !mounts.some(({ source }) => source?.startsWith(pwd))) return manifest;
+  const [{ relativizePwdMounts }, views, nodes] = await Promise.all([
     import("./paths-from-here.ts"),
     client.call("listServices", { query: { namespace: manifest.namespace }, signal }),
     client.call("listNodes", { signal }),
@@ -38,6 +41,6 @@ export async function takePathsFromHere(
   const isUpgraded = !nodes.some(({ version }) => version.startsWith("0.1."));
   const params = { namespace: manifest.namespace };
   const known = isUpgraded ? await client.call("listDeliveries", { params, signal }) : undefined;
-  const around = { inPlace: known?.inPlace, files, workingDirectory, running, isUpgraded, note };
-  return { ...manifest, services: withPathsFromHere(manifest, around) };
+  const options = { inPlace: known?.inPlace, files, workingDirectory, running, isUpgraded, note };
+  return { ...manifest, services: relativizePwdMounts(manifest, options) };
 }

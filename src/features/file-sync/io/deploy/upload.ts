@@ -1,18 +1,18 @@
 import type { DeployContext } from "../../../../api/client/deploy-context.ts";
-import type { LoadedPiece } from "../parcel.ts";
+import type { LoadedBlob } from "../parcel.ts";
 
 /** Uploads the blobs that the daemon lacks, and returns the number of bytes sent. */
-export async function upload(
+export async function uploadMissingBlobs(
   { client, signal }: DeployContext,
-  pieces: readonly LoadedPiece[],
+  blobs: readonly LoadedBlob[],
 ): Promise<number> {
-  const digests = [...new Set(pieces.map(({ digest }) => digest))];
+  const digests = [...new Set(blobs.map(({ digest }) => digest))];
   const missing = new Set(await client.call("missingContent", { body: { digests }, signal }));
   let sent = 0;
-  for (const { bytes, ...piece } of pieces) {
-    if (!missing.delete(piece.digest)) continue;
-    await client.upload(piece, [bytes], { signal });
-    sent += piece.size;
+  for (const { bytes, ...blob } of blobs) {
+    if (!missing.delete(blob.digest)) continue;
+    await client.upload(blob, [bytes], { signal });
+    sent += blob.size;
   }
   return sent;
 }

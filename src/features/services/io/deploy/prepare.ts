@@ -4,7 +4,7 @@ import type { DeployContext } from "../../../../api/client/deploy-context.ts";
 import { checkTargetCluster } from "../../../../api/client/right-cluster.ts";
 import type { Manifest, ServiceSpec } from "../../../../model/spec/index.ts";
 import type { FileSyncOptions } from "../../../file-sync/io/deploy/options.ts";
-import { deliverFiles, takePathsFromHere } from "../../../file-sync/io/deploy/step.ts";
+import { resolvePwdMounts, syncManifestFiles } from "../../../file-sync/io/deploy/step.ts";
 import type { BuildOptions } from "../../../images/io/deploy/built-images.ts";
 import { handOverLogins } from "../../../images/io/deploy/hand-over.ts";
 import { storeValues, type ValueOptions } from "../../../secrets/io/deploy/store-values.ts";
@@ -36,7 +36,7 @@ export async function prepareDeploy(
   options: PrepareOptions,
 ) {
   await checkTargetCluster(context, source.context);
-  const relative = await takePathsFromHere(context, source, options);
+  const relative = await resolvePwdMounts(context, source, options);
   const { prepareTakeover, takeOver } = await import("../../../takeover/io/deploy/step.ts");
   const { manifest, steps } = await prepareTakeover(context, relative, options);
   const services = await uploadDependencies(context, manifest, options);
@@ -63,7 +63,7 @@ async function uploadDependencies(
 ): Promise<ServiceSpec[]> {
   const { isDryRun, only, registryAuth = true } = options;
   const built = await buildImages(context, source, options);
-  const synced = await deliverFiles(context, built, options);
+  const synced = await syncManifestFiles(context, built, options);
   // Filter only now: how a directory is synced depends on all services that mount it.
   const services = synced.services.filter(
     ({ name }) => only?.some((each) => each.name === name) ?? true,

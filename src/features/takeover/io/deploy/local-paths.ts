@@ -15,9 +15,9 @@ import {
   mountsOf,
   type ServiceSpec,
 } from "../../../../model/spec/index.ts";
-import { isDatabaseFile, placeholder } from "../../../file-sync/data-files.ts";
-import { inside, type Place } from "../../../file-sync/index.ts";
-import { findPlace, listLocalFiles } from "../../../file-sync/io/local-files.ts";
+import { isDatabaseFile, placeholderFilePattern } from "../../../file-sync/data-files.ts";
+import { type LocalPath as Place, relativeWithin } from "../../../file-sync/index.ts";
+import { listLocalFiles, resolveLocalPath } from "../../../file-sync/io/local-files.ts";
 import { isWithin } from "../../../file-sync/paths.ts";
 
 /** Each choice also applies to the paths below it. */
@@ -46,7 +46,7 @@ export async function inspectLocalPaths(
   const origin = { project, home: context.environment["HOME"] || homedir() };
   const places = paths.map((path) => {
     try {
-      return findPlace(path, origin);
+      return resolveLocalPath(path, origin);
     } catch (cause) {
       throw new DeployError("usage", `Cannot sync ${path}: ${messageOf(cause)}`, { cause });
     }
@@ -105,7 +105,7 @@ async function classify(
     const { stdout } = await promisify(execFile)("git", args, { cwd, env: environment, signal });
     return stdout
       .split("\0")
-      .some((file) => file && !placeholder.test(file) && !/^readme\b/i.test(file))
+      .some((file) => file && !placeholderFilePattern.test(file) && !/^readme\b/i.test(file))
       ? "tracked"
       : "untracked";
   } catch (error) {
@@ -125,7 +125,9 @@ function canSync(
     .flatMap((mounts) =>
       mounts
         .filter(({ source }) => source === place.path)
-        .flatMap((outer) => mounts.flatMap(({ target }) => inside(outer.target, target) || [])),
+        .flatMap((outer) =>
+          mounts.flatMap(({ target }) => relativeWithin(outer.target, target) || []),
+        ),
     )
     .map((path) => ({ path, kind: "directory", isHidden: true }) as const);
   try {
