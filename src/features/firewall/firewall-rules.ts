@@ -3,7 +3,7 @@
 import type { OpenPort } from "../../api/contract/index.ts";
 import { portsText } from "../../model/spec/index.ts";
 import type { NftChain, NftSet, NftTable } from "../../proxy/discovery/index.ts";
-import { type Exceptions, interfaceName } from "./exceptions.ts";
+import { type FirewallExceptions, interfaceNamePattern } from "./exceptions.ts";
 
 export const firewallTableName = "inet skein_firewall";
 
@@ -12,11 +12,11 @@ export type FirewallRules = {
   /** Container bridges. Their traffic is filtered by the service discovery rules instead. */
   readonly bridges: readonly string[];
   /** If undefined, all traffic is accepted once the confirmation period ends. */
-  readonly confirmed: Exceptions | undefined;
-  readonly tried: Exceptions | undefined;
+  readonly confirmed: FirewallExceptions | undefined;
+  readonly tried: FirewallExceptions | undefined;
 };
 
-const alwaysLetIn = [
+const baseAcceptRules = [
   "ct state established,related accept",
   "iif lo accept",
   "iifname @bridges accept",
@@ -32,17 +32,17 @@ const alwaysLetIn = [
  * Unconfirmed rules apply while the set `trial` has elements. The kernel expires these, so the
  * rules are reverted even if no process is alive.
  */
-export function firewallTable(rules: FirewallRules, trialLeftMs: number): NftTable {
+export function buildFirewallTable(rules: FirewallRules, confirmWithinMs: number): NftTable {
   const { ports, bridges, confirmed, tried } = rules;
-  const everywhere = (protocol: string): NftSet => ({
+  const portSet = (protocol: string): NftSet => ({
     type: "inet_service; flags interval; auto-merge",
-    elements: ports.filter((port) => port.protocol === protocol && !port.address).map(rangeOf),
+    elements: ports.filter((port) => port.protocol === protocol && !port.address).map(formatRange),
   });
   // A timeout of 0 never expires, and the kernel rounds down to its ticks.
-  const timeout = `timeout ${Math.max(10, Math.round(trialLeftMs))}ms`;
+  const timeout = `timeout ${Math.max(10, Math.round(confirmWithinMs))}ms`;
   const sets: Record<string, NftSet> = {
-    tcp_ports: everywhere("tcp"),
-    udp_ports: everywhere("udp"),
+    tcp_ports: portSet("tcp"),
+    udp_ports: portSet("udp"),
     bridges: { type: "ifname", elements: bridges.map((name) => `"${name}"`) },
     trial: {
       type: "nf_proto; flags timeout",
@@ -62,7 +62,7 @@ export function firewallTable(rules: FirewallRules, trialLeftMs: number): NftTab
     },
     judge: {
       rules: [
-        ...alwaysLetIn,
+        ...baseAcceptRules,
         "tcp dport @tcp_ports accept",
         "udp dport @udp_ports accept",
         ...ports.filter(({ address }) => address).map(acceptPort),
@@ -70,8 +70,8 @@ export function firewallTable(rules: FirewallRules, trialLeftMs: number): NftTab
         "goto confirmed",
       ],
     },
-    tried: denyingAllBut(tried),
-    confirmed: denyingAllBut(confirmed),
+    tried: defaultDenyChain(tried),
+    confirmed: defaultDenyChain(confirmed),
   };
   return {
     name: firewallTableName,
@@ -80,7 +80,7 @@ export function firewallTable(rules: FirewallRules, trialLeftMs: number): NftTab
   };
 }
 
-function denyingAllBut(exceptions: Exceptions | undefined): NftChain {
+function defaultDenyChain(exceptions: FirewallExceptions | undefined): NftChain {
   if (exceptions === undefined) return { rules: [] };
   const { allowed, trusted } = exceptions;
   return { rules: [...allowed.map(acceptPort), ...trusted.map(acceptSource), "counter drop"] };
@@ -88,16 +88,16 @@ function denyingAllBut(exceptions: Exceptions | undefined): NftChain {
 
 function acceptPort(port: OpenPort): string {
   const at = port.address === undefined ? "" : `${familyOf(port.address)} daddr ${port.address} `;
-  return `${at}${port.protocol} dport ${rangeOf(port)} accept`;
+  return `${at}${port.protocol} dport ${formatRange(port)} accept`;
 }
 
 function acceptSource(source: string): string {
-  return interfaceName.test(source)
+  return interfaceNamePattern.test(source)
     ? `iifname "${source}" accept`
     : `${familyOf(source)} saddr ${source} accept`;
 }
 
-function rangeOf({ first, last }: OpenPort): string {
+function formatRange({ first, last }: OpenPort): string {
   return portsText(first, last - first + 1);
 }
 

@@ -10,7 +10,7 @@ import {
   templateOf,
 } from "../../model/state/index.ts";
 
-type PortFacts = {
+type PortInputs = {
   readonly state: ClusterState;
   readonly observations: Observations;
   readonly self: NodeId;
@@ -24,15 +24,15 @@ export function tcpPort(port: number, purpose: string): OpenPort {
 }
 
 /** Returns the ports that the cluster needs open on one node, in a deterministic order. */
-export function planOpenPorts(facts: PortFacts): readonly OpenPort[] {
-  const services = [...facts.state.services];
+export function planOpenPorts(inputs: PortInputs): readonly OpenPort[] {
+  const services = [...inputs.state.services];
   const hasHosts = services.some(([, { spec }]) => spec.ingress.length > 0);
-  return joined([
-    tcpPort(facts.clusterPort, "cluster"),
-    ...(hasHosts ? [tcpPort(facts.httpPort, "http")] : []),
-    ...(hasHosts && facts.httpsPort !== undefined ? [tcpPort(facts.httpsPort, "https")] : []),
-    ...services.flatMap(([key, { spec }]) => spec.ports.flatMap((port) => opened(port, key))),
-    ...portsOfTasks(facts),
+  return mergeRanges([
+    tcpPort(inputs.clusterPort, "cluster"),
+    ...(hasHosts ? [tcpPort(inputs.httpPort, "http")] : []),
+    ...(hasHosts && inputs.httpsPort !== undefined ? [tcpPort(inputs.httpsPort, "https")] : []),
+    ...services.flatMap(([key, { spec }]) => spec.ports.flatMap((port) => toOpenPorts(port, key))),
+    ...listTaskHostPorts(inputs),
   ]);
 }
 
@@ -40,7 +40,7 @@ export function planOpenPorts(facts: PortFacts): readonly OpenPort[] {
  * Returns the ports published in `host` mode. Dynamically assigned ones come from the task's
  * status.
  */
-function portsOfTasks({ state, observations, self }: PortFacts): readonly OpenPort[] {
+function listTaskHostPorts({ state, observations, self }: PortInputs): readonly OpenPort[] {
   return [...state.tasks.values()].flatMap((task) => {
     const status = task.nodeId === self ? statusOf(observations, task) : undefined;
     if (status === undefined || isFinal(status)) return [];
@@ -53,31 +53,34 @@ function portsOfTasks({ state, observations, self }: PortFacts): readonly OpenPo
       port.published === undefined
         ? chosen
             .filter(({ target, protocol }) => target === port.target && protocol === port.protocol)
-            .flatMap(({ hostPort }) => opened({ ...port, published: hostPort }, task.service))
-        : opened(port, task.service),
+            .flatMap(({ hostPort }) => toOpenPorts({ ...port, published: hostPort }, task.service))
+        : toOpenPorts(port, task.service),
     );
   });
 }
 
-function opened(port: PortSpec, purpose: string): readonly OpenPort[] {
+function toOpenPorts(port: PortSpec, purpose: string): readonly OpenPort[] {
   const { protocol, published: first, count = 1, address } = port;
   if (first === undefined || isLoopback(address)) return [];
   return [{ protocol, first, last: first + count - 1, ...(address && { address }), purpose }];
 }
 
 /** Merges adjacent ranges, because cloud firewalls allow only a few rules. */
-function joined(ports: readonly OpenPort[]): readonly OpenPort[] {
-  const kindOf = ({ protocol, address, purpose }: OpenPort) => `${protocol} ${address} ${purpose}`;
+function mergeRanges(ports: readonly OpenPort[]): readonly OpenPort[] {
+  const groupKey = ({ protocol, address, purpose }: OpenPort) =>
+    `${protocol} ${address} ${purpose}`;
   const ranges: OpenPort[] = [];
   const latest = new Map<string, OpenPort>();
-  const sorted = ports.toSorted((a, b) => a.first - b.first || compareText(kindOf(a), kindOf(b)));
+  const sorted = ports.toSorted(
+    (a, b) => a.first - b.first || compareText(groupKey(a), groupKey(b)),
+  );
   for (const port of sorted) {
-    const before = latest.get(kindOf(port));
+    const before = latest.get(groupKey(port));
     if (before !== undefined && port.first <= before.last + 1) {
       before.last = Math.max(before.last, port.last);
     } else {
       const range = { ...port };
-      latest.set(kindOf(port), range);
+      latest.set(groupKey(port), range);
       ranges.push(range);
     }
   }

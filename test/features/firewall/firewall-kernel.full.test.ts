@@ -1,10 +1,10 @@
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import t, { type Test } from "tap";
-import { readExceptions } from "../../../src/features/firewall/exceptions.ts";
+import { parseFirewallExceptions } from "../../../src/features/firewall/exceptions.ts";
 import {
+  buildFirewallTable,
   type FirewallRules,
-  firewallTable,
 } from "../../../src/features/firewall/firewall-rules.ts";
 import { tcpPort } from "../../../src/features/firewall/open-ports.ts";
 import { scriptOf } from "../../../src/proxy/discovery/index.ts";
@@ -71,7 +71,7 @@ t.test("the kernel enforces the generated rules", { skip }, async (t) => {
     nft(
       scriptOf(
         undefined,
-        firewallTable({ ports, bridges: ["docker0"], ...rules }, trialLeftMs),
+        buildFirewallTable({ ports, bridges: ["docker0"], ...rules }, trialLeftMs),
       ).join("\n"),
     );
     if (trialLeftMs === 0)
@@ -84,8 +84,11 @@ t.test("the kernel enforces the generated rules", { skip }, async (t) => {
       .sort()
       .join(" ");
   }
-  const confirmed = readExceptions({ allow: ["90"], trust: ["wg0", "10.8.0.0/24", "fd00::/8"] });
-  const tried = readExceptions({ allow: ["91-95"], trust: [] });
+  const confirmed = parseFirewallExceptions({
+    allow: ["90"],
+    trust: ["wg0", "10.8.0.0/24", "fd00::/8"],
+  });
+  const tried = parseFirewallExceptions({ allow: ["91-95"], trust: [] });
   const always = "546/udp6 68/udp4 80/tcp4 80/tcp6 81/tcp4";
   t.equal(
     passing({ confirmed, tried }, 600_000),

@@ -1,10 +1,10 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { readExceptions } from "../../../src/features/firewall/exceptions.ts";
+import { parseFirewallExceptions } from "../../../src/features/firewall/exceptions.ts";
 import { FirewallHook } from "../../../src/features/firewall/io/firewall-hook.ts";
-import { MachineFirewall } from "../../../src/features/firewall/io/machine-firewall.ts";
-import { readSshPorts } from "../../../src/features/firewall/io/ssh-ports.ts";
+import { HostFirewall } from "../../../src/features/firewall/io/machine-firewall.ts";
+import { parseSshPorts } from "../../../src/features/firewall/io/ssh-ports.ts";
 import { planOpenPorts, tcpPort } from "../../../src/features/firewall/open-ports.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import { noObservations } from "../../../src/model/state/index.ts";
@@ -50,15 +50,19 @@ LISTEN 0      128    [::1]:6010 [::]:* users:(("sshd",pid=9,fd=7))
 LISTEN 0      511    0.0.0.0:3000 0.0.0.0:* users:(("node",pid=8,fd=4))`;
   const settings = "port 22\nlistenaddress 10.0.0.1:2202\n";
   const units = "[::]:2203   ssh.socket  ssh.service\n0.0.0.0:111 rpcbind.socket rpcbind.service\n";
-  t.strictSame(readSshPorts({ sockets, settings, units }), [2201, 2202, 2203]);
-  t.strictSame(readSshPorts({ sockets: "", settings: "", units: "" }), [22]);
+  t.strictSame(parseSshPorts({ sockets, settings, units }), [2201, 2202, 2203]);
+  t.strictSame(parseSshPorts({ sockets: "", settings: "", units: "" }), [22]);
 });
 
 t.test("parseFirewallExceptions rejects an invalid port or source", async (t) => {
   for (const word of ["0", "70000", "9-8", "80/sctp", "80 accept", ""])
-    t.throws(() => readExceptions({ allow: [word], trust: [] }), /is not a port/, word);
+    t.throws(() => parseFirewallExceptions({ allow: [word], trust: [] }), /is not a port/, word);
   for (const word of ["10.0.0.0/33", "10.0.0", 'a" drop', ""])
-    t.throws(() => readExceptions({ allow: [], trust: [word] }), /is not an address/, word);
+    t.throws(
+      () => parseFirewallExceptions({ allow: [], trust: [word] }),
+      /is not an address/,
+      word,
+    );
 });
 
 t.test("only rules confirmed within a minute persist, also across a daemon restart", async (t) => {
@@ -69,16 +73,16 @@ t.test("only rules confirmed within a minute persist, also across a daemon resta
     file: join(shortDirectory(t), "firewall.json"),
     clock: { monotonic: () => nowMs },
     nft: async (lines: readonly string[]) => String(scripts.push(lines.join("\n"))),
-    needs: async () => ({ ports, bridges: [] }),
+    requirements: async () => ({ ports, bridges: [] }),
   };
-  const allowing = (word: string) => readExceptions({ allow: [word], trust: [] });
-  const firewall = new MachineFirewall(options);
-  await Promise.all([firewall.mend(), firewall.follow()]);
+  const allowing = (word: string) => parseFirewallExceptions({ allow: [word], trust: [] });
+  const firewall = new HostFirewall(options);
+  await Promise.all([firewall.repair(), firewall.reconcile()]);
   t.strictSame(scripts, [], "nothing changes without a request");
-  await firewall.try(allowing("90"));
+  await firewall.enable(allowing("90"));
   nowMs = 45_000;
   ports = [tcpPort(23, "ssh")];
-  await firewall.follow();
+  await firewall.reconcile();
   t.match(
     scripts.at(-1),
     "timeout 15000ms",
@@ -86,12 +90,12 @@ t.test("only rules confirmed within a minute persist, also across a daemon resta
   );
   nowMs = 60_000;
   await t.rejects(firewall.confirm(), /No firewall rules are awaiting/);
-  await firewall.follow();
+  await firewall.reconcile();
   t.notOk(existsSync(options.file));
-  await firewall.try(allowing("91"));
+  await firewall.enable(allowing("91"));
   await firewall.confirm();
-  await firewall.try(allowing("92"));
-  await new MachineFirewall(options).mend();
+  await firewall.enable(allowing("92"));
+  await new HostFirewall(options).repair();
   t.strictSame(scripts.at(-1)?.match(/dport 9\d/g), ["dport 91"]);
 });
 
@@ -99,22 +103,22 @@ t.test(
   "the table of a former data directory is detected, and removed only on request",
   async (t) => {
     let table = "goto confirmed";
-    const firewall = new MachineFirewall({
+    const firewall = new HostFirewall({
       file: join(shortDirectory(t), "firewall.json"),
       clock: { monotonic: () => 0 },
       nft: async ([first = ""]) => {
         if (!first.startsWith("list ")) table = "";
         return table;
       },
-      needs: async () => ({ ports: [], bridges: [] }),
+      requirements: async () => ({ ports: [], bridges: [] }),
     });
-    await Promise.all([firewall.mend(), firewall.follow(), firewall.lookForStray()]);
-    t.ok(firewall.hasStray);
+    await Promise.all([firewall.repair(), firewall.reconcile(), firewall.detectStaleTable()]);
+    t.ok(firewall.hasStaleTable);
     t.not(table, "");
     await firewall.disable();
-    t.notOk(firewall.hasStray);
-    await firewall.lookForStray();
-    t.notOk(firewall.hasStray);
+    t.notOk(firewall.hasStaleTable);
+    await firewall.detectStaleTable();
+    t.notOk(firewall.hasStaleTable);
   },
 );
 
@@ -128,7 +132,7 @@ t.test(
     async function tell(hook: FirewallHook, numbers: readonly number[], node = "n1") {
       writeFileSync(`${program}.in`, "{}");
       const ports = numbers.map((number) => tcpPort(number, "shop/web"));
-      await hook.tell({ node, nodes: [], ports }, new AbortController().signal);
+      await hook.notify({ node, nodes: [], ports }, new AbortController().signal);
       const { open, close } = JSON.parse(readFileSync(`${program}.in`, "utf8"));
       return [open, close].map((list?: typeof ports) => list?.map(({ first }) => first));
     }

@@ -6,15 +6,15 @@ import type { Handlers } from "../../../api/server/handler.ts";
 import type { Clock } from "../../../lib/index.ts";
 import { runTool } from "../../../lib/io/run-tool.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
-import { readExceptions } from "../exceptions.ts";
-import type { MachineFirewall } from "./machine-firewall.ts";
-import type { MachineNeeds } from "./machine-needs.ts";
+import { parseFirewallExceptions } from "../exceptions.ts";
+import type { HostFirewall } from "./machine-firewall.ts";
+import type { InboundRequirements } from "./machine-needs.ts";
 
 const firewallObject = { kind: "firewall", name: "own" };
 
 type Deps = {
-  readonly firewall: MachineFirewall;
-  readonly needs: MachineNeeds;
+  readonly firewall: HostFirewall;
+  readonly requirements: InboundRequirements;
   readonly name: () => string;
   readonly warnings: () => readonly NodeWarning[];
   readonly wake: () => void;
@@ -24,7 +24,7 @@ type Deps = {
 export const firewallHandlers: Handlers<"firewall", Deps> = {
   getFirewall: {
     permission: { role: "admin" },
-    handle: (_, deps) => viewAfter(deps),
+    handle: (_, deps) => applyAndView(deps),
   },
   tryFirewall: {
     permission: { role: "admin" },
@@ -35,39 +35,40 @@ export const firewallHandlers: Handlers<"firewall", Deps> = {
         ...body.allow.map((each) => `allow ${each}`),
         ...body.trust.map((each) => `trust ${each}`),
       ),
-    handle: ({ body }, deps) => viewAfter(deps, () => deps.firewall.try(readExceptions(body))),
+    handle: ({ body }, deps) =>
+      applyAndView(deps, () => deps.firewall.enable(parseFirewallExceptions(body))),
   },
   confirmFirewall: {
     permission: { role: "admin" },
     audit: () => auditEntry("confirm", firewallObject),
-    handle: (_, deps) => viewAfter(deps, () => deps.firewall.confirm()),
+    handle: (_, deps) => applyAndView(deps, () => deps.firewall.confirm()),
   },
   disableFirewall: {
     permission: { role: "admin" },
     audit: () => auditEntry("disable", firewallObject),
-    handle: (_, deps) => viewAfter(deps, () => deps.firewall.disable()),
+    handle: (_, deps) => applyAndView(deps, () => deps.firewall.disable()),
   },
 };
 
-async function viewAfter(deps: Deps, change?: () => Promise<void>): Promise<FirewallView> {
-  const { firewall, needs, clock } = deps;
-  needs.forgetSsh();
+async function applyAndView(deps: Deps, change?: () => Promise<void>): Promise<FirewallView> {
+  const { firewall, requirements, clock } = deps;
+  requirements.invalidateSshPorts();
   await change?.();
   deps.wake();
-  const { trial, confirmed } = firewall;
-  const { allowed = [], trusted = [] } = trial?.exceptions ?? confirmed ?? {};
+  const { pending, confirmed } = firewall;
+  const { allowed = [], trusted = [] } = pending?.exceptions ?? confirmed ?? {};
   return {
     node: deps.name(),
-    state: trial ? "trial" : confirmed ? "on" : "off",
-    secondsLeft: trial ? Math.floor((trial.untilMs - clock.monotonic()) / 1_000) : null,
-    ports: [...(await needs.ports()), ...allowed],
+    state: pending ? "trial" : confirmed ? "on" : "off",
+    secondsLeft: pending ? Math.floor((pending.untilMs - clock.monotonic()) / 1_000) : null,
+    ports: [...(await requirements.ports()), ...allowed],
     trusted,
-    warnings: [...deps.warnings().map(({ message }) => message), ...(await otherFirewalls())],
+    warnings: [...deps.warnings().map(({ message }) => message), ...(await detectOtherFirewalls())],
   };
 }
 
 /** Warns about another default-deny firewall, whose drops Skein's rules cannot override. */
-async function otherFirewalls(): Promise<readonly string[]> {
+async function detectOtherFirewalls(): Promise<readonly string[]> {
   const rules = await runTool("iptables", ["--wait", "1", "-S", "INPUT"]).catch(() => "");
   if (!rules.includes("-P INPUT DROP")) return [];
   const other = rules.includes("-j ufw-") ? "ufw" : "iptables";

@@ -11,7 +11,7 @@ import { readWhole } from "../../../transport/io/state-file.ts";
 
 const timeoutMs = 60_000;
 
-type Listing = {
+type HookInput = {
   readonly node: string;
   /** All nodes of the cluster, for use as load balancer targets. */
   readonly nodes: readonly { readonly name: string; readonly address: string }[];
@@ -26,7 +26,7 @@ export class FirewallHook {
    * Every port that the hook may have opened, including in a failed run or under an earlier daemon.
    */
   #mayBeOpen: readonly OpenPort[] = [];
-  #told: Listing | undefined;
+  #lastSent: HookInput | undefined;
 
   constructor(program: string, file: string) {
     this.#program = program;
@@ -37,18 +37,18 @@ export class FirewallHook {
   }
 
   /** Rejects if the program fails. The next call then sends the changes again. */
-  async tell(listing: Listing, signal: AbortSignal): Promise<void> {
-    if (sameValue(listing, this.#told)) return;
-    const open = without(listing.ports, this.#told?.ports ?? []);
-    const close = without(this.#mayBeOpen, listing.ports);
-    this.#told = undefined;
-    this.#note([...listing.ports, ...close]);
-    await this.#run(JSON.stringify({ version: 1, ...listing, open, close }), signal);
-    this.#note(listing.ports);
-    this.#told = listing;
+  async notify(input: HookInput, signal: AbortSignal): Promise<void> {
+    if (sameValue(input, this.#lastSent)) return;
+    const open = without(input.ports, this.#lastSent?.ports ?? []);
+    const close = without(this.#mayBeOpen, input.ports);
+    this.#lastSent = undefined;
+    this.#persist([...input.ports, ...close]);
+    await this.#run(JSON.stringify({ version: 1, ...input, open, close }), signal);
+    this.#persist(input.ports);
+    this.#lastSent = input;
   }
 
-  #note(ports: readonly OpenPort[]): void {
+  #persist(ports: readonly OpenPort[]): void {
     if (!sameValue(ports, this.#mayBeOpen)) writeFileAtomicSync(this.#file, JSON.stringify(ports));
     this.#mayBeOpen = ports;
   }
@@ -58,9 +58,10 @@ export class FirewallHook {
     const options = { signal, timeout: timeoutMs, killSignal: "SIGKILL" } as const;
     const child = execFile(this.#program, [], options, (error, _, stderr) => {
       if (error === null) return resolve();
-      const how = error.killed ? "timed out after one minute" : (error.code ?? error.signal);
-      const said = stderr.trim().split("\n").at(-1)?.slice(0, 200) || "run it manually to see why";
-      reject(new Error(`The firewall hook ${this.#program} failed (${how}): ${said}`));
+      const outcome = error.killed ? "timed out after one minute" : (error.code ?? error.signal);
+      const detail =
+        stderr.trim().split("\n").at(-1)?.slice(0, 200) || "run it manually to see why";
+      reject(new Error(`The firewall hook ${this.#program} failed (${outcome}): ${detail}`));
     });
     // The hook is not required to read its input.
     child.stdin?.on("error", () => undefined).end(`${input}\n`);

@@ -8,38 +8,38 @@ import { removeFileSync, writeFileAtomicSync } from "../../../lib/io/atomic-file
 import { sameValue } from "../../../model/state/index.ts";
 import { removalOf, scriptOf } from "../../../proxy/discovery/index.ts";
 import { readWhole } from "../../../transport/io/state-file.ts";
-import { type Exceptions, exceptionsSchema } from "../exceptions.ts";
-import { type FirewallRules, firewallTable, firewallTableName } from "../firewall-rules.ts";
+import { type FirewallExceptions, firewallExceptionsSchema } from "../exceptions.ts";
+import { buildFirewallTable, type FirewallRules, firewallTableName } from "../firewall-rules.ts";
 
-const trialMs = 60_000;
+const confirmationPeriodMs = 60_000;
 
 /** The file exists as long as the table may. Without it, rules change only on request. */
-const fileSchema = z.object({ confirmed: exceptionsSchema.optional() });
+const fileSchema = z.object({ confirmed: firewallExceptionsSchema.optional() });
 
-type Trial = { readonly exceptions: Exceptions; readonly untilMs: number };
+type PendingRules = { readonly exceptions: FirewallExceptions; readonly untilMs: number };
 
 type Options = {
   readonly file: string;
   readonly clock: Pick<Clock, "monotonic">;
   /** Runs the lines as one transaction. */
   readonly nft: (lines: readonly string[]) => Promise<string>;
-  readonly needs: () => Promise<Pick<FirewallRules, "ports" | "bridges">>;
+  readonly requirements: () => Promise<Pick<FirewallRules, "ports" | "bridges">>;
 };
 
 /** Holds the confirmed and the pending rules, and serializes changes to the table. */
-export class MachineFirewall {
+export class HostFirewall {
   readonly #options: Options;
-  #isKept: boolean;
-  #hasStray = false;
-  #confirmed: Exceptions | undefined;
-  #trial: Trial | undefined;
+  #isManaged: boolean;
+  #hasStaleTable = false;
+  #confirmed: FirewallExceptions | undefined;
+  #pending: PendingRules | undefined;
   #written: FirewallRules | undefined;
-  #last: Promise<unknown> = Promise.resolve();
+  #queue: Promise<unknown> = Promise.resolve();
 
   constructor(options: Options) {
     this.#options = options;
-    this.#isKept = existsSync(options.file);
-    if (!this.#isKept) return;
+    this.#isManaged = existsSync(options.file);
+    if (!this.#isManaged) return;
     this.#confirmed = readWhole(
       options.file,
       (content) => fileSchema.parse(JSON.parse(content.toString())),
@@ -48,99 +48,106 @@ export class MachineFirewall {
   }
 
   /** Whether this daemon manages a table. */
-  get isKept(): boolean {
-    return this.#isKept;
+  get isManaged(): boolean {
+    return this.#isManaged;
   }
 
   /** Whether a table left by a former data directory is closing ports. */
-  get hasStray(): boolean {
-    return this.#hasStray && !this.#isKept;
+  get hasStaleTable(): boolean {
+    return this.#hasStaleTable && !this.#isManaged;
   }
 
-  get confirmed(): Exceptions | undefined {
+  get confirmed(): FirewallExceptions | undefined {
     return this.#confirmed;
   }
 
-  get trial(): Trial | undefined {
-    const isOver = (this.#trial?.untilMs ?? 0) <= this.#options.clock.monotonic();
-    return isOver ? undefined : this.#trial;
+  get pending(): PendingRules | undefined {
+    const isExpired = (this.#pending?.untilMs ?? 0) <= this.#options.clock.monotonic();
+    return isExpired ? undefined : this.#pending;
   }
 
-  try(exceptions: Exceptions): Promise<void> {
-    return this.#inTurn(async () => {
-      const trial = { exceptions, untilMs: this.#options.clock.monotonic() + trialMs };
+  enable(exceptions: FirewallExceptions): Promise<void> {
+    return this.#serialize(async () => {
+      const pending = {
+        exceptions,
+        untilMs: this.#options.clock.monotonic() + confirmationPeriodMs,
+      };
       this.#written = undefined;
-      await this.#write(trial);
+      await this.#write(pending);
       this.#store(this.#confirmed);
-      this.#trial = trial;
+      this.#pending = pending;
     });
   }
 
   confirm(): Promise<void> {
-    return this.#inTurn(async () => {
-      const { trial } = this;
-      if (trial === undefined) {
+    return this.#serialize(async () => {
+      const { pending } = this;
+      if (pending === undefined) {
         throw new ApiError(
           "conflict",
           "No firewall rules are awaiting confirmation: they are reverted after a minute, or when the daemon restarts. Apply them again: skein firewall enable",
         );
       }
-      this.#store(trial.exceptions);
-      this.#trial = undefined;
+      this.#store(pending.exceptions);
+      this.#pending = undefined;
       await this.#write(undefined);
     });
   }
 
   disable(): Promise<void> {
-    return this.#inTurn(() => this.#remove());
+    return this.#serialize(() => this.#remove());
   }
 
   /** Updates the table to the current requirements, and cleans up expired pending rules. */
-  follow(): Promise<void> {
-    return this.#inTurn(async () => {
-      const { trial } = this;
-      if ((trial ?? this.#confirmed) !== undefined) await this.#write(trial);
-      else if (this.#isKept) await this.#remove();
+  reconcile(): Promise<void> {
+    return this.#serialize(async () => {
+      const { pending } = this;
+      if ((pending ?? this.#confirmed) !== undefined) await this.#write(pending);
+      else if (this.#isManaged) await this.#remove();
     });
   }
 
   /**
    * Restores the table after a reboot or an external flush, and the state file if it was deleted.
    */
-  async mend(): Promise<void> {
-    if (this.#isKept && !existsSync(this.#options.file)) this.#store(this.#confirmed);
-    if (!this.#isKept || (await this.#isInForce())) return;
+  async repair(): Promise<void> {
+    if (this.#isManaged && !existsSync(this.#options.file)) this.#store(this.#confirmed);
+    if (!this.#isManaged || (await this.#isInstalled())) return;
     this.#written = undefined;
-    await this.follow();
+    await this.reconcile();
   }
 
-  lookForStray(): Promise<void> {
-    return this.#inTurn(async () => {
-      this.#hasStray = !this.#isKept && (await this.#isInForce());
+  detectStaleTable(): Promise<void> {
+    return this.#serialize(async () => {
+      this.#hasStaleTable = !this.#isManaged && (await this.#isInstalled());
     });
   }
 
-  async #isInForce(): Promise<boolean> {
+  async #isInstalled(): Promise<boolean> {
     const listing = this.#options.nft([`list chain ${firewallTableName} judge`]);
     return (await listing.catch(() => "")).includes("goto confirmed");
   }
 
-  async #write(trial: Trial | undefined): Promise<void> {
-    const { needs, clock } = this.#options;
-    const rules = { ...(await needs()), confirmed: this.#confirmed, tried: trial?.exceptions };
+  async #write(pending: PendingRules | undefined): Promise<void> {
+    const { requirements, clock } = this.#options;
+    const rules = {
+      ...(await requirements()),
+      confirmed: this.#confirmed,
+      tried: pending?.exceptions,
+    };
     if (sameValue(rules, this.#written)) return;
-    const leftMs = (trial?.untilMs ?? 0) - clock.monotonic();
-    await this.#run(scriptOf(undefined, firewallTable(rules, leftMs)));
+    const leftMs = (pending?.untilMs ?? 0) - clock.monotonic();
+    await this.#run(scriptOf(undefined, buildFirewallTable(rules, leftMs)));
     this.#written = rules;
   }
 
   async #remove(): Promise<void> {
     await this.#run(removalOf(firewallTableName));
     removeFileSync(this.#options.file);
-    this.#isKept = false;
-    this.#hasStray = false;
+    this.#isManaged = false;
+    this.#hasStaleTable = false;
     this.#confirmed = undefined;
-    this.#trial = undefined;
+    this.#pending = undefined;
   }
 
   async #run(lines: readonly string[]): Promise<void> {
@@ -152,15 +159,15 @@ export class MachineFirewall {
     });
   }
 
-  #store(confirmed: Exceptions | undefined): void {
+  #store(confirmed: FirewallExceptions | undefined): void {
     writeFileAtomicSync(this.#options.file, JSON.stringify({ confirmed }));
-    this.#isKept = true;
+    this.#isManaged = true;
     this.#confirmed = confirmed;
   }
 
-  #inTurn(change: () => Promise<void>): Promise<void> {
-    const done = this.#last.then(change);
-    this.#last = done.catch(() => undefined);
+  #serialize(change: () => Promise<void>): Promise<void> {
+    const done = this.#queue.then(change);
+    this.#queue = done.catch(() => undefined);
     return done;
   }
 }

@@ -5,14 +5,14 @@ import { machineRoutes } from "../../../proxy/discovery/io/local-range.ts";
 import { planOpenPorts, tcpPort } from "../open-ports.ts";
 import { findSshPorts } from "./ssh-ports.ts";
 
-type NeedsContext = Pick<NodeContext, "self" | "state" | "observations" | "settings">;
+type Context = Pick<NodeContext, "self" | "state" | "observations" | "settings">;
 
 /** Determines the ports and container bridges that the host firewall must allow. */
-export class MachineNeeds {
-  readonly #context: NeedsContext;
+export class InboundRequirements {
+  readonly #context: Context;
   #sshPorts: Promise<readonly number[]> | undefined;
 
-  constructor(context: NeedsContext) {
+  constructor(context: Context) {
     this.#context = context;
   }
 
@@ -20,7 +20,7 @@ export class MachineNeeds {
    * Clears the cached SSH ports. Finding them takes three processes, too much for every state
    * change.
    */
-  forgetSsh(): void {
+  invalidateSshPorts(): void {
     this.#sshPorts = undefined;
   }
 
@@ -28,8 +28,11 @@ export class MachineNeeds {
     const { self, state, observations, settings } = this.#context;
     this.#sshPorts ??= findSshPorts();
     const ssh = (await this.#sshPorts).map((port) => tcpPort(port, "ssh"));
-    const facts = { self, state: state.get(), observations: observations.get() };
-    return [...ssh, ...planOpenPorts({ ...settings, ...facts, clusterPort: settings.listen.port })];
+    const inputs = { self, state: state.get(), observations: observations.get() };
+    return [
+      ...ssh,
+      ...planOpenPorts({ ...settings, ...inputs, clusterPort: settings.listen.port }),
+    ];
   }
 
   bridges(): readonly string[] {

@@ -5,26 +5,26 @@ import { isLoopback } from "../../../model/spec/index.ts";
  * Finds the ports on which SSH listens, or is configured to, so that the firewall keeps them open.
  */
 export async function findSshPorts(): Promise<readonly number[]> {
-  const ask = (tool: string, ...args: string[]) => runTool(tool, args).catch(() => "");
+  const run = (tool: string, ...args: string[]) => runTool(tool, args).catch(() => "");
   const [sockets, settings, units] = await Promise.all([
-    ask("ss", "--no-header", "--listening", "--tcp", "--numeric", "--processes"),
-    ask("sshd", "-T"),
-    ask("systemctl", "list-sockets", "--no-legend", "--full"),
+    run("ss", "--no-header", "--listening", "--tcp", "--numeric", "--processes"),
+    run("sshd", "-T"),
+    run("systemctl", "list-sockets", "--no-legend", "--full"),
   ]);
-  return readSshPorts({ sockets, settings, units });
+  return parseSshPorts({ sockets, settings, units });
 }
 
 /**
  * Parses the output of the three tools. Falls back to 22, since SSH may run where they cannot see
  * it.
  */
-export function readSshPorts(
-  printed: Readonly<Record<"sockets" | "settings" | "units", string>>,
+export function parseSshPorts(
+  output: Readonly<Record<"sockets" | "settings" | "units", string>>,
 ): readonly number[] {
   const ports = [
-    ...printed.sockets.matchAll(/^(?:\S+ +){3}(\S+):(\d+) .*\("(?:sshd|dropbear)",/gm),
-    ...printed.settings.matchAll(/^listenaddress (\S+):(\d+)/gm),
-    ...printed.units.matchAll(/^(\S+):(\d+) +(?:sshd?|dropbear)\.socket/gm),
+    ...output.sockets.matchAll(/^(?:\S+ +){3}(\S+):(\d+) .*\("(?:sshd|dropbear)",/gm),
+    ...output.settings.matchAll(/^listenaddress (\S+):(\d+)/gm),
+    ...output.units.matchAll(/^(\S+):(\d+) +(?:sshd?|dropbear)\.socket/gm),
   ]
     .filter(([, address]) => !isLoopback(address?.replace(/[[\]]/g, "")))
     .map(([, , port]) => Number(port));

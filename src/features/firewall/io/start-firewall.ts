@@ -9,15 +9,15 @@ import type { NodeContext } from "../../../node/context.ts";
 import { nft } from "../../../proxy/discovery/io/netfilter/nftables.ts";
 import { firewallHandlers } from "./firewall-handlers.ts";
 import { FirewallHook } from "./firewall-hook.ts";
-import { MachineFirewall } from "./machine-firewall.ts";
-import { MachineNeeds } from "./machine-needs.ts";
+import { HostFirewall } from "./machine-firewall.ts";
+import { InboundRequirements } from "./machine-needs.ts";
 
 /** Polls for changes that raise no event: a new SSH port, or a flushed table. */
-const lookAgainMs = 20_000;
+const pollMs = 20_000;
 /** Without a table or a hook there is nothing to poll. */
-const unusedMs = 86_400_000;
+const idlePollMs = 86_400_000;
 
-const strayWarning = nodeWarning(
+const staleTableWarning = nodeWarning(
   "firewall_stale",
   (node = "this machine") =>
     `${node} still has the firewall rules of a former data directory, which block the ports of new services`,
@@ -33,15 +33,19 @@ type Firewall = {
 export function startFirewall(context: NodeContext): Firewall {
   const { self, settings, paths, state, observations, isReady, clock, resources } = context;
   const name = () => state.get().nodes.get(self)?.name ?? settings.name;
-  const needs = new MachineNeeds(context);
-  const firewall = new MachineFirewall({
+  const requirements = new InboundRequirements(context);
+  const firewall = new HostFirewall({
     file: paths.firewall,
     clock,
     nft,
-    needs: async () => ({ ports: await needs.ports(), bridges: needs.bridges() }),
+    requirements: async () => ({
+      ports: await requirements.ports(),
+      bridges: requirements.bridges(),
+    }),
   });
   const hook = settings.firewallHook && new FirewallHook(settings.firewallHook, paths.hookedPorts);
-  const resyncMs = () => (firewall.isKept || firewall.hasStray || hook ? lookAgainMs : unusedMs);
+  const resyncMs = () =>
+    firewall.isManaged || firewall.hasStaleTable || hook ? pollMs : idlePollMs;
   const logger = context.logger.child({ part: "firewall" });
   const common = {
     resyncMs,
@@ -60,16 +64,16 @@ export function startFirewall(context: NodeContext): Firewall {
     startController({
       ...common,
       reconcile: async () => {
-        needs.forgetSsh();
-        await firewall.mend();
-        if (settings.names !== "off") await firewall.lookForStray();
+        requirements.invalidateSshPorts();
+        await firewall.repair();
+        if (settings.names !== "off") await firewall.detectStaleTable();
       },
     }),
     startController({
       ...common,
-      watch: [filterChanges(inputs, () => firewall.isKept)],
+      watch: [filterChanges(inputs, () => firewall.isManaged)],
       reconcile: async () => {
-        if (isReady.get()) await firewall.follow();
+        if (isReady.get()) await firewall.reconcile();
       },
     }),
     startController({
@@ -77,8 +81,8 @@ export function startFirewall(context: NodeContext): Firewall {
       watch: hook ? inputs : [],
       reconcile: async ({ signal }) => {
         if (!(hook && isReady.get())) return;
-        const ports = [...(await needs.ports()), ...(firewall.confirmed?.allowed ?? [])];
-        await hook.tell({ node: name(), nodes: nodesOf(state.get()), ports }, signal);
+        const ports = [...(await requirements.ports()), ...(firewall.confirmed?.allowed ?? [])];
+        await hook.notify({ node: name(), nodes: listNodeAddresses(state.get()), ports }, signal);
       },
     }),
   ].map((controller) => resources.use(controller));
@@ -86,7 +90,7 @@ export function startFirewall(context: NodeContext): Firewall {
     ...new Set(controllers.flatMap(({ failure }) => failure ?? []))
       .values()
       .map((message) => nodeWarning("firewall_failed", message)),
-    ...(firewall.hasStray ? [strayWarning] : []),
+    ...(firewall.hasStaleTable ? [staleTableWarning] : []),
   ];
   const wakeAll = () => {
     for (const controller of controllers) controller.wake();
@@ -95,7 +99,7 @@ export function startFirewall(context: NodeContext): Firewall {
     warnings,
     handlers: bindHandlers(firewallHandlers, {
       firewall,
-      needs,
+      requirements,
       name,
       warnings,
       wake: wakeAll,
@@ -104,7 +108,7 @@ export function startFirewall(context: NodeContext): Firewall {
   };
 }
 
-function nodesOf({ nodes }: ClusterState) {
+function listNodeAddresses({ nodes }: ClusterState) {
   return [...nodes.values()]
     .map(({ name, address }) => ({ name, address: splitAddress(address)?.host ?? address }))
     .sort((a, b) => compareText(a.name, b.name));
