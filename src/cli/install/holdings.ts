@@ -3,8 +3,8 @@
 import { type ContainerRuntime, containerLabels } from "../../agent/runtime/index.ts";
 import { chooseRuntime } from "../../agent/runtime/io/choose-runtime.ts";
 import { emptyImage } from "../../agent/runtime/io/docker/volumes/docker-hatches.ts";
-import { isClaimed, tagsOf } from "../../features/images/io/cleaner.ts";
-import { Ledger } from "../../features/images/io/ledger.ts";
+import { hasUserTag, listPlainTags } from "../../features/images/io/cleaner.ts";
+import { ImageLedger } from "../../features/images/io/ledger.ts";
 import { silentLogger as logger, type NodeId } from "../../lib/index.ts";
 import { systemClock as clock } from "../../lib/io/system.ts";
 import { pathsOf } from "../../node/paths.ts";
@@ -61,11 +61,11 @@ export class RuntimeResources {
     const signal = this.#signal;
     await using runtime = await this.#open();
     for (const name of volumes) await runtime.volumes?.remove(name, { signal });
-    const ledger = new Ledger(pathsOf(this.#settings.dataDirectory).images, logger);
+    const ledger = new ImageLedger(pathsOf(this.#settings.dataDirectory).images, logger);
     for (const { name, id, origin } of ledger.all()) {
       const image = await runtime.images?.find(name, { signal });
-      if (image?.id !== id || isClaimed(name, image)) continue;
-      if (origin === "found" && tagsOf(image).length <= 1) continue;
+      if (image?.id !== id || hasUserTag(name, image)) continue;
+      if (origin === "found" && listPlainTags(image).length <= 1) continue;
       await runtime.images?.remove(name, { withParents: origin === "built", signal });
     }
   }

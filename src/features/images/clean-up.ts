@@ -3,7 +3,7 @@
 import { z } from "zod";
 
 const hourMs = 3_600_000;
-const keptForMs = 24 * hourMs;
+const retentionMs = 24 * hourMs;
 const maxUnusedBytes = 5 * 2 ** 30;
 
 /** An image name that Skein added to this node's engine. */
@@ -26,7 +26,10 @@ export type ImageRecord = z.infer<typeof imageRecordSchema>;
  * Returns the images unused for a day and, above the size limit, the least recently used ones. Each
  * is kept for at least an hour, since it may have been fetched for a service about to be deployed.
  */
-export function overdue(records: readonly ImageRecord[], nowMs: number): readonly ImageRecord[] {
+export function selectExpiredImages(
+  records: readonly ImageRecord[],
+  nowMs: number,
+): readonly ImageRecord[] {
   const ageOf = ({ unusedSinceMs = nowMs }: ImageRecord) => nowMs - unusedSinceMs;
   const unused = records.filter(({ unusedSinceMs }) => unusedSinceMs !== undefined);
   const seen = new Set<string>();
@@ -35,7 +38,7 @@ export function overdue(records: readonly ImageRecord[], nowMs: number): readonl
   for (const record of unused.sort((a, b) => ageOf(a) - ageOf(b))) {
     if (record.origin !== "found" && !seen.has(record.id)) bytes += record.size;
     seen.add(record.id);
-    if (ageOf(record) >= (bytes > maxUnusedBytes ? hourMs : keptForMs)) due.push(record);
+    if (ageOf(record) >= (bytes > maxUnusedBytes ? hourMs : retentionMs)) due.push(record);
   }
   return due;
 }

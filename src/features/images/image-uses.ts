@@ -8,10 +8,10 @@ type Use = { readonly services: string[]; readonly rollbacks: string[] };
 export function imageUses({ services }: ClusterState): ReadonlyMap<string, Use> {
   const uses = new Map<string, Use>();
   for (const [key, { spec, templates }] of services) {
-    const present = imagesOf(spec.template);
-    for (const image of new Set([...present, ...templates.values().flatMap(imagesOf)])) {
+    const current = imagesOf(spec.template);
+    for (const image of new Set([...current, ...templates.values().flatMap(imagesOf)])) {
       const use = uses.getOrInsert(image, { services: [], rollbacks: [] });
-      (present.has(image) ? use.services : use.rollbacks).push(key);
+      (current.has(image) ? use.services : use.rollbacks).push(key);
     }
   }
   return uses;

@@ -1,3 +1,3 @@
 /** Image distribution without a registry: identity, layer reuse and garbage collection. */
-export { type ImageRecord, imageRecordSchema, overdue } from "./clean-up.ts";
+export { type ImageRecord, imageRecordSchema, selectExpiredImages } from "./clean-up.ts";
 export { planLayers } from "./layer-plan.ts";

@@ -4,7 +4,7 @@ import type { LocalImageInfo } from "../../agent/runtime/image-store.ts";
 import type { Layer } from "../../model/spec/parcel.ts";
 
 /** An engine exports only whole images, so for smaller savings the network is cheaper. */
-const worthCopyingBytes = 2 ** 20;
+const minSavedBytes = 2 ** 20;
 
 type LayerPlan = {
   /** The number of base layers that the engine already has and need not be given. */
@@ -16,27 +16,30 @@ type LayerPlan = {
 /** Picks donors greedily, by the number of bytes that each saves. */
 export function planLayers(
   layers: readonly Layer[],
-  machine: {
+  local: {
     readonly images: readonly Pick<LocalImageInfo, "id" | "layers">[];
     readonly reusesLayers: boolean;
-    readonly hasPiece: (digest: string) => boolean;
+    readonly hasBlob: (digest: string) => boolean;
   },
 ): LayerPlan {
-  const { images, reusesLayers, hasPiece } = machine;
-  const beginnings = images.map((image) => {
-    const firstOther = layers.findIndex(({ diffId }, index) => image.layers[index] !== diffId);
-    return firstOther < 0 ? layers.length : firstOther;
+  const { images, reusesLayers, hasBlob } = local;
+  const prefixLengths = images.map((image) => {
+    const mismatch = layers.findIndex(({ diffId }, index) => image.layers[index] !== diffId);
+    return mismatch < 0 ? layers.length : mismatch;
   });
-  const reused = reusesLayers ? Math.max(0, ...beginnings) : 0;
+  const reused = reusesLayers ? Math.max(0, ...prefixLengths) : 0;
   const donors: string[] = [];
-  let open = layers.slice(reused).filter(({ digest }) => !hasPiece(digest));
+  let remaining = layers.slice(reused).filter(({ digest }) => !hasBlob(digest));
   for (;;) {
     const gains = images.map((image) =>
-      open.reduce((sum, { diffId, size }) => sum + (image.layers.includes(diffId) ? size : 0), 0),
+      remaining.reduce(
+        (sum, { diffId, size }) => sum + (image.layers.includes(diffId) ? size : 0),
+        0,
+      ),
     );
-    const best = images[gains.indexOf(Math.max(worthCopyingBytes, ...gains))];
+    const best = images[gains.indexOf(Math.max(minSavedBytes, ...gains))];
     if (best === undefined) return { reused, donors };
     donors.push(best.id);
-    open = open.filter(({ diffId }) => !best.layers.includes(diffId));
+    remaining = remaining.filter(({ diffId }) => !best.layers.includes(diffId));
   }
 }

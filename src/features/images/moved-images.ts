@@ -19,7 +19,11 @@ import {
 import type { PinImage } from "./pin-images.ts";
 
 /** Whether a container on this node was created from the image that the name refers to now. */
-export type IsMadeOf = (containerId: string, image: string, options: Abortable) => Promise<boolean>;
+export type IsCreatedFrom = (
+  containerId: string,
+  image: string,
+  options: Abortable,
+) => Promise<boolean>;
 
 type Context = {
   readonly facts: {
@@ -28,7 +32,7 @@ type Context = {
     readonly observations: Observations;
   };
   readonly pin: PinImage;
-  readonly isMadeOf: IsMadeOf;
+  readonly isCreatedFrom: IsCreatedFrom;
   readonly signal: AbortSignal;
 };
 
@@ -36,7 +40,7 @@ type Context = {
  * Returns a notice for each unchanged service whose tag has moved on this node: a user who rebuilds
  * or pulls and deploys again expects the new image. `pinned` is `submitted` after digest pinning.
  */
-export async function noticeMovedImages(
+export async function findMovedTagNotices(
   submitted: readonly ServiceSpec[],
   pinned: readonly ServiceSpec[],
   context: Context,
@@ -44,13 +48,17 @@ export async function noticeMovedImages(
   const { services } = context.facts.state;
   const notices = await Promise.all(
     submitted.map(async (spec, index): Promise<readonly string[]> => {
-      const kept = pinned[index];
+      const pinnedSpec = pinned[index];
       const before = services.get(keyOf(spec))?.spec;
       // The notice only explains why nothing changes.
-      if (!kept || !before || !sameTemplate(before.template, kept.template)) return [];
+      if (!pinnedSpec || !before || !sameTemplate(before.template, pinnedSpec.template)) return [];
       const found = containersOf(spec.template).map(async ({ name, template: { image } }) => {
-        const own = containersOf(kept.template).find((each) => each.name === name);
-        return await noticeOf(image, { spec, container: name, kept: own?.template.image }, context);
+        const own = containersOf(pinnedSpec.template).find((each) => each.name === name);
+        return await describeMovedTag(
+          image,
+          { spec, container: name, pinnedImage: own?.template.image },
+          context,
+        );
       });
       return (await Promise.all(found)).filter((notice) => notice !== undefined);
     }),
@@ -58,38 +66,39 @@ export async function noticeMovedImages(
   return notices.flat();
 }
 
-async function noticeOf(
+async function describeMovedTag(
   image: string,
-  of: {
+  subject: {
     readonly spec: ServiceSpec;
     readonly container: string;
-    readonly kept: string | undefined;
+    readonly pinnedImage: string | undefined;
   },
   context: Context,
 ): Promise<string | undefined> {
-  const { pin, isMadeOf, signal, facts } = context;
+  const { pin, isCreatedFrom, signal, facts } = context;
   // An explicit digest is intentional, and a content-pinned image already follows its tag.
-  if (isPinned(image) || fingerprintIn(of.kept ?? "") !== undefined) return undefined;
-  const containerId = containerOf(of, context);
-  if (containerId === undefined || (await isMadeOf(containerId, image, { signal })))
+  if (isPinned(image) || fingerprintIn(subject.pinnedImage ?? "") !== undefined) return undefined;
+  const containerId = findLocalContainer(subject, context);
+  if (containerId === undefined || (await isCreatedFrom(containerId, image, { signal })))
     return undefined;
-  const key = keyOf(of.spec);
+  const key = keyOf(subject.spec);
   const node = facts.state.nodes.get(facts.self)?.name ?? facts.self;
   if (image.startsWith("/")) {
     return `On ${node}, ${image} has changed since ${key} was started. To run the new version: skein restart ${key}`;
   }
-  const what = `On ${node}, the tag ${image} points to a different image than ${key} runs. To run the new image`;
-  if (of.kept === undefined || !isPinned(of.kept)) return `${what}: skein restart ${key}`;
-  const now = await pin(image, { namespace: of.spec.namespace, isDryRun: true, signal });
-  return now === undefined
-    ? `${what}, give it a unique tag and use that in the Compose file.`
-    : `${what}, use this reference in the Compose file: ${now}`;
+  const prefix = `On ${node}, the tag ${image} points to a different image than ${key} runs. To run the new image`;
+  if (subject.pinnedImage === undefined || !isPinned(subject.pinnedImage))
+    return `${prefix}: skein restart ${key}`;
+  const current = await pin(image, { namespace: subject.spec.namespace, isDryRun: true, signal });
+  return current === undefined
+    ? `${prefix}, give it a unique tag and use that in the Compose file.`
+    : `${prefix}, use this reference in the Compose file: ${current}`;
 }
 
 /**
  * Returns a container of the service on this node. It represents all, which come from one rollout.
  */
-function containerOf(
+function findLocalContainer(
   { spec, container }: { readonly spec: ServiceSpec; readonly container: string },
   { facts: { self, state, observations } }: Context,
 ): string | undefined {

@@ -25,7 +25,7 @@ export type PinOptions = {
 };
 
 /** The options shared by all images of one deploy. */
-export type Pinning = Omit<PinOptions, "namespace" | "running">;
+export type SharedPinOptions = Omit<PinOptions, "namespace" | "running">;
 
 /** Pins an image by registry digest or by content. Returns undefined if neither is known. */
 export type PinImage = (image: string, options: PinOptions) => Promise<string | undefined>;
@@ -39,11 +39,11 @@ export type PinImage = (image: string, options: PinOptions) => Promise<string | 
 export async function withPinnedImages(
   specs: readonly ServiceSpec[],
   { services }: ClusterState,
-  { pin, ...options }: { readonly pin: PinImage } & Pinning,
+  { pin, ...options }: { readonly pin: PinImage } & SharedPinOptions,
 ): Promise<readonly ServiceSpec[]> {
   const pins = new Map<string, Promise<string | undefined>>();
   /** Resolves one container's image. `before` is the image that it runs now. */
-  const kept = async (
+  const resolveImage = async (
     { namespace }: ServiceSpec,
     { image, pullPolicy }: Pick<TaskTemplate, "image" | "pullPolicy">,
     before: string | undefined,
@@ -52,9 +52,9 @@ export async function withPinnedImages(
     const running = before !== undefined && withoutPin(before) === image ? before : undefined;
     const policy = neverPulls(pullPolicy) ? pullPolicy : (options.policy ?? pullPolicy);
     if (running && policy === undefined && fingerprintIn(running) === undefined) return running;
-    const asked = { namespace, policy, running };
-    const pinned = pins.getOrInsertComputed(JSON.stringify([image, asked]), () =>
-      pin(image, { ...options, ...asked }),
+    const request = { namespace, policy, running };
+    const pinned = pins.getOrInsertComputed(JSON.stringify([image, request]), () =>
+      pin(image, { ...options, ...request }),
     );
     return (await pinned) ?? image;
   };
@@ -62,13 +62,17 @@ export async function withPinnedImages(
     specs.map(async (spec) => {
       const { template } = spec;
       const before = services.get(keyOf(spec))?.spec.template;
-      const image = await kept(spec, template, before?.image ?? imageOfOrigin(spec, services));
+      const image = await resolveImage(
+        spec,
+        template,
+        before?.image ?? findOriginImage(spec, services),
+      );
       const { pod } = template;
       if (pod === undefined) return { ...spec, template: { ...template, image } };
       const others = await Promise.all(
         pod.others.map(async (other) => {
           const same = before?.pod?.others.find(({ name }) => name === other.name);
-          return { ...other, image: await kept(spec, other, same?.image) };
+          return { ...other, image: await resolveImage(spec, other, same?.image) };
         }),
       );
       return { ...spec, template: { ...template, image, pod: { ...pod, others } } };
@@ -77,7 +81,10 @@ export async function withPinnedImages(
 }
 
 /** A one-off job uses the same pin as the service that it was created from. */
-function imageOfOrigin(spec: ServiceSpec, services: ClusterState["services"]): string | undefined {
+function findOriginImage(
+  spec: ServiceSpec,
+  services: ClusterState["services"],
+): string | undefined {
   const name = originOf(spec);
   const origin = name === undefined ? undefined : services.get(serviceKey(spec.namespace, name));
   return (origin ? containersOf(origin.spec.template) : [])

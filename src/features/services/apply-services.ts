@@ -6,7 +6,7 @@ import { diffService, findOrphanedServices } from "../../api/views/changes.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { type Command, keyOf } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
-import { type IsMadeOf, noticeMovedImages } from "../images/moved-images.ts";
+import { findMovedTagNotices, type IsCreatedFrom } from "../images/moved-images.ts";
 import { acceptanceOfRollbacks } from "./accept-rollbacks.ts";
 import { noticeForeignOwners } from "./foreign-owners.ts";
 import { fittedToRules } from "./half-upgraded.ts";
@@ -21,7 +21,7 @@ export type ApplyDeps = ResolveDeps &
     readonly raft: Pick<NodeContext["raft"], "barrier">;
     readonly change: SubmitOrQueue;
     readonly hasQueuedChanges: (namespace: string) => boolean;
-    readonly isMadeOf: IsMadeOf;
+    readonly isMadeOf: IsCreatedFrom;
   };
 
 /** Creates, updates and replaces services. Commits nothing for a dry run or if nothing changes. */
@@ -91,10 +91,10 @@ async function prepare({ body, signal, within }: RouteRequest<"applyServices">, 
     },
     going,
   );
-  const moved = await noticeMovedImages(fitted.specs, specs, {
+  const moved = await findMovedTagNotices(fitted.specs, specs, {
     facts: deps.facts(),
     pin: deps.pinImage,
-    isMadeOf: deps.isMadeOf,
+    isCreatedFrom: deps.isMadeOf,
     signal,
   });
   const notices = [

@@ -2,7 +2,7 @@ import { withSecretsRestored } from "../../api/views/hidden-values.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { withValueVersions } from "../../model/state/index.ts";
 import type { FactsSource } from "../../node/facts.ts";
-import { type PinImage, type Pinning, withPinnedImages } from "../images/pin-images.ts";
+import { type PinImage, type SharedPinOptions, withPinnedImages } from "../images/pin-images.ts";
 import { type IsPortTaken, withSettledPorts } from "./own-ports.ts";
 
 export type ResolveDeps = FactsSource & {
@@ -14,7 +14,7 @@ export type ResolveDeps = FactsSource & {
 export async function resolveSpecs(
   { facts, pinImage: pin, isPortTaken }: ResolveDeps,
   wanted: readonly ServiceSpec[],
-  how: Pinning,
+  how: SharedPinOptions,
   going: readonly ServiceSpec[] = [],
 ) {
   const whole = withSecretsRestored(wanted, facts().state);

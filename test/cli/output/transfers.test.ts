@@ -2,9 +2,9 @@ import t from "tap";
 import { bindHandlers } from "../../../src/api/server/handler.ts";
 import { watchTransfers } from "../../../src/cli/output/transfer-watch.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
-import { Bringer } from "../../../src/features/images/io/bringer.ts";
+import { ImageFetcher } from "../../../src/features/images/io/bringer.ts";
 import { imageHandlers } from "../../../src/features/images/io/image-handlers.ts";
-import type { ImageParts } from "../../../src/features/images/io/image-parts.ts";
+import type { ImageDeps } from "../../../src/features/images/io/image-parts.ts";
 import { ImagePeers } from "../../../src/features/images/io/image-peers.ts";
 import { serveImages } from "../../../src/features/images/io/serve-images.ts";
 import { Cell, nodeId, taskId } from "../../../src/lib/index.ts";
@@ -34,8 +34,8 @@ t.test("any node reports the pulls of all nodes with their sizes", async (t) => 
       state,
       observations,
     });
-    const parts = { state, peers, signal } as unknown as ImageParts;
-    const bringer = new Bringer(parts);
+    const parts = { state, peers, signal } as unknown as ImageDeps;
+    const bringer = new ImageFetcher(parts);
     const progress = { bytes: (index + 1) * 2 ** 20, totalBytes: 8 * 2 ** 20 };
     bringer.transfers = () => [{ image: "web:1", node, from: null, step: "pulling", ...progress }];
     serveImages(parts, bringer);

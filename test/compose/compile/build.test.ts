@@ -1,6 +1,6 @@
 import t from "tap";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
-import { buildCall } from "../../../src/features/images/io/deploy/build-call.ts";
+import { toDockerBuildCommand } from "../../../src/features/images/io/deploy/build-call.ts";
 import { refreshAfterMs } from "../../../src/model/spec/index.ts";
 import { problemsOf, valid, web, webFile } from "../parse.ts";
 
@@ -36,11 +36,11 @@ t.test(
 t.test("a build's command line contains no secret", async (t) => {
   const calls = (hasBuildx: boolean) =>
     (manifest.builds ?? []).map((build) =>
-      buildCall(build, {
+      toDockerBuildCommand(build, {
         ...{ hasBuildx, platform: undefined },
-        locate: (path) => path.replace(".", "/shop"),
+        resolvePath: (path) => path.replace(".", "/shop"),
         imageOf: (service) => `shop-${service}`,
-        secretOf: () => ({ value: "hush" }),
+        resolveSecret: () => ({ value: "hush" }),
       }),
     );
   const [base, app] = calls(true);

@@ -2,13 +2,13 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { ImageStore } from "../../../src/agent/runtime/image-store.ts";
 import { bindHandlers } from "../../../src/api/server/handler.ts";
-import { Bringer } from "../../../src/features/images/io/bringer.ts";
-import { cleanImages } from "../../../src/features/images/io/cleaner.ts";
+import { ImageFetcher } from "../../../src/features/images/io/bringer.ts";
+import { pruneLocalImages } from "../../../src/features/images/io/cleaner.ts";
 import { imageHandlers } from "../../../src/features/images/io/image-handlers.ts";
-import type { ImageParts } from "../../../src/features/images/io/image-parts.ts";
+import type { ImageDeps } from "../../../src/features/images/io/image-parts.ts";
 import { ImagePeers } from "../../../src/features/images/io/image-peers.ts";
-import { Ledger } from "../../../src/features/images/io/ledger.ts";
-import { OwnImages } from "../../../src/features/images/io/own-images.ts";
+import { ImageLedger } from "../../../src/features/images/io/ledger.ts";
+import { LocalImages } from "../../../src/features/images/io/own-images.ts";
 import { pinImage } from "../../../src/features/images/io/pins.ts";
 import { startImages } from "../../../src/features/images/io/start-images.ts";
 import type { PinOptions } from "../../../src/features/images/pin-images.ts";
@@ -48,11 +48,11 @@ async function machine(t: Test, rules = 3) {
   const names = new Map<string, string>();
   const world = { nowMs: 0, latest: "" };
   const state = new Cell(applyAll([], { ...clusterOf("a"), rules }));
-  const openLedger = () => new Ledger(join(root, "images.json"), logger);
+  const openLedger = () => new ImageLedger(join(root, "images.json"), logger);
   const ledger = openLedger();
-  const parts: ImageParts = {
+  const parts: ImageDeps = {
     ...{ self: a.id, state, ledger, content, logger, signal },
-    own: new OwnImages({ store: storeOf(names), content, ledger, signal }),
+    localImages: new LocalImages({ store: storeOf(names), content, ledger, signal }),
     peers: new ImagePeers({
       clock: systemClock,
       network,
@@ -71,12 +71,15 @@ async function machine(t: Test, rules = 3) {
     ...{ names, world, parts, signal },
     pin: (more: Partial<PinOptions> = {}) =>
       pinImage(parts, "web:1", { namespace: "shop", isDryRun: false, signal, ...more }),
-    bring: (image: string, more: Partial<ImageParts> = {}) =>
-      new Bringer({ ...parts, ...more }).bring(image, { signal }),
+    bring: (image: string, more: Partial<ImageDeps> = {}) =>
+      new ImageFetcher({ ...parts, ...more }).ensure(image, { signal }),
     /** Reopens the ledger, as after a daemon restart. */
-    clean: async (more: Partial<ImageParts> = {}) =>
+    clean: async (more: Partial<ImageDeps> = {}) =>
       (
-        await cleanImages({ ...parts, ledger: openLedger(), ...more }, { which: "expired", signal })
+        await pruneLocalImages(
+          { ...parts, ledger: openLedger(), ...more },
+          { which: "expired", signal },
+        )
       ).map(({ image }) => image),
     run: (image: string, more: object = {}) => {
       const specs = [serviceSpec({ template: template({ image, ...more }) })];
@@ -127,13 +130,13 @@ t.test("a pin follows a local rebuild, but not back to an older pushed image", a
   await pin();
   names.set("web:1", "2");
   t.equal(await pin({ running: built("1") }), built("2"));
-  await parts.own.name(built("1"), { signal });
+  await parts.localImages.name(built("1"), { signal });
   t.equal(await pin({ running: built("2") }), built("2"));
 });
 
 t.test("pinImage warns if the engine cannot be checked for a newer build", async (t) => {
   const { pin, parts } = await machine(t);
-  parts.own.store.find = () => Promise.reject(new Error("It is busy."));
+  parts.localImages.store.find = () => Promise.reject(new Error("It is busy."));
   const warnings: string[] = [];
   t.equal(await pin({ running: built("1"), warn: (text) => warnings.push(text) }), built("1"));
   t.match(warnings.join(), /newer web:1.*It is busy/);

@@ -7,8 +7,12 @@ import {
   parseImageIdentity,
   parseImageInspection,
 } from "../../../src/agent/runtime/io/inspection.ts";
-import { type ImageRecord, overdue, planLayers } from "../../../src/features/images/index.ts";
-import { readArchive, writeArchive } from "../../../src/features/images/io/archive.ts";
+import {
+  type ImageRecord,
+  planLayers,
+  selectExpiredImages,
+} from "../../../src/features/images/index.ts";
+import { readImageArchive, writeImageArchive } from "../../../src/features/images/io/archive.ts";
 import { openFileStore } from "../../../src/transport/blobs/io/file-store.ts";
 import { matchWhole } from "../../match-whole.ts";
 
@@ -62,7 +66,7 @@ t.test("planLayers skips layers that the node has, or copies them from local ima
       {
         images: ["A", "ABc", "XY"].map((id) => ({ id, layers: [...id] })),
         reusesLayers,
-        hasPiece: (digest) => pieces.includes(digest),
+        hasBlob: (digest) => pieces.includes(digest),
       },
     );
   t.strictSame(plan("ABD", true), { reused: 2, donors: [] });
@@ -86,18 +90,18 @@ t.test(
     saved.entry({ name: "manifest.json" }, JSON.stringify([{ Config: "c.json", Layers }]));
     saved.finalize();
     const bytes = await buffer(saved);
-    const parcel = await readArchive(Readable.from([bytes]), pieces, wanted);
+    const parcel = await readImageArchive(Readable.from([bytes]), pieces, wanted);
     matchWhole(t, parcel.layers, [
       { size: 6 },
       { size: 6 },
       { diffId: "b", size: gzipSync("top").length },
     ]);
-    const written = (reused: number) => writeArchive(parcel, pieces, { tag: "a:1", reused });
-    t.strictSame(await readArchive(written(0), pieces, wanted), parcel);
+    const written = (reused: number) => writeImageArchive(parcel, pieces, { tag: "a:1", reused });
+    t.strictSame(await readImageArchive(written(0), pieces, wanted), parcel);
     t.ok((await buffer(written(1))).includes("lowest"));
     t.notOk((await buffer(written(2))).includes("lowest"));
     await t.rejects(
-      readArchive(Readable.from([bytes.subarray(0, 1_027)]), pieces, wanted),
+      readImageArchive(Readable.from([bytes.subarray(0, 1_027)]), pieces, wanted),
       "a truncated archive",
     );
     await pieces.remove(parcel.config.digest);
@@ -110,7 +114,8 @@ t.test("unused images expire after a day, or after an hour above the size limit"
     ...{ name, id: name, image: name, origin: "pulled", size: gigabytes * 2 ** 30 },
     unusedSinceMs: hours && -hours * 3_600_000,
   });
-  const due = (...records: ImageRecord[]) => overdue(records, 0).map(({ name }) => name);
+  const due = (...records: ImageRecord[]) =>
+    selectExpiredImages(records, 0).map(({ name }) => name);
   t.strictSame(due(record("used", undefined, 9), record("a", 23, 1), record("b", 24, 1)), ["b"]);
   t.strictSame(due(record("older", 3, 3), record("newer", 2, 3)), ["older"]);
   t.strictSame(due(record("fresh", 0.5, 9)), []);

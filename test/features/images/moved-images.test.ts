@@ -1,5 +1,5 @@
 import t from "tap";
-import { noticeMovedImages } from "../../../src/features/images/moved-images.ts";
+import { findMovedTagNotices } from "../../../src/features/images/moved-images.ts";
 import { nodeId, taskId } from "../../../src/lib/index.ts";
 import { type NodeReport, noObservations } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../../builders.ts";
@@ -28,10 +28,10 @@ async function noticesOf({ runs, named, isMadeOf = false, hasTask = true }: Said
   const status = { taskId: taskId("t1"), containerId: "c1", phase: "running" };
   const reports = new Map([[nodeId("n1"), { tasks: [status] } as unknown as NodeReport]]);
   const kept = named === "app:2" ? named : runs;
-  return await noticeMovedImages([spec(named)], [spec(kept)], {
+  return await findMovedTagNotices([spec(named)], [spec(kept)], {
     facts: { self: nodeId("n1"), state, observations: { ...noObservations, reports } },
     pin: async (image) => (image === "hub/web:1" ? now : undefined),
-    isMadeOf: async (containerId) => containerId !== "c1" || isMadeOf,
+    isCreatedFrom: async (containerId) => containerId !== "c1" || isMadeOf,
     signal: new AbortController().signal,
   });
 }

@@ -2,7 +2,7 @@ import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { Session } from "../../../src/cli/session/session.ts";
-import { handOverLogins } from "../../../src/features/images/io/deploy/hand-over.ts";
+import { uploadRegistryLogins } from "../../../src/features/images/io/deploy/hand-over.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { quietSession } from "../../cli/views.ts";
 
@@ -37,7 +37,7 @@ async function submit(t: Test, config: object | string, ...images: readonly stri
     environment: { HOME: home, PATH: home },
     note: (line) => notes.push(line),
   });
-  await handOverLogins(session, {
+  await uploadRegistryLogins(session, {
     namespace: "shop",
     services: images.map((image) => serviceSpec({ template: template({ image }) })),
   });

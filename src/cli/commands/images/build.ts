@@ -1,4 +1,4 @@
-import { Builder } from "../../../features/images/io/deploy/builder.ts";
+import { ImageBuilder } from "../../../features/images/io/deploy/builder.ts";
 import { type BuildSpec, pinnedByContent, serviceOfContext } from "../../../model/spec/index.ts";
 import { shortImage } from "../../output/table.ts";
 import {
@@ -26,7 +26,7 @@ export async function build(
   const manifest = readManifest(session, flags, files);
   const builds = selectBuilds(manifest.builds ?? [], names);
   if (builds.length === 0) session.note("No service has `build`.\n");
-  const builder = new Builder(session, manifest, files);
+  const builder = new ImageBuilder(session, manifest, files);
   const args = (flags.buildArg ?? []).flatMap((text) => {
     const [name = "", value = files.environment[name]] = text.split(/=(.*)/s);
     return value === undefined ? [] : [[name, value] as const];

@@ -1,6 +1,6 @@
 // Implements `skein image ls`, `push` and `prune`.
 
-import { deliverImage } from "../../../features/images/io/deploy/deliver-image.ts";
+import { uploadImage } from "../../../features/images/io/deploy/deliver-image.ts";
 import { findLocalImage } from "../../../features/images/io/deploy/docker-command.ts";
 import { formatBytes, formatBytesCompact } from "../../../lib/units.ts";
 import { isImageName, isPinned, pinnedByContent, withoutPin } from "../../../model/spec/index.ts";
@@ -48,7 +48,7 @@ export async function pushImage(
     : await findLocalImage(session, name).catch(() => undefined);
   if (local === undefined)
     session.note(`${shortImage(name)}: looking for it on the cluster's nodes\n`);
-  const notices = local ? await deliverImage(session, name, { ...local, isBuilt: false }) : [];
+  const notices = local ? await uploadImage(session, name, { ...local, isBuilt: false }) : [];
   for (const notice of notices) session.note(`warning: ${notice}\n`);
   const image = local ? pinnedByContent(name, local.fingerprint) : name;
   using _progress = watchTransfers(session, { image });

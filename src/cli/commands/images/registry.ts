@@ -1,7 +1,7 @@
 // Implements `skein registry`, which manages the cluster's registry credentials.
 
 import { createInterface } from "node:readline/promises";
-import { dockerLoginFor } from "../../../features/images/io/deploy/docker-logins.ts";
+import { findDockerLogin } from "../../../features/images/io/deploy/docker-logins.ts";
 import { storeLogin } from "../../../features/images/io/deploy/store-login.ts";
 import { readValueBytes } from "../../../features/secrets/io/deploy/value-bytes.ts";
 import {
@@ -57,7 +57,7 @@ async function readLogin(
   let { username } = options;
   const fullCommand = `skein registry login ${registry} -u NAME --password-stdin`;
   if (username === undefined && !passwordStdin) {
-    const known = await dockerLoginFor(session, registry);
+    const known = await findDockerLogin(session, registry);
     if (known !== undefined) return known;
     if (session.ask === undefined)
       throw new CliError(

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { handOverLogins } from "../../../features/images/io/deploy/hand-over.ts";
+import { uploadRegistryLogins } from "../../../features/images/io/deploy/hand-over.ts";
 import { buildOneOffSpec, type RunOptions } from "../../deploy/one-off.ts";
 import { warnOfPrefixedVolumes } from "../../deploy/prefixed-volumes.ts";
 import { noteUnreadInput, requireTerminal } from "../../exec/console.ts";
@@ -27,7 +27,7 @@ export async function run(
     await noteServiceAsImage(session, image);
     await warnOfPrefixedVolumes(session, spec, { command: "run", mounts: options.volume });
     if (options.registryAuth !== false)
-      await handOverLogins(session, { namespace, services: [spec] });
+      await uploadRegistryLogins(session, { namespace, services: [spec] });
     const body = { services: [spec], dryRun: false, onlyNew: true };
     // Do not queue: the client would be gone when the quorum returns.
     const query = { queue: "false" } as const;

@@ -10,7 +10,7 @@ import { type Abortable, CodedError } from "../../../lib/index.ts";
 import type { Bytes, Piece } from "../../../lib/piece.ts";
 import { maxDescriptionBytes, type Parcel, piecesOf } from "../../../model/spec/parcel.ts";
 
-type Pieces = {
+type BlobAccess = {
   put(bytes: Bytes, options: Abortable): Promise<Piece>;
   read(digest: string): AsyncIterable<Uint8Array>;
 };
@@ -27,34 +27,34 @@ const unneeded = /(?:^|\/)(?:VERSION|json|repositories|index\.json|oci-layout)$/
 /**
  * Splits a `docker save` archive into blobs. The manifest that identifies the layers comes last.
  */
-export async function readArchive(
+export async function readImageArchive(
   archive: AsyncIterable<Uint8Array>,
-  pieces: Pieces,
-  wanted: Abortable,
+  blobs: BlobAccess,
+  options: Abortable,
 ): Promise<Parcel> {
   const files = new Map<string, Piece>();
   const links = new Map<string, string>();
   const entries = extract();
   // An input error also surfaces through the iteration of `entries`.
-  pipeline(archive, entries, wanted).catch(() => undefined);
+  pipeline(archive, entries, options).catch(() => undefined);
   for await (const entry of entries) {
     const { name, type, linkname } = entry.header;
     if (type === "symlink") links.set(name, posix.join(posix.dirname(name), linkname ?? ""));
     if (type === "file" && !unneeded.test(name))
-      files.set(name, await pieces.put(gathered(entry as Bytes), wanted));
+      files.set(name, await blobs.put(coalesceChunks(entry as Bytes), options));
     else entry.resume();
   }
   const file = (name: string) => {
-    const piece = files.get(links.get(name) ?? name);
-    if (piece !== undefined) return piece;
+    const blob = files.get(links.get(name) ?? name);
+    if (blob !== undefined) return blob;
     throw new CodedError(
       "invalid",
       `The engine exported the image without ${name}. Build or pull it again.`,
     );
   };
-  const [{ Config, Layers }] = manifestSchema.parse(await readJson(file(manifestName), pieces));
+  const [{ Config, Layers }] = manifestSchema.parse(await readJsonBlob(file(manifestName), blobs));
   const config = file(Config);
-  const { layers } = parseImageIdentity(await readJson(config, pieces));
+  const { layers } = parseImageIdentity(await readJsonBlob(config, blobs));
   return {
     config,
     layers: layers.map((diffId, index) => ({ ...file(Layers?.[index] ?? diffId), diffId })),
@@ -64,7 +64,7 @@ export async function readArchive(
 /**
  * Coalesces the engine's 32 KiB chunks, because each file write is a round trip to the thread pool.
  */
-async function* gathered(bytes: Bytes): AsyncIterable<Uint8Array> {
+async function* coalesceChunks(bytes: Bytes): AsyncIterable<Uint8Array> {
   const chunks: Uint8Array[] = [];
   let size = 0;
   for await (const chunk of bytes) {
@@ -77,11 +77,11 @@ async function* gathered(bytes: Bytes): AsyncIterable<Uint8Array> {
   yield Buffer.concat(chunks);
 }
 
-export async function readJson(
+export async function readJsonBlob(
   { digest, size }: Piece,
-  pieces: Pick<Pieces, "read">,
+  blobs: Pick<BlobAccess, "read">,
 ): Promise<unknown> {
-  if (size <= maxDescriptionBytes) return await json(pieces.read(digest));
+  if (size <= maxDescriptionBytes) return await json(blobs.read(digest));
   throw new CodedError(
     "too_large",
     `The image metadata is too large: ${size} bytes, and the limit is ${maxDescriptionBytes}.`,
@@ -89,9 +89,9 @@ export async function readJson(
 }
 
 /** Builds a `docker load` archive. The first `reused` layers are listed but not included. */
-export function writeArchive(
+export function writeImageArchive(
   { config, layers }: Parcel,
-  pieces: Pick<Pieces, "read">,
+  blobs: Pick<BlobAccess, "read">,
   { tag, reused }: { readonly tag: string; readonly reused: number },
 ): AsyncIterable<Uint8Array> {
   const nameOf = ({ digest }: Piece) => digest.replace(":", "-");
@@ -99,10 +99,10 @@ export function writeArchive(
   const fill = async () => {
     const manifest = [{ Config: nameOf(config), RepoTags: [tag], Layers: layers.map(nameOf) }];
     archive.entry({ name: manifestName }, JSON.stringify(manifest)).on("error", () => undefined);
-    for (const piece of piecesOf({ config, layers: layers.slice(reused) })) {
+    for (const blob of piecesOf({ config, layers: layers.slice(reused) })) {
       await pipeline(
-        pieces.read(piece.digest),
-        archive.entry({ name: nameOf(piece), size: piece.size }),
+        blobs.read(blob.digest),
+        archive.entry({ name: nameOf(blob), size: blob.size }),
       );
     }
     archive.finalize();

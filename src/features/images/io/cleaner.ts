@@ -5,22 +5,25 @@ import type { ImageCopy } from "../../../api/contract/index.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import { isPinned, isPinTag } from "../../../model/spec/index.ts";
 import { imageUses } from "../image-uses.ts";
-import { type ImageRecord, overdue } from "../index.ts";
-import { type ImageParts, ownName } from "./image-parts.ts";
+import { type ImageRecord, selectExpiredImages } from "../index.ts";
+import { type ImageDeps, localNodeName } from "./image-parts.ts";
 
 /** Lists the local copies of images that services use or that Skein has fetched. */
-export async function listCopies(parts: ImageParts, wanted: Abortable): Promise<ImageCopy[]> {
-  const { state, ledger, own } = parts;
+export async function listLocalImageCopies(
+  deps: ImageDeps,
+  options: Abortable,
+): Promise<ImageCopy[]> {
+  const { state, ledger, localImages } = deps;
   const copies: ImageCopy[] = [];
   for (const image of new Set([
     ...imageUses(state.get()).keys(),
     ...ledger.all().map((each) => each.image),
   ])) {
-    const found = await own.find(image, wanted);
+    const found = await localImages.find(image, options);
     if (found === undefined) continue;
     const record = ledger.get(found.name);
     const origin = record?.id === found.id ? record.origin : "found";
-    copies.push({ image, node: ownName(parts), size: found.size, origin });
+    copies.push({ image, node: localNodeName(deps), size: found.size, origin });
   }
   return copies;
 }
@@ -28,35 +31,35 @@ export async function listCopies(parts: ImageParts, wanted: Abortable): Promise<
 /**
  * Removes the names that Skein added and no revision needs. Returns the images deleted as a result.
  */
-export async function cleanImages(
-  parts: ImageParts,
+export async function pruneLocalImages(
+  deps: ImageDeps,
   options: Abortable & { readonly which: "expired" | "unused"; readonly isDryRun?: boolean },
 ): Promise<ImageCopy[]> {
-  const { ledger, clock, logger } = parts;
+  const { ledger, clock, logger } = deps;
   if (ledger.all().length === 0) return [];
-  await parts.catchUp(options);
-  await markUnused(parts, options);
+  await deps.catchUp(options);
+  await markUnused(deps, options);
   const unused = ledger.all().filter(({ unusedSinceMs }) => unusedSinceMs !== undefined);
-  const due = options.which === "unused" ? unused : overdue(unused, clock.now());
+  const due = options.which === "unused" ? unused : selectExpiredImages(unused, clock.now());
   const removed: ImageCopy[] = [];
   for (const records of Map.groupBy(due, ({ id }) => id).values()) {
-    const last = await removeNames(parts, records, options);
+    const last = await removeNames(deps, records, options);
     if (last === undefined) continue;
     const { image, size, origin } = last;
     if (!options.isDryRun) logger.info({ image, size }, "image removed");
-    removed.push({ image, node: ownName(parts), size, origin });
+    removed.push({ image, node: localNodeName(deps), size, origin });
   }
   return removed;
 }
 
 async function markUnused(
-  { state, ledger, own, clock }: ImageParts,
-  wanted: Abortable,
+  { state, ledger, localImages, clock }: ImageDeps,
+  options: Abortable,
 ): Promise<void> {
   // Compared by id, because services may refer to one image by several names.
   const needed = new Set<string | undefined>();
   for (const image of imageUses(state.get()).keys())
-    needed.add((await own.find(image, wanted))?.id);
+    needed.add((await localImages.find(image, options))?.id);
   for (const record of ledger.all()) {
     const unusedSinceMs = needed.has(record.id)
       ? undefined
@@ -67,26 +70,27 @@ async function markUnused(
 
 /** Removes the names of one image. Returns the record whose removal deleted the image, if any. */
 async function removeNames(
-  { state, ledger, own }: ImageParts,
+  { state, ledger, localImages }: ImageDeps,
   records: readonly ImageRecord[],
   { isDryRun, signal }: Abortable & { readonly isDryRun?: boolean },
 ): Promise<ImageRecord | undefined> {
-  const taken: string[] = [];
+  const removedNames: string[] = [];
   for (const record of records) {
     const { name, id, image, origin } = record;
-    const facts = await own.store.find(name, { signal });
+    const info = await localImages.store.find(name, { signal });
     // The image may have been requested since it was marked.
     if (ledger.get(name) !== record || imageUses(state.get()).has(image)) return undefined;
-    if (facts?.id !== id || isClaimed(name, facts)) {
+    if (info?.id !== id || hasUserTag(name, info)) {
       ledger.forget(name);
       continue;
     }
-    taken.push(name);
+    removedNames.push(name);
     const isLast =
-      tagsOf(facts).length <= (isDryRun ? taken : [name]).filter((each) => !isPinned(each)).length;
+      listPlainTags(info).length <=
+      (isDryRun ? removedNames : [name]).filter((each) => !isPinned(each)).length;
     if (isLast && origin === "found") return undefined;
     if (!isDryRun) {
-      if (!(await own.store.remove(name, { withParents: origin === "built", signal })))
+      if (!(await localImages.store.remove(name, { withParents: origin === "built", signal })))
         return undefined;
       ledger.forget(name);
     }
@@ -99,11 +103,11 @@ async function removeNames(
  * Whether a user has tagged an image that was pulled by digest. Containerd's store would remove
  * both.
  */
-export function isClaimed(name: string, facts: LocalImageInfo): boolean {
-  return isPinned(name) && tagsOf(facts).some((tag) => !isPinTag(tag));
+export function hasUserTag(name: string, info: LocalImageInfo): boolean {
+  return isPinned(name) && listPlainTags(info).some((tag) => !isPinTag(tag));
 }
 
 /** Returns the tags without the digest references that containerd's store lists among them. */
-export function tagsOf({ tags }: LocalImageInfo): readonly string[] {
+export function listPlainTags({ tags }: LocalImageInfo): readonly string[] {
   return tags.filter((tag) => !isPinned(tag));
 }

@@ -14,21 +14,24 @@ import { isPinned, pinnedByContent, withoutPin } from "../../../model/spec/index
 import { normalize } from "../../../model/state/admission/resource-uses.ts";
 import { imagesOf } from "../../../model/state/index.ts";
 import { imageUses } from "../image-uses.ts";
-import type { ImageParts } from "./image-parts.ts";
-import type { Machine } from "./image-peers.ts";
+import type { ImageDeps } from "./image-parts.ts";
+import type { ImagePeer } from "./image-peers.ts";
 
-const listMs = 15_000;
-const notListed = "The node is down, so its images are not listed.";
-const pruneMs = 600_000;
-const pushMs = 6 * 3_600_000;
+const listTimeoutMs = 15_000;
+const nodeDownMessage = "The node is down, so its images are not listed.";
+const pruneTimeoutMs = 600_000;
+const pushTimeoutMs = 6 * 3_600_000;
 /** The delay before each retry of a node whose connection broke. */
-const retriesMs = [1_000, 2_000, 4_000, 8_000, 16_000, 30_000];
+const retryDelaysMs = [1_000, 2_000, 4_000, 8_000, 16_000, 30_000];
 
-export const imageHandlers: Handlers<"images", ImageParts> = {
+export const imageHandlers: Handlers<"images", ImageDeps> = {
   listImages: {
     permission: { role: "viewer", authorize: anyRequest, filter: filterImages },
     handle: async ({ signal }, { peers, state }) => {
-      const { copies, failures } = await copiesOf(peers, "list", { signal, withinMs: listMs });
+      const { copies, failures } = await collectCopies(peers, "list", {
+        signal,
+        timeoutMs: listTimeoutMs,
+      });
       const uses = imageUses(state.get());
       const byImage = Map.groupBy(copies, ({ image }) => image);
       const images = [...new Set([...uses.keys(), ...byImage.keys()])].sort().map((image) => ({
@@ -36,8 +39,8 @@ export const imageHandlers: Handlers<"images", ImageParts> = {
         ...(uses.get(image) ?? { services: [], rollbacks: [] }),
         copies: (byImage.get(image) ?? []).map(({ image: _image, ...copy }) => copy),
       }));
-      const away = peers.away().map((node) => ({ node, message: notListed }));
-      return { images, failures: [...failures, ...away] };
+      const down = peers.downNodes().map((node) => ({ node, message: nodeDownMessage }));
+      return { images, failures: [...failures, ...down] };
     },
   },
   pruneImages: {
@@ -51,9 +54,9 @@ export const imageHandlers: Handlers<"images", ImageParts> = {
       ),
     handle: async ({ body, signal }, { catchUp, peers }) => {
       await catchUp({ signal });
-      const { copies, failures } = await copiesOf(peers, body.dryRun ? "unused" : "prune", {
+      const { copies, failures } = await collectCopies(peers, body.dryRun ? "unused" : "prune", {
         signal,
-        withinMs: pruneMs,
+        timeoutMs: pruneTimeoutMs,
       });
       return { removed: copies, failures };
     },
@@ -69,7 +72,8 @@ export const imageHandlers: Handlers<"images", ImageParts> = {
             scope.ownSpecs.some(({ template }) => imagesOf(template).has(image)),
         ),
     },
-    handle: async ({ query, signal }, deps) => await transfersOf(deps, query.namespace, { signal }),
+    handle: async ({ query, signal }, deps) =>
+      await listTransfers(deps, query.namespace, { signal }),
   },
   isImageServed: {
     permission: { role: "deploy", authorize: checkQueryNamespace, filter: unfiltered },
@@ -80,13 +84,13 @@ export const imageHandlers: Handlers<"images", ImageParts> = {
   offerImage: {
     permission: { role: "deploy", authorize: checkOwnImage, filter: unfiltered },
     audit: "none",
-    handle: async ({ body: { image, platform, isBuilt }, signal }, { peers, own }) => {
-      const notices = checkPlatform(peers.machines(), { image, platform });
-      if (await own.keep(image, { isBuilt, signal })) return { isThere: true, notices };
+    handle: async ({ body: { image, platform, isBuilt }, signal }, { peers, localImages }) => {
+      const notices = checkPlatform(peers.nodes(), { image, platform });
+      if (await localImages.keep(image, { isBuilt, signal })) return { isThere: true, notices };
       const [holder] = (await peers.holders(image, { signal })).holders;
       const isThere =
         holder !== undefined &&
-        (await peers.ask(holder.machine, { kind: "keep", image }, { signal }));
+        (await peers.request(holder.node, { kind: "keep", image }, { signal }));
       return { isThere, notices };
     },
   },
@@ -94,10 +98,10 @@ export const imageHandlers: Handlers<"images", ImageParts> = {
     permission: { role: "deploy", authorize: checkOwnImage, filter: unfiltered },
     audit: ({ body }, { missing }) =>
       missing.length === 0 && auditEntry("load", { kind: "image", name: body.image }),
-    handle: async ({ body: { image, parcel }, signal }, { own }) => {
-      const fitted = await own.fit(parcel, { signal });
-      if (fitted.missing.length === 0) await own.load(image, fitted, { signal });
-      return { missing: [...fitted.missing] };
+    handle: async ({ body: { image, parcel: manifest }, signal }, { localImages }) => {
+      const plan = await localImages.planLoad(manifest, { signal });
+      if (plan.missing.length === 0) await localImages.load(image, plan, { signal });
+      return { missing: [...plan.missing] };
     },
   },
   pushImage: {
@@ -118,14 +122,14 @@ function checkOwnImage({ body }: { readonly body: { readonly image: string } }, 
   if (!scope.mayUse(image)) checkOwnership(scope, image);
 }
 
-async function copiesOf(
-  peers: ImageParts["peers"],
+async function collectCopies(
+  peers: ImageDeps["peers"],
   kind: "list" | "unused" | "prune",
-  options: Abortable & { readonly withinMs: number },
+  options: Abortable & { readonly timeoutMs: number },
 ) {
-  const { results, failures } = await peers.each(
-    peers.machines(),
-    (machine, wanted) => peers.ask(machine, { kind }, wanted),
+  const { results, failures } = await peers.fanOut(
+    peers.nodes(),
+    (peer, options) => peers.request(peer, { kind }, options),
     options,
   );
   return { copies: results.flat(), failures };
@@ -146,95 +150,98 @@ function filterImages(
 
 /** Warns if some nodes cannot run the image. @throws ApiError if none can. */
 function checkPlatform(
-  machines: readonly Machine[],
+  available: readonly ImagePeer[],
   { image, platform }: { readonly image: string; readonly platform: string },
 ): string[] {
-  const unfit = machines.filter((machine) => !runsOn(platform, machine.platform));
-  const [first] = unfit;
+  const incompatible = available.filter((peer) => !runsOn(platform, peer.platform));
+  const [first] = incompatible;
   if (first === undefined) return [];
-  const what = `The image ${withoutPin(image)} is for ${platform}`;
-  if (unfit.length < machines.length) {
+  const subject = `The image ${withoutPin(image)} is for ${platform}`;
+  if (incompatible.length < available.length) {
     return [
-      `${what}, but ${first.name} is ${first.platform}. To keep its service off such nodes, set \`platform: ${platform}\`.`,
+      `${subject}, but ${first.name} is ${first.platform}. To keep its service off such nodes, set \`platform: ${platform}\`.`,
     ];
   }
   throw new ApiError(
     "conflict",
-    `${what}, but no node has that platform. Build it with \`platform: ${first.platform}\`.`,
+    `${subject}, but no node has that platform. Build it with \`platform: ${first.platform}\`.`,
   );
 }
 
 /** An unresponsive node must not delay the progress reports of the others. */
-const transfersMs = 1_500;
+const transfersTimeoutMs = 1_500;
 
-async function transfersOf(
-  { state, peers }: ImageParts,
+async function listTransfers(
+  { state, peers }: ImageDeps,
   namespace: string | undefined,
   { signal }: Abortable,
 ) {
-  const isMeant = (service: string) => service.startsWith(`${namespace}/`);
+  const isInNamespace = (service: string) => service.startsWith(`${namespace}/`);
   const nodes = new Set(
     state
       .get()
       .tasks.values()
-      .filter(({ service }) => isMeant(service))
+      .filter(({ service }) => isInNamespace(service))
       .map(({ nodeId }) => nodeId),
   );
-  const { results } = await peers.each(
-    peers.machines().filter(({ id }) => namespace === undefined || nodes.has(id)),
-    (machine, wanted) => peers.ask(machine, { kind: "transfers" }, wanted),
-    { signal, withinMs: transfersMs },
+  const { results } = await peers.fanOut(
+    peers.nodes().filter(({ id }) => namespace === undefined || nodes.has(id)),
+    (peer, options) => peers.request(peer, { kind: "transfers" }, options),
+    { signal, timeoutMs: transfersTimeoutMs },
   );
   const transfers = results.flat();
   if (namespace === undefined || transfers.length === 0) return transfers;
   const uses = imageUses(state.get());
-  return transfers.filter(({ image }) => uses.get(image)?.services.some(isMeant));
+  return transfers.filter(({ image }) => uses.get(image)?.services.some(isInNamespace));
 }
 
 async function push(
-  { own, peers, clock }: ImageParts,
-  asked: { readonly image: string; readonly nodes: readonly string[] },
+  { localImages, peers, clock }: ImageDeps,
+  request: { readonly image: string; readonly nodes: readonly string[] },
   { signal }: Abortable,
 ) {
-  const machines = peers.machines();
-  const named = [...new Set(asked.nodes)].map((node) => {
-    const machine = machines.find(({ id, name }) => name === node || id === node);
-    if (machine !== undefined) return machine;
+  const available = peers.nodes();
+  const named = [...new Set(request.nodes)].map((node) => {
+    const peer = available.find(({ id, name }) => name === node || id === node);
+    if (peer !== undefined) return peer;
     throw new ApiError(
       "not_found",
       `Node "${node}" does not exist, is down or has no container engine. See: skein node ls`,
     );
   });
   const copy =
-    (await own.find(asked.image, { signal })) ??
-    (await peers.holders(asked.image, { signal })).holders[0];
+    (await localImages.find(request.image, { signal })) ??
+    (await peers.holders(request.image, { signal })).holders[0];
   if (copy === undefined) {
     throw new ApiError(
       "not_found",
-      `No reachable node has the image ${asked.image}. Build or pull it first.`,
+      `No reachable node has the image ${request.image}. Build or pull it first.`,
     );
   }
-  const image = isPinned(asked.image)
-    ? asked.image
-    : pinnedByContent(asked.image, copy.fingerprint);
-  checkPlatform(machines, { image, platform: copy.platform });
-  const handOver = async (machine: Machine, wanted: Abortable) => {
+  const image = isPinned(request.image)
+    ? request.image
+    : pinnedByContent(request.image, copy.fingerprint);
+  checkPlatform(available, { image, platform: copy.platform });
+  const pushTo = async (peer: ImagePeer, options: Abortable) => {
     for (let tries = 0; ; tries += 1) {
       try {
         return {
-          node: machine.name,
-          bytes: await peers.ask(machine, { kind: "take", image }, wanted),
+          node: peer.name,
+          bytes: await peers.request(peer, { kind: "take", image }, options),
         };
       } catch (error) {
-        const pauseMs = retriesMs[tries];
+        const pauseMs = retryDelaysMs[tries];
         // A node that has just restarted may fail because it has not discovered its peers yet.
         if (pauseMs === undefined || (tries === 0 && codeOf(error) !== "unreachable")) throw error;
-        await clock.sleep(pauseMs, wanted);
+        await clock.sleep(pauseMs, options);
       }
     }
   };
   const targets =
-    named.length > 0 ? named : machines.filter(({ platform }) => runsOn(copy.platform, platform));
-  const { results, failures } = await peers.each(targets, handOver, { signal, withinMs: pushMs });
+    named.length > 0 ? named : available.filter(({ platform }) => runsOn(copy.platform, platform));
+  const { results, failures } = await peers.fanOut(targets, pushTo, {
+    signal,
+    timeoutMs: pushTimeoutMs,
+  });
   return { image, nodes: results, failures };
 }

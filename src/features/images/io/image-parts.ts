@@ -4,8 +4,8 @@ import type { PullOptions } from "../../../agent/runtime/index.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { ImagePeers } from "./image-peers.ts";
-import type { Ledger } from "./ledger.ts";
-import type { OwnImages } from "./own-images.ts";
+import type { ImageLedger } from "./ledger.ts";
+import type { LocalImages } from "./own-images.ts";
 
 /** The registry operations that this feature needs. */
 export type Registries = {
@@ -17,11 +17,11 @@ export type Registries = {
   ): Promise<string | undefined>;
 };
 
-export type ImageParts = Pick<NodeContext, "self" | "state" | "clock" | "logger" | "content"> & {
-  readonly own: OwnImages;
+export type ImageDeps = Pick<NodeContext, "self" | "state" | "clock" | "logger" | "content"> & {
+  readonly localImages: LocalImages;
   readonly peers: ImagePeers;
   readonly registries: Registries;
-  readonly ledger: Ledger;
+  readonly ledger: ImageLedger;
   /** This node's platform, such as `linux/amd64`. */
   readonly platform: (options: Abortable) => Promise<string>;
   /** Resolves once this node has applied everything committed so far. */
@@ -30,6 +30,6 @@ export type ImageParts = Pick<NodeContext, "self" | "state" | "clock" | "logger"
   readonly signal: AbortSignal;
 };
 
-export function ownName({ self, state }: ImageParts): string {
+export function localNodeName({ self, state }: ImageDeps): string {
   return state.get().nodes.get(self)?.name ?? self;
 }

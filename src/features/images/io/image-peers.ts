@@ -22,14 +22,14 @@ import {
  * An RPC may take 30 s, but a transfer takes longer. After this time the caller is asked to poll
  * again.
  */
-const turnMs = 20_000;
-const asksAtOnce = 16;
+const longPollMs = 20_000;
+const maxConcurrentRequests = 16;
 /** A node that has just died must not delay a deploy. */
-const searchMs = 3_000;
+const searchTimeoutMs = 3_000;
 /**
  * Applies to images that no registry has, until one node responds: transfers may saturate its link.
  */
-const longSearchMs = 20_000;
+const longSearchTimeoutMs = 20_000;
 
 const copySchema = z.object({
   fingerprint: z.string().regex(/^[a-f0-9]{64}$/),
@@ -40,7 +40,7 @@ const copySchema = z.object({
 });
 
 /** The response schema of each kind of request. */
-const answers = {
+const responseSchemas = {
   find: copySchema.nullable(),
   keep: z.boolean(),
   pack: parcelSchema,
@@ -52,8 +52,8 @@ const answers = {
   prune: z.array(imageCopySchema),
 };
 
-const questionSchema = z.object({
-  kind: z.object(answers).keyof(),
+const requestSchema = z.object({
+  kind: z.object(responseSchemas).keyof(),
   image: z.string().max(1_024).optional(),
 });
 const replySchema = z.object({ isDone: z.boolean(), answer: z.unknown().optional() });
@@ -61,38 +61,40 @@ const replySchema = z.object({ isDone: z.boolean(), answer: z.unknown().optional
 /** A long poll: the caller repeats its request until the response says `isDone`. */
 export const imagesProtocol = unaryProtocol({
   id: "/skein/images/1",
-  request: questionSchema,
+  request: requestSchema,
   response: replySchema,
-  handlerTimeoutMs: turnMs,
+  handlerTimeoutMs: longPollMs,
 });
 
-type Kind = keyof typeof answers;
-type Answer<K extends Kind> = z.infer<(typeof answers)[K]>;
-type Question<K extends Kind> = { readonly kind: K; readonly image?: string };
-type Answerers = { readonly [K in Kind]: (image: string, wanted: Abortable) => Promise<Answer<K>> };
+type Kind = keyof typeof responseSchemas;
+type ImageResponse<K extends Kind> = z.infer<(typeof responseSchemas)[K]>;
+type ImageRequest<K extends Kind> = { readonly kind: K; readonly image?: string };
+type RequestHandlers = {
+  readonly [K in Kind]: (image: string, options: Abortable) => Promise<ImageResponse<K>>;
+};
 
-export type Machine = { readonly id: NodeId; readonly name: string; readonly platform: string };
-export type Holder = z.infer<typeof copySchema> & { readonly machine: Machine };
+export type ImagePeer = { readonly id: NodeId; readonly name: string; readonly platform: string };
+export type ImageHolder = z.infer<typeof copySchema> & { readonly node: ImagePeer };
 
 type Options = Pick<NodeContext, "state" | "observations" | "network" | "clock">;
 
 /** Sends image requests to the nodes that have a container engine, including this one. */
 export class ImagePeers {
   readonly #options: Options;
-  #call: UnaryClient<Question<Kind>, z.infer<typeof replySchema>>;
+  #call: UnaryClient<ImageRequest<Kind>, z.infer<typeof replySchema>>;
 
   constructor(options: Options) {
     this.#options = options;
     this.#call = unaryClient(options, imagesProtocol);
   }
 
-  serve(answerers: Answerers): void {
+  serve(handlers: RequestHandlers): void {
     const { network } = this.#options;
     this.#call = serveUnary(this.#options, imagesProtocol, async (request, context) => {
       const { kind, image = "" } = request;
       const { from, signal } = context;
       try {
-        return { isDone: true, answer: await answerers[kind](image, { signal }) };
+        return { isDone: true, answer: await handlers[kind](image, { signal }) };
       } catch (error) {
         if (from !== network.self && signal.aborted) return { isDone: false };
         throw error;
@@ -101,36 +103,38 @@ export class ImagePeers {
   }
 
   /** Returns the nodes with a container engine that have not failed or left, sorted by name. */
-  machines(): readonly Machine[] {
+  nodes(): readonly ImagePeer[] {
     const { reports } = this.#options.observations.get();
     const found = [...this.#options.state.get().nodes.values()].flatMap(({ id, name }) => {
       const report = reports.get(id);
-      if (this.#isAway(id) || report?.runtime !== "docker") return [];
+      if (this.#isDown(id) || report?.runtime !== "docker") return [];
       return [{ id, name, platform: `${report.platform.os}/${report.platform.arch}` }];
     });
     return found.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
   /** Returns the names of the nodes that are skipped because they are down. */
-  away(): readonly string[] {
+  downNodes(): readonly string[] {
     const nodes = [...this.#options.state.get().nodes.values()];
-    return nodes.flatMap(({ id, name }) => (this.#isAway(id) ? name : [])).sort();
+    return nodes.flatMap(({ id, name }) => (this.#isDown(id) ? name : [])).sort();
   }
 
-  #isAway(id: NodeId): boolean {
+  #isDown(id: NodeId): boolean {
     const status = this.#options.observations.get().members.get(id)?.status;
     return status === "failed" || status === "left";
   }
 
-  async ask<K extends Kind>(
-    { id, name }: Machine,
-    question: Question<K>,
-    wanted: Abortable,
-  ): Promise<Answer<K>> {
+  async request<K extends Kind>(
+    { id, name }: ImagePeer,
+    request: ImageRequest<K>,
+    options: Abortable,
+  ): Promise<ImageResponse<K>> {
     try {
       for (;;) {
-        const { isDone, answer } = await this.#call(id, question, { signal: wanted.signal });
-        if (isDone) return answers[question.kind].parse(answer) as Answer<K>;
+        const { isDone, answer: response } = await this.#call(id, request, {
+          signal: options.signal,
+        });
+        if (isDone) return responseSchemas[request.kind].parse(response) as ImageResponse<K>;
       }
     } catch (cause) {
       const message = describeFailure(cause, name);
@@ -143,19 +147,19 @@ export class ImagePeers {
   /**
    * Runs `work` for each node with bounded concurrency, and reports failures and timeouts by node.
    */
-  async each<Result>(
-    machines: readonly Machine[],
-    work: (machine: Machine, wanted: Abortable) => Promise<Result>,
-    { signal, withinMs }: Abortable & { readonly withinMs: number },
+  async fanOut<Result>(
+    nodes: readonly ImagePeer[],
+    work: (node: ImagePeer, options: Abortable) => Promise<Result>,
+    { signal, timeoutMs }: Abortable & { readonly timeoutMs: number },
   ): Promise<{
     readonly results: Result[];
     readonly failures: { node: string; message: string }[];
   }> {
-    const { results, failures } = await fanOut(machines, work, {
+    const { results, failures } = await fanOut(nodes, work, {
       clock: this.#options.clock,
       signal,
-      timeoutMs: withinMs,
-      concurrency: asksAtOnce,
+      timeoutMs,
+      concurrency: maxConcurrentRequests,
     });
     return {
       results: [...results.values()],
@@ -172,26 +176,26 @@ export class ImagePeers {
    */
   async holders(
     image: string,
-    wanted: Abortable,
-  ): Promise<{ readonly holders: readonly Holder[]; readonly silent: string }> {
-    const others = this.machines().filter(({ id }) => id !== this.#options.network.self);
-    const enough = new AbortController();
+    options: Abortable,
+  ): Promise<{ readonly holders: readonly ImageHolder[]; readonly errorText: string }> {
+    const others = this.nodes().filter(({ id }) => id !== this.#options.network.self);
+    const stopSearch = new AbortController();
     let timer: NodeJS.Timeout | undefined;
-    const find = async (machine: Machine, limited: Abortable) => {
-      const copy = await this.ask(machine, { kind: "find", image }, limited);
+    const find = async (node: ImagePeer, limited: Abortable) => {
+      const copy = await this.request(node, { kind: "find", image }, limited);
       if (copy === null) return [];
-      timer ??= setTimeout(() => enough.abort(), searchMs);
-      return [{ ...copy, machine }];
+      timer ??= setTimeout(() => stopSearch.abort(), searchTimeoutMs);
+      return [{ ...copy, node }];
     };
-    const { results, failures } = await this.each(others, find, {
-      signal: AbortSignal.any([wanted.signal, enough.signal]),
-      withinMs: fingerprintIn(image) === undefined ? searchMs : longSearchMs,
+    const { results, failures } = await this.fanOut(others, find, {
+      signal: AbortSignal.any([options.signal, stopSearch.signal]),
+      timeoutMs: fingerprintIn(image) === undefined ? searchTimeoutMs : longSearchTimeoutMs,
     });
     clearTimeout(timer);
-    wanted.signal.throwIfAborted();
+    options.signal.throwIfAborted();
     return {
       holders: results.flat().sort((a, b) => b.createdAtMs - a.createdAtMs),
-      silent: failures
+      errorText: failures
         .slice(0, 3)
         .map(({ message }) => ` ${message}`)
         .join(""),

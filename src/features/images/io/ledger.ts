@@ -14,7 +14,7 @@ const fileSchema = z.object({
 /**
  * Records the images that Skein added to this node. Images that are not recorded are never removed.
  */
-export class Ledger {
+export class ImageLedger {
   readonly #file: string;
   readonly #logger: Logger;
   readonly #records = new Map<string, ImageRecord>();
@@ -54,7 +54,7 @@ export class Ledger {
     return this.#refreshes.find(([each]) => each === image)?.[1];
   }
 
-  noteRefresh(image: string, atMs: number): void {
+  recordRefresh(image: string, atMs: number): void {
     const others = this.#refreshes.filter(([each]) => each !== image);
     this.#refreshes = [...others.slice(1 - maxRefreshes), [image, atMs]];
     this.#save();

@@ -8,18 +8,18 @@ import { engineTagOf, fingerprintIn, isPinned, withoutPin } from "../../../model
 import { type Layer, type Parcel, piecesOf } from "../../../model/spec/parcel.ts";
 import type { Content } from "../../../transport/blobs/index.ts";
 import { type ImageRecord, planLayers } from "../index.ts";
-import { readArchive, readJson, writeArchive } from "./archive.ts";
-import type { Ledger } from "./ledger.ts";
-import { SharedWork } from "./shared-work.ts";
+import { readImageArchive, readJsonBlob, writeImageArchive } from "./archive.ts";
+import type { ImageLedger } from "./ledger.ts";
+import { SingleFlight } from "./shared-work.ts";
 
-const maxParcels = 100;
+const maxCachedManifests = 100;
 
 /** A local image, and one of its names in the engine. */
-export type OwnImage = LocalImageInfo & { readonly name: string };
+export type LocalImage = LocalImageInfo & { readonly name: string };
 
 /** An image manifest adapted to this node's layers, and the blobs that are still missing. */
-type Fitted = {
-  readonly parcel: Parcel;
+type LoadPlan = {
+  readonly manifest: Parcel;
   readonly reused: number;
   readonly missing: readonly Piece[];
 };
@@ -28,20 +28,20 @@ type Options = Abortable & {
   /** Undefined if the runtime has no images. */
   readonly store: ImageStore | undefined;
   readonly content: Content;
-  readonly ledger: Ledger;
+  readonly ledger: ImageLedger;
 };
 
 /**
  * Addresses local images by the references that services use, and converts them to and from blobs.
  */
-export class OwnImages {
+export class LocalImages {
   readonly #options: Options;
-  readonly #parcels = new Map<string, Parcel>();
-  readonly #packing: SharedWork<Parcel>;
+  readonly #manifests = new Map<string, Parcel>();
+  readonly #packing: SingleFlight<Parcel>;
 
   constructor(options: Options) {
     this.#options = options;
-    this.#packing = new SharedWork(options.signal);
+    this.#packing = new SingleFlight(options.signal);
   }
 
   get store(): ImageStore {
@@ -52,13 +52,12 @@ export class OwnImages {
     );
   }
 
-  async find(image: string, wanted: Abortable): Promise<OwnImage | undefined> {
+  async find(image: string, options: Abortable): Promise<LocalImage | undefined> {
     const fingerprint = fingerprintIn(image);
     const tag = isPinned(image) ? [engineTagOf(image)] : [];
     for (const name of fingerprint === undefined ? [image, ...tag] : [...tag, withoutPin(image)]) {
-      const facts = await this.#options.store?.find(name, wanted);
-      if (facts && (fingerprint ?? facts.fingerprint) === facts.fingerprint)
-        return { ...facts, name };
+      const info = await this.#options.store?.find(name, options);
+      if (info && (fingerprint ?? info.fingerprint) === info.fingerprint) return { ...info, name };
     }
     return undefined;
   }
@@ -67,7 +66,7 @@ export class OwnImages {
   async keep(
     image: string,
     options: Abortable & { readonly isBuilt?: boolean },
-  ): Promise<OwnImage | undefined> {
+  ): Promise<LocalImage | undefined> {
     const { ledger } = this.#options;
     const found = await this.find(image, options);
     if (found === undefined) return undefined;
@@ -83,51 +82,51 @@ export class OwnImages {
   }
 
   /** Tags a local image with its unpinned name, as `docker load` would. */
-  async name(image: string, wanted: Abortable): Promise<void> {
-    const found = await this.#require(image, wanted);
+  async name(image: string, options: Abortable): Promise<void> {
+    const found = await this.#require(image, options);
     const name = engineTagOf(withoutPin(image));
-    if ((await this.store.find(name, wanted))?.fingerprint === found.fingerprint) return;
-    await this.store.tag(found.id, name, wanted);
+    if ((await this.store.find(name, options))?.fingerprint === found.fingerprint) return;
+    await this.store.tag(found.id, name, options);
     this.record(image, { ...found, name }, this.#options.ledger.get(found.name)?.origin ?? "found");
   }
 
-  record(image: string, { name, id, size }: OwnImage, origin: ImageRecord["origin"]): void {
+  record(image: string, { name, id, size }: LocalImage, origin: ImageRecord["origin"]): void {
     this.#options.ledger.put({ name, id, image, origin, size });
   }
 
   /** Exports an image to the blob store, from which other nodes can fetch it. */
-  async pack(image: string, wanted: Abortable): Promise<Parcel> {
+  async pack(image: string, options: Abortable): Promise<Parcel> {
     const { content } = this.#options;
-    const { id } = await this.#require(image, wanted);
-    const known = this.#parcels.get(id);
+    const { id } = await this.#require(image, options);
+    const known = this.#manifests.get(id);
     if (known && piecesOf(known).every(({ digest }) => content.has(digest))) return known;
     const save = async (shared: Abortable) => {
-      const parcel = await readArchive(await this.store.save(id, shared), content, shared);
-      if (this.#parcels.size >= maxParcels) this.#parcels.clear();
-      this.#parcels.set(id, parcel);
-      return parcel;
+      const manifest = await readImageArchive(await this.store.save(id, shared), content, shared);
+      if (this.#manifests.size >= maxCachedManifests) this.#manifests.clear();
+      this.#manifests.set(id, manifest);
+      return manifest;
     };
-    return await this.#packing.join(id, save, wanted);
+    return await this.#packing.join(id, save, options);
   }
 
   /** Substitutes local layers for those in another node's image manifest. */
-  async fit({ config, layers: offered }: Parcel, wanted: Abortable): Promise<Fitted> {
+  async planLoad({ config, layers: offered }: Parcel, options: Abortable): Promise<LoadPlan> {
     const { content } = this.#options;
     const { reused, donors } = planLayers(offered, {
-      images: await this.store.listRecent(wanted),
-      reusesLayers: await this.store.reusesLayers(wanted),
-      hasPiece: (digest) => content.has(digest),
+      images: await this.store.listRecent(options),
+      reusesLayers: await this.store.reusesLayers(options),
+      hasBlob: (digest) => content.has(digest),
     });
-    const own = new Map<string, Layer>();
+    const localLayers = new Map<string, Layer>();
     for (const id of donors) {
       // Layers that a donor fails to provide are fetched instead.
-      const donor = await this.pack(id, wanted).catch(() => undefined);
-      for (const layer of donor?.layers ?? []) own.set(layer.diffId, layer);
+      const donor = await this.pack(id, options).catch(() => undefined);
+      for (const layer of donor?.layers ?? []) localLayers.set(layer.diffId, layer);
     }
-    const layers = offered.map((layer) => own.get(layer.diffId) ?? layer);
+    const layers = offered.map((layer) => localLayers.get(layer.diffId) ?? layer);
     const needed = piecesOf({ config, layers: layers.slice(reused) });
     return {
-      parcel: { config, layers },
+      manifest: { config, layers },
       reused,
       missing: needed.filter(({ digest }) => !content.has(digest)),
     };
@@ -136,9 +135,13 @@ export class OwnImages {
   /**
    * Loads an image whose blobs are all present. The engine verifies the layers against the config.
    */
-  async load(image: string, { parcel, reused }: Fitted, wanted: Abortable): Promise<OwnImage> {
+  async load(
+    image: string,
+    { manifest, reused }: LoadPlan,
+    options: Abortable,
+  ): Promise<LocalImage> {
     const { content } = this.#options;
-    const { fingerprint } = parseImageIdentity(await readJson(parcel.config, content));
+    const { fingerprint } = parseImageIdentity(await readJsonBlob(manifest.config, content));
     if ((fingerprintIn(image) ?? fingerprint) !== fingerprint) {
       throw new CodedError(
         "invalid",
@@ -146,14 +149,14 @@ export class OwnImages {
       );
     }
     const tag = engineTagOf(image);
-    await this.store.load(writeArchive(parcel, content, { tag, reused }), wanted);
-    const loaded = await this.#require(image, wanted);
+    await this.store.load(writeImageArchive(manifest, content, { tag, reused }), options);
+    const loaded = await this.#require(image, options);
     this.record(image, loaded, "received");
     return loaded;
   }
 
-  async #require(image: string, wanted: Abortable): Promise<OwnImage> {
-    const found = await this.find(image, wanted);
+  async #require(image: string, options: Abortable): Promise<LocalImage> {
+    const found = await this.find(image, options);
     if (found !== undefined) return found;
     throw new CodedError("not_found", `Image ${image} not found in the container engine.`);
   }

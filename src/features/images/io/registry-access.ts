@@ -82,9 +82,9 @@ export class RegistryAccess implements Registries {
     return [...namespaces];
   }
 
-  async #open(name: string | undefined, wanted: Abortable): Promise<RegistryLogin | undefined> {
+  async #open(name: string | undefined, options: Abortable): Promise<RegistryLogin | undefined> {
     if (name === undefined) return undefined;
-    const bytes = await this.#options.open({ kind: "login", name }, wanted);
+    const bytes = await this.#options.open({ kind: "login", name }, options);
     try {
       return loginSchema.parse(JSON.parse(new TextDecoder().decode(bytes)));
     } catch {

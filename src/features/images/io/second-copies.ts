@@ -6,8 +6,8 @@ import { runsOn } from "../../../model/spec/images/platform.ts";
 import { fingerprintIn, withoutPin } from "../../../model/spec/index.ts";
 import type { Warnings } from "../../../node/feature.ts";
 import { imageUses } from "../image-uses.ts";
-import type { Bringer } from "./bringer.ts";
-import type { ImageParts } from "./image-parts.ts";
+import type { ImageFetcher } from "./bringer.ts";
+import type { ImageDeps } from "./image-parts.ts";
 
 /** Lets a rollout go first, since it usually creates the second copy anyway. */
 const delayMs = 10_000;
@@ -19,16 +19,19 @@ const maxResyncMs = 600_000;
  * Keeps two copies of each image that no registry has, and warns of those that have none. A single
  * copy would be lost with its node, just when the tasks have to start elsewhere.
  */
-export function keepSecondCopies(parts: ImageParts, bringer: Pick<Bringer, "bring">): Warnings {
-  const { self, state, peers, clock, logger, signal } = parts;
+export function startImageReplication(
+  deps: ImageDeps,
+  fetcher: Pick<ImageFetcher, "ensure">,
+): Warnings {
+  const { self, state, peers, clock, logger, signal } = deps;
   let lost: readonly string[] = [];
   const reconcile = async () => {
-    const found = await findScarceImages(parts, { signal });
+    const found = await findUnderReplicatedImages(deps, { signal });
     // One node reports for the cluster.
-    lost = peers.machines()[0]?.id === self ? found.lost : [];
+    lost = peers.nodes()[0]?.id === self ? found.lost : [];
     const failures: unknown[] = [];
     for (const image of found.toCopy) {
-      await bringer.bring(image, { signal }).catch((error: unknown) => failures.push(error));
+      await fetcher.ensure(image, { signal }).catch((error: unknown) => failures.push(error));
     }
     if (failures.length > 0) throw failures[0];
   };
@@ -52,27 +55,27 @@ export function keepSecondCopies(parts: ImageParts, bringer: Pick<Bringer, "brin
 }
 
 /** The first two nodes of each platform take the copies. `lost` names each image with its services. */
-async function findScarceImages(parts: ImageParts, options: Abortable) {
-  const { self, state, peers, own } = parts;
+async function findUnderReplicatedImages(deps: ImageDeps, options: Abortable) {
+  const { self, state, peers, localImages } = deps;
   const found: { toCopy: string[]; lost: string[] } = { toCopy: [], lost: [] };
-  const unserved = [...imageUses(state.get())].filter(
+  const withoutRegistry = [...imageUses(state.get())].filter(
     ([image, { services }]) => services.length > 0 && fingerprintIn(image) !== undefined,
   );
-  if (unserved.length === 0) return found;
-  const platform = await parts.platform(options);
-  const keepers = peers
-    .machines()
+  if (withoutRegistry.length === 0) return found;
+  const platform = await deps.platform(options);
+  const replicaNodes = peers
+    .nodes()
     .filter((each) => each.platform === platform)
     .slice(0, 2);
-  if (!keepers.some(({ id }) => id === self)) return found;
-  for (const [image, { services }] of unserved) {
-    if (await own.keep(image, options)) continue;
-    const { holders, silent } = await peers.holders(image, options);
+  if (!replicaNodes.some(({ id }) => id === self)) return found;
+  for (const [image, { services }] of withoutRegistry) {
+    if (await localImages.keep(image, options)) continue;
+    const { holders, errorText } = await peers.holders(image, options);
     const [only, other] = holders;
-    if (only === undefined && silent === "")
+    if (only === undefined && errorText === "")
       found.lost.push(`${withoutPin(image)} of ${services.join(", ")}`);
     if (only === undefined || other !== undefined || !runsOn(only.platform, platform)) continue;
-    if (keepers.find(({ id }) => id !== only.machine.id)?.id === self) found.toCopy.push(image);
+    if (replicaNodes.find(({ id }) => id !== only.node.id)?.id === self) found.toCopy.push(image);
   }
   return found;
 }

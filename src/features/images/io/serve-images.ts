@@ -1,27 +1,31 @@
 import type { ImageCopy } from "../../../api/contract/index.ts";
 import { fingerprintIn } from "../../../model/spec/index.ts";
-import type { Bringer } from "./bringer.ts";
-import { cleanImages, listCopies } from "./cleaner.ts";
-import type { ImageParts } from "./image-parts.ts";
-import { SharedWork } from "./shared-work.ts";
+import type { ImageFetcher } from "./bringer.ts";
+import { listLocalImageCopies, pruneLocalImages } from "./cleaner.ts";
+import type { ImageDeps } from "./image-parts.ts";
+import { SingleFlight } from "./shared-work.ts";
 
 /** Serves other nodes' requests for this node's images. */
-export function serveImages(parts: ImageParts, bringer: Bringer): void {
-  const { peers, own, signal } = parts;
-  const pruning = new SharedWork<ImageCopy[]>(signal);
+export function serveImages(deps: ImageDeps, fetcher: ImageFetcher): void {
+  const { peers, localImages, signal } = deps;
+  const pruning = new SingleFlight<ImageCopy[]>(signal);
   peers.serve({
-    find: async (image, wanted) => (await own.find(image, wanted)) ?? null,
-    keep: async (image, wanted) => (await own.keep(image, wanted)) !== undefined,
-    pack: (image, wanted) => own.pack(image, wanted),
-    take: async (image, wanted) => {
-      const { bytes } = await bringer.bring(image, wanted);
-      if (fingerprintIn(image) !== undefined) await own.name(image, wanted);
+    find: async (image, options) => (await localImages.find(image, options)) ?? null,
+    keep: async (image, options) => (await localImages.keep(image, options)) !== undefined,
+    pack: (image, options) => localImages.pack(image, options),
+    take: async (image, options) => {
+      const { bytes } = await fetcher.ensure(image, options);
+      if (fingerprintIn(image) !== undefined) await localImages.name(image, options);
       return bytes;
     },
-    list: (_, wanted) => listCopies(parts, wanted),
-    transfers: async () => bringer.transfers(),
-    unused: (_, wanted) => cleanImages(parts, { ...wanted, which: "unused", isDryRun: true }),
-    prune: (_, wanted) =>
-      pruning.join("all", (shared) => cleanImages(parts, { ...shared, which: "unused" }), wanted),
+    list: (_, options) => listLocalImageCopies(deps, options),
+    transfers: async () => fetcher.transfers(),
+    unused: (_, options) => pruneLocalImages(deps, { ...options, which: "unused", isDryRun: true }),
+    prune: (_, options) =>
+      pruning.join(
+        "all",
+        (shared) => pruneLocalImages(deps, { ...shared, which: "unused" }),
+        options,
+      ),
   });
 }

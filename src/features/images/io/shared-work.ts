@@ -2,10 +2,10 @@
 
 import { type Abortable, raceAbort } from "../../../lib/index.ts";
 
-type Running<Result> = {
+type Flight<Result> = {
   readonly result: Promise<Result>;
-  readonly unwanted: AbortController;
-  waiting: number;
+  readonly abort: AbortController;
+  waiters: number;
   timer?: NodeJS.Timeout;
 };
 
@@ -16,33 +16,33 @@ const lingerMs = 30_000;
  * Runs one operation per key for all waiters, and aborts it a grace period after the last one
  * leaves.
  */
-export class SharedWork<Result> {
-  readonly #running = new Map<string, Running<Result>>();
-  readonly #ending: AbortSignal;
+export class SingleFlight<Result> {
+  readonly #running = new Map<string, Flight<Result>>();
+  readonly #shutdown: AbortSignal;
 
-  constructor(ending: AbortSignal) {
-    this.#ending = ending;
+  constructor(shutdown: AbortSignal) {
+    this.#shutdown = shutdown;
   }
 
   async join(
     key: string,
-    work: (wanted: Abortable) => Promise<Result>,
+    work: (options: Abortable) => Promise<Result>,
     { signal }: Abortable,
   ): Promise<Result> {
     signal.throwIfAborted();
     const running = this.#running.getOrInsertComputed(key, () => {
-      const unwanted = new AbortController();
-      const result = work({ signal: AbortSignal.any([unwanted.signal, this.#ending]) });
-      return { result: result.finally(() => this.#running.delete(key)), unwanted, waiting: 0 };
+      const abort = new AbortController();
+      const result = work({ signal: AbortSignal.any([abort.signal, this.#shutdown]) });
+      return { result: result.finally(() => this.#running.delete(key)), abort, waiters: 0 };
     });
     clearTimeout(running.timer);
-    running.waiting += 1;
+    running.waiters += 1;
     try {
       return await raceAbort(running.result, signal);
     } finally {
-      running.waiting -= 1;
-      if (running.waiting === 0 && signal.aborted) {
-        running.timer = setTimeout(() => running.unwanted.abort(), lingerMs).unref();
+      running.waiters -= 1;
+      if (running.waiters === 0 && signal.aborted) {
+        running.timer = setTimeout(() => running.abort.abort(), lingerMs).unref();
       }
     }
   }

@@ -4,51 +4,54 @@ import { isPinned } from "../../../model/spec/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
 import type { PinImage } from "../pin-images.ts";
-import { Bringer } from "./bringer.ts";
-import { cleanImages } from "./cleaner.ts";
+import { ImageFetcher } from "./bringer.ts";
+import { pruneLocalImages } from "./cleaner.ts";
 import { imageHandlers } from "./image-handlers.ts";
-import type { ImageParts, Registries } from "./image-parts.ts";
+import type { ImageDeps, Registries } from "./image-parts.ts";
 import { ImagePeers } from "./image-peers.ts";
-import { Ledger } from "./ledger.ts";
-import { OwnImages } from "./own-images.ts";
+import { ImageLedger } from "./ledger.ts";
+import { LocalImages } from "./own-images.ts";
 import { pinImage } from "./pins.ts";
-import { keepSecondCopies } from "./second-copies.ts";
+import { startImageReplication } from "./second-copies.ts";
 import { serveImages } from "./serve-images.ts";
 
-const cleanEveryMs = 3_600_000;
-const cleanDelayMs = 10_000;
+const gcIntervalMs = 3_600_000;
+const gcDelayMs = 10_000;
 
 /** Starts image pinning, fetching, replication and garbage collection on this node. */
 export function startImages(context: NodeContext, registries: Registries) {
-  const parts = partsOf(context, registries);
-  const bringer = new Bringer(parts);
-  serveImages(parts, bringer);
+  const deps = createDeps(context, registries);
+  const fetcher = new ImageFetcher(deps);
+  serveImages(deps, fetcher);
   const hasImages = context.runtime.images !== undefined;
-  if (hasImages) startCleanup(parts);
-  const warnings = hasImages ? keepSecondCopies(parts, bringer) : () => [];
-  const pin: PinImage = (image, options) => pinImage(parts, image, options);
-  const prestart: PrestartHook = async (request, wanted) => {
+  if (hasImages) startCleanup(deps);
+  const warnings = hasImages ? startImageReplication(deps, fetcher) : () => [];
+  const pin: PinImage = (image, options) => pinImage(deps, image, options);
+  const prestart: PrestartHook = async (request, options) => {
     const { template } = request;
-    const nameOf = async (image: string) =>
-      hasImages && isPinned(image) ? (await bringer.bring(image, wanted)).name : image;
+    const ensureLocalName = async (image: string) =>
+      hasImages && isPinned(image) ? (await fetcher.ensure(image, options)).name : image;
     const mounts = await Array.fromAsync(template.mounts, async (mount) =>
       mount.kind === "image" && mount.source
-        ? { ...mount, source: await nameOf(mount.source) }
+        ? { ...mount, source: await ensureLocalName(mount.source) }
         : mount,
     );
-    return { ...request, template: { ...template, image: await nameOf(template.image), mounts } };
+    return {
+      ...request,
+      template: { ...template, image: await ensureLocalName(template.image), mounts },
+    };
   };
-  const ensure = async (image: string, wanted: Abortable) => {
-    await (hasImages ? bringer.bring(image, wanted) : registries.pull(image, wanted));
+  const ensure = async (image: string, options: Abortable) => {
+    await (hasImages ? fetcher.ensure(image, options) : registries.pull(image, options));
   };
-  return { pin, prestart, ensure, warnings, handlers: bindHandlers(imageHandlers, parts) };
+  return { pin, prestart, ensure, warnings, handlers: bindHandlers(imageHandlers, deps) };
 }
 
-function partsOf(context: NodeContext, registries: Registries): ImageParts {
+function createDeps(context: NodeContext, registries: Registries): ImageDeps {
   const { paths, runtime, content, raft, resources } = context;
   const signal = abortOnDispose(resources);
   const logger = context.logger.child({ part: "images" });
-  const ledger = new Ledger(paths.images, logger);
+  const ledger = new ImageLedger(paths.images, logger);
   let platform: string | undefined;
   return {
     ...context,
@@ -56,25 +59,25 @@ function partsOf(context: NodeContext, registries: Registries): ImageParts {
     ledger,
     logger,
     signal,
-    own: new OwnImages({ store: runtime.images, content, ledger, signal }),
+    localImages: new LocalImages({ store: runtime.images, content, ledger, signal }),
     peers: new ImagePeers(context),
-    platform: async (wanted) => {
+    platform: async (options) => {
       if (platform !== undefined) return platform;
-      const { os, arch } = await runtime.info(wanted);
+      const { os, arch } = await runtime.info(options);
       platform = `${os}/${arch}`;
       return platform;
     },
-    catchUp: (wanted) => raft.barrier(wanted),
+    catchUp: (options) => raft.barrier(options),
   };
 }
 
-function startCleanup(parts: ImageParts): void {
-  const { clock, logger, signal } = parts;
+function startCleanup(deps: ImageDeps): void {
+  const { clock, logger, signal } = deps;
   startController({
-    reconcile: () => cleanImages(parts, { which: "expired", signal }),
-    delayMs: cleanDelayMs,
-    resyncMs: cleanEveryMs,
-    retryMaxMs: cleanEveryMs,
+    reconcile: () => pruneLocalImages(deps, { which: "expired", signal }),
+    delayMs: gcDelayMs,
+    resyncMs: gcIntervalMs,
+    retryMaxMs: gcIntervalMs,
     failureMessage: "image garbage collection failed",
     clock,
     logger,

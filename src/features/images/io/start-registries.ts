@@ -11,7 +11,7 @@ import { registryHandlers } from "../registry-handlers.ts";
 import type { Registries } from "./image-parts.ts";
 import { RegistryAccess, type RegistryAccessOptions } from "./registry-access.ts";
 
-const answerMs = 8_000;
+const pinTimeoutMs = 8_000;
 
 export const registryPinProtocol = unaryProtocol({
   id: "/skein/registry-pin/1",
@@ -25,7 +25,7 @@ export const registryPinProtocol = unaryProtocol({
     index: z.number(),
   }),
   response: z.string().optional(),
-  handlerTimeoutMs: answerMs,
+  handlerTimeoutMs: pinTimeoutMs,
 });
 
 /**
@@ -56,12 +56,12 @@ export function startRegistries(
   };
 
   return {
-    pull: (image, wanted) => access.pull(image, wanted),
+    pull: (image, options) => access.pull(image, options),
     pin: async (image, options) => {
       if (access.loginsFor(image, options.namespace).length === 0)
         return await access.pin(image, options);
       // One deadline for all credentials bounds how long an unresponsive registry delays a deploy.
-      using limit = deadline(clock, { timeoutMs: answerMs, signal: options.signal });
+      using limit = deadline(clock, { timeoutMs: pinTimeoutMs, signal: options.signal });
       return await pinWithLogins(image, { ...options, signal: limit.signal }).catch(() => {
         options.signal.throwIfAborted();
         return undefined;

@@ -3,54 +3,54 @@
 import { isAbsolute, resolve } from "node:path";
 import { DeployError } from "../../../../api/client/deploy-context.ts";
 import { type BuildSpec, isLocalContext, serviceOfContext } from "../../../../model/spec/index.ts";
-import type { DockerCall } from "./docker-command.ts";
+import type { DockerCommand } from "./docker-command.ts";
 
-export type BuildSurroundings = {
+export type BuildEnvironment = {
   readonly hasBuildx: boolean;
   /** The target platform. Defaults to the engine's. */
   readonly platform: string | undefined;
   /** Makes a path absolute, so that it cannot be mistaken for a flag. */
-  readonly locate: (path: string) => string;
+  readonly resolvePath: (path: string) => string;
   readonly imageOf: (service: string) => string;
-  readonly secretOf: (key: string) => { readonly path: string } | { readonly value: string };
+  readonly resolveSecret: (key: string) => { readonly path: string } | { readonly value: string };
 };
 
 /** Returns the arguments, input and environment of the command. */
-export function buildCall(
+export function toDockerBuildCommand(
   { service, image, keys }: BuildSpec,
-  around: BuildSurroundings,
-): DockerCall {
-  const { hasBuildx, locate } = around;
-  const beyond = (["additional_contexts", "entitlements", "no_cache_filter"] as const).find(
+  environment: BuildEnvironment,
+): DockerCommand {
+  const { hasBuildx, resolvePath } = environment;
+  const buildxKey = (["additional_contexts", "entitlements", "no_cache_filter"] as const).find(
     (key) => Object.keys(keys[key]).length > 0,
   );
-  if (!hasBuildx && beyond !== undefined) {
+  if (!hasBuildx && buildxKey !== undefined) {
     throw new DeployError(
       "failed",
-      `Cannot build ${service}: \`${beyond}\` requires the Docker buildx plugin. Install it on this host.`,
+      `Cannot build ${service}: \`${buildxKey}\` requires the Docker buildx plugin. Install it on this host.`,
     );
   }
-  const contextOf = (text: string) => {
+  const resolveContext = (text: string) => {
     const base = serviceOfContext(text);
-    if (base !== undefined) return `docker-image://${around.imageOf(base)}`;
-    return isLocalContext(text) ? locate(text) : text;
+    if (base !== undefined) return `docker-image://${environment.imageOf(base)}`;
+    return isLocalContext(text) ? resolvePath(text) : text;
   };
-  const context = contextOf(keys.context);
+  const context = resolveContext(keys.context);
   const file =
     keys.dockerfile && isAbsolute(context) ? resolve(context, keys.dockerfile) : keys.dockerfile;
-  const { secrets, variables } = secretsOf(keys, around);
+  const { secrets, variables } = buildSecretFlags(keys, environment);
   const flags = {
     tag: [image, ...keys.tags],
     file: keys.dockerfile_inline === undefined ? file : "-",
     "build-arg": pairs(keys.args, String),
     label: pairs(keys.labels, String),
     target: keys.target,
-    platform: around.platform,
+    platform: environment.platform,
     pull: keys.pull,
     "no-cache": keys.no_cache,
     "cache-from": keys.cache_from,
     secret: secrets,
-    ssh: keys.ssh.map((each) => each.replace(/(?<==).*/s, locate)),
+    ssh: keys.ssh.map((each) => each.replace(/(?<==).*/s, resolvePath)),
     network: keys.network,
     "add-host": keys.extra_hosts,
     "shm-size": keys.shm_size,
@@ -60,7 +60,7 @@ export function buildCall(
       ? {
           // A containerized builder would otherwise not export the image to the engine.
           load: true,
-          "build-context": pairs(keys.additional_contexts, contextOf),
+          "build-context": pairs(keys.additional_contexts, resolveContext),
           "no-cache-filter": keys.no_cache_filter,
           "cache-to": keys.cache_to,
           allow: keys.entitlements,
@@ -84,15 +84,15 @@ export function buildCall(
 /**
  * Passes secret values in the environment, because arguments are visible to every user of the host.
  */
-function secretsOf(keys: BuildSpec["keys"], { secretOf }: BuildSurroundings) {
+function buildSecretFlags(keys: BuildSpec["keys"], { resolveSecret }: BuildEnvironment) {
   const variables: Record<string, string> = {};
-  const field = (text: string) => `"${text.replaceAll('"', '""')}"`;
+  const quote = (text: string) => `"${text.replaceAll('"', '""')}"`;
   const secrets = keys.secrets.map(({ source, target }, index) => {
-    const secret = secretOf(source);
+    const secret = resolveSecret(source);
     const variable = `SKEIN_BUILD_SECRET_${index}`;
     if ("value" in secret) variables[variable] = secret.value;
     return [`id=${target}`, "path" in secret ? `src=${secret.path}` : `env=${variable}`]
-      .map(field)
+      .map(quote)
       .join(",");
   });
   return { secrets, variables };

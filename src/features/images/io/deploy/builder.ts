@@ -9,14 +9,14 @@ import type { LocalImageInfo } from "../../../../agent/runtime/image-store.ts";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import type { ParseManifestOptions } from "../../../../compose/parse-manifest.ts";
 import { type BuildSpec, isLocalContext, type Manifest } from "../../../../model/spec/index.ts";
-import { buildCall } from "./build-call.ts";
-import { findLocalImage, readDocker, remedyFor, runDocker } from "./docker-command.ts";
+import { toDockerBuildCommand } from "./build-call.ts";
+import { dockerErrorHint, findLocalImage, readDocker, runDocker } from "./docker-command.ts";
 
 /** How much of a quiet build's output is kept, to be shown if it fails. */
 const maxKeptOutput = 16_384;
 
 /** Builds the images of one project on the host that runs the CLI. */
-export class Builder {
+export class ImageBuilder {
   readonly #context: DeployContext;
   readonly #manifest: Manifest;
   readonly #files: ParseManifestOptions;
@@ -31,40 +31,41 @@ export class Builder {
   async build(build: BuildSpec, { isQuiet = false } = {}): Promise<LocalImageInfo> {
     const context = this.#context;
     const { service, image, keys } = build;
-    if (isLocalContext(keys.context) && !existsSync(this.#locate(keys.context))) {
+    if (isLocalContext(keys.context) && !existsSync(this.#resolvePath(keys.context))) {
       throw new DeployError(
         "usage",
-        `Cannot build ${service}: the build context ${this.#locate(keys.context)} does not exist. Fix \`build.context\`.`,
+        `Cannot build ${service}: the build context ${this.#resolvePath(keys.context)} does not exist. Fix \`build.context\`.`,
       );
     }
     this.#hasBuildx ??=
       context.environment["DOCKER_BUILDKIT"] !== "0" &&
       (await runDocker(context, { args: ["buildx", "version"] }, () => undefined));
-    const call = buildCall(build, {
+    const command = toDockerBuildCommand(build, {
       hasBuildx: this.#hasBuildx,
-      platform: await this.#platformOf(build),
-      locate: (path) => this.#locate(path),
+      platform: await this.#selectPlatform(build),
+      resolvePath: (path) => this.#resolvePath(path),
       imageOf: (name) =>
         this.#manifest.builds?.find((each) => each.service === name)?.image ?? name,
-      secretOf: (key) => this.#secretOf(key),
+      resolveSecret: (key) => this.#resolveSecret(key),
     });
-    let kept = "";
-    const say = (output: string) => {
+    let tail = "";
+    const report = (output: string) => {
       const plain = stripVTControlCharacters(output).replace(/\r+\n?/g, "\n");
-      kept = (kept + plain).slice(-maxKeptOutput);
+      tail = (tail + plain).slice(-maxKeptOutput);
       if (!isQuiet) context.note(plain);
     };
-    say(`${service}: building ${image}\n`);
-    const built = (await runDocker(context, call, say)) && (await findLocalImage(context, image));
+    report(`${service}: building ${image}\n`);
+    const built =
+      (await runDocker(context, command, report)) && (await findLocalImage(context, image));
     if (built) return built;
-    if (isQuiet) context.note(kept);
+    if (isQuiet) context.note(tail);
     throw new DeployError(
       "failed",
-      `The build of ${service} failed; see the output of \`docker\` above.${remedyFor(kept)}`,
+      `The build of ${service} failed; see the output of \`docker\` above.${dockerErrorHint(tail)}`,
     );
   }
 
-  async #platformOf({ service, keys: { platforms } }: BuildSpec): Promise<string | undefined> {
+  async #selectPlatform({ service, keys: { platforms } }: BuildSpec): Promise<string | undefined> {
     if (platforms.length <= 1) return platforms[0];
     const format = "--format={{.Server.Os}}/{{.Server.Arch}}";
     const own = (await readDocker(this.#context, ["version", format], text)).trim();
@@ -75,10 +76,10 @@ export class Builder {
     return chosen;
   }
 
-  #secretOf(key: string): { readonly path: string } | { readonly value: string } {
+  #resolveSecret(key: string): { readonly path: string } | { readonly value: string } {
     const { environment } = this.#files;
     const source = this.#manifest.secrets.find((each) => each.key === key)?.source;
-    if (source?.kind === "file") return { path: this.#locate(source.path) };
+    if (source?.kind === "file") return { path: this.#resolvePath(source.path) };
     const { variable, read } = source?.kind === "environment" ? source : { variable: key };
     const value = read?.() ?? environment[variable];
     if (value !== undefined) return { value };
@@ -88,7 +89,7 @@ export class Builder {
     );
   }
 
-  #locate(path: string): string {
+  #resolvePath(path: string): string {
     const { projectPath = "" } = this.#files;
     return resolve(
       this.#context.workingDirectory,

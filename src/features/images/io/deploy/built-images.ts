@@ -14,8 +14,8 @@ import {
   type ServiceSpec,
   serviceOfContext,
 } from "../../../../model/spec/index.ts";
-import { Builder } from "./builder.ts";
-import { deliverImage } from "./deliver-image.ts";
+import { ImageBuilder } from "./builder.ts";
+import { uploadImage } from "./deliver-image.ts";
 import { findLocalImage } from "./docker-command.ts";
 
 export type BuildOptions = {
@@ -35,25 +35,25 @@ export async function withBuiltImages(
   manifest: Manifest,
   options: BuildOptions,
 ): Promise<Manifest> {
-  const builder = new Builder(context, manifest, options.files);
+  const builder = new ImageBuilder(context, manifest, options.files);
   const { builds = [] } = manifest;
-  const needed = options.only ? buildsFor(builds, options.only) : builds;
+  const needed = options.only ? selectBuilds(builds, options.only) : builds;
   const pins = new Map<string, string>();
   // Services with the same image name share one build, as in Compose.
   for (const [image, [build]] of Map.groupBy(needed, (each) => each.image)) {
     if (build === undefined) continue;
-    const { local, isDue } = await judge(context, { manifest, build }, options);
-    if (isDue && options.isDryRun)
+    const { local, needsBuild } = await decideBuild(context, { manifest, build }, options);
+    if (needsBuild && options.isDryRun)
       context.note(
         `${build.service}: ${image} would be built. To see the resulting changes, first run: skein build\n`,
       );
-    const facts = isDue && !options.isDryRun ? await builder.build(build) : local;
-    if (facts === undefined) continue;
-    pins.set(image, pinnedByContent(image, facts.fingerprint));
+    const info = needsBuild && !options.isDryRun ? await builder.build(build) : local;
+    if (info === undefined) continue;
+    pins.set(image, pinnedByContent(image, info.fingerprint));
     if (options.isDryRun) continue;
-    const notices = await deliverImage(context, image, {
-      ...facts,
-      isBuilt: isDue || isUnnamed(manifest, build),
+    const notices = await uploadImage(context, image, {
+      ...info,
+      isBuilt: needsBuild || hasGeneratedName(manifest, build),
     });
     if (build.keys.platforms.length === 1) continue;
     for (const notice of notices) context.note(`warning: ${notice}\n`);
@@ -64,35 +64,35 @@ export async function withBuiltImages(
 /**
  * Decides whether to build. `local` is this host's image, unless the registry's takes precedence.
  */
-async function judge(
+async function decideBuild(
   context: DeployContext,
   { manifest, build }: { readonly manifest: Manifest; readonly build: BuildSpec },
   options: BuildOptions,
-): Promise<{ readonly local: LocalImageInfo | undefined; readonly isDue: boolean }> {
+): Promise<{ readonly local: LocalImageInfo | undefined; readonly needsBuild: boolean }> {
   const { client, signal } = context;
   const { image, keys } = build;
   const containers = manifest.services.flatMap(({ name: service, template }) =>
     containersOf(template).filter(({ name }) => (name || service) === build.service),
   );
-  const written = containers[0]?.template.pullPolicy;
-  const policy = neverPulls(written) ? written : (options.pull ?? written);
+  const declared = containers[0]?.template.pullPolicy;
+  const policy = neverPulls(declared) ? declared : (options.pull ?? declared);
   const found = await findLocalImage(context, image).catch((error: unknown) => {
     // No engine is required if nothing is built.
     if (options.build !== false && !options.isDryRun) throw error;
     return undefined;
   });
-  const local = found && isFor(keys.platforms, found) ? found : undefined;
-  if (options.build ?? policy === "build") return { local, isDue: true };
-  const mayPull = !neverPulls(policy) && !isUnnamed(manifest, build);
+  const local = found && matchesPlatform(keys.platforms, found) ? found : undefined;
+  if (options.build ?? policy === "build") return { local, needsBuild: true };
+  const mayPull = !neverPulls(policy) && !hasGeneratedName(manifest, build);
   if (mayPull && (local === undefined || refreshAfterMs(policy) !== undefined)) {
     const query = { image, namespace: manifest.namespace };
     const { isServed } = await client.call("isImageServed", { query, signal });
-    if (isServed) return { local: undefined, isDue: false };
+    if (isServed) return { local: undefined, needsBuild: false };
   }
-  return { local, isDue: local === undefined && options.build !== false };
+  return { local, needsBuild: local === undefined && options.build !== false };
 }
 
-function isFor(platforms: readonly string[], { platform }: LocalImageInfo): boolean {
+function matchesPlatform(platforms: readonly string[], { platform }: LocalImageInfo): boolean {
   return (
     platforms.length === 0 ||
     platforms.some((each) => !each.includes("/") || `${each}/`.startsWith(`${platform}/`))
@@ -103,12 +103,12 @@ function isFor(platforms: readonly string[], { platform }: LocalImageInfo): bool
  * Whether the image has a generated name. A registry's image of that name is unrelated to the
  * project.
  */
-function isUnnamed({ namespace }: Manifest, { service, image }: BuildSpec): boolean {
+function hasGeneratedName({ namespace }: Manifest, { service, image }: BuildSpec): boolean {
   return image === builtImageName(namespace, service);
 }
 
 function withPins(spec: ServiceSpec, pins: ReadonlyMap<string, string>): ServiceSpec {
-  const pinned = <Container extends { readonly image: string }>(container: Container) => ({
+  const pin = <Container extends { readonly image: string }>(container: Container) => ({
     ...container,
     image: pins.get(container.image) ?? container.image,
   });
@@ -116,14 +116,14 @@ function withPins(spec: ServiceSpec, pins: ReadonlyMap<string, string>): Service
   return {
     ...spec,
     template: {
-      ...pinned(spec.template),
-      ...(pod && { pod: { ...pod, others: pod.others.map(pinned) } }),
+      ...pin(spec.template),
+      ...(pod && { pod: { ...pod, others: pod.others.map(pin) } }),
     },
   };
 }
 
 /** Selects the builds of these services' images, and of the images that those are based on. */
-function buildsFor(
+function selectBuilds(
   builds: readonly BuildSpec[],
   chosen: readonly ServiceSpec[],
 ): readonly BuildSpec[] {
@@ -144,7 +144,7 @@ export async function rebuildImages(
   manifest: Manifest,
   { files, only }: Pick<BuildOptions, "files"> & { readonly only: readonly ServiceSpec[] },
 ): Promise<void> {
-  const builder = new Builder(context, manifest, files);
-  for (const build of buildsFor(manifest.builds ?? [], only))
+  const builder = new ImageBuilder(context, manifest, files);
+  for (const build of selectBuilds(manifest.builds ?? [], only))
     await builder.build(build, { isQuiet: true });
 }

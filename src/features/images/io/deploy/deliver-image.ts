@@ -7,13 +7,13 @@ import { codeOf } from "../../../../lib/index.ts";
 import { formatBytes } from "../../../../lib/units.ts";
 import { pinnedByContent, withoutPin } from "../../../../model/spec/index.ts";
 import { openFileStore } from "../../../../transport/blobs/io/file-store.ts";
-import { readArchive } from "../archive.ts";
+import { readImageArchive } from "../archive.ts";
 import { readDocker } from "./docker-command.ts";
 
-const progressEveryMs = 2_000;
+const progressIntervalMs = 2_000;
 
 /** Uploads a local image unless a node already has it. Returns warnings about its platform. */
-export async function deliverImage(
+export async function uploadImage(
   context: DeployContext,
   name: string,
   { id, fingerprint, platform, isBuilt }: LocalImageInfo & { readonly isBuilt: boolean },
@@ -35,31 +35,31 @@ export async function deliverImage(
 
 async function upload(context: DeployContext, image: string, id: string): Promise<void> {
   const { client, signal, now } = context;
-  const say = (text: string) => context.note(`${withoutPin(image)}: ${text}\n`);
-  say("packing for upload");
+  const report = (text: string) => context.note(`${withoutPin(image)}: ${text}\n`);
+  report("packing for upload");
   await using directory = await mkdtempDisposable(join(tmpdir(), "skein-image-"));
-  const pieces = await openFileStore(directory.path);
-  const parcel = await readDocker(context, ["image", "save", id], (archive) =>
-    readArchive(archive, pieces, { signal }),
+  const blobs = await openFileStore(directory.path);
+  const manifest = await readDocker(context, ["image", "save", id], (archive) =>
+    readImageArchive(archive, blobs, { signal }),
   );
   const load = async () =>
-    (await client.call("loadImage", { body: { image, parcel }, signal })).missing;
+    (await client.call("loadImage", { body: { image, parcel: manifest }, signal })).missing;
   const missing = await load();
   if (missing.length === 0) return;
   const total = formatBytes(missing.reduce((sum, { size }) => sum + size, 0));
   let sent = 0;
-  let saidAt = now();
-  async function* counting(digest: string) {
-    for await (const chunk of pieces.read(digest)) {
+  let reportedAt = now();
+  async function* readWithProgress(digest: string) {
+    for await (const chunk of blobs.read(digest)) {
       yield chunk;
       sent += chunk.byteLength;
-      if (now() - saidAt < progressEveryMs) continue;
-      saidAt = now();
-      say(`sent ${formatBytes(sent)} of ${total}`);
+      if (now() - reportedAt < progressIntervalMs) continue;
+      reportedAt = now();
+      report(`sent ${formatBytes(sent)} of ${total}`);
     }
   }
-  for (const piece of missing) await client.upload(piece, counting(piece.digest), { signal });
-  say(`sent ${total}`);
+  for (const blob of missing) await client.upload(blob, readWithProgress(blob.digest), { signal });
+  report(`sent ${total}`);
   if ((await load()).length === 0) return;
   throw new DeployError(
     "conflict",

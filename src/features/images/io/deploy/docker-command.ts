@@ -8,17 +8,17 @@ import { parseImageInspection } from "../../../../agent/runtime/io/inspection.ts
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import { codeOf } from "../../../../lib/index.ts";
 
-export type DockerCall = {
+export type DockerCommand = {
   readonly args: readonly string[];
   readonly input?: string | undefined;
   readonly variables?: Readonly<Record<string, string>>;
 };
 
-const toBeLetIn =
+const permissionHint =
   "\nImages are built with your local Docker. To get access, run this and log in again: sudo usermod -aG docker $(whoami)";
 
 /** Spawns `docker` with the user's own context, credentials and builders. */
-function start(context: DeployContext, { args, input, variables }: DockerCall) {
+function start(context: DeployContext, { args, input, variables }: DockerCommand) {
   const { workingDirectory: cwd, environment, signal } = context;
   const child = spawn("docker", args, { cwd, env: { ...environment, ...variables }, signal });
   // If it exits before reading its input, it reports the cause itself.
@@ -44,33 +44,34 @@ export async function readDocker<Result>(
 ): Promise<Result> {
   const { child, succeeded } = start(context, { args });
   const result = read(child.stdout);
-  const [isGood, complaint] = await Promise.all([
+  const [isSuccess, stderr] = await Promise.all([
     succeeded,
     text(child.stderr),
     result.catch(() => child.stdout.destroy()),
   ]);
-  if (isGood) return await result;
+  if (isSuccess) return await result;
   // A failure without stderr means that the reader failed first, so throw the reader's error.
-  if (complaint === "") await result;
+  if (stderr === "") await result;
   throw new DeployError(
     "failed",
-    `docker ${args.join(" ")}: ${complaint.trim()}${remedyFor(complaint)}`,
+    `docker ${args.join(" ")}: ${stderr.trim()}${dockerErrorHint(stderr)}`,
   );
 }
 
 /** Returns a hint to append to an error of `docker`, or "" if there is none. */
-export function remedyFor(complaint: string): string {
-  return /permission denied while trying to connect/i.test(complaint) ? toBeLetIn : "";
+export function dockerErrorHint(stderr: string): string {
+  return /permission denied while trying to connect/i.test(stderr) ? permissionHint : "";
 }
 
 /** Runs the command and returns whether it succeeded. All of its output goes to `onOutput`. */
 export async function runDocker(
   context: DeployContext,
-  call: DockerCall,
-  say: (text: string) => void,
+  command: DockerCommand,
+  onOutput: (text: string) => void,
 ): Promise<boolean> {
-  const { child, succeeded } = start(context, call);
-  for (const output of [child.stdout, child.stderr]) output.setEncoding("utf8").on("data", say);
+  const { child, succeeded } = start(context, command);
+  for (const output of [child.stdout, child.stderr])
+    output.setEncoding("utf8").on("data", onOutput);
   return await succeeded;
 }
 

@@ -10,7 +10,7 @@ import {
   serverAddressOf,
 } from "../../../../model/spec/images/registry-login.ts";
 
-type Here = Pick<DeployContext, "environment" | "workingDirectory" | "signal">;
+type Context = Pick<DeployContext, "environment" | "workingDirectory" | "signal">;
 
 /** A helper may prompt the user to unlock a keyring. */
 const helperTimeoutMs = 60_000;
@@ -22,60 +22,62 @@ type Fields = Readonly<Record<string, unknown>>;
  * helper, else config.json. Errors quote neither the file nor a helper's output, which may hold a
  * password.
  */
-export async function dockerLoginFor(
-  here: Here,
+export async function findDockerLogin(
+  context: Context,
   registry: string,
 ): Promise<RegistryLogin | undefined> {
-  const config = await readConfig(here);
-  const [auths, helpers] = [fieldsOf(config["auths"]), fieldsOf(config["credHelpers"])];
-  const usual = serverAddressOf(registry);
-  const keyIn = (map: object) =>
-    Object.hasOwn(map, usual)
-      ? usual
-      : (Object.keys(map).find((key) => registryAt(key) === registry) ?? usual);
-  const address = keyIn(auths);
-  const helper = helpers[keyIn(helpers)] ?? config["credsStore"];
-  return isText(helper)
-    ? await askHelper(here, helper, address)
-    : loginOfEntry(fieldsOf(auths[address]));
+  const config = await readConfig(context);
+  const [auths, helpers] = [asRecord(config["auths"]), asRecord(config["credHelpers"])];
+  const defaultKey = serverAddressOf(registry);
+  const findKey = (map: object) =>
+    Object.hasOwn(map, defaultKey)
+      ? defaultKey
+      : (Object.keys(map).find((key) => registryAt(key) === registry) ?? defaultKey);
+  const address = findKey(auths);
+  const helper = helpers[findKey(helpers)] ?? config["credsStore"];
+  return isNonEmptyString(helper)
+    ? await runHelper(context, helper, address)
+    : parseAuthEntry(asRecord(auths[address]));
 }
 
-async function readConfig({ environment, workingDirectory }: Here): Promise<Fields> {
+async function readConfig({ environment, workingDirectory }: Context): Promise<Fields> {
   const { DOCKER_CONFIG, HOME } = environment;
   const folder = DOCKER_CONFIG || (HOME && join(HOME, ".docker"));
   if (!folder) return {};
   const file = resolve(workingDirectory, folder, "config.json");
   try {
-    return fieldsOf(JSON.parse((await readFile(file, "utf8")).trim() || "{}"));
+    return asRecord(JSON.parse((await readFile(file, "utf8")).trim() || "{}"));
   } catch (error) {
     if (codeOf(error) === "ENOENT") return {};
     throw new DeployError("usage", `Cannot read ${file} (${codeOf(error) ?? "invalid JSON"}).`);
   }
 }
 
-function loginOfEntry({
+function parseAuthEntry({
   auth,
   identitytoken,
   username,
   password,
 }: Fields): RegistryLogin | undefined {
-  if (isText(identitytoken)) return { identitytoken };
-  if (!isText(auth))
-    return isText(username) && isText(password) ? { username, password } : undefined;
+  if (isNonEmptyString(identitytoken)) return { identitytoken };
+  if (!isNonEmptyString(auth))
+    return isNonEmptyString(username) && isNonEmptyString(password)
+      ? { username, password }
+      : undefined;
   const [name, ...rest] = Buffer.from(auth, "base64").toString().split(":");
-  return loginOfEntry({ username: name, password: rest.join(":") });
+  return parseAuthEntry({ username: name, password: rest.join(":") });
 }
 
-async function askHelper(
-  { environment: env, signal }: Here,
+async function runHelper(
+  { environment: env, signal }: Context,
   helper: string,
   address: string,
 ): Promise<RegistryLogin | undefined> {
   const program = `docker-credential-${helper}`;
   const { execFile } = await import("node:child_process");
   const ended = Promise.withResolvers<{ readonly error: unknown; readonly output: string }>();
-  const how = { env, signal, timeout: helperTimeoutMs, killSignal: "SIGKILL" } as const;
-  const { stdin } = execFile(program, ["get"], how, (error, output) =>
+  const options = { env, signal, timeout: helperTimeoutMs, killSignal: "SIGKILL" } as const;
+  const { stdin } = execFile(program, ["get"], options, (error, output) =>
     ended.resolve({ error, output }),
   );
   // A helper may exit without reading its input.
@@ -89,8 +91,8 @@ async function askHelper(
     );
   if (output.startsWith("credentials not found")) return undefined;
   try {
-    const { Username: username, Secret: secret } = fieldsOf(JSON.parse(output));
-    return loginOfEntry(
+    const { Username: username, Secret: secret } = asRecord(JSON.parse(output));
+    return parseAuthEntry(
       username === "<token>" ? { identitytoken: secret } : { username, password: secret },
     );
   } catch {
@@ -102,10 +104,10 @@ async function askHelper(
 }
 
 /** Used instead of zod, which every `skein up` would have to load before its first request. */
-function fieldsOf(value: unknown): Fields {
+function asRecord(value: unknown): Fields {
   return typeof value === "object" ? { ...value } : {};
 }
 
-function isText(value: unknown): value is string {
+function isNonEmptyString(value: unknown): value is string {
   return typeof value === "string" && value !== "";
 }

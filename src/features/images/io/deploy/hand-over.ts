@@ -8,14 +8,14 @@ import {
   type Manifest,
   neverPulls,
 } from "../../../../model/spec/index.ts";
-import { dockerLoginFor } from "./docker-logins.ts";
+import { findDockerLogin } from "./docker-logins.ts";
 import { storeLogin } from "./store-login.ts";
 
 /**
  * Stores the user's credentials in the cluster, only for the registries that these services pull
  * from. Failures are warnings, since the images may be public.
  */
-export async function handOverLogins(
+export async function uploadRegistryLogins(
   context: DeployContext,
   { namespace, services }: Pick<Manifest, "namespace" | "services">,
 ): Promise<void> {
@@ -25,7 +25,7 @@ export async function handOverLogins(
     .filter((image) => !image.startsWith("/") && fingerprintIn(image) === undefined);
   for (const registry of new Set(pulled.map(registryOf))) {
     try {
-      const login = await dockerLoginFor(context, registry);
+      const login = await findDockerLogin(context, registry);
       if (login === undefined) continue;
       const { isNew } = await storeLogin(context, loginName(registry, namespace), login, {
         goesWithUsers: true,

@@ -9,12 +9,12 @@ export async function storeLogin(
   { client, signal }: DeployContext,
   name: string,
   login: RegistryLogin,
-  how: { readonly goesWithUsers?: true } = {},
+  options: { readonly goesWithUsers?: true } = {},
 ) {
   const data = Buffer.from(JSON.stringify(login)).toString("base64");
   return await client.call("putValue", {
     params: { kind: "login", name },
-    body: { data, ...how },
+    body: { data, ...options },
     signal,
   });
 }

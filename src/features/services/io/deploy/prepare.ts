@@ -6,7 +6,7 @@ import type { Manifest, ServiceSpec } from "../../../../model/spec/index.ts";
 import type { FileSyncOptions } from "../../../file-sync/io/deploy/options.ts";
 import { resolvePwdMounts, syncManifestFiles } from "../../../file-sync/io/deploy/step.ts";
 import type { BuildOptions } from "../../../images/io/deploy/built-images.ts";
-import { handOverLogins } from "../../../images/io/deploy/hand-over.ts";
+import { uploadRegistryLogins } from "../../../images/io/deploy/hand-over.ts";
 import { storeValues, type ValueOptions } from "../../../secrets/io/deploy/store-values.ts";
 import type { TakeoverOptions } from "../../../takeover/io/deploy/step.ts";
 import { fittedToDaemon } from "./first-daemons.ts";
@@ -75,7 +75,7 @@ async function uploadDependencies(
     { ...synced, services },
     { ...options, beforeStoring },
   );
-  if (registryAuth && !isDryRun) await handOverLogins(context, manifest);
+  if (registryAuth && !isDryRun) await uploadRegistryLogins(context, manifest);
   return await fittedToDaemon(context, manifest.services);
 }
 
