@@ -29,12 +29,12 @@ type Deps = Pick<NodeContext, "state"> & {
    * Merges the lines of the selected tasks in arrival order. With `follow`, new tasks are included.
    */
   logs(
-    isWanted: (task: Task, state: ClusterState) => boolean,
+    isSelected: (task: Task, state: ClusterState) => boolean,
     options: LogOptions,
   ): AsyncIterable<LogEntry>;
 };
 
-type Named = { readonly service: ServiceKey; readonly task: string | undefined };
+type LogTarget = { readonly service: ServiceKey; readonly task: string | undefined };
 
 export const logHandlers: Handlers<"logs", Deps> = {
   logs: {
@@ -51,9 +51,9 @@ export const logHandlers: Handlers<"logs", Deps> = {
     handle: ({ query, within, signal }, deps) => {
       const { namespace, object, follow, tail, since, until, match, container } = query;
       const state = deps.state.get();
-      const named = splitCommaList(object).map(namedBy);
+      const named = splitCommaList(object).map(parseTarget);
       for (const each of named) {
-        checkThere(state, each);
+        checkExists(state, each);
         checkContainer(state, each.service, container);
       }
       const namespaces = namespace === undefined ? within : [namespace];
@@ -63,7 +63,7 @@ export const logHandlers: Handlers<"logs", Deps> = {
         (task, now) =>
           named.length === 0
             ? isInNamespace(task)
-            : named.some((each) => isNamedBy(each, task, now)),
+            : named.some((each) => matchesTarget(each, task, now)),
         {
           follow: follow === "true" && until === undefined,
           tail,
@@ -79,25 +79,30 @@ export const logHandlers: Handlers<"logs", Deps> = {
 };
 
 /** Parses `shop/web` or `shop/web/2`. Names may contain dots, but no slashes. */
-function namedBy(text: string): Named {
+function parseTarget(text: string): LogTarget {
   const [namespace = "", name = "", task] = text.split("/");
   return { service: serviceKey(namespace, name), task };
 }
 
-function isNamedBy({ service, task: wanted }: Named, task: Task, state: ClusterState): boolean {
+function matchesTarget(
+  { service, task: requested }: LogTarget,
+  task: Task,
+  state: ClusterState,
+): boolean {
   if (task.service !== service) return false;
-  if (wanted === undefined || wanted === task.id || wanted === String(task.slot)) return true;
-  return taskName(state, task) === `${splitServiceKey(service).name}.${wanted}`;
+  if (requested === undefined || requested === task.id || requested === String(task.slot))
+    return true;
+  return taskName(state, task) === `${splitServiceKey(service).name}.${requested}`;
 }
 
-function checkThere(state: ClusterState, named: Named): void {
+function checkExists(state: ClusterState, named: LogTarget): void {
   const { service, task } = named;
   const tasks = tasksOf(state, service);
   // The tasks of a service that is being removed still have logs.
   if (tasks.length === 0 && !state.services.has(service)) {
     throw new ApiError("not_found", `Service ${service} not found. See: skein ls`);
   }
-  if (task !== undefined && !tasks.some((each) => isNamedBy(named, each, state))) {
+  if (task !== undefined && !tasks.some((each) => matchesTarget(named, each, state))) {
     throw new ApiError("not_found", `Task ${service}.${task} not found. See: skein ps`);
   }
 }

@@ -19,23 +19,23 @@ export function isSearch({ match, untilMs }: Search): boolean {
 export async function* searchLog(read: Read, search: Search): AsyncIterable<LogLine> {
   const { follow, tail, match = "", untilMs = Number.POSITIVE_INFINITY } = search;
   const matches = lineMatcher(match);
-  async function* found(options: { readonly follow: boolean }): AsyncIterable<LogLine> {
+  async function* readMatches(options: { readonly follow: boolean }): AsyncIterable<LogLine> {
     for await (const line of read(options)) {
       if (line.timeMs <= untilMs && matches(line.text)) yield line;
     }
   }
-  if (tail === undefined) return yield* found({ follow });
-  const { count, lastLeftOut } = await survey(found({ follow: false }), tail);
-  let wanted = follow ? Number.POSITIVE_INFINITY : Math.min(count, tail);
-  if (wanted === 0) return;
-  const placeOf = places();
-  let leftOut = lastLeftOut;
-  for await (const line of found({ follow })) {
-    if (leftOut !== undefined && !isAfter(placeOf(line), leftOut)) continue;
-    leftOut = undefined;
+  if (tail === undefined) return yield* readMatches({ follow });
+  const { count, lastLeftOut } = await findTailStart(readMatches({ follow: false }), tail);
+  let remaining = follow ? Number.POSITIVE_INFINITY : Math.min(count, tail);
+  if (remaining === 0) return;
+  const nextPosition = trackPositions();
+  let skipThrough = lastLeftOut;
+  for await (const line of readMatches({ follow })) {
+    if (skipThrough !== undefined && !isAfter(nextPosition(line), skipThrough)) continue;
+    skipThrough = undefined;
     yield line;
-    wanted -= 1;
-    if (wanted === 0) return;
+    remaining -= 1;
+    if (remaining === 0) return;
   }
 }
 
@@ -43,31 +43,31 @@ export async function* searchLog(read: Read, search: Search): AsyncIterable<LogL
  * A position that survives log rotation: a timestamp, and the ordinal among the lines that share
  * it.
  */
-type Place = { readonly timeMs: number; readonly nth: number };
+type Position = { readonly timeMs: number; readonly nth: number };
 
 /**
  * Assigns positions to successive lines. A line with an earlier timestamp counts under the previous
  * one.
  */
-function places(): (line: LogLine) => Place {
-  let last: Place = { timeMs: Number.NEGATIVE_INFINITY, nth: 0 };
+function trackPositions(): (line: LogLine) => Position {
+  let last: Position = { timeMs: Number.NEGATIVE_INFINITY, nth: 0 };
   return ({ timeMs }) => {
     last = timeMs > last.timeMs ? { timeMs, nth: 0 } : { ...last, nth: last.nth + 1 };
     return last;
   };
 }
 
-function isAfter(a: Place, b: Place): boolean {
+function isAfter(a: Position, b: Position): boolean {
   return a.timeMs === b.timeMs ? a.nth > b.nth : a.timeMs > b.timeMs;
 }
 
 /** Counts the lines, and finds the position just before the last `tail`. */
-async function survey(lines: AsyncIterable<LogLine>, tail: number) {
-  const placeOf = places();
-  const ring: Place[] = [];
+async function findTailStart(lines: AsyncIterable<LogLine>, tail: number) {
+  const nextPosition = trackPositions();
+  const ring: Position[] = [];
   let count = 0;
   for await (const line of lines) {
-    ring[count % (tail + 1)] = placeOf(line);
+    ring[count % (tail + 1)] = nextPosition(line);
     count += 1;
   }
   return { count, lastLeftOut: count > tail ? ring[count % (tail + 1)] : undefined };

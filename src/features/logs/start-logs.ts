@@ -9,7 +9,7 @@ export function startLogs(context: NodeContext) {
   return {
     handlers: bindHandlers(logHandlers, {
       state: context.state,
-      logs: (isWanted, options) => taskLogs.of(isWanted, options),
+      logs: (isSelected, options) => taskLogs.read(isSelected, options),
     }),
   };
 }

@@ -81,27 +81,27 @@ const reopenMaxMs = 2_000;
 /** Reads the logs of tasks on any node. */
 export class TaskLogs {
   readonly #options: TaskLogsOptions;
-  readonly #read: StreamClient<LogRequest, LogFrame>;
-  readonly #search: StreamClient<LogRequest, LogFrame>;
+  readonly #callRead: StreamClient<LogRequest, LogFrame>;
+  readonly #callSearch: StreamClient<LogRequest, LogFrame>;
 
   constructor(options: TaskLogsOptions) {
     this.#options = options;
-    this.#read = serveStream(options, logsProtocol, this.#serve.bind(this));
-    this.#search = serveStream(options, logSearchProtocol, this.#serve.bind(this));
+    this.#callRead = serveStream(options, logsProtocol, this.#serve.bind(this));
+    this.#callSearch = serveStream(options, logSearchProtocol, this.#serve.bind(this));
   }
 
   /**
    * Merges the lines of the selected tasks in arrival order. With `follow`, new tasks are included.
    */
-  of(
-    isWanted: (task: Task, state: ClusterState) => boolean,
+  read(
+    isSelected: (task: Task, state: ClusterState) => boolean,
     options: LogOptions,
   ): AsyncIterable<LogEntry> {
     const { state } = this.#options;
     const known = state.get().tasks;
     const selectTasks = () => {
       const now = state.get();
-      return [...now.tasks.values()].filter((task) => isWanted(task, now));
+      return [...now.tasks.values()].filter((task) => isSelected(task, now));
     };
     // The runs of a job share task names, so they are read one after another.
     const sourceOf = ({ id, service, slot, run }: Task) =>
@@ -109,32 +109,32 @@ export class TaskLogs {
     return mergeStreams<readonly Task[], LogEntry>({
       sources: () => Map.groupBy(selectTasks(), sourceOf),
       changed: options.follow ? state : undefined,
-      open: (tasks) => this.#inTurn(tasks, known, options),
+      open: (tasks) => this.#readSequentially(tasks, known, options),
       signal: options.signal,
     });
   }
 
-  async *#inTurn(
+  async *#readSequentially(
     tasks: readonly Task[],
     known: ClusterState["tasks"],
     options: LogOptions,
   ): AsyncIterable<LogEntry> {
     for (const task of tasks.toSorted((a, b) => a.createdAtMs - b.createdAtMs)) {
       // `tail` does not apply to a task that was created after the request.
-      yield* this.#ofTask(task, known.has(task.id) ? options : { ...options, tail: undefined });
+      yield* this.#readTask(task, known.has(task.id) ? options : { ...options, tail: undefined });
     }
   }
 
   /** With `follow`, continues in the task's next container and after a node outage. */
-  async *#ofTask(task: Task, options: LogOptions): AsyncIterable<LogEntry> {
+  async *#readTask(task: Task, options: LogOptions): AsyncIterable<LogEntry> {
     const { state, clock, logger } = this.#options;
     const { follow, signal } = options;
     const { namespace } = splitServiceKey(task.service);
     const openedMs = clock.now();
     let lastMs: number | undefined;
-    let wanted = options;
+    let requested = options;
     let isMissing = false;
-    const entryOf = (
+    const toEntry = (
       timeMs: number,
       rest: Pick<LogEntry, "stream" | "text" | "reason">,
     ): LogEntry => ({
@@ -145,39 +145,39 @@ export class TaskLogs {
       node: nodeName(state.get(), task.nodeId),
       ...rest,
     });
-    for (let pauses = 0; ; pauses += 1) {
+    for (let retries = 0; ; retries += 1) {
       const seenMs = lastMs;
       try {
-        for await (const { timeMs, stream, text } of this.#once(task, wanted)) {
+        for await (const { timeMs, stream, text } of this.#readOnce(task, requested)) {
           if (seenMs !== undefined && timeMs <= seenMs) continue;
           lastMs = timeMs;
-          pauses = 0;
-          yield entryOf(timeMs, { stream, text });
+          retries = 0;
+          yield toEntry(timeMs, { stream, text });
         }
         isMissing = false;
       } catch (error) {
         if (signal.aborted) return;
         // An unreachable node must not end the streams of the others.
         logger.debug({ taskId: task.id, error: messageOf(error) }, "log stream ended");
-        if (!isMissing) yield entryOf(clock.now(), describeGap(error));
+        if (!isMissing) yield toEntry(clock.now(), describeGap(error));
         isMissing = true;
       }
       if (!follow || signal.aborted) return;
       if (state.get().tasks.get(task.id)?.desired !== "running") return;
       const pastMs = options.tail === undefined ? options.sinceMs : openedMs;
-      wanted = { ...options, tail: undefined, sinceMs: lastMs ?? pastMs };
-      const pauseMs = backoffMs(pauses, { initialMs: reopenMinMs, maxMs: reopenMaxMs });
+      requested = { ...options, tail: undefined, sinceMs: lastMs ?? pastMs };
+      const pauseMs = backoffMs(retries, { initialMs: reopenMinMs, maxMs: reopenMaxMs });
       await clock.sleep(pauseMs, { signal }).catch(() => undefined);
     }
   }
 
   /** Reads the task's current container. */
-  async *#once(task: Task, options: LogOptions): AsyncIterable<LogLine> {
-    const read = (wanted: LogOptions) =>
-      linesOf(this.#read(task.nodeId, toRequest(task, wanted), wanted));
+  async *#readOnce(task: Task, options: LogOptions): AsyncIterable<LogLine> {
+    const read = (requested: LogOptions) =>
+      unwrapFrames(this.#callRead(task.nodeId, toRequest(task, requested), requested));
     if (!isSearch(options)) return yield* read(options);
     try {
-      yield* linesOf(this.#search(task.nodeId, toRequest(task, options), options));
+      yield* unwrapFrames(this.#callSearch(task.nodeId, toRequest(task, options), options));
     } catch (error) {
       if (!(error instanceof NotServedError)) throw error;
       // A node that is too old to search sends all lines, which are filtered here.
@@ -188,7 +188,7 @@ export class TaskLogs {
 
   async *#serve(request: LogRequest, { signal }: CallContext): AsyncIterable<LogFrame> {
     try {
-      yield* this.#local(request.taskId, { ...request, signal });
+      yield* this.#readLocal(request.taskId, { ...request, signal });
     } catch (error) {
       // A container that was removed meanwhile has no more lines.
       if (codeOf(error) === "not_found") return;
@@ -196,11 +196,11 @@ export class TaskLogs {
     }
   }
 
-  async *#local(id: TaskId, options: LogOptions): AsyncIterable<LogLine> {
+  async *#readLocal(id: TaskId, options: LogOptions): AsyncIterable<LogLine> {
     const { runtime } = this.#options;
     const { follow, tail, sinceMs = 0, signal } = options;
     const all = await runtime.list({ signal });
-    const container = this.#choose(
+    const container = this.#pickContainer(
       all.filter((each) => each.taskId === id),
       id,
       options.container,
@@ -215,7 +215,7 @@ export class TaskLogs {
   }
 
   /** Picks the newest container with this name, by default the main one. */
-  #choose(
+  #pickContainer(
     containers: readonly Container[],
     id: TaskId,
     name: string | undefined,
@@ -223,15 +223,17 @@ export class TaskLogs {
     const state = this.#options.state.get();
     const task = state.tasks.get(id);
     const template = task === undefined ? undefined : templateOf(state, task);
-    const wanted = name ?? template?.pod?.main;
+    const requested = name ?? template?.pod?.main;
     const startsOf = ({ labels }: Container) => Number(labels[containerLabels.restarts] ?? 0);
     return containers
-      .filter(({ labels }) => wanted === undefined || labels[containerLabels.container] === wanted)
+      .filter(
+        ({ labels }) => requested === undefined || labels[containerLabels.container] === requested,
+      )
       .toSorted((a, b) => startsOf(b) - startsOf(a))[0];
   }
 }
 
-async function* linesOf(frames: AsyncIterable<LogFrame>): AsyncIterable<LogLine> {
+async function* unwrapFrames(frames: AsyncIterable<LogFrame>): AsyncIterable<LogLine> {
   for await (const frame of frames) {
     if ("failure" in frame) throw new UnreadableLogError(frame.failure);
     yield frame;

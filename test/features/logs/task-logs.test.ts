@@ -53,7 +53,7 @@ t.test("follow yields the tail, then every new line", async (t) => {
   setTasks(first);
   const ending = new AbortController();
   const { signal } = ending;
-  const lines = logs.of(() => true, { follow: true, tail: 1, signal })[Symbol.asyncIterator]();
+  const lines = logs.read(() => true, { follow: true, tail: 1, signal })[Symbol.asyncIterator]();
   t.strictSame(await textsOf(lines, 1), ["three"]);
 
   machine.crash(await run(second.id, 0, "starting", "no database"), 7);
@@ -72,7 +72,7 @@ t.test("the runs of a job are read in order", async (t) => {
   for (const { id } of runs) await run(id, 0, `${id} begins`, `${id} ends`);
   setTasks(...runs);
   const { signal } = new AbortController();
-  const lines = logs.of(() => true, { follow: false, signal })[Symbol.asyncIterator]();
+  const lines = logs.read(() => true, { follow: false, signal })[Symbol.asyncIterator]();
   t.strictSame(await textsOf(lines, 5), ["t1 begins", "t1 ends", "t2 begins", "t2 ends"]);
 });
 
@@ -90,12 +90,12 @@ t.test("an unreachable node is reported once while following", async (t) => {
   await run(here.id, 0, "one");
   setTasks(here, there);
   const { signal } = new AbortController();
-  const entries = await Array.fromAsync(logs.of(() => true, { follow: false, signal }));
+  const entries = await Array.fromAsync(logs.read(() => true, { follow: false, signal }));
   const seen = entries.map(({ task, stream }) => `${task} ${stream}`).sort();
   t.strictSame(seen, ["web.1 stdout", "web.2 missing"]);
 
   const options = { follow: true, tail: 0, signal: ending.signal };
-  const lines = logs.of(({ id }) => id === there.id, options)[Symbol.asyncIterator]();
+  const lines = logs.read(({ id }) => id === there.id, options)[Symbol.asyncIterator]();
   t.match(await lines.next(), { value: { stream: "missing" } });
   t.match(await lines.next(), { done: true }, "retries add no entry");
   t.equal(failures, 4);
@@ -107,7 +107,7 @@ t.test("with tail 0, a quiet task's next container is read in full", async (t) =
   setTasks(task());
   const ending = new AbortController();
   const { signal } = ending;
-  const lines = logs.of(() => true, { follow: true, tail: 0, signal })[Symbol.asyncIterator]();
+  const lines = logs.read(() => true, { follow: true, tail: 0, signal })[Symbol.asyncIterator]();
   const next = textsOf(lines, 2);
   // Wait until the log is being followed.
   while (machine.find(containerId)?.waiters.size === 0) {
@@ -131,7 +131,7 @@ t.test("each node searches its own logs, and tail counts the matches", async (t)
   const ending = new AbortController();
   const { signal } = ending;
   const found = async (search: { match?: string; tail?: number; untilMs?: number }) => {
-    const entries = asked.logs.of(() => true, { follow: false, signal, ...search });
+    const entries = asked.logs.read(() => true, { follow: false, signal, ...search });
     return (await Array.fromAsync(entries)).map(({ text }) => text);
   };
   t.strictSame(await found({ match: "error" }), ["Error one", "an ERROR two", "error.*three"]);
@@ -140,7 +140,7 @@ t.test("each node searches its own logs, and tail counts the matches", async (t)
   t.strictSame(await found({ untilMs: 1 }), []);
 
   const following = { follow: true, match: "error", tail: 1, signal };
-  const lines = asked.logs.of(() => true, following)[Symbol.asyncIterator]();
+  const lines = asked.logs.read(() => true, following)[Symbol.asyncIterator]();
   t.strictSame(await textsOf(lines, 1), ["error.*three"]);
   for (const line of ["fine", "error four"]) other.machine.print(containerId, "stderr", line);
   t.strictSame(await textsOf(lines, 1), ["error four"]);
@@ -162,7 +162,7 @@ t.test("the logs of a node that is too old to search are filtered locally", asyn
   });
   setTasks(task({ nodeId: nodeId("n2") }));
   const search = { follow: false, match: "ERROR", untilMs: 2, tail: 1, signal };
-  t.match(await Array.fromAsync(logs.of(() => true, search)), {
+  t.match(await Array.fromAsync(logs.read(() => true, search)), {
     length: 1,
     0: { text: "an ERROR two" },
   });
@@ -180,7 +180,7 @@ t.test("a read that fails on another node is reported after its lines", async (t
     throw new Error("It broke off.");
   };
   const { signal } = new AbortController();
-  const entries = await Array.fromAsync(asked.logs.of(() => true, { follow: false, signal }));
+  const entries = await Array.fromAsync(asked.logs.read(() => true, { follow: false, signal }));
   t.strictSame(
     entries.map(({ text, reason }) => [text, reason]),
     [
