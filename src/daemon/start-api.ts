@@ -7,7 +7,7 @@ import type { EventRecorder } from "../features/events/io/event-recorder.ts";
 import { startEventQueries } from "../features/events/io/start-event-queries.ts";
 import { startExec } from "../features/exec/io/start-exec.ts";
 import { startLogs } from "../features/logs/start-logs.ts";
-import { startMetrics } from "../features/metrics/io/start-metrics.ts";
+import { startPrometheus } from "../features/metrics/io/start-metrics.ts";
 import { startNodes } from "../features/nodes/io/start-nodes.ts";
 import { startIntents } from "../features/offline-queue/io/start-intents.ts";
 import { startServices } from "../features/services/io/start-services.ts";
@@ -45,7 +45,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     backend: { ...eventQueries.history, facts, intents: queue },
     warnings: () => [...started.warnings(), ...queue.losses()],
   });
-  const metrics = startMetrics(context, { facts, figures: collectors });
+  const metrics = startPrometheus(context, { facts, sampling: collectors });
   const { handlers } = combineFeatures([
     started,
     eventQueries,

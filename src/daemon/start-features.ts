@@ -8,7 +8,7 @@ import { startFileSync } from "../features/file-sync/io/start-deliveries.ts";
 import { startFirewall } from "../features/firewall/io/start-firewall.ts";
 import { startImages } from "../features/images/io/start-images.ts";
 import { startRegistries } from "../features/images/io/start-registries.ts";
-import { startFigures } from "../features/metrics/io/start-figures.ts";
+import { startMetricsSampling } from "../features/metrics/io/start-figures.ts";
 import { fillIn, reserveHttpPort } from "../features/prestart/io/built-in-hooks.ts";
 import { findVolumeSources } from "../features/prestart/io/volumes-from.ts";
 import { startValues } from "../features/secrets/io/start-values.ts";
@@ -41,7 +41,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     onIncident: (incident) => recordIncident(context, events, incident),
   });
   const { statuses, hasListed } = agent;
-  const metrics = startFigures(context, agent);
+  const metrics = startMetricsSampling(context, agent);
   const explainScaling = startScaling(context, { events, meter: metrics.taskMeter, statuses });
   recordObservations(context, events, { statuses, explanations });
   const upgrades = startUpgrades(context, {
@@ -55,7 +55,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     routes,
     pending,
     ensureImage: images.ensure,
-    meter: metrics.machineMeter,
+    meter: metrics.hostMeter,
     volumes: volumes.probes,
     eventsHead: events.journal.head,
     upgrade: upgrades.news,

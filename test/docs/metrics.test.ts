@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import t from "tap";
 import { parse } from "yaml";
-import { durations } from "../../src/features/metrics/io/exposition.ts";
-import { families } from "../../src/features/metrics/io/families.ts";
+import { requestDurationHistogram } from "../../src/features/metrics/io/exposition.ts";
+import { metricFamilies } from "../../src/features/metrics/io/families.ts";
 
 const page = new URL("../../docs/reference/metrics.md", import.meta.url);
 const alerts = new URL("../../deploy/prometheus/alerts.yaml", import.meta.url);
@@ -15,13 +15,19 @@ type Rule = {
 };
 
 function metricsPage(): string {
-  const buckets = durations.boundsMs.map((ms) => ms / 1_000).join(", ");
-  const histogram = { ...durations, help: `${durations.help} Buckets: ${buckets}.` };
-  const after = families.findLastIndex(({ name }) => name.startsWith("skein_http_")) + 1;
-  const rows = [...families.slice(0, after), histogram, ...families.slice(after)].map((each) => {
-    const type = each === histogram ? "histogram" : /_total$/.test(each.name) ? "counter" : "gauge";
-    return `| \`${each.name}\` | ${type} | ${each.labelNames.join(", ")} | ${each.help} |`;
-  });
+  const buckets = requestDurationHistogram.boundsMs.map((ms) => ms / 1_000).join(", ");
+  const histogram = {
+    ...requestDurationHistogram,
+    help: `${requestDurationHistogram.help} Buckets: ${buckets}.`,
+  };
+  const after = metricFamilies.findLastIndex(({ name }) => name.startsWith("skein_http_")) + 1;
+  const rows = [...metricFamilies.slice(0, after), histogram, ...metricFamilies.slice(after)].map(
+    (each) => {
+      const type =
+        each === histogram ? "histogram" : /_total$/.test(each.name) ? "counter" : "gauge";
+      return `| \`${each.name}\` | ${type} | ${each.labelNames.join(", ")} | ${each.help} |`;
+    },
+  );
   const { groups } = parse(readFileSync(alerts, "utf8")) as { groups: { rules: Rule[] }[] };
   const rules = groups
     .flatMap((group) => group.rules)

@@ -17,7 +17,7 @@ import { syncStateProtocol } from "../../src/features/file-sync/io/inheritance.t
 import { imagesProtocol } from "../../src/features/images/io/image-peers.ts";
 import { registryPinProtocol } from "../../src/features/images/io/start-registries.ts";
 import { logSearchProtocol, logsProtocol } from "../../src/features/logs/task-logs.ts";
-import { readPresent } from "../../src/features/metrics/io/shares.ts";
+import { parseCurrentSample } from "../../src/features/metrics/io/shares.ts";
 import { usageProtocol } from "../../src/features/metrics/io/usage-protocol.ts";
 import { valueKeyProtocol } from "../../src/features/secrets/io/key-desk.ts";
 import { upgradeProtocol } from "../../src/features/upgrade/io/start-upgrades.ts";
@@ -77,7 +77,9 @@ for (const [id, samples] of Object.entries(released)) {
 
 t.test("the usage rows of release 0.2 are decoded", async (t) => {
   const responses = released[usageProtocol.id]?.response ?? [];
-  const tasks = responses.map((bytes) => readPresent(decodeMessage(z.unknown(), bytes)).tasks.size);
+  const tasks = responses.map(
+    (bytes) => parseCurrentSample(decodeMessage(z.unknown(), bytes)).tasks.size,
+  );
   t.strictSame(tasks, [1]);
 });
 

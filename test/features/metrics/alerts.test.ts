@@ -3,8 +3,8 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { parse } from "yaml";
-import { durations } from "../../../src/features/metrics/io/exposition.ts";
-import { families } from "../../../src/features/metrics/io/families.ts";
+import { requestDurationHistogram } from "../../../src/features/metrics/io/exposition.ts";
+import { metricFamilies } from "../../../src/features/metrics/io/families.ts";
 import { notFull } from "../../tier.ts";
 
 const file = join(import.meta.dirname, "../../../deploy/prometheus/alerts.yaml");
@@ -114,7 +114,10 @@ t.test(
 );
 
 t.test("Prometheus alerts use only metrics that the daemon exports", async (t) => {
-  const known = [...families.map(({ name }) => name), `${durations.name}_bucket`];
+  const known = [
+    ...metricFamilies.map(({ name }) => name),
+    `${requestDurationHistogram.name}_bucket`,
+  ];
   const named = rules.flatMap(({ expr }) => expr.match(/\bskein_\w+/g) ?? []);
   t.strictSame(
     named.filter((name) => !known.includes(name)),

@@ -1,9 +1,9 @@
 import type { Test } from "tap";
-import { figureQueries } from "../../../src/features/metrics/io/figure-queries.ts";
-import { Gatherer } from "../../../src/features/metrics/io/gatherer.ts";
-import { Recorder } from "../../../src/features/metrics/io/recorder.ts";
-import { answer } from "../../../src/features/metrics/io/shares.ts";
-import { TrafficLedger } from "../../../src/features/metrics/io/traffic-ledger.ts";
+import { createMetricQueries } from "../../../src/features/metrics/io/figure-queries.ts";
+import { MetricsCollector } from "../../../src/features/metrics/io/gatherer.ts";
+import { MetricsRecorder } from "../../../src/features/metrics/io/recorder.ts";
+import { encodeUsageResponse } from "../../../src/features/metrics/io/shares.ts";
+import { TrafficAccumulator } from "../../../src/features/metrics/io/traffic-ledger.ts";
 import type { UsageRequest } from "../../../src/features/metrics/io/usage-protocol.ts";
 import {
   Cell,
@@ -28,8 +28,8 @@ type Running = { readonly id: TaskId; readonly cpuMillis: number; readonly since
 /** One node with a real recorder, and a fake kernel and proxy. */
 class Machine {
   readonly tally = new Tally();
-  readonly recorder: Recorder;
-  readonly traffic: TrafficLedger;
+  readonly recorder: MetricsRecorder;
+  readonly traffic: TrafficAccumulator;
   running: Running[] = [];
   /** How its daemon responds to requests. */
   answers: "normally" | "never" | "unsupported" = "normally";
@@ -63,8 +63,8 @@ class Machine {
       takenAtMs += spanMs;
       return { spanMs, routes: row ? [{ service: web, name: "shop.test/", row }] : [] };
     };
-    this.traffic = new TrafficLedger({ proxy: { takeTraffic }, exists: () => true, clock });
-    this.recorder = new Recorder({
+    this.traffic = new TrafficAccumulator({ proxy: { takeTraffic }, exists: () => true, clock });
+    this.recorder = new MetricsRecorder({
       ...{ state, tasks, clock, logger: silentLogger },
       traffic: this.traffic,
       transferred: () => undefined,
@@ -109,13 +109,16 @@ export class Fleet {
       machine.asked += 1;
       if (machine.answers === "unsupported") throw new Error("not_served");
       if (machine.answers === "never") await clock.sleep(Number.MAX_SAFE_INTEGER, wanted);
-      return answer(question, { recorder: machine.recorder, monotonicMs: clock.monotonic() });
+      return encodeUsageResponse(question, {
+        recorder: machine.recorder,
+        monotonicMs: clock.monotonic(),
+      });
     };
-    this.#queries = figureQueries({
+    this.#queries = createMetricQueries({
       self: nodeId(names[0] ?? ""),
       state: this.state,
       observations: this.#observations,
-      gatherer: new Gatherer({ ask, clock, signal }),
+      collector: new MetricsCollector({ call: ask, clock, signal }),
     });
     this.#report();
   }

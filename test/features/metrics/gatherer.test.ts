@@ -1,11 +1,11 @@
 import t from "tap";
-import { Gatherer } from "../../../src/features/metrics/io/gatherer.ts";
+import { MetricsCollector } from "../../../src/features/metrics/io/gatherer.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 
 t.test("a result is reused until the nodes take a new sample", async (t) => {
   const clock = new VirtualClock(9_500);
   const { signal } = new AbortController();
-  const gatherer = new Gatherer({ ask: async () => new Uint8Array(), clock, signal });
+  const gatherer = new MetricsCollector({ call: async () => new Uint8Array(), clock, signal });
   const times: number[] = [];
   for (let asked = 0; asked < 5; asked += 1) {
     times.push((await gatherer.present([], { signal })).atMs);

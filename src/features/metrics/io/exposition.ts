@@ -2,10 +2,16 @@
 
 import { Counter, Gauge, type Metric, Registry } from "@prometheus-io/client";
 import { latencyBoundsMs, type Traffic, trafficAt } from "../../../lib/stats/index.ts";
-import { families, type Labels, routeLabelNames, routeLabels, type Scrape } from "./families.ts";
+import {
+  type MetricLabels,
+  metricFamilies,
+  routeLabelNames,
+  routeLabels,
+  type Scrape,
+} from "./families.ts";
 
 /** Prometheus's default buckets plus three. Each bound is also a bound of the proxy's histogram. */
-export const durations = {
+export const requestDurationHistogram = {
   name: "skein_http_request_duration_seconds",
   help: "Time from request headers to response headers, for requests routed to a replica.",
   labelNames: routeLabelNames,
@@ -15,11 +21,11 @@ export const durations = {
 /**
  * Uses a new registry per scrape, so that nothing stays in memory and no series outlives its task.
  */
-export async function expose(scrape: Scrape): Promise<{ type: string; text: string }> {
+export async function renderScrape(scrape: Scrape): Promise<{ type: string; text: string }> {
   const registry = new Registry();
-  for (const { name, help, labelNames, samples } of families) {
-    const described = { name, help, labelNames, registers: [registry] };
-    const metric = name.endsWith("_total") ? new Counter(described) : new Gauge(described);
+  for (const { name, help, labelNames, samples } of metricFamilies) {
+    const config = { name, help, labelNames, registers: [registry] };
+    const metric = name.endsWith("_total") ? new Counter(config) : new Gauge(config);
     for (const [labels, value] of samples(scrape)) {
       if (value === undefined) continue;
       if (metric instanceof Gauge) metric.set(labels, Number(value));
@@ -27,27 +33,31 @@ export async function expose(scrape: Scrape): Promise<{ type: string; text: stri
     }
   }
   // The library's Histogram takes single observations, but the proxy has already bucketed these.
-  const { name, help } = durations;
-  const values = scrape.routes.flatMap((route) => seriesOf(routeLabels(route, scrape), route.row));
+  const { name, help } = requestDurationHistogram;
+  const values = scrape.routes.flatMap((route) =>
+    histogramSeries(routeLabels(route, scrape), route.row),
+  );
   const get = async () => ({ name, help, type: "histogram", values });
   registry.registerMetric({ name, get } as unknown as Metric);
   return { type: registry.contentType, text: await registry.metrics() };
 }
 
-function seriesOf(labels: Labels, row: Traffic) {
+function histogramSeries(labels: MetricLabels, row: Traffic) {
   const upTo = (ms: number) =>
     [...latencyBoundsMs, Number.POSITIVE_INFINITY].reduce(
       (sum, bound, bucket) => sum + (bound <= ms ? (row[trafficAt.buckets + bucket] ?? 0) : 0),
       0,
     );
-  const series = (suffix: string, value: number, more?: Labels) => ({
-    metricName: `${durations.name}_${suffix}`,
+  const series = (suffix: string, value: number, more?: MetricLabels) => ({
+    metricName: `${requestDurationHistogram.name}_${suffix}`,
     labels: { ...labels, ...more },
     value,
   });
   const count = upTo(Number.POSITIVE_INFINITY);
   return [
-    ...durations.boundsMs.map((ms) => series("bucket", upTo(ms), { le: String(ms / 1_000) })),
+    ...requestDurationHistogram.boundsMs.map((ms) =>
+      series("bucket", upTo(ms), { le: String(ms / 1_000) }),
+    ),
     series("bucket", count, { le: "+Inf" }),
     series("sum", (row[trafficAt.waitedMs] ?? 0) / 1_000),
     series("count", count),

@@ -12,13 +12,13 @@ import {
 } from "../../../lib/stats/index.ts";
 import { type MachineUsage, memberStatus } from "../../../model/state/index.ts";
 
-export type Labels = Readonly<Record<string, string>>;
+export type MetricLabels = Readonly<Record<string, string>>;
 
 /** The inputs of one scrape. */
 export type Scrape = {
   readonly facts: ClusterFacts;
   readonly node: NodeView;
-  readonly machine: MachineUsage | undefined;
+  readonly host: MachineUsage | undefined;
   readonly transferred: Transferred | undefined;
   readonly isProxyUp: boolean;
   readonly process: {
@@ -27,7 +27,7 @@ export type Scrape = {
     readonly startedAtMs: number;
   };
   readonly tasks: readonly {
-    readonly labels: Labels;
+    readonly labels: MetricLabels;
     readonly restarts: number;
     readonly totals: TaskTotals | undefined;
     readonly limits: { readonly cpuLimitMillis?: number; readonly memoryLimitBytes?: number };
@@ -40,23 +40,29 @@ export type Scrape = {
 
 type Value = number | boolean | undefined;
 
-export type Family = {
+export type MetricFamily = {
   /** A name that ends in `_total` is a counter, any other a gauge. */
   readonly name: string;
   readonly help: string;
   readonly labelNames: readonly string[];
   /** An undefined value produces no series. */
-  readonly samples: (scrape: Scrape) => readonly (readonly [Labels, Value])[];
+  readonly samples: (scrape: Scrape) => readonly (readonly [MetricLabels, Value])[];
 };
 
 const thousandths = (value: number | undefined) => (value === undefined ? value : value / 1_000);
 
-function ofMachine(name: string, help: string, value: (scrape: Scrape) => Value): Family {
-  const samples: Family["samples"] = (scrape) => [[{ node: scrape.node.name }, value(scrape)]];
+function nodeFamily(name: string, help: string, value: (scrape: Scrape) => Value): MetricFamily {
+  const samples: MetricFamily["samples"] = (scrape) => [
+    [{ node: scrape.node.name }, value(scrape)],
+  ];
   return { name, help, labelNames: ["node"], samples };
 }
 
-function ofTasks(name: string, help: string, value: (task: Scrape["tasks"][0]) => Value): Family {
+function taskFamily(
+  name: string,
+  help: string,
+  value: (task: Scrape["tasks"][0]) => Value,
+): MetricFamily {
   const labelNames = ["namespace", "service", "task", "id", "node"];
   return {
     ...{ name, help, labelNames },
@@ -64,7 +70,11 @@ function ofTasks(name: string, help: string, value: (task: Scrape["tasks"][0]) =
   };
 }
 
-function ofServices(name: string, help: string, value: (service: ServiceView) => Value): Family {
+function serviceFamily(
+  name: string,
+  help: string,
+  value: (service: ServiceView) => Value,
+): MetricFamily {
   return {
     ...{ name, help: `${help} Exported by the leader only.`, labelNames: ["namespace", "service"] },
     samples: ({ services }) =>
@@ -74,143 +84,145 @@ function ofServices(name: string, help: string, value: (service: ServiceView) =>
 
 export const routeLabelNames = ["namespace", "service", "route", "node"];
 
-export function routeLabels({ service, name }: Entry<Traffic>, { node }: Scrape): Labels {
+export function routeLabels({ service, name }: Entry<Traffic>, { node }: Scrape): MetricLabels {
   const { namespace, name: own } = splitServiceKey(service);
   return { namespace, service: own, route: name, node: node.name };
 }
 
-const ofMachines: readonly Family[] = [
+const nodeFamilies: readonly MetricFamily[] = [
   {
     name: "skein_build_info",
     help: "Always 1, labelled with the daemon's version.",
     labelNames: ["node", "version"],
     samples: ({ node, facts }) => [[{ node: node.name, version: facts.version }, 1]],
   },
-  ofMachine("skein_node_cpu_capacity_cores", "CPUs of the node.", ({ node }) =>
+  nodeFamily("skein_node_cpu_capacity_cores", "CPUs of the node.", ({ node }) =>
     thousandths(node.cpu.capacityMillis || undefined),
   ),
-  ofMachine("skein_node_cpu_reserved_cores", "CPUs reserved by the node's tasks.", ({ node }) =>
+  nodeFamily("skein_node_cpu_reserved_cores", "CPUs reserved by the node's tasks.", ({ node }) =>
     thousandths(node.cpu.reservedMillis),
   ),
-  ofMachine(
+  nodeFamily(
     "skein_node_cpu_used_cores",
     "CPUs used by all processes, averaged over 5 s.",
-    (scrape) => thousandths(scrape.machine?.cpuMillis),
+    (scrape) => thousandths(scrape.host?.cpuMillis),
   ),
-  ofMachine(
+  nodeFamily(
     "skein_node_memory_capacity_bytes",
     "Total memory of the node.",
     ({ node }) => node.memory.capacityBytes || undefined,
   ),
-  ofMachine(
+  nodeFamily(
     "skein_node_memory_reserved_bytes",
     "Memory reserved by the node's tasks.",
     ({ node }) => node.memory.reservedBytes,
   ),
-  ofMachine(
+  nodeFamily(
     "skein_node_memory_used_bytes",
     "Total memory minus available memory.",
-    ({ machine }) => machine?.memoryBytes,
+    ({ host }) => host?.memoryBytes,
   ),
-  ofMachine(
+  nodeFamily(
     "skein_node_disk_capacity_bytes",
     "Size of the data directory's file system, excluding space reserved for root.",
-    ({ machine }) => machine?.diskCapacityBytes,
+    ({ host }) => host?.diskCapacityBytes,
   ),
-  ofMachine(
+  nodeFamily(
     "skein_node_disk_used_bytes",
     "Used space on the data directory's file system.",
-    ({ machine }) => machine?.diskBytes,
+    ({ host }) => host?.diskBytes,
   ),
-  ofMachine(
+  nodeFamily(
     "skein_node_network_receive_bytes_total",
     "Bytes received by the node's network interfaces.",
     ({ transferred }) => transferred?.receivedBytes,
   ),
-  ofMachine(
+  nodeFamily(
     "skein_node_network_transmit_bytes_total",
     "Bytes sent by the node's network interfaces.",
     ({ transferred }) => transferred?.sentBytes,
   ),
-  ofMachine(
+  nodeFamily(
     "skein_node_engine_up",
     "1 unless the container engine is unresponsive.",
     ({ facts }) => facts.observations.reports.get(facts.self)?.isEngineSilent !== true,
   ),
-  ofMachine(
+  nodeFamily(
     "skein_node_proxy_up",
     "1 while the daemon is connected to its proxy.",
     (each) => each.isProxyUp,
   ),
-  ofMachine(
+  nodeFamily(
     "skein_node_has_quorum",
     "1 while the node has a quorum, so that changes can be committed.",
     ({ facts }) => facts.log.hasQuorum,
   ),
-  ofMachine("skein_node_is_leader", "1 on the leader.", ({ node }) => node.role === "leader"),
-  ofMachine(
+  nodeFamily("skein_node_is_leader", "1 on the leader.", ({ node }) => node.role === "leader"),
+  nodeFamily(
     "skein_node_certificate_expiry_timestamp_seconds",
     "Expiry time of the node's certificates.",
     ({ facts }) => thousandths(facts.certificateExpiresAtMs),
   ),
-  ofMachine("process_cpu_seconds_total", "CPU time of the daemon.", (scrape) =>
+  nodeFamily("process_cpu_seconds_total", "CPU time of the daemon.", (scrape) =>
     thousandths(scrape.process.cpuMs),
   ),
-  ofMachine(
+  nodeFamily(
     "process_resident_memory_bytes",
     "Resident memory of the daemon.",
     (scrape) => scrape.process.residentBytes,
   ),
-  ofMachine("process_start_time_seconds", "Start time of the daemon.", (scrape) =>
+  nodeFamily("process_start_time_seconds", "Start time of the daemon.", (scrape) =>
     thousandths(scrape.process.startedAtMs),
   ),
 ];
 
-const ofOwnTasks: readonly Family[] = [
-  ofTasks("skein_task_cpu_seconds_total", "CPU time of all the task's containers.", ({ totals }) =>
-    thousandths(totals?.cpuMs),
+const taskFamilies: readonly MetricFamily[] = [
+  taskFamily(
+    "skein_task_cpu_seconds_total",
+    "CPU time of all the task's containers.",
+    ({ totals }) => thousandths(totals?.cpuMs),
   ),
-  ofTasks(
+  taskFamily(
     "skein_task_cpu_throttled_seconds_total",
     "Time throttled by a CPU limit, summed over the CPUs.",
     ({ totals }) => thousandths(totals?.throttledMs),
   ),
-  ofTasks(
+  taskFamily(
     "skein_task_cpu_limit_cores",
     "CPU limit, if all the task's containers have one.",
     (task) => thousandths(task.limits.cpuLimitMillis),
   ),
-  ofTasks(
+  taskFamily(
     "skein_task_memory_working_set_bytes",
     "Memory in use, excluding the inactive file cache.",
     ({ totals }) => totals?.memoryBytes,
   ),
-  ofTasks(
+  taskFamily(
     "skein_task_memory_limit_bytes",
     "Memory limit, if all the task's containers have one.",
     ({ limits }) => limits.memoryLimitBytes,
   ),
-  ofTasks(
+  taskFamily(
     "skein_task_network_receive_bytes_total",
     "Bytes received, if the task has its own network namespace.",
     ({ totals }) => totals?.receivedBytes,
   ),
-  ofTasks(
+  taskFamily(
     "skein_task_network_transmit_bytes_total",
     "Bytes sent, if the task has its own network namespace.",
     ({ totals }) => totals?.sentBytes,
   ),
-  ofTasks("skein_task_restarts_total", "Restarts of the task.", (task) => task.restarts),
+  taskFamily("skein_task_restarts_total", "Restarts of the task.", (task) => task.restarts),
 ];
 
-const ofRoutes: readonly Family[] = [
+const routeFamilies: readonly MetricFamily[] = [
   {
     name: "skein_http_requests_total",
     help: "Requests that entered the cluster at this node, by status class: 1xx to 5xx.",
     labelNames: [...routeLabelNames, "code"],
     samples: (scrape) =>
       scrape.routes.flatMap((route) =>
-        [1, 2, 3, 4, 5].map((digit): [Labels, Value] => [
+        [1, 2, 3, 4, 5].map((digit): [MetricLabels, Value] => [
           { ...routeLabels(route, scrape), code: `${digit}xx` },
           route.row[digit - 1],
         ]),
@@ -225,7 +237,7 @@ const ofRoutes: readonly Family[] = [
   },
 ];
 
-const ofCluster: readonly Family[] = [
+const clusterFamilies: readonly MetricFamily[] = [
   {
     name: "skein_cluster_nodes",
     help: "Nodes by status, as seen by this node: alive, suspect, failed or left.",
@@ -250,10 +262,18 @@ const ofCluster: readonly Family[] = [
       [{}, log.voters.filter((id) => memberStatus(observations, id) === "alive").length],
     ],
   },
-  ofServices("skein_service_replicas_desired", "Desired number of tasks.", (each) => each.desired),
-  ofServices("skein_service_replicas_running", "Number of serving tasks.", (each) => each.running),
-  ofServices("skein_service_revision", "Current revision.", (each) => each.revision),
-  ofServices(
+  serviceFamily(
+    "skein_service_replicas_desired",
+    "Desired number of tasks.",
+    (each) => each.desired,
+  ),
+  serviceFamily(
+    "skein_service_replicas_running",
+    "Number of serving tasks.",
+    (each) => each.running,
+  ),
+  serviceFamily("skein_service_revision", "Current revision.", (each) => each.revision),
+  serviceFamily(
     "skein_service_update_failed",
     "1 while the last update is paused or rolled back because new tasks failed.",
     ({ rollout, pauseCause }) => rollout === "rolled_back" || pauseCause === "failed",
@@ -268,9 +288,9 @@ const ofCluster: readonly Family[] = [
 ];
 
 /** All families except the histogram. `docs/reference/metrics.md` is generated from them. */
-export const families: readonly Family[] = [
-  ...ofMachines,
-  ...ofOwnTasks,
-  ...ofRoutes,
-  ...ofCluster,
+export const metricFamilies: readonly MetricFamily[] = [
+  ...nodeFamilies,
+  ...taskFamilies,
+  ...routeFamilies,
+  ...clusterFamilies,
 ];

@@ -19,31 +19,34 @@ import {
   type Observations,
 } from "../../../model/state/index.ts";
 import { countedRoutesOf } from "../../../proxy/index.ts";
-import { limitsOf } from "../task-limits.ts";
-import type { Present } from "./recorder.ts";
+import { sumTaskLimits } from "../task-limits.ts";
+import type { CurrentSample } from "./recorder.ts";
 
 type Row = MetricsView["rows"][number];
 
-export type RowFacts = {
+export type MetricRowInputs = {
   readonly state: ClusterState;
   readonly observations: Observations;
   /** The selected nodes. `samples` holds those that responded. */
   readonly nodes: readonly NodeId[];
-  readonly shares: ReadonlyMap<NodeId, Present>;
-  readonly isWanted: (service: ServiceKey) => boolean;
+  readonly samples: ReadonlyMap<NodeId, CurrentSample>;
+  readonly isSelected: (service: ServiceKey) => boolean;
 };
 
 /** Computes metrics and rounds them to significant digits, which halves the response size. */
-export function figuresOf(usage: Usage | undefined, traffic: Traffic | undefined): MetricValues {
-  const figures = { ...usageFigures(usage), ...trafficFigures(traffic) };
-  for (const name of Object.keys(figures) as (keyof MetricValues)[]) {
-    const value = figures[name];
-    if (value !== null) figures[name] = value >= 1_000 ? Math.round(value) : +value.toPrecision(3);
+export function computeMetrics(
+  usage: Usage | undefined,
+  traffic: Traffic | undefined,
+): MetricValues {
+  const metrics = { ...usageFigures(usage), ...trafficFigures(traffic) };
+  for (const name of Object.keys(metrics) as (keyof MetricValues)[]) {
+    const value = metrics[name];
+    if (value !== null) metrics[name] = value >= 1_000 ? Math.round(value) : +value.toPrecision(3);
   }
-  return figures;
+  return metrics;
 }
 
-export const rowsOf: Readonly<Record<string, (facts: RowFacts) => Row[]>> = {
+export const metricRowBuilders: Readonly<Record<string, (facts: MetricRowInputs) => Row[]>> = {
   tasks: (facts) =>
     runningTasks(facts).map(({ task, usage }) => ({
       object: `task/${fullTaskName(facts.state, task)}`,
@@ -51,37 +54,37 @@ export const rowsOf: Readonly<Record<string, (facts: RowFacts) => Row[]>> = {
       taskId: task.id,
       node: nodeName(facts.state, task.nodeId),
       services: [splitServiceKey(task.service).name],
-      ...limitsOf(facts.state, task),
-      ...figuresOf(usage, undefined),
+      ...sumTaskLimits(facts.state, task),
+      ...computeMetrics(usage, undefined),
     })),
 
   services: (facts) => {
     const tasks = Map.groupBy(runningTasks(facts), ({ task }) => task.service);
-    const routes = Map.groupBy(routesOf(facts), ({ service }) => service);
-    return [...facts.state.services.keys()].filter(facts.isWanted).map((service) => ({
+    const routes = Map.groupBy(collectRoutes(facts), ({ service }) => service);
+    return [...facts.state.services.keys()].filter(facts.isSelected).map((service) => ({
       object: `service/${service}`,
       namespace: splitServiceKey(service).namespace,
-      ...figuresOf(
+      ...computeMetrics(
         sumOfUsage((tasks.get(service) ?? []).flatMap(({ usage }) => (usage ? [usage] : []))),
-        trafficOf(routes.get(service) ?? []),
+        sumRouteTraffic(routes.get(service) ?? []),
       ),
     }));
   },
 
-  nodes: ({ state, nodes, shares, isWanted }) =>
+  nodes: ({ state, nodes, samples, isSelected }) =>
     nodes.map((node) => {
-      const share = shares.get(node);
-      const routes = share?.routes?.filter(({ service }) => isWanted(service));
+      const sample = samples.get(node);
+      const routes = sample?.routes?.filter(({ service }) => isSelected(service));
       return {
         object: `node/${nodeName(state, node)}`,
         namespace: null,
-        ...figuresOf(share?.machine, routes && sumOfTraffic(routes.map(({ row }) => row))),
+        ...computeMetrics(sample?.machine, routes && sumOfTraffic(routes.map(({ row }) => row))),
       };
     }),
 
   routes: (facts) => {
     const byName = Map.groupBy(
-      routesOf(facts),
+      collectRoutes(facts),
       ({ service, name }) => `${splitServiceKey(service).namespace} ${name}`,
     );
     return [...byName].map(([key, same]) => ({
@@ -90,20 +93,20 @@ export const rowsOf: Readonly<Record<string, (facts: RowFacts) => Row[]>> = {
       services: [...new Set(same.map(({ service }) => splitServiceKey(service).name))].sort(
         compareText,
       ),
-      ...figuresOf(undefined, trafficOf(same)),
+      ...computeMetrics(undefined, sumRouteTraffic(same)),
     }));
   },
 };
 
 /** Includes running tasks that have no measurement. */
-function runningTasks({ state, observations, nodes, shares, isWanted }: RowFacts) {
+function runningTasks({ state, observations, nodes, samples, isSelected }: MetricRowInputs) {
   return nodes.flatMap((node) =>
     (observations.reports.get(node)?.tasks ?? []).flatMap(({ taskId, phase }) => {
       const task = state.tasks.get(taskId);
-      const usage = shares.get(node)?.tasks.get(taskId);
+      const usage = samples.get(node)?.tasks.get(taskId);
       const isAlive = observations.members.get(node)?.status === "alive";
       const runs = phase === "running" || phase === "stopping";
-      if (task?.nodeId !== node || !isWanted(task.service)) return [];
+      if (task?.nodeId !== node || !isSelected(task.service)) return [];
       return runs && (isAlive || task.desired === "running") ? { task, usage } : [];
     }),
   );
@@ -113,18 +116,23 @@ function runningTasks({ state, observations, nodes, shares, isWanted }: RowFacts
  * Returns the measured traffic, plus an entry for every configured route. Its row is undefined if
  * no proxy reported.
  */
-function routesOf({ state, nodes, shares, isWanted }: RowFacts): Entry<Traffic | undefined>[] {
-  const counted = nodes
-    .map((node) => shares.get(node)?.routes)
+function collectRoutes({
+  state,
+  nodes,
+  samples,
+  isSelected,
+}: MetricRowInputs): Entry<Traffic | undefined>[] {
+  const measured = nodes
+    .map((node) => samples.get(node)?.routes)
     .filter((each) => each !== undefined);
-  const none = counted.length > 0 ? [] : undefined;
-  const agreed = [...state.services].flatMap(([service, { spec }]) =>
+  const none = measured.length > 0 ? [] : undefined;
+  const configured = [...state.services].flatMap(([service, { spec }]) =>
     countedRoutesOf(spec).map((name) => ({ service, name, row: none })),
   );
-  return [...agreed, ...counted.flat()].filter(({ service }) => isWanted(service));
+  return [...configured, ...measured.flat()].filter(({ service }) => isSelected(service));
 }
 
-function trafficOf(entries: readonly Entry<Traffic | undefined>[]): Traffic | undefined {
+function sumRouteTraffic(entries: readonly Entry<Traffic | undefined>[]): Traffic | undefined {
   const rows = entries.map(({ row }) => row).filter((row) => row !== undefined);
   return rows.length === 0 ? undefined : sumOfTraffic(rows);
 }

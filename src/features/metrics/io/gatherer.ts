@@ -4,102 +4,110 @@ import { type Abortable, deadline } from "../../../lib/async.ts";
 import { type Clock, type NodeId, raceAbort } from "../../../lib/index.ts";
 import { Slots } from "../../../lib/slots.ts";
 import { fanOut, type UnaryClient } from "../../../transport/index.ts";
-import { type Present, sampledStep } from "./recorder.ts";
-import { type Past, readPast, readPresent } from "./shares.ts";
+import { type CurrentSample, sampledStep } from "./recorder.ts";
+import { type NodeHistory, parseCurrentSample, parseNodeHistory } from "./shares.ts";
 import type { UsageRequest } from "./usage-protocol.ts";
 
 /** Covers all nodes. Those that have not responded by then are reported as unreachable. */
 const deadlineMs = 2_500;
 /** Per node, so that a few hung nodes do not starve those queued behind them. */
-const answerMs = 1_500;
-const askedAtOnce = 32;
+const nodeTimeoutMs = 1_500;
+const maxConcurrentRequests = 32;
 /** How long a result is reused, so that a hundred dashboards cost as much as one. */
-const freshMs = { present: 2_000, past: 5_000 };
+const cacheTtlMs = { present: 2_000, past: 5_000 };
 /** Beyond this many distinct requests, the oldest result is evicted early. */
-const maxKept = 32;
+const maxCached = 32;
 
-type GathererOptions = {
-  readonly ask: UnaryClient<UsageRequest, unknown>;
+type CollectorOptions = {
+  readonly call: UnaryClient<UsageRequest, unknown>;
   readonly clock: Clock;
   /** Aborts when the daemon stops. */
   readonly signal: AbortSignal;
 };
 
-export type Gathered<Share> = {
+export type CollectedMetrics<Data> = {
   /** Wall-clock time of the request. */
   readonly atMs: number;
   /** Only the nodes that responded. */
-  readonly shares: ReadonlyMap<NodeId, Share>;
+  readonly samples: ReadonlyMap<NodeId, Data>;
 };
 
-export class Gatherer {
-  readonly #options: GathererOptions;
-  readonly #slots = new Slots(askedAtOnce);
-  readonly #kept = {
-    present: new Map<string, Promise<Gathered<Present>>>(),
-    past: new Map<string, Promise<Gathered<Past>>>(),
+export class MetricsCollector {
+  readonly #options: CollectorOptions;
+  readonly #semaphore = new Slots(maxConcurrentRequests);
+  readonly #cache = {
+    present: new Map<string, Promise<CollectedMetrics<CurrentSample>>>(),
+    past: new Map<string, Promise<CollectedMetrics<NodeHistory>>>(),
   };
 
-  constructor(options: GathererOptions) {
+  constructor(options: CollectorOptions) {
     this.#options = options;
   }
 
-  present(nodes: readonly NodeId[], options: Abortable): Promise<Gathered<Present>> {
-    const question = { kind: "present" } as const;
-    return this.#shared(this.#kept.present, { nodes, question, read: readPresent }, options);
+  present(nodes: readonly NodeId[], options: Abortable): Promise<CollectedMetrics<CurrentSample>> {
+    const request = { kind: "present" } as const;
+    return this.#collectCached(
+      this.#cache.present,
+      { nodes, request, read: parseCurrentSample },
+      options,
+    );
   }
 
   past(
     nodes: readonly NodeId[],
-    of: { readonly object: string; readonly namespace?: string | undefined },
+    target: { readonly object: string; readonly namespace?: string | undefined },
     options: Abortable,
-  ): Promise<Gathered<Past>> {
-    const question = { kind: "past", ...of } as const;
-    return this.#shared(this.#kept.past, { nodes, question, read: readPast }, options);
+  ): Promise<CollectedMetrics<NodeHistory>> {
+    const request = { kind: "past", ...target } as const;
+    return this.#collectCached(
+      this.#cache.past,
+      { nodes, request, read: parseNodeHistory },
+      options,
+    );
   }
 
   /** A caller that aborts does not cancel the collection for the others. */
-  #shared<Share>(
-    kept: Map<string, Promise<Gathered<Share>>>,
-    inquiry: Inquiry<Share>,
+  #collectCached<Data>(
+    cache: Map<string, Promise<CollectedMetrics<Data>>>,
+    query: Query<Data>,
     { signal }: Abortable,
-  ): Promise<Gathered<Share>> {
+  ): Promise<CollectedMetrics<Data>> {
     // Results are not reused once the nodes have taken a new sample.
     const step = sampledStep(this.#options.clock.now());
-    const key = JSON.stringify([inquiry.question, inquiry.nodes, step]);
-    let gathering = kept.get(key);
-    if (gathering === undefined) {
-      const own = this.#gather(inquiry);
-      const forget = () => kept.get(key) === own && kept.delete(key);
-      const { clock, signal: ending } = this.#options;
+    const key = JSON.stringify([query.request, query.nodes, step]);
+    let collection = cache.get(key);
+    if (collection === undefined) {
+      const own = this.#collect(query);
+      const forget = () => cache.get(key) === own && cache.delete(key);
+      const { clock, signal: shutdown } = this.#options;
       own
-        .then(() => clock.sleep(freshMs[inquiry.question.kind], { signal: ending }))
+        .then(() => clock.sleep(cacheTtlMs[query.request.kind], { signal: shutdown }))
         .then(forget, forget);
-      const [oldest = key] = kept.keys();
-      if (kept.size >= maxKept) kept.delete(oldest);
-      kept.set(key, own);
-      gathering = own;
+      const [oldest = key] = cache.keys();
+      if (cache.size >= maxCached) cache.delete(oldest);
+      cache.set(key, own);
+      collection = own;
     }
-    return raceAbort(gathering, signal);
+    return raceAbort(collection, signal);
   }
 
-  async #gather<Share>({ nodes, question, read }: Inquiry<Share>): Promise<Gathered<Share>> {
-    const { ask, clock } = this.#options;
+  async #collect<Data>({ nodes, request, read }: Query<Data>): Promise<CollectedMetrics<Data>> {
+    const { call, clock } = this.#options;
     const atMs = clock.now();
     using all = deadline(clock, { timeoutMs: deadlineMs, signal: this.#options.signal });
-    const shareOf = async (node: NodeId, { signal }: Abortable) => {
+    const fetchSample = async (node: NodeId, { signal }: Abortable) => {
       // The limit is shared by all collections, so `fanOut` cannot enforce it.
-      using _slot = await this.#slots.take({ signal });
-      using limit = deadline(clock, { timeoutMs: answerMs, signal });
-      return read(await ask(node, question, limit));
+      using _permit = await this.#semaphore.take({ signal });
+      using limit = deadline(clock, { timeoutMs: nodeTimeoutMs, signal });
+      return read(await call(node, request, limit));
     };
-    const { results } = await fanOut(nodes, shareOf, { clock, signal: all.signal });
-    return { atMs, shares: results };
+    const { results } = await fanOut(nodes, fetchSample, { clock, signal: all.signal });
+    return { atMs, samples: results };
   }
 }
 
-type Inquiry<Share> = {
+type Query<Data> = {
   readonly nodes: readonly NodeId[];
-  readonly question: UsageRequest;
-  readonly read: (response: unknown) => Share;
+  readonly request: UsageRequest;
+  readonly read: (response: unknown) => Data;
 };

@@ -5,22 +5,22 @@ import type { Handlers, RouteRequest } from "../../../api/server/handler.ts";
 import { checkQueryNamespace, unfiltered } from "../../../api/server/rbac/checks.ts";
 import { isOwnHost } from "../../../api/server/rbac/filters.ts";
 import type { Scope } from "../../../api/server/rbac/scope.ts";
-import type { figureQueries } from "./figure-queries.ts";
+import type { createMetricQueries } from "./figure-queries.ts";
 
-type Deps = { readonly queries: () => Promise<ReturnType<typeof figureQueries>> };
+type Deps = { readonly queries: () => Promise<ReturnType<typeof createMetricQueries>> };
 
 export const metricsHandlers: Handlers<"metrics", Deps> = {
   listFigures: {
-    permission: { role: "viewer", authorize: checkQueryNamespace, filter: filterFigures },
+    permission: { role: "viewer", authorize: checkQueryNamespace, filter: filterMetrics },
     handle: async (request, { queries }) => await (await queries()).listFigures(request),
   },
   figureHistory: {
-    permission: { role: "viewer", authorize: checkOwnFigures, filter: unfiltered },
+    permission: { role: "viewer", authorize: authorizeHistory, filter: unfiltered },
     handle: async (request, { queries }) => await (await queries()).figureHistory(request),
   },
 };
 
-function checkOwnFigures(request: RouteRequest<"figureHistory">, scope: Scope) {
+function authorizeHistory(request: RouteRequest<"figureHistory">, scope: Scope) {
   checkQueryNamespace(request, scope);
   const { object, namespace } = request.query;
   const [kind, first = ""] = object.split("/");
@@ -32,7 +32,7 @@ function checkOwnFigures(request: RouteRequest<"figureHistory">, scope: Scope) {
   if (isShared || !isOwnHost(first, scope)) throw scope.forbidden("so name one of them");
 }
 
-function filterFigures(
+function filterMetrics(
   view: RouteResponse<"listFigures">,
   scope: Scope,
 ): RouteResponse<"listFigures"> {

@@ -24,7 +24,7 @@ import {
   usageOf,
 } from "../../../lib/stats/index.ts";
 import { type ClusterState, type MachineUsage, taskName } from "../../../model/state/index.ts";
-import type { TrafficLedger } from "./traffic-ledger.ts";
+import type { TrafficAccumulator } from "./traffic-ledger.ts";
 
 /** The first sample is taken early, as a baseline for the second. */
 const firstMs = 1_000;
@@ -36,7 +36,7 @@ export function sampledStep(nowMs: number): number {
   return Math.floor((nowMs - slackMs - samplingMs) / stepMs);
 }
 
-const nothingYet: Totals = {
+const zeroTotals: Totals = {
   cpuMs: 0,
   throttledMs: 0,
   receivedBytes: 0,
@@ -47,14 +47,14 @@ const nothingYet: Totals = {
 type RecorderOptions = {
   readonly state: Pick<ReadableCell<ClusterState>, "get">;
   readonly tasks: TaskMeter;
-  readonly traffic: TrafficLedger;
+  readonly traffic: TrafficAccumulator;
   readonly transferred: () => Transferred | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 };
 
 /** One node's sample of the last step. */
-export type Present = Omit<Sample, "tasks"> & { readonly tasks: ReadonlyMap<TaskId, Usage> };
+export type CurrentSample = Omit<Sample, "tasks"> & { readonly tasks: ReadonlyMap<TaskId, Usage> };
 
 type Reading = {
   readonly atMs: number;
@@ -63,12 +63,12 @@ type Reading = {
 };
 
 /** Samples the host, its tasks and its proxy's routes at each step. */
-export class Recorder {
+export class MetricsRecorder {
   readonly history = new History();
   readonly #options: RecorderOptions;
   #reading: Reading | undefined;
-  #last: Present = { machine: usageOf({}), tasks: new Map(), routes: [] };
-  #machine: MachineUsage | undefined;
+  #last: CurrentSample = { machine: usageOf({}), tasks: new Map(), routes: [] };
+  #hostUsage: MachineUsage | undefined;
   /** CPU readings since the last sample. There are two per step. */
   #busyMillis: number[] = [];
 
@@ -78,11 +78,11 @@ export class Recorder {
 
   /** The latest reading. */
   get machine(): MachineUsage | undefined {
-    return this.#machine;
+    return this.#hostUsage;
   }
 
-  noteMachine(usage: MachineUsage): void {
-    this.#machine = usage;
+  recordHostUsage(usage: MachineUsage): void {
+    this.#hostUsage = usage;
     this.#busyMillis.push(usage.cpuMillis);
   }
 
@@ -101,16 +101,16 @@ export class Recorder {
   }
 
   /** Returns the last sample, plus tasks that started since and the latest host reading. */
-  present(): Present {
+  present(): CurrentSample {
     const last = this.#last;
-    const newcomers = this.#options.tasks.read((task) => !last.tasks.has(task));
+    const newTasks = this.#options.tasks.read((task) => !last.tasks.has(task));
     const tasks = new Map(last.tasks);
-    for (const [task, totals] of newcomers)
-      tasks.set(task, usageBetween(this.#originOf(totals), totals, stepMs));
-    const machine = Array.from(usageOf(this.#machine ?? {}), (figure, at) =>
-      Number.isNaN(figure) ? (last.machine[at] ?? figure) : figure,
+    for (const [task, totals] of newTasks)
+      tasks.set(task, usageBetween(this.#baselineFor(totals), totals, stepMs));
+    const hostRow = Array.from(usageOf(this.#hostUsage ?? {}), (value, at) =>
+      Number.isNaN(value) ? (last.machine[at] ?? value) : value,
     );
-    return { ...last, machine, tasks };
+    return { ...last, machine: hostRow, tasks };
   }
 
   async #sample(options: Abortable): Promise<void> {
@@ -126,31 +126,31 @@ export class Recorder {
     const tasks = new Map<TaskId, Usage>();
     for (const [task, totals] of now.tasks) {
       const earlier = before?.tasks.get(task);
-      const from = earlier?.sinceMs === totals.sinceMs ? earlier : this.#originOf(totals);
+      const from = earlier?.sinceMs === totals.sinceMs ? earlier : this.#baselineFor(totals);
       tasks.set(task, usageBetween(from, totals, spanMs));
     }
     const perSecond = (name: keyof Transferred) =>
       (growthOf(before?.transferred?.[name], now.transferred?.[name]) * 1_000) / spanMs;
     const busy = this.#busyMillis.splice(0);
-    const machine = usageOf({
+    const hostRow = usageOf({
       cpuMillis:
-        busy.length > 0 ? busy.reduce((a, b) => a + b) / busy.length : this.#machine?.cpuMillis,
-      memoryBytes: this.#machine?.memoryBytes,
+        busy.length > 0 ? busy.reduce((a, b) => a + b) / busy.length : this.#hostUsage?.cpuMillis,
+      memoryBytes: this.#hostUsage?.memoryBytes,
       receivedBytesPerSecond: perSecond("receivedBytes"),
       sentBytesPerSecond: perSecond("sentBytes"),
     });
-    this.#last = { machine, tasks, routes: await traffic.endStep(options) };
-    this.history.add({ ...this.#last, tasks: this.#named(tasks) }, now.atMs);
+    this.#last = { machine: hostRow, tasks, routes: await traffic.endStep(options) };
+    this.history.add({ ...this.#last, tasks: this.#withNames(tasks) }, now.atMs);
   }
 
   /**
    * A new task's counters started at zero in this step. The baseline of an older one is unknown.
    */
-  #originOf({ sinceMs }: TaskTotals): Totals | undefined {
-    return elapsedMs(sinceMs, this.#options.clock.now()) < 1.5 * stepMs ? nothingYet : undefined;
+  #baselineFor({ sinceMs }: TaskTotals): Totals | undefined {
+    return elapsedMs(sinceMs, this.#options.clock.now()) < 1.5 * stepMs ? zeroTotals : undefined;
   }
 
-  #named(tasks: ReadonlyMap<TaskId, Usage>): readonly Entry<Usage>[] {
+  #withNames(tasks: ReadonlyMap<TaskId, Usage>): readonly Entry<Usage>[] {
     const state = this.#options.state.get();
     return [...tasks].flatMap(([id, row]) => {
       const task = state.tasks.get(id);

@@ -4,12 +4,12 @@ import { type ClusterFacts, serviceViews } from "../../../api/views/views-of-sta
 import { splitServiceKey } from "../../../lib/index.ts";
 import { certificateViews } from "../../../model/state/certificates/views.ts";
 import { compareText, taskName } from "../../../model/state/index.ts";
-import { limitsOf } from "../task-limits.ts";
+import { sumTaskLimits } from "../task-limits.ts";
 import type { Scrape } from "./families.ts";
 import type { Readings } from "./start-figures.ts";
 
 /** Collects this node's data for a Prometheus scrape. */
-export function scrapeOf(facts: ClusterFacts, { totals, ...readings }: Readings): Scrape {
+export function buildScrape(facts: ClusterFacts, { totals, ...readings }: Readings): Scrape {
   const { self, state, observations, log, nowMs = 0 } = facts;
   const node = nodeViews(facts).find(({ isSelf }) => isSelf);
   if (node === undefined)
@@ -17,7 +17,7 @@ export function scrapeOf(facts: ClusterFacts, { totals, ...readings }: Readings)
       "unreachable",
       "This node has not received the cluster state yet. Try again shortly.",
     );
-  const leads = log.leader === self && log.hasQuorum;
+  const isLeader = log.leader === self && log.hasQuorum;
   const { user, system } = process.cpuUsage();
   return {
     ...readings,
@@ -37,11 +37,11 @@ export function scrapeOf(facts: ClusterFacts, { totals, ...readings }: Readings)
         labels: { namespace, service, task: taskName(state, task), id: taskId, node: node.name },
         restarts,
         totals: totals.get(taskId),
-        limits: limitsOf(state, task),
+        limits: sumTaskLimits(state, task),
       };
     }),
-    services: leads ? serviceViews(facts) : [],
-    certificates: [...(leads ? certificateViews(state, nowMs).values() : [])].flatMap(
+    services: isLeader ? serviceViews(facts) : [],
+    certificates: [...(isLeader ? certificateViews(state, nowMs).values() : [])].flatMap(
       ({ host, endsAt }) => (endsAt === undefined ? [] : { host, endsAtMs: Date.parse(endsAt) }),
     ),
   };
@@ -50,7 +50,7 @@ export function scrapeOf(facts: ClusterFacts, { totals, ...readings }: Readings)
 /**
  * Lists all nodes as scrape targets, including failed ones, so that Prometheus can alert on them.
  */
-export function targetsOf({ state }: ClusterFacts): unknown {
+export function listScrapeTargets({ state }: ClusterFacts): unknown {
   return [...state.nodes.values()]
     .sort((a, b) => compareText(a.name, b.name))
     .map(({ name, address }) => ({ targets: [address], labels: { instance: name } }));

@@ -7,8 +7,8 @@ import {
   type Subject,
   trafficWidth,
 } from "../../../lib/stats/index.ts";
-import type { Present, Recorder } from "./recorder.ts";
-import { text, type UsageRequest } from "./usage-protocol.ts";
+import type { CurrentSample, MetricsRecorder } from "./recorder.ts";
+import { type UsageRequest, usageNameSchema } from "./usage-protocol.ts";
 
 /** Encodes and decodes the metrics that nodes send each other. Rows are arrays of 32-bit floats. */
 
@@ -21,63 +21,65 @@ const row = z
   .refine(({ length }) => length % 4 === 0 && length <= 4 * trafficWidth)
   .transform((bytes) => new Float32Array(new Uint8Array(bytes).buffer));
 
-const service = text.transform((key) => {
+const service = usageNameSchema.transform((key) => {
   const [namespace = "", name = ""] = key.split("/", 2);
   return serviceKey(namespace, name);
 });
 
-const presentSchema = z.object({
+const currentSchema = z.object({
   machine: row,
-  tasks: z.array(z.tuple([text.transform(taskId), row])).max(maxTasks),
+  tasks: z.array(z.tuple([usageNameSchema.transform(taskId), row])).max(maxTasks),
   routes: z
-    .array(z.object({ service, name: text, row }))
+    .array(z.object({ service, name: usageNameSchema, row }))
     .max(maxRoutes)
     .optional(),
 });
 
-const pastSchema = z.object({
+const historySchema = z.object({
   ageMs: z.number(),
   points: z.array(z.tuple([row.nullable(), row.nullable()])).max(historySteps),
 });
 
 /** One node's part of an object's history. */
-export type Past = {
+export type NodeHistory = {
   /** The age of the last point. Unlike a timestamp, it is unaffected by clock skew. */
   readonly ageMs: number;
   readonly points: readonly Point[];
 };
 
-export function answer(
-  question: UsageRequest,
-  { recorder, monotonicMs }: { readonly recorder: Recorder; readonly monotonicMs: number },
+export function encodeUsageResponse(
+  request: UsageRequest,
+  { recorder, monotonicMs }: { readonly recorder: MetricsRecorder; readonly monotonicMs: number },
 ): unknown {
-  if (question.kind === "past") {
+  if (request.kind === "past") {
     const { history } = recorder;
     return {
       ageMs: monotonicMs - history.newestAtMs,
       points: history
-        .select(selectionOf(question))
+        .select(toSelection(request))
         .map(({ usage, traffic }) => [
-          usage ? bytesOf(usage) : null,
-          traffic ? trimmed(traffic) : null,
+          usage ? encodeRow(usage) : null,
+          traffic ? encodeTraffic(traffic) : null,
         ]),
     };
   }
-  const { machine, tasks, routes } = recorder.present();
+  const { machine: hostRow, tasks, routes } = recorder.present();
   return {
-    machine: bytesOf(machine),
-    tasks: [...tasks].slice(0, maxTasks).map(([task, usage]) => [task, bytesOf(usage)]),
-    routes: routes?.slice(0, maxRoutes).map((route) => ({ ...route, row: trimmed(route.row) })),
+    machine: encodeRow(hostRow),
+    tasks: [...tasks].slice(0, maxTasks).map(([task, usage]) => [task, encodeRow(usage)]),
+    routes: routes
+      ?.slice(0, maxRoutes)
+      .map((route) => ({ ...route, row: encodeTraffic(route.row) })),
   };
 }
 
-export function readPresent(response: unknown): Present {
-  const { machine, tasks, routes } = presentSchema.parse(response);
-  return { machine, tasks: new Map(tasks), routes };
+export function parseCurrentSample(response: unknown): CurrentSample {
+  const { machine: hostRow, tasks, routes } = currentSchema.parse(response);
+  return { machine: hostRow, tasks: new Map(tasks), routes };
 }
 
-export function readPast(response: unknown): Past {
-  const { ageMs, points } = pastSchema.parse(response);
+export function parseNodeHistory(response: unknown): NodeHistory {
+  const { ageMs, points } = historySchema.parse(response);
   return {
     ageMs,
     points: points.map(([usage, traffic]) => ({
@@ -93,35 +95,35 @@ export function splitObject(object: string): { readonly kind: string; readonly n
   return { kind: object.slice(0, slash), name: object.slice(slash + 1) };
 }
 
-function selectionOf({ object, namespace }: Extract<UsageRequest, { kind: "past" }>): Selection {
+function toSelection({ object, namespace }: Extract<UsageRequest, { kind: "past" }>): Selection {
   const { kind, name } = splitObject(object);
   const namespaceOf = (key: ServiceKey) => splitServiceKey(key).namespace;
-  const those = (isWanted: (subject: Subject) => boolean) => (subject: Subject) =>
-    isWanted(subject) && (namespace === undefined || namespaceOf(subject.service) === namespace);
+  const inNamespace = (matches: (subject: Subject) => boolean) => (subject: Subject) =>
+    matches(subject) && (namespace === undefined || namespaceOf(subject.service) === namespace);
   switch (kind) {
     case "node":
-      return { isMachine: true, route: those(() => true) };
+      return { isMachine: true, route: inNamespace(() => true) };
     case "service": {
-      const isOwn = those((subject) => subject.service === name);
+      const isOwn = inNamespace((subject) => subject.service === name);
       return { task: isOwn, route: isOwn };
     }
     case "task": {
-      const place = name.slice(name.indexOf("/") + 1);
-      const isHere = (task: Subject) =>
-        task.name === place && name === `${namespaceOf(task.service)}/${place}`;
-      return { task: those(isHere) };
+      const taskName = name.slice(name.indexOf("/") + 1);
+      const isTask = (task: Subject) =>
+        task.name === taskName && name === `${namespaceOf(task.service)}/${taskName}`;
+      return { task: inNamespace(isTask) };
     }
     default:
-      return { route: those((route) => route.name === name || route.name === `${name}/`) };
+      return { route: inNamespace((route) => route.name === name || route.name === `${name}/`) };
   }
 }
 
-function bytesOf(values: ArrayLike<number>): Uint8Array {
+function encodeRow(values: ArrayLike<number>): Uint8Array {
   return Buffer.from(Float32Array.from(values).buffer);
 }
 
 /** Drops trailing zeros, since most services never reach the slow buckets. */
-function trimmed(traffic: ArrayLike<number>): Uint8Array {
+function encodeTraffic(traffic: ArrayLike<number>): Uint8Array {
   const values = Float32Array.from(traffic);
-  return bytesOf(values.subarray(0, values.findLastIndex((value) => value !== 0) + 1));
+  return encodeRow(values.subarray(0, values.findLastIndex((value) => value !== 0) + 1));
 }

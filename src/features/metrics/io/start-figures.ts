@@ -18,34 +18,34 @@ import { type MachineMeter, machineMeter } from "../../../node/report/machine-us
 import { countedRoutesOf } from "../../../proxy/index.ts";
 import { serveUnary } from "../../../transport/index.ts";
 import { metricsHandlers } from "./metrics-handlers.ts";
-import { Recorder } from "./recorder.ts";
-import { TrafficLedger } from "./traffic-ledger.ts";
+import { MetricsRecorder } from "./recorder.ts";
+import { TrafficAccumulator } from "./traffic-ledger.ts";
 import { usageProtocol } from "./usage-protocol.ts";
 
 /** The current counter values. */
 export type Readings = {
-  readonly machine: MachineUsage | undefined;
+  readonly host: MachineUsage | undefined;
   readonly transferred: Transferred | undefined;
   readonly totals: ReadonlyMap<TaskId, TaskTotals>;
   readonly routes: readonly Entry<Traffic>[];
   readonly isProxyUp: boolean;
 };
 
-export type Measuring = {
+export type MetricsSampling = {
   read(options: Abortable): Promise<Readings>;
   readonly taskMeter: TaskMeter;
   /** Each read also feeds the history. */
-  readonly machineMeter: MachineMeter;
+  readonly hostMeter: MachineMeter;
   readonly handlers: Handlers<"metrics">;
 };
 
 /** The query code is loaded on the first request. */
-export function startFigures(context: NodeContext, agent: Agent): Measuring {
+export function startMetricsSampling(context: NodeContext, agent: Agent): MetricsSampling {
   const { self, state, network, observations, proxy, clock } = context;
   const signal = abortOnDispose(context.resources);
 
   const taskMeter = new TaskMeter(() => agent.containers, kernelCounters);
-  const traffic = new TrafficLedger({
+  const traffic = new TrafficAccumulator({
     proxy,
     exists: ({ service, name }) => {
       const spec = state.get().services.get(service)?.spec;
@@ -53,7 +53,7 @@ export function startFigures(context: NodeContext, agent: Agent): Measuring {
     },
     clock,
   });
-  const recorder = new Recorder({
+  const recorder = new MetricsRecorder({
     state,
     tasks: taskMeter,
     traffic,
@@ -64,32 +64,32 @@ export function startFigures(context: NodeContext, agent: Agent): Measuring {
   // Rejects only with the abort reason.
   recorder.run({ signal }).catch(() => undefined);
 
-  const ask = serveUnary({ network, clock }, usageProtocol, async (question) => {
-    const { answer } = await import("./shares.ts");
-    return answer(question, { recorder, monotonicMs: clock.monotonic() });
+  const call = serveUnary({ network, clock }, usageProtocol, async (request) => {
+    const { encodeUsageResponse } = await import("./shares.ts");
+    return encodeUsageResponse(request, { recorder, monotonicMs: clock.monotonic() });
   });
 
   const queries = lazy(async () => {
-    const { figureQueries } = await import("./figure-queries.ts");
-    const { Gatherer } = await import("./gatherer.ts");
-    const gatherer = new Gatherer({ ask, clock, signal });
-    return figureQueries({ self, state, observations, gatherer });
+    const { createMetricQueries } = await import("./figure-queries.ts");
+    const { MetricsCollector } = await import("./gatherer.ts");
+    const collector = new MetricsCollector({ call, clock, signal });
+    return createMetricQueries({ self, state, observations, collector });
   });
 
-  const machine = machineMeter(context.paths.data);
+  const meter = machineMeter(context.paths.data);
   return {
-    read: async (wanted) => ({
-      routes: await traffic.totals(wanted),
-      machine: recorder.machine,
+    read: async (options) => ({
+      routes: await traffic.totals(options),
+      host: recorder.machine,
       transferred: kernelCounters.transferredByMachine(),
       totals: taskMeter.read(),
       isProxyUp: proxy.isAttached,
     }),
     taskMeter,
-    machineMeter: {
+    hostMeter: {
       read: async () => {
-        const usage = await machine.read();
-        recorder.noteMachine(usage);
+        const usage = await meter.read();
+        recorder.recordHostUsage(usage);
         return usage;
       },
     },

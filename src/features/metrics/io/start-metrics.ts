@@ -3,23 +3,23 @@ import type { PrometheusSource } from "../../../api/server/io/metrics-routes.ts"
 import type { NodeContext } from "../../../node/context.ts";
 import type { FactsSource } from "../../../node/facts.ts";
 import { prometheusHandlers } from "./prometheus-handlers.ts";
-import type { Measuring } from "./start-figures.ts";
+import type { MetricsSampling } from "./start-figures.ts";
 
 /** Serves the Prometheus endpoint. Its code is loaded on the first scrape. */
-export function startMetrics(
+export function startPrometheus(
   { credentials }: NodeContext,
-  { facts, figures }: FactsSource & { readonly figures: Measuring },
+  { facts, sampling }: FactsSource & { readonly sampling: MetricsSampling },
 ): PrometheusSource & { readonly handlers: Handlers<"prometheus"> } {
   return {
-    scrape: async (wanted) => {
-      const [{ scrapeOf }, { expose }, readings] = await Promise.all([
+    scrape: async (options) => {
+      const [{ buildScrape }, { renderScrape }, readings] = await Promise.all([
         import("./scrape.ts"),
         import("./exposition.ts"),
-        figures.read(wanted),
+        sampling.read(options),
       ]);
-      return await expose(scrapeOf(facts(), readings));
+      return await renderScrape(buildScrape(facts(), readings));
     },
-    targets: async () => (await import("./scrape.ts")).targetsOf(facts()),
+    targets: async () => (await import("./scrape.ts")).listScrapeTargets(facts()),
     handlers: bindHandlers(prometheusHandlers, { facts, caPem: credentials.caPem }),
   };
 }

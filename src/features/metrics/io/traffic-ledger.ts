@@ -5,11 +5,11 @@ import { type Entry, type Subject, sumOfTraffic, type Traffic } from "../../../l
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 
 /** A slower proxy does not delay the sample. Its late counts go into the next one. */
-const patienceMs = 1_000;
+const proxyTimeoutMs = 1_000;
 
 type Rows = Map<string, Entry<Traffic>>;
 
-type LedgerOptions = {
+type AccumulatorOptions = {
   readonly proxy: Pick<ProxyClient, "takeTraffic">;
   /** Whether the route still leads to that service. */
   readonly exists: (route: Subject) => boolean;
@@ -17,15 +17,15 @@ type LedgerOptions = {
 };
 
 /** The only reader of the proxy's counters, which reset on each read. */
-export class TrafficLedger {
-  readonly #options: LedgerOptions;
+export class TrafficAccumulator {
+  readonly #options: AccumulatorOptions;
   readonly #totals: Rows = new Map();
   readonly #step: Rows = new Map();
   /** The time span that `#step` covers. */
   #spanMs = 0;
   #taking: Promise<void> | undefined;
 
-  constructor(options: LedgerOptions) {
+  constructor(options: AccumulatorOptions) {
     this.#options = options;
   }
 
@@ -63,7 +63,7 @@ export class TrafficLedger {
       .finally(() => {
         this.#taking = undefined;
       });
-    using limit = deadline(this.#options.clock, { timeoutMs: patienceMs, signal });
+    using limit = deadline(this.#options.clock, { timeoutMs: proxyTimeoutMs, signal });
     await raceAbort(this.#taking, limit.signal).catch(() => undefined);
   }
 }

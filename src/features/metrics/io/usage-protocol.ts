@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { unaryProtocol } from "../../../transport/index.ts";
 
-export const text = z.string().max(2_000);
+export const usageNameSchema = z.string().max(2_000);
 
 /**
  * Fetches a peer's current sample (`present`) or history (`past`). The response depends on the
@@ -12,7 +12,11 @@ export const usageProtocol = unaryProtocol({
   request: z.lazy(() =>
     z.discriminatedUnion("kind", [
       z.object({ kind: z.literal("present") }),
-      z.object({ kind: z.literal("past"), object: text, namespace: text.optional() }),
+      z.object({
+        kind: z.literal("past"),
+        object: usageNameSchema,
+        namespace: usageNameSchema.optional(),
+      }),
     ]),
   ),
   response: z.unknown(),
