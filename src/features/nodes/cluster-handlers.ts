@@ -53,7 +53,7 @@ export const clusterHandlers: Handlers<"cluster", Deps> = {
 
 function filterStatus(view: RouteResponse<"status">, scope: Scope): RouteResponse<"status"> {
   if (scope.isWholeCluster) return view;
-  const { services, tasks, asleep } = statusView(ownFacts(scope));
+  const { services, tasks, asleep } = statusView(scopeFacts(scope));
   const { asleep: _all, portAddresses = {}, ...rest } = view;
   const ports = scope.ownSpecs.flatMap((spec) => [...spec.ports, ...spec.template.hostPorts]);
   const addresses = Object.entries(portAddresses).filter(([address]) =>
@@ -73,7 +73,7 @@ function filterStatus(view: RouteResponse<"status">, scope: Scope): RouteRespons
 }
 
 /** Restricts the services and tasks to the caller's namespaces. */
-function ownFacts(scope: Scope): ClusterFacts {
+function scopeFacts(scope: Scope): ClusterFacts {
   const { facts } = scope;
   const state: ClusterState = {
     ...facts.state,

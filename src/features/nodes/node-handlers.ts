@@ -19,7 +19,7 @@ import {
 } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
-import { removableNode } from "./removable-node.ts";
+import { findRemovableNode } from "./removable-node.ts";
 
 type Deps = FactsSource & Pick<NodeContext, "submit" | "clock">;
 
@@ -63,7 +63,7 @@ export const nodeHandlers: Handlers<"nodes", Deps> = {
     handle: async (request, { facts, submit }) => {
       const { params, query } = request;
       const isForced = query.force === "true";
-      const node = removableNode(facts(), params.node, {
+      const node = findRemovableNode(facts(), params.node, {
         isForced,
         mayBeSelf: query.self === "true",
       });
@@ -92,7 +92,7 @@ function filterNode(view: RouteResponse<"getNode">, scope: Scope): RouteResponse
  * Returns the drain and resume commands for a what-if plan.
  * @throws ApiError `not_found`
  */
-export function supposedEligibility(
+export function toEligibilityCommands(
   facts: ClusterFacts,
   { drain = [], resume = [] }: Partial<Record<"drain" | "resume", readonly string[] | undefined>>,
 ): readonly Command[] {

@@ -15,25 +15,27 @@ import {
  * down or in use, but never one that the quorum needs.
  * @throws ApiError `not_found`, or `conflict` with the steps to take first
  */
-export function removableNode(
+export function findRemovableNode(
   facts: ClusterFacts,
-  text: string,
+  nameOrId: string,
   { isForced, mayBeSelf }: { readonly isForced: boolean; readonly mayBeSelf?: boolean },
 ): ClusterNode {
-  const node = [...facts.state.nodes.values()].find(({ id, name }) => id === text || name === text);
+  const node = [...facts.state.nodes.values()].find(
+    ({ id, name }) => id === nameOrId || name === nameOrId,
+  );
   if (node === undefined) {
-    throw new ApiError("not_found", `Node "${text}" not found. See: skein node ls`);
+    throw new ApiError("not_found", `Node "${nameOrId}" not found. See: skein node ls`);
   }
   const refusal =
-    voteRefusal(facts, node) ??
-    (mayBeSelf ? undefined : selfRefusal(facts, node)) ??
-    (isForced ? undefined : (volumeRefusal(facts, node) ?? useRefusal(facts, node)));
+    checkQuorum(facts, node) ??
+    (mayBeSelf ? undefined : checkNotSelf(facts, node)) ??
+    (isForced ? undefined : (checkVolumes(facts, node) ?? checkTasks(facts, node)));
   if (refusal !== undefined) throw new ApiError("conflict", refusal);
   return node;
 }
 
 /** The other live voters must form a quorum without it. */
-function voteRefusal(
+function checkQuorum(
   { state, observations, log }: ClusterFacts,
   { id, name }: ClusterNode,
 ): string | undefined {
@@ -46,14 +48,14 @@ function voteRefusal(
     (voter) => voter !== id && memberStatus(observations, voter) === "alive",
   );
   if (others.length > voters.length / 2) return undefined;
-  const forGood = log.hasQuorum ? "" : " If they are permanently lost: skein recover";
+  const recoveryHint = log.hasQuorum ? "" : " If they are permanently lost: skein recover";
   return voters.length === 1
     ? `${name} is the only voter. Drain it first, so that another node becomes the voter within seconds: skein node drain ${name}`
-    : `Without ${name}, only ${others.length} of ${voters.length} voters would be reachable, which is no quorum. Start the others first.${forGood}`;
+    : `Without ${name}, only ${others.length} of ${voters.length} voters would be reachable, which is no quorum. Start the others first.${recoveryHint}`;
 }
 
 /** A daemon exits when it learns of its removal, so it could not send the response. */
-function selfRefusal({ self }: ClusterFacts, { id, name }: ClusterNode): string | undefined {
+function checkNotSelf({ self }: ClusterFacts, { id, name }: ClusterNode): string | undefined {
   if (id !== self) return undefined;
   return `${name} is the node that serves this request, and cannot remove itself. Log in on another one, and run: \`skein node rm ${name}\``;
 }
@@ -61,7 +63,7 @@ function selfRefusal({ self }: ClusterFacts, { id, name }: ClusterNode): string 
 /**
  * Checked before tasks, since neither draining nor waiting moves a task whose data is on the node.
  */
-function volumeRefusal(
+function checkVolumes(
   { state, observations }: ClusterFacts,
   { id, name }: ClusterNode,
 ): string | undefined {
@@ -84,7 +86,7 @@ function volumeRefusal(
   return `Only ${name} has ${list.join(", ")}, and ${effect}. Remove the service or its volume first. Or ${keep}${forPaths}. Or abandon the data: skein node rm --force ${name}`;
 }
 
-function useRefusal(
+function checkTasks(
   { state, observations }: ClusterFacts,
   { id, name, eligibility }: ClusterNode,
 ): string | undefined {
@@ -93,8 +95,8 @@ function useRefusal(
   const tasks = [...state.tasks.values()].filter((task) => {
     if (task.nodeId !== id) return false;
     const observed = statusOf(observations, task);
-    const isThere = isAlive && observed !== undefined && !isFinal(observed);
-    return (task.desired === "running" && task.result === undefined) || isThere;
+    const isStillRunning = isAlive && observed !== undefined && !isFinal(observed);
+    return (task.desired === "running" && task.result === undefined) || isStillRunning;
   });
   const count = counted(tasks.length, "task");
   if (!isAlive) {

@@ -13,7 +13,7 @@ import type { WantedToken } from "../../node/pki/issue-token.ts";
 
 type Deps = Pick<NodeContext, "state" | "submit"> & {
   readonly tokenTime: Pick<NodeContext["tokenTime"], "now">;
-  readonly createToken: (wanted: WantedToken, caller: CallerContext) => Promise<CreatedToken>;
+  readonly createToken: (options: WantedToken, caller: CallerContext) => Promise<CreatedToken>;
 };
 
 export const tokenHandlers: Handlers<"tokens", Deps> = {
@@ -21,7 +21,7 @@ export const tokenHandlers: Handlers<"tokens", Deps> = {
     permission: { role: "admin" },
     audit: "raft-log",
     handle: async ({ body, author, from, signal }, { createToken }) =>
-      await createToken(wantedToken(body), { author, from, signal }),
+      await createToken(toTokenOptions(body), { author, from, signal }),
   },
   listTokens: {
     permission: { role: "admin" },
@@ -55,7 +55,7 @@ export const tokenHandlers: Handlers<"tokens", Deps> = {
   },
 };
 
-function wantedToken(body: RouteRequest<"createToken">["body"]): WantedToken {
+function toTokenOptions(body: RouteRequest<"createToken">["body"]): WantedToken {
   const { role, ttlMs, uses, name, namespaces } = body;
   if (role !== "node" && uses !== undefined) {
     throw new ApiError(

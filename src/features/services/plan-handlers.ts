@@ -12,7 +12,7 @@ import { serviceKey } from "../../lib/index.ts";
 import { apply, type Command, keyOf, supposedValues } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import { whatIfView } from "../diagnostics/planning.ts";
-import { supposedEligibility } from "../nodes/node-handlers.ts";
+import { toEligibilityCommands } from "../nodes/node-handlers.ts";
 import { adoptionCommand } from "../takeover/adoption-command.ts";
 import { fittedToRules } from "./half-upgraded.ts";
 import { type ResolveDeps, resolveSpecs } from "./resolve-specs.ts";
@@ -68,7 +68,7 @@ export const planHandlers: Handlers<"plan", Deps> = {
         ...scaled.map(
           ({ service, replicas }) => ({ kind: "scale_service", service, replicas, nowMs }) as const,
         ),
-        ...supposedEligibility(deps.facts(), body),
+        ...toEligibilityCommands(deps.facts(), body),
       ];
       const before = deps.facts().state.services;
       const changes = [

@@ -1,6 +1,6 @@
 import t from "tap";
 import type { ClusterFacts } from "../../../src/api/views/views-of-state.ts";
-import { removableNode } from "../../../src/features/nodes/removable-node.ts";
+import { findRemovableNode } from "../../../src/features/nodes/removable-node.ts";
 import { nodeId, serviceKey } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import type { ClusterState, LogStatus, Member, TaskPhase } from "../../../src/model/state/index.ts";
@@ -158,7 +158,7 @@ const cases: readonly Case[] = [
 for (const each of cases) {
   t.test(`node rm: ${each.name}`, async (t) => {
     const remove = () =>
-      removableNode(factsOf(each), each.node ?? "n4", { isForced: each.isForced ?? false });
+      findRemovableNode(factsOf(each), each.node ?? "n4", { isForced: each.isForced ?? false });
     if (each.refusal !== undefined) t.throws(remove, { code: "conflict", message: each.refusal });
     else t.equal(remove().id, each.node ?? "n4");
   });
@@ -166,12 +166,12 @@ for (const each of cases) {
 
 t.test("node rm: an unknown node is not_found", async (t) => {
   const facts = factsOf({ name: "" });
-  t.throws(() => removableNode(facts, "n9", { isForced: true }), { code: "not_found" });
+  t.throws(() => findRemovableNode(facts, "n9", { isForced: true }), { code: "not_found" });
 });
 
 t.test("node rm: a node that is being uninstalled may remove itself", async (t) => {
   const how = { isForced: true, mayBeSelf: true };
-  t.equal(removableNode(factsOf({ name: "" }), "n1", how).name, "n1");
+  t.equal(findRemovableNode(factsOf({ name: "" }), "n1", how).name, "n1");
 });
 
 t.test("node rm: a node with data that a service needs requires force", async (t) => {
@@ -186,7 +186,7 @@ t.test("node rm: a node with data that a service needs requires force", async (t
   });
   const drained: Case = { name: "", isDrained: true };
   const remove = (state: ClusterState, isForced = false) =>
-    removableNode({ ...factsOf(drained), state }, "n4", { isForced }).name;
+    findRemovableNode({ ...factsOf(drained), state }, "n4", { isForced }).name;
 
   const state = stateWith(db({ isStopped: true }), "shop_data#3");
   t.throws(() => remove(state), {

@@ -21,7 +21,7 @@ export function startNodes(
       ...bindHandlers(recoveryHandlers, new Recovery(context)),
       ...bindHandlers(tokenHandlers, {
         ...context,
-        createToken: (wanted, caller) => issueToken(context, wanted, caller),
+        createToken: (options, caller) => issueToken(context, options, caller),
       }),
     },
   };
