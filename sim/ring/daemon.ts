@@ -9,12 +9,12 @@ import {
 } from "../../src/agent/index.ts";
 import {
   type ChangeOutcome,
-  decodeIntents,
-  type Intent,
-  IntentDesk,
-  IntentQueue,
-  isIntentCommand,
-  noIntents,
+  ChangeQueue,
+  ChangeSubmitter,
+  decodeQueue,
+  emptyQueue,
+  isQueueableCommand,
+  type QueuedChange,
 } from "../../src/features/offline-queue/index.ts";
 import { type Gossip, startGossip } from "../../src/gossip/index.ts";
 import { Cell, type Logger, type NodeId, type ReadableCell } from "../../src/lib/index.ts";
@@ -79,7 +79,7 @@ export type Daemon = {
   /** Submits a change as the API does: without a quorum it may be queued. */
   change(command: Command, author: string): Promise<ChangeOutcome>;
   /** The changes queued on this node. */
-  readonly intents: ReadableCell<readonly Intent[]>;
+  readonly intents: ReadableCell<readonly QueuedChange[]>;
   /** Cancels or releases a rejected change. */
   decide(number: number, what: Decision): Promise<unknown>;
   warnings(): readonly NodeWarning[];
@@ -143,7 +143,7 @@ export async function startDaemon(
   const now = () => clock.now();
   const submit = submitter({ self, store, log: raft, observations, now, tokenNow: now });
   const queue = openIntents(host.disk);
-  const desk = new IntentDesk({
+  const desk = new ChangeSubmitter({
     queue,
     state: store.state,
     log: raft.status,
@@ -249,18 +249,18 @@ export async function startDaemon(
     scheduler,
     agent,
     change: (command, author) =>
-      isIntentCommand(command)
-        ? desk.change(command, { author, mayQueue: true, signal })
+      isQueueableCommand(command)
+        ? desk.submit(command, { author, mayQueue: true, signal })
         : submit(command, { author, signal }),
-    intents: queue.intents,
+    intents: queue.changes,
     decide: (number, what) => desk[what](number, { author: authorOf(undefined) }),
     warnings: () => digests.warnings(),
   };
 }
 
-function openIntents(disk: MemoryDisk): IntentQueue {
-  const stored = disk.intents === undefined ? undefined : decodeIntents(disk.intents);
-  return new IntentQueue(stored ?? noIntents, (bytes) => {
+function openIntents(disk: MemoryDisk): ChangeQueue {
+  const stored = disk.intents === undefined ? undefined : decodeQueue(disk.intents);
+  return new ChangeQueue(stored ?? emptyQueue, (bytes) => {
     disk.intents = bytes;
   });
 }

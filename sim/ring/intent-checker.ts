@@ -1,4 +1,4 @@
-import type { Intent } from "../../src/features/offline-queue/index.ts";
+import type { QueuedChange } from "../../src/features/offline-queue/index.ts";
 import type { NodeId } from "../../src/lib/index.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import {
@@ -105,7 +105,7 @@ export class IntentChecker {
     return undefined;
   }
 
-  decided({ command, refusal }: Intent, decision: Decision): void {
+  decided({ command, refusal }: QueuedChange, decision: Decision): void {
     // A cancelled change may disappear.
     if (decision === "cancel") for (const name of namesOf(command)) this.#queued.delete(name);
     // Releasing a change with an unknown outcome counts as a new request.
@@ -114,7 +114,7 @@ export class IntentChecker {
     else for (const name of namesOf(command)) this.#authors.get(name)?.add(authorOf(undefined));
   }
 
-  #kept(): readonly { readonly id: NodeId; readonly intent: Intent }[] {
+  #kept(): readonly { readonly id: NodeId; readonly intent: QueuedChange }[] {
     return this.#ring.hosts.flatMap(({ id, daemon }) =>
       (daemon?.intents.get() ?? []).map((intent) => ({ id, intent })),
     );

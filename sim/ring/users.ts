@@ -1,4 +1,4 @@
-import type { Intent } from "../../src/features/offline-queue/index.ts";
+import type { QueuedChange } from "../../src/features/offline-queue/index.ts";
 import { type Random, randomBelow, type ServiceKey, splitServiceKey } from "../../src/lib/index.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { type Command, keyOf, type Service } from "../../src/model/state/index.ts";
@@ -13,7 +13,7 @@ import type { Act, Swarm } from "./swarm.ts";
 export class Users {
   acted = 0;
   readonly #ring: Ring;
-  readonly #onDecided: (intent: Intent, decision: Decision) => void;
+  readonly #onDecided: (intent: QueuedChange, decision: Decision) => void;
   readonly #swarm: Swarm;
   readonly #guest: Guest;
   readonly #random: Random;
@@ -25,7 +25,7 @@ export class Users {
     readonly swarm: Swarm;
     readonly random: Random;
     readonly guest: Guest;
-    readonly onDecided: (intent: Intent, decision: Decision) => void;
+    readonly onDecided: (intent: QueuedChange, decision: Decision) => void;
   }) {
     this.#ring = options.ring;
     this.#onDecided = options.onDecided;

@@ -9,7 +9,7 @@ import { startExec } from "../features/exec/io/start-exec.ts";
 import { startLogs } from "../features/logs/start-logs.ts";
 import { startPrometheus } from "../features/metrics/io/start-metrics.ts";
 import { startNodes } from "../features/nodes/io/start-nodes.ts";
-import { startIntents } from "../features/offline-queue/io/start-intents.ts";
+import { startOfflineQueue } from "../features/offline-queue/io/start-intents.ts";
 import { startServices } from "../features/services/io/start-services.ts";
 import { startLive } from "../features/watch/io/start-live.ts";
 import type { NodeContext } from "../node/context.ts";
@@ -36,7 +36,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
   const { events, pending, pinImage, figures: collectors } = started;
   const eventQueries = startEventQueries(context, events);
   const audit = startAudit(context, started.audit);
-  const queue = startIntents(context, events, audit.note);
+  const queue = startOfflineQueue(context, events, audit.note);
   const facts = createFacts(context, {
     pending,
     warnings: () => [...started.warnings(), ...started.statusWarnings(), ...queue.statusWarnings()],

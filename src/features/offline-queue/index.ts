@@ -3,14 +3,14 @@
  * commits each at most once when quorum returns.
  */
 export {
-  decodeIntents,
-  type Intent,
-  type IntentCommand,
-  isIntentCommand,
-  namespacesOf,
-  noIntents,
-  type StoredIntents,
-  servicesOf,
+  affectedNamespaces,
+  affectedServices,
+  decodeQueue,
+  emptyQueue,
+  isQueueableCommand,
+  type QueueableCommand,
+  type QueuedChange,
+  type StoredQueue,
 } from "./intent.ts";
-export { type ChangeOutcome, IntentDesk, type IntentDeskOptions } from "./intent-desk.ts";
-export { IntentError, IntentQueue, maxIntents } from "./intent-queue.ts";
+export { type ChangeOutcome, ChangeSubmitter, type ChangeSubmitterOptions } from "./intent-desk.ts";
+export { ChangeQueue, ChangeQueueError, maxQueuedChanges } from "./intent-queue.ts";

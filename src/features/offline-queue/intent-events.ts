@@ -4,7 +4,7 @@ import type { ReadableCell, ServiceKey } from "../../lib/index.ts";
 import { type EventDraft, serviceObject } from "../events/index.ts";
 
 /** The fields of a queued change that appear in events. */
-export type ToldIntent = {
+export type QueuedChangeSummary = {
   readonly number: number;
   /** The change as a CLI command. */
   readonly change: string;
@@ -13,30 +13,30 @@ export type ToldIntent = {
   readonly refusal?: string | undefined;
 };
 
-type IntentWatchOptions = {
-  readonly intents: ReadableCell<readonly ToldIntent[]>;
+type QueueEventWatcherOptions = {
+  readonly changes: ReadableCell<readonly QueuedChangeSummary[]>;
   readonly node: () => string;
   readonly note: (draft: EventDraft) => void;
 };
 
 /** Derives events from successive states of this node's offline queue. */
-export class IntentWatch implements Disposable {
-  readonly #options: IntentWatchOptions;
+export class QueueEventWatcher implements Disposable {
+  readonly #options: QueueEventWatcherOptions;
   readonly #stop: () => void;
   readonly #cancelled = new Set<number>();
-  #known: ReadonlyMap<number, ToldIntent>;
+  #known: ReadonlyMap<number, QueuedChangeSummary>;
 
-  constructor(options: IntentWatchOptions) {
+  constructor(options: QueueEventWatcherOptions) {
     this.#options = options;
-    this.#known = byNumber(options.intents.get());
-    this.#stop = options.intents.subscribe(() => this.#look());
+    this.#known = byNumber(options.changes.get());
+    this.#stop = options.changes.subscribe(() => this.#diff());
   }
 
   /**
    * Call before cancelling a change, or its removal is reported as a commit. Returns a function
    * that undoes the mark if the cancellation fails.
    */
-  cancelling(number: number): () => void {
+  markCancelled(number: number): () => void {
     if (this.#known.has(number)) this.#cancelled.add(number);
     return () => this.#cancelled.delete(number);
   }
@@ -45,26 +45,30 @@ export class IntentWatch implements Disposable {
     this.#stop();
   }
 
-  #look(): void {
+  #diff(): void {
     const before = this.#known;
-    this.#known = byNumber(this.#options.intents.get());
-    for (const intent of this.#known.values()) {
-      const was = before.get(intent.number);
-      if (was === undefined) this.#tell("IntentQueued", intent, "is waiting for a quorum.");
-      if (intent.refusal !== undefined && was?.refusal !== intent.refusal) {
-        this.#tell("IntentRefused", intent, `was refused: ${intent.refusal}`);
+    this.#known = byNumber(this.#options.changes.get());
+    for (const queued of this.#known.values()) {
+      const previous = before.get(queued.number);
+      if (previous === undefined) this.#emit("IntentQueued", queued, "is waiting for a quorum.");
+      if (queued.refusal !== undefined && previous?.refusal !== queued.refusal) {
+        this.#emit("IntentRefused", queued, `was refused: ${queued.refusal}`);
       }
     }
-    for (const intent of before.values()) {
-      if (this.#known.has(intent.number)) continue;
-      const isCancelled = this.#cancelled.delete(intent.number);
-      if (isCancelled) this.#tell("IntentCancelled", intent, "was cancelled.");
-      else this.#tell("IntentAgreed", intent, "was committed.");
+    for (const queued of before.values()) {
+      if (this.#known.has(queued.number)) continue;
+      const isCancelled = this.#cancelled.delete(queued.number);
+      if (isCancelled) this.#emit("IntentCancelled", queued, "was cancelled.");
+      else this.#emit("IntentAgreed", queued, "was committed.");
     }
   }
 
-  #tell(reason: EventDraft["reason"], { number, change, services }: ToldIntent, what: string) {
-    const message = `Queued change ${number} (${change}) ${what}`;
+  #emit(
+    reason: EventDraft["reason"],
+    { number, change, services }: QueuedChangeSummary,
+    outcome: string,
+  ) {
+    const message = `Queued change ${number} (${change}) ${outcome}`;
     const node = this.#options.node();
     for (const service of services) {
       this.#options.note({ reason, object: serviceObject(service), node, message });
@@ -72,6 +76,8 @@ export class IntentWatch implements Disposable {
   }
 }
 
-function byNumber(intents: readonly ToldIntent[]): ReadonlyMap<number, ToldIntent> {
-  return new Map(intents.map((intent) => [intent.number, intent]));
+function byNumber(
+  changes: readonly QueuedChangeSummary[],
+): ReadonlyMap<number, QueuedChangeSummary> {
+  return new Map(changes.map((queued) => [queued.number, queued]));
 }

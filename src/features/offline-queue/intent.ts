@@ -14,7 +14,7 @@ import {
 } from "../../model/state/index.ts";
 
 /** The commands that can be queued. All others fail while there is no quorum. */
-export type IntentCommand = Extract<
+export type QueueableCommand = Extract<
   Command,
   {
     readonly kind:
@@ -28,10 +28,10 @@ export type IntentCommand = Extract<
 >;
 
 /** Why the cluster rejected a change. The change is kept for the user to retry or cancel. */
-export type Refusal = { readonly code: string; readonly message: string };
+export type QueueRefusal = { readonly code: string; readonly message: string };
 
 /** A submitted change that is not committed yet. */
-export type Intent = {
+export type QueuedChange = {
   /** A per-node sequence number, never reused. */
   readonly number: number;
   /** The Raft deduplication id. It is the same in every attempt, so the change is applied once. */
@@ -41,17 +41,17 @@ export type Intent = {
   readonly from?: string | undefined;
   /** When the change was queued; wall clock, ms. */
   readonly takenAtMs: number;
-  readonly command: IntentCommand;
+  readonly command: QueueableCommand;
   /** Absent while the change is waiting. */
-  readonly refusal?: Refusal;
+  readonly refusal?: QueueRefusal;
 };
 
 /** The content of the queue file. `intents` is the stored name of the queued changes. */
-export type StoredIntents = { readonly next: number; readonly intents: readonly Intent[] };
+export type StoredQueue = { readonly next: number; readonly changes: readonly QueuedChange[] };
 
-export const noIntents: StoredIntents = { next: 1, intents: [] };
+export const emptyQueue: StoredQueue = { next: 1, changes: [] };
 
-const kinds: Readonly<Record<IntentCommand["kind"], true>> = {
+const kinds: Readonly<Record<QueueableCommand["kind"], true>> = {
   put_services: true,
   scale_service: true,
   remove_services: true,
@@ -60,7 +60,7 @@ const kinds: Readonly<Record<IntentCommand["kind"], true>> = {
   steer_service: true,
 };
 
-export function isIntentCommand(command: Command): command is IntentCommand {
+export function isQueueableCommand(command: Command): command is QueueableCommand {
   return Object.hasOwn(kinds, command.kind);
 }
 
@@ -68,7 +68,7 @@ export function isIntentCommand(command: Command): command is IntentCommand {
  * Returns the services that a command affects. For a namespace, those it had when the command was
  * queued.
  */
-export function servicesOf(command: IntentCommand): readonly ServiceKey[] {
+export function affectedServices(command: QueueableCommand): readonly ServiceKey[] {
   switch (command.kind) {
     case "put_services":
       return command.specs.map(keyOf);
@@ -81,18 +81,21 @@ export function servicesOf(command: IntentCommand): readonly ServiceKey[] {
   }
 }
 
-export function namespacesOf(command: IntentCommand): ReadonlySet<string> {
+export function affectedNamespaces(command: QueueableCommand): ReadonlySet<string> {
   if (command.kind === "remove_namespace") return new Set([command.namespace]);
-  return new Set(servicesOf(command).map((key) => splitServiceKey(key).namespace));
+  return new Set(affectedServices(command).map((key) => splitServiceKey(key).namespace));
 }
 
 /** Adds the current service versions as preconditions, unless the command already has some. */
-export function expecting(command: IntentCommand, state: ClusterState): IntentCommand {
+export function withVersionPreconditions(
+  command: QueueableCommand,
+  state: ClusterState,
+): QueueableCommand {
   if (command.expected !== undefined) return command;
   const keys =
     command.kind === "remove_namespace"
       ? servicesIn(state, command.namespace)
-      : servicesOf(command);
+      : affectedServices(command);
   const versions = keys.map((key): [string, readonly number[]] => [
     key,
     [state.services.get(key)?.version ?? 0],
@@ -104,13 +107,17 @@ export function expecting(command: IntentCommand, state: ClusterState): IntentCo
  * Updates a later change's preconditions after `committed` was applied at `index`. The later change
  * was queued on top of it, so it expects the resulting versions.
  */
-export function following(later: Intent, done: IntentCommand, index: number): Intent {
+export function rebaseQueuedChange(
+  later: QueuedChange,
+  committed: QueueableCommand,
+  index: number,
+): QueuedChange {
   const { expected } = later.command;
   if (expected === undefined) return later;
   const changed: Record<string, readonly number[]> = {};
-  for (const key of servicesOf(done)) {
-    const versions = expected[key] ?? (isWithin(later.command, key) ? [0] : undefined);
-    if (versions !== undefined) changed[key] = versionsAfter(versions, done, index);
+  for (const key of affectedServices(committed)) {
+    const versions = expected[key] ?? (removesNamespaceOf(later.command, key) ? [0] : undefined);
+    if (versions !== undefined) changed[key] = versionsAfter(versions, committed, index);
   }
   if (Object.keys(changed).length === 0) return later;
   const next: ExpectedVersions = { ...expected, ...changed };
@@ -118,7 +125,7 @@ export function following(later: Intent, done: IntentCommand, index: number): In
 }
 
 /** Removing a namespace also covers services that did not exist when the removal was queued. */
-function isWithin(command: IntentCommand, key: ServiceKey): boolean {
+function removesNamespaceOf(command: QueueableCommand, key: ServiceKey): boolean {
   return (
     command.kind === "remove_namespace" && splitServiceKey(key).namespace === command.namespace
   );
@@ -127,7 +134,7 @@ function isWithin(command: IntentCommand, key: ServiceKey): boolean {
 /** The old versions stay valid, because a command that changes nothing keeps the version. */
 function versionsAfter(
   versions: readonly number[],
-  { kind }: IntentCommand,
+  { kind }: QueueableCommand,
   index: number,
 ): readonly number[] {
   if (kind === "remove_services" || kind === "remove_namespace") return [0];
@@ -153,13 +160,13 @@ const storedSchema = z.object({
   ),
 });
 
-export function encodeIntents({ next, intents }: StoredIntents): Uint8Array {
-  const stored = intents.map((intent) => ({ ...intent, command: encodeCommand(intent.command) }));
+export function encodeQueue({ next, changes }: StoredQueue): Uint8Array {
+  const stored = changes.map((change) => ({ ...change, command: encodeCommand(change.command) }));
   return new Uint8Array(packr.pack({ formatVersion, next, intents: stored }));
 }
 
 /** Returns undefined if this version cannot decode the bytes. */
-export function decodeIntents(bytes: Uint8Array): StoredIntents | undefined {
+export function decodeQueue(bytes: Uint8Array): StoredQueue | undefined {
   let value: unknown;
   try {
     value = packr.unpack(bytes);
@@ -168,11 +175,11 @@ export function decodeIntents(bytes: Uint8Array): StoredIntents | undefined {
   }
   const parsed = storedSchema.safeParse(value);
   if (!parsed.success) return undefined;
-  const intents: Intent[] = [];
+  const changes: QueuedChange[] = [];
   for (const { command: encoded, refusal, ...rest } of parsed.data.intents) {
     const command = decodeCommand(encoded);
-    if (command === undefined || !isIntentCommand(command)) return undefined;
-    intents.push({ ...rest, command, ...(refusal === undefined ? {} : { refusal }) });
+    if (command === undefined || !isQueueableCommand(command)) return undefined;
+    changes.push({ ...rest, command, ...(refusal === undefined ? {} : { refusal }) });
   }
-  return { next: parsed.data.next, intents };
+  return { next: parsed.data.next, changes };
 }

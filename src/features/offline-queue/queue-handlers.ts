@@ -10,7 +10,7 @@ import { keepMessages } from "../../api/views/redact.ts";
 import type { Deed } from "../../model/state/index.ts";
 
 /** The changes that wait for a quorum on this node. */
-export type QueuedChanges = {
+export type OfflineQueue = {
   views(): readonly QueuedChangeView[];
   /** @throws CodedError `not_found`, `conflict` */
   cancel(number: number): Promise<QueuedChangeView>;
@@ -21,24 +21,24 @@ export type QueuedChanges = {
   apply(number: number, options: CallerContext): Promise<QueuedChangeView | undefined>;
 };
 
-export const queueHandlers: Handlers<"offlineQueue", QueuedChanges> = {
+export const queueHandlers: Handlers<"offlineQueue", OfflineQueue> = {
   listIntents: {
     permission: {
       role: "viewer",
       authorize: anyRequest,
-      filter: filterIntents,
+      filter: filterChanges,
       redact: keepMessages,
     },
     handle: async (_, queue) => [...queue.views()],
   },
   cancelIntent: {
-    permission: { role: "deploy", authorize: checkOwnIntent, filter: unfiltered },
-    audit: (_, { number, change }) => auditEntry("cancel", queuedChange(number), change),
+    permission: { role: "deploy", authorize: checkOwnChange, filter: unfiltered },
+    audit: (_, { number, change }) => auditEntry("cancel", queuedChangeObject(number), change),
     handle: ({ params }, queue) => queue.cancel(params.number),
   },
   applyIntent: {
-    permission: { role: "deploy", authorize: checkOwnIntent, filter: unfiltered },
-    audit: ({ params }) => auditEntry("apply", queuedChange(params.number)),
+    permission: { role: "deploy", authorize: checkOwnChange, filter: unfiltered },
+    audit: ({ params }) => auditEntry("apply", queuedChangeObject(params.number)),
     handle: async ({ params, author, from, signal }, queue) => ({
       left: (await queue.apply(params.number, { author, from, signal })) ?? null,
     }),
@@ -46,24 +46,24 @@ export const queueHandlers: Handlers<"offlineQueue", QueuedChanges> = {
 };
 
 /** Change numbers are per node. The audit record identifies the node. */
-export function queuedChange(number: number): Deed["object"] {
+export function queuedChangeObject(number: number): Deed["object"] {
   return { kind: "change", name: String(number) };
 }
 
 /** Another author may be an admin, whose privileges the change would carry. */
-function checkOwnIntent(
+function checkOwnChange(
   { params, author }: RouteRequest<"cancelIntent" | "applyIntent">,
   _scope: Scope,
-  queue: QueuedChanges,
+  queue: OfflineQueue,
 ) {
-  const intent = queue.views().find(({ number }) => number === params.number);
-  if (intent === undefined || intent.author === author) return;
+  const queued = queue.views().find(({ number }) => number === params.number);
+  if (queued === undefined || queued.author === author) return;
   throw new ForbiddenError(
     `Only an admin can apply or cancel change ${params.number}, because another user submitted it.`,
   );
 }
 
-function filterIntents(
+function filterChanges(
   views: RouteResponse<"listIntents">,
   scope: Scope,
 ): RouteResponse<"listIntents"> {

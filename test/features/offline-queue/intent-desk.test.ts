@@ -1,5 +1,5 @@
 import t from "tap";
-import type { IntentCommand } from "../../../src/features/offline-queue/index.ts";
+import type { QueueableCommand } from "../../../src/features/offline-queue/index.ts";
 import { serviceKey } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { authorOf } from "../../../src/model/state/index.ts";
@@ -15,17 +15,17 @@ function up(image: string, of: { readonly name?: string; readonly namespace?: st
   return { kind: "put_services", specs, nowMs: 1_000 } as const;
 }
 
-function scale(replicas: number): IntentCommand {
+function scale(replicas: number): QueueableCommand {
   return { kind: "scale_service", service: web, replicas, nowMs: 1_000 };
 }
 
 async function ask(
   { desk }: RingNode,
-  command: IntentCommand,
+  command: QueueableCommand,
   mayQueue = true,
   author = authorOf(undefined),
 ) {
-  return await desk.change(command, { author, mayQueue, ...soon() });
+  return await desk.submit(command, { author, mayQueue, ...soon() });
 }
 
 function images({ store }: RingNode): Record<string, string> {
@@ -49,13 +49,13 @@ t.test(
     await ask(node, up("web:1"));
     const { index } = node.store.state.get();
     await ring.isolate(node);
-    t.match(await ask(node, up("web:2")), { kind: "queued", intent: { number: 1 } });
-    t.match(await ask(node, scale(7)), { kind: "queued", intent: { number: 2 } });
-    t.match(await ask(node, up("db:1", { name: "db" })), { kind: "queued", intent: { number: 3 } });
+    t.match(await ask(node, up("web:2")), { kind: "queued", change: { number: 1 } });
+    t.match(await ask(node, scale(7)), { kind: "queued", change: { number: 2 } });
+    t.match(await ask(node, up("db:1", { name: "db" })), { kind: "queued", change: { number: 3 } });
     t.equal(node.store.state.get().index, index, "nothing is committed yet");
     await ring.heal(node);
     await settled(node);
-    t.strictSame(node.queue.intents.get(), []);
+    t.strictSame(node.queue.changes.get(), []);
     t.strictSame(images(node), { "shop/db": "db:1", "shop/web": "web:2" });
     const service = node.store.state.get().services.get(web);
     t.match(service?.spec.mode, { replicas: 7 });
@@ -71,10 +71,10 @@ t.test(
     await ask(node, up("web:1"));
     await ring.isolate(node);
     await t.rejects(ask(node, scale(2), false), { code: "no_quorum" });
-    const nobody: IntentCommand = { kind: "scale_service", service: web, replicas: 2, nowMs: 0 };
+    const nobody: QueueableCommand = { kind: "scale_service", service: web, replicas: 2, nowMs: 0 };
     const other = { ...nobody, service: serviceKey("shop", "unknown") };
     t.match(await ask(node, other), { kind: "rejected", code: "not_found" });
-    t.strictSame(node.queue.intents.get(), []);
+    t.strictSame(node.queue.changes.get(), []);
   },
 );
 
@@ -106,7 +106,7 @@ t.test(
     await ring.heal(node);
     await settled(node);
     t.strictSame(images(node), { "shop/web": "web:theirs", "night/etl": "etl:mine" });
-    const [first, second] = node.queue.intents.get();
+    const [first, second] = node.queue.changes.get();
     t.match(first?.refusal, {
       code: "conflict",
       message: /shop\/web was changed since.*revision 2/,
@@ -114,7 +114,7 @@ t.test(
     t.equal(second?.refusal, undefined, "later changes to its namespace wait behind it");
 
     t.equal(
-      await node.desk.release(1, { author: "local" }),
+      await node.desk.retry(1, { author: "local" }),
       undefined,
       "a retry applies it despite the conflict",
     );
@@ -148,7 +148,7 @@ t.test("a queued change is applied only while its author's token is valid", asyn
   await ring.heal(node);
   await settled(node);
   t.strictSame(images(node), { "short/short": "by:short", "kept/kept": "by:kept" });
-  const refusals = node.queue.intents.get().map(({ refusal }) => refusal?.message.slice(0, 22));
+  const refusals = node.queue.changes.get().map(({ refusal }) => refusal?.message.slice(0, 22));
   t.strictSame(refusals, ["The token was revoked.", "The token has expired."]);
   t.match(
     await by("revoked"),
@@ -156,7 +156,7 @@ t.test("a queued change is applied only while its author's token is valid", asyn
     "a new change is rejected too",
   );
 
-  t.equal(await node.desk.release(2, { author: authorOf("kept") }), undefined);
+  t.equal(await node.desk.retry(2, { author: authorOf("kept") }), undefined);
   t.equal(images(node)["revoked/revoked"], "by:revoked", "an authorized user can retry it");
 });
 
@@ -193,7 +193,7 @@ t.test(
     // The process died before its last write: the change is still on its disk.
     const again = startDesk(node, before);
     await settled(again);
-    t.strictSame(again.queue.intents.get(), [], "it is recognized as committed");
+    t.strictSame(again.queue.changes.get(), [], "it is recognized as committed");
     t.strictSame(images(node), {}, "it is not applied again");
     await again.desk[Symbol.asyncDispose]();
   },
@@ -206,12 +206,12 @@ t.test("an attempt that reached only an isolated leader's log is not applied twi
   await ask(leader, up("web:2"));
   // It still considers itself the leader, so a proposal is appended to its log but not replicated.
   ring.cutOthers(leader);
-  const back: IntentCommand = { kind: "roll_back_service", service: web, nowMs: 1_000 };
+  const back: QueueableCommand = { kind: "roll_back_service", service: web, nowMs: 1_000 };
   t.match(await ask(leader, back), { kind: "queued" });
   // With one other node, whose log is shorter, only the old leader can be elected.
   ring.network.down.delete(ring.other(leader).id);
   await settled(leader);
-  t.strictSame(leader.queue.intents.get(), []);
+  t.strictSame(leader.queue.changes.get(), []);
   t.strictSame(images(leader), { "shop/web": "web:1" }, "it is rolled back exactly once");
   t.equal(leader.store.state.get().services.get(web)?.revision, 3);
 });
@@ -224,7 +224,7 @@ t.test("a new change does not overtake queued ones", async (t) => {
   await ring.heal(node);
   t.match(await ask(node, up("web:4")), { kind: "accepted" });
   await settled(node);
-  t.strictSame(node.queue.intents.get(), []);
+  t.strictSame(node.queue.changes.get(), []);
   t.strictSame(images(node), { "shop/web": "web:4" });
 });
 
@@ -240,7 +240,7 @@ t.test(
     await ask(node, up("web:2"));
     await ring.heal(node);
     await settled(node);
-    t.strictSame(node.queue.intents.get(), []);
+    t.strictSame(node.queue.changes.get(), []);
     t.strictSame(images(node), { "shop/web": "web:2" });
 
     await ring.isolate(node);
@@ -248,7 +248,7 @@ t.test(
     await submit(ring.other(node), up("api:theirs", { name: "api" }));
     await ring.heal(node);
     await settled(node);
-    matchWhole(t, node.queue.intents.get(), [
+    matchWhole(t, node.queue.changes.get(), [
       { refusal: { code: "conflict", message: /shop\/api/ } },
     ]);
   },

@@ -1,8 +1,11 @@
 import t from "tap";
-import { IntentWatch, type ToldIntent } from "../../../src/features/offline-queue/intent-events.ts";
+import {
+  type QueuedChangeSummary,
+  QueueEventWatcher,
+} from "../../../src/features/offline-queue/intent-events.ts";
 import { Cell, serviceKey } from "../../../src/lib/index.ts";
 
-const intent = (number: number, refusal?: string): ToldIntent => ({
+const intent = (number: number, refusal?: string): QueuedChangeSummary => ({
   number,
   change: "scale shop/web=5",
   services: [serviceKey("shop", "web")],
@@ -10,19 +13,19 @@ const intent = (number: number, refusal?: string): ToldIntent => ({
 });
 
 t.test("each transition of a queued change records one event", async (t) => {
-  const intents = new Cell<readonly ToldIntent[]>([intent(1)]);
+  const intents = new Cell<readonly QueuedChangeSummary[]>([intent(1)]);
   const told: string[] = [];
   const note = ({ reason, message }: { readonly reason: string; readonly message: string }) =>
     told.push(`${reason}: ${message}`);
-  using watch = new IntentWatch({ intents, node: () => "n1", note });
+  using watch = new QueueEventWatcher({ changes: intents, node: () => "n1", note });
   intents.set([intent(1), intent(2)]);
   intents.set([intent(1), intent(2), intent(3)]);
   intents.set([intent(2), intent(3)]);
   intents.set([intent(2, "It has changed since."), intent(3)]);
   intents.set([intent(2, "It has changed since."), intent(3)]);
-  watch.cancelling(2);
+  watch.markCancelled(2);
   intents.set([intent(3)]);
-  watch.cancelling(3)();
+  watch.markCancelled(3)();
   intents.set([]);
   t.strictSame(told, [
     "IntentQueued: Queued change 2 (scale shop/web=5) is waiting for a quorum.",

@@ -11,15 +11,15 @@ import { dirname, join } from "node:path";
 import { mock } from "node:test";
 import t, { type Test } from "tap";
 import {
-  type Intent,
-  IntentQueue,
-  maxIntents,
-  noIntents,
+  ChangeQueue,
+  emptyQueue,
+  maxQueuedChanges,
+  type QueuedChange,
 } from "../../../src/features/offline-queue/index.ts";
-import { openIntentQueue } from "../../../src/features/offline-queue/io/intent-file.ts";
+import { openChangeQueue } from "../../../src/features/offline-queue/io/intent-file.ts";
 import { serviceSpec, template } from "../../builders.ts";
 
-function change(text = "web:1"): Omit<Intent, "number"> {
+function change(text = "web:1"): Omit<QueuedChange, "number"> {
   const specs = [serviceSpec({ template: template({ image: text }) })];
   const command = { kind: "put_services", specs, nowMs: 5, expected: { "shop/web": [0] } } as const;
   return { proposalId: `p-${text}`.slice(0, 64), author: "token t1", takenAtMs: 1_000, command };
@@ -31,39 +31,39 @@ function open(t: Test) {
   const damaged: string[] = [];
   const onFatal = (error: unknown) => fatal.push(error);
   const onDamaged = (movedTo: string) => damaged.push(movedTo);
-  return { file, fatal, damaged, open: () => openIntentQueue({ file, onFatal, onDamaged }) };
+  return { file, fatal, damaged, open: () => openChangeQueue({ file, onFatal, onDamaged }) };
 }
 
 t.test("queued, refused and cancelled changes keep their state across a restart", (t) => {
   const on = open(t);
   const queue = on.open();
-  const [first, second, third] = [1, 2, 3].map((n) => queue.take(change(`web:${n}`)));
+  const [first, second, third] = [1, 2, 3].map((n) => queue.enqueue(change(`web:${n}`)));
   if (first === undefined || second === undefined || third === undefined) throw new Error("taken");
-  queue.refused(second, { code: "conflict", message: "changed" });
+  queue.markRefused(second, { code: "conflict", message: "changed" });
   queue.cancel(third.number);
   const again = on.open();
-  t.strictSame(again.intents.get(), [
+  t.strictSame(again.changes.get(), [
     first,
     { ...second, refusal: { code: "conflict", message: "changed" } },
   ]);
   again.cancel(1);
   again.cancel(2);
-  t.equal(on.open().take(change()).number, 4, "numbers are not reused");
+  t.equal(on.open().enqueue(change()).number, 4, "numbers are not reused");
   t.end();
 });
 
 t.test("a write interrupted by a crash leaves the previous queue", (t) => {
   const on = open(t);
-  on.open().take(change());
+  on.open().enqueue(change());
   writeFileSync(`${on.file}.new`, readFileSync(on.file).subarray(0, 20));
-  t.equal(on.open().intents.get().length, 1);
+  t.equal(on.open().changes.get().length, 1);
   t.strictSame(on.damaged, []);
   t.end();
 });
 
 t.test("a corrupt file is moved aside and reported, and the queue opens empty", (t) => {
   const on = open(t);
-  on.open().take(change());
+  on.open().enqueue(change());
   const bytes = readFileSync(on.file);
   for (const damage of [
     bytes.subarray(0, 30),
@@ -71,7 +71,7 @@ t.test("a corrupt file is moved aside and reported, and the queue opens empty", 
     Buffer.from("x"),
   ]) {
     writeFileSync(on.file, damage);
-    t.strictSame(on.open().intents.get(), []);
+    t.strictSame(on.open().changes.get(), []);
     t.ok(readFileSync(`${on.file}.damaged`).equals(damage), "the corrupt file is preserved");
     t.notOk(existsSync(on.file));
   }
@@ -84,9 +84,9 @@ t.test("a failed write is fatal, and queues nothing", (t) => {
   const directory = join(on.file, "..");
   const queue = on.open();
   rmSync(directory, { recursive: true });
-  t.throws(() => queue.take(change()), { code: "ENOENT" });
+  t.throws(() => queue.enqueue(change()), { code: "ENOENT" });
   t.equal(on.fatal.length, 1);
-  t.strictSame(queue.intents.get(), []);
+  t.strictSame(queue.changes.get(), []);
   mkdirSync(directory);
   t.end();
 });
@@ -94,45 +94,45 @@ t.test("a failed write is fatal, and queues nothing", (t) => {
 t.test("a full disk rejects a change, and the queue stays usable", (t) => {
   const on = open(t);
   const queue = on.open();
-  const kept = queue.take(change());
+  const kept = queue.enqueue(change());
   // Each write to this device fails as on a full disk.
   const write = fs.writeFileSync;
   mock.method(fs, "writeFileSync", () => write("/dev/full", "x"), { times: 1 });
   syncBuiltinESMExports();
   const message = `No space left in ${dirname(on.file)} on this node. Free some space there.`;
-  t.throws(() => queue.take(change("web:2")), { code: "disk_full", message });
+  t.throws(() => queue.enqueue(change("web:2")), { code: "disk_full", message });
   syncBuiltinESMExports();
   t.strictSame(on.fatal, []);
-  t.strictSame(queue.intents.get(), [kept]);
+  t.strictSame(queue.changes.get(), [kept]);
   t.strictSame(readdirSync(dirname(on.file)), ["intents"], "no temporary file remains");
-  t.strictSame(on.open().intents.get(), [kept]);
-  const next = queue.take(change("web:3"));
-  t.strictSame(on.open().intents.get(), [kept, next], "it works again once there is space");
+  t.strictSame(on.open().changes.get(), [kept]);
+  const next = queue.enqueue(change("web:3"));
+  t.strictSame(on.open().changes.get(), [kept, next], "it works again once there is space");
   t.end();
 });
 
 t.test("the queue is limited in count and size", (t) => {
-  const many = new IntentQueue(noIntents, () => undefined);
-  for (let n = 0; n < maxIntents; n += 1) many.take(change(`web:${n}`));
-  t.throws(() => many.take(change()), {
+  const many = new ChangeQueue(emptyQueue, () => undefined);
+  for (let n = 0; n < maxQueuedChanges; n += 1) many.enqueue(change(`web:${n}`));
+  t.throws(() => many.enqueue(change()), {
     code: "queue_full",
     message: /100 changes are already queued/,
   });
-  const large = new IntentQueue(noIntents, () => undefined);
+  const large = new ChangeQueue(emptyQueue, () => undefined);
   const big = "x".repeat(900_000);
-  for (let n = 0; n < 4; n += 1) large.take(change(`${n}${big}`));
-  t.throws(() => large.take(change(big)), { code: "queue_full", message: /bytes/ });
-  t.equal(large.intents.get().length, 4);
+  for (let n = 0; n < 4; n += 1) large.enqueue(change(`${n}${big}`));
+  t.throws(() => large.enqueue(change(big)), { code: "queue_full", message: /bytes/ });
+  t.equal(large.changes.get().length, 4);
   t.end();
 });
 
 t.test("a change that is being committed cannot be cancelled", (t) => {
-  const queue = new IntentQueue(noIntents, () => undefined);
-  const intent = queue.take(change());
+  const queue = new ChangeQueue(emptyQueue, () => undefined);
+  const intent = queue.enqueue(change());
   const end = queue.begin(intent);
   t.throws(() => queue.cancel(intent.number), { code: "in_flight" });
   end();
   queue.cancel(intent.number);
-  t.strictSame(queue.intents.get(), []);
+  t.strictSame(queue.changes.get(), []);
   t.end();
 });

@@ -1,8 +1,8 @@
 import {
-  decodeIntents,
-  IntentDesk,
-  IntentQueue,
-  noIntents,
+  ChangeQueue,
+  ChangeSubmitter,
+  decodeQueue,
+  emptyQueue,
 } from "../../../src/features/offline-queue/index.ts";
 import { Cell, type NodeId, nodeId, silentLogger, whenCell } from "../../../src/lib/index.ts";
 import { systemClock, systemRandom } from "../../../src/lib/io/system.ts";
@@ -21,8 +21,8 @@ export type RingNode = {
   readonly id: NodeId;
   readonly runner: RaftRunner;
   readonly store: ClusterStore;
-  readonly desk: IntentDesk;
-  readonly queue: IntentQueue;
+  readonly desk: ChangeSubmitter;
+  readonly queue: ChangeQueue;
   /** The content of the queue file after each write. */
   readonly disk: readonly Uint8Array[];
 };
@@ -33,10 +33,10 @@ export function startDesk(
   from?: Uint8Array,
 ): Pick<RingNode, "desk" | "queue" | "disk"> {
   const disk: Uint8Array[] = [];
-  const stored = from === undefined ? noIntents : decodeIntents(from);
+  const stored = from === undefined ? emptyQueue : decodeQueue(from);
   if (stored === undefined) throw new Error("the stored changes are readable");
-  const queue = new IntentQueue(stored, (bytes) => disk.push(bytes));
-  const desk = new IntentDesk({
+  const queue = new ChangeQueue(stored, (bytes) => disk.push(bytes));
+  const desk = new ChangeSubmitter({
     queue,
     state: store.state,
     log: runner.status,
@@ -125,5 +125,5 @@ export async function submit(node: RingNode, command: Command): Promise<Outcome>
 
 /** Waits until every remaining change is refused or blocked. */
 export async function settled({ queue }: Pick<RingNode, "queue">): Promise<void> {
-  await whenCell(queue.intents, () => queue.next() === undefined, soon());
+  await whenCell(queue.changes, () => queue.next() === undefined, soon());
 }

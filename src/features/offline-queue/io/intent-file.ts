@@ -3,11 +3,11 @@ import { dirname } from "node:path";
 import { crc32 } from "node:zlib";
 import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import {
-  decodeIntents,
-  IntentError,
-  IntentQueue,
-  noIntents,
-  type StoredIntents,
+  ChangeQueue,
+  ChangeQueueError,
+  decodeQueue,
+  emptyQueue,
+  type StoredQueue,
 } from "../index.ts";
 
 const checksumBytes = 4;
@@ -17,25 +17,25 @@ const checksumBytes = 4;
  * failed write leaves the disk in an unknown state, so it is passed to `onFatal` and thrown. A full
  * disk leaves the old file intact, so that error is only thrown.
  */
-export function openIntentQueue(options: {
+export function openChangeQueue(options: {
   readonly file: string;
   readonly onFatal: (error: unknown) => void;
   /** Called with the new path of a corrupt file. */
   readonly onDamaged: (movedTo: string) => void;
-}): IntentQueue {
+}): ChangeQueue {
   const { file, onFatal, onDamaged } = options;
-  return new IntentQueue(load(file, onDamaged), (bytes) => {
+  return new ChangeQueue(load(file, onDamaged), (bytes) => {
     try {
       replaceFile(file, bytes);
     } catch (error) {
-      if (!(error instanceof IntentError)) onFatal(error);
+      if (!(error instanceof ChangeQueueError)) onFatal(error);
       throw error;
     }
   });
 }
 
-function load(file: string, onDamaged: (movedTo: string) => void): StoredIntents {
-  if (!existsSync(file)) return noIntents;
+function load(file: string, onDamaged: (movedTo: string) => void): StoredQueue {
+  if (!existsSync(file)) return emptyQueue;
   const stored = read(readFileSync(file));
   if (stored !== undefined) return stored;
   // Running containers matter more than an unreadable queue: keep the file and let the daemon
@@ -43,13 +43,13 @@ function load(file: string, onDamaged: (movedTo: string) => void): StoredIntents
   const movedTo = `${file}.damaged`;
   renameSync(file, movedTo);
   onDamaged(movedTo);
-  return noIntents;
+  return emptyQueue;
 }
 
-function read(content: Buffer): StoredIntents | undefined {
+function read(content: Buffer): StoredQueue | undefined {
   if (content.byteLength < checksumBytes) return undefined;
   const bytes = content.subarray(checksumBytes);
-  return crc32(bytes) === content.readUInt32LE(0) ? decodeIntents(bytes) : undefined;
+  return crc32(bytes) === content.readUInt32LE(0) ? decodeQueue(bytes) : undefined;
 }
 
 function replaceFile(file: string, bytes: Uint8Array): void {
@@ -61,7 +61,7 @@ function replaceFile(file: string, bytes: Uint8Array): void {
   } catch (error) {
     if (!isOutOfSpace(error)) throw error;
     const text = `No space left in ${dirname(file)} on this node. Free some space there.`;
-    throw new IntentError("disk_full", text, { cause: error });
+    throw new ChangeQueueError("disk_full", text, { cause: error });
   }
 }
 

@@ -9,30 +9,30 @@ import { compareText, nodeName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import {
-  type Intent,
-  type IntentCommand,
-  IntentDesk,
-  IntentError,
-  isIntentCommand,
-  namespacesOf,
-  servicesOf,
+  affectedNamespaces,
+  affectedServices,
+  ChangeQueueError,
+  ChangeSubmitter,
+  isQueueableCommand,
+  type QueueableCommand,
+  type QueuedChange,
 } from "../index.ts";
-import { IntentWatch, type ToldIntent } from "../intent-events.ts";
-import { type QueuedChanges, queuedChange, queueHandlers } from "../queue-handlers.ts";
-import { openIntentQueue } from "./intent-file.ts";
+import { type QueuedChangeSummary, QueueEventWatcher } from "../intent-events.ts";
+import { type OfflineQueue, queuedChangeObject, queueHandlers } from "../queue-handlers.ts";
+import { openChangeQueue } from "./intent-file.ts";
 
 /**
  * Starts the offline queue, which stores changes while there is no quorum and commits them later.
  */
-export function startIntents(
+export function startOfflineQueue(
   context: NodeContext,
   events: EventRecorder,
-  noteDeed: AuditRecorder,
+  recordAudit: AuditRecorder,
 ): {
   readonly handlers: Handlers<"offlineQueue">;
   readonly change: SubmitOrQueue;
   readonly hasQueuedChanges: (namespace: string) => boolean;
-  readonly views: QueuedChanges["views"];
+  readonly views: OfflineQueue["views"];
   readonly statusWarnings: () => readonly NodeWarning[];
   /** The subset of `statusWarnings` about lost changes, which `views` cannot show. */
   readonly losses: () => readonly NodeWarning[];
@@ -40,7 +40,7 @@ export function startIntents(
   const { self, state, paths, raft, submit, logger, onFatal, resources } = context;
   const log = logger.child({ part: "intents" });
   let damaged: WarningText | undefined;
-  const queue = openIntentQueue({
+  const queue = openChangeQueue({
     file: paths.intents,
     onFatal,
     onDamaged: (movedTo) => {
@@ -49,75 +49,77 @@ export function startIntents(
       log.error({ movedTo }, "queued changes unreadable");
     },
   });
-  const desk = resources.use(new IntentDesk({ ...context, queue, log: raft.status, logger: log }));
-  const watch = resources.use(
-    new IntentWatch({
-      intents: {
-        get: () => queue.intents.get().map(toldOf),
-        subscribe: (listener) => queue.intents.subscribe(listener),
+  const submitter = resources.use(
+    new ChangeSubmitter({ ...context, queue, log: raft.status, logger: log }),
+  );
+  const watcher = resources.use(
+    new QueueEventWatcher({
+      changes: {
+        get: () => queue.changes.get().map(summarize),
+        subscribe: (listener) => queue.changes.subscribe(listener),
       },
       node: () => nodeName(state.get(), self),
       note: (draft) => events.note(draft),
     }),
   );
-  const viewOf = (intent: Intent): QueuedChangeView => ({
-    number: intent.number,
+  const toView = (queued: QueuedChange): QueuedChangeView => ({
+    number: queued.number,
     node: nodeName(state.get(), self),
-    change: describe(intent.command),
-    services: [...servicesOf(intent.command)],
-    author: intent.author,
-    takenAt: timeText(intent.takenAtMs),
-    state: intent.refusal === undefined ? "waiting" : "refused",
-    ...(intent.refusal && { refusal: intent.refusal.message }),
-    message: messageOf(intent, queue.blockerOf(intent), raft.status.get().hasQuorum),
+    change: describe(queued.command),
+    services: [...affectedServices(queued.command)],
+    author: queued.author,
+    takenAt: timeText(queued.takenAtMs),
+    state: queued.refusal === undefined ? "waiting" : "refused",
+    ...(queued.refusal && { refusal: queued.refusal.message }),
+    message: formatStatus(queued, queue.findBlocker(queued), raft.status.get().hasQuorum),
   });
-  const views = () => queue.intents.get().map(viewOf);
+  const views = () => queue.changes.get().map(toView);
   const losses = () => (damaged === undefined ? [] : [nodeWarning("queue_unreadable", damaged)]);
   return {
     losses,
-    statusWarnings: () => [...losses(), ...desk.warnings()],
+    statusWarnings: () => [...losses(), ...submitter.warnings()],
     change: async (command, options) => {
-      if (!isIntentCommand(command)) return await submit(command, options);
-      const outcome = await desk.change(command, options);
+      if (!isQueueableCommand(command)) return await submit(command, options);
+      const outcome = await submitter.submit(command, options);
       if (outcome.kind !== "queued") return outcome;
-      const view = viewOf(outcome.intent);
+      const view = toView(outcome.change);
       const details = [view.change];
-      noteDeed({ action: "queue", object: queuedChange(view.number), details }, options);
-      throw new ApiError("queued", queuedText(view));
+      recordAudit({ action: "queue", object: queuedChangeObject(view.number), details }, options);
+      throw new ApiError("queued", formatQueuedMessage(view));
     },
     hasQueuedChanges: (namespace) =>
-      queue.intents.get().some(({ command }) => namespacesOf(command).has(namespace)),
+      queue.changes.get().some(({ command }) => affectedNamespaces(command).has(namespace)),
     views,
     handlers: bindHandlers(queueHandlers, {
       views,
       cancel: async (number) => {
-        const undo = watch.cancelling(number);
-        const cancelled = desk.cancel(number).catch((error: unknown) => {
+        const undo = watcher.markCancelled(number);
+        const cancelled = submitter.cancel(number).catch((error: unknown) => {
           undo();
           return asApiError(error);
         });
-        return viewOf(await cancelled);
+        return toView(await cancelled);
       },
-      apply: async (number, asking) => {
+      apply: async (number, actor) => {
         if (!raft.status.get().hasQuorum) {
           throw new ApiError(
             "no_quorum",
             "There is no quorum, so the change stays queued; see: skein queue ls. If the voters are permanently lost: skein recover",
           );
         }
-        const left = await desk.release(number, asking).catch(asApiError);
-        return left === undefined ? undefined : viewOf(left);
+        const remaining = await submitter.retry(number, actor).catch(asApiError);
+        return remaining === undefined ? undefined : toView(remaining);
       },
     }),
   };
 }
 
-function toldOf({ number, command, refusal }: Intent): ToldIntent {
-  const services = servicesOf(command);
+function summarize({ number, command, refusal }: QueuedChange): QueuedChangeSummary {
+  const services = affectedServices(command);
   return { number, change: describe(command), services, refusal: refusal?.message };
 }
 
-function queuedText({ number, node, change }: QueuedChangeView): string {
+function formatQueuedMessage({ number, node, change }: QueuedChangeView): string {
   return [
     `Queued: no quorum. "${change}" is stored on ${node} as change ${number}`,
     "and is applied once quorum returns; if the voters are permanently lost: skein recover.",
@@ -125,7 +127,11 @@ function queuedText({ number, node, change }: QueuedChangeView): string {
   ].join(" ");
 }
 
-function messageOf({ refusal }: Intent, blocker: Intent | undefined, hasQuorum: boolean): string {
+function formatStatus(
+  { refusal }: QueuedChange,
+  blocker: QueuedChange | undefined,
+  hasQuorum: boolean,
+): string {
   if (refusal !== undefined) {
     const kind = refusal.code === "conflict" ? "Conflict" : "Refused";
     return `${kind}: ${refusal.message}`;
@@ -135,10 +141,10 @@ function messageOf({ refusal }: Intent, blocker: Intent | undefined, hasQuorum: 
 }
 
 /** Formats a change as the CLI command that would make it. */
-function describe(command: IntentCommand): string {
+function describe(command: QueueableCommand): string {
   switch (command.kind) {
     case "put_services":
-      return `up ${servicesOf(command).toSorted(compareText).join(" ")}`;
+      return `up ${affectedServices(command).toSorted(compareText).join(" ")}`;
     case "scale_service":
       return `scale ${command.service}=${command.replicas}`;
     case "remove_services":
@@ -153,7 +159,7 @@ function describe(command: IntentCommand): string {
 }
 
 function asApiError(error: unknown): never {
-  if (!(error instanceof IntentError) || error.code === "disk_full") throw error;
+  if (!(error instanceof ChangeQueueError) || error.code === "disk_full") throw error;
   const code = error.code === "not_found" ? "not_found" : "conflict";
   throw new ApiError(code, error.message, { cause: error });
 }
