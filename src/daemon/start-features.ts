@@ -9,7 +9,7 @@ import { startFirewall } from "../features/firewall/io/start-firewall.ts";
 import { startImages } from "../features/images/io/start-images.ts";
 import { startRegistries } from "../features/images/io/start-registries.ts";
 import { startMetricsSampling } from "../features/metrics/io/start-figures.ts";
-import { fillIn, reserveHttpPort } from "../features/prestart/io/built-in-hooks.ts";
+import { createTemplatePrestart, reserveHttpPort } from "../features/prestart/io/built-in-hooks.ts";
 import { findVolumeSources } from "../features/prestart/io/volumes-from.ts";
 import { startValues } from "../features/secrets/io/start-values.ts";
 import { startTakeover } from "../features/takeover/io/start-takeover.ts";
@@ -86,7 +86,7 @@ function startWorkloadFeatures(context: NodeContext, events: EventRecorder) {
   const images = startImages(context, registries);
   // Prestart hooks run in this order.
   const workload = combineFeatures([
-    { prestart: fillIn(context) },
+    { prestart: createTemplatePrestart(context) },
     images,
     startTakeover(context),
     { prestart: findVolumeSources(context) },

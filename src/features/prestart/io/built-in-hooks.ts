@@ -9,7 +9,9 @@ import { withoutHttpPort } from "../../../proxy/controller/io/machine-ports.ts";
  * A prestart hook that expands Swarm-style templates and substitutes real addresses in a
  * container's spec.
  */
-export function fillIn(context: Pick<NodeContext, "state" | "runtime">): PrestartHook {
+export function createTemplatePrestart(
+  context: Pick<NodeContext, "state" | "runtime">,
+): PrestartHook {
   let platform: RuntimeInfo | undefined;
   return async (request, { signal }) => {
     platform ??= await context.runtime.info({ signal });
