@@ -11,7 +11,7 @@ import { startRegistries } from "../features/images/io/start-registries.ts";
 import { startMetricsSampling } from "../features/metrics/io/start-figures.ts";
 import { createTemplatePrestart, reserveHttpPort } from "../features/prestart/io/built-in-hooks.ts";
 import { findVolumeSources } from "../features/prestart/io/volumes-from.ts";
-import { startValues } from "../features/secrets/io/start-values.ts";
+import { startSecrets } from "../features/secrets/io/start-values.ts";
 import { startTakeover } from "../features/takeover/io/start-takeover.ts";
 import { startUpgrades } from "../features/upgrade/io/start-upgrades.ts";
 import { startVolumes } from "../features/volumes/io/start-volumes.ts";
@@ -78,8 +78,8 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
 
 /** Starts the features that supply containers and the proxy. Every prestart hook belongs here. */
 function startWorkloadFeatures(context: NodeContext, events: EventRecorder) {
-  const secrets = startValues(context);
-  const certificates = startCertificates(context, secrets.desk);
+  const secrets = startSecrets(context);
+  const certificates = startCertificates(context, secrets.keyService);
   const fileSync = startFileSync(context, events);
   const volumes = startVolumes(context, events, fileSync.beforeFilling);
   const registries = startRegistries(context, secrets.open);

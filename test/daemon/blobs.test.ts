@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import t, { type Test } from "tap";
 import { startFileSync } from "../../src/features/file-sync/io/start-deliveries.ts";
-import { startValues } from "../../src/features/secrets/io/start-values.ts";
+import { startSecrets } from "../../src/features/secrets/io/start-values.ts";
 import { serviceKey } from "../../src/lib/index.ts";
 import type { NodeContext } from "../../src/node/context.ts";
 import { blobWarnings } from "../../src/node/report/blob-warning.ts";
@@ -26,7 +26,7 @@ async function deployed(t: Test) {
   const cluster = virtualCluster(t, "a", "b");
   const [a, b] = [await cluster.open("a"), await cluster.open("b")];
   for (const node of [a, b]) {
-    startValues(node);
+    startSecrets(node);
     startFileSync(node, { note: () => undefined } as never);
   }
   const put = (blob: string) => a.content.put([Buffer.from(blob)], cluster);

@@ -8,7 +8,7 @@ import {
   type SealedName,
 } from "../../features/secrets/index.ts";
 import { openEnvelope } from "../../features/secrets/io/envelope.ts";
-import type { Lock } from "../../features/secrets/io/passphrase.ts";
+import type { PassphraseLock } from "../../features/secrets/io/passphrase.ts";
 import { codeOf } from "../../lib/index.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import type { Envelope } from "../../model/state/index.ts";
@@ -20,7 +20,7 @@ const maxCertificates = 50;
 
 export async function saveHttps(
   { client, signal }: Session,
-  lock: Lock | undefined,
+  lock: PassphraseLock | undefined,
 ): Promise<SavedHttps & { readonly isLeftOut?: boolean | undefined }> {
   const body = lock === undefined ? {} : { publicKey: lock.publicKey };
   return (await client.call("backupHttps", { body, signal }).catch(ignoreMissingRoute)) ?? {};

@@ -5,8 +5,8 @@ import { buffer } from "node:stream/consumers";
 import { z } from "zod";
 import type { StoredValueView } from "../../api/contract/index.ts";
 import { savedHttpsSchema } from "../../api/contract/network/certificate-backup.ts";
-import { readValueBytes } from "../../features/secrets/io/deploy/value-bytes.ts";
-import { keysOfPassphrase, type Lock } from "../../features/secrets/io/passphrase.ts";
+import { readSecretFile } from "../../features/secrets/io/deploy/value-bytes.ts";
+import { derivePassphraseKeys, type PassphraseLock } from "../../features/secrets/io/passphrase.ts";
 import { codeOf } from "../../lib/index.ts";
 import { type ServiceSpec, valueUsesOf } from "../../model/spec/index.ts";
 import { valueKinds } from "../../model/spec/storage/value-spec.ts";
@@ -50,7 +50,7 @@ export async function saveStoredValues(
   flags: PassphraseFlags,
 ): Promise<SavedValues> {
   const passphrase = await readPassphrase(session, flags);
-  const lock = passphrase === undefined ? undefined : keysOfPassphrase(passphrase).lock;
+  const lock = passphrase === undefined ? undefined : derivePassphraseKeys(passphrase).lock;
   const uses = services.flatMap(({ template }) => valueUsesOf(template));
   const referenced = new Set(uses.map(({ kind, name, version }) => `${kind} ${name} ${version}`));
   const values: SavedValue[] = [];
@@ -80,7 +80,7 @@ export async function saveStoredValues(
 async function fetchBody(
   { client, signal }: Session,
   { kind, name, version, piece: blob }: StoredValueView & StoredValueView["versions"][number],
-  lock: Lock | undefined,
+  lock: PassphraseLock | undefined,
 ): Promise<SavedValue["body"] | undefined> {
   if (blob) return (await buffer(client.download(blob, { signal }))).toString("base64");
   if (lock === undefined) return undefined;
@@ -104,7 +104,7 @@ export async function readPassphrase(
   { passphraseFile: file }: PassphraseFlags,
 ): Promise<string | undefined> {
   if (file === undefined) return session.environment["SKEIN_BACKUP_PASSPHRASE"] || undefined;
-  const bytes = await readValueBytes(session, file, { what: "the passphrase", maxBytes: 4_096 });
+  const bytes = await readSecretFile(session, file, { what: "the passphrase", maxBytes: 4_096 });
   // Invalid UTF-8 bytes would all decode to U+FFFD, so use hex for binary files.
   const passphrase = isUtf8(bytes) ? bytes.toString().replace(/\r?\n$/, "") : bytes.toString("hex");
   if (passphrase !== "") return passphrase;

@@ -1,5 +1,5 @@
 import { openEnvelope } from "../../features/secrets/io/envelope.ts";
-import { keysOfPassphrase } from "../../features/secrets/io/passphrase.ts";
+import { derivePassphraseKeys } from "../../features/secrets/io/passphrase.ts";
 import {
   ingressValuesOf,
   mapValueUses,
@@ -59,7 +59,7 @@ export async function prepareStoredValueRestore(
 }
 
 function deriveSeed({ lock }: SavedValues, passphrase?: string): Uint8Array | undefined {
-  const keys = lock && passphrase ? keysOfPassphrase(passphrase, lock.salt) : undefined;
+  const keys = lock && passphrase ? derivePassphraseKeys(passphrase, lock.salt) : undefined;
   if (keys !== undefined && keys.lock.publicKey !== lock?.publicKey) {
     throw new CliError("usage", "Wrong passphrase for this backup. Nothing was changed.");
   }

@@ -3,15 +3,15 @@
  * them.
  */
 export { SecretsError } from "./errors.ts";
-export { isAtWork, keysNeededOn } from "./readers.ts";
+export { keysNeededOn, mayStartContainers } from "./readers.ts";
 export {
   accountKey,
   authorityKey,
   certificateKey,
-  envelopesOf,
+  findShareableEnvelopes,
   type SealedName,
   sealedKinds,
   ticketKey,
 } from "./sealed-name.ts";
-export { filesOf } from "./value-files.ts";
-export { withMountedFiles, withNamedFiles } from "./with-files.ts";
+export { renderSecretFiles } from "./value-files.ts";
+export { withMountedFiles, withRewrittenPaths } from "./with-files.ts";

@@ -10,7 +10,7 @@ import {
 } from "../../model/state/index.ts";
 
 /** Whether a container of the task may still be started. */
-export function isAtWork(task: Task | undefined): boolean {
+export function mayStartContainers(task: Task | undefined): boolean {
   return task?.desired === "running" && task.result === undefined;
 }
 
@@ -18,15 +18,15 @@ export function isAtWork(task: Task | undefined): boolean {
 export function keysNeededOn(state: ClusterState, node: NodeId): ReadonlySet<string> {
   const keys = new Set<string>();
   for (const task of state.tasks.values()) {
-    if (task.nodeId !== node || !isAtWork(task)) continue;
+    if (task.nodeId !== node || !mayStartContainers(task)) continue;
     const spec = state.services.get(task.service)?.spec;
     const template = templateOf(state, task);
     if (spec === undefined || template === undefined) continue;
     // The next revision's image is pulled before it has a task.
-    const ahead = referencesOf(spec.namespace, spec.template).filter(
+    const nextLogins = referencesOf(spec.namespace, spec.template).filter(
       ({ kind }) => kind === "login",
     );
-    for (const reference of [...referencesOf(spec.namespace, template), ...ahead]) {
+    for (const reference of [...referencesOf(spec.namespace, template), ...nextLogins]) {
       const body = findVersion(state, reference)?.body;
       if (body?.kind === "sealed") keys.add(body.key);
     }

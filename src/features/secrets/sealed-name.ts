@@ -18,7 +18,10 @@ export const ticketKey: SealedName = { kind: "https", name: "tickets" };
  * Returns the envelopes that another node may request from a voter. Excludes the CA and ACME
  * account keys.
  */
-export function envelopesOf(state: ClusterState, { kind, name }: SealedName): readonly Envelope[] {
+export function findShareableEnvelopes(
+  state: ClusterState,
+  { kind, name }: SealedName,
+): readonly Envelope[] {
   if (kind === "certificate" || kind === "https") {
     const { hosts, tickets } = state.https ?? {};
     const held = kind === "https" ? tickets : hosts?.get(name)?.record.certificate;

@@ -15,7 +15,7 @@ import { SecretsError } from "./errors.ts";
 type OpenedUse = ValueUse & { readonly bytes: Uint8Array; readonly isTemplate: boolean };
 
 /** A secret or config file, as the container sees it. */
-export type ValueFile = {
+export type SecretFile = {
   readonly target: string;
   readonly bytes: Uint8Array;
   readonly mode: number;
@@ -26,41 +26,41 @@ export type ValueFile = {
 type Container = Pick<TaskTemplate, "user" | "environment">;
 
 /** Returns the files of one container, with templates expanded. */
-export function filesOf(
+export function renderSecretFiles(
   uses: readonly OpenedUse[],
   container: Container,
   facts: TemplateFacts,
-): readonly ValueFile[] {
+): readonly SecretFile[] {
   const [user = 0, group = 0] = (container.user ?? "")
     .split(":")
     .map((part) => (/^\d+$/.test(part) ? Number(part) : 0));
   return uses.map((use) => {
     const { target, mode = usualValueMode, uid = user, gid = group } = use;
-    const bytes = use.isTemplate ? filled(use, { uses, container, facts }) : use.bytes;
+    const bytes = use.isTemplate ? renderTemplate(use, { uses, container, facts }) : use.bytes;
     return { target, bytes, mode, uid, gid };
   });
 }
 
-function filled(
+function renderTemplate(
   use: OpenedUse,
-  around: {
+  context: {
     readonly uses: readonly OpenedUse[];
     readonly container: Container;
     readonly facts: TemplateFacts;
   },
 ): Uint8Array {
-  const { uses, container, facts } = around;
+  const { uses, container, facts } = context;
   const variables = new Map(Object.entries(container.environment));
   // As in Swarm: looked up by target, limited to this container, and not expanded recursively.
   const embed = (kind: ValueUse["kind"]) => (target: string) => {
     const other = uses.find(
       (each) => each.kind === kind && each.target === valuePath(kind, target),
     );
-    if (other !== undefined) return textOf(other);
+    if (other !== undefined) return decodeText(other);
     // The argument is not quoted, since it may be derived from a secret.
     const known = uses.filter((each) => each.kind === kind).map((each) => each.target);
-    const what = `\`${kind}\` refers to none of this container's targets (${known.join(", ") || "it has none"})`;
-    throw new SecretsError("invalid", what);
+    const message = `\`${kind}\` refers to none of this container's targets (${known.join(", ") || "it has none"})`;
+    throw new SecretsError("invalid", message);
   };
   const functions = {
     env: (name: string) => variables.get(name) ?? "",
@@ -68,22 +68,22 @@ function filled(
     config: embed("config"),
   };
   try {
-    return new TextEncoder().encode(fillTemplate(textOf(use), facts, functions));
+    return new TextEncoder().encode(fillTemplate(decodeText(use), facts, functions));
   } catch (error) {
     // Template errors quote unknown tokens, which would leak part of a secret.
-    const isQuoting = use.kind === "secret" && codeOf(error) === "bad_template";
+    const mayLeak = use.kind === "secret" && codeOf(error) === "bad_template";
     const line =
       error instanceof TemplateError && error.line ? `line ${error.line}` : "the template";
-    const why = isQuoting ? `syntax error in ${line}` : messageOf(error);
-    throw new SecretsError("invalid", `Cannot render ${valueKey(use)}: ${why}.`);
+    const reason = mayLeak ? `syntax error in ${line}` : messageOf(error);
+    throw new SecretsError("invalid", `Cannot render ${valueKey(use)}: ${reason}.`);
   }
 }
 
-function textOf(use: OpenedUse): string {
+function decodeText(use: OpenedUse): string {
   try {
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(use.bytes);
   } catch {
-    const what = `${valueKey(use)} is not valid UTF-8`;
-    throw new SecretsError("invalid", what);
+    const message = `${valueKey(use)} is not valid UTF-8`;
+    throw new SecretsError("invalid", message);
   }
 }

@@ -18,27 +18,27 @@ export function withMountedFiles(template: TaskTemplate, paths: Paths): TaskTemp
  * Rewrites paths for the process runtime, which has no mounts. A variable or argument that is a
  * target, or ends with `=` and a target, gets the host path instead.
  */
-export function withNamedFiles(template: TaskTemplate, paths: Paths): TaskTemplate {
-  const unnamed = new Set(paths.keys());
-  const pointed = (text: string) => {
+export function withRewrittenPaths(template: TaskTemplate, paths: Paths): TaskTemplate {
+  const unreferenced = new Set(paths.keys());
+  const rewrite = (text: string) => {
     const start = text.lastIndexOf("=") + 1;
     const target = text.slice(start);
-    unnamed.delete(target);
+    unreferenced.delete(target);
     return text.slice(0, start) + (paths.get(target) ?? target);
   };
   const { environment, entrypoint, command } = template;
-  const variables = Object.entries(environment).map(([name, text]) => [name, pointed(text)]);
-  const named = {
+  const variables = Object.entries(environment).map(([name, text]) => [name, rewrite(text)]);
+  const rewritten = {
     ...template,
     environment: Object.fromEntries(variables),
-    ...(entrypoint && { entrypoint: entrypoint.map(pointed) }),
-    ...(command && { command: command.map(pointed) }),
+    ...(entrypoint && { entrypoint: entrypoint.map(rewrite) }),
+    ...(command && { command: command.map(rewrite) }),
   };
-  if (unnamed.size === 0) return named;
+  if (unreferenced.size === 0) return rewritten;
   throw new SecretsError(
     "invalid",
     ...withRemedy(
-      `The process runtime cannot put a file at ${[...unnamed].join(", ")}`,
+      `The process runtime cannot put a file at ${[...unreferenced].join(", ")}`,
       "give that path to the program in a variable or an argument, where Skein substitutes the real path; or use a container engine",
     ),
   );

@@ -1,8 +1,8 @@
 import t from "tap";
 import type { ApiClient } from "../../../src/api/client/client.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
-import { storeValues } from "../../../src/features/secrets/io/deploy/store-values.ts";
-import { startValues } from "../../../src/features/secrets/io/start-values.ts";
+import { stageSecrets } from "../../../src/features/secrets/io/deploy/store-values.ts";
+import { startSecrets } from "../../../src/features/secrets/io/start-values.ts";
 import { assert } from "../../../src/lib/index.ts";
 import { quietSession } from "../../cli/views.ts";
 import { virtualCluster } from "../../daemon/nodes.ts";
@@ -10,7 +10,7 @@ import { virtualCluster } from "../../daemon/nodes.ts";
 for (const kind of ["secret", "config"] as const) {
   t.test(`a blank ${kind} replaces no content, and nothing else is stored with it`, async (t) => {
     const { open, submit, state, signal } = virtualCluster(t, "a");
-    const { handlers } = startValues(await open("a"));
+    const { handlers } = startSecrets(await open("a"));
     const client = {
       call: (_: string, request: never) => handlers.putValue.handle(request),
     } as unknown as ApiClient;
@@ -30,7 +30,7 @@ for (const kind of ["secret", "config"] as const) {
       assert(parsed.kind === "valid", "the file is valid");
       const notes: string[] = [];
       const session = quietSession(client, { note: (note) => notes.push(note) });
-      const { services } = await storeValues(session, parsed.manifest, {
+      const { services } = await stageSecrets(session, parsed.manifest, {
         files,
         isDryRun: false,
         beforeStoring: async () => undefined,

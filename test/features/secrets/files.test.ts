@@ -1,6 +1,6 @@
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import t from "tap";
-import { filesOf, withNamedFiles } from "../../../src/features/secrets/index.ts";
+import { renderSecretFiles, withRewrittenPaths } from "../../../src/features/secrets/index.ts";
 import { isInMemory, MemoryFiles } from "../../../src/features/secrets/io/memory-files.ts";
 import { taskId } from "../../../src/lib/index.ts";
 import { templateFacts } from "../../../src/model/spec/index.ts";
@@ -11,7 +11,7 @@ function filled(kind: "config" | "secret", text: string | Uint8Array): string {
     { kind, name: "a", target: "/a", bytes: Buffer.from(text), isTemplate: true },
     { kind: "config", name: "b", target: "/b", bytes: Buffer.from("{{b}}"), isTemplate: false },
   ] as const;
-  const [file] = filesOf(uses, template(), templateFacts(serviceSpec(), { slot: 2 }));
+  const [file] = renderSecretFiles(uses, template(), templateFacts(serviceSpec(), { slot: 2 }));
   return new TextDecoder().decode(file?.bytes);
 }
 
@@ -29,9 +29,9 @@ t.test("a template embeds its container's files, and its errors leak no secret",
 t.test("the process runtime gets host paths in place of targets, or fails to start", async (t) => {
   const paths = new Map([["/db", "/memory/db"]]);
   const named = template({ environment: { FILE: "/db" }, command: ["--key=/db", "/db2"] });
-  const { environment, command } = withNamedFiles(named, paths);
+  const { environment, command } = withRewrittenPaths(named, paths);
   t.strictSame([environment, command], [{ FILE: "/memory/db" }, ["--key=/memory/db", "/db2"]]);
-  t.throws(() => withNamedFiles(template(), paths), /cannot put a file at \/db/);
+  t.throws(() => withRewrittenPaths(template(), paths), /cannot put a file at \/db/);
 });
 
 const skip = !isInMemory("/dev/shm") && "needs /dev/shm";
@@ -51,9 +51,9 @@ t.test(
     chmodSync(root, 0o700);
     const [a, b] = [write("a"), write("b")];
     t.equal(write("a"), a);
-    new MemoryFiles(root).keep((task) => task === "b");
+    new MemoryFiles(root).retain((task) => task === "b");
     t.strictSame([existsSync(a), readFileSync(b, "utf8")], [false, "x"]);
-    new MemoryFiles(root).keep(() => false);
+    new MemoryFiles(root).retain(() => false);
     t.notOk(existsSync(root));
   },
 );

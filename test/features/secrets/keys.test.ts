@@ -1,9 +1,9 @@
 import { generateKeyPairSync } from "node:crypto";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { closeEnvelope, openEnvelope } from "../../../src/features/secrets/io/envelope.ts";
+import { openEnvelope, sealEnvelope } from "../../../src/features/secrets/io/envelope.ts";
 import { GrantedKeys } from "../../../src/features/secrets/io/granted-keys.ts";
-import { KeyDesk } from "../../../src/features/secrets/io/key-desk.ts";
+import { KeyService } from "../../../src/features/secrets/io/key-desk.ts";
 import { Cell, nodeId, silentLogger, taskId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import type { ClusterState, Task } from "../../../src/model/state/index.ts";
@@ -22,7 +22,7 @@ function keyPair() {
 }
 const cluster = keyPair();
 const keys = { n1: keyPair(), n2: keyPair(), n3: keyPair() };
-const envelope = closeEnvelope(db, plain, cluster.publicKey);
+const envelope = sealEnvelope(db, plain, cluster.publicKey);
 
 /** A state with one task on n2 that uses the secret. */
 function agreed(desired: Task["desired"]): ClusterState {
@@ -41,7 +41,7 @@ function members(t: Test, directory = shortDirectory(t)) {
   return (name: keyof typeof keys) => {
     const state = new Cell(agreed("running"));
     const grants = new GrantedKeys(join(directory, name), silentLogger);
-    const desk = new KeyDesk({
+    const desk = new KeyService({
       clock: systemClock,
       network: hub.join(nodeId(name)),
       state,
@@ -57,7 +57,7 @@ function members(t: Test, directory = shortDirectory(t)) {
 }
 
 t.test("an envelope round-trips any bytes, and opens only with its key and name", async (t) => {
-  const close = (bytes: Uint8Array) => closeEnvelope(db, bytes, cluster.publicKey);
+  const close = (bytes: Uint8Array) => sealEnvelope(db, bytes, cluster.publicKey);
   for (const length of [0, 1, 127, 128, 129]) {
     const bytes = Buffer.alloc(length, Uint8Array.of(0x80, 0));
     t.same(openEnvelope(db, close(bytes), cluster.seed), bytes);
@@ -73,8 +73,8 @@ t.test("a voter grants a key only to a node whose task uses the secret", async (
   const [voter, user, other] = [start("n1"), start("n2"), start("n3")];
   await t.rejects(other.open(), { message: /No task on n3 uses it/ });
   t.throws(() => other.desk.sealFor(keys.n3.publicKey, db, envelope), { code: "forbidden" });
-  t.ok(await other.desk.holds(db, { envelope, plain }, wanted));
-  t.notOk(await other.desk.holds(db, { envelope, plain: Buffer.from("hunter3") }, wanted));
+  t.ok(await other.desk.matches(db, { envelope, plain }, wanted));
+  t.notOk(await other.desk.matches(db, { envelope, plain: Buffer.from("hunter3") }, wanted));
   voter.state.set(agreed("stopped"));
   await t.rejects(user.open(), { message: /No task on n2/ }, "the voter's own state decides");
   voter.state.set(agreed("running"));
@@ -87,9 +87,8 @@ t.test("a node keeps a granted key across restarts, until its task is stopped", 
   start("n1");
   await start("n2").open();
   const alone = () => members(t, directory)("n2");
-  for (const state of [stateAfter(), agreed("running")])
-    alone().grants.keepNeeded(state, nodeId("n2"));
+  for (const state of [stateAfter(), agreed("running")]) alone().grants.prune(state, nodeId("n2"));
   t.same(await alone().open(), plain);
-  alone().grants.keepNeeded(agreed("stopped"), nodeId("n2"));
+  alone().grants.prune(agreed("stopped"), nodeId("n2"));
   await t.rejects(alone().open(), { code: "no_quorum" });
 });

@@ -3,7 +3,7 @@
 import { createInterface } from "node:readline/promises";
 import { findDockerLogin } from "../../../features/images/io/deploy/docker-logins.ts";
 import { storeLogin } from "../../../features/images/io/deploy/store-login.ts";
-import { readValueBytes } from "../../../features/secrets/io/deploy/value-bytes.ts";
+import { readSecretFile } from "../../../features/secrets/io/deploy/value-bytes.ts";
 import {
   loginName,
   type RegistryLogin,
@@ -70,7 +70,7 @@ async function readLogin(
     throw new CliError("usage", `A login needs a name and a password: ${fullCommand}`);
   const limit = { what: "the password", maxBytes: maxValueBytes.login };
   const typed = passwordStdin
-    ? await readValueBytes(session, "-", limit)
+    ? await readSecretFile(session, "-", limit)
     : await askPassword(session);
   const password = typed.toString().replace(/\r?\n$/, "");
   if (password === "") throw new CliError("usage", "The password is empty.");

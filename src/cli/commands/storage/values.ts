@@ -3,8 +3,8 @@
 import { isUtf8 } from "node:buffer";
 import { buffer } from "node:stream/consumers";
 import type { StoredValueView } from "../../../api/contract/index.ts";
-import { refuseBlankValues } from "../../../features/secrets/io/deploy/blank-values.ts";
-import { readValueBytes } from "../../../features/secrets/io/deploy/value-bytes.ts";
+import { refuseBlankSecrets } from "../../../features/secrets/io/deploy/blank-values.ts";
+import { readSecretFile } from "../../../features/secrets/io/deploy/value-bytes.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { maxValueBytes, type ValueKind } from "../../../model/spec/storage/value-spec.ts";
 import type { ValueName } from "../../../model/state/index.ts";
@@ -43,7 +43,7 @@ export async function setStoredValue(
     throw new CliError("usage", `Name the file that holds the ${subject}, or pipe its value in.`);
   }
   const readOptions = { what: `the ${subject}`, maxBytes: maxValueBytes[kind] };
-  const bytes = await readValueBytes(session, file, readOptions);
+  const bytes = await readSecretFile(session, file, readOptions);
   const data = bytes.toString("base64");
   // The command before the pipe probably failed. Do not roll out an empty value.
   if (file === "-" && data === "") {
@@ -66,7 +66,7 @@ export async function setStoredValue(
   };
   if (file !== "/dev/null") {
     const source = file === "-" ? "standard input" : `the file ${file}`;
-    await refuseBlankValues(session, [{ ...value, bytes, source }]);
+    await refuseBlankSecrets(session, [{ ...value, bytes, source }]);
   }
   const body = { data, ...settings, dryRun };
   const stored = await client.call("putValue", { params: value, body, signal });

@@ -5,7 +5,7 @@ import { isAcme } from "../../../model/state/certificates/wanted.ts";
 import { type Envelope, httpsRules, rulesOf, storedHost } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { accountKey, authorityKey, certificateKey, type SealedName } from "../../secrets/index.ts";
-import type { KeyDesk } from "../../secrets/io/key-desk.ts";
+import type { KeyService } from "../../secrets/io/key-desk.ts";
 import type { IssuingDeps } from "../index.ts";
 import { createHttpsSubmitter } from "./certificate-handlers.ts";
 
@@ -13,7 +13,7 @@ type RestoreBody = RouteInput<"restoreHttps">["body"];
 
 type Deps = Pick<NodeContext, "state" | "submit"> & {
   readonly issuing: IssuingDeps;
-  readonly keyService: Pick<KeyDesk, "sealFor">;
+  readonly keyService: Pick<KeyService, "sealFor">;
 };
 
 /**

@@ -16,13 +16,13 @@ import type { NodeContext } from "../../../node/context.ts";
 import type { ServingKeys } from "../../../proxy/index.ts";
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 import { certificateKey, type SealedName, ticketKey } from "../../secrets/index.ts";
-import type { KeyDesk } from "../../secrets/io/key-desk.ts";
+import type { KeyService } from "../../secrets/io/key-desk.ts";
 
 type Options = Pick<NodeContext, "state" | "clock" | "logger"> & {
   /** The proxy keeps its current keys until this is true. */
   readonly isReady: ReadableCell<boolean>;
   readonly servesHttps: boolean;
-  readonly keyService: Pick<KeyDesk, "open" | "isGranted" | "saveGrants">;
+  readonly keyService: Pick<KeyService, "open" | "isGranted" | "saveGrants">;
   readonly proxy: Pick<ProxyClient, "setKeys">;
 };
 

@@ -4,7 +4,7 @@ import { chosenIssuer, issuerWarnings } from "../../../model/state/certificates/
 import { certificateWarnings } from "../../../model/state/certificates/views.ts";
 import { httpsRules, rulesOf } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import type { KeyDesk } from "../../secrets/io/key-desk.ts";
+import type { KeyService } from "../../secrets/io/key-desk.ts";
 import { type IssuingDeps, startIssuing } from "../index.ts";
 import { certificateBackupHandlers } from "./backup-handlers.ts";
 import { certificateHandlers } from "./certificate-handlers.ts";
@@ -17,7 +17,7 @@ import { ProxyKeySync } from "./served-keys.ts";
  * Starts TLS certificate management: the leader obtains certificates, and every node loads them
  * into its proxy.
  */
-export function startCertificates(context: NodeContext, keyService: KeyDesk) {
+export function startCertificates(context: NodeContext, keyService: KeyService) {
   const { network, raft, observations, isLeader, isReady, proxy, submit, resources } = context;
   const { self, settings, state, clock } = context;
   const logger = context.logger.child({ part: "certificates" });

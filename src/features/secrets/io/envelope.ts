@@ -17,11 +17,7 @@ const blockBytes = 128;
 /** Separates the plaintext from its zero padding, as in ISO/IEC 7816-4. */
 const endMark = 0x80;
 
-export function closeEnvelope(
-  name: SealedName,
-  plain: Uint8Array,
-  publicKey: Uint8Array,
-): Envelope {
+export function sealEnvelope(name: SealedName, plain: Uint8Array, publicKey: Uint8Array): Envelope {
   const padded = Buffer.alloc((Math.floor(plain.length / blockBytes) + 1) * blockBytes);
   padded.set(plain);
   padded[plain.length] = endMark;
@@ -42,7 +38,7 @@ export function openEnvelope(name: SealedName, { key, box }: Envelope, seed: Uin
 }
 
 /** Unseals a data key with `seed` and seals it for the holder of `publicKey`. */
-export function passKeyOn(
+export function resealKey(
   name: SealedName,
   key: string,
   { seed, publicKey }: { readonly seed: Uint8Array; readonly publicKey: Uint8Array },

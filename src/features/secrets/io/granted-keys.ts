@@ -38,16 +38,16 @@ export class GrantedKeys {
     }
   }
 
-  get(agreedKey: string): string | undefined {
-    return this.#grants.get(agreedKey)?.key;
+  get(committedKey: string): string | undefined {
+    return this.#grants.get(committedKey)?.key;
   }
 
-  add(agreedKey: string, grant: Grant, { isSavedLater = false } = {}): void {
-    this.#grants.set(agreedKey, grant);
+  add(committedKey: string, grant: Grant, { isSavedLater = false } = {}): void {
+    this.#grants.set(committedKey, grant);
     if (!isSavedLater) this.save();
   }
 
-  keepNeeded(state: ClusterState, self: NodeId): void {
+  prune(state: ClusterState, self: NodeId): void {
     const { size } = this.#grants;
     if (size === 0) return;
     const needed = keysNeededOn(state, self);

@@ -7,11 +7,17 @@ import { messageOf, type NodeId, whenCell } from "../../../lib/index.ts";
 import { type Envelope, nodeName, valueKey } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { serveUnary, type UnaryClient, unaryProtocol } from "../../../transport/index.ts";
-import { envelopesOf, keysNeededOn, type SealedName, SecretsError, sealedKinds } from "../index.ts";
-import { closeEnvelope, openEnvelope, passKeyOn } from "./envelope.ts";
+import {
+  findShareableEnvelopes,
+  keysNeededOn,
+  type SealedName,
+  SecretsError,
+  sealedKinds,
+} from "../index.ts";
+import { openEnvelope, resealKey, sealEnvelope } from "./envelope.ts";
 import type { GrantedKeys } from "./granted-keys.ts";
 
-const questionSchema = z.object({
+const requestSchema = z.object({
   value: z.object({ kind: z.enum(sealedKinds), name: z.string().max(400) }),
   /** The sealed data key, which identifies the envelope. */
   key: z.string().max(256),
@@ -24,15 +30,15 @@ const questionSchema = z.object({
 /** Returns the key sealed for the caller or, given `other`, whether the plaintexts are equal. */
 export const valueKeyProtocol = unaryProtocol({
   id: "/skein/value-key/1",
-  request: questionSchema,
+  request: requestSchema,
   response: z.union([z.string(), z.boolean()]),
   timeoutMs: 5_000,
   handlerTimeoutMs: 5_000,
 });
 
-type Question = z.infer<typeof questionSchema>;
+type KeyRequest = z.infer<typeof requestSchema>;
 
-type KeyDeskOptions = Pick<NodeContext, "state" | "network" | "clock"> & {
+type KeyServiceOptions = Pick<NodeContext, "state" | "network" | "clock"> & {
   readonly voters: () => readonly NodeId[];
   readonly grants: GrantedKeys;
   readonly ownSeed: Uint8Array;
@@ -46,35 +52,35 @@ type KeyDeskOptions = Pick<NodeContext, "state" | "network" | "clock"> & {
  * Any node can seal a secret for the cluster key. A voter reseals its data key for another node
  * only if the voter's own state shows a task there that needs it.
  */
-export class KeyDesk {
-  readonly #options: KeyDeskOptions;
-  readonly #call: UnaryClient<Question, string | boolean>;
+export class KeyService {
+  readonly #options: KeyServiceOptions;
+  readonly #call: UnaryClient<KeyRequest, string | boolean>;
 
-  constructor(options: KeyDeskOptions) {
+  constructor(options: KeyServiceOptions) {
     this.#options = options;
     const { state } = options;
-    this.#call = serveUnary(options, valueKeyProtocol, async (question, context) => {
-      await whenCell(state, ({ index }) => index >= question.index, context);
-      return this.#answer(context.from, question);
+    this.#call = serveUnary(options, valueKeyProtocol, async (request, context) => {
+      await whenCell(state, ({ index }) => index >= request.index, context);
+      return this.#handle(context.from, request);
     });
   }
 
   seal(value: SealedName, plain: Uint8Array): Envelope {
-    return closeEnvelope(value, plain, this.#options.clusterPublicKey);
+    return sealEnvelope(value, plain, this.#options.clusterPublicKey);
   }
 
   async open(
     value: SealedName,
     { key, box }: Envelope,
-    wanted: Abortable & { readonly isSavedLater?: boolean },
+    options: Abortable & { readonly isSavedLater?: boolean },
   ): Promise<Uint8Array> {
     const { grants, ownSeed, state } = this.#options;
     const { index } = state.get();
     const known = grants.get(key);
-    const own = known ?? z.string().parse(await this.#ask({ value, key, index }, wanted));
+    const own = known ?? z.string().parse(await this.#queryVoters({ value, key, index }, options));
     const plain = openEnvelope(value, { key: own, box }, ownSeed);
     // Voters cache the key too, since they may be demoted before they next need it.
-    if (known === undefined) grants.add(key, { key: own, index }, wanted);
+    if (known === undefined) grants.add(key, { key: own, index }, options);
     return plain;
   }
 
@@ -100,23 +106,23 @@ export class KeyDesk {
    * Whether an envelope holds these bytes. The state has no digest that would allow offline
    * guessing.
    */
-  async holds(
+  async matches(
     value: SealedName,
     { envelope, plain }: { readonly envelope: Envelope; readonly plain: Uint8Array },
-    wanted: Abortable,
+    options: Abortable,
   ): Promise<boolean> {
     const { grants, state } = this.#options;
     const { key } = envelope;
-    if (grants.get(key)) return areSame(await this.open(value, envelope, wanted), plain);
-    const question = { value, key, index: state.get().index, other: this.seal(value, plain) };
-    return z.boolean().parse(await this.#ask(question, wanted));
+    if (grants.get(key)) return constantTimeEqual(await this.open(value, envelope, options), plain);
+    const request = { value, key, index: state.get().index, other: this.seal(value, plain) };
+    return z.boolean().parse(await this.#queryVoters(request, options));
   }
 
   /**
    * Reseals an envelope for a backup. Not offered to other nodes, which could supply their own key.
    */
   sealFor(publicKey: Uint8Array, value: SealedName, { key, box }: Envelope): Envelope {
-    return { key: passKeyOn(value, key, { seed: this.#clusterSeed(), publicKey }), box };
+    return { key: resealKey(value, key, { seed: this.#clusterSeed(), publicKey }), box };
   }
 
   #clusterSeed(): Uint8Array {
@@ -129,11 +135,11 @@ export class KeyDesk {
     throw new SecretsError("forbidden", `This node does not have the cluster key. ${remedy}`);
   }
 
-  #answer(from: NodeId, { value, key, other }: Question): string | boolean {
+  #handle(from: NodeId, { value, key, other }: KeyRequest): string | boolean {
     const { network, publicKeyOf } = this.#options;
     const state = this.#options.state.get();
     const seed = this.#clusterSeed();
-    const envelope = envelopesOf(state, value).find((each) => each.key === key);
+    const envelope = findShareableEnvelopes(state, value).find((each) => each.key === key);
     if (envelope === undefined) {
       throw new SecretsError(
         "not_found",
@@ -141,40 +147,47 @@ export class KeyDesk {
       );
     }
     if (other !== undefined) {
-      return areSame(openEnvelope(value, envelope, seed), openEnvelope(value, other, seed));
+      return constantTimeEqual(
+        openEnvelope(value, envelope, seed),
+        openEnvelope(value, other, seed),
+      );
     }
     if (from !== network.self && !keysNeededOn(state, from).has(key)) {
       throw new SecretsError("forbidden", `No task on ${nodeName(state, from)} uses it.`);
     }
-    return passKeyOn(value, key, { seed, publicKey: publicKeyOf(from) });
+    return resealKey(value, key, { seed, publicKey: publicKeyOf(from) });
   }
 
   /**
    * Queries all voters in parallel and takes the first response, so a failed voter causes no delay.
    */
-  async #ask(question: Question, { signal }: Abortable): Promise<unknown> {
+  async #queryVoters(request: KeyRequest, { signal }: Abortable): Promise<unknown> {
     const { network, voters, clusterSeed, state } = this.#options;
-    if (clusterSeed() !== undefined) return this.#answer(network.self, question);
-    const { kind, name } = question.value;
-    const request = { ...question, value: { kind, name } };
+    if (clusterSeed() !== undefined) return this.#handle(network.self, request);
+    const { kind, name } = request.value;
+    const payload = { ...request, value: { kind, name } };
     const failures: string[] = [];
-    const answers = voters()
+    const responses = voters()
       .filter((voter) => voter !== network.self)
       .map((voter) =>
-        this.#call(voter, request, { signal }).catch((error: unknown) => {
+        this.#call(voter, payload, { signal }).catch((error: unknown) => {
           failures.push(`${nodeName(state.get(), voter)}: ${messageOf(error)}`);
           throw error;
         }),
       );
-    const answer = await Promise.any(answers).catch(() => signal.throwIfAborted());
-    if (answer !== undefined) return answer;
-    const what = `Cannot decrypt ${valueKey(question.value)} on this node: no voter returned its key.`;
-    throw new SecretsError("no_quorum", [what, ...failures.sort(), "See: skein status"].join(" "), {
-      details: { isNodeSpecific: true },
-    });
+    const response = await Promise.any(responses).catch(() => signal.throwIfAborted());
+    if (response !== undefined) return response;
+    const summary = `Cannot decrypt ${valueKey(request.value)} on this node: no voter returned its key.`;
+    throw new SecretsError(
+      "no_quorum",
+      [summary, ...failures.sort(), "See: skein status"].join(" "),
+      {
+        details: { isNodeSpecific: true },
+      },
+    );
   }
 }
 
-function areSame(left: Uint8Array, right: Uint8Array): boolean {
+function constantTimeEqual(left: Uint8Array, right: Uint8Array): boolean {
   return timingSafeEqual(hash("sha256", left, "buffer"), hash("sha256", right, "buffer"));
 }

@@ -13,7 +13,7 @@ import {
 import { basename, dirname, join } from "node:path";
 import { type TaskId, taskId } from "../../../lib/index.ts";
 import { SecretsError } from "../errors.ts";
-import type { ValueFile } from "../value-files.ts";
+import type { SecretFile } from "../value-files.ts";
 
 /** tmpfs and ramfs; see statfs(2). */
 const memoryTypes = [0x01021994, 0x858458f6];
@@ -37,34 +37,34 @@ export class MemoryFiles {
 
   constructor(root: string) {
     this.#root = root;
-    this.#tasks = new Set(this.#isOwn() ? readdirSync(root).map(taskId) : []);
+    this.#tasks = new Set(this.#isPrivate() ? readdirSync(root).map(taskId) : []);
   }
 
   /**
    * Writes the files and returns their paths by target. The paths are stable across container
    * restarts.
    */
-  write(task: TaskId, container: string, files: readonly ValueFile[]): Map<string, string> {
+  write(task: TaskId, container: string, files: readonly SecretFile[]): Map<string, string> {
     this.#makeRoot();
     this.#tasks.add(task);
     const paths = new Map<string, string>();
-    for (const [place, file] of files.entries()) {
-      const own = `${encodeURIComponent(container)}-${place}`;
-      const path = join(this.#root, task, own, basename(file.target));
+    for (const [index, file] of files.entries()) {
+      const directory = `${encodeURIComponent(container)}-${index}`;
+      const path = join(this.#root, task, directory, basename(file.target));
       rmSync(dirname(path), { recursive: true, force: true });
       mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
       writeFileSync(path, file.bytes, { flag: "wx", mode: 0o600 });
       chmodSync(path, file.mode);
-      giveToOwner(path, file);
+      setOwner(path, file);
       paths.set(file.target, path);
     }
     return paths;
   }
 
   /** Removes the files of all other tasks. */
-  keep(isWanted: (task: TaskId) => boolean): void {
+  retain(isNeeded: (task: TaskId) => boolean): void {
     for (const task of this.#tasks) {
-      if (isWanted(task)) continue;
+      if (isNeeded(task)) continue;
       const path = this.#tasks.size === 1 ? this.#root : join(this.#root, task);
       rmSync(path, { recursive: true, force: true });
       this.#tasks.delete(task);
@@ -74,31 +74,31 @@ export class MemoryFiles {
   #makeRoot(): void {
     const parent = dirname(this.#root);
     if (!isInMemory(parent)) {
-      const what = `Configs and secrets must be stored in memory, but ${parent} is on disk: mount a tmpfs there.`;
-      throw new SecretsError("invalid", what);
+      const message = `Configs and secrets must be stored in memory, but ${parent} is on disk: mount a tmpfs there.`;
+      throw new SecretsError("invalid", message);
     }
     mkdirSync(this.#root, { recursive: true, mode: 0o700 });
-    if (this.#isOwn()) return;
-    const what = `Cannot store secrets in ${this.#root}, which other users can access: remove it.`;
-    throw new SecretsError("invalid", what);
+    if (this.#isPrivate()) return;
+    const message = `Cannot store secrets in ${this.#root}, which other users can access: remove it.`;
+    throw new SecretsError("invalid", message);
   }
 
   /** Checks owner and mode, because any user can create entries in /dev/shm. */
-  #isOwn(): boolean {
+  #isPrivate(): boolean {
     const found = lstatSync(this.#root, { throwIfNoEntry: false });
     if (!found?.isDirectory()) return false;
     return found.uid === process.geteuid?.() && (found.mode & 0o077) === 0;
   }
 }
 
-function giveToOwner(path: string, { target, mode, uid, gid }: ValueFile): void {
+function setOwner(path: string, { target, mode, uid, gid }: SecretFile): void {
   try {
     chownSync(path, uid, gid);
   } catch (cause) {
     // Harmless if the intended user can read the file anyway.
-    const isOwnerServed = uid === 0 || uid === process.geteuid?.();
-    if ((mode & 0o004) !== 0 || (isOwnerServed && gid === 0)) return;
-    const what = `Cannot change the owner of ${target} to ${uid}:${gid} without root: run the daemon as root, or omit \`mode\`.`;
-    throw new SecretsError("invalid", what, { cause });
+    const canOwnerRead = uid === 0 || uid === process.geteuid?.();
+    if ((mode & 0o004) !== 0 || (canOwnerRead && gid === 0)) return;
+    const message = `Cannot change the owner of ${target} to ${uid}:${gid} without root: run the daemon as root, or omit \`mode\`.`;
+    throw new SecretsError("invalid", message, { cause });
   }
 }

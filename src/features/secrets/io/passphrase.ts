@@ -3,7 +3,7 @@
 import { createPrivateKey, randomBytes, scryptSync } from "node:crypto";
 
 /** The public parameters stored in a backup, both in base64url. */
-export type Lock = { readonly salt: string; readonly publicKey: string };
+export type PassphraseLock = { readonly salt: string; readonly publicKey: string };
 
 /** scrypt parameters that cost 128 MiB per guess. */
 const cost = { N: 2 ** 17, r: 8, p: 1, maxmem: 2 ** 28 };
@@ -11,10 +11,10 @@ const cost = { N: 2 ** 17, r: 8, p: 1, maxmem: 2 ** 28 };
 const privatePrefix = Buffer.from("302e020100300506032b657004220420", "hex");
 
 /** Derives a key pair, so that a daemon can seal secrets without learning the passphrase. */
-export function keysOfPassphrase(
+export function derivePassphraseKeys(
   passphrase: string,
   salt: string = randomBytes(16).toString("base64url"),
-): { readonly lock: Lock; readonly seed: Uint8Array } {
+): { readonly lock: PassphraseLock; readonly seed: Uint8Array } {
   const seed = scryptSync(passphrase.normalize("NFC"), Buffer.from(salt, "base64url"), 32, cost);
   const key = Buffer.concat([privatePrefix, seed]);
   const { x = "" } = createPrivateKey({ key, format: "der", type: "pkcs8" }).export({

@@ -18,11 +18,17 @@ import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
 import { sharedMemoryOf } from "../../../node/paths.ts";
 import { clusterKeySeed } from "../../../transport/io/pki/cluster-key.ts";
-import { filesOf, isAtWork, SecretsError, withMountedFiles, withNamedFiles } from "../index.ts";
+import {
+  mayStartContainers,
+  renderSecretFiles,
+  SecretsError,
+  withMountedFiles,
+  withRewrittenPaths,
+} from "../index.ts";
 import { GrantedKeys } from "./granted-keys.ts";
-import { KeyDesk } from "./key-desk.ts";
+import { KeyService } from "./key-desk.ts";
 import { isInMemory, MemoryFiles } from "./memory-files.ts";
-import { valueHandlers } from "./value-handlers.ts";
+import { secretHandlers } from "./value-handlers.ts";
 
 /** A burst of state changes triggers a single cleanup. */
 const coalesceMs = 100;
@@ -30,12 +36,12 @@ const coalesceMs = 100;
 /**
  * Returns the API handlers, and the prestart hook that gives tasks their secret and config files.
  */
-export function startValues(context: NodeContext) {
+export function startSecrets(context: NodeContext) {
   const { content, runtime, submit, state, clock } = context;
   const grants = new GrantedKeys(join(context.paths.data, "value-keys.json"), context.logger);
-  const desk = startKeyDesk(context, grants);
+  const keyService = startKeyService(context, grants);
   const memory = new MemoryFiles(memoryDirectory(context));
-  clearUp(context, { grants, memory });
+  startCleanup(context, { grants, memory });
   content.keep(() =>
     [...(state.get().values?.values() ?? [])]
       .flatMap(({ versions }) => versions)
@@ -43,51 +49,51 @@ export function startValues(context: NodeContext) {
   );
 
   /** Returns the plaintext of a secret, config or credential that a task on this node needs. */
-  async function open(reference: ValueReference, wanted: Abortable): Promise<Uint8Array> {
+  async function open(reference: ValueReference, options: Abortable): Promise<Uint8Array> {
     const body = findVersion(state.get(), reference)?.body;
     if (body === undefined) throw new SecretsError("not_found", missingValueText(reference));
-    if (body.kind === "sealed") return await desk.open(reference, body, wanted);
-    await content.fetch(body, wanted).catch((cause: unknown) => {
-      wanted.signal.throwIfAborted();
-      const what = `Cannot fetch ${valueKey(reference)}. ${messageOf(cause)}`;
-      throw new SecretsError("not_found", what, { cause });
+    if (body.kind === "sealed") return await keyService.open(reference, body, options);
+    await content.fetch(body, options).catch((cause: unknown) => {
+      options.signal.throwIfAborted();
+      const message = `Cannot fetch ${valueKey(reference)}. ${messageOf(cause)}`;
+      throw new SecretsError("not_found", message, { cause });
     });
     return await buffer(content.read(body.digest));
   }
 
-  const prestart: PrestartHook = async (request, wanted) => {
+  const prestart: PrestartHook = async (request, options) => {
     const { taskId, template, labels } = request;
     if (template.values === undefined) return request;
-    const engine = await runtime.info(wanted);
+    const engine = await runtime.info(options);
     const uses = [];
     for (const use of template.values) {
       const isTemplate = findVersion(state.get(), use)?.isTemplate ?? false;
-      uses.push({ ...use, isTemplate, bytes: await open(use, wanted) });
+      uses.push({ ...use, isTemplate, bytes: await open(use, options) });
     }
     const facts = factsOfTask(state.get(), taskId, engine);
     // Files written for a stopped task would never be cleaned up.
-    if (facts === undefined || !isAtWork(state.get().tasks.get(taskId))) {
+    if (facts === undefined || !mayStartContainers(state.get().tasks.get(taskId))) {
       throw new SecretsError("not_found", "The task was stopped while it was starting.");
     }
     const container = labels[containerLabels.container] ?? "";
-    const paths = memory.write(taskId, container, filesOf(uses, template, facts));
-    const withFiles = engine.kind === "process" ? withNamedFiles : withMountedFiles;
+    const paths = memory.write(taskId, container, renderSecretFiles(uses, template, facts));
+    const withFiles = engine.kind === "process" ? withRewrittenPaths : withMountedFiles;
     return { ...request, template: withFiles(template, paths) };
   };
 
-  const handlers = bindHandlers(valueHandlers, {
+  const handlers = bindHandlers(secretHandlers, {
     state,
     submit,
-    desk,
+    keyService,
     content,
     now: () => clock.now(),
   });
-  return { open, prestart, handlers, desk };
+  return { open, prestart, handlers, keyService };
 }
 
-function startKeyDesk(context: NodeContext, grants: GrantedKeys) {
+function startKeyService(context: NodeContext, grants: GrantedKeys) {
   const { network, raft, trust } = context;
-  return new KeyDesk({
+  return new KeyService({
     network,
     clock: context.clock,
     state: context.state,
@@ -117,24 +123,24 @@ function memoryDirectory({ paths, self }: NodeContext): string {
  * Removes a task's files and keys once it is to stop; its container keeps what it has mounted until
  * it exits. A daemon that only shuts down leaves them in place, as it does the containers.
  */
-function clearUp(
+function startCleanup(
   { state, self, removedBy, isSettled, clock, logger, resources }: NodeContext,
   { grants, memory }: { readonly grants: GrantedKeys; readonly memory: MemoryFiles },
 ): void {
-  const look = () => {
+  const cleanUp = () => {
     if (!isSettled.get()) return;
     try {
-      grants.keepNeeded(state.get(), self);
-      memory.keep((task) => isAtWork(state.get().tasks.get(task)));
+      grants.prune(state.get(), self);
+      memory.retain((task) => mayStartContainers(state.get().tasks.get(task)));
     } catch (error) {
       logger.warn({ error: messageOf(error) }, "failed to remove secret files of stopped tasks");
     }
   };
-  resources.defer(onChange([state, isSettled], look, { delayMs: coalesceMs, clock }));
-  look();
+  resources.defer(onChange([state, isSettled], cleanUp, { delayMs: coalesceMs, clock }));
+  cleanUp();
   resources.defer(() => {
-    if (removedBy.get() === undefined) return look();
+    if (removedBy.get() === undefined) return cleanUp();
     grants.clear();
-    memory.keep(() => false);
+    memory.retain(() => false);
   });
 }

@@ -25,10 +25,10 @@ import {
 } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { Content } from "../../../transport/blobs/index.ts";
-import type { KeyDesk } from "./key-desk.ts";
+import type { KeyService } from "./key-desk.ts";
 
-export type ValueParts = Pick<NodeContext, "state" | "submit"> & {
-  readonly desk: KeyDesk;
+export type SecretsDeps = Pick<NodeContext, "state" | "submit"> & {
+  readonly keyService: KeyService;
   readonly content: Pick<Content, "put" | "spread">;
   readonly now: () => number;
 };
@@ -40,58 +40,61 @@ type Draft = { readonly plain: Uint8Array; readonly isTemplate: boolean };
  * Stores a new version of a secret, config or credential unless an equal one exists. Commits
  * nothing if nothing changes.
  */
-export async function storeValue(
-  parts: ValueParts,
+export async function putStoredValue(
+  deps: SecretsDeps,
   request: Request,
 ): Promise<RouteResponse<"putValue">> {
-  const { params: value, body: asked, author, from, signal } = request;
-  const plain = checkedBytes(request);
-  const isTemplate = asked.isTemplate ?? findVersion(parts.state.get(), value)?.isTemplate ?? false;
-  const same = await versionWith(parts, request, { plain, isTemplate });
+  const { params: value, body: input, author, from, signal } = request;
+  const plain = validateAndDecode(request);
+  const isTemplate = input.isTemplate ?? findVersion(deps.state.get(), value)?.isTemplate ?? false;
+  const same = await findEqualVersion(deps, request, { plain, isTemplate });
   // Stored even if the version exists, which repairs a lost blob.
-  const isPiece = value.kind === "config" && !asked.dryRun;
-  const piece = isPiece ? await parts.content.put([plain], { signal }) : undefined;
-  const before = parts.state.get();
+  const isBlob = value.kind === "config" && !input.dryRun;
+  const blob = isBlob ? await deps.content.put([plain], { signal }) : undefined;
+  const before = deps.state.get();
   const isNew = same === undefined;
-  const version = same ?? asked.version ?? lastVersion(findValue(before, value)) + 1;
+  const version = same ?? input.version ?? lastVersion(findValue(before, value)) + 1;
   const result = { index: before.index, version, isNew, changes: [] };
-  if (asked.version !== undefined) {
+  if (input.version !== undefined) {
     if (!isNew) return result;
-    refuseOtherForm(before, request);
+    checkRestoreConflict(before, request);
   }
-  const command = commandOf(request, {
+  const command = buildCommand(request, {
     version,
-    ...(isNew && { body: bodyOf(parts, value, plain) }),
+    ...(isNew && { body: encodeBody(deps, value, plain) }),
     ...(isTemplate && { isTemplate }),
-    nowMs: parts.now(),
+    nowMs: deps.now(),
   });
-  const tried = apply(before, before.index + 1, command);
-  if (tried.outcome.kind === "rejected") throw rejectionError(tried.outcome);
-  const changes = changesBetween(before, tried.state);
-  const isAsBefore = sameValue(findValue(before, value), findValue(tried.state, value));
-  if (asked.dryRun || (isAsBefore && changes.length === 0)) return { ...result, changes };
-  if (piece !== undefined) await parts.content.spread([piece], { signal });
-  const outcome = await parts.submit(command, { author, from, signal });
+  const simulated = apply(before, before.index + 1, command);
+  if (simulated.outcome.kind === "rejected") throw rejectionError(simulated.outcome);
+  const changes = changesBetween(before, simulated.state);
+  const isUnchanged = sameValue(findValue(before, value), findValue(simulated.state, value));
+  if (input.dryRun || (isUnchanged && changes.length === 0)) return { ...result, changes };
+  if (blob !== undefined) await deps.content.spread([blob], { signal });
+  const outcome = await deps.submit(command, { author, from, signal });
   if (outcome.kind === "rejected") throw rejectionError(outcome);
-  const at = { index: outcome.index, services: parts.state.get().services };
+  const at = { index: outcome.index, services: deps.state.get().services };
   return { ...result, index: at.index, changes: changes.map((each) => withRevision(each, at)) };
 }
 
 type PutValue = Extract<Command, { readonly kind: "put_value" }>;
 
-function commandOf({ params, body }: Request, made: Omit<PutValue, "kind" | "value">): PutValue {
+function buildCommand(
+  { params, body }: Request,
+  fields: Omit<PutValue, "kind" | "value">,
+): PutValue {
   const { labels, isStaged, goesWithUsers } = body;
   return {
     kind: "put_value",
     value: params,
-    ...made,
+    ...fields,
     ...(labels && { labels }),
     ...(isStaged && { isStaged }),
     ...(goesWithUsers && { goesWithUsers }),
   };
 }
 
-function checkedBytes({ params: { kind, name }, body }: Request): Uint8Array {
+function validateAndDecode({ params: { kind, name }, body }: Request): Uint8Array {
   if (!isValueName(kind, name)) {
     throw new ApiError("invalid", `Invalid ${kind} name "${name}": use ${valueNameRule}.`);
   }
@@ -102,30 +105,30 @@ function checkedBytes({ params: { kind, name }, body }: Request): Uint8Array {
 }
 
 /** Returns the current or the last staged version, if it has the same content. */
-async function versionWith(
-  { state, desk }: ValueParts,
-  { params, body: asked, signal }: Request,
+async function findEqualVersion(
+  { state, keyService }: SecretsDeps,
+  { params, body: input, signal }: Request,
   { plain, isTemplate }: Draft,
 ): Promise<number | undefined> {
   const value = findValue(state.get(), params);
   const numbers =
-    asked.version === undefined ? [value?.current, lastVersion(value)] : [asked.version];
+    input.version === undefined ? [value?.current, lastVersion(value)] : [input.version];
   for (const { version, body, isTemplate: wasTemplate = false } of value?.versions ?? []) {
     if (body === undefined || wasTemplate !== isTemplate || !numbers.includes(version)) continue;
     const isSame =
       body.kind === "piece"
         ? body.digest === digestOf(plain)
-        : await desk.holds(params, { envelope: body, plain }, { signal });
+        : await keyService.matches(params, { envelope: body, plain }, { signal });
     if (isSame) return version;
   }
   return undefined;
 }
 
 /** A restore may only create a missing object, or add a missing earlier version to one. */
-function refuseOtherForm(state: ClusterState, { params, body }: Request): void {
+function checkRestoreConflict(state: ClusterState, { params, body }: Request): void {
   const { isStaged, version } = body;
-  const rival = isStaged ? findVersion(state, { ...params, version }) : findValue(state, params);
-  if (rival === undefined) return;
+  const existing = isStaged ? findVersion(state, { ...params, version }) : findValue(state, params);
+  if (existing === undefined) return;
   const remove =
     params.kind === "login"
       ? `skein registry logout ${params.name}`
@@ -136,10 +139,10 @@ function refuseOtherForm(state: ClusterState, { params, body }: Request): void {
   );
 }
 
-function bodyOf({ desk }: ValueParts, value: ValueName, plain: Uint8Array): ValueBody {
+function encodeBody({ keyService }: SecretsDeps, value: ValueName, plain: Uint8Array): ValueBody {
   return value.kind === "config"
     ? { kind: "piece", digest: digestOf(plain), size: plain.length }
-    : { kind: "sealed", ...desk.seal(value, plain) };
+    : { kind: "sealed", ...keyService.seal(value, plain) };
 }
 
 function digestOf(bytes: Uint8Array): string {

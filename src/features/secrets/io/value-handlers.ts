@@ -20,9 +20,9 @@ import {
   valueKey,
   valueUsers,
 } from "../../../model/state/index.ts";
-import { storeValue, type ValueParts } from "./store-value.ts";
+import { putStoredValue, type SecretsDeps } from "./store-value.ts";
 
-export const valueHandlers: Handlers<"secrets", ValueParts> = {
+export const secretHandlers: Handlers<"secrets", SecretsDeps> = {
   listValues: {
     permission: { role: "viewer", authorize: anyRequest, filter: filterValues },
     handle: async ({ query }, { state }) => {
@@ -57,7 +57,7 @@ export const valueHandlers: Handlers<"secrets", ValueParts> = {
     handle: async (request, deps) => {
       const known = findValue(deps.state.get(), request.params);
       const before = known && valueView(known, valueUsers(deps.state.get()));
-      return { ...(await storeValue(deps, request)), ...(before && { before }) };
+      return { ...(await putStoredValue(deps, request)), ...(before && { before }) };
     },
   },
   removeValue: {
@@ -74,7 +74,7 @@ export const valueHandlers: Handlers<"secrets", ValueParts> = {
   backupValue: {
     permission: { role: "admin" },
     audit: ({ params, body }) => auditEntry("export", params, `version ${body.version}`),
-    handle: async ({ params, body: { version, publicKey } }, { state, desk }) => {
+    handle: async ({ params, body: { version, publicKey } }, { state, keyService }) => {
       const body = findVersion(state.get(), { ...params, version })?.body;
       if (body?.kind !== "sealed") {
         throw new ApiError(
@@ -82,7 +82,7 @@ export const valueHandlers: Handlers<"secrets", ValueParts> = {
           `The ${valueKey(params)} has no sealed version ${version}.`,
         );
       }
-      return desk.sealFor(Buffer.from(publicKey, "base64url"), params, body);
+      return keyService.sealFor(Buffer.from(publicKey, "base64url"), params, body);
     },
   },
 };
@@ -93,10 +93,10 @@ function filterValue(view: StoredValueView, scope: Scope): StoredValueView {
     labels: scope.canReadValues ? view.labels : maskValues(view.labels),
     usedBy: filterServiceKeys(view.usedBy, scope),
     // A config's digest would let the caller verify a guess at its content.
-    versions: view.versions.map(({ piece, ...version }) => ({
+    versions: view.versions.map(({ piece: blob, ...version }) => ({
       ...version,
       usedBy: filterServiceKeys(version.usedBy, scope),
-      ...(piece && scope.canReadValues && { piece }),
+      ...(blob && scope.canReadValues && { piece: blob }),
     })),
   };
 }

@@ -19,7 +19,7 @@ type Draft = {
  * Refuses blank values that would replace content, and prints a notice for other blank ones. They
  * mostly come from a withheld CI variable, a failed command or `echo "$UNSET"`.
  */
-export async function refuseBlankValues(
+export async function refuseBlankSecrets(
   context: DeployContext,
   drafts: readonly Draft[],
 ): Promise<void> {

@@ -17,10 +17,10 @@ import {
   type ValueUse,
   valueKey,
 } from "../../../../model/spec/storage/value-spec.ts";
-import { refuseBlankValues } from "./blank-values.ts";
-import { readValueBytes } from "./value-bytes.ts";
+import { refuseBlankSecrets } from "./blank-values.ts";
+import { readSecretFile } from "./value-bytes.ts";
 
-export type ValueOptions = {
+export type StageSecretsOptions = {
   readonly files: ParseManifestOptions;
   readonly isDryRun: boolean;
   /** Leaves configs and secrets that are in use unchanged, since a change would start a rollout. */
@@ -34,42 +34,42 @@ type Declared = FileSpec & Pick<ValueUse, "kind">;
  * They take effect with the services, so all changes cause a single rollout. `beforeStoring` runs
  * after all are read, unless there is nothing to store.
  */
-export async function storeValues(
+export async function stageSecrets(
   context: DeployContext,
   manifest: Manifest,
-  options: ValueOptions & { readonly beforeStoring: () => Promise<unknown> },
+  options: StageSecretsOptions & { readonly beforeStoring: () => Promise<unknown> },
 ): Promise<Manifest> {
   const { files, isDryRun } = options;
   const used = new Set(
     manifest.services.flatMap(({ template }) => valueUsesOf(template)).map(valueKey),
   );
   // Secrets of ingress rules are not staged, because no revision references their versions.
-  const ofRoutes = new Set(manifest.services.flatMap(ingressValuesOf).map(valueKey));
+  const usedByIngress = new Set(manifest.services.flatMap(ingressValuesOf).map(valueKey));
   const declared = (["config", "secret"] as const)
     .flatMap((kind) => manifest[`${kind}s`].map((file) => ({ ...file, kind })))
-    .filter((file) => used.has(valueKey(file)) || ofRoutes.has(valueKey(file)));
+    .filter((file) => used.has(valueKey(file)) || usedByIngress.has(valueKey(file)));
   // All are read before any is stored.
-  const read = new Map<Declared, Buffer>();
+  const contents = new Map<Declared, Buffer>();
   const problems: string[] = [];
   for (const file of declared) {
-    await bytesOf(context, file, files).then(
-      (bytes) => bytes && read.set(file, bytes),
+    await readContent(context, file, files).then(
+      (bytes) => bytes && contents.set(file, bytes),
       (error: unknown) => problems.push(messageOf(error)),
     );
   }
   if (problems.length > 0) throw new DeployError("usage", problems.join("\n"));
-  if (read.size > 0) await options.beforeStoring();
+  if (contents.size > 0) await options.beforeStoring();
   if (!options.keepsValuesInUse) {
-    const drafts = [...read].map(([file, bytes]) => ({
+    const drafts = [...contents].map(([file, bytes]) => ({
       ...file,
       bytes,
       source: describeSource(file),
     }));
-    await refuseBlankValues(context, drafts);
+    await refuseBlankSecrets(context, drafts);
   }
   const own = new Set(manifest.services.map(({ namespace, name }) => `${namespace}/${name}`));
   const versions = new Map<string, number>();
-  for (const [file, bytes] of read) {
+  for (const [file, bytes] of contents) {
     const { kind, name, labels = {}, isTemplate = false } = file;
     const isStaged = used.has(valueKey(file));
     const data = bytes.toString("base64");
@@ -79,10 +79,10 @@ export async function storeValues(
         body: { data, labels, isTemplate, isStaged, goesWithUsers: true, dryRun },
         signal: context.signal,
       });
-    const tried = options.keepsValuesInUse ? await put(true) : undefined;
-    if (tried?.before?.usedBy.length) {
-      versions.set(valueKey(file), tried.before.version);
-      if (tried.version !== tried.before.version)
+    const preview = options.keepsValuesInUse ? await put(true) : undefined;
+    if (preview?.before?.usedBy.length) {
+      versions.set(valueKey(file), preview.before.version);
+      if (preview.version !== preview.before.version)
         context.note(
           `notice: using the deployed ${valueKey(file)}, which differs from the local one\n`,
         );
@@ -117,7 +117,7 @@ function describeSource({ source }: FileSpec): string {
 }
 
 /** Returns undefined for an external secret or config. */
-async function bytesOf(
+async function readContent(
   context: DeployContext,
   { kind, key, source }: Declared,
   { environment, projectPath = "" }: ParseManifestOptions,
@@ -131,16 +131,16 @@ async function bytesOf(
     case "environment": {
       const text = source.read?.() ?? environment[source.variable];
       if (typeof text === "string") return Buffer.from(text);
-      const why = `the variable ${source.variable} is not set. Set it in the environment or in .env`;
-      throw new DeployError("usage", `Cannot read ${what}: ${why}`);
+      const reason = `the variable ${source.variable} is not set. Set it in the environment or in .env`;
+      throw new DeployError("usage", `Cannot read ${what}: ${reason}`);
     }
     case "file": {
-      const written = source.path.replace(
+      const expanded = source.path.replace(
         /^~(?=\/)/,
         () => context.environment["HOME"] ?? homedir(),
       );
-      const path = resolve(context.workingDirectory, projectPath, written);
-      return await readValueBytes(context, path, { what, maxBytes: maxValueBytes[kind] });
+      const path = resolve(context.workingDirectory, projectPath, expanded);
+      return await readSecretFile(context, path, { what, maxBytes: maxValueBytes[kind] });
     }
   }
 }

@@ -9,23 +9,23 @@ import { formatBytes } from "../../../../lib/units.ts";
  * Reads a secret or config from a file or pipe, unmodified. `what` names it in errors: `the secret
  * db`.
  */
-export async function readValueBytes(
+export async function readSecretFile(
   { workingDirectory, signal }: DeployContext,
   file: string,
   { what, maxBytes }: { readonly what: string; readonly maxBytes: number },
 ): Promise<Buffer> {
   const path = resolve(workingDirectory, file);
-  let why = `it is larger than ${formatBytes(maxBytes)}. Split it, or mount it under \`volumes\``;
+  let reason = `it is larger than ${formatBytes(maxBytes)}. Split it, or mount it under \`volumes\``;
   try {
     const stream = openPipe(path, file) ?? createReadStream(path);
     const bytes = await readPipe(stream, { signal, maxBytes });
     if (bytes.length <= maxBytes) return bytes;
   } catch (error) {
     signal.throwIfAborted();
-    why = reasons[codeOf(error) ?? ""] ?? messageOf(error);
+    reason = reasons[codeOf(error) ?? ""] ?? messageOf(error);
   }
   const from = file === "-" ? "standard input" : file;
-  throw new DeployError("usage", `Cannot read ${what} from ${from}: ${why}.`);
+  throw new DeployError("usage", `Cannot read ${what} from ${from}: ${reason}.`);
 }
 
 const reasons: Readonly<Record<string, string>> = {

@@ -7,14 +7,14 @@ import type { FileSyncOptions } from "../../../file-sync/io/deploy/options.ts";
 import { resolvePwdMounts, syncManifestFiles } from "../../../file-sync/io/deploy/step.ts";
 import type { BuildOptions } from "../../../images/io/deploy/built-images.ts";
 import { uploadRegistryLogins } from "../../../images/io/deploy/hand-over.ts";
-import { storeValues, type ValueOptions } from "../../../secrets/io/deploy/store-values.ts";
+import { type StageSecretsOptions, stageSecrets } from "../../../secrets/io/deploy/store-values.ts";
 import type { TakeoverOptions } from "../../../takeover/io/deploy/step.ts";
 import { fittedToDaemon } from "./first-daemons.ts";
 
 export type PrepareOptions = BuildOptions &
   FileSyncOptions &
   TakeoverOptions &
-  ValueOptions & {
+  StageSecretsOptions & {
     /** False: local Docker credentials are not stored in the cluster. */
     readonly registryAuth?: boolean | undefined;
   };
@@ -70,7 +70,7 @@ async function uploadDependencies(
   );
   // Reject an old daemon by its version, before a route that it lacks gives a confusing error.
   const beforeStoring = () => fittedToDaemon(context, services);
-  const manifest = await storeValues(
+  const manifest = await stageSecrets(
     context,
     { ...synced, services },
     { ...options, beforeStoring },
