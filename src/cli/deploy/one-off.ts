@@ -1,7 +1,7 @@
 import type { ManifestFile } from "../../compose/load/tree-builder.ts";
 import { type ParseManifestOptions, parseManifest } from "../../compose/parse-manifest.ts";
 import { syncManifestFiles } from "../../features/file-sync/io/deploy/step.ts";
-import { fittedToDaemon } from "../../features/services/io/deploy/first-daemons.ts";
+import { adaptToDaemon } from "../../features/services/io/deploy/first-daemons.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
@@ -95,7 +95,7 @@ export async function buildOneOffSpec(
   const { withRecordedDirectories } = await import("../../features/takeover/io/deploy/step.ts");
   const located = await withRecordedDirectories(session, parsed.manifest, files);
   const synced = await syncManifestFiles(session, located, { isDryRun: false, files });
-  const [spec] = await fittedToDaemon(session, synced.services);
+  const [spec] = await adaptToDaemon(session, synced.services);
   if (spec === undefined) throw new CliError("failed", "There is nothing to run.");
   return {
     ...spec,

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { hasReason } from "../../api/contract/problem.ts";
 import type { ParseManifestOptions } from "../../compose/parse-manifest.ts";
-import { orphansAmong } from "../../features/services/io/deploy/orphans.ts";
+import { findOrphans } from "../../features/services/io/deploy/orphans.ts";
 import { CodedError } from "../../lib/index.ts";
 import type { Session } from "../session/session.ts";
 import { DeploymentHistory } from "./deployments.ts";
@@ -29,7 +29,7 @@ export async function withRenameHint(
   }
   const orphans = await client
     .call("listServices", { query: { namespace }, signal })
-    .then((present) => orphansAmong(present, files))
+    .then((present) => findOrphans(present, files))
     .catch(() => []);
   const holder = orphans.find(({ name }) => owner === `${namespace}/${name}`);
   if (holder === undefined) return error;

@@ -16,7 +16,7 @@ import {
  * release. A rollback that is still replacing tasks is skipped, so that it cannot be rolled back
  * itself.
  */
-export function acceptanceOfRollbacks(
+export function buildAcceptRollbacksCommand(
   state: ClusterState,
   specs: readonly ServiceSpec[],
 ): Command | undefined {
@@ -25,10 +25,10 @@ export function acceptanceOfRollbacks(
     const service = state.services.get(key);
     if (service?.rollout !== "rolled_back" || !sameValue(service.spec.template, spec.template))
       return [];
-    const isOver = tasksOf(state, key).every(
+    const isComplete = tasksOf(state, key).every(
       (task) => task.desired !== "running" || isAlike(service, task.revision, service.revision),
     );
-    return isOver ? [[key, service.version] as const] : [];
+    return isComplete ? [[key, service.version] as const] : [];
   });
   if (accepted.length === 0) return undefined;
   return {

@@ -7,13 +7,13 @@ import type { ServiceSpec } from "../../model/spec/index.ts";
 import { type Command, keyOf } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import { findMovedTagNotices, type IsCreatedFrom } from "../images/moved-images.ts";
-import { acceptanceOfRollbacks } from "./accept-rollbacks.ts";
+import { buildAcceptRollbacksCommand } from "./accept-rollbacks.ts";
 import { noticeForeignOwners } from "./foreign-owners.ts";
-import { fittedToRules } from "./half-upgraded.ts";
-import { noticeLoneNetworks } from "./lone-networks.ts";
-import { goingOf, stepsToReplace, takeSteps } from "./replacing.ts";
+import { adaptToClusterVersion } from "./half-upgraded.ts";
+import { noticeUnusedNetworks } from "./lone-networks.ts";
+import { commitReplacement, findServicesToRemove, planReplacement } from "./replacing.ts";
 import { type ResolveDeps, resolveSpecs } from "./resolve-specs.ts";
-import { checkCommand, withRevisions, withSupposedValues } from "./service-state.ts";
+import { checkCommand, withPlaceholderSecrets, withRevisions } from "./service-state.ts";
 import { noticeStorage } from "./storage-notices.ts";
 
 export type ApplyDeps = ResolveDeps &
@@ -21,7 +21,7 @@ export type ApplyDeps = ResolveDeps &
     readonly raft: Pick<NodeContext["raft"], "barrier">;
     readonly change: SubmitOrQueue;
     readonly hasQueuedChanges: (namespace: string) => boolean;
-    readonly isMadeOf: IsCreatedFrom;
+    readonly isCreatedFrom: IsCreatedFrom;
   };
 
 /** Creates, updates and replaces services. Commits nothing for a dry run or if nothing changes. */
@@ -31,38 +31,38 @@ export async function applyServices(
 ): Promise<RouteResponse<"applyServices">> {
   const { body, signal } = request;
   if (body.remove !== undefined && !body.dryRun) await deps.raft.barrier({ signal });
-  const { specs, going, notices } = await prepare(request, deps);
+  const { specs, removed, notices } = await prepare(request, deps);
   const before = deps.facts().state.services;
   const changes = specs.map((spec) => diffService(before.get(keyOf(spec)), spec));
-  const isDone =
+  const isUnchanged =
     changes.every(({ action }) => action === "none") &&
     // A queued change may be about to modify these services.
     !body.services.some(({ namespace }) => deps.hasQueuedChanges(namespace));
   const { onlyNew = false } = body;
   const isNew = onlyNew ? { onlyNew } : {};
-  const seen = versionPrecondition(body.versions);
+  const preconditions = versionPrecondition(body.versions);
   const command: Command = {
     kind: "put_services",
     specs,
     ...isNew,
-    ...seen,
+    ...preconditions,
     nowMs: deps.clock.now(),
   };
-  if (going.length > 0) {
+  if (removed.length > 0) {
     const { state } = deps.facts();
-    const steps = stepsToReplace(
-      body.dryRun ? withSupposedValues(state, command) : state,
+    const steps = planReplacement(
+      body.dryRun ? withPlaceholderSecrets(state, command) : state,
       command,
-      going,
+      removed,
     );
-    const others = findOrphanedServices([...specs, ...going], state.services);
+    const others = findOrphanedServices([...specs, ...removed], state.services);
     if (body.dryRun) return { index: state.index, changes, others, notices };
-    const index = await takeSteps(steps, deps, request);
+    const index = await commitReplacement(steps, deps, request);
     await acceptRollbacks(deps, specs, request);
     return { index, changes: withRevisions(deps.facts(), index, ...changes), others, notices };
   }
   if (body.dryRun) checkCommand(deps.facts().state, command);
-  if (body.dryRun || (isDone && !onlyNew)) {
+  if (body.dryRun || (isUnchanged && !onlyNew)) {
     if (!body.dryRun) await acceptRollbacks(deps, specs, request);
     const { state } = deps.facts();
     const others = findOrphanedServices(specs, state.services);
@@ -77,35 +77,35 @@ export async function applyServices(
 
 /** Resolves the submitted specs, and finds the services to remove and the notices for the client. */
 async function prepare({ body, signal, within }: RouteRequest<"applyServices">, deps: ApplyDeps) {
-  const fitted = fittedToRules(body.services, deps.facts());
-  const going = goingOf(body, deps.facts().state);
+  const adapted = adaptToClusterVersion(body.services, deps.facts());
+  const removed = findServicesToRemove(body, deps.facts().state);
   const unrefreshed = new Set<string>();
   const specs = await resolveSpecs(
     deps,
-    fitted.specs,
+    adapted.specs,
     {
       policy: body.pull,
       isDryRun: body.dryRun,
       signal,
       warn: (notice) => unrefreshed.add(notice),
     },
-    going,
+    removed,
   );
-  const moved = await findMovedTagNotices(fitted.specs, specs, {
+  const moved = await findMovedTagNotices(adapted.specs, specs, {
     facts: deps.facts(),
     pin: deps.pinImage,
-    isCreatedFrom: deps.isMadeOf,
+    isCreatedFrom: deps.isCreatedFrom,
     signal,
   });
   const notices = [
-    ...fitted.notices,
+    ...adapted.notices,
     ...unrefreshed,
     ...moved,
-    ...noticeStorage(deps.facts(), specs, { removed: going, within, isPartial: body.onlyNew }),
+    ...noticeStorage(deps.facts(), specs, { removed, within, isPartial: body.onlyNew }),
     ...noticeForeignOwners(specs, deps.facts().state),
-    ...noticeLoneNetworks(specs, deps.facts().state),
+    ...noticeUnusedNetworks(specs, deps.facts().state),
   ];
-  return { specs, going, notices };
+  return { specs, removed, notices };
 }
 
 /** Best effort: if this fails, the rollback warning remains until the next deploy. */
@@ -115,6 +115,6 @@ async function acceptRollbacks(
   { author, from, signal }: CallerContext,
 ) {
   const { state, log } = facts();
-  const command = log.hasQuorum ? acceptanceOfRollbacks(state, specs) : undefined;
+  const command = log.hasQuorum ? buildAcceptRollbacksCommand(state, specs) : undefined;
   if (command) await submit(command, { author, from, signal }).catch(() => undefined);
 }

@@ -13,16 +13,16 @@ import { namesRules, rulesOf, upgradeNeeded, upgradeRemedy } from "../../model/s
  * a notice, so an unfinished upgrade does not block a deploy for a feature that is not active yet.
  * @throws ApiError if any other setting needs a newer version, even in a dry run.
  */
-export function fittedToRules(
-  wanted: readonly ServiceSpec[],
+export function adaptToClusterVersion(
+  submitted: readonly ServiceSpec[],
   facts: Pick<ClusterFacts, "state" | "observations">,
 ): { readonly specs: readonly ServiceSpec[]; readonly notices: readonly string[] } {
-  if (rulesOf(facts.state) >= namesRules) return { specs: wanted, notices: [] };
-  const specs = (withoutNames(wanted) ?? wanted).map(withoutStorageHints);
+  if (rulesOf(facts.state) >= namesRules) return { specs: submitted, notices: [] };
+  const specs = (withoutNames(submitted) ?? submitted).map(withoutStorageHints);
   const refusal = upgradeNeeded({ kind: "put_services", specs, nowMs: 0 }, facts);
   if (refusal !== undefined) throw new ApiError("conflict", refusal);
-  if (!wanted.some(needsNames)) return { specs, notices: [] };
-  const what =
+  if (!submitted.some(needsNames)) return { specs, notices: [] };
+  const notice =
     "Networks and service discovery are ignored until you deploy again after the cluster upgrade.";
-  return { specs, notices: [`${what} ${upgradeRemedy(namesRules, facts)}`] };
+  return { specs, notices: [`${notice} ${upgradeRemedy(namesRules, facts)}`] };
 }

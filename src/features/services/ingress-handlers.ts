@@ -25,14 +25,14 @@ import {
 import type { FactsSource } from "../../node/facts.ts";
 import { type HostRoute, HostRouter, planRoutes, RouteRules } from "../../proxy/index.ts";
 
-type Listed = HostRoute & { readonly value: RouteView };
+type ListedRoute = HostRoute & { readonly value: RouteView };
 type Outcome = { readonly isServed: boolean; readonly text: string };
 
 export const ingressHandlers: Handlers<"ingress", FactsSource> = {
   listRoutes: {
     permission: { role: "viewer", authorize: checkQueryNamespace, filter: filterRoutes },
     handle: async ({ query }, { facts }) =>
-      listed(facts())
+      listRoutes(facts())
         .map(({ value }) => value)
         .filter(({ namespace }) => namespace === (query.namespace ?? namespace)),
   },
@@ -63,7 +63,7 @@ function filterUrl(view: RouteResponse<"whyUrl">, scope: Scope): RouteResponse<"
 const privateRouteKeys = ["basic_auth", "request_headers"];
 
 /** Lists routes from the same route table that this node's proxy gets. */
-function listed(facts: ClusterFacts): readonly Listed[] {
+function listRoutes(facts: ClusterFacts): readonly ListedRoute[] {
   const { state, nowMs = 0 } = facts;
   const certificates =
     servingPorts(facts, "https").length === 0 ? undefined : certificateViews(state, nowMs);
@@ -96,38 +96,38 @@ function listed(facts: ClusterFacts): readonly Listed[] {
 
 /** Evaluates a URL with the proxy's own router and middleware, without sending a request. */
 export function explainUrl(facts: ClusterFacts, url: URL): UrlView {
-  const all = listed(facts);
+  const all = listRoutes(facts);
   const scheme = url.protocol === "https:" ? "https" : "http";
   const port = Number(url.port) || defaultSchemePorts[scheme];
   const ports = servingPorts(facts, scheme);
-  const elsewhere =
+  const portNotes =
     ports.length === 0 || ports.includes(port)
       ? []
       : [`The nodes serve ${scheme.toUpperCase()} on port ${ports.join(", ")}, not ${port}.`];
-  const asked = url.pathname + url.search;
-  const match = new HostRouter(all).match(url.host, asked);
+  const requested = url.pathname + url.search;
+  const match = new HostRouter(all).match(url.host, requested);
   if (match === undefined) {
-    const outcome = atPublishedPort(facts, url, port);
-    const notes = outcome === undefined ? [whyNoRoute(all, url), ...elsewhere] : [outcome.text];
+    const outcome = explainPublishedPort(facts, url, port);
+    const notes = outcome === undefined ? [explainNoRoute(all, url), ...portNotes] : [outcome.text];
     return { url: url.href, isServed: outcome?.isServed ?? false, routes: [], notes };
   }
-  const { target = asked, refusal } = match.reading ?? {};
-  const shares = all
+  const { target = requested, refusal } = match.reading ?? {};
+  const matches = all
     .filter(({ host, path }) => host === match.value.host && path === match.value.path)
     .map((route) => ({
       view: route.value,
-      ...(atTheDoor(route.value, scheme, refusal) ?? outcomeOf(route, target, url)),
+      ...(explainListener(route.value, scheme, refusal) ?? explainRoute(route, target, url)),
     }));
   return {
     url: url.href,
-    isServed: shares.some(({ isServed }) => isServed),
-    routes: shares.map(({ view, text }) => ({ ...view, outcome: text })),
-    notes: elsewhere,
+    isServed: matches.some(({ isServed }) => isServed),
+    routes: matches.map(({ view, text }) => ({ ...view, outcome: text })),
+    notes: portNotes,
   };
 }
 
 /** Returns undefined if no service publishes the port. */
-function atPublishedPort({ state, observations }: ClusterFacts, url: URL, port: number) {
+function explainPublishedPort({ state, observations }: ClusterFacts, url: URL, port: number) {
   const claims = [...state.services].flatMap(([key, service]) =>
     [...service.spec.ports, ...service.spec.template.hostPorts]
       .filter((each) => isHttpPort(each, port))
@@ -148,33 +148,33 @@ function atPublishedPort({ state, observations }: ClusterFacts, url: URL, port: 
     const status = statusOf(observations, task);
     return task.desired === "running" && status !== undefined && isServing(status);
   });
-  const way = `No route matches, so it goes to ${key}, which publishes port ${port}${address === undefined ? "" : ` on ${address}`}`;
+  const prefix = `No route matches, so it goes to ${key}, which publishes port ${port}${address === undefined ? "" : ` on ${address}`}`;
   return isReady || isAsleep(service)
-    ? served(`${way}. See: skein why ${key}`)
-    : refused(`${way} and has no ready replica. See: skein why ${key}`);
+    ? served(`${prefix}. See: skein why ${key}`)
+    : refused(`${prefix} and has no ready replica. See: skein why ${key}`);
 }
 
-function whyNoRoute(all: readonly Listed[], { hostname, pathname }: URL): string {
+function explainNoRoute(all: readonly ListedRoute[], { hostname, pathname }: URL): string {
   const paths = all.flatMap(({ host, path }) => (host === hostname ? path : []));
   if (paths.length > 0)
     return `No route of ${hostname} matches ${pathname}. Its paths are: ${paths.join(", ")}`;
-  const near = nearest(
+  const suggestion = nearest(
     hostname,
     all.map(({ host }) => host),
   );
-  return `No route matches ${hostname}${pathname}. ${near === undefined ? "See: skein route ls" : `Did you mean ${near}?`}`;
+  return `No route matches ${hostname}${pathname}. ${suggestion === undefined ? "See: skein route ls" : `Did you mean ${suggestion}?`}`;
 }
 
 const served = (text: string): Outcome => ({ isServed: true, text });
 const refused = (text: string): Outcome => ({ isServed: false, text });
 
-function atTheDoor(
+function explainListener(
   { urls, certificate }: RouteView,
   scheme: string,
   refusal: string | undefined,
 ): Outcome | undefined {
-  const isThere = urls.some((url) => url.startsWith(`${scheme}:`));
-  if (!isThere && scheme === "https") {
+  const hasScheme = urls.some((url) => url.startsWith(`${scheme}:`));
+  if (!hasScheme && scheme === "https") {
     return refused(
       certificate === undefined
         ? "is not served: no node has an HTTPS port. Start the daemons with a free --https-port"
@@ -182,24 +182,26 @@ function atTheDoor(
     );
   }
   if (refusal !== undefined) return refused(`gets 400: ${refusal}`);
-  return isThere
+  return hasScheme
     ? undefined
     : served("is redirected to HTTPS, unless a trusted proxy reports that it arrived over HTTPS");
 }
 
-function outcomeOf(
-  { path, options = {}, backend, value }: Listed,
+function explainRoute(
+  { path, options = {}, backend, value }: ListedRoute,
   target: string,
   url: URL,
 ): Outcome {
   if (options.isInMaintenance) return refused("gets 503: `maintenance` is set");
-  const rules = new RouteRules(path, options);
-  const loop = rules.loopAt(target, { host: url.host, isTls: url.protocol === "https:" });
+  const middleware = new RouteRules(path, options);
+  const loop = middleware.loopAt(target, { host: url.host, isTls: url.protocol === "https:" });
   if (loop !== undefined) return refused(`gets 404: ${loop}`);
-  const location = rules.locationFor(target);
+  const location = middleware.locationFor(target);
   const guard = options.users === undefined ? "" : ", with a password";
   if (location !== undefined) return served(`is redirected to ${location}${guard}`);
   if (value.replicas.length === 0 && !value.isAsleep)
     return refused(`finds no ready replica. See: skein why ${backend.service}`);
-  return served(`goes to ${backend.service}:${value.port} as ${rules.targetFor(target)}${guard}`);
+  return served(
+    `goes to ${backend.service}:${value.port} as ${middleware.targetFor(target)}${guard}`,
+  );
 }

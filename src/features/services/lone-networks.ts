@@ -7,7 +7,7 @@ import { describeServices } from "../../proxy/discovery/index.ts";
  * Warns of external networks that no other service uses. Networks are created implicitly, so a
  * misspelled name would otherwise go unnoticed.
  */
-export function noticeLoneNetworks(specs: readonly ServiceSpec[], state: ClusterState): string[] {
+export function noticeUnusedNetworks(specs: readonly ServiceSpec[], state: ClusterState): string[] {
   const external = specs
     .flatMap(({ network }) => network?.attachments ?? [])
     .flatMap(({ isExternal, name, key }) => (isExternal ? (name ?? key) : []));
@@ -19,11 +19,11 @@ export function noticeLoneNetworks(specs: readonly ServiceSpec[], state: Cluster
       .flatMap(({ networks }) => networks.map(({ name }) => name)),
   );
   return [...new Set(external).difference(inUse)].map((name) => {
-    const meant = nearest(name, inUse);
+    const suggestion = nearest(name, inUse);
     const hint =
-      meant === undefined
+      suggestion === undefined
         ? "Other services must use exactly this name to join it."
-        : `Did you mean "${meant}"?`;
+        : `Did you mean "${suggestion}"?`;
     return `no other service is on the external network "${name}" yet. ${hint}`;
   });
 }

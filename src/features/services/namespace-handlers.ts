@@ -81,10 +81,10 @@ export const namespaceHandlers: Handlers<"namespaces", Deps> = {
       if (!deps.facts().state.services.has(key)) {
         throw new ApiError("not_found", `Service ${key} not found. See: skein ls`);
       }
-      const seen = versionPrecondition({ [key]: request.query.version });
+      const preconditions = versionPrecondition({ [key]: request.query.version });
       return await remove(
         deps,
-        { kind: "remove_services", services: [key], ...seen },
+        { kind: "remove_services", services: [key], ...preconditions },
         [key],
         request,
       );
@@ -100,15 +100,20 @@ export const namespaceHandlers: Handlers<"namespaces", Deps> = {
     },
     audit: "raft-log",
     handle: async (request, deps) => {
-      const wanted = request.body.services.map(({ namespace, name }) =>
+      const requested = request.body.services.map(({ namespace, name }) =>
         serviceKey(namespace, name),
       );
-      const services = wanted.filter((key) => deps.facts().state.services.has(key));
+      const services = requested.filter((key) => deps.facts().state.services.has(key));
       if (services.length === 0) {
-        throw new ApiError("not_found", `None of these services exists: ${wanted.join(", ")}`);
+        throw new ApiError("not_found", `None of these services exists: ${requested.join(", ")}`);
       }
-      const seen = versionPrecondition(request.body.versions);
-      return await remove(deps, { kind: "remove_services", services, ...seen }, services, request);
+      const preconditions = versionPrecondition(request.body.versions);
+      return await remove(
+        deps,
+        { kind: "remove_services", services, ...preconditions },
+        services,
+        request,
+      );
     },
   },
 };
@@ -119,8 +124,8 @@ async function remove(
   keys: readonly ServiceKey[],
   request: QueueableRequest,
 ) {
-  const volumes = volumesOf(facts().state, keys);
-  const unnamedVolumesOn = nodesWithUnnamedVolumes(facts(), keys);
+  const volumes = listKeptVolumes(facts().state, keys);
+  const unnamedVolumesOn = nodesWithAnonymousVolumes(facts(), keys);
   const kept = keptStorage(facts().state, keys);
   return {
     index: await commitOrQueue(change, command, request),
@@ -145,7 +150,7 @@ function namespaceView(state: ClusterState, namespace: string): NamespaceView {
 }
 
 /** Lists the services' named volumes, and the nodes that hold or may hold their data. */
-function volumesOf(state: ClusterState, keys: readonly ServiceKey[]): KeptVolume[] {
+function listKeptVolumes(state: ClusterState, keys: readonly ServiceKey[]): KeptVolume[] {
   const nodes = new Map<string, Set<string>>();
   const nodesOf = (volume: string) => {
     const known = nodes.get(volume) ?? new Set<string>();
@@ -173,7 +178,7 @@ function volumesOf(state: ClusterState, keys: readonly ServiceKey[]): KeptVolume
     .map(([volume, names]) => ({ volume, nodes: [...names].sort(compareText) }));
 }
 
-function nodesWithUnnamedVolumes(
+function nodesWithAnonymousVolumes(
   { state, observations }: ClusterFacts,
   keys: readonly ServiceKey[],
 ): string[] {

@@ -28,27 +28,27 @@ const maxRounds = 200;
  * service took first, but it cannot see ports that other processes use.
  * @throws ApiError `invalid`, `port_taken`
  */
-export async function withSettledPorts(
-  wanted: readonly ServiceSpec[],
+export async function withAssignedPorts(
+  submitted: readonly ServiceSpec[],
   facts: ClusterFacts,
   isTaken: IsPortTaken,
   /** Services that are about to be removed, whose ports are available. */
-  going: readonly ServiceSpec[] = [],
+  removed: readonly ServiceSpec[] = [],
 ): Promise<readonly ServiceSpec[]> {
-  const own = ownPorts(facts);
-  for (const spec of wanted) checkPorts(spec, own);
-  const avoided = new Set(own.map(({ number }) => number));
-  const present = [...wanted, ...going].flatMap(
+  const reserved = listReservedPorts(facts);
+  for (const spec of submitted) checkPorts(spec, reserved);
+  const avoided = new Set(reserved.map(({ number }) => number));
+  const currentPorts = [...submitted, ...removed].flatMap(
     (spec) => facts.state.services.get(keyOf(spec))?.spec.ports ?? [],
   );
   const services = new Map(facts.state.services);
-  for (const spec of going) services.delete(keyOf(spec));
+  for (const spec of removed) services.delete(keyOf(spec));
   const isNew = ({ among, published }: PortSpec) =>
     among !== undefined &&
     published !== undefined &&
-    !present.some((port) => covers(port, published));
+    !currentPorts.some((port) => covers(port, published));
   for (let round = 0; ; round += 1) {
-    const specs = withChosenPorts(wanted, { ...facts.state, services }, avoided);
+    const specs = withChosenPorts(submitted, { ...facts.state, services }, avoided);
     const before = avoided.size;
     for (const port of specs.flatMap(({ ports }) => ports).filter(isNew)) {
       if (await isTaken(port)) avoided.add(port.published ?? 0);
@@ -60,13 +60,13 @@ export async function withSettledPorts(
   }
 }
 
-type OwnPort = { readonly number: number; readonly node: string; readonly isHttp: boolean };
+type ReservedPort = { readonly number: number; readonly node: string; readonly isHttp: boolean };
 
 /**
  * Lists Skein's own ports on all nodes. They may differ, and a published port must work on every
  * node.
  */
-function ownPorts({ state, observations }: ClusterFacts): readonly OwnPort[] {
+function listReservedPorts({ state, observations }: ClusterFacts): readonly ReservedPort[] {
   return [...state.nodes.values()]
     .sort((a, b) => compareText(a.name, b.name))
     .flatMap(({ id, name: node, address }) => [
@@ -75,7 +75,7 @@ function ownPorts({ state, observations }: ClusterFacts): readonly OwnPort[] {
     ]);
 }
 
-function checkPorts(spec: ServiceSpec, own: readonly OwnPort[]): void {
+function checkPorts(spec: ServiceSpec, reserved: readonly ReservedPort[]): void {
   for (const port of [...spec.ports, ...spec.template.hostPorts]) {
     const fault = portFault(port);
     if (fault !== undefined)
@@ -83,14 +83,14 @@ function checkPorts(spec: ServiceSpec, own: readonly OwnPort[]): void {
   }
   for (const port of spec.ports.filter(({ protocol, among }) => protocol === "tcp" && !among)) {
     // A service can share the HTTP port, but not as part of a range, whose traffic is not parsed.
-    const needed = own.find(
+    const conflict = reserved.find(
       ({ number, isHttp }) => covers(port, number) && (!isHttp || port.count),
     );
-    if (needed === undefined) continue;
-    const why = needed.isHttp
-      ? `${needed.node} serves HTTP ingress there. Publish it separately from its range.`
-      : `it is the cluster port of ${needed.node}. Publish another port.`;
-    const what = `Service ${keyOf(spec)} cannot be published on port ${needed.number}`;
-    throw new ApiError("port_taken", `${what}: ${why}`);
+    if (conflict === undefined) continue;
+    const reason = conflict.isHttp
+      ? `${conflict.node} serves HTTP ingress there. Publish it separately from its range.`
+      : `it is the cluster port of ${conflict.node}. Publish another port.`;
+    const summary = `Service ${keyOf(spec)} cannot be published on port ${conflict.number}`;
+    throw new ApiError("port_taken", `${summary}: ${reason}`);
   }
 }

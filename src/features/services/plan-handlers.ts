@@ -14,7 +14,7 @@ import type { NodeContext } from "../../node/context.ts";
 import { whatIfView } from "../diagnostics/planning.ts";
 import { toEligibilityCommands } from "../nodes/node-handlers.ts";
 import { adoptionCommand } from "../takeover/adoption-command.ts";
-import { fittedToRules } from "./half-upgraded.ts";
+import { adaptToClusterVersion } from "./half-upgraded.ts";
 import { type ResolveDeps, resolveSpecs } from "./resolve-specs.ts";
 import { findService } from "./service-state.ts";
 import { noticeDeployedStorage, noticeStorage } from "./storage-notices.ts";
@@ -50,8 +50,8 @@ export const planHandlers: Handlers<"plan", Deps> = {
     audit: "none",
     handle: async ({ body, query, signal, within }, deps) => {
       const options = { hasValues: query.values === "true" };
-      const fitted = fittedToRules(body.services, deps.facts());
-      const specs = await resolveSpecs(deps, fitted.specs, { isDryRun: true, signal });
+      const adapted = adaptToClusterVersion(body.services, deps.facts());
+      const specs = await resolveSpecs(deps, adapted.specs, { isDryRun: true, signal });
       const nowMs = deps.clock.now();
       const scaled = body.scale.map(({ namespace, name, replicas }) => {
         const service = serviceKey(namespace, name);

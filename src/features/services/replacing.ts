@@ -19,7 +19,7 @@ import {
 type Put = Extract<Command, { readonly kind: "put_services" }>;
 
 /** Returns the services that a request removes, if they exist and are not also submitted. */
-export function goingOf(
+export function findServicesToRemove(
   { services, remove = [] }: RouteRequest<"applyServices">["body"],
   state: ClusterState,
 ): readonly ServiceSpec[] {
@@ -33,13 +33,13 @@ export function goingOf(
  * The commands that put some services and remove others.
  * @throws ApiError if the state would reject them.
  */
-export function stepsToReplace(
+export function planReplacement(
   state: ClusterState,
   put: Put,
-  going: readonly ServiceSpec[],
+  removed: readonly ServiceSpec[],
 ): readonly Command[] {
-  if (rulesOf(state) < storageRules) return separateSteps(state, put, going);
-  const { steps, refusal } = played(state, [{ ...put, remove: going.map(keyOf) }]);
+  if (rulesOf(state) < storageRules) return separateSteps(state, put, removed);
+  const { steps, refusal } = simulate(state, [{ ...put, remove: removed.map(keyOf) }]);
   if (refusal !== undefined) throw refusal;
   return steps;
 }
@@ -51,52 +51,55 @@ export function stepsToReplace(
 function separateSteps(
   state: ClusterState,
   put: Put,
-  going: readonly ServiceSpec[],
+  removed: readonly ServiceSpec[],
 ): readonly Command[] {
-  const remove: Command = { kind: "remove_services", services: going.map(keyOf) };
-  const removeAsSeen: Command = { ...remove, ...(put.expected && { expected: put.expected }) };
-  const beside = played(state, [put, removeAsSeen]);
-  if (beside.refusal?.code === "conflict" && put.expected) throw beside.refusal;
+  const remove: Command = { kind: "remove_services", services: removed.map(keyOf) };
+  const guardedRemove: Command = { ...remove, ...(put.expected && { expected: put.expected }) };
+  const putFirst = simulate(state, [put, guardedRemove]);
+  if (putFirst.refusal?.code === "conflict" && put.expected) throw putFirst.refusal;
   // A conflicting port from a range would be reassigned instead of rejected.
-  const held = going.flatMap(({ ports }) => ports);
+  const held = removed.flatMap(({ ports }) => ports);
   const inherits = put.specs
     .flatMap(({ ports }) => ports)
     .some(({ published = 0 }) => held.some((port) => covers(port, published)));
-  if (beside.refusal === undefined && !inherits) return beside.steps;
+  if (putFirst.refusal === undefined && !inherits) return putFirst.steps;
   // The old services conflict, so empty them in the same entry that creates their successors.
-  const instead = played(state, [{ ...put, specs: [...put.specs, ...going.map(emptied)] }, remove]);
-  if (instead.refusal === undefined) return instead.steps;
-  if (instead.refusal.code !== "quota_exceeded") throw instead.refusal;
+  const emptyFirst = simulate(state, [
+    { ...put, specs: [...put.specs, ...removed.map(emptied)] },
+    remove,
+  ]);
+  if (emptyFirst.refusal === undefined) return emptyFirst.steps;
+  if (emptyFirst.refusal.code !== "quota_exceeded") throw emptyFirst.refusal;
   // The service quota also counts emptied services.
-  const after = played(state, [removeAsSeen, put]);
-  if (after.refusal?.code === "quota_exceeded") throw after.refusal;
+  const removeFirst = simulate(state, [guardedRemove, put]);
+  if (removeFirst.refusal?.code === "quota_exceeded") throw removeFirst.refusal;
   const losesCertificate = put.specs
     .flatMap(ingressValuesOf)
-    .some((value) => findValue(state, value) && !findValue(after.state, value));
-  if (after.refusal !== undefined || losesCertificate) throw instead.refusal;
-  return after.steps;
+    .some((value) => findValue(state, value) && !findValue(removeFirst.state, value));
+  if (removeFirst.refusal !== undefined || losesCertificate) throw emptyFirst.refusal;
+  return removeFirst.steps;
 }
 
 /**
  * Commits the steps, and returns the index of `put_services`. No step goes to the offline queue.
  */
-export async function takeSteps(
+export async function commitReplacement(
   steps: readonly Command[],
   log: { readonly change: SubmitOrQueue },
   { author, from, signal }: CallerContext,
 ): Promise<number> {
-  let putAt = 0;
-  for (const [place, step] of steps.entries()) {
+  let putIndex = 0;
+  for (const [position, step] of steps.entries()) {
     // Once the first step is committed, the rest run even if the client disconnects.
-    const until = place === 0 ? signal : new AbortController().signal;
-    const outcome = await log.change(step, { author, from, mayQueue: false, signal: until });
+    const stepSignal = position === 0 ? signal : new AbortController().signal;
+    const outcome = await log.change(step, { author, from, mayQueue: false, signal: stepSignal });
     if (outcome.kind === "rejected") throw rejectionError(outcome);
-    if (step.kind === "put_services") putAt = outcome.index;
+    if (step.kind === "put_services") putIndex = outcome.index;
   }
-  return putAt;
+  return putIndex;
 }
 
-function played(before: ClusterState, steps: readonly Command[]) {
+function simulate(before: ClusterState, steps: readonly Command[]) {
   let state = before;
   for (const step of steps) {
     const { state: next, outcome } = apply(state, state.index + 1, step);

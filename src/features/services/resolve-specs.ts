@@ -3,7 +3,7 @@ import type { ServiceSpec } from "../../model/spec/index.ts";
 import { withValueVersions } from "../../model/state/index.ts";
 import type { FactsSource } from "../../node/facts.ts";
 import { type PinImage, type SharedPinOptions, withPinnedImages } from "../images/pin-images.ts";
-import { type IsPortTaken, withSettledPorts } from "./own-ports.ts";
+import { type IsPortTaken, withAssignedPorts } from "./own-ports.ts";
 
 export type ResolveDeps = FactsSource & {
   readonly pinImage: PinImage;
@@ -13,12 +13,12 @@ export type ResolveDeps = FactsSource & {
 /** Fills in what submitted specs leave open: hidden values, ports, image digests and secret versions. */
 export async function resolveSpecs(
   { facts, pinImage: pin, isPortTaken }: ResolveDeps,
-  wanted: readonly ServiceSpec[],
-  how: SharedPinOptions,
-  going: readonly ServiceSpec[] = [],
+  submitted: readonly ServiceSpec[],
+  pinOptions: SharedPinOptions,
+  removed: readonly ServiceSpec[] = [],
 ) {
-  const whole = withSecretsRestored(wanted, facts().state);
-  const specs = await withSettledPorts(whole, facts(), isPortTaken, going);
-  const withImages = await withPinnedImages(specs, facts().state, { pin, ...how });
+  const restored = withSecretsRestored(submitted, facts().state);
+  const specs = await withAssignedPorts(restored, facts(), isPortTaken, removed);
+  const withImages = await withPinnedImages(specs, facts().state, { pin, ...pinOptions });
   return withImages.map((spec) => withValueVersions(facts().state, spec));
 }

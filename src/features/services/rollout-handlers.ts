@@ -34,10 +34,10 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
       const service = serviceKey(params.namespace, params.name);
       const before = findService(facts(), service);
       const { replicas } = body;
-      const seen = versionPrecondition({ [service]: body.version });
+      const preconditions = versionPrecondition({ [service]: body.version });
       const index = await commitOrQueue(
         change,
-        { kind: "scale_service", service, replicas, ...seen, nowMs: clock.now() },
+        { kind: "scale_service", service, replicas, ...preconditions, nowMs: clock.now() },
         request,
       );
       return { index, changes: [diffReplicas(before, replicas)] };
@@ -51,14 +51,14 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
       const service = serviceKey(params.namespace, params.name);
       const before = findService(facts(), service);
       const { action } = body;
-      const about = {
+      const common = {
         service,
         nowMs: clock.now(),
         ...versionPrecondition({ [service]: body.version }),
       };
       const index = await commitOrQueue(
         change,
-        { kind: "steer_service", ...about, action },
+        { kind: "steer_service", ...common, action },
         request,
       );
       return {
@@ -79,12 +79,12 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
       const service = serviceKey(params.namespace, params.name);
       findService(facts(), service);
       const { action } = body;
-      const about = {
+      const common = {
         service,
         nowMs: clock.now(),
         ...versionPrecondition({ [service]: body.version }),
       };
-      return { index: await commit(submit, { kind: "steer_rollout", ...about, action }, request) };
+      return { index: await commit(submit, { kind: "steer_rollout", ...common, action }, request) };
     },
   },
   serviceHistory: {
@@ -114,14 +114,14 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
       const before = findService(facts(), service);
       const { revision } = body;
       const chosen = revision === undefined ? {} : { revision };
-      const about = {
+      const common = {
         service,
         nowMs: clock.now(),
         ...versionPrecondition({ [service]: body.version }),
       };
       const index = await commitOrQueue(
         change,
-        { kind: "roll_back_service", ...about, ...chosen },
+        { kind: "roll_back_service", ...common, ...chosen },
         request,
       );
       return {
@@ -146,8 +146,8 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
       const source = findService(facts(), serviceKey(params.namespace, params.name));
       const { to, isWhole, dryRun, version } = body;
       if (version !== undefined && version !== source.version) {
-        const what = `${params.namespace}/${params.name} has changed since the plan was shown.`;
-        throw new ApiError("conflict", `${what} Run the command again.`);
+        const summary = `${params.namespace}/${params.name} has changed since the plan was shown.`;
+        throw new ApiError("conflict", `${summary} Run the command again.`);
       }
       const target = facts().state.services.get(serviceKey(to, params.name));
       const promoted = buildPromotedSpec(source, target, { namespace: to, isWhole });

@@ -33,13 +33,13 @@ export function withRevisions(
 }
 
 /** Adds the secrets and configs that a dry run of `command` has not stored. */
-export function withSupposedValues(current: ClusterState, command: Command): ClusterState {
+export function withPlaceholderSecrets(current: ClusterState, command: Command): ClusterState {
   const values = command.kind === "put_services" ? supposedValues(current, command.specs) : [];
   return values.reduce((state, value) => apply(state, state.index + 1, value).state, current);
 }
 
 /** Applies a command to a copy of the state. @throws ApiError if it would be rejected. */
 export function checkCommand(current: ClusterState, command: Command): void {
-  const state = withSupposedValues(current, command);
+  const state = withPlaceholderSecrets(current, command);
   acceptedIndex(apply(state, state.index + 1, command).outcome);
 }

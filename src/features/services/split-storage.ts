@@ -43,9 +43,9 @@ export function noticeSplitStorage(
   others: readonly ServiceSpec[],
 ): string[] {
   if (facts.state.nodes.size < 2) return [];
-  const own = specs.flatMap(usesOf).filter((use) => !isSharedPath(facts, use));
+  const own = specs.flatMap(listUses).filter((use) => !isSharedPath(facts, use));
   if (own.length === 0) return [];
-  const all = [...own, ...others.flatMap(usesOf)];
+  const all = [...own, ...others.flatMap(listUses)];
   const notices = own.flatMap((use) => {
     const sharers = all.filter((other) => overlaps(use, other));
     if (!sharers.some(({ isWritten }) => isWritten)) return [];
@@ -54,12 +54,12 @@ export function noticeSplitStorage(
   return [...new Set(notices)];
 }
 
-function usesOf(spec: ServiceSpec): Use[] {
+function listUses(spec: ServiceSpec): Use[] {
   if (spec.isStopped) return [];
-  const ofNextSlot = new Set(declaredStorage(spec, spec.template, 2).map(({ name }) => name));
+  const nextSlotNames = new Set(declaredStorage(spec, spec.template, 2).map(({ name }) => name));
   // A template in the name asks for storage per slot or per node.
   const data = declaredStorage(spec, spec.template, 1)
-    .filter(({ name, isShared }) => !isShared && ofNextSlot.has(name) && !name.includes("{{"))
+    .filter(({ name, isShared }) => !isShared && nextSlotNames.has(name) && !name.includes("{{"))
     .map((mount) => ({ ...mount, spec, label: describeMount(mount), mount }));
   const rendezvous = rendezvousPaths(spec.template).map(({ path, isWritten }) => {
     const label = path.replace(/^\/proc\/1\/ns\/(\w+)$/, "the host's $1 namespace");

@@ -138,7 +138,7 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
     recentEvents: async () => ({ events: [], unreachable: [] }),
     explainScaling: async () => ({}),
     isPortTaken: async () => false,
-    isMadeOf: async (containerId: string) => containerId !== "old",
+    isCreatedFrom: async (containerId: string) => containerId !== "old",
     pinImage: async (image: string) => {
       asked.push(image);
       return image.startsWith("hub/") ? `${image}@${digest}` : undefined;

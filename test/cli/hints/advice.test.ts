@@ -18,7 +18,7 @@ import { noteServiceAsImage } from "../../../src/cli/project/whole-project.ts";
 import { resolveCommand } from "../../../src/cli/session/command-tree.ts";
 import { findTask, resolveTaskSelector } from "../../../src/cli/session/find-task.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
-import { withRestarts } from "../../../src/features/services/io/deploy/deploy.ts";
+import { restartUnchanged } from "../../../src/features/services/io/deploy/deploy.ts";
 import { parseLegacyPending } from "../../../src/model/reasons/legacy/pending.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
@@ -285,7 +285,7 @@ t.test("recreating a job suggests job run", async (t) => {
   const before = [serviceView({ spec: serviceSpec({ mode }), job })];
   const session = sessionWith({});
   const change = { namespace: "shop", name: "web", action: "none" as const, details: [] };
-  await withRestarts(session, [change], { before, isDryRun: false });
+  await restartUnchanged(session, [change], { before, isDryRun: false });
   t.match(session.told.join(""), /^notice: web is a job.*skein job run shop\/web\n$/);
 });
 

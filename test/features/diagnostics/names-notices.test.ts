@@ -12,7 +12,7 @@ import { isMasqueradeMissing } from "../../../src/features/diagnostics/network/i
 import { suggestFirewallRule } from "../../../src/features/diagnostics/network/missing-rule.ts";
 import type { EventDraft } from "../../../src/features/events/index.ts";
 import { watchRefusals } from "../../../src/features/events/io/refusal-events.ts";
-import { noticeLoneNetworks } from "../../../src/features/services/lone-networks.ts";
+import { noticeUnusedNetworks } from "../../../src/features/services/lone-networks.ts";
 import { silentLogger as logger, taskId } from "../../../src/lib/index.ts";
 import type { Refusal } from "../../../src/proxy/discovery/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
@@ -80,8 +80,8 @@ t.test("an external network without other members gets a spelling suggestion", a
     edge: { namespace: "infra", ...on("proxy") },
     web: on("porxy"),
   });
-  t.match(noticeLoneNetworks([serviceSpec(on("porxy"))], state).join(), /Did you mean "proxy"/);
-  t.strictSame(noticeLoneNetworks([serviceSpec(on("proxy"))], state), []);
+  t.match(noticeUnusedNetworks([serviceSpec(on("porxy"))], state).join(), /Did you mean "proxy"/);
+  t.strictSame(noticeUnusedNetworks([serviceSpec(on("proxy"))], state), []);
 });
 
 t.test("a node warns of unenforced network policy, and of an ignored address range", async (t) => {

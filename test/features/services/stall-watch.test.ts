@@ -2,7 +2,7 @@ import t from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import type { ServiceView, TaskView } from "../../../src/api/contract/index.ts";
 import { rolloutVerdict } from "../../../src/api/views/rollout/verdict.ts";
-import { explainFailure } from "../../../src/features/services/io/rollout/rollout-failures.ts";
+import { explainRolloutFailure } from "../../../src/features/services/io/rollout/rollout-failures.ts";
 import { StallWatch } from "../../../src/features/services/io/rollout/stall-watch.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { quietSession, serviceView, taskView } from "../../cli/views.ts";
@@ -25,9 +25,9 @@ function watching(tasks: readonly TaskView[]) {
     for (let second = 0; second < seconds; second += 1) {
       nowMs += 1_000;
       const service = at(second);
-      const verdict = rolloutVerdict(service, { stall: (await stall.look([service])).get("web") });
+      const verdict = rolloutVerdict(service, { stall: (await stall.check([service])).get("web") });
       const filter = { since: new Date(0), revisionOf: () => undefined };
-      const failure = await explainFailure(session, service, verdict, filter);
+      const failure = await explainRolloutFailure(session, service, verdict, filter);
       if (failure !== undefined) throw failure;
     }
   };

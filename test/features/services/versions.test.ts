@@ -13,8 +13,8 @@ import type { RouteName } from "../../../src/api/contract/routes.ts";
 import type { Handlers } from "../../../src/api/server/handler.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { backupHandlers } from "../../../src/features/services/backup-handlers.ts";
-import { fittedToRules } from "../../../src/features/services/half-upgraded.ts";
-import { fittedToDaemon } from "../../../src/features/services/io/deploy/first-daemons.ts";
+import { adaptToClusterVersion } from "../../../src/features/services/half-upgraded.ts";
+import { adaptToDaemon } from "../../../src/features/services/io/deploy/first-daemons.ts";
 import { serviceHandlers } from "../../../src/features/services/service-handlers.ts";
 import { silentLogger } from "../../../src/lib/index.ts";
 import { noObservations } from "../../../src/model/state/index.ts";
@@ -51,13 +51,13 @@ t.test(
       observations: { ...noObservations, reports },
     });
     const message = /Upgrade first: n2 \(0\.1\.0\)\.$/;
-    const { specs, notices } = fittedToRules(named, under(1));
+    const { specs, notices } = adaptToClusterVersion(named, under(1));
     t.strictSame(specs, servicesOf(""));
     t.match(notices[0], message);
-    t.strictSame(fittedToRules(specs, under(1)).notices, []);
+    t.strictSame(adaptToClusterVersion(specs, under(1)).notices, []);
     for (const each of beyondNames) {
-      t.throws(() => fittedToRules(each, under(2)), { code: "conflict", message });
-      t.strictSame(fittedToRules(each, under(3)), { specs: each, notices: [] });
+      t.throws(() => adaptToClusterVersion(each, under(2)), { code: "conflict", message });
+      t.strictSame(adaptToClusterVersion(each, under(3)), { specs: each, notices: [] });
     }
   },
 );
@@ -71,14 +71,14 @@ t.test(
       const send = async () => ({ status: 200, lines: Readable.from([answer]) });
       return quietSession(createApiClient({ send }), { note: (line) => notes.push(line) });
     };
-    t.strictSame(await fittedToDaemon(sessionWith("0.10.0"), named), named);
-    t.strictSame(await fittedToDaemon(sessionWith("0.1.0"), named), servicesOf(""));
+    t.strictSame(await adaptToDaemon(sessionWith("0.10.0"), named), named);
+    t.strictSame(await adaptToDaemon(sessionWith("0.1.0"), named), servicesOf(""));
     t.match(
       notes.join(""),
       /^warning: .* runs Skein 0\.1\.0, so networks and service discovery are ignored.*\n$/,
     );
     for (const each of beyondNames) {
-      await t.rejects(fittedToDaemon(sessionWith("0.1.0"), each), {
+      await t.rejects(adaptToDaemon(sessionWith("0.1.0"), each), {
         message: /Upgrade all nodes/,
       });
     }

@@ -1,7 +1,7 @@
 // Implements `skein down`, which removes a project's services and optionally their volumes.
 
 import type { RemovalResult, ServiceView, VolumeView } from "../../../api/contract/index.ts";
-import { isOfAFile, orphansAmong } from "../../../features/services/io/deploy/orphans.ts";
+import { findOrphans, isManifestService } from "../../../features/services/io/deploy/orphans.ts";
 import { originOf, type ServiceSpec } from "../../../model/spec/index.ts";
 import { selectServices } from "../../project/chosen-services.ts";
 import { warnOfOrphans } from "../../project/left-over.ts";
@@ -137,10 +137,10 @@ async function findFileTargets(
   const query = { namespace: manifest.namespace };
   const all = await session.client.call("listServices", { query, signal: session.signal });
   const oneOffs = all.filter(({ spec }) => specs.some(({ name }) => name === originOf(spec)));
-  const orphans = [...oneOffs, ...(options.removeOrphans ? orphansAmong(all, files) : [])];
+  const orphans = [...oneOffs, ...(options.removeOrphans ? findOrphans(all, files) : [])];
   if (names.length === 0 && !options.removeOrphans) {
     const others = all
-      .filter(({ spec }) => !spec.isStopped && isOfAFile(spec))
+      .filter(({ spec }) => !spec.isStopped && isManifestService(spec))
       .map(({ namespace, name }) => `${namespace}/${name}`);
     warnOfOrphans(session, files, others, otherFolder);
   }

@@ -1,7 +1,7 @@
 // Implements `skein inspect`, which describes a service, task or node.
 
 import type { NetworkView, ServiceView, TaskView } from "../../../api/contract/index.ts";
-import { reasonsOf } from "../../../features/services/io/rollout/reasons.ts";
+import { listUnreadyReasons } from "../../../features/services/io/rollout/reasons.ts";
 import { codeOf } from "../../../lib/index.ts";
 import { formatEndpoints } from "../../output/addresses-text.ts";
 import { summarizeSpec } from "../../output/spec-facts.ts";
@@ -79,7 +79,7 @@ function formatService({ service, network, tasks }: Inspected, fetching: DetailR
     ["image", shortImage(service.image)],
     ["replicas", `${formatReplicaCount(service)}, ${service.mode}`],
     ["update", service.rollout === "normal" ? "" : service.rollout.replace("_", " ")],
-    ...reasonsOf({ ...service, pending: service.pending.slice(0, maxReasons) }).map(
+    ...listUnreadyReasons({ ...service, pending: service.pending.slice(0, maxReasons) }).map(
       (reason) => ["reason", reason] as const,
     ),
     ...fetching,

@@ -29,7 +29,7 @@ export function startServices(
     handlers: {
       ...bindHandlers(serviceHandlers, {
         ...deps,
-        isMadeOf: async (...args) => (await runtime.usesCurrentImage?.(...args)) ?? true,
+        isCreatedFrom: async (...args) => (await runtime.usesCurrentImage?.(...args)) ?? true,
         subscribe: (listener) =>
           onChange([state, observations, sources.pending], listener, {
             delayMs: coalesceMs,

@@ -3,7 +3,7 @@
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import { findServices, type ParseManifestOptions } from "../../../../compose/parse-manifest.ts";
 import { mountsOf, type ServiceSpec } from "../../../../model/spec/index.ts";
-import { isOfAFile, namesInFiles } from "./orphans.ts";
+import { isManifestService, listDeclaredServices } from "./orphans.ts";
 
 type Options = {
   readonly files: ParseManifestOptions;
@@ -26,13 +26,13 @@ export async function checkWriters(
   );
   const namespace = writers[0]?.namespace;
   if (namespace === undefined) return;
-  const present = await client.call("listServices", { query: { namespace }, signal });
-  const added = writers.filter(({ name }) => !present.some((each) => each.name === name));
+  const deployed = await client.call("listServices", { query: { namespace }, signal });
+  const added = writers.filter(({ name }) => !deployed.some((each) => each.name === name));
   if (added.length === 0) return;
-  const names = namesInFiles(files) ?? new Set(specs.map(({ name }) => name));
+  const names = listDeclaredServices(files) ?? new Set(specs.map(({ name }) => name));
   const others = (await client.call("listServices", { query: {}, signal }))
     .map(({ spec }) => spec)
-    .filter(isOfAFile)
+    .filter(isManifestService)
     .filter((spec) => spec.namespace !== namespace || !(removeOrphans || names.has(spec.name)));
   const { findSecondWriters } = await import("../../second-writers.ts");
   // Read from the file: with an in-place directory the spec is always stop-first.

@@ -4,7 +4,7 @@ import type { DeployContext } from "../../../../api/client/deploy-context.ts";
 import type { AppliedChanges, RouteResponse, ServiceView } from "../../../../api/contract/index.ts";
 import { isJobMode, type Manifest, type ServiceSpec } from "../../../../model/spec/index.ts";
 import { checkWriters } from "./check-writers.ts";
-import { orphansAmong } from "./orphans.ts";
+import { findOrphans } from "./orphans.ts";
 import { type PrepareOptions, prepareDeploy } from "./prepare.ts";
 
 type Changes = AppliedChanges["changes"];
@@ -44,11 +44,11 @@ export async function deploy(
   const { services, takeover } = await prepareDeploy(context, manifest, options);
   await checkWriters(context, services, options);
   const preparedAtMs = context.now();
-  const present =
+  const deployed =
     removeOrphans || recreate.length > 0
       ? await client.call("listServices", { query: { namespace }, signal })
       : [];
-  const orphans = removeOrphans ? orphansAmong(present, files) : [];
+  const orphans = removeOrphans ? findOrphans(deployed, files) : [];
   if (orphans.length > 0 && !isDryRun) await options.confirmRemoval?.(orphans);
   const removed = orphans.map(({ name }) => ({ namespace, name }));
   const apply = (dryRun: boolean) =>
@@ -63,8 +63,8 @@ export async function deploy(
   const applied = await (takeover ? takeover(() => apply(false)) : apply(isDryRun));
   const verb = isDryRun ? "would remove" : "removed";
   for (const { name } of removed) note(`${verb} ${namespace}/${name}, which is not in the file\n`);
-  const before = present.filter(({ name }) => recreate.includes(name));
-  const changes = await withRestarts(context, applied.changes, { before, isDryRun });
+  const before = deployed.filter(({ name }) => recreate.includes(name));
+  const changes = await restartUnchanged(context, applied.changes, { before, isDryRun });
   return { submitted: services, applied: { ...applied, changes }, removed, preparedAtMs };
 }
 
@@ -72,7 +72,7 @@ export async function deploy(
  * Restarts the services in `before`, unless their changes already replace their containers. Jobs
  * are not run again.
  */
-export async function withRestarts(
+export async function restartUnchanged(
   { client, signal, note }: DeployContext,
   changes: Changes,
   { before, isDryRun }: { readonly before: readonly ServiceView[]; readonly isDryRun: boolean },

@@ -11,14 +11,14 @@ import {
  * Adapts service specs to a 0.1 daemon, which would reject a network with an obscure schema error,
  * and accept a UDP port without serving it.
  */
-export async function fittedToDaemon(
+export async function adaptToDaemon(
   context: DeployContext,
-  wanted: readonly ServiceSpec[],
+  submitted: readonly ServiceSpec[],
 ): Promise<ServiceSpec[]> {
-  if (!wanted.some(needsNames) && newerSetting(wanted) === undefined) return [...wanted];
+  if (!submitted.some(needsNames) && newerSetting(submitted) === undefined) return [...submitted];
   const { version, node } = await context.client.call("status", { signal: context.signal });
-  if (!version.startsWith("0.1.")) return [...wanted];
-  const specs = withoutNames(wanted.map(withoutStorageHints));
+  if (!version.startsWith("0.1.")) return [...submitted];
+  const specs = withoutNames(submitted.map(withoutStorageHints));
   const daemon = `${node.name} runs Skein ${version}`;
   if (specs === undefined) {
     throw new DeployError(
@@ -33,7 +33,7 @@ export async function fittedToDaemon(
       `${setting} is not supported: ${daemon}. Upgrade all nodes first.`,
     );
   }
-  if (!wanted.some(needsNames)) return specs;
+  if (!submitted.some(needsNames)) return specs;
   context.note(
     `warning: ${daemon}, so networks and service discovery are ignored. Upgrade all nodes and deploy again.\n`,
   );

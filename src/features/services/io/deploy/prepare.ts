@@ -9,7 +9,7 @@ import type { BuildOptions } from "../../../images/io/deploy/built-images.ts";
 import { uploadRegistryLogins } from "../../../images/io/deploy/hand-over.ts";
 import { type StageSecretsOptions, stageSecrets } from "../../../secrets/io/deploy/store-values.ts";
 import type { TakeoverOptions } from "../../../takeover/io/deploy/step.ts";
-import { fittedToDaemon } from "./first-daemons.ts";
+import { adaptToDaemon } from "./first-daemons.ts";
 
 export type PrepareOptions = BuildOptions &
   FileSyncOptions &
@@ -69,14 +69,14 @@ async function uploadDependencies(
     ({ name }) => only?.some((each) => each.name === name) ?? true,
   );
   // Reject an old daemon by its version, before a route that it lacks gives a confusing error.
-  const beforeStoring = () => fittedToDaemon(context, services);
+  const beforeStoring = () => adaptToDaemon(context, services);
   const manifest = await stageSecrets(
     context,
     { ...synced, services },
     { ...options, beforeStoring },
   );
   if (registryAuth && !isDryRun) await uploadRegistryLogins(context, manifest);
-  return await fittedToDaemon(context, manifest.services);
+  return await adaptToDaemon(context, manifest.services);
 }
 
 async function buildImages(

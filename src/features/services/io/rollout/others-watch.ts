@@ -4,16 +4,16 @@ import type { Change, ServiceView } from "../../../../api/contract/index.ts";
 import { ServiceError } from "./errors.ts";
 
 /** An accepted service that appears in no view for this long is presumed removed. */
-const unseenPatienceMs = 10_000;
+const unseenTimeoutMs = 10_000;
 
 /** The requested replica count, and the log index at which it was committed. */
-export type Scaled = { readonly replicas: number; readonly index: number };
+export type ScaleTarget = { readonly replicas: number; readonly index: number };
 
 /** Compares service views with the accepted changes, and throws a `conflict` if they diverge. */
-export class OthersWatch {
+export class ConflictWatch {
   readonly #names: ReadonlySet<string>;
   readonly #seen = new Set<string>();
-  readonly #wanted = new Set<string>();
+  readonly #seenStarted = new Set<string>();
   readonly #revisions: Map<string, number>;
   #unseenSinceMs: number | undefined;
 
@@ -31,7 +31,7 @@ export class OthersWatch {
     const gone = [...this.#names].find(
       (name) => this.#seen.has(name) && !services.some((each) => each.name === name),
     );
-    if (gone !== undefined) throw overtaken(gone, "removed");
+    if (gone !== undefined) throw conflictError(gone, "removed");
     for (const each of services) if (this.#showsChange(each)) this.#seen.add(each.name);
     return this.#seen.isSupersetOf(this.#names);
   }
@@ -39,11 +39,11 @@ export class OthersWatch {
   /** Fails if a change never appears and a fresh read does not show it either. */
   async checkUnseen(nowMs: number, read: () => Promise<readonly ServiceView[]>): Promise<void> {
     this.#unseenSinceMs ??= nowMs;
-    if (nowMs - this.#unseenSinceMs <= unseenPatienceMs) return;
+    if (nowMs - this.#unseenSinceMs <= unseenTimeoutMs) return;
     this.#unseenSinceMs = nowMs;
     const shown = (await read()).filter((each) => this.#showsChange(each));
     const [gone] = this.#names.difference(new Set(shown.map(({ name }) => name)));
-    if (gone !== undefined) throw overtaken(gone, "removed");
+    if (gone !== undefined) throw conflictError(gone, "removed");
   }
 
   #showsChange({ name, revision }: ServiceView): boolean {
@@ -54,14 +54,14 @@ export class OthersWatch {
    * Returns the revision being followed. If the first view shows a rollback, that added one
    * revision.
    */
-  followed({ name, revision, rollout }: ServiceView): number {
+  followedRevision({ name, revision, rollout }: ServiceView): number {
     return this.#revisions.get(name) ?? (rollout === "rolled_back" ? revision - 1 : revision);
   }
 
   compare(services: readonly ServiceView[]): void {
     for (const { namespace, name, revision, spec } of services) {
-      if (spec.isStopped !== true) this.#wanted.add(name);
-      else if (this.#wanted.has(name)) throw overtaken(name, "stopped");
+      if (spec.isStopped !== true) this.#seenStarted.add(name);
+      else if (this.#seenStarted.has(name)) throw conflictError(name, "stopped");
       const followed = this.#revisions.get(name) ?? revision;
       this.#revisions.set(name, followed);
       if (revision <= followed) continue;
@@ -71,17 +71,17 @@ export class OthersWatch {
   }
 
   /** A replica count applies to any revision, so only another count is a conflict. */
-  compareReplicas(services: readonly ServiceView[], { replicas, index }: Scaled): void {
+  compareReplicas(services: readonly ServiceView[], { replicas, index }: ScaleTarget): void {
     const changed = services.find(
       ({ desired, completed, version }) => desired + completed !== replicas && version > index,
     );
     if (changed === undefined) return;
     const { name, desired, completed, spec } = changed;
-    const others = `scaled to ${desired + completed}`;
-    throw overtaken(name, spec.isStopped === true ? "stopped" : others);
+    const action = `scaled to ${desired + completed}`;
+    throw conflictError(name, spec.isStopped === true ? "stopped" : action);
   }
 }
 
-function overtaken(name: string, what: string): ServiceError {
+function conflictError(name: string, what: string): ServiceError {
   return new ServiceError(name, "conflict", `${name} was ${what} by another command.`);
 }

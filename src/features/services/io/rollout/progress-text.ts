@@ -2,9 +2,9 @@
 
 import type { JobView, ServiceView, TaskView } from "../../../../api/contract/index.ts";
 
-export function progressOf(service: ServiceView): string {
+export function formatRolloutProgress(service: ServiceView): string {
   const { desired, running, updated, standby, completed, stopping, job } = service;
-  if (job !== null) return jobProgress(job, running);
+  if (job !== null) return formatJobProgress(job, running);
   const old = running - updated;
   const parts = [
     service.isAsleep ? "scaled to zero until the next request" : `${updated}/${desired} running`,
@@ -17,18 +17,18 @@ export function progressOf(service: ServiceView): string {
   return parts.join(", ");
 }
 
-function jobProgress({ runs, completions, nextDueAt }: JobView, running: number): string {
+function formatJobProgress({ runs, completions, nextDueAt }: JobView, running: number): string {
   const run = runs.at(-1);
   if (run === undefined) return nextDueAt === null ? "waiting" : `next run at ${nextDueAt}`;
-  const of = completions === null ? "" : ` of ${completions}`;
+  const total = completions === null ? "" : ` of ${completions}`;
   const failed = run.failed === 0 ? "" : `, ${run.failed} failed`;
-  return `run ${run.number} ${run.state}: ${running} running, ${run.succeeded}${of} completed${failed}`;
+  return `run ${run.number} ${run.state}: ${running} running, ${run.succeeded}${total} completed${failed}`;
 }
 
 /** Formats the status of a task that is not ready, with the reason. */
-export function standingOf({ status, health, message }: TaskView): string {
+export function formatUnreadyTask({ status, health, message }: TaskView): string {
   const state = status === "running" && health !== "none" ? health : status;
   const isChecked = status === "running" && health === "starting";
-  const why = message || (isChecked ? "waiting for its health check or port" : "");
-  return why === "" ? state : `${state}, ${why}`;
+  const reason = message || (isChecked ? "waiting for its health check or port" : "");
+  return reason === "" ? state : `${state}, ${reason}`;
 }

@@ -4,33 +4,39 @@ import type { ServiceView } from "../../../../api/contract/index.ts";
 import type { PendingReason } from "../../../../model/reasons/schemas.ts";
 
 /** Maximum number of reasons printed per service during one wait. */
-const maxTold = 10;
+const maxReported = 10;
 
-type Trouble = NonNullable<ServiceView["troubles"]>[number];
+type TaskProblem = NonNullable<ServiceView["troubles"]>[number];
 
 /** Returns the pending reasons, task problems and remedies of a service. */
-export function reasonsOf({ pending, troubles = [] }: ServiceView): readonly string[] {
-  return [...pending, ...troubles.map(formatTrouble), ...remediesOf(troubles)];
+export function listUnreadyReasons({
+  pending,
+  troubles: problems = [],
+}: ServiceView): readonly string[] {
+  return [...pending, ...problems.map(formatProblem), ...listRemedies(problems)];
 }
 
 /** Returns each cause once per service, whichever task or node it occurs on. */
-export class NewReasons {
-  readonly #told = new Map<string, Set<string>>();
+export class ReasonDeduplicator {
+  readonly #reported = new Map<string, Set<string>>();
 
-  of({ name, troubles = [] }: ServiceView, pending: readonly PendingReason[]): readonly string[] {
-    const told = this.#told.getOrInsert(name, new Set());
+  takeNew(
+    { name, troubles: problems = [] }: ServiceView,
+    pending: readonly PendingReason[],
+  ): readonly string[] {
+    const reported = this.#reported.getOrInsert(name, new Set());
     const reasons = [
       ...pending.map((each) => ({ key: pendingKey(each), text: each.message })),
-      ...troubles.map((each) => ({ key: troubleKey(each), text: formatTrouble(each) })),
-      ...remediesOf(troubles).map((text) => ({ key: text, text })),
+      ...problems.map((each) => ({ key: problemKey(each), text: formatProblem(each) })),
+      ...listRemedies(problems).map((text) => ({ key: text, text })),
     ];
-    const news: string[] = [];
+    const fresh: string[] = [];
     for (const { key, text } of reasons) {
-      if (told.has(key) || told.size >= maxTold) continue;
-      told.add(key);
-      news.push(text);
+      if (reported.has(key) || reported.size >= maxReported) continue;
+      reported.add(key);
+      fresh.push(text);
     }
-    return news;
+    return fresh;
   }
 }
 
@@ -38,7 +44,7 @@ function pendingKey({ reason, details: { dependency, failedRun, volume } }: Pend
   return [reason, dependency, failedRun, volume].join();
 }
 
-function troubleKey({ message, failure }: Trouble): string {
+function problemKey({ message, failure }: TaskProblem): string {
   if (failure === undefined) return message;
   const { reason, details, output } = failure;
   // These two codes cover many causes.
@@ -47,10 +53,10 @@ function troubleKey({ message, failure }: Trouble): string {
   return [reason, container, hookNumber, imageProblem, otherPorts, output !== undefined].join();
 }
 
-function formatTrouble({ task, node, message }: Trouble): string {
+function formatProblem({ task, node, message }: TaskProblem): string {
   return `${task} on ${node}: ${message}`;
 }
 
-function remediesOf(troubles: readonly Trouble[]): readonly string[] {
-  return [...new Set(troubles.flatMap(({ remedy }) => remedy ?? []))];
+function listRemedies(problems: readonly TaskProblem[]): readonly string[] {
+  return [...new Set(problems.flatMap(({ remedy }) => remedy ?? []))];
 }

@@ -4,31 +4,31 @@ import type { EventView, RunView, ServiceView, TaskView } from "../../../../api/
 import { haveFailedPermanently, type Verdict } from "../../../../api/views/rollout/verdict.ts";
 import type { RolloutContext } from "./context.ts";
 import { ServiceError } from "./errors.ts";
-import { standingOf } from "./progress-text.ts";
+import { formatUnreadyTask } from "./progress-text.ts";
 
 const maxReasons = 3;
 
 /** Selects the events that belong to the rollout being followed. */
-export type Told = {
+export type FailureFilter = {
   readonly since: Date;
   /** Returns undefined if any revision counts, as after scaling. */
   readonly revisionOf: (service: ServiceView) => number | undefined;
 };
 
 /** Explains a verdict that ends the wait for a service with an error. Undefined for the others. */
-export async function explainFailure(
+export async function explainRolloutFailure(
   context: RolloutContext,
   service: ServiceView,
   verdict: Verdict,
-  told: Told,
+  filter: FailureFilter,
 ): Promise<ServiceError | undefined> {
   const { namespace, name, updated, desired } = service;
   const key = `${namespace}/${name}`;
   const withEvents = async (summary: string) => {
-    const causes = await whatFailed(context, service, told);
+    const causes = await findFailureCauses(context, service, filter);
     return new ServiceError(name, "failed", [summary, ...causes].join("\n  "));
   };
-  const halted = (how: string) =>
+  const haltedError = (how: string) =>
     withEvents(`The update of ${name} ${how}. See: skein events ${key}`);
   switch (verdict.reason) {
     case "Complete":
@@ -36,53 +36,57 @@ export async function explainFailure(
     case "InProgress":
       return undefined;
     case "RolledBack":
-      return await halted("was rolled back: new tasks failed");
+      return await haltedError("was rolled back: new tasks failed");
     case "UpdateFailed":
-      return await halted("was paused: new tasks failed");
+      return await haltedError("was paused: new tasks failed");
     case "Paused":
-      return await halted(`was paused manually; to continue: skein rollout resume ${key}`);
+      return await haltedError(`was paused manually; to continue: skein rollout resume ${key}`);
     case "BackingOff":
       return await withEvents(
         `The tasks of ${name} fail to start or keep exiting. The cluster keeps retrying. See: skein ps ${key}; for their output: skein logs ${key}`,
       );
     case "JobFailed":
-      return await failedRun(context, service, verdict.run);
+      return await failedRunError(context, service, verdict.run);
     case "DependencyFailed":
-      return heldUp(service, verdict.job);
+      return dependencyFailedError(service, verdict.job);
     case "Unschedulable":
     case "WaitingForDependency":
-      return notPlaced(service, verdict);
+      return pendingError(service, verdict);
     case "TasksFailing":
-      return notStayingUp(service, verdict.tasks);
+      return crashLoopError(service, verdict.tasks);
     case "ProgressDeadlineExceeded": {
       const seconds = Math.round(verdict.stalledMs / 1_000);
       const summary = `Rollout of ${name} timed out: no progress for ${seconds} s, ${updated} of ${desired} replicas updated.`;
-      return new ServiceError(name, "timed_out", summary + wayOn(service, verdict.tasks));
+      return new ServiceError(name, "timed_out", summary + formatNextSteps(service, verdict.tasks));
     }
   }
 }
 
 /** The error for a service that depends on a failed job, which reports its own cause. */
-function heldUp({ name, running, updated }: ServiceView, job: string): ServiceError {
-  const what =
+function dependencyFailedError({ name, running, updated }: ServiceView, job: string): ServiceError {
+  const summary =
     running > updated
       ? `The previous version of ${name} keeps running; its update`
       : `The rest of ${name}`;
-  return new ServiceError(name, "not_placeable", `${what} waits until a run of ${job} succeeds.`);
+  return new ServiceError(
+    name,
+    "not_placeable",
+    `${summary} waits until a run of ${job} succeeds.`,
+  );
 }
 
 /** Reads the causes from events, since a rollback removes the failed tasks. */
-async function whatFailed(
+async function findFailureCauses(
   context: RolloutContext,
   service: ServiceView,
-  { since, revisionOf }: Told,
+  { since, revisionOf }: FailureFilter,
 ): Promise<readonly string[]> {
   const { signal, client } = context;
   const { namespace, name } = service;
   const when = { since: since.toISOString(), limit: 100 };
   const query = { namespace, object: name, type: "Warning", reason: "", ...when } as const;
   const { events } = await client.call("listEvents", { query, signal });
-  const wanted = revisionOf(service);
+  const followed = revisionOf(service);
   // Filter by revision: an earlier update may have just failed. `Pending` events have no revision.
   const failures = events.filter(
     ({ object, revision, reason, pending }) =>
@@ -91,7 +95,7 @@ async function whatFailed(
       pending?.reason !== "dependency" &&
       // A failed `pre_stop` hook is a consequence of the failure.
       reason !== "HookFailed" &&
-      (wanted === undefined || revision === wanted || reason === "Pending"),
+      (followed === undefined || revision === followed || reason === "Pending"),
   );
   // The most recent distinct causes. A manual pause has none.
   return [...new Set(failures.map(formatCause).reverse())].slice(0, maxReasons);
@@ -105,12 +109,12 @@ export function formatCause({ reason, message, failure }: EventView): string {
   return failure.message.replace(/(?<![.!?])$/, ".");
 }
 
-function notPlaced(
+function pendingError(
   { name }: ServiceView,
   { reason, pending }: Extract<Verdict, { pending: unknown }>,
 ): ServiceError {
-  const isHeld = pending.some(({ details }) => details?.volume !== undefined);
-  const when = isHeld ? "the node with its data can run it" : "capacity is available";
+  const isBoundToData = pending.some(({ details }) => details?.volume !== undefined);
+  const when = isBoundToData ? "the node with its data can run it" : "capacity is available";
   const summary =
     reason === "WaitingForDependency"
       ? `Accepted, but ${name} has pending tasks; they start once its dependencies are ready.`
@@ -119,7 +123,7 @@ function notPlaced(
   return new ServiceError(name, "not_placeable", lines.join("\n  "));
 }
 
-async function failedRun(
+async function failedRunError(
   { client, signal }: RolloutContext,
   { namespace, name, spec }: ServiceView,
   run: RunView,
@@ -131,38 +135,40 @@ async function failedRun(
   const hasNoLogs = tasks.length > 0 && tasks.every(hasNeverRun);
   const logs = hasNoLogs ? "" : ` See: skein logs ${namespace}/${name}`;
   const reason = run.message.replace(/\.$/, "");
-  const what = `Run ${run.number} of ${name} failed: ${reason}.${logs}`;
+  const summary = `Run ${run.number} of ${name} failed: ${reason}.${logs}`;
   const again = spec.removedAtEnd
     ? ""
     : `\nTo run it again unchanged: skein job run ${namespace}/${name}`;
-  return new ServiceError(name, "failed", what + again);
+  return new ServiceError(name, "failed", summary + again);
 }
 
-function notStayingUp(service: ServiceView, tasks: readonly TaskView[]): ServiceError {
+function crashLoopError(service: ServiceView, tasks: readonly TaskView[]): ServiceError {
   const verb = tasks.every(hasNeverRun) ? "start" : "stay up";
-  const what = `The tasks of ${service.name} do not ${verb}.${wayOn(service, tasks)}`;
-  const endsWell =
+  const summary = `The tasks of ${service.name} do not ${verb}.${formatNextSteps(service, tasks)}`;
+  const exitsCleanly =
     service.spec.template.restart.condition === "any" &&
     tasks.every(({ exitCode }) => exitCode === 0);
   const remedy = `\nAs in Swarm, a container that exits is restarted. If it should run only once, set: restart: "no"`;
-  return new ServiceError(service.name, "failed", endsWell ? what + remedy : what);
+  return new ServiceError(service.name, "failed", exitsCleanly ? summary + remedy : summary);
 }
 
 function hasNeverRun({ status, exitCode, restarts }: TaskView): boolean {
   return status === "failed" && exitCode === null && restarts === 0;
 }
 
-function wayOn(service: ServiceView, waiting: readonly TaskView[]): string {
+function formatNextSteps(service: ServiceView, waiting: readonly TaskView[]): string {
   const key = `${service.namespace}/${service.name}`;
-  const isOver = haveFailedPermanently(service, waiting);
-  const next = isOver ? "Its restart policy does not restart them." : "The cluster keeps retrying.";
+  const isPermanent = haveFailedPermanently(service, waiting);
+  const next = isPermanent
+    ? "Its restart policy does not restart them."
+    : "The cluster keeps retrying.";
   const lines = waiting
     .slice(0, 5)
-    .map((task) => `\n  ${task.name} on ${task.node}: ${standingOf(task)}`);
+    .map((task) => `\n  ${task.name} on ${task.node}: ${formatUnreadyTask(task)}`);
   // A hook's output is in the task's message, not in its logs.
-  const isAllSaid = waiting.every(
+  const hasNoUsefulLogs = waiting.every(
     (task) => hasNeverRun(task) || task.failure?.reason === "hook_failed",
   );
-  const logs = isAllSaid ? "" : `skein logs ${key}, `;
+  const logs = hasNoUsefulLogs ? "" : `skein logs ${key}, `;
   return ` ${next} See: ${logs}skein ps ${key}${lines.join("")}`;
 }

@@ -11,24 +11,24 @@ import {
 import { formatElapsed } from "../../../../lib/units.ts";
 import type { PendingReason } from "../../../../model/reasons/schemas.ts";
 import type { RolloutContext } from "./context.ts";
-import { OthersWatch, type Scaled } from "./others-watch.ts";
-import { progressOf, standingOf } from "./progress-text.ts";
+import { ConflictWatch, type ScaleTarget } from "./others-watch.ts";
+import { formatRolloutProgress, formatUnreadyTask } from "./progress-text.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
-import { NewReasons } from "./reasons.ts";
-import { explainFailure, type Told } from "./rollout-failures.ts";
+import { ReasonDeduplicator } from "./reasons.ts";
+import { explainRolloutFailure, type FailureFilter } from "./rollout-failures.ts";
 import { StallWatch } from "./stall-watch.ts";
-import { StartWatch } from "./start-watch.ts";
+import { StabilityWatch } from "./start-watch.ts";
 
 /** A process that crashes at once is briefly running, so services must stay ready for this long. */
 const settledForMs = 1_000;
 
 /** After this long without output, the unready tasks are listed; repeats are less frequent. */
 const silentForMs = 10_000;
-const sayAgainAfterMs = 30_000;
-const maxTasksNamed = 5;
+const repeatAfterMs = 30_000;
+const maxListedTasks = 5;
 
 /** Events are timestamped by the clocks of their nodes. */
-const earlyMs = 5_000;
+const clockSkewMs = 5_000;
 
 export type FollowOptions = {
   readonly namespace: string;
@@ -39,7 +39,7 @@ export type FollowOptions = {
   /** The job run to follow. Defaults to the run of the current revision. */
   readonly run?: { readonly name: string; readonly number: number };
   /** Set if only the replica count was changed. */
-  readonly scaled?: Scaled;
+  readonly scaled?: ScaleTarget;
 };
 
 /** Collects the evidence for {@link rolloutVerdict} over time, and reports progress. */
@@ -51,12 +51,12 @@ export class RolloutWatch {
   readonly #shown = new Map<string, string>();
   readonly #failedJobs = new Set<string>();
   readonly #unreverted = new Set<string>();
-  readonly #reasons = new NewReasons();
+  readonly #reasons = new ReasonDeduplicator();
   readonly #stall: StallWatch;
-  readonly #starts: StartWatch;
+  readonly #starts: StabilityWatch;
   readonly #quorum: QuorumWatch;
-  readonly #others: OthersWatch;
-  readonly #told: Told;
+  readonly #conflicts: ConflictWatch;
+  readonly #failureFilter: FailureFilter;
   #progressedAt: number;
   #settledAt: number | undefined;
   #silentUntil = 0;
@@ -74,13 +74,13 @@ export class RolloutWatch {
       changes.every((change) => change.name !== name || change.action === "none"),
     );
     const note = (service: string, text: string) => this.note(service, text);
-    this.#starts = new StartWatch(context, { namespace, unchanged, note });
+    this.#starts = new StabilityWatch(context, { namespace, unchanged, note });
     this.#quorum = new QuorumWatch(context);
-    const others = new OthersWatch(names, changes);
-    this.#others = others;
-    this.#told = {
-      since: new Date(this.#startedAt - earlyMs),
-      revisionOf: (service) => (options.isUpdate ? others.followed(service) : undefined),
+    const conflicts = new ConflictWatch(names, changes);
+    this.#conflicts = conflicts;
+    this.#failureFilter = {
+      since: new Date(this.#startedAt - clockSkewMs),
+      revisionOf: (service) => (options.isUpdate ? conflicts.followedRevision(service) : undefined),
     };
   }
 
@@ -88,28 +88,28 @@ export class RolloutWatch {
    * Whether all services are ready and stable.
    * @throws ServiceError for the first that has failed, or RolloutError `no_quorum`.
    */
-  async look(services: readonly ServiceView[]): Promise<boolean> {
+  async check(services: readonly ServiceView[]): Promise<boolean> {
     const now = this.#context.now();
-    if (!this.#others.isCurrent(services)) {
+    if (!this.#conflicts.isCurrent(services)) {
       await this.#checkUnseen();
       return false;
     }
     for (const service of services) this.#showProgress(service);
     const unsettled: ServiceView[] = [];
     for (const service of services) {
-      if ((await this.#judge(service)).reason === "InProgress") unsettled.push(service);
+      if ((await this.#evaluate(service)).reason === "InProgress") unsettled.push(service);
     }
     this.#checkOtherChanges(services);
     if (unsettled.length > 0) this.#settledAt = undefined;
     // Without a quorum nothing progresses, and a view that looks settled may be stale.
-    if (!(await this.#quorum.look())) return false;
+    if (!(await this.#quorum.check())) return false;
     const areStable = await this.#monitorStarts(services);
     if (unsettled.length > 0) {
       await this.#checkPending(unsettled);
-      const stalls = await this.#stall.look(services);
+      const stalls = await this.#stall.check(services);
       for (const service of unsettled)
-        await this.#judge(service, { stall: stalls.get(service.name) });
-      await this.#sayWhatIsWaitedFor(unsettled);
+        await this.#evaluate(service, { stall: stalls.get(service.name) });
+      await this.#reportUnreadyTasks(unsettled);
       return false;
     }
     this.#settledAt ??= now;
@@ -129,13 +129,13 @@ export class RolloutWatch {
   async #checkUnseen(): Promise<void> {
     const { client, signal, now } = this.#context;
     // Without a leader, a node cannot catch up.
-    if (!(await this.#quorum.look())) return;
+    if (!(await this.#quorum.check())) return;
     const query = { namespace: this.#options.namespace };
-    await this.#others.checkUnseen(now(), () => client.call("listServices", { query, signal }));
+    await this.#conflicts.checkUnseen(now(), () => client.call("listServices", { query, signal }));
   }
 
   #showProgress(service: ServiceView): void {
-    const text = progressOf(service);
+    const text = formatRolloutProgress(service);
     if (this.#shown.get(service.name) !== text) {
       this.#shown.set(service.name, text);
       this.#progressedAt = this.#context.now();
@@ -145,12 +145,12 @@ export class RolloutWatch {
     const isFull = service.running >= service.desired && service.updated >= service.desired;
     const pending = isFull
       ? []
-      : (service.pendingReasons ?? []).filter((each) => !this.#isToldByJob(each));
-    for (const reason of this.#reasons.of(service, pending)) this.note(service.name, reason);
+      : (service.pendingReasons ?? []).filter((each) => !this.#isReportedByJob(each));
+    for (const reason of this.#reasons.takeNew(service, pending)) this.note(service.name, reason);
   }
 
   /** A followed job reports its own failure. */
-  #isToldByJob({ details: { dependency = "", failedRun } }: PendingReason): boolean {
+  #isReportedByJob({ details: { dependency = "", failedRun } }: PendingReason): boolean {
     return (
       failedRun !== undefined && (this.#names.has(dependency) || this.#failedJobs.has(dependency))
     );
@@ -165,7 +165,7 @@ export class RolloutWatch {
       this.note(name, "its update was rolled back: the previous version is running");
   }
 
-  async #sayWhatIsWaitedFor(unsettled: readonly ServiceView[]): Promise<void> {
+  async #reportUnreadyTasks(unsettled: readonly ServiceView[]): Promise<void> {
     const { client, signal, now } = this.#context;
     if (now() < this.#silentUntil) return;
     // For a job, only the tasks of its latest run matter.
@@ -178,42 +178,47 @@ export class RolloutWatch {
         (task.run === null || task.run === runs.get(task.service)) &&
         isUnready(task),
     );
-    for (const task of waiting.slice(0, maxTasksNamed)) {
-      this.note(`${task.name} on ${task.node}`, standingOf(task));
+    for (const task of waiting.slice(0, maxListedTasks)) {
+      this.note(`${task.name} on ${task.node}`, formatUnreadyTask(task));
     }
-    this.#silentUntil = now() + sayAgainAfterMs;
+    this.#silentUntil = now() + repeatAfterMs;
   }
 
   /** @throws ServiceError if the verdict is a failure. */
-  async #judge(service: ServiceView, evidence: Evidence = {}): Promise<Verdict> {
+  async #evaluate(service: ServiceView, evidence: Evidence = {}): Promise<Verdict> {
     const { isUpdate, changes, run } = this.#options;
     const verdict = rolloutVerdict(service, {
       ...evidence,
       run: run?.name === service.name ? run.number : undefined,
-      ignoresHalt: !isUpdate || wasBackBefore(service, changes),
+      ignoresHalt: !isUpdate || wasRolledBackEarlier(service, changes),
       failedJobs: this.#failedJobs,
     });
     if (verdict.reason === "JobFailed") this.#failedJobs.add(service.name);
-    const failure = await explainFailure(this.#context, service, verdict, this.#told);
+    const failure = await explainRolloutFailure(
+      this.#context,
+      service,
+      verdict,
+      this.#failureFilter,
+    );
     if (failure !== undefined) throw failure;
     return verdict;
   }
 
   #checkOtherChanges(services: readonly ServiceView[]): void {
     const { isUpdate, scaled } = this.#options;
-    if (isUpdate) this.#others.compare(services);
+    if (isUpdate) this.#conflicts.compare(services);
     else for (const service of services) this.#noteRollback(service);
-    if (scaled !== undefined) this.#others.compareReplicas(services, scaled);
+    if (scaled !== undefined) this.#conflicts.compareReplicas(services, scaled);
   }
 
   /** Whether all new tasks have stayed up for their `monitor` period. */
   async #monitorStarts(services: readonly ServiceView[]): Promise<boolean> {
     let areStable = true;
     for (const service of services) {
-      const { isStable, restarted } = await this.#starts.look(service);
+      const { isStable, restarted } = await this.#starts.check(service);
       areStable &&= isStable;
       if (restarted === undefined) continue;
-      await this.#judge(service, { unstable: [restarted] });
+      await this.#evaluate(service, { unstable: [restarted] });
       const { name, node, message } = restarted;
       this.note(service.name, `${name} on ${node} was restarted${message && `: ${message}`}`);
     }
@@ -235,14 +240,14 @@ export class RolloutWatch {
     for (const service of stuck) {
       const { namespace, name } = service;
       const { pending } = await client.call("why", { params: { namespace, name }, signal });
-      await this.#judge(service, { pending });
+      await this.#evaluate(service, { pending });
     }
     this.#progressedAt = this.#context.now();
   }
 }
 
 /** Whether the rollback predates this change. A rollback adds a revision. */
-function wasBackBefore(service: ServiceView, changes: readonly Change[] = []): boolean {
+function wasRolledBackEarlier(service: ServiceView, changes: readonly Change[] = []): boolean {
   const change = changes.find(({ name }) => name === service.name);
   if (service.rollout !== "rolled_back" || change === undefined) return false;
   const { action, revision } = change;
@@ -252,12 +257,12 @@ function wasBackBefore(service: ServiceView, changes: readonly Change[] = []): b
 function notePause({ note }: RolloutContext, service: ServiceView): void {
   const { namespace, name } = service;
   const { reason } = rolloutVerdict(service);
-  const goOn = `skein rollout resume ${namespace}/${name}`;
+  const resumeCommand = `skein rollout resume ${namespace}/${name}`;
   if (reason === "UpdateFailed") {
     note(`The update of ${name} failed and is paused. For remedies: skein status\n`);
   } else if (reason === "Paused") {
-    note(`The update of ${name} is paused. To continue: ${goOn}\n`);
+    note(`The update of ${name} is paused. To continue: ${resumeCommand}\n`);
   } else if (reason === "CanaryReady") {
-    note(`The canary of ${name} is healthy. To continue the rollout: ${goOn}\n`);
+    note(`The canary of ${name} is healthy. To continue the rollout: ${resumeCommand}\n`);
   }
 }

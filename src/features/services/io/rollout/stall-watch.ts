@@ -28,7 +28,7 @@ export class StallWatch {
   /** The furthest stage reached since the service's score last improved. */
   readonly #stages = new Map<string, number>();
   #advancedAt: number;
-  #lookedAt = 0;
+  #polledAt = 0;
 
   constructor(context: RolloutContext, namespace: string) {
     this.#context = context;
@@ -37,7 +37,7 @@ export class StallWatch {
   }
 
   /** Returns the stalled services by name, at most once per polling interval. */
-  async look(services: readonly ServiceView[]): Promise<ReadonlyMap<string, Stall>> {
+  async check(services: readonly ServiceView[]): Promise<ReadonlyMap<string, Stall>> {
     const now = this.#context.now();
     for (const service of services) {
       const score =
@@ -54,10 +54,10 @@ export class StallWatch {
     const stalledMs = now - this.#advancedAt;
     const isOverdue = stalledMs >= failureGraceMs;
     const stalls = new Map<string, Stall>();
-    if (now - this.#lookedAt < (isOverdue ? pollMs : fastPollMs)) return stalls;
+    if (now - this.#polledAt < (isOverdue ? pollMs : fastPollMs)) return stalls;
     for (const service of services) {
       if (service.updated >= service.desired || !(isOverdue || neverRestarts(service))) continue;
-      this.#lookedAt = now;
+      this.#polledAt = now;
       stalls.set(service.name, await this.#measure(service, stalledMs));
     }
     return stalls;

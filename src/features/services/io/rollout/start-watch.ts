@@ -6,16 +6,16 @@ import { formatSeconds } from "../../../../lib/units.ts";
 import { keepsAnonymousVolumes } from "../../../../model/spec/index.ts";
 import type { RolloutContext } from "./context.ts";
 
-const boundByVolume =
+const pinnedByVolumeNotice =
   "has an anonymous volume (from its image or the file), which pins it to its node; mount a `tmpfs` there if it is only scratch space";
-const unnamedVolumes =
+const anonymousVolumeNotice =
   "has an anonymous volume (from its image or the file), which starts empty on another node; name it under `volumes` if its data matters";
 
 /** A monitoring period, which begins when all tasks of a revision are up. */
-type Started = {
+type MonitorPeriod = {
   readonly sinceMs: number;
   /** The length of the period; 0 if the tasks have already proven stable. */
-  readonly watchedMs: number;
+  readonly durationMs: number;
   /** Each task's restart count at the beginning. */
   readonly restarts: ReadonlyMap<string, number>;
 };
@@ -27,7 +27,7 @@ type Monitoring = {
   readonly restarted?: TaskView;
 };
 
-export type StartWatchOptions = {
+export type StabilityWatchOptions = {
   readonly namespace: string;
   /** The services that this deploy did not change. */
   readonly unchanged: readonly string[];
@@ -39,72 +39,75 @@ export type StartWatchOptions = {
  * Monitors new tasks as an update would, since a process that crashes after a second is briefly
  * running. Monitoring is skipped if older tasks already run the same revision.
  */
-export class StartWatch {
+export class StabilityWatch {
   readonly #context: RolloutContext;
-  readonly #options: StartWatchOptions;
-  readonly #started = new Map<string, Started>();
+  readonly #options: StabilityWatchOptions;
+  readonly #periods = new Map<string, MonitorPeriod>();
   /** Unchanged services that were fully up in every view. */
   readonly #untouched: Set<string>;
 
-  constructor(context: RolloutContext, options: StartWatchOptions) {
+  constructor(context: RolloutContext, options: StabilityWatchOptions) {
     this.#context = context;
     this.#options = options;
     this.#untouched = new Set(options.unchanged);
   }
 
   /** Call it with every view of the service. */
-  async look(service: ServiceView): Promise<Monitoring> {
+  async check(service: ServiceView): Promise<Monitoring> {
     const { name, updated, desired, job, rollout } = service;
     if (job !== null || rollout === "paused") return { isStable: true };
     if (updated < desired) {
       this.#untouched.delete(name);
-      this.#started.delete(name);
+      this.#periods.delete(name);
       return { isStable: false };
     }
-    const known = this.#started.get(name) ?? (await this.#begin(service));
-    if (known.watchedMs === 0) return { isStable: true };
-    if (this.#context.now() - known.sinceMs < known.watchedMs) return { isStable: false };
-    const again = (await this.#tasksOf(service)).find(
-      ({ id, restarts }) => restarts > (known.restarts.get(id) ?? 0),
+    const period = this.#periods.get(name) ?? (await this.#begin(service));
+    if (period.durationMs === 0) return { isStable: true };
+    if (this.#context.now() - period.sinceMs < period.durationMs) return { isStable: false };
+    const restarted = (await this.#listTasks(service)).find(
+      ({ id, restarts }) => restarts > (period.restarts.get(id) ?? 0),
     );
-    if (again === undefined) {
-      this.#started.set(name, { ...known, watchedMs: 0 });
+    if (restarted === undefined) {
+      this.#periods.set(name, { ...period, durationMs: 0 });
       return { isStable: true };
     }
-    this.#started.delete(name);
-    return { isStable: false, restarted: again };
+    this.#periods.delete(name);
+    return { isStable: false, restarted };
   }
 
-  async #begin(service: ServiceView): Promise<Started> {
+  async #begin(service: ServiceView): Promise<MonitorPeriod> {
     const { name, version, spec } = service;
     const sinceMs = this.#context.now();
-    const tasks = await this.#tasksOf(service);
+    const tasks = await this.#listTasks(service);
     const isOld = ({ createdAtIndex, createdAt, restarts }: TaskView) =>
       (createdAtIndex ?? 0) < version ||
       (this.#untouched.has(name) &&
         restarts === 0 &&
         sinceMs - Date.parse(createdAt) >= spec.update.monitorMs);
     const isProven = tasks.length === 0 || tasks.some((task) => isOld(task) && !isUnready(task));
-    const isOver = tasks.every(({ status }) => status === "completed");
-    const watchedMs = isProven || isOver ? 0 : spec.update.monitorMs;
+    const isCompleted = tasks.every(({ status }) => status === "completed");
+    const durationMs = isProven || isCompleted ? 0 : spec.update.monitorMs;
     const restarts = new Map(tasks.map((task) => [task.id, task.restarts]));
-    const started = { sinceMs, watchedMs, restarts };
-    this.#started.set(name, started);
+    const period = { sinceMs, durationMs, restarts };
+    this.#periods.set(name, period);
     if (!isProven && tasks.some(({ hasUnnamedVolumes }) => hasUnnamedVolumes)) {
-      this.#options.note(name, keepsAnonymousVolumes(spec) ? boundByVolume : unnamedVolumes);
+      this.#options.note(
+        name,
+        keepsAnonymousVolumes(spec) ? pinnedByVolumeNotice : anonymousVolumeNotice,
+      );
     }
-    if (watchedMs > 0 && service.troubles === undefined) {
+    if (durationMs > 0 && service.troubles === undefined) {
       const isRestarted = this.#untouched.has(name) && tasks.every(({ restarts }) => restarts > 0);
       this.#options.note(
         name,
-        `${isRestarted ? "has restarted before" : "started"}; monitoring for ${formatSeconds(watchedMs)} …`,
+        `${isRestarted ? "has restarted before" : "started"}; monitoring for ${formatSeconds(durationMs)} …`,
       );
     }
-    return started;
+    return period;
   }
 
   /** Lists the tasks of the current revision that should be running. */
-  async #tasksOf({ name, revision }: ServiceView): Promise<readonly TaskView[]> {
+  async #listTasks({ name, revision }: ServiceView): Promise<readonly TaskView[]> {
     const { client, signal } = this.#context;
     const query = { namespace: this.#options.namespace, service: name };
     const tasks = await client.call("listTasks", { query, signal });

@@ -7,7 +7,7 @@ import { RolloutError, ServiceError } from "./errors.ts";
 import { type FollowOptions, RolloutWatch } from "./rollout-watch.ts";
 
 /** A failure is printed early only if the wait continues for longer than this. */
-const nearEndMs = 3_000;
+const earlyReportDelayMs = 3_000;
 
 /**
  * Waits until the rollout of each service has completed or failed, and reports every step to `note`.
@@ -18,10 +18,10 @@ export async function waitForRollout(
   names: ReadonlySet<string>,
   options: FollowOptions,
 ): Promise<readonly ServiceView[]> {
-  const left = new Set(names);
+  const remaining = new Set(names);
   const failures: ServiceError[] = [];
-  const untold = new Map<ServiceError, number>();
-  const watch = new RolloutWatch(context, left, options);
+  const unreported = new Map<ServiceError, number>();
+  const watch = new RolloutWatch(context, remaining, options);
   const done = new AbortController();
   const signal = AbortSignal.any([context.signal, done.signal]);
   const query = { namespace: options.namespace };
@@ -31,23 +31,23 @@ export async function waitForRollout(
     newest = all ?? newest;
     // A busy daemon may be slow to send its first view. That says nothing about the services.
     if (newest === undefined) continue;
-    const services = newest.filter(({ name }) => left.has(name));
+    const services = newest.filter(({ name }) => remaining.has(name));
     // The final error repeats these, but it may be a long way off.
-    for (const [error, failedAt] of untold) {
-      if (context.now() - failedAt < nearEndMs) continue;
-      untold.delete(error);
+    for (const [error, failedAt] of unreported) {
+      if (context.now() - failedAt < earlyReportDelayMs) continue;
+      unreported.delete(error);
       watch.note(error.service, error.message.replace(/\n.*/s, ""));
     }
     try {
-      if (!(await watch.look(services))) continue;
+      if (!(await watch.check(services))) continue;
     } catch (error) {
       if (!(error instanceof ServiceError)) throw error;
       failures.push(error);
-      left.delete(error.service);
-      untold.set(error, context.now());
-      if (left.size > 0) continue;
+      remaining.delete(error.service);
+      unreported.set(error, context.now());
+      if (remaining.size > 0) continue;
     }
-    const failure = together(failures);
+    const failure = combineErrors(failures);
     if (failure !== undefined) throw failure;
     return services;
   }
@@ -55,7 +55,7 @@ export async function waitForRollout(
 }
 
 /** Combines errors. The code `failed` takes precedence over the others. */
-function together(failures: readonly ServiceError[]): RolloutError | undefined {
+function combineErrors(failures: readonly ServiceError[]): RolloutError | undefined {
   const [first, ...others] = failures;
   if (first === undefined || others.length === 0) return first;
   const code = failures.some((each) => each.code === "failed") ? "failed" : first.code;
