@@ -12,7 +12,7 @@ export function adoptionCommand(
   return {
     kind: "adopt_storage",
     name,
-    nodeId: nodeIdOf(state, node),
+    nodeId: requireNodeId(state, node),
     isSingle: true,
     ...(!isExternal && { namespace }),
     ...(imageVolumes && { imageVolumes }),
@@ -21,7 +21,7 @@ export function adoptionCommand(
 }
 
 /** @throws ApiError `not_found` */
-export function nodeIdOf({ nodes }: ClusterState, name: string): NodeId {
+export function requireNodeId({ nodes }: ClusterState, name: string): NodeId {
   const node = nodes.values().find((each) => each.name === name);
   if (node === undefined)
     throw new ApiError("not_found", `Node "${name}" not found. See: skein node ls`);

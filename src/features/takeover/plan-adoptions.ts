@@ -13,7 +13,7 @@ import {
   storageOf,
   unmetConstraint,
 } from "../../model/state/index.ts";
-import { counterpartsOf, findStorage, type Host, type Project } from "./project.ts";
+import { findComposeContainers, findStorage, type Host, type Project } from "./project.ts";
 
 type Adoption = TakeoverSteps["adoptions"][number];
 
@@ -49,7 +49,7 @@ export function planAdoptions(project: Project): { adoptions: Adoption[]; warnin
 }
 
 function findDeclared(spec: ServiceSpec, origin: Host): Adoption[] {
-  const mounted = counterpartsOf(spec, origin).flatMap(({ mounts }) => mounts);
+  const mounted = findComposeContainers(spec, origin).flatMap(({ mounts }) => mounts);
   return declaredStorage(spec, spec.template, 1)
     .filter(({ name, kind, isShared, isWritten }) => {
       const found = findStorage(origin, name);
@@ -69,7 +69,7 @@ function findDeclared(spec: ServiceSpec, origin: Host): Adoption[] {
 }
 
 function findAnonymous(spec: ServiceSpec, origin: Host) {
-  return counterpartsOf(spec, origin).flatMap(({ mounts, part }) =>
+  return findComposeContainers(spec, origin).flatMap(({ mounts, part }) =>
     mounts
       .filter(({ source }) => /^[0-9a-f]{64}$/.test(source))
       .filter(
@@ -90,7 +90,7 @@ function compareWithRecord(
   { name, node, imageVolumes = [] }: Adoption,
 ): { readonly adopts?: boolean; readonly warning?: string } {
   const { locations = [], hasOutdatedCopies, kind } = storageOf(state).get(name) ?? {};
-  const isRunning = counterpartsOf(spec, origin).some((each) => each.isRunning);
+  const isRunning = findComposeContainers(spec, origin).some((each) => each.isRunning);
   const [first] = locations;
   if (first === undefined) {
     if (hasOutdatedCopies && !isRunning) return {};
@@ -139,7 +139,7 @@ function describeUnattached({
     records.some(([, each]) => each.namespace === namespace)
   )
     return [];
-  const isAffected = (spec: ServiceSpec) => counterpartsOf(spec, host).length === 0;
+  const isAffected = (spec: ServiceSpec) => findComposeContainers(spec, host).length === 0;
   const recorded = new Set(
     records.flatMap(([name, { locations }]) =>
       locations.flatMap((each) => engineVolumesOf(name, each)),

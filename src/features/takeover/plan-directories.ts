@@ -23,7 +23,7 @@ import {
 } from "../../model/state/index.ts";
 import { pathAliases } from "../../model/state/volumes/path-aliases.ts";
 import { ancestorsOf, isWithin, joinPath, relativeWithin } from "../file-sync/paths.ts";
-import { counterpartsOf, findStorage, type Host, type Project } from "./project.ts";
+import { findComposeContainers, findStorage, type Host, type Project } from "./project.ts";
 
 type Directories = Pick<TakeoverPlan, "directories" | "warnings"> &
   Pick<TakeoverSteps, "adoptions" | "aliases">;
@@ -41,15 +41,15 @@ type Group = {
 export function planDirectories(project: Project): Directories {
   const aliases = pathAliases(project.state, project.namespace);
   const parts: Partial<Directories>[] = [];
-  const open: LocalPath[] = [];
+  const undecided: LocalPath[] = [];
   for (const local of project.paths) {
     const alias = aliases.find(({ path }) => isWithin(path, local.path));
     const kept = alias && keepRecorded(project, local, alias);
     if (kept) parts.push(kept);
-    else open.push(local);
+    else undecided.push(local);
   }
   const recorded = parts.flatMap(({ directories = [] }) => directories);
-  for (const group of groupNested(project, open)) {
+  for (const group of groupNested(project, undecided)) {
     const part = planGroup(project, group);
     const inner = recorded.find(({ path }) => isWithin(group.root.path, path));
     parts.push(part);
@@ -136,8 +136,8 @@ function planGroup(project: Project, group: Group): Partial<Directories> {
   const mustStay =
     members.some(({ canSync }) => !canSync) && (written.length > 0 || project.isFromCompose);
   if (!isWritable && !mustStay) return {};
-  const ofCompose = findComposeSource(project, group);
-  if (origin && ofCompose) return useInPlace(project, group, origin, ofCompose);
+  const composeSource = findComposeSource(project, group);
+  if (origin && composeSource) return useInPlace(project, group, origin, composeSource);
 
   const isData = root.content === "untracked";
   if (origin && origin !== clientHost && isData && project.deployed.length === 0) {
@@ -150,7 +150,7 @@ function planGroup(project: Project, group: Group): Partial<Directories> {
   const sharers = [...state.services.values()].filter(({ spec }) =>
     mountsHostPath(spec, root.source),
   );
-  const twin = storageOf(state)
+  const duplicate = storageOf(state)
     .get(root.source)
     ?.aliases?.find(
       ({ namespace, path }) =>
@@ -159,8 +159,8 @@ function planGroup(project: Project, group: Group): Partial<Directories> {
         sharers.some(({ spec }) => spec.namespace === namespace),
     );
   // One project in two namespaces, such as staging and production, must not share a database.
-  const obstacle = twin
-    ? `namespace ${twin.namespace} uses it in place`
+  const obstacle = duplicate
+    ? `namespace ${duplicate.namespace} uses it in place`
     : findObstacle(project, group, clientHost, root.source);
   const isNeeded = mustStay || sharers.length > 0 || (isData && project.isFromCompose);
   if (obstacle !== undefined)
@@ -292,7 +292,7 @@ function findComposeSource({ origin }: Project, { root, users }: Group): string 
   // The file may have changed since Compose created the container.
   const ending = `${root.path}/`.replace(/^(?:(?:\.\.?|~)\/)+/, "/");
   return users
-    .flatMap((spec) => counterpartsOf(spec, origin))
+    .flatMap((spec) => findComposeContainers(spec, origin))
     .flatMap(({ part, mounts }) =>
       mounts.filter(({ target }) =>
         part.template.mounts.some((each) => each.source === root.path && each.target === target),

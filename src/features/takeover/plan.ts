@@ -5,7 +5,7 @@ import { declaredStorage, findLocation, keyOf, unmetConstraint } from "../../mod
 import { planAdoptions } from "./plan-adoptions.ts";
 import { planDirectories } from "./plan-directories.ts";
 import {
-  counterpartsOf,
+  findComposeContainers,
   type Host,
   identifyProject,
   type Project,
@@ -63,7 +63,7 @@ function findReplaced({ chosen, origin }: Project): Containers {
   };
   return chosen
     .flatMap(withDependents)
-    .flatMap((spec) => counterpartsOf(spec, origin))
+    .flatMap((spec) => findComposeContainers(spec, origin))
     .filter(({ isRunning, startsAtBoot }) => isRunning || startsAtBoot)
     .map(({ id, name, isRunning }) => ({ id, name, isRunning, node: origin.node.name }));
 }
@@ -95,7 +95,9 @@ function findOtherWriters(
   const anonymous = adoptions.flatMap(({ imageVolumes = [] }) =>
     imageVolumes.map(({ name }) => name),
   );
-  const seen = new Set(chosen.flatMap((spec) => counterpartsOf(spec, origin)).map(({ id }) => id));
+  const seen = new Set(
+    chosen.flatMap((spec) => findComposeContainers(spec, origin)).map(({ id }) => id),
+  );
   const writers: Containers = [];
   for (const host of hosts.filter(({ containers }) => containers.length > 0)) {
     const sources = new Set([...sourcesOn(host), ...anonymous]);

@@ -63,7 +63,8 @@ export function identifyProject(survey: Survey): Project {
 
 /** Running containers are better evidence than stopped ones, and those better than volumes. */
 function findOrigin({ hosts, clientHost, services, namespace }: Survey, mustDecide: boolean) {
-  const containersOn = (host: Host) => services.flatMap((spec) => counterpartsOf(spec, host));
+  const containersOn = (host: Host) =>
+    services.flatMap((spec) => findComposeContainers(spec, host));
   const running = hosts.filter((host) => containersOn(host).some(({ isRunning }) => isRunning));
   const withContainers =
     running.length > 0 ? running : hosts.filter((host) => containersOn(host).length > 0);
@@ -88,7 +89,7 @@ function findOrigin({ hosts, clientHost, services, namespace }: Survey, mustDeci
 }
 
 /** The Compose containers that a service replaces, each with its own part of the service. */
-export function counterpartsOf(spec: ServiceSpec, host: Host | undefined) {
+export function findComposeContainers(spec: ServiceSpec, host: Host | undefined) {
   return containersOf(spec.template).flatMap((part) =>
     (host?.containers ?? [])
       .filter(

@@ -53,7 +53,7 @@ export async function surveyAndPlan(
     directory && body.paths.length > 0
       ? [directory.path, ...body.paths.map(({ source }) => source)]
       : [];
-  const { hosts, silent } = await askNodes(
+  const { hosts, unreachable } = await collectInventories(
     deps,
     ({ id }) => ({
       project: namespace,
@@ -94,12 +94,12 @@ export async function surveyAndPlan(
       `Not all nodes can use the existing data of ${namespace} in place. ${remedy}`,
     );
   }
-  if (isUpdate || silent.length === 0 || mounts.length + body.paths.length === 0) return plan;
-  const warning = `${silent.join(", ")} could not be searched for existing data of this project`;
+  if (isUpdate || unreachable.length === 0 || mounts.length + body.paths.length === 0) return plan;
+  const warning = `${unreachable.join(", ")} could not be searched for existing data of this project`;
   return { ...plan, warnings: [...plan.warnings, warning] };
 }
 
-async function askNodes(
+async function collectInventories(
   { self, state, observations, peers, clock }: SurveyDeps,
   queryFor: (node: ClusterNode) => InventoryQuery,
   { signal, isUpdate }: Abortable & { readonly isUpdate: boolean },
@@ -131,7 +131,7 @@ async function askNodes(
     hosts: [...results].flatMap(([node, found]): Host[] =>
       found ? [{ ...found, node, report: reports.get(node.id) }] : [],
     ),
-    silent: nodes
+    unreachable: nodes
       .filter((node) => !results.has(node) && !(failures.get(node) instanceof NotServedError))
       .map(({ name }) => name),
   };

@@ -7,7 +7,7 @@ import type { Handlers, RouteRequest } from "../../../api/server/handler.ts";
 import { namespaceDeployer } from "../../../api/server/rbac/checks.ts";
 import { messageOf } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import { adoptionCommand, nodeIdOf } from "../adoption-command.ts";
+import { adoptionCommand, requireNodeId } from "../adoption-command.ts";
 import type { TakeoverPeers } from "../takeover-peers.ts";
 import type { SurveyDeps } from "./survey.ts";
 
@@ -44,7 +44,7 @@ async function takeOver(request: RouteRequest<"takeOver">, { state, submit, peer
   } = request;
   const act = async (what: string, node: string, action: Parameters<TakeoverPeers["act"]>[1]) => {
     const [result = { error: "The node did not respond." }] = await Array.fromAsync(
-      peers.act(nodeIdOf(state.get(), node), action, { signal }),
+      peers.act(requireNodeId(state.get(), node), action, { signal }),
     ).catch((error: unknown) => [{ error: messageOf(error) }]);
     if (result.error !== undefined)
       throw new ApiError("conflict", `Cannot ${what} on ${node}: ${result.error}`);

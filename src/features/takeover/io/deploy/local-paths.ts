@@ -44,22 +44,22 @@ export async function inspectLocalPaths(
     ),
   ];
   const origin = { project, home: context.environment["HOME"] || homedir() };
-  const places = paths.map((path) => {
+  const locals = paths.map((path) => {
     try {
       return resolveLocalPath(path, origin);
     } catch (cause) {
       throw new DeployError("usage", `Cannot sync ${path}: ${messageOf(cause)}`, { cause });
     }
   });
-  const choices = parseChoices(flags, project, places);
+  const choices = parseChoices(flags, project, locals);
   const found: LocalPath[] = [];
-  for (const place of places) {
+  for (const local of locals) {
     found.push({
-      path: place.path,
-      source: place.real,
-      content: await classify(context, place),
-      canSync: canSync(place, mounts, project),
-      choice: choices.find(({ covered }) => covered.includes(place))?.choice,
+      path: local.path,
+      source: local.real,
+      content: await classify(context, local),
+      canSync: canSync(local, mounts, project),
+      choice: choices.find(({ covered }) => covered.includes(local))?.choice,
     });
   }
   return found;
@@ -69,14 +69,14 @@ export async function inspectLocalPaths(
 function parseChoices(
   { inPlace = [], sync = [] }: PathChoices,
   project: string,
-  places: readonly Place[],
+  locals: readonly Place[],
 ) {
   const parse = (choice: "in-place" | "sync") => (text: string) => {
     const path = localPath("", isAbsolute(text) ? relative(project, text) : text);
     // The shell has expanded `~`.
-    const covered = places.filter((each) => isWithin(path, each.path) || isWithin(text, each.real));
+    const covered = locals.filter((each) => isWithin(path, each.path) || isWithin(text, each.real));
     if (text !== "" && covered.length > 0) return { path, choice, covered };
-    const known = places.map((each) => each.path).join(", ") || "none";
+    const known = locals.map((each) => each.path).join(", ") || "none";
     throw new DeployError(
       "usage",
       `--${choice} ${text} matches no relative mount source. The file has: ${known}`,
@@ -116,7 +116,7 @@ async function classify(
 }
 
 function canSync(
-  place: Place,
+  local: Place,
   mountsByService: readonly (readonly MountSpec[])[],
   project: string,
 ): boolean {
@@ -124,14 +124,14 @@ function canSync(
   const mountPoints = mountsByService
     .flatMap((mounts) =>
       mounts
-        .filter(({ source }) => source === place.path)
+        .filter(({ source }) => source === local.path)
         .flatMap((outer) =>
           mounts.flatMap(({ target }) => relativeWithin(outer.target, target) || []),
         ),
     )
     .map((path) => ({ path, kind: "directory", isHidden: true }) as const);
   try {
-    listLocalFiles(place, { mountPoints, project });
+    listLocalFiles(local, { mountPoints, project });
     return true;
   } catch {
     return false;
