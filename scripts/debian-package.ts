@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { manifestIn } from "../src/features/upgrade/io/package.ts";
+import { readPackageManifest } from "../src/features/upgrade/io/package.ts";
 import { root } from "./run.ts";
 
 /** The npm package of Node for each Debian architecture. */
@@ -81,7 +81,7 @@ Node.js: /usr/lib/skein/node_modules/${name}/LICENSE
   );
 
   // In Debian's ordering, a tilde puts a prerelease before its release.
-  const version = manifestIn(program).version.replaceAll("-", "~");
+  const version = readPackageManifest(program).version.replaceAll("-", "~");
   const sizeKib = Number.parseInt(output(tree, "du", "-sk", "--apparent-size", "usr"), 10);
   const checksums = output(tree, "find", "usr", "-type", "f", "-exec", "md5sum", "{}", "+");
   const control = create("DEBIAN");

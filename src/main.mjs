@@ -62,7 +62,7 @@ if (command === "proxy") {
   const launcher =
     command === "daemon" ? await import("./features/upgrade/io/launch-daemon.ts") : undefined;
   const verification = await launcher?.launchDaemon(
-    launcher.rootOf(mainPath),
+    launcher.packageRootOf(mainPath),
     process.argv.slice(2),
   );
   const { makeProgram, runProgram } = await import("./cli/program.ts");

@@ -1,9 +1,9 @@
 // Runs the daemon process: logging, signal handling, shutdown and relaunch after an upgrade.
 
 import { flushCompileCache } from "node:module";
-import { become } from "../features/upgrade/io/launch.ts";
-import { rootOf } from "../features/upgrade/io/launch-daemon.ts";
-import { programIn } from "../features/upgrade/io/package.ts";
+import { execProgram } from "../features/upgrade/io/launch.ts";
+import { packageRootOf } from "../features/upgrade/io/launch-daemon.ts";
+import { programPath } from "../features/upgrade/io/package.ts";
 import { CodedError, codeOf, messageOf, onAbort } from "../lib/index.ts";
 import { returnFreedMemory } from "../lib/io/freed-memory.ts";
 import { outliveHabitualSignals } from "../lib/io/signals.ts";
@@ -41,8 +41,8 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
   // A stop signal takes precedence over the relaunch.
   const launchUnlessSignalled = () => {
     if (!stopping.signal.aborted || signalled !== undefined) return;
-    become(
-      programIn(rootOf(launched.mainPath)),
+    execProgram(
+      programPath(packageRootOf(launched.mainPath)),
       process.argv.slice(process.argv.indexOf("daemon")),
     );
   };

@@ -58,7 +58,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     meter: metrics.hostMeter,
     volumes: volumes.probes,
     eventsHead: events.journal.head,
-    upgrade: upgrades.news,
+    upgrade: upgrades.report,
     featureWarnings: all.warnings,
     discoveryWarnings: discoveryWarnings(context),
   });

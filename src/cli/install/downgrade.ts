@@ -1,7 +1,7 @@
 import { existsSync, realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { isOlderRelease } from "../../features/upgrade/index.ts";
-import { Versions, versionIn } from "../../features/upgrade/io/versions.ts";
+import { readPackageVersion, VersionStore } from "../../features/upgrade/io/versions.ts";
 import { CliError } from "../session/cli-error.ts";
 
 /**
@@ -9,7 +9,7 @@ import { CliError } from "../session/cli-error.ts";
  * `command` is the link to the installed program.
  */
 export function refuseDowngrade(root: string, dataDirectory: string, command: string): void {
-  const versions = new Versions(dataDirectory, root);
+  const versions = new VersionStore(dataDirectory, root);
   const current = versions.lastWritten()?.current.name ?? findInstalledVersion(command);
   // Installing the same package again keeps the version that it was upgraded to.
   const next = versions.read().current.name;
@@ -23,5 +23,5 @@ export function refuseDowngrade(root: string, dataDirectory: string, command: st
 function findInstalledVersion(command: string): string | undefined {
   if (!existsSync(command)) return undefined;
   const root = dirname(dirname(realpathSync(command)));
-  return existsSync(join(root, "deploy/skein.service")) ? versionIn(root).name : undefined;
+  return existsSync(join(root, "deploy/skein.service")) ? readPackageVersion(root).name : undefined;
 }

@@ -6,7 +6,7 @@ import { upgradeClaimTtlMs, upgradeStartTimeoutMs } from "../../api/contract/clu
 import type { NodeView } from "../../api/contract/index.ts";
 import { uploadMissingBlobs } from "../../features/file-sync/io/deploy/upload.ts";
 import type { LoadedBlob } from "../../features/file-sync/io/parcel.ts";
-import type { Machine } from "../../features/upgrade/index.ts";
+import type { UpgradeCandidate } from "../../features/upgrade/index.ts";
 import { type Abortable, CodedError, codeOf, messageOf } from "../../lib/index.ts";
 import { systemClock as clock, timeoutSignal } from "../../lib/io/system.ts";
 import { CliError } from "../session/cli-error.ts";
@@ -18,7 +18,7 @@ const releaseTimeoutMs = 10_000;
 const retryMs = 500;
 
 /** A node and its request channel. Requests fail if the node has no status. */
-export type UpgradeTarget = Machine & {
+export type UpgradeTarget = UpgradeCandidate & {
   readonly send: UpgradeChannel;
   readonly via: "cluster" | "ssh";
 };
@@ -52,7 +52,7 @@ export async function connectTargets(
       send = withNodePrefix(name, shellChannel);
       status = await send({ kind: "look" }, session);
     }
-    targets.push({ name, standing: status, send, via });
+    targets.push({ name, status, send, via });
   }
   return targets;
 }

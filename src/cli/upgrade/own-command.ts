@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { manifestIn, pinnedNode } from "../../features/upgrade/io/package.ts";
-import { stage, versionOf } from "../../features/upgrade/io/stage.ts";
-import { leadCommand } from "../../features/upgrade/io/versions.ts";
+import { pinnedNode, readPackageManifest } from "../../features/upgrade/io/package.ts";
+import { queryPackageVersion, stageRelease } from "../../features/upgrade/io/stage.ts";
+import { redirectCli } from "../../features/upgrade/io/versions.ts";
 import type { Session } from "../session/session.ts";
 import type { LoadedPackage } from "./packages.ts";
 
@@ -19,17 +19,21 @@ export async function upgradeLocalCli(
   // A source checkout always runs its own code.
   if (home === undefined || !existsSync(join(root, "dist"))) return;
   const directory = join(home, ".cache", "skein", "versions");
-  leadCommand(directory, undefined);
-  if (newPackage === undefined || (await versionOf(installed)) === newPackage.version.name) return;
+  redirectCli(directory, undefined);
+  if (
+    newPackage === undefined ||
+    (await queryPackageVersion(installed)) === newPackage.version.name
+  )
+    return;
   const { arch } = process;
   const { release, blobs } = await newPackage.uploadFor({
     arch,
-    node: pinnedNode(manifestIn(root), arch),
+    node: pinnedNode(readPackageManifest(root), arch),
   });
-  await stage(release, {
+  await stageRelease(release, {
     directory,
     kept: [basename(root)],
     read: (blob) => blobs.filter(({ digest }) => digest === blob.digest).map(({ bytes }) => bytes),
   });
-  leadCommand(directory, { from: installed, to: release.name });
+  redirectCli(directory, { from: installed, to: release.name });
 }

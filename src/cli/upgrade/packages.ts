@@ -10,8 +10,12 @@ import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
 import type { ReleasePackage, UpgradeStatus, Version } from "../../api/contract/cluster/upgrade.ts";
 import type { LoadedBlob } from "../../features/file-sync/io/parcel.ts";
-import { nodePackage, parseManifest, pinnedNode } from "../../features/upgrade/io/package.ts";
-import { filesOf } from "../../features/upgrade/io/tarball.ts";
+import {
+  nodePackage,
+  parsePackageManifest,
+  pinnedNode,
+} from "../../features/upgrade/io/package.ts";
+import { readTarballFiles } from "../../features/upgrade/io/tarball.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
 import { readFileBounded } from "../../lib/io/bounded-file.ts";
 import { formatBytes } from "../../lib/units.ts";
@@ -47,7 +51,7 @@ export async function loadPackage(
       `${source} is a Debian package. Name the .tgz file that was built with it, or install it on each node in turn.`,
     );
   }
-  const { blob, metadata: manifest, paths } = await load(session, source, parseManifest);
+  const { blob, metadata: manifest, paths } = await load(session, source, parsePackageManifest);
   if (manifest.skein === undefined) {
     throw new CliError(
       "usage",
@@ -108,7 +112,7 @@ async function load<Metadata>(
   try {
     const paths = new Set<string>();
     let metadata: Metadata | undefined;
-    for await (const file of filesOf([bytes])) {
+    for await (const file of readTarballFiles([bytes])) {
       paths.add(file.path);
       if (file.path !== "package.json") continue;
       if (file.size > maxManifestBytes)

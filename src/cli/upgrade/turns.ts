@@ -7,7 +7,7 @@ import {
   upgradeStartTimeoutMs,
 } from "../../api/contract/cluster/upgrade.ts";
 import type { NodeView } from "../../api/contract/index.ts";
-import { type Move, whyUnwell } from "../../features/upgrade/index.ts";
+import { findUpgradeBlocker, type VersionChange } from "../../features/upgrade/index.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
@@ -34,7 +34,7 @@ export function awaitHealthyCluster(
       awaited = restarted.name;
       session.note(`${awaited}: waiting for its daemon, which an upgrade has restarted\n`);
     }
-    const reason = whyUnwell(nodes);
+    const reason = findUpgradeBlocker(nodes);
     if (reason === undefined) return nodes;
     throw new CliError(
       "conflict",
@@ -84,7 +84,7 @@ function rethrowAsNotBack({ name }: UpgradeTarget) {
 /** Once the switch has started, the node completes it or falls back without this command. */
 export async function switchNode(
   session: Session,
-  { machine: target, to }: Move<UpgradeTarget>,
+  { node: target, to }: VersionChange<UpgradeTarget>,
   request: Extract<UpgradeRequest, { watchMs: number }>,
 ): Promise<void> {
   await target.send(request, session).catch((error: unknown) => {

@@ -4,13 +4,13 @@
  */
 export { UpgradeError } from "./errors.ts";
 export {
-  inTurn,
+  findUnrevertedNodes,
+  findUpgradeBlocker,
   isOlderRelease,
-  leftBehind,
-  type Machine,
-  type Move,
   planRollback,
   planUpgrade,
-  whyUnwell,
+  sortForUpgrade,
+  type UpgradeCandidate,
+  type VersionChange,
 } from "./plan.ts";
-export { refuseOlderRules } from "./rules.ts";
+export { requireClusterVersionSupport } from "./rules.ts";

@@ -1,11 +1,14 @@
 // Plans a rolling upgrade or rollback of Skein: which nodes change version, and in what order.
 
 import type { UpgradeStatus, Version } from "../../api/contract/cluster/upgrade.ts";
-import { refuseOlderRules } from "./rules.ts";
+import { requireClusterVersionSupport } from "./rules.ts";
 
 /** `status` is undefined for a daemon that predates `skein upgrade`, until its shim is running. */
-export type Machine = { readonly name: string; readonly standing: UpgradeStatus | undefined };
-export type Move<M> = { readonly machine: M; readonly to: Version };
+export type UpgradeCandidate = {
+  readonly name: string;
+  readonly status: UpgradeStatus | undefined;
+};
+export type VersionChange<N> = { readonly node: N; readonly to: Version };
 
 /** In upgrade order: the least critical role first. */
 const roles = ["follower", "learner", "voter", "leader"] as const;
@@ -18,16 +21,16 @@ type Member = {
 };
 
 /** A resumed upgrade keeps its round number, so that it is rolled back as a whole. */
-export function planUpgrade<M extends Machine>(
-  machines: readonly M[],
+export function planUpgrade<N extends UpgradeCandidate>(
+  nodes: readonly N[],
   to: Version,
-): { readonly moves: readonly Move<M>[]; readonly round: number } {
-  for (const { standing } of machines) refuseOlderRules(to, standing?.rulesInForce);
-  const isDone = ({ standing }: M) => standing?.current.name === to.name;
-  const isResumed = planOfLastRound(machines).some(({ machine }) => isDone(machine));
+): { readonly changes: readonly VersionChange<N>[]; readonly round: number } {
+  for (const { status } of nodes) requireClusterVersionSupport(to, status?.rulesInForce);
+  const isDone = ({ status }: N) => status?.current.name === to.name;
+  const isResumed = revertLastRound(nodes).some(({ node }) => isDone(node));
   return {
-    moves: machines.filter((machine) => !isDone(machine)).map((machine) => ({ machine, to })),
-    round: lastRound(machines) + (isResumed ? 0 : 1),
+    changes: nodes.filter((node) => !isDone(node)).map((node) => ({ node, to })),
+    round: lastRound(nodes) + (isResumed ? 0 : 1),
   };
 }
 
@@ -43,55 +46,59 @@ export function isOlderRelease(name: string, other: string): boolean {
 }
 
 /** Reverts the last round. Nodes that it did not reach are left unchanged. */
-export function planRollback<M extends Machine>(machines: readonly M[]): readonly Move<M>[] {
-  const moves = planOfLastRound(machines);
-  const inForce = Math.max(...machines.map(({ standing }) => standing?.rulesInForce ?? 0));
-  for (const { to } of moves) refuseOlderRules(to, inForce);
-  return moves;
+export function planRollback<N extends UpgradeCandidate>(
+  nodes: readonly N[],
+): readonly VersionChange<N>[] {
+  const changes = revertLastRound(nodes);
+  const clusterVersion = Math.max(...nodes.map(({ status }) => status?.rulesInForce ?? 0));
+  for (const { to } of changes) requireClusterVersionSupport(to, clusterVersion);
+  return changes;
 }
 
 /** Returns the nodes that keep the reverted release, because it is their installed package. */
-export function leftBehind<M extends Machine>(
-  machines: readonly M[],
-  moves: readonly Move<M>[],
-): readonly M[] {
-  const releaseOf = ({ standing }: M) => standing?.current.name.split("+")[0];
-  return machines.filter(
+export function findUnrevertedNodes<N extends UpgradeCandidate>(
+  nodes: readonly N[],
+  changes: readonly VersionChange<N>[],
+): readonly N[] {
+  const releaseOf = ({ status }: N) => status?.current.name.split("+")[0];
+  return nodes.filter(
     (each) =>
-      each.standing?.current.isInstalled === true &&
-      moves.some(({ machine }) => releaseOf(machine) === releaseOf(each)) &&
-      !moves.some(({ machine, to }) => machine === each || to.name === each.standing?.current.name),
+      each.status?.current.isInstalled === true &&
+      changes.some(({ node }) => releaseOf(node) === releaseOf(each)) &&
+      !changes.some(({ node, to }) => node === each || to.name === each.status?.current.name),
   );
 }
 
-function planOfLastRound<M extends Machine>(machines: readonly M[]): readonly Move<M>[] {
-  const last = lastRound(machines);
-  return machines.flatMap((machine) => {
-    const { round, previous } = machine.standing ?? {};
-    return round === last && previous !== undefined ? { machine, to: previous } : [];
+function revertLastRound<N extends UpgradeCandidate>(
+  nodes: readonly N[],
+): readonly VersionChange<N>[] {
+  const last = lastRound(nodes);
+  return nodes.flatMap((node) => {
+    const { round, previous } = node.status ?? {};
+    return round === last && previous !== undefined ? { node, to: previous } : [];
   });
 }
 
-function lastRound(machines: readonly Machine[]): number {
-  return Math.max(0, ...machines.map(({ standing }) => standing?.round ?? 0));
+function lastRound(nodes: readonly UpgradeCandidate[]): number {
+  return Math.max(0, ...nodes.map(({ status }) => status?.round ?? 0));
 }
 
 /** Sorts by role, leader last. Within a role, the node that the CLI is connected to goes last. */
-export function inTurn<M extends Machine>(
-  moves: readonly Move<M>[],
+export function sortForUpgrade<N extends UpgradeCandidate>(
+  changes: readonly VersionChange<N>[],
   members: readonly Member[],
-): Move<M>[] {
+): VersionChange<N>[] {
   const ranks = new Map(
     members.map(({ name, role, isSelf }) => [name, 2 * roles.indexOf(role) + Number(isSelf)]),
   );
-  const rankOf = ({ machine }: Move<M>) => ranks.get(machine.name) ?? 0;
-  return moves.toSorted((a, b) => rankOf(a) - rankOf(b));
+  const rankOf = ({ node }: VersionChange<N>) => ranks.get(node.name) ?? 0;
+  return changes.toSorted((a, b) => rankOf(a) - rankOf(b));
 }
 
 /** Returns why no daemon may be stopped now, or undefined if the cluster is healthy. */
-export function whyUnwell(members: readonly Member[]): string | undefined {
-  const absent = members.filter(({ status }) => status !== "ready");
-  if (absent.length > 0)
-    return absent.map(({ name, status }) => `${name} is not ready (${status})`).join(", ");
+export function findUpgradeBlocker(members: readonly Member[]): string | undefined {
+  const unready = members.filter(({ status }) => status !== "ready");
+  if (unready.length > 0)
+    return unready.map(({ name, status }) => `${name} is not ready (${status})`).join(", ");
   return members.some(({ role }) => role === "leader") ? undefined : "there is no leader";
 }

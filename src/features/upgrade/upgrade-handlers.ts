@@ -9,7 +9,11 @@ import { UpgradeError } from "./errors.ts";
 
 type Deps = Pick<NodeContext, "state"> & {
   /** Runs an upgrade step on a node, which may be this one. */
-  readonly ask: (node: NodeId, step: UpgradeRequest, options: Abortable) => Promise<UpgradeStatus>;
+  readonly runStep: (
+    node: NodeId,
+    step: UpgradeRequest,
+    options: Abortable,
+  ) => Promise<UpgradeStatus>;
 };
 
 export const upgradeHandlers: Handlers<"upgrade", Deps> = {
@@ -22,14 +26,14 @@ export const upgradeHandlers: Handlers<"upgrade", Deps> = {
         { kind: "node", name: params.node },
         "name" in body ? body.name : "back",
       ),
-    handle: async ({ params, body, signal }, { state, ask }) => {
+    handle: async ({ params, body, signal }, { state, runStep }) => {
       const node = state
         .get()
         .nodes.values()
         .find(({ name }) => name === params.node);
       if (node === undefined)
         throw new UpgradeError("invalid", `Node "${params.node}" not found. See: skein node ls`);
-      return await ask(node.id, body, { signal });
+      return await runStep(node.id, body, { signal });
     },
   },
 };

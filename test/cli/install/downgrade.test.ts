@@ -2,7 +2,7 @@ import { join } from "node:path";
 import t from "tap";
 import { refuseDowngrade } from "../../../src/cli/install/downgrade.ts";
 import { isOlderRelease } from "../../../src/features/upgrade/index.ts";
-import { Versions } from "../../../src/features/upgrade/io/versions.ts";
+import { VersionStore } from "../../../src/features/upgrade/io/versions.ts";
 
 t.test("isOlderRelease orders releases and prereleases, and ignores the build", async (t) => {
   const ordered = ["0.3.0-rc.2", "0.3.0-rc.10", "0.3.0", "0.3.1", "0.10.0", "1.0.0"];
@@ -32,7 +32,7 @@ t.test("install refuses a package older than the installed or upgraded version",
   t.throws(install("1"), /from 2\.0\.0 to 1\.0\.0/);
   t.doesNotThrow(install("3"));
 
-  const versions = new Versions(at, join(at, "2"));
+  const versions = new VersionStore(at, join(at, "2"));
   versions.write({ ...versions.read(), current: { name: "4.0.0+1a2b3c4d", rules: 7 } });
   t.throws(install("3"), /from 4\.0\.0\+1a2b3c4d to 3\.0\.0/);
   t.throws(install("3", "none"), { code: "conflict" }, "also after an uninstall");

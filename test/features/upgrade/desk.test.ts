@@ -18,9 +18,9 @@ import { gzipSync } from "node:zlib";
 import t, { type Test } from "tap";
 import { pack } from "tar-stream";
 import { root } from "../../../scripts/run.ts";
-import { Desk } from "../../../src/features/upgrade/io/desk.ts";
+import { NodeUpgrader } from "../../../src/features/upgrade/io/desk.ts";
 import { chooseVersion } from "../../../src/features/upgrade/io/launch.ts";
-import { Versions } from "../../../src/features/upgrade/io/versions.ts";
+import { VersionStore } from "../../../src/features/upgrade/io/versions.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 
@@ -37,17 +37,17 @@ async function tarball(files: Readonly<Record<string, string>>): Promise<Buffer>
 }
 
 /** A node with version 1 installed. Offered versions bring a shell script as their "Node.js". */
-function machine(t: Test, rulesInForce = () => 2) {
+function machine(t: Test, clusterVersion = () => 2) {
   const home = shortDirectory(t);
   const [installed, data] = [join(home, "1"), join(home, ".local/share/skein")];
   cpSync(join(root, "bin"), join(installed, "bin"), { recursive: true });
   writeFileSync(join(installed, "package.json"), manifest("1"));
-  const versions = new Versions(data, installed);
+  const versions = new VersionStore(data, installed);
   let tarballs: Record<string, Buffer> = {};
-  const desk = new Desk({
+  const desk = new NodeUpgrader({
     versions,
     read: ({ digest }) => [tarballs[digest] ?? Buffer.of()],
-    rulesInForce,
+    clusterVersion,
     restart: async () => undefined,
   });
   const clock = new VirtualClock();
@@ -60,11 +60,11 @@ function machine(t: Test, rulesInForce = () => 2) {
         "bin/node": `#!/bin/sh\n[ "$1" = daemon ] || exec echo ${name}\n${daemon}`,
       }),
     };
-    await desk.answer({
+    await desk.handle({
       kind: "stage",
       parcel: { name, package: { digest: "skein", size: 0 }, node: { digest: "node", size: 0 } },
     });
-    await desk.answer({ kind: "switch", name, round: 1, watchMs });
+    await desk.handle({ kind: "switch", name, round: 1, watchMs });
   };
   return { home, data, installed, versions, desk, clock, launch, offer };
 }
@@ -79,9 +79,9 @@ t.test(
       t.equal(await launch(), join(versions.directory, name));
     }
     t.strictSame(versions.staged(), names.slice(1));
-    await desk.answer({ kind: "back", watchMs: 0 });
+    await desk.handle({ kind: "back", watchMs: 0 });
     t.equal(await launch(), join(versions.directory, "4+1a2b3c4d"));
-    await t.rejects(desk.answer({ kind: "back", watchMs: 0 }), /no upgrade to roll back/);
+    await t.rejects(desk.handle({ kind: "back", watchMs: 0 }), /no upgrade to roll back/);
     writeFileSync(join(installed, "package.json"), manifest("9"));
     t.equal(await launch(), installed);
   },
@@ -91,18 +91,18 @@ t.test("a crash, a hang and a power loss each revert to the previous version", a
   const { installed, versions, desk, clock, launch, offer } = machine(t);
   await offer("2", "exit 3");
   t.equal(await launch(), installed);
-  t.equal(desk.standing().failure, "it exited with status 3");
+  t.equal(desk.status().failure, "it exited with status 3");
 
   await offer("3", "trap '' TERM; exec sleep 600");
   const launching = launch();
   const midway = versions.read();
   await clock.advance(40_000);
   t.equal(await launching, installed);
-  t.match(desk.standing().failure, /did not rejoin the cluster within 30 s/);
+  t.match(desk.status().failure, /did not rejoin the cluster within 30 s/);
 
   versions.write(midway);
   t.equal(await launch(), installed);
-  t.match(desk.standing().failure, /went down during verification/);
+  t.match(desk.status().failure, /went down during verification/);
 });
 
 t.test(
@@ -117,7 +117,7 @@ t.test(
     await sleep(1).then(() => sleep(1));
     await clock.advance(27_000);
     t.equal(await launching, installed);
-    t.equal(desk.standing().failure, "it stopped responding");
+    t.equal(desk.status().failure, "it stopped responding");
   },
 );
 
@@ -149,7 +149,7 @@ t.test(
       const { mode } = statSync(path);
       for (const bit of [0o020, 0o002]) {
         chmodSync(path, mode | bit);
-        await t.rejects(desk.answer({ kind: "switch", name: "2", round: 1, watchMs: 0 }), {
+        await t.rejects(desk.handle({ kind: "switch", name: "2", round: 1, watchMs: 0 }), {
           message: new RegExp(`: ${RegExp.escape(path)} is writable by other users`),
         });
       }
@@ -195,11 +195,11 @@ t.test("an unusable package leaves no files behind", async (t) => {
 
 t.test("the upgrade lock excludes others until it is released or expires", async (t) => {
   const { versions, desk } = machine(t);
-  const claim = (run: string) => desk.answer({ kind: "claim", run, by: run });
+  const claim = (run: string) => desk.handle({ kind: "claim", run, by: run });
   await claim("ann");
-  await desk.answer({ kind: "release", run: "bob" });
+  await desk.handle({ kind: "release", run: "bob" });
   await t.rejects(claim("bob"), /in progress, started by ann/);
-  await desk.answer({ kind: "release", run: "ann" });
+  await desk.handle({ kind: "release", run: "ann" });
   await claim("bob");
   utimesSync(join(versions.directory, "claim"), 0, 0);
   await t.resolves(claim("ann"));
@@ -212,7 +212,7 @@ t.test(
     const { home, data, installed, versions, launch, offer } = machine(t);
     await offer("2", saysWell);
     await launch();
-    versions.tidy();
+    versions.finalize();
     let env: NodeJS.ProcessEnv = { ...process.env, HOME: home };
     const ask = () =>
       execFileSync(join(installed, "bin/skein"), ["-V"], { env, stdio: "pipe" }).toString();
@@ -244,7 +244,7 @@ t.test(
         watchMs: 1_234,
         rules: 3,
       });
-      t.has(desk.standing(), {
+      t.has(desk.status(), {
         current: { name: "2", rules: 8 },
         previous: { name: "1", rules: previous },
       });
@@ -258,6 +258,6 @@ t.test(
     const { desk, launch, offer } = machine(t, () => 4);
     await offer("2", saysWell, { "package.json": manifest("2", 8) });
     await launch();
-    await t.rejects(desk.answer({ kind: "back", watchMs: 0 }), /versions up to 3.*in version 4/);
+    await t.rejects(desk.handle({ kind: "back", watchMs: 0 }), /versions up to 3.*in version 4/);
   },
 );

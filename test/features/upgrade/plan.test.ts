@@ -2,27 +2,27 @@ import t from "tap";
 import { root } from "../../../scripts/run.ts";
 import type { UpgradeStatus } from "../../../src/api/contract/cluster/upgrade.ts";
 import {
-  inTurn,
-  type Machine,
-  type Move,
+  findUpgradeBlocker,
   planRollback,
   planUpgrade,
-  whyUnwell,
+  sortForUpgrade,
+  type UpgradeCandidate,
+  type VersionChange,
 } from "../../../src/features/upgrade/index.ts";
-import { versionIn } from "../../../src/features/upgrade/io/versions.ts";
+import { readPackageVersion } from "../../../src/features/upgrade/io/versions.ts";
 import { knownRules } from "../../../src/model/state/index.ts";
 
 const version = (name: string, rules = 3) => ({ name, rules });
-const told = (moves: readonly Move<Machine>[]) =>
-  moves.map(({ machine, to }) => `${machine.name} ${to.name}`);
+const told = (moves: readonly VersionChange<UpgradeCandidate>[]) =>
+  moves.map(({ node: machine, to }) => `${machine.name} ${to.name}`);
 
-function machine(name: string, more: Partial<UpgradeStatus> = {}): Machine {
+function machine(name: string, more: Partial<UpgradeStatus> = {}): UpgradeCandidate {
   const usual = { current: version("2"), previous: version("1"), round: 1, rulesInForce: 3 };
-  return { name, standing: { ...usual, staged: [], node: "26", arch: "x64", ...more } };
+  return { name, status: { ...usual, staged: [], node: "26", arch: "x64", ...more } };
 }
 
 t.test("package.json declares the highest supported cluster version", async (t) => {
-  t.equal(versionIn(root).rules, knownRules);
+  t.equal(readPackageVersion(root).rules, knownRules);
 });
 
 t.test(
@@ -32,7 +32,7 @@ t.test(
       machine("a", { current: version("3"), previous: version("2"), round: 2 }),
       machine("b"),
     ];
-    const { moves, round } = planUpgrade(halfway, version("3"));
+    const { changes: moves, round } = planUpgrade(halfway, version("3"));
     t.strictSame([told(moves), round], [["b 3"], 2]);
     t.equal(planUpgrade(halfway, version("4")).round, 3);
     t.strictSame(told(planRollback(halfway)), ["a 2"]);
@@ -60,13 +60,16 @@ t.test(
       status: "ready",
       isSelf: false,
     }));
-    const { moves } = planUpgrade(
+    const { changes: moves } = planUpgrade(
       members.map(({ name }) => machine(name)),
       version("3"),
     );
-    t.strictSame(told(inTurn(moves, members)), ["follower 3", "voter 3", "leader 3"]);
-    t.equal(whyUnwell(members), undefined);
-    t.match(whyUnwell(members.slice(1)), /no leader/);
-    t.match(whyUnwell(members.map((each) => ({ ...each, status: "left" }))), /voter is not ready/);
+    t.strictSame(told(sortForUpgrade(moves, members)), ["follower 3", "voter 3", "leader 3"]);
+    t.equal(findUpgradeBlocker(members), undefined);
+    t.match(findUpgradeBlocker(members.slice(1)), /no leader/);
+    t.match(
+      findUpgradeBlocker(members.map((each) => ({ ...each, status: "left" }))),
+      /voter is not ready/,
+    );
   },
 );

@@ -4,12 +4,12 @@ import { describeCluster } from "../../../api/client/right-cluster.ts";
 import { upgradeStartTimeoutMs, watchMaxMs } from "../../../api/contract/cluster/upgrade.ts";
 import type { NodeView } from "../../../api/contract/index.ts";
 import {
-  inTurn,
+  findUnrevertedNodes,
   isOlderRelease,
-  leftBehind,
-  type Move,
   planRollback,
   planUpgrade,
+  sortForUpgrade,
+  type VersionChange,
 } from "../../../features/upgrade/index.ts";
 import { CodedError, codeOf, counted, messageOf } from "../../../lib/index.ts";
 import { formatTable } from "../../output/table.ts";
@@ -40,7 +40,7 @@ type Options = YesFlag & {
 };
 
 /** A plan without `round` is a rollback. */
-type Plan = { readonly moves: readonly Move<UpgradeTarget>[]; readonly round?: number };
+type Plan = { readonly changes: readonly VersionChange<UpgradeTarget>[]; readonly round?: number };
 
 /** `skein upgrade PACKAGE`, `skein upgrade --rollback` */
 export async function upgrade(
@@ -68,17 +68,17 @@ export async function upgrade(
   if (rsh === undefined && (!rollback || !probed.some(hasStatus)))
     rejectOlderDaemons(probed, nodes);
   const planFor = (targets: readonly UpgradeTarget[]): Plan =>
-    newPackage ? planUpgrade(targets, newPackage.version) : { moves: planRollback(targets) };
+    newPackage ? planUpgrade(targets, newPackage.version) : { changes: planRollback(targets) };
   let plan = planFor(probed);
   let targets = probed;
   session.note(`In ${cluster}:\n`);
   if (newPackage) {
-    warnOfClusterVersion(session, plan.moves);
+    warnOfClusterVersion(session, plan.changes);
     warnOfDowngrades(session, toRows(plan, nodes));
   }
 
   if (!dryRun) {
-    if (plan.moves.length > 0 || probed.some(({ standing: status }) => status?.onTrial))
+    if (plan.changes.length > 0 || probed.some(({ status }) => status?.onTrial))
       await confirm(session, {
         yes: options.yes,
         preview: formatPlan(toRows(plan, nodes)),
@@ -107,15 +107,15 @@ export async function upgrade(
       ? "no upgrade to roll back\n"
       : `rolled back ${counted(rows.length, "node")}\n`;
   });
-  if (rollback) failIfNotRolledBack(leftBehind(targets, plan.moves));
+  if (rollback) failIfNotRolledBack(findUnrevertedNodes(targets, plan.changes));
 }
 
-function hasStatus({ standing: status }: UpgradeTarget): boolean {
+function hasStatus({ status }: UpgradeTarget): boolean {
   return status !== undefined;
 }
 
-function toRows({ moves }: Plan, nodes: readonly NodeView[]) {
-  return inTurn(moves, nodes).map(({ machine: { name, via, standing: status }, to }) => {
+function toRows({ changes }: Plan, nodes: readonly NodeView[]) {
+  return sortForUpgrade(changes, nodes).map(({ node: { name, via, status }, to }) => {
     const from = status?.current.name ?? nodes.find((node) => node.name === name)?.version ?? "";
     return { name, from, to: to.name, via };
   });
@@ -127,7 +127,7 @@ function formatPlan(rows: ReturnType<typeof toRows>): string {
 
 function failIfNotRolledBack(targets: readonly UpgradeTarget[]): void {
   if (targets.length === 0) return;
-  const list = targets.map(({ name, standing: status }) => `${name} (${status?.current.name})`);
+  const list = targets.map(({ name, status }) => `${name} (${status?.current.name})`);
   throw new CliError(
     "failed",
     `Cannot roll back ${list.join(", ")}: that version was installed directly, not by the upgrade. Upgrade to the former package, or install it there.`,
@@ -152,10 +152,9 @@ function warnOfDowngrades({ note }: Session, rows: ReturnType<typeof toRows>): v
     if (isOlderRelease(to, from)) note(`warning: this downgrades ${name} from ${from} to ${to}\n`);
 }
 
-function warnOfClusterVersion(session: Session, moves: Plan["moves"]): void {
+function warnOfClusterVersion(session: Session, moves: Plan["changes"]): void {
   const mayRaise = moves.some(
-    ({ machine: { standing: status }, to }) =>
-      (status?.rulesInForce ?? status?.current.rules ?? 0) < to.rules,
+    ({ node: { status }, to }) => (status?.rulesInForce ?? status?.current.rules ?? 0) < to.rules,
   );
   if (mayRaise)
     session.note(
@@ -172,12 +171,12 @@ async function awaitVerifications(
 ): Promise<readonly UpgradeTarget[]> {
   const settled: UpgradeTarget[] = [];
   for (const target of targets) {
-    const { onTrial } = target.standing ?? {};
+    const { onTrial } = target.status ?? {};
     if (onTrial !== undefined) session.note(`${target.name}: still verifying ${onTrial.name}\n`);
     const status =
-      target.standing && (await awaitVerification(session, target, onTrial?.watchMs ?? 0));
+      target.status && (await awaitVerification(session, target, onTrial?.watchMs ?? 0));
     if (onTrial !== undefined) session.note(`${target.name}: runs ${status?.current.name}\n`);
-    settled.push({ ...target, standing: status });
+    settled.push({ ...target, status });
   }
   return settled;
 }
@@ -185,7 +184,7 @@ async function awaitVerifications(
 async function executePlan(
   session: Session,
   {
-    moves,
+    changes,
     round,
     newPackage,
     lock,
@@ -196,13 +195,13 @@ async function executePlan(
     readonly watchMs: number;
   },
 ): Promise<void> {
-  let remaining = moves;
+  let remaining = changes;
   try {
     if (newPackage)
-      for (const { machine: target } of moves) await stagePackage(session, target, newPackage);
+      for (const { node: target } of changes) await stagePackage(session, target, newPackage);
     for (;;) {
       // Reorder each time, because the leader may have changed.
-      const [move, ...rest] = inTurn(
+      const [move, ...rest] = sortForUpgrade(
         remaining,
         await awaitHealthyCluster(session, upgradeStartTimeoutMs),
       );
@@ -210,20 +209,20 @@ async function executePlan(
       await lock.renew();
       const { name } = move.to;
       session.note(
-        `${move.machine.name}: verifying ${name} (${moves.length - rest.length} of ${moves.length})\n`,
+        `${move.node.name}: verifying ${name} (${changes.length - rest.length} of ${changes.length})\n`,
       );
       await switchNode(
         session,
         move,
         round === undefined ? { kind: "back", watchMs } : { kind: "switch", name, round, watchMs },
       );
-      session.note(`${move.machine.name}: runs ${name}\n`);
+      session.note(`${move.node.name}: runs ${name}\n`);
       remaining = rest;
     }
   } catch (cause) {
     throw upgradeStoppedError(session, cause, {
-      done: moves.length - remaining.length,
-      all: moves.length,
+      done: changes.length - remaining.length,
+      all: changes.length,
       canRollBack: newPackage !== undefined,
     });
   }
@@ -231,7 +230,7 @@ async function executePlan(
 
 async function stagePackage(
   session: Session,
-  { name, standing: status, send }: UpgradeTarget,
+  { name, status, send }: UpgradeTarget,
   newPackage: LoadedPackage,
 ): Promise<void> {
   for (let now = status; now?.staged.includes(newPackage.version.name) === false; ) {

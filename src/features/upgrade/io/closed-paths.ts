@@ -12,11 +12,11 @@ const sticky = 0o1000;
  * undefined. For root, ancestors are checked too, since write access to one allows replacing the
  * whole tree.
  */
-export function whyOpen(paths: readonly string[]): string | undefined {
+export function findInsecurePath(paths: readonly string[]): string | undefined {
   const user = process.getuid?.() ?? 0;
   const own = paths.flatMap((path) => (existsSync(path) ? [path, realpathSync(path)] : []));
-  const above = user === 0 ? own.flatMap(directoriesAbove) : [];
-  for (const path of new Set([...own, ...above])) {
+  const ancestors = user === 0 ? own.flatMap(listAncestors) : [];
+  for (const path of new Set([...own, ...ancestors])) {
     const found = lstatSync(path);
     if (found.uid !== 0 && found.uid !== user) return `${path} belongs to user ${found.uid}`;
     const isHarmless = found.isSymbolicLink() || (!own.includes(path) && found.mode & sticky);
@@ -25,7 +25,7 @@ export function whyOpen(paths: readonly string[]): string | undefined {
   return undefined;
 }
 
-function directoriesAbove(path: string): readonly string[] {
+function listAncestors(path: string): readonly string[] {
   const parent = dirname(path);
-  return parent === path ? [] : [parent, ...directoriesAbove(parent)];
+  return parent === path ? [] : [parent, ...listAncestors(parent)];
 }

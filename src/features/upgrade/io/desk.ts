@@ -10,86 +10,90 @@ import {
 } from "../../../api/contract/cluster/upgrade.ts";
 import { createDirectorySync, writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { formatSeconds } from "../../../lib/units.ts";
-import { refuseOlderRules, UpgradeError } from "../index.ts";
-import { manifestIn, pinnedNode } from "./package.ts";
-import { type ReadPiece, stage } from "./stage.ts";
-import { type State, type Versions, versionIn } from "./versions.ts";
+import { requireClusterVersionSupport, UpgradeError } from "../index.ts";
+import { pinnedNode, readPackageManifest } from "./package.ts";
+import { type ReadBlob, stageRelease } from "./stage.ts";
+import { readPackageVersion, type VersionState, type VersionStore } from "./versions.ts";
 
-type DeskOptions = {
-  readonly versions: Versions;
-  readonly read: ReadPiece;
+type NodeUpgraderOptions = {
+  readonly versions: VersionStore;
+  readonly read: ReadBlob;
   /** Relaunches the daemon, which starts the verification. */
   readonly restart: () => Promise<void>;
-  readonly rulesInForce?: () => number;
+  readonly clusterVersion?: () => number;
 };
 
 /** The node's side of an upgrade. All of its state is on disk and survives a daemon restart. */
-export class Desk {
-  readonly #options: DeskOptions;
-  readonly #versions: Versions;
+export class NodeUpgrader {
+  readonly #options: NodeUpgraderOptions;
+  readonly #versions: VersionStore;
   #staging: Promise<void> | undefined;
 
-  constructor(options: DeskOptions) {
+  constructor(options: NodeUpgraderOptions) {
     this.#options = options;
     this.#versions = options.versions;
   }
 
-  async answer(question: UpgradeRequest): Promise<UpgradeStatus> {
+  async handle(request: UpgradeRequest): Promise<UpgradeStatus> {
     // Fail now: the launcher makes the same check, but only after the daemon has stopped.
-    if (question.kind !== "look") this.#versions.refuseOpen();
-    switch (question.kind) {
+    if (request.kind !== "look") this.#versions.requireSecure();
+    switch (request.kind) {
       case "look":
         break;
       case "claim":
-        this.#claim(question);
+        this.#claim(request);
         break;
       case "release":
-        if (this.#holder()?.run === question.run) rmSync(this.#claimPath);
+        if (this.#holder()?.run === request.run) rmSync(this.#claimPath);
         break;
       case "stage":
-        await this.#stage(question.parcel);
+        await this.#stage(request.parcel);
         break;
       case "switch": {
-        const { name, round, watchMs } = question;
+        const { name, round, watchMs } = request;
         if (!this.#versions.staged().includes(name))
           throw new UpgradeError("conflict", `${name} is not staged on this node.`);
-        await this.#begin({ of: versionIn(join(this.#versions.directory, name)), round, watchMs });
+        await this.#startVerification({
+          of: readPackageVersion(join(this.#versions.directory, name)),
+          round,
+          watchMs,
+        });
         break;
       }
       case "back": {
         const { previous } = this.#versions.read();
         if (previous === undefined)
           throw new UpgradeError("conflict", "There is no upgrade to roll back.");
-        await this.#begin({ of: previous, watchMs: question.watchMs });
+        await this.#startVerification({ of: previous, watchMs: request.watchMs });
         break;
       }
     }
-    return this.standing();
+    return this.status();
   }
 
-  standing(): UpgradeStatus {
-    const { current, previous, round, trial, failure } = this.#versions.read();
+  status(): UpgradeStatus {
+    const { current, previous, round, trial: verification, failure } = this.#versions.read();
     return {
       current,
       previous,
       round,
-      onTrial: trial && { name: trial.of.name, watchMs: trial.watchMs },
+      onTrial: verification && { name: verification.of.name, watchMs: verification.watchMs },
       failure,
       staged: this.#versions.staged(),
-      node: pinnedNode(manifestIn(this.#versions.rootOf(current)), process.arch),
+      node: pinnedNode(readPackageManifest(this.#versions.rootOf(current)), process.arch),
       arch: process.arch,
-      rulesInForce: this.#options.rulesInForce?.(),
+      rulesInForce: this.#options.clusterVersion?.(),
     };
   }
 
   /**
    * Stages one package at a time. A caller that joins the staging of another package has to retry.
    */
-  #stage(parcel: ReleasePackage): Promise<void> {
-    const { current, previous, trial } = this.#versions.read();
-    this.#staging ??= stage(parcel, {
+  #stage(release: ReleasePackage): Promise<void> {
+    const { current, previous, trial: verification } = this.#versions.read();
+    this.#staging ??= stageRelease(release, {
       directory: this.#versions.directory,
-      kept: [current.name, previous?.name, trial?.of.name],
+      kept: [current.name, previous?.name, verification?.of.name],
       read: this.#options.read,
     }).finally(() => {
       this.#staging = undefined;
@@ -97,16 +101,16 @@ export class Desk {
     return this.#staging;
   }
 
-  async #begin(trial: NonNullable<State["trial"]>): Promise<void> {
+  async #startVerification(verification: NonNullable<VersionState["trial"]>): Promise<void> {
     const state = this.#versions.read();
     if (state.trial !== undefined)
       throw new UpgradeError(
         "conflict",
         `${state.trial.of.name} is still being verified on this node.`,
       );
-    if (state.current.name === trial.of.name) return;
-    refuseOlderRules(trial.of, this.#options.rulesInForce?.());
-    this.#versions.write({ ...state, trial, failure: undefined });
+    if (state.current.name === verification.of.name) return;
+    requireClusterVersionSupport(verification.of, this.#options.clusterVersion?.());
+    this.#versions.write({ ...state, trial: verification, failure: undefined });
     try {
       await this.#options.restart();
     } catch (error) {

@@ -2,7 +2,7 @@
  * Extracts the cause of a crash from stderr, as a suffix in parentheses. Returns "" if it finds
  * none.
  */
-export function lastWords(stderr: string): string {
+export function formatExitCause(stderr: string): string {
   const lines = stderr.trimEnd().split("\n");
   const line =
     lines.findLast((each) => /^(\w*Error\b|skein: )|: error |not found/.test(each)) ??

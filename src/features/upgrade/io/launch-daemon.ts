@@ -8,10 +8,10 @@ import { codeOf, messageOf } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
 import { ownDirectory } from "../../../node/identity/own-directory.ts";
 import { defaultDataDirectory } from "../../../node/settings.ts";
-import { become, chooseVersion } from "./launch.ts";
-import { ownProgramIn } from "./older-package.ts";
-import { ownTrial } from "./trial.ts";
-import { Versions } from "./versions.ts";
+import { chooseVersion, execProgram } from "./launch.ts";
+import { originalProgramPath } from "./older-package.ts";
+import { takeVerification } from "./trial.ts";
+import { VersionStore } from "./versions.ts";
 
 /** Passed in the environment, because this process may exec another version. */
 const failureVariable = "SKEIN_FAILED_TRIAL";
@@ -20,7 +20,7 @@ const failureVariable = "SKEIN_FAILED_TRIAL";
  * Returns the verification failure that preceded this daemon's start, if any. Only the first call
  * does.
  */
-export function failedTrial(): string | undefined {
+export function takeVerificationFailure(): string | undefined {
   const failure = process.env[failureVariable];
   delete process.env[failureVariable];
   return failure;
@@ -34,25 +34,27 @@ export async function launchDaemon(
   root: string,
   args: readonly string[],
 ): Promise<UpgradeVerification | undefined> {
-  const trial = ownTrial();
-  if (trial !== undefined) return trial;
+  const verification = takeVerification();
+  if (verification !== undefined) return verification;
   const note = (text: string) => process.stderr.write(`skein: ${text}\n`);
   try {
-    const data = dataDirectoryOf(args, process.env);
-    const versions = new Versions(data, root);
+    const data = resolveDataDirectory(args, process.env);
+    const versions = new VersionStore(data, root);
     const state = versions.stored();
     if (state === undefined) return undefined;
-    const isOwnTurn = state.current.isInstalled && state.installed.root === root;
-    if (isOwnTurn && state.trial === undefined) return undefined;
+    const isSelected = state.current.isInstalled && state.installed.root === root;
+    if (isSelected && state.trial === undefined) return undefined;
     // Tightens loose permissions first, as the daemon would.
     ownDirectory(data);
-    versions.refuseOpen();
+    versions.requireSecure();
     const chosen = await chooseVersion(versions, { args, clock, note });
     if (chosen === undefined) process.exit(0);
     const { failure } = versions.read();
     if (state.trial !== undefined && failure !== undefined)
       process.env[failureVariable] = `${state.trial.of.name} failed verification: ${failure}`;
-    return realpathSync(chosen) === root ? undefined : become(ownProgramIn(chosen), args);
+    return realpathSync(chosen) === root
+      ? undefined
+      : execProgram(originalProgramPath(chosen), args);
   } catch (error) {
     note(messageOf(error));
     // systemd does not restart the daemon after status 2.
@@ -60,7 +62,10 @@ export async function launchDaemon(
   }
 }
 
-export function dataDirectoryOf(args: readonly string[], environment: NodeJS.ProcessEnv): string {
+export function resolveDataDirectory(
+  args: readonly string[],
+  environment: NodeJS.ProcessEnv,
+): string {
   const options = { "data-dir": { type: "string" } } as const;
   const given = parseArgs({ args: [...args], options, strict: false }).values["data-dir"];
   return typeof given === "string"
@@ -69,6 +74,6 @@ export function dataDirectoryOf(args: readonly string[], environment: NodeJS.Pro
 }
 
 /** Returns the root of the package that contains this entry point. */
-export function rootOf(mainPath: string): string {
+export function packageRootOf(mainPath: string): string {
   return dirname(dirname(mainPath));
 }

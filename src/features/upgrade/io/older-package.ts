@@ -4,26 +4,26 @@ import { existsSync, linkSync } from "node:fs";
 import { join } from "node:path";
 import { shellWord } from "../../../lib/index.ts";
 import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
-import { manifestIn, programIn } from "./package.ts";
+import { programPath, readPackageManifest } from "./package.ts";
 
 /** Returns the script that runs exactly the package in `root`, bypassing an installed launcher. */
-export function ownProgramIn(root: string): string {
-  return manifestIn(root).skein === undefined
+export function originalProgramPath(root: string): string {
+  return readPackageManifest(root).skein === undefined
     ? join(root, "bin", "skein.installed")
-    : programIn(root);
+    : programPath(root);
 }
 
 /**
  * A legacy package always starts itself, whichever version is selected. This replaces its
  * `bin/skein` with a script that starts the daemon through `launcher`.
  */
-export function putLauncherBefore(
+export function installLauncher(
   root: string,
   { launcher, directory }: { readonly launcher: readonly string[]; readonly directory: string },
 ): void {
-  const [program, own] = [programIn(root), ownProgramIn(root)];
-  if (program === own) return;
-  if (!existsSync(own)) linkSync(program, own);
+  const [program, original] = [programPath(root), originalProgramPath(root)];
+  if (program === original) return;
+  if (!existsSync(original)) linkSync(program, original);
   const script = `#!/bin/sh
 # Written by skein upgrade to run the upgraded version. The original script is skein.installed.
 [ "\${1-}" = daemon ] && exec ${launcher.map(shellWord).join(" ")} "$@"
@@ -35,7 +35,7 @@ if [ -O "\${versions%/*}" ] && [ -O "$versions" ] && [ -O "$versions/command" ] 
   export SKEIN_INSTALLED=${shellWord(root)}
   exec "$versions/$name/bin/skein" "$@"
 fi
-exec ${shellWord(own)} "$@"
+exec ${shellWord(original)} "$@"
 `;
   writeFileAtomicSync(program, script, { mode: 0o755, isShared: true });
 }

@@ -15,34 +15,34 @@ const manifestSchema = z.looseObject({
   optionalDependencies: z.record(z.string(), z.string()).default({}),
 });
 
-export type Manifest = z.infer<typeof manifestSchema>;
+export type PackageManifest = z.infer<typeof manifestSchema>;
 
-export function parseManifest(text: string): Manifest {
+export function parsePackageManifest(text: string): PackageManifest {
   const manifest = manifestSchema.safeParse(JSON.parse(text));
   if (!manifest.success) throw new Error("its package.json is not Skein's");
   return manifest.data;
 }
 
-export function manifestIn(root: string): Manifest {
-  return parseManifest(readFileSync(join(root, "package.json"), "utf8"));
+export function readPackageManifest(root: string): PackageManifest {
+  return parsePackageManifest(readFileSync(join(root, "package.json"), "utf8"));
 }
 
 export function nodePackage(arch: string): string {
   return `node-linux-${arch}`;
 }
 
-export function pinnedNode({ optionalDependencies }: Manifest, arch: string): string {
+export function pinnedNode({ optionalDependencies }: PackageManifest, arch: string): string {
   return optionalDependencies[nodePackage(arch)] ?? "";
 }
 
-export function programIn(root: string): string {
+export function programPath(root: string): string {
   return join(root, "bin", "skein");
 }
 
 /**
  * Identifies a build. The entry point suffices, since it imports the other files by hashed names.
  */
-export function stampOf(root: string): string {
+export function computeBuildStamp(root: string): string {
   const hash = createHash("sha256");
   for (const path of [join(root, "package.json"), join(root, "dist", "main.mjs")]) {
     if (existsSync(path)) hash.update(readFileSync(path));

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
  * Identifies a process by pid, start time and boot id, as pids are reused. Undefined if it has
  * exited.
  */
-export function markOf(pid: number | undefined): string | undefined {
+export function readProcessIdentity(pid: number | undefined): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
     const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
@@ -16,8 +16,8 @@ export function markOf(pid: number | undefined): string | undefined {
 }
 
 /** Returns the pid of the identified process, if it is still running. */
-export function pidOf(mark: string | undefined): number | undefined {
-  if (mark === undefined) return undefined;
-  const pid = Number.parseInt(mark, 10);
-  return markOf(pid) === mark ? pid : undefined;
+export function findRunningPid(identity: string | undefined): number | undefined {
+  if (identity === undefined) return undefined;
+  const pid = Number.parseInt(identity, 10);
+  return readProcessIdentity(pid) === identity ? pid : undefined;
 }

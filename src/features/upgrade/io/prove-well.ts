@@ -5,13 +5,13 @@ import { type Cell, messageOf, type ReadableCell, whenCell } from "../../../lib/
 import { rulesOf } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { UpgradeNews } from "../../../node/report/report-loop.ts";
-import { renewProxy } from "./renew-proxy.ts";
+import { upgradeProxy } from "./renew-proxy.ts";
 
 const retryMs = 200;
 /** Time for a node report to reach the other nodes and their proxies. */
-export const spreadMs = 500;
+export const gossipPropagationMs = 500;
 
-export type Vitals = {
+export type ReadinessSignals = {
   readonly hasLooked: ReadableCell<boolean>;
   readonly routesIndex: ReadableCell<number>;
 };
@@ -20,39 +20,42 @@ export type Vitals = {
  * Runs the checks and reports to the launcher. The proxy is replaced only once the daemon is
  * stable.
  */
-export async function proveWell(
+export async function runUpgradeSelfCheck(
   context: NodeContext,
-  parts: Vitals & { readonly trial: UpgradeVerification; readonly news: Cell<UpgradeNews> },
+  deps: ReadinessSignals & {
+    readonly trial: UpgradeVerification;
+    readonly report: Cell<UpgradeNews>;
+  },
 ): Promise<void> {
   const { signal, paths, state, proxy, clock } = context;
-  const { trial, news } = parts;
-  await untilAtWork(context, parts);
-  trial.report({ kind: "started" });
-  await clock.sleep(trial.watchMs / 2, { signal });
+  const { trial: verification, report } = deps;
+  await waitUntilReady(context, deps);
+  verification.report({ kind: "started" });
+  await clock.sleep(verification.watchMs / 2, { signal });
   const closed = new Set((await proxy.problems({ signal })).map(({ port }) => port));
-  const how = await renewProxy(context).catch((cause: unknown) => {
+  const outcome = await upgradeProxy(context).catch((cause: unknown) => {
     throw new Error(`its proxy did not take over: ${messageOf(cause)} (see ${paths.proxyLog})`, {
       cause,
     });
   });
   const pid = proxy.pid.get();
-  if (how === "restarted") await shakeOffTunnels(context, news);
-  await clock.sleep(trial.watchMs / 2, { signal });
-  await untilAtWork(context, parts);
+  if (outcome === "restarted") await resetPeerTunnels(context, report);
+  await clock.sleep(verification.watchMs / 2, { signal });
+  await waitUntilReady(context, deps);
   if (proxy.pid.get() !== pid || !proxy.isAttached)
     throw new Error(`its proxy exited (see ${paths.proxyLog})`);
   const problem = (await proxy.problems({ signal })).find(({ port }) => !closed.has(port));
   if (problem !== undefined) throw new Error(`its proxy does not serve port ${problem.port}`);
-  trial.report({ kind: "well", rulesInForce: rulesOf(state.get()) });
+  verification.report({ kind: "well", rulesInForce: rulesOf(state.get()) });
 }
 
 /**
  * Waits until the daemon has applied the Raft log, listed its containers and sent routes to the
  * proxy.
  */
-async function untilAtWork(
+async function waitUntilReady(
   { raft, clock, signal }: NodeContext,
-  { hasLooked, routesIndex }: Vitals,
+  { hasLooked, routesIndex }: ReadinessSignals,
 ): Promise<void> {
   const hasCaughtUp = () =>
     raft.barrier({ signal }).then(
@@ -69,9 +72,9 @@ async function untilAtWork(
  * these break in mid-request. They do close them when the route changes, so briefly report this
  * node as dial-out-only.
  */
-async function shakeOffTunnels(
+async function resetPeerTunnels(
   { observations, clock, signal }: NodeContext,
-  news: Cell<UpgradeNews>,
+  report: Cell<UpgradeNews>,
 ): Promise<void> {
   // Two dial-out-only nodes cannot reach each other.
   if (
@@ -81,9 +84,9 @@ async function shakeOffTunnels(
       .some(({ isDialOutOnly }) => isDialOutOnly)
   )
     return;
-  const usual = news.get();
-  news.set({ ...usual, isDialOutOnly: true });
-  await clock.sleep(spreadMs, { signal });
-  news.set(usual);
-  await clock.sleep(spreadMs, { signal });
+  const original = report.get();
+  report.set({ ...original, isDialOutOnly: true });
+  await clock.sleep(gossipPropagationMs, { signal });
+  report.set(original);
+  await clock.sleep(gossipPropagationMs, { signal });
 }

@@ -7,7 +7,7 @@ import type { NodeContext } from "../../../node/context.ts";
 import { proxyCommand } from "../../../node/start-proxy.ts";
 import { proxyRevision } from "../../../proxy/index.ts";
 import { ControlConnection } from "../../../proxy/io/control/control-connection.ts";
-import { delayNewcomers, stopBetweenRequests } from "./stop-old-proxy.ts";
+import { delayNewConnections, stopBetweenRequests } from "./stop-old-proxy.ts";
 
 const pollMs = 20;
 const loadTimeoutMs = 10_000;
@@ -16,7 +16,7 @@ const loadTimeoutMs = 10_000;
  * Brings the proxy to this daemon's version, and returns how. A proxy without hot restart is
  * restarted only during an upgrade, because that cuts long-lived connections.
  */
-export async function renewProxy(
+export async function upgradeProxy(
   context: NodeContext,
 ): Promise<"kept" | "handed_over" | "restarted"> {
   const { mainPath, paths, proxy, settings, signal } = context;
@@ -24,25 +24,25 @@ export async function renewProxy(
   const { pid, program, revision } = await control.request({ kind: "hello" }, { signal });
   if (program === mainPath && revision === proxyRevision) return "kept";
   const command = proxyCommand(mainPath, paths.proxySocket, settings.proxyDirectIo);
-  const replaced = () => whenCell(proxy.pid, (now) => now !== pid, { signal });
+  const waitUntilReplaced = () => whenCell(proxy.pid, (now) => now !== pid, { signal });
   if (program !== undefined) {
     await control.request({ kind: "handOver", command }, { signal });
-    await replaced();
+    await waitUntilReplaced();
     return "handed_over";
   }
   if (context.trial === undefined) return "kept";
-  await refuseBroken(command, context);
-  await using _delay = await delayNewcomers(await listeningSockets(pid), context);
+  await checkProxyLoads(command, context);
+  await using _delay = await delayNewConnections(await listeningSockets(pid), context);
   await stopBetweenRequests(pid, context);
-  await replaced();
-  await untilServing(context);
+  await waitUntilReplaced();
+  await waitUntilServing(context);
   return "restarted";
 }
 
 /**
  * Checks that the new proxy loads. It sends a message once it has, and then waits for its ports.
  */
-async function refuseBroken(command: readonly string[], { paths }: NodeContext): Promise<void> {
+async function checkProxyLoads(command: readonly string[], { paths }: NodeContext): Promise<void> {
   const child = await spawnDetached(command, paths.proxyLog);
   const signal = timeoutSignal(loadTimeoutMs);
   const hasLoaded = await Promise.race([
@@ -53,7 +53,7 @@ async function refuseBroken(command: readonly string[], { paths }: NodeContext):
   if (!hasLoaded) throw new Error("it does not start");
 }
 
-async function untilServing({ paths, clock, signal }: NodeContext): Promise<void> {
+async function waitUntilServing({ paths, clock, signal }: NodeContext): Promise<void> {
   using control = await ControlConnection.open(paths.proxySocket);
   while ((await control.request({ kind: "hello" }, { signal })).tableVersion === 0) {
     await clock.sleep(pollMs, { signal });

@@ -18,20 +18,20 @@ import { messageOf } from "../../../lib/index.ts";
 import { createAtomic, createDirectorySync } from "../../../lib/io/atomic-file.ts";
 import type { Bytes, Piece } from "../../../lib/piece.ts";
 import { UpgradeError } from "../index.ts";
-import { lastWords } from "./last-words.ts";
-import { manifestIn, nodePackage, programIn } from "./package.ts";
-import { filesOf } from "./tarball.ts";
+import { formatExitCause } from "./last-words.ts";
+import { nodePackage, programPath, readPackageManifest } from "./package.ts";
+import { readTarballFiles } from "./tarball.ts";
 
-const answerTimeoutMs = 30_000;
+const versionTimeoutMs = 30_000;
 
-export type ReadPiece = (piece: Piece) => Bytes;
+export type ReadBlob = (blob: Piece) => Bytes;
 
 /**
  * Unpacks a release with its Node.js into `directory`, and prunes the versions that are not `kept`.
  * A version appears under its name only once it is complete, durable and has run `--version`.
  */
-export async function stage(
-  parcel: ReleasePackage,
+export async function stageRelease(
+  release: ReleasePackage,
   {
     directory,
     kept,
@@ -39,24 +39,24 @@ export async function stage(
   }: {
     readonly directory: string;
     readonly kept: readonly (string | undefined)[];
-    readonly read: ReadPiece;
+    readonly read: ReadBlob;
   },
 ): Promise<void> {
-  const { name } = parcel;
+  const { name } = release;
   if (existsSync(join(directory, name))) return;
   createDirectorySync(directory);
   await prune(directory, kept);
   const build = async (draft: string) => {
     await mkdir(draft, 0o700);
-    for await (const { path, bytes } of filesOf(read(parcel.package))) {
+    for await (const { path, bytes } of readTarballFiles(read(release.package))) {
       await mkdir(dirname(join(draft, path)), { recursive: true, mode: 0o755 });
       await writeFile(join(draft, path), bytes, { mode: path.startsWith("bin/") ? 0o755 : 0o644 });
     }
-    const manifest = { ...manifestIn(draft), version: name };
+    const manifest = { ...readPackageManifest(draft), version: name };
     await writeFile(join(draft, "package.json"), JSON.stringify(manifest, undefined, 2));
-    await addNode(draft, parcel.node && read(parcel.node));
-    const said = await versionOf(draft);
-    if (said !== name) throw new Error(`it reports version "${said.slice(0, 80)}"`);
+    await addNode(draft, release.node && read(release.node));
+    const reported = await queryPackageVersion(draft);
+    if (reported !== name) throw new Error(`it reports version "${reported.slice(0, 80)}"`);
   };
   const temporary = join(directory, `skein-draft-${randomBytes(3).toString("hex")}`);
   try {
@@ -73,19 +73,21 @@ export async function stage(
 async function prune(directory: string, kept: readonly (string | undefined)[]): Promise<void> {
   for (const entry of await readdir(directory, { withFileTypes: true })) {
     if (!entry.isDirectory() || kept.includes(entry.name)) continue;
-    if (!wasMadeHere(directory, entry.name)) continue;
+    if (!isManagedEntry(directory, entry.name)) continue;
     // Rename first, so that a partly deleted version never appears under its name.
-    const waste = await mkdtemp(join(directory, "skein-waste-"));
-    await rename(join(directory, entry.name), waste);
-    await rm(waste, { recursive: true });
+    const trash = await mkdtemp(join(directory, "skein-waste-"));
+    await rename(join(directory, entry.name), trash);
+    await rm(trash, { recursive: true });
   }
 }
 
 /** A user-chosen data directory may already have had an unrelated `versions` folder. */
-function wasMadeHere(directory: string, name: string): boolean {
+function isManagedEntry(directory: string, name: string): boolean {
   if (/^skein-(draft|waste)-[A-Za-z0-9]{6}$/.test(name)) return true;
   try {
-    return /\+[0-9a-f]{8}$/.test(name) && manifestIn(join(directory, name)).version === name;
+    return (
+      /\+[0-9a-f]{8}$/.test(name) && readPackageManifest(join(directory, name)).version === name
+    );
   } catch {
     return false;
   }
@@ -102,22 +104,22 @@ async function addNode(root: string, tarball: Bytes | undefined): Promise<void> 
     );
     return;
   }
-  for await (const { path, bytes } of filesOf(tarball)) {
+  for await (const { path, bytes } of readTarballFiles(tarball)) {
     if (path === "bin/node") await writeFile(node, bytes, { mode: 0o755 });
   }
   if (!existsSync(node)) throw new Error("its Node.js package has no bin/node");
 }
 
 /** Runs the package's `skein --version`. */
-export function versionOf(root: string): Promise<string> {
+export function queryPackageVersion(root: string): Promise<string> {
   const { promise, resolve, reject } = Promise.withResolvers<string>();
-  const options = { timeout: answerTimeoutMs, killSignal: "SIGKILL" } as const;
-  execFile(programIn(root), ["--version"], options, (error, stdout, stderr) => {
+  const options = { timeout: versionTimeoutMs, killSignal: "SIGKILL" } as const;
+  execFile(programPath(root), ["--version"], options, (error, stdout, stderr) => {
     if (error === null) resolve(stdout.trim());
     else if (error.killed) reject(new Error("running it with --version timed out"));
     else if (error.code === "EACCES")
       reject(new Error("programs cannot be executed there (mount it without noexec)"));
-    else reject(new Error(`running it with --version failed${lastWords(stderr)}`));
+    else reject(new Error(`running it with --version failed${formatExitCause(stderr)}`));
   });
   return promise;
 }

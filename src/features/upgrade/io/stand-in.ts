@@ -2,13 +2,13 @@ import { join, resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { upgradeRequestSchema } from "../../../api/contract/cluster/upgrade.ts";
 import { messageOf } from "../../../lib/index.ts";
-import { Desk } from "./desk.ts";
-import { become } from "./launch.ts";
-import { dataDirectoryOf, launchDaemon } from "./launch-daemon.ts";
-import { ownProgramIn, putLauncherBefore } from "./older-package.ts";
-import { programIn } from "./package.ts";
-import { restartDaemon, startOf } from "./running-daemon.ts";
-import { Versions } from "./versions.ts";
+import { NodeUpgrader } from "./desk.ts";
+import { execProgram } from "./launch.ts";
+import { launchDaemon, resolveDataDirectory } from "./launch-daemon.ts";
+import { installLauncher, originalProgramPath } from "./older-package.ts";
+import { programPath } from "./package.ts";
+import { readDaemonInvocation, restartDaemon } from "./running-daemon.ts";
+import { VersionStore } from "./versions.ts";
 
 /**
  * A shim that performs upgrade steps for a daemon that predates `skein upgrade`. It is a separate
@@ -19,21 +19,21 @@ import { Versions } from "./versions.ts";
  * - `launch ROOT daemon FLAG…` launches the selected version.
  */
 async function run([verb, first = "", ...rest]: readonly string[]): Promise<string> {
-  if (verb === "answer") return JSON.stringify(await answer(first, rest));
+  if (verb === "answer") return JSON.stringify(await handleRequest(first, rest));
   if (verb === "locate") {
-    const { cwd, args, env } = startOf(Number(first));
-    return resolve(cwd, dataDirectoryOf(args, env));
+    const { cwd, args, env } = readDaemonInvocation(Number(first));
+    return resolve(cwd, resolveDataDirectory(args, env));
   }
   if (verb !== "launch") throw new Error("This program is internal to `skein upgrade`.");
   await launchDaemon(first, rest);
-  return become(ownProgramIn(first), rest);
+  return execProgram(originalProgramPath(first), rest);
 }
 
-async function answer(root: string, [pid, data = "", text = ""]: readonly string[]) {
-  const question = upgradeRequestSchema.parse(JSON.parse(text));
-  const versions = new Versions(data, root);
+async function handleRequest(root: string, [pid, data = "", text = ""]: readonly string[]) {
+  const request = upgradeRequestSchema.parse(JSON.parse(text));
+  const versions = new VersionStore(data, root);
   const input = await buffer(process.stdin);
-  const packageDigest = question.kind === "stage" && question.parcel.package.digest;
+  const packageDigest = request.kind === "stage" && request.parcel.package.digest;
   const restart = async () => {
     // A dropped SSH connection must not end this process between the daemon's stop and start.
     for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"]) process.on(signal, () => undefined);
@@ -45,25 +45,25 @@ async function answer(root: string, [pid, data = "", text = ""]: readonly string
       "launch",
       root,
     ];
-    putLauncherBefore(root, { launcher, directory: versions.directory });
+    installLauncher(root, { launcher, directory: versions.directory });
     const isLaunched = () => {
-      const { trial } = versions.read();
-      return trial === undefined || trial.watcher !== undefined;
+      const { trial: verification } = versions.read();
+      return verification === undefined || verification.watcher !== undefined;
     };
     await restartDaemon(Number(pid), {
-      program: programIn(root),
+      program: programPath(root),
       logPath: join(data, "daemon.log"),
       isLaunched,
     });
   };
-  const desk = new Desk({
+  const upgrader = new NodeUpgrader({
     versions,
     read: ({ digest, size }) => [
       digest === packageDigest ? input.subarray(0, size) : input.subarray(-size),
     ],
     restart,
   });
-  return await desk.answer(question);
+  return await upgrader.handle(request);
 }
 
 try {

@@ -30,11 +30,11 @@ import { nodeObject } from "../../events/index.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { UpgradeError } from "../index.ts";
 import { upgradeHandlers } from "../upgrade-handlers.ts";
-import { Desk } from "./desk.ts";
-import { failedTrial, rootOf } from "./launch-daemon.ts";
-import { proveWell, spreadMs, type Vitals } from "./prove-well.ts";
-import { renewProxy } from "./renew-proxy.ts";
-import { Versions } from "./versions.ts";
+import { NodeUpgrader } from "./desk.ts";
+import { packageRootOf, takeVerificationFailure } from "./launch-daemon.ts";
+import { gossipPropagationMs, type ReadinessSignals, runUpgradeSelfCheck } from "./prove-well.ts";
+import { upgradeProxy } from "./renew-proxy.ts";
+import { VersionStore } from "./versions.ts";
 
 export const upgradeProtocol = unaryProtocol({
   id: "/skein/upgrade/1",
@@ -46,69 +46,69 @@ export const upgradeProtocol = unaryProtocol({
  * An RPC may take 30 s, but staging can take longer. After this time the response is "not staged
  * yet".
  */
-const turnMs = 20_000;
+const longPollMs = 20_000;
 
 type Upgrades = {
   readonly handlers: Handlers<"upgrade">;
-  readonly news: ReadableCell<UpgradeNews>;
+  readonly report: ReadableCell<UpgradeNews>;
 };
 
 /** Handles upgrade requests for this node, and forwards those for other nodes. */
 export function startUpgrades(
-  given: NodeContext,
-  parts: Vitals & {
+  nodeContext: NodeContext,
+  deps: ReadinessSignals & {
     readonly events: Pick<EventRecorder, "note">;
   },
 ): Upgrades {
-  const { network, content, proxy, clock, resources } = given;
+  const { network, content, proxy, clock, resources } = nodeContext;
   const signal = abortOnDispose(resources);
-  const context = { ...given, signal };
+  const context = { ...nodeContext, signal };
   const { trial, store, logger } = context;
-  const news = new Cell<UpgradeNews>({
+  const report = new Cell<UpgradeNews>({
     proxyPid: proxy.pid.get(),
     ...(trial && { isUpgrading: true }),
   });
   resources.defer(
-    proxy.pid.subscribe(() => news.set({ ...news.get(), proxyPid: proxy.pid.get() })),
+    proxy.pid.subscribe(() => report.set({ ...report.get(), proxyPid: proxy.pid.get() })),
   );
-  const versions = new Versions(context.paths.data, rootOf(context.mainPath));
-  tellOfFailedTrial(context, parts.events);
-  let asker = context.self;
-  const desk = new Desk({
+  const versions = new VersionStore(context.paths.data, packageRootOf(context.mainPath));
+  recordVerificationFailure(context, deps.events);
+  let requester = context.self;
+  const upgrader = new NodeUpgrader({
     versions,
-    rulesInForce: () => rulesOf(store.state.get()),
-    read: async function* (piece) {
-      await content.fetch(piece, { from: [asker], signal });
-      yield* content.read(piece.digest);
+    clusterVersion: () => rulesOf(store.state.get()),
+    read: async function* (blob) {
+      await content.fetch(blob, { from: [requester], signal });
+      yield* content.read(blob.digest);
     },
     restart: async () => {
-      news.set({ ...news.get(), isUpgrading: true });
-      clock.sleep(spreadMs, { signal }).then(context.relaunch, () => undefined);
+      report.set({ ...report.get(), isUpgrading: true });
+      clock.sleep(gossipPropagationMs, { signal }).then(context.relaunch, () => undefined);
     },
   });
 
-  const call = serveUnary({ network, clock }, upgradeProtocol, async (question, { from }) => {
-    if (question.kind !== "stage") return await desk.answer(question);
-    asker = from;
-    await Promise.race([desk.answer(question), clock.sleep(turnMs, { signal })]);
-    return desk.standing();
+  const call = serveUnary({ network, clock }, upgradeProtocol, async (request, { from }) => {
+    if (request.kind !== "stage") return await upgrader.handle(request);
+    requester = from;
+    await Promise.race([upgrader.handle(request), clock.sleep(longPollMs, { signal })]);
+    return upgrader.status();
   });
 
-  const ask = async (node: NodeId, body: UpgradeRequest, { signal }: Abortable) => {
+  const runStep = async (node: NodeId, body: UpgradeRequest, { signal }: Abortable) => {
     // Every daemon that supports upgrades reports its proxy's pid.
-    const report = context.observations.get().reports.get(node);
-    if (node !== network.self && report !== undefined && report.proxyPid === undefined) {
+    const peerReport = context.observations.get().reports.get(node);
+    if (node !== network.self && peerReport !== undefined && peerReport.proxyPid === undefined) {
       throw new UpgradeError("not_found", "Its daemon is too old to upgrade itself.");
     }
-    return await call(node, body, { signal }).catch(inWords);
+    return await call(node, body, { signal }).catch(throwUpgradeError);
   };
 
-  async function settleIn(): Promise<void> {
-    if (trial !== undefined) return await proveWell(context, { ...parts, trial, news });
-    versions.tidy();
+  async function activate(): Promise<void> {
+    if (trial !== undefined) return await runUpgradeSelfCheck(context, { ...deps, trial, report });
+    versions.finalize();
     if (proxy.hasStarted) return;
-    await whenCell(parts.routesIndex, (index) => index > 0, { signal });
-    await renewProxy(context);
+    await whenCell(deps.routesIndex, (index) => index > 0, { signal });
+    await upgradeProxy(context);
   }
 
   const onError = (error: unknown) => {
@@ -116,15 +116,15 @@ export function startUpgrades(
     logger.warn({ error: messageOf(error) }, "failed to activate this version");
     trial?.report({ kind: "unwell", reason: messageOf(error) });
   };
-  whenCell(context.hasStarted, Boolean, { signal }).then(settleIn).catch(onError);
-  return { handlers: bindHandlers(upgradeHandlers, { state: context.state, ask }), news };
+  whenCell(context.hasStarted, Boolean, { signal }).then(activate).catch(onError);
+  return { handlers: bindHandlers(upgradeHandlers, { state: context.state, runStep }), report };
 }
 
-function tellOfFailedTrial(
+function recordVerificationFailure(
   { store, self, version }: NodeContext,
   events: Pick<EventRecorder, "note">,
 ) {
-  const failure = failedTrial();
+  const failure = takeVerificationFailure();
   if (failure === undefined) return;
   const state = store.state.get();
   const node = nodeName(state, self);
@@ -132,7 +132,7 @@ function tellOfFailedTrial(
   events.note({ reason: "UpgradeFailed", object: nodeObject(state, self), node, message });
 }
 
-function inWords(cause: unknown): never {
+function throwUpgradeError(cause: unknown): never {
   if (!(cause instanceof NetworkError)) throw cause;
   // The caller has ruled out a daemon that is too old.
   if (cause instanceof NotServedError)

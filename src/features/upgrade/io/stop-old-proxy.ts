@@ -41,7 +41,7 @@ export async function stopBetweenRequests(
  * Drops the first packet of new connections. Clients retransmit it after a second, whereas a closed
  * port would fail them. The rule expires in the kernel, in case the daemon dies.
  */
-export async function delayNewcomers(
+export async function delayNewConnections(
   sockets: readonly Listening[],
   { settings, logger }: NodeContext,
 ): Promise<AsyncDisposable | undefined> {

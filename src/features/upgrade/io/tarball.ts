@@ -15,7 +15,7 @@ type PackedFile = {
 };
 
 /** Yields the files with their paths inside the package. Like npm, it skips links. */
-export async function* filesOf(tarball: Bytes): AsyncIterable<PackedFile> {
+export async function* readTarballFiles(tarball: Bytes): AsyncIterable<PackedFile> {
   const entries = extract();
   // An error destroys `entries`, and so reaches the loop.
   pipeline(Readable.from(tarball), createGunzip(), entries, () => undefined);

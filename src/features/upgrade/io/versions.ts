@@ -10,11 +10,11 @@ import {
   writeFileAtomicSync,
 } from "../../../lib/io/atomic-file.ts";
 import { UpgradeError } from "../index.ts";
-import { whyOpen } from "./closed-paths.ts";
-import { manifestIn, stampOf } from "./package.ts";
+import { findInsecurePath } from "./closed-paths.ts";
+import { computeBuildStamp, readPackageManifest } from "./package.ts";
 
 /** The cluster version supported by every upgradable package that declares none. */
-const unstatedRules = 2;
+const defaultClusterVersion = 2;
 
 /**
  * The installed version reads what any later one writes, so fields may be added but never changed.
@@ -42,10 +42,10 @@ const stateSchema = z.looseObject({
   failure: z.string().optional(),
 });
 
-export type State = z.infer<typeof stateSchema>;
+export type VersionState = z.infer<typeof stateSchema>;
 
 /** Reads and writes the `versions` folder of a data directory. */
-export class Versions {
+export class VersionStore {
   readonly directory: string;
   readonly #root: string;
   readonly #path: string;
@@ -58,30 +58,30 @@ export class Versions {
   }
 
   /** The state on disk, whichever installed package it belongs to. */
-  lastWritten(): State | undefined {
+  lastWritten(): VersionState | undefined {
     return existsSync(this.#path) ? this.#parse(readFileSync(this.#path, "utf8")) : undefined;
   }
 
   /** Undefined before the first upgrade, and when another package has been installed since. */
-  stored(): State | undefined {
+  stored(): VersionState | undefined {
     const state = this.lastWritten();
     if (state === undefined) return undefined;
     if (dirname(this.#root) === realpathSync(this.directory)) return state;
-    const installed = this.#own();
+    const installed = this.#describeOwnPackage();
     return installed.stamp === state.installed.stamp ? { ...state, installed } : undefined;
   }
 
-  read(): State {
+  read(): VersionState {
     return (
       this.stored() ?? {
-        installed: this.#own(),
-        current: { ...versionIn(this.#root), isInstalled: true },
+        installed: this.#describeOwnPackage(),
+        current: { ...readPackageVersion(this.#root), isInstalled: true },
         round: 0,
       }
     );
   }
 
-  write(state: State): void {
+  write(state: VersionState): void {
     createDirectorySync(this.directory);
     writeFileAtomicSync(this.#path, `${JSON.stringify(state, undefined, 2)}\n`, { isShared: true });
   }
@@ -89,13 +89,13 @@ export class Versions {
   /**
    * Called after the daemon has started: points the CLI at its version, and removes stale state.
    */
-  tidy(): void {
+  finalize(): void {
     const state = this.stored();
     if (state === undefined) removeFileSync(this.#path);
-    const isBrought = state !== undefined && !state.current.isInstalled;
-    leadCommand(
+    const isUpgraded = state !== undefined && !state.current.isInstalled;
+    redirectCli(
       this.directory,
-      isBrought ? { from: state.installed.root, to: state.current.name } : undefined,
+      isUpgraded ? { from: state.installed.root, to: state.current.name } : undefined,
     );
   }
 
@@ -110,22 +110,22 @@ export class Versions {
   }
 
   /** Throws if another user could modify these programs, which run with the daemon's privileges. */
-  refuseOpen(): void {
+  requireSecure(): void {
     const { directory } = this;
     const versions = this.staged().map((name) => join(directory, name));
-    const why = whyOpen([dirname(directory), directory, this.#path, ...versions]);
-    if (why === undefined) return;
+    const problem = findInsecurePath([dirname(directory), directory, this.#path, ...versions]);
+    if (problem === undefined) return;
     throw new UpgradeError(
       "conflict",
-      `Refusing to run a version from ${directory}: ${why}, so its programs could be replaced. Make it owned by the daemon's user and writable by no one else.`,
+      `Refusing to run a version from ${directory}: ${problem}, so its programs could be replaced. Make it owned by the daemon's user and writable by no one else.`,
     );
   }
 
-  #own(): State["installed"] {
-    return { root: this.#root, stamp: stampOf(this.#root) };
+  #describeOwnPackage(): VersionState["installed"] {
+    return { root: this.#root, stamp: computeBuildStamp(this.#root) };
   }
 
-  #parse(text: string): State {
+  #parse(text: string): VersionState {
     try {
       return stateSchema.parse(JSON.parse(text));
     } catch (cause) {
@@ -138,19 +138,19 @@ export class Versions {
   }
 }
 
-export function versionIn(root: string): Version {
-  const { version, skein } = manifestIn(root);
+export function readPackageVersion(root: string): Version {
+  const { version, skein } = readPackageManifest(root);
   return skein
     ? { name: version, rules: skein.rules }
-    : { name: version, rules: unstatedRules, isMute: true };
+    : { name: version, rules: defaultClusterVersion, isMute: true };
 }
 
 /** Makes `bin/skein` of the package in `from` delegate to version `to` in this directory. */
-export function leadCommand(
+export function redirectCli(
   directory: string,
-  way: { readonly from: string; readonly to: string } | undefined,
+  redirect: { readonly from: string; readonly to: string } | undefined,
 ): void {
   const path = join(directory, "command");
-  if (way === undefined) removeFileSync(path);
-  else writeFileAtomicSync(path, `${way.to} ${way.from}\n`, { isShared: true });
+  if (redirect === undefined) removeFileSync(path);
+  else writeFileAtomicSync(path, `${redirect.to} ${redirect.from}\n`, { isShared: true });
 }

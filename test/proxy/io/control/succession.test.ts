@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import t from "tap";
-import { markOf } from "../../../../src/features/upgrade/io/process-mark.ts";
+import { readProcessIdentity } from "../../../../src/features/upgrade/io/process-mark.ts";
 import { silentLogger } from "../../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../../src/lib/io/system.ts";
 import { ControlConnection } from "../../../../src/proxy/io/control/control-connection.ts";
@@ -58,7 +58,7 @@ t.test(
     };
     await Promise.all([keepAsking(), control.request({ kind: "handOver", command }, { signal })]);
     t.strictSame([...statuses], [200]);
-    await until(() => markOf(first) === undefined, "the old proxy exits");
+    await until(() => readProcessIdentity(first) === undefined, "the old proxy exits");
     t.equal((await ask(port)).status, 200);
     using next = await ControlConnection.open(socketPath);
     t.has(await next.request({ kind: "hello" }, { signal }), { pid: proxy.pid.get() });
