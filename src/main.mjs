@@ -68,6 +68,6 @@ if (command === "proxy") {
   const { makeProgram, runProgram } = await import("./cli/program.ts");
   const { addDaemonCommand } = await import("./cli/command.ts");
   const program = makeProgram(manifest.version);
-  addDaemonCommand(program, { version: manifest.version, mainPath, trial: verification });
+  addDaemonCommand(program, { version: manifest.version, mainPath, verification });
   process.exitCode = await runProgram(program, process.argv.slice(2));
 }

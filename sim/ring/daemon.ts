@@ -26,14 +26,14 @@ import {
   type Observations,
 } from "../../src/model/state/index.ts";
 import { watchDigests } from "../../src/node/consensus/digest-watch.ts";
-import { followLeader } from "../../src/node/consensus/leadership.ts";
-import { startRulesLoop } from "../../src/node/consensus/rules-loop.ts";
+import { watchLeadership } from "../../src/node/consensus/leadership.ts";
+import { startClusterVersionLoop } from "../../src/node/consensus/rules-loop.ts";
 import { watchSettled } from "../../src/node/consensus/settled.ts";
-import { submitter } from "../../src/node/consensus/submit.ts";
+import { createSubmit } from "../../src/node/consensus/submit.ts";
 import { startVoterLoop } from "../../src/node/consensus/voter-loop.ts";
 import { startFenceWatch } from "../../src/node/fencing/fence-watch.ts";
 import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
-import { observe } from "../../src/node/report/observe.ts";
+import { decodeObservations } from "../../src/node/report/observe.ts";
 import { startReportLoop } from "../../src/node/report/report-loop.ts";
 import { startDrainWatch } from "../../src/proxy/controller/drain-watch.ts";
 import { watchFactsKnown } from "../../src/proxy/controller/facts-known.ts";
@@ -135,13 +135,13 @@ export async function startDaemon(
     heardMs: (node) => raft.heardMs(node),
     logger,
   });
-  const { cell: observations } = observe(gossip, decodeOnce);
+  const { cell: observations } = decodeObservations(gossip, decodeOnce);
   observations.subscribe(() => {
     const indexes = [...observations.get().reports.values()].map(({ logIndex = 0 }) => logIndex);
     knownHead.set(Math.max(0, ...indexes));
   });
   const now = () => clock.now();
-  const submit = submitter({ self, store, log: raft, observations, now, tokenNow: now });
+  const submit = createSubmit({ self, store, log: raft, observations, now, tokenNow: now });
   const queue = openIntents(host.disk);
   const desk = new ChangeSubmitter({
     queue,
@@ -152,11 +152,11 @@ export async function startDaemon(
     random,
     logger,
   });
-  const isLeader = followLeader(raft, { self, clock, signal });
+  const isLeader = watchLeadership(raft, { self, clock, signal });
   const digests = watchDigests({ self, store, observations, logger });
   const state = store.state;
   startVoterLoop({ self, raft, state, observations, mayVote: async () => true, clock, logger });
-  startRulesLoop({ isLeader, state, observations, submit, clock, logger });
+  startClusterVersionLoop({ isLeader, state, observations, submit, clock, logger });
   const scheduler = await startSchedulerLoop({
     isLeader,
     state,
@@ -221,7 +221,7 @@ export async function startDaemon(
     },
     state,
     statuses: agent.statuses,
-    hasLooked: agent.hasListed,
+    hasListed: agent.hasListed,
     routesIndex: routes.routesIndex,
     awaited: routes.awaited,
     eventsHead: new Cell(0),

@@ -6,7 +6,7 @@ import { runVolumes } from "../../src/features/volumes/io/start-volumes.ts";
 import { type Abortable, Cell, messageOf, silentLogger } from "../../src/lib/index.ts";
 import { ClusterStore, knownRules, noObservations } from "../../src/model/state/index.ts";
 import { watchSettled } from "../../src/node/consensus/settled.ts";
-import { submitter } from "../../src/node/consensus/submit.ts";
+import { createSubmit } from "../../src/node/consensus/submit.ts";
 import { combineFeatures } from "../../src/node/feature.ts";
 import { startReportLoop } from "../../src/node/report/report-loop.ts";
 import { type SchedulerLoop, startSchedulerLoop } from "../../src/scheduler/index.ts";
@@ -75,7 +75,7 @@ export class Daemon {
       random: context.random,
       runtime: engine.connect(process, state.get().clusterId),
       isSettled: watchSettled({ barrier: catchUp, clock, logger, signal }),
-      submit: submitter({
+      submit: createSubmit({
         self,
         store,
         observations,
@@ -159,7 +159,7 @@ export class Daemon {
         httpPort: 80,
       },
       statuses,
-      hasLooked: hasListed,
+      hasListed,
       isEngineSilent: isEngineDown,
       volumes: this.volumes.probes,
       images: startImagePrefetch({ ...parts, statuses }).images,

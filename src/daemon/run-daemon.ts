@@ -9,23 +9,23 @@ import { returnFreedMemory } from "../lib/io/freed-memory.ts";
 import { outliveHabitualSignals } from "../lib/io/signals.ts";
 import { systemClock } from "../lib/io/system.ts";
 import type { DaemonOptions } from "../node/context.ts";
-import { makeLogger, OwnLog } from "../node/log-output.ts";
+import { createDaemonLogger, DaemonLog } from "../node/log-output.ts";
 import type { Settings } from "../node/settings.ts";
 import { startDaemon } from "./start-daemon.ts";
 
 /** The process exits after this time, so that it never blocks a host's shutdown. */
 const stopTimeoutMs = 4_500;
 
-export type LaunchInfo = Pick<DaemonOptions, "version" | "mainPath" | "trial">;
+export type LaunchInfo = Pick<DaemonOptions, "version" | "mainPath" | "verification">;
 
 /**
  * Runs the daemon until SIGTERM or SIGINT and resolves with the exit status. SIGTERM leaves
  * containers and the proxy running, for a restart or an upgrade; SIGINT stops the proxy too.
  */
 export async function runDaemon(settings: Settings, launched: LaunchInfo): Promise<number> {
-  const daemonLog = new OwnLog(settings.logLevel);
-  const logger = makeLogger({
-    ownLog: daemonLog,
+  const daemonLog = new DaemonLog(settings.logLevel);
+  const logger = createDaemonLogger({
+    daemonLog,
     node: settings.name,
     isTerminal: process.stderr.isTTY === true,
   });
@@ -65,7 +65,7 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
       ...launched,
       relaunch,
       logger,
-      ownLog: daemonLog,
+      daemonLog,
       onFatal: fatal.reject,
       print: (text) => process.stdout.write(text),
       isTerminal: process.stdout.isTTY === true,

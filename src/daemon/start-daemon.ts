@@ -3,7 +3,7 @@
 import { openAudit } from "../features/audit/io/start-audit.ts";
 import { startEvents } from "../features/events/io/start-events.ts";
 import { resignLeadership } from "../node/consensus/leadership.ts";
-import { openLog } from "../node/consensus/start-log.ts";
+import { openRaftLog } from "../node/consensus/start-log.ts";
 import type { DaemonOptions } from "../node/context.ts";
 import { startAnnouncing } from "../node/identity/announce-self.ts";
 import { openNode } from "../node/open-node.ts";
@@ -25,7 +25,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   const resources = onFailure.use(new AsyncDisposableStack());
 
   const local = await openNode(options, resources);
-  const storage = await openLog(local);
+  const storage = await openRaftLog(local);
   // Both journals record applied entries, so they open before Raft starts and close after it stops.
   const audit = await openAudit(local);
   const events = await startEvents(local, audit);

@@ -1,16 +1,16 @@
 import { abortOnDispose, Cell } from "../lib/index.ts";
-import { followLeader } from "../node/consensus/leadership.ts";
-import { startRulesLoop } from "../node/consensus/rules-loop.ts";
+import { watchLeadership } from "../node/consensus/leadership.ts";
+import { startClusterVersionLoop } from "../node/consensus/rules-loop.ts";
 import { watchSettled } from "../node/consensus/settled.ts";
-import { startLog } from "../node/consensus/start-log.ts";
-import { submitter } from "../node/consensus/submit.ts";
+import { startNodeRaft } from "../node/consensus/start-log.ts";
+import { createSubmit } from "../node/consensus/submit.ts";
 import { startVoterLoop } from "../node/consensus/voter-loop.ts";
 import type { LocalContext, NodeContext } from "../node/context.ts";
-import { endWhenRemoved } from "../node/identity/removal-watch.ts";
-import { noteAddress } from "../node/identity/twin.ts";
+import { exitWhenRemoved } from "../node/identity/removal-watch.ts";
+import { persistAddress } from "../node/identity/twin.ts";
 import { startTrust } from "../node/pki/start-trust.ts";
-import { TokenTime } from "../node/pki/token-time.ts";
-import { followHead, startObserving } from "../node/report/start-observing.ts";
+import { TokenClock } from "../node/pki/token-time.ts";
+import { startObserving, trackLogHead } from "../node/report/start-observing.ts";
 import { startRuntime } from "../node/start-agent.ts";
 import { startContent } from "../node/start-content.ts";
 import { startNetwork } from "../node/start-network.ts";
@@ -24,15 +24,15 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
   const libp2p = resources.use(await startNetwork(local));
   const proxy = await startProxy({ ...local, libp2p });
   // Starts before Raft, because it must see the timestamps of replayed entries.
-  const tokenClock = resources.use(new TokenTime(local));
-  const connected = { ...local, network: libp2p, libp2p, proxy, tokenTime: tokenClock };
+  const tokenClock = resources.use(new TokenClock(local));
+  const connected = { ...local, network: libp2p, libp2p, proxy, tokenClock };
 
   const knownHead = new Cell(0);
-  const raft = await startLog(connected, storage, knownHead);
-  resources.defer(noteAddress(paths.data, local));
+  const raft = await startNodeRaft(connected, storage, knownHead);
+  resources.defer(persistAddress(paths.data, local));
   const { gossip, observations } = await startObserving({ ...connected, raft });
-  resources.defer(followHead(knownHead, observations));
-  const submit = submitter({
+  resources.defer(trackLogHead(knownHead, observations));
+  const submit = createSubmit({
     ...local,
     log: raft,
     observations,
@@ -41,13 +41,15 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
   });
   const { runtime, runtimeKind } = await startRuntime(local);
   const member = { ...connected, raft, gossip, observations, submit, runtime, runtimeKind };
-  endWhenRemoved(member);
+  exitWhenRemoved(member);
 
   const trust = startTrust(member);
   const stopped = abortOnDispose(resources);
-  const isLeader = followLeader(raft, { ...local, signal: stopped });
+  const isLeader = watchLeadership(raft, { ...local, signal: stopped });
   resources.use(startVoterLoop({ ...member, mayVote: trust.mayVote }));
-  resources.use(startRulesLoop({ ...member, isLeader, addressRange: settings.addressRange }));
+  resources.use(
+    startClusterVersionLoop({ ...member, isLeader, addressRange: settings.addressRange }),
+  );
 
   const settlingSinceMs = clock.monotonic();
   const isSettled = watchSettled({

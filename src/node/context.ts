@@ -24,10 +24,10 @@ import type { Libp2pNetwork } from "../transport/io/libp2p-network.ts";
 import type { ClusterKey } from "../transport/io/pki/cluster-key.ts";
 import type { Credentials } from "../transport/io/pki/credentials.ts";
 import type { Identity } from "../transport/io/pki/identity.ts";
-import type { Entered } from "./identity/enter-cluster.ts";
-import type { OwnLog } from "./log-output.ts";
+import type { ClusterMembership } from "./identity/enter-cluster.ts";
+import type { DaemonLog } from "./log-output.ts";
 import type { Paths } from "./paths.ts";
-import type { TokenTime } from "./pki/token-time.ts";
+import type { TokenClock } from "./pki/token-time.ts";
 import type { Settings } from "./settings.ts";
 
 export type DaemonOptions = {
@@ -36,11 +36,11 @@ export type DaemonOptions = {
   /** The program's entry point, which also starts the proxy process. */
   readonly mainPath: string;
   /** Set while an upgrade is verifying this version. */
-  readonly trial?: UpgradeVerification | undefined;
+  readonly verification?: UpgradeVerification | undefined;
   /** Stops the daemon as SIGTERM does, and launches it again in this process. */
   readonly relaunch: () => void;
   readonly logger: Logger;
-  readonly ownLog: OwnLog;
+  readonly daemonLog: DaemonLog;
   /** Replaces the host's container runtime. */
   readonly openRuntime?: typeof chooseRuntime;
   /** Replaces gossip, to simulate other nodes. */
@@ -61,7 +61,7 @@ export type LocalContext = DaemonOptions & {
   readonly self: NodeId;
   readonly paths: Paths;
   readonly identity: Identity;
-  readonly entered: Entered;
+  readonly membership: ClusterMembership;
   /** The credentials at start. `trust.credentials` follows certificate renewals. */
   readonly credentials: Credentials;
   readonly store: ClusterStore;
@@ -89,7 +89,7 @@ export type NodeContext = LocalContext & {
   /** The adapter behind `network`, for code that manages connections and credentials. */
   readonly libp2p: Libp2pNetwork;
   readonly proxy: ProxyClient;
-  readonly tokenTime: TokenTime;
+  readonly tokenClock: TokenClock;
   readonly raft: RaftRunner;
   readonly gossip: Gossip;
   /** Observed state, as gossiped by the nodes. */

@@ -22,7 +22,7 @@ const hidden = new Set(["time", "level", "msg", "node", "part"]);
 const maxRecentLength = 200_000;
 
 /** Gives the daemon access to its log level and recent lines, wherever stderr goes. */
-export class OwnLog {
+export class DaemonLog {
   readonly levels: LevelSwitch;
   readonly #recent: string[] = [];
   #length = 0;
@@ -36,7 +36,7 @@ export class OwnLog {
     return this.#recent;
   }
 
-  keep(line: string): void {
+  append(line: string): void {
     this.#recent.push(line);
     this.#length += line.length;
     while (this.#length > maxRecentLength) this.#length -= this.#recent.shift()?.length ?? 0;
@@ -44,24 +44,24 @@ export class OwnLog {
 }
 
 /** Creates a logger that writes to stderr: plain text on a terminal, and JSON lines otherwise. */
-export function makeLogger(options: {
-  readonly ownLog: OwnLog;
+export function createDaemonLogger(options: {
+  readonly daemonLog: DaemonLog;
   readonly node: string;
   readonly isTerminal: boolean;
 }): Logger {
   const stderr = logDestination(2);
-  const { ownLog, node, isTerminal } = options;
+  const { daemonLog, node, isTerminal } = options;
   const destination: DestinationStream = {
     write: (line) => {
-      ownLog.keep(line);
-      stderr.write(isTerminal ? plainLine(line) : line);
+      daemonLog.append(line);
+      stderr.write(isTerminal ? formatLogLine(line) : line);
     },
   };
-  return ownLog.levels.gate(pino({ level: "debug", base: { node } }, destination));
+  return daemonLog.levels.gate(pino({ level: "debug", base: { node } }, destination));
 }
 
 /** Formats a JSON line as `12:30:05 info  raft: leader changed term=3`. */
-export function plainLine(json: string): string {
+export function formatLogLine(json: string): string {
   const parsed = lineSchema.safeParse(JSON.parse(json));
   if (!parsed.success) return json;
   const { time, level, msg, part, ...fields } = parsed.data;
@@ -71,8 +71,8 @@ export function plainLine(json: string): string {
     .map(
       ([name, value]) => ` ${name}=${typeof value === "string" ? value : JSON.stringify(value)}`,
     );
-  const where = typeof part === "string" ? `${part}: ` : "";
+  const prefix = typeof part === "string" ? `${part}: ` : "";
   return visible(
-    `${clock} ${(levels[level] ?? "fatal").padEnd(5)} ${where}${msg}${details.join("")}\n`,
+    `${clock} ${(levels[level] ?? "fatal").padEnd(5)} ${prefix}${msg}${details.join("")}\n`,
   );
 }

@@ -5,10 +5,10 @@ import { loadCredentials } from "../transport/io/pki/credentials.ts";
 import { loadOrCreateIdentity } from "../transport/io/pki/identity.ts";
 import type { DaemonOptions, LocalContext } from "./context.ts";
 import { enterCluster } from "./identity/enter-cluster.ts";
-import { ownDirectory } from "./identity/own-directory.ts";
-import { refuseRemoved } from "./identity/removal.ts";
-import { refuseTwin } from "./identity/twin.ts";
-import { pathsOf } from "./paths.ts";
+import { ensureSecureDirectory } from "./identity/own-directory.ts";
+import { assertNotRemoved } from "./identity/removal.ts";
+import { assertNoDuplicate } from "./identity/twin.ts";
+import { resolveNodePaths } from "./paths.ts";
 import { SettingsError } from "./settings.ts";
 
 /** Loads the node's identity and credentials from disk. A new node creates or joins a cluster. */
@@ -17,21 +17,21 @@ export async function openNode(
   resources: AsyncDisposableStack,
 ): Promise<LocalContext> {
   const { settings, logger, signal } = options;
-  const paths = pathsOf(settings.dataDirectory);
-  refuseRemoved(paths.data);
+  const paths = resolveNodePaths(settings.dataDirectory);
+  assertNotRemoved(paths.data);
   for (const directory of new Set([paths.data, paths.run])) {
-    const problem = ownDirectory(directory);
+    const problem = ensureSecureDirectory(directory);
     if (problem === undefined) continue;
     // Only warn for an existing member: the cluster needs it, even with an insecure directory.
     if (loadCredentials(paths.data) === undefined) throw new SettingsError("usage", problem);
     logger.warn({ directory }, problem);
   }
   const identity = await loadOrCreateIdentity(paths.data);
-  await refuseTwin(paths.data, { identity, signal });
-  const entered = await enterCluster({ settings, identity, clock, random, logger, signal });
-  const { credentials } = entered;
+  await assertNoDuplicate(paths.data, { identity, signal });
+  const membership = await enterCluster({ settings, identity, clock, random, logger, signal });
+  const { credentials } = membership;
   logger.info(
-    { clusterId: credentials.clusterId, how: entered.kind },
+    { clusterId: credentials.clusterId, how: membership.kind },
     "cluster membership established",
   );
   const store = new ClusterStore();
@@ -40,7 +40,7 @@ export async function openNode(
     self: identity.nodeId,
     paths,
     identity,
-    entered,
+    membership,
     credentials,
     store,
     state: store.state,

@@ -9,7 +9,7 @@ export type Paths = {
   readonly audit: string;
   readonly containers: string;
   readonly content: string;
-  readonly deliveries: string;
+  readonly fileSync: string;
   /**
    * The socket directory: /run/skein for the system data directory, and otherwise the data
    * directory.
@@ -22,12 +22,12 @@ export type Paths = {
   /** The same API, for a proxy that also sends the client's address. */
   readonly clientsSocket: string;
   /** Relays the proxy's connections to nodes that accept no inbound connections. */
-  readonly detourSocket: string;
+  readonly relaySocket: string;
   /** The queued changes that wait for a quorum. */
-  readonly intents: string;
+  readonly queuedChanges: string;
   /** The completed `post_start` hooks and reported OOM kills of containers. */
-  readonly hookNotes: string;
-  readonly killNotes: string;
+  readonly hookCounters: string;
+  readonly oomKillCounters: string;
   /** The images that this node has added to its engine. */
   readonly images: string;
   /** The confirmed firewall state, and the ports passed to the firewall hook. */
@@ -38,7 +38,7 @@ export type Paths = {
   readonly watchdogSocket: string;
   readonly watchdogLog: string;
   /** A marker file, created when another program is found on port 443. */
-  readonly httpsLeft: string;
+  readonly httpsYieldedMarker: string;
   /** Stores the DNS resolver address of this node's containers. */
   readonly resolver: string;
 };
@@ -49,11 +49,11 @@ const maxSocketPathBytes = 108;
 export const systemDataDirectory = "/var/lib/skein";
 
 /** Returns the secrets directory of a node that has no directory under /run. */
-export function sharedMemoryOf(nodeId: string): string {
+export function sharedMemoryPath(nodeId: string): string {
   return `/dev/shm/skein-${nodeId}`;
 }
 
-export function pathsOf(dataDirectory: string): Paths {
+export function resolveNodePaths(dataDirectory: string): Paths {
   const run = dataDirectory === systemDataDirectory ? "/run/skein" : dataDirectory;
   const remoteApiSocket = join(run, "skein-remote.sock");
   if (Buffer.byteLength(remoteApiSocket) >= maxSocketPathBytes) {
@@ -69,10 +69,10 @@ export function pathsOf(dataDirectory: string): Paths {
     audit: join(dataDirectory, "audit"),
     containers: join(dataDirectory, "processes"),
     content: join(dataDirectory, "content"),
-    deliveries: join(dataDirectory, "deliveries"),
-    intents: join(dataDirectory, "intents"),
-    hookNotes: join(dataDirectory, "hooks.json"),
-    killNotes: join(dataDirectory, "kills.json"),
+    fileSync: join(dataDirectory, "deliveries"),
+    queuedChanges: join(dataDirectory, "intents"),
+    hookCounters: join(dataDirectory, "hooks.json"),
+    oomKillCounters: join(dataDirectory, "kills.json"),
     images: join(dataDirectory, "images.json"),
     firewall: join(dataDirectory, "firewall.json"),
     hookedPorts: join(dataDirectory, "firewall-hook.json"),
@@ -80,9 +80,9 @@ export function pathsOf(dataDirectory: string): Paths {
     apiSocket: join(run, "skein.sock"),
     remoteApiSocket,
     clientsSocket: join(run, "clients.sock"),
-    detourSocket: join(run, "detour.sock"),
+    relaySocket: join(run, "detour.sock"),
     proxySocket: join(run, "proxy.sock"),
-    httpsLeft: join(dataDirectory, "https-port-left"),
+    httpsYieldedMarker: join(dataDirectory, "https-port-left"),
     proxyLog: join(dataDirectory, "proxy.log"),
     watchdogSocket: join(run, "watchdog.sock"),
     watchdogLog: join(dataDirectory, "watchdog.log"),

@@ -5,7 +5,7 @@ import { ApiError } from "../api/contract/index.ts";
 import { startApiServer } from "../api/server/io/server.ts";
 import type { NodeContext } from "./context.ts";
 import { shareSocket } from "./operators.ts";
-import { pathsOf, systemDataDirectory } from "./paths.ts";
+import { resolveNodePaths, systemDataDirectory } from "./paths.ts";
 import { TokenAccess } from "./pki/token-access.ts";
 
 type ServerOptions = Parameters<typeof startApiServer>[0];
@@ -21,10 +21,10 @@ export async function serveApi(
   api: Api,
   createFront: CreateFront,
 ): Promise<void> {
-  const { self, state, paths, content, tokenTime, clock, resources } = context;
+  const { self, state, paths, content, tokenClock, clock, resources } = context;
   const logger = context.logger.child({ part: "api" });
-  const serving = { ...api, content, shutdownSignal: endOfMembership(context), logger };
-  const access = new TokenAccess({ self, state, now: (tokenId) => tokenTime.now(tokenId), clock });
+  const serving = { ...api, content, shutdownSignal: createRemovalSignal(context), logger };
+  const access = new TokenAccess({ self, state, now: (tokenId) => tokenClock.now(tokenId), clock });
   const interceptor = createFront((bearer) => access.checkToken(bearer)?.summary);
   resources.use(
     await startApiServer({
@@ -38,7 +38,7 @@ export async function serveApi(
   resources.use(await startApiServer({ ...serving, socketPath: paths.apiSocket }));
   if ((context.settings.operator ?? context.settings.operatorGroup) !== undefined) {
     // Also listen on the CLI's default socket, whatever the data directory is.
-    const { run, apiSocket } = pathsOf(systemDataDirectory);
+    const { run, apiSocket } = resolveNodePaths(systemDataDirectory);
     if (apiSocket !== paths.apiSocket) {
       await mkdir(run, { recursive: true });
       resources.use(await startApiServer({ ...serving, socketPath: apiSocket }));
@@ -51,18 +51,18 @@ export async function serveApi(
 /**
  * Returns a signal that aborts when this node is removed, so that it serves no further requests.
  */
-function endOfMembership({ removedBy, resources }: NodeContext): AbortSignal {
-  const over = new AbortController();
-  const look = () => {
+function createRemovalSignal({ removedBy, resources }: NodeContext): AbortSignal {
+  const controller = new AbortController();
+  const check = () => {
     if (removedBy.get() === undefined) return;
-    over.abort(
+    controller.abort(
       new ApiError(
         "unreachable",
         "This node was removed from its cluster. Connect to another node.",
       ),
     );
   };
-  resources.defer(removedBy.subscribe(look));
-  look();
-  return over.signal;
+  resources.defer(removedBy.subscribe(check));
+  check();
+  return controller.signal;
 }

@@ -74,13 +74,13 @@ const settingsSchema = z.strictObject({
    * it.
    */
   certificateLifetimeMs: z.string().transform((text, context) => {
-    const place = "certificate lifetime (--certificate-lifetime, SKEIN_CERTIFICATE_LIFETIME)";
+    const source = "certificate lifetime (--certificate-lifetime, SKEIN_CERTIFICATE_LIFETIME)";
     const ms = parseDuration(text);
     if (ms !== undefined && ms >= 10_000) return ms;
     context.addIssue(
       ms === undefined
-        ? invalidDuration(place, text)
-        : `${place}: must be at least 10s, not "${text}"`,
+        ? invalidDuration(source, text)
+        : `${source}: must be at least 10s, not "${text}"`,
     );
     return z.NEVER;
   }),
@@ -168,16 +168,16 @@ export function readSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv)
     name: from(flags.name, "SKEIN_NAME", defaultName()),
     dataDirectory: from(flags.dataDir, "SKEIN_DATA_DIR", defaultDataDirectory(environment)),
     listen,
-    ...(advertise === undefined ? {} : { advertise: normalAddress(advertise, "--advertise") }),
+    ...(advertise === undefined ? {} : { advertise: normalizeAddress(advertise, "--advertise") }),
     join: join
       .split(",")
       .map((each) => each.trim())
       .filter((each) => each !== "")
-      .map((each) => normalAddress(each, "--join")),
-    ...tokenOf(flags, environment),
+      .map((each) => normalizeAddress(each, "--join")),
+    ...tokenSetting(flags, environment),
     httpPort,
     ...httpsSetting(flags.httpsPort ?? environment["SKEIN_HTTPS_PORT"], httpPort, listen.port),
-    ...proxiesInFront(
+    ...parseTrustedProxies(
       from(flags.trustedProxy?.join(), "SKEIN_TRUSTED_PROXY", ""),
       from(flags.proxyProtocol, "SKEIN_PROXY_PROTOCOL", ""),
     ),
@@ -249,7 +249,7 @@ function rangeSetting(addressRange: string | undefined): Pick<Settings, "address
   return { addressRange };
 }
 
-function proxiesInFront(
+function parseTrustedProxies(
   ranges: string,
   ports: string,
 ): Pick<Settings, "trustedProxies" | "proxyProtocolPorts"> {
@@ -284,7 +284,7 @@ function readWorkers(text: string): Pick<Settings, "proxyWorkers"> {
 }
 
 /** A token can come from a file or the environment, because `ps` shows command lines. */
-function tokenOf(
+function tokenSetting(
   flags: DaemonFlags,
   environment: NodeJS.ProcessEnv,
 ): Pick<z.input<typeof settingsSchema>, "token" | "tokenFile"> {
@@ -332,7 +332,7 @@ export function formatAddress({
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-function normalAddress(text: string, setting: string): string {
+function normalizeAddress(text: string, setting: string): string {
   return formatAddress(parseAddress(text, setting));
 }
 

@@ -53,7 +53,7 @@ export async function startNodeAgent(
       self,
       state,
       observations,
-      inUse: (tasks, wanted) => proxy.inUse(tasks, wanted),
+      inUse: (tasks, options) => proxy.inUse(tasks, options),
       readCallers: readInboundConnections,
       clock,
       logger,
@@ -63,7 +63,7 @@ export async function startNodeAgent(
     startFenceWatch({
       self,
       state,
-      barrier: (wanted) => raft.barrier(wanted),
+      barrier: (options) => raft.barrier(options),
       watchdog: await connectWatchdog(context),
       sinceMs: context.settlingSinceMs,
       clock,
@@ -92,8 +92,8 @@ export async function startNodeAgent(
       probes: networkProbes,
       counters: kernelCounters,
       runCounters: {
-        hooks: openRunCounterFile(context.paths.hookNotes, logger),
-        kills: openRunCounterFile(context.paths.killNotes, logger),
+        hooks: openRunCounterFile(context.paths.hookCounters, logger),
+        kills: openRunCounterFile(context.paths.oomKillCounters, logger),
       },
       onIncident,
       createSocketScanner: () => new ProcSocketScanner(),

@@ -9,7 +9,7 @@ import type { LocalContext, NodeContext } from "./context.ts";
 const resyncMs = 30_000;
 const retryMaxMs = 60_000;
 /** A rollout changes the state many times a second, but rarely the set of needed blobs. */
-const gatherMs = 2_000;
+const debounceMs = 2_000;
 
 /** Opens the blob store and keeps it in line with the desired state. */
 export async function startContent(
@@ -27,17 +27,17 @@ export async function startContent(
     signal,
   });
   // In a two-node cluster only one node votes, and recovery depends on the other.
-  const isKeeper = () => voters().includes(self) || state.get().nodes.size <= 2;
+  const shouldReplicate = () => voters().includes(self) || state.get().nodes.size <= 2;
   const reconcile = async () => {
     const kept = await content.kept({ signal });
     // Without a quorum the state may be stale, so delete nothing.
     await content.sweep((digest) => kept.has(digest) || !raft.status.get().hasQuorum);
-    await content.replicate(isKeeper() ? [...kept.values()] : [], { signal });
+    await content.replicate(shouldReplicate() ? [...kept.values()] : [], { signal });
   };
   startController({
     watch: [state, selectChanges(raft.status, (status) => [status.voters.includes(self)])],
     reconcile,
-    delayMs: gatherMs,
+    delayMs: debounceMs,
     resyncMs,
     retryMaxMs,
     failureMessage: "blob replication failed",

@@ -29,8 +29,8 @@ export async function startProxy(
   resources.use(
     await startDetours({
       network: libp2p,
-      socketPath: paths.detourSocket,
-      edge: ownEdge(settings),
+      socketPath: paths.relaySocket,
+      edge: localClusterAddress(settings),
       logger: logger.child({ part: "network" }),
     }),
   );
@@ -75,15 +75,15 @@ export function proxyConfiguration(
     edgePort: settings.listen.port,
     httpPort: settings.httpPort,
     httpsPort: settings.httpsPort,
-    ...(settings.isHttpsPortDefault && { httpsLeftPath: paths.httpsLeft }),
+    ...(settings.isHttpsPortDefault && { httpsLeftPath: paths.httpsYieldedMarker }),
     trustedProxies: settings.trustedProxies,
     proxyProtocolPorts: settings.proxyProtocolPorts,
-    workers: workersOf(settings),
+    workers: chooseWorkers(settings),
     tls: tlsFiles(credentials),
     libp2p: { host: "127.0.0.1", port: libp2p.listenPort },
     apiSocketPath: paths.remoteApiSocket,
     clientsSocketPath: paths.clientsSocket,
-    detourSocketPath: paths.detourSocket,
+    detourSocketPath: paths.relaySocket,
     machinePatienceMs: gossipTimings[settings.timing].pingTimeoutMs,
     names: {
       way: settings.names,
@@ -93,14 +93,14 @@ export function proxyConfiguration(
   };
 }
 
-const unaskedWorkersMax = 8;
+const maxDefaultWorkers = 8;
 
 /**
  * By default, half of the cores are left for replicas. Only Linux balances a port's connections
  * across sockets.
  */
-function workersOf({ proxyWorkers }: Settings): ProxyConfiguration["workers"] {
-  const count = proxyWorkers ?? Math.min(unaskedWorkersMax, Math.floor(availableParallelism() / 2));
+function chooseWorkers({ proxyWorkers }: Settings): ProxyConfiguration["workers"] {
+  const count = proxyWorkers ?? Math.min(maxDefaultWorkers, Math.floor(availableParallelism() / 2));
   return count > 1 && process.platform === "linux"
     ? { count, isOnDemand: proxyWorkers === undefined }
     : undefined;
@@ -116,13 +116,16 @@ export function tlsFiles({ tlsKeyPem, tlsCertificatePem, caPem }: Credentials) {
   };
 }
 
-const loopbackOf: ReadonlyMap<string, string> = new Map([
+const loopbackByWildcard: ReadonlyMap<string, string> = new Map([
   [everyAddress, "127.0.0.1"],
   ["0.0.0.0", "127.0.0.1"],
   ["::", "::1"],
 ]);
 
 /** Returns the local address of this node's cluster port. */
-function ownEdge({ listen }: Settings): { readonly host: string; readonly port: number } {
-  return { host: loopbackOf.get(listen.host) ?? listen.host, port: listen.port };
+function localClusterAddress({ listen }: Settings): {
+  readonly host: string;
+  readonly port: number;
+} {
+  return { host: loopbackByWildcard.get(listen.host) ?? listen.host, port: listen.port };
 }

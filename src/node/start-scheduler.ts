@@ -28,22 +28,22 @@ export async function startScheduler(context: NodeContext): Promise<Scheduling> 
       logger: logger.child({ part: "scheduler" }),
     }),
   );
-  const pending = new Cell(sentencesOf(explanations.get()));
-  resources.defer(explanations.subscribe(() => pending.set(sentencesOf(explanations.get()))));
+  const pending = new Cell(toPendingReasons(explanations.get()));
+  resources.defer(explanations.subscribe(() => pending.set(toPendingReasons(explanations.get()))));
   return { explanations, pending };
 }
 
 /** Omits replicas that only wait for another task to stop. */
-function sentencesOf(explanations: Explanations): Map<ServiceKey, readonly PendingReason[]> {
-  const sentences = new Map<ServiceKey, readonly PendingReason[]>();
+function toPendingReasons(explanations: Explanations): Map<ServiceKey, readonly PendingReason[]> {
+  const reasons = new Map<ServiceKey, readonly PendingReason[]>();
   for (const [key, pending] of explanations) {
     const stuck = pending.filter(({ cause }) => cause !== "waiting_for_stop");
     if (stuck.length > 0) {
-      sentences.set(
+      reasons.set(
         key,
         stuck.map(({ reason, message, details }) => ({ reason, message, details })),
       );
     }
   }
-  return sentences;
+  return reasons;
 }

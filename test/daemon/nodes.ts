@@ -70,7 +70,7 @@ export function virtualCluster(t: Test, ...names: readonly string[]) {
       }),
       trust: {
         credentials: new Cell(local.credentials),
-        clusterKey: new Cell(local.entered.clusterKey),
+        clusterKey: new Cell(local.membership.clusterKey),
       },
     } as unknown as NodeContext;
     return { ...context, content: await startContent(context) };

@@ -3,7 +3,7 @@ import { Cell, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
 import { fenceMarginMs, leaseMs } from "../../src/model/spec/index.ts";
 import { storageRules } from "../../src/model/state/fsm/rules.ts";
 import type { ClusterState } from "../../src/model/state/index.ts";
-import { graceMs as settlingMs, watchSettled } from "../../src/node/consensus/settled.ts";
+import { settleTimeoutMs as settlingMs, watchSettled } from "../../src/node/consensus/settled.ts";
 import { startFenceWatch } from "../../src/node/fencing/fence-watch.ts";
 import { type Deadlines, startWatchdog } from "../../src/node/fencing/watchdog.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";

@@ -6,7 +6,7 @@ import { addDaemonCommand } from "../../src/cli/command.ts";
 import { makeProgram } from "../../src/cli/program.ts";
 import { type Daemon, startDaemon } from "../../src/daemon/start-daemon.ts";
 import { silentLogger } from "../../src/lib/index.ts";
-import { OwnLog } from "../../src/node/log-output.ts";
+import { DaemonLog } from "../../src/node/log-output.ts";
 import { type DaemonFlags, readSettings } from "../../src/node/settings.ts";
 import { collect } from "../e2e/machines.ts";
 import { memoryEngine } from "./memory-engine.ts";
@@ -100,7 +100,7 @@ export class MemoryStage implements Stage {
       settings,
       openRuntime: this.#engines.getOrInsertComputed(machine, memoryEngine),
       logger: silentLogger,
-      ownLog: new OwnLog(settings.logLevel),
+      daemonLog: new DaemonLog(settings.logLevel),
       // Called when the node is removed. The step that removed it also stops it.
       onFatal: () => undefined,
       relaunch: () => undefined,

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import t from "tap";
 import { Cell, type NodeId, seededRandom, silentLogger } from "../../src/lib/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
-import { refuseTwin, refuseTwinAt } from "../../src/node/identity/twin.ts";
+import { assertNoDuplicate, assertNoDuplicateAt } from "../../src/node/identity/twin.ts";
 import { lockDirectory } from "../../src/raft/io/directory-lock.ts";
 import { type CopyLocation, meetsTwin } from "../../src/transport/io/join/twin.ts";
 import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
@@ -42,7 +42,7 @@ t.test("a copied node detects the running one and reports its own location to it
   const stranger = await newIdentity(t);
   t.equal(await meetsTwin(stranger, { address, where, signal }), false);
   t.strictSame(met, [where], "a different node is not a duplicate");
-  await t.rejects(refuseTwinAt(address, { dataDirectory: "/copy", identity, signal }), {
+  await t.rejects(assertNoDuplicateAt(address, { dataDirectory: "/copy", identity, signal }), {
     code: "forbidden",
   });
 
@@ -52,10 +52,10 @@ t.test("a copied node detects the running one and reports its own location to it
   met.length = 0;
   {
     using _running = lockDirectory(join(data, "raft"));
-    await t.rejects(refuseTwin(data, { identity, signal }), { message: /change its flags/ });
+    await t.rejects(assertNoDuplicate(data, { identity, signal }), { message: /change its flags/ });
     t.strictSame(met, [], "the running daemon's own directory is not reported as a copy");
   }
-  await t.rejects(refuseTwin(data, { identity, signal }), { message: /was copied/ });
+  await t.rejects(assertNoDuplicate(data, { identity, signal }), { message: /was copied/ });
   t.strictSame(met, [{ directory: data, host: hostname() }]);
 
   await network[Symbol.asyncDispose]();

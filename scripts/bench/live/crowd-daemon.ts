@@ -4,7 +4,7 @@ import { MemoryHost, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
 import { startDaemon } from "../../../src/daemon/start-daemon.ts";
 import { messageOf, silentLogger } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
-import { OwnLog } from "../../../src/node/log-output.ts";
+import { DaemonLog } from "../../../src/node/log-output.ts";
 import { readSettings } from "../../../src/node/settings.ts";
 import { root } from "../../run.ts";
 import { type CrowdSize, Players } from "./players.ts";
@@ -43,7 +43,7 @@ const daemon = await startDaemon({
     return await made.promise;
   },
   logger: silentLogger,
-  ownLog: new OwnLog("info"),
+  daemonLog: new DaemonLog("info"),
   onFatal: (error) => console.error(error),
   relaunch: () => undefined,
   print: () => undefined,

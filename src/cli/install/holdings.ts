@@ -7,7 +7,7 @@ import { hasUserTag, listPlainTags } from "../../features/images/io/cleaner.ts";
 import { ImageLedger } from "../../features/images/io/ledger.ts";
 import { silentLogger as logger, type NodeId } from "../../lib/index.ts";
 import { systemClock as clock } from "../../lib/io/system.ts";
-import { pathsOf } from "../../node/paths.ts";
+import { resolveNodePaths } from "../../node/paths.ts";
 import type { Settings } from "../../node/settings.ts";
 
 /** Used for all tasks: the daemon that knew their grace periods has stopped. */
@@ -61,7 +61,7 @@ export class RuntimeResources {
     const signal = this.#signal;
     await using runtime = await this.#open();
     for (const name of volumes) await runtime.volumes?.remove(name, { signal });
-    const ledger = new ImageLedger(pathsOf(this.#settings.dataDirectory).images, logger);
+    const ledger = new ImageLedger(resolveNodePaths(this.#settings.dataDirectory).images, logger);
     for (const { name, id, origin } of ledger.all()) {
       const image = await runtime.images?.find(name, { signal });
       if (image?.id !== id || hasUserTag(name, image)) continue;
@@ -72,7 +72,7 @@ export class RuntimeResources {
 
   async #open(): Promise<ContainerRuntime> {
     const { runtime, dataDirectory } = this.#settings;
-    const dataDir = pathsOf(dataDirectory).containers;
+    const dataDir = resolveNodePaths(dataDirectory).containers;
     const options = { ...this.#member, dataDir, logger, clock, signal: this.#signal };
     return (await chooseRuntime(runtime, options)).runtime;
   }

@@ -7,9 +7,9 @@ import type { Option } from "commander";
 import { counted, messageOf } from "../../lib/index.ts";
 import { systemClock as clock, timeoutSignal } from "../../lib/io/system.ts";
 import { formatSeconds } from "../../lib/units.ts";
-import { joinToken, refuseOtherCluster } from "../../node/identity/enter-cluster.ts";
-import { refuseRemoved } from "../../node/identity/removal.ts";
-import { type Paths, pathsOf, systemDataDirectory } from "../../node/paths.ts";
+import { assertSameCluster, requireJoinToken } from "../../node/identity/enter-cluster.ts";
+import { assertNotRemoved } from "../../node/identity/removal.ts";
+import { type Paths, resolveNodePaths, systemDataDirectory } from "../../node/paths.ts";
 import { type DaemonFlags, readSettings, type Settings } from "../../node/settings.ts";
 import { ControlConnection } from "../../proxy/io/control/control-connection.ts";
 import { stopProxyAt } from "../../proxy/io/control/proxy-client.ts";
@@ -77,7 +77,7 @@ export async function install(
   };
   const variables = parseEnvironmentFile(formatEnvironmentFile(desired));
   const settings = readSettings(flags.token === undefined ? {} : { token: flags.token }, variables);
-  const paths = pathsOf(settings.dataDirectory);
+  const paths = resolveNodePaths(settings.dataDirectory);
   await checkPrerequisites(settings, variables);
   if (unit !== undefined) rejectDataDirChange(setup.variables, paths);
   await rejectUnmanagedDaemon(paths.apiSocket, signal);
@@ -139,7 +139,7 @@ export async function install(
 
 async function checkPrerequisites(settings: Settings, variables: DaemonVariables): Promise<void> {
   const { runtime, operator, dataDirectory } = settings;
-  refuseRemoved(dataDirectory);
+  assertNotRemoved(dataDirectory);
   if (operator !== undefined && !(await succeeds("getent", "passwd", operator))) {
     throw new CliError(
       "usage",
@@ -170,12 +170,12 @@ function planJoinToken(settings: Settings, isJoinKept: boolean): readonly Instal
   if (settings.join.length === 0) return [];
   const member = loadCredentials(settings.dataDirectory);
   if (member !== undefined) {
-    refuseOtherCluster(settings, member);
+    assertSameCluster(settings, member);
     return [];
   }
   const seeds = settings.join.join(",");
   const kept = `This host is configured to join ${seeds}. For a new cluster instead, add --join ""\n`;
-  const token = joinToken(settings, isJoinKept ? kept : "");
+  const token = requireJoinToken(settings, isJoinKept ? kept : "");
   decodeToken(token);
   return planFileWrite(installPaths.joinToken, token, 0o600);
 }
@@ -249,7 +249,7 @@ async function readLastOutput(processId: string): Promise<string> {
 }
 
 async function printOutcome({ print, note, signal }: Session, settings: Settings): Promise<void> {
-  const status = await fetchLocalStatus(pathsOf(settings.dataDirectory).apiSocket, signal);
+  const status = await fetchLocalStatus(resolveNodePaths(settings.dataDirectory).apiSocket, signal);
   if (status === undefined)
     throw new CliError("unreachable", `The daemon is not responding. ${seeLog}`);
   const { version, nodes, warnings } = status;

@@ -6,7 +6,7 @@ import { socketTransport } from "../../api/client/io/http-transport.ts";
 import { messageOf } from "../../lib/index.ts";
 import { systemClock as clock } from "../../lib/io/system.ts";
 import { isRemoved, markRemoved } from "../../node/identity/removal.ts";
-import { pathsOf, sharedMemoryOf, systemDataDirectory } from "../../node/paths.ts";
+import { resolveNodePaths, sharedMemoryPath, systemDataDirectory } from "../../node/paths.ts";
 import { readSettings, type Settings } from "../../node/settings.ts";
 import { stopProxyAt } from "../../proxy/io/control/proxy-client.ts";
 import { dropClusterKey } from "../../transport/io/pki/cluster-key.ts";
@@ -57,8 +57,8 @@ export async function uninstall(
   // Use the daemon's engine, not the caller's.
   process.env["DOCKER_HOST"] = variables["DOCKER_HOST"] ?? "";
   const settings = resolveUninstallSettings(variables, flags, unit !== undefined);
-  const paths = pathsOf(settings.dataDirectory);
-  for (const { apiSocket } of [paths, pathsOf(systemDataDirectory)])
+  const paths = resolveNodePaths(settings.dataDirectory);
+  for (const { apiSocket } of [paths, resolveNodePaths(systemDataDirectory)])
     await rejectUnmanagedDaemon(apiSocket, session.signal);
   const member = await loadMember(paths.data);
   const { holdings: resources, volumes = [] } = member
@@ -156,7 +156,7 @@ async function planLeave(
   settings: Settings,
   isForced: boolean,
 ): Promise<readonly InstallStep[]> {
-  const { data, apiSocket } = pathsOf(settings.dataDirectory);
+  const { data, apiSocket } = resolveNodePaths(settings.dataDirectory);
   if (isRemoved(data)) return [];
   const status = await fetchLocalStatus(apiSocket, session.signal);
   if (status === undefined) {
@@ -194,12 +194,12 @@ function planCleanup(
   { nodeId }: Member,
   resources: RuntimeResources | undefined,
 ): readonly InstallStep[] {
-  const paths = pathsOf(dataDirectory);
+  const paths = resolveNodePaths(dataDirectory);
   const removeNetworking = async () => {
     await stopProxyAt(paths.proxySocket).catch(() => undefined);
     // Also kill a hung proxy, or one that an upgrade retired.
     await succeeds("systemctl", "kill", "--signal=KILL", "skein");
-    await rm(sharedMemoryOf(nodeId), { recursive: true, force: true });
+    await rm(sharedMemoryPath(nodeId), { recursive: true, force: true });
     await clearNetwork(paths);
   };
   return [

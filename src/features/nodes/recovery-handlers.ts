@@ -2,9 +2,9 @@
 
 import { auditEntry, auditedCluster } from "../../api/server/audit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
-import type { Recovery } from "../../node/consensus/recovery.ts";
+import type { QuorumRecovery } from "../../node/consensus/recovery.ts";
 
-export const recoveryHandlers: Handlers<"recovery", Recovery> = {
+export const recoveryHandlers: Handlers<"recovery", QuorumRecovery> = {
   recovery: {
     permission: { role: "admin" },
     handle: ({ signal }, recovery) => recovery.view({ signal }),

@@ -9,11 +9,11 @@ import { tokenView } from "../../api/views/token-view.ts";
 import { timeText } from "../../lib/time-text.ts";
 import { compareText, tokenIdOf } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
-import type { WantedToken } from "../../node/pki/issue-token.ts";
+import type { TokenSpec } from "../../node/pki/issue-token.ts";
 
 type Deps = Pick<NodeContext, "state" | "submit"> & {
-  readonly tokenTime: Pick<NodeContext["tokenTime"], "now">;
-  readonly createToken: (options: WantedToken, caller: CallerContext) => Promise<CreatedToken>;
+  readonly tokenClock: Pick<NodeContext["tokenClock"], "now">;
+  readonly createToken: (options: TokenSpec, caller: CallerContext) => Promise<CreatedToken>;
 };
 
 export const tokenHandlers: Handlers<"tokens", Deps> = {
@@ -25,8 +25,8 @@ export const tokenHandlers: Handlers<"tokens", Deps> = {
   },
   listTokens: {
     permission: { role: "admin" },
-    handle: async (_, { state, tokenTime }) =>
-      [...state.get().tokens.values()].map((token) => tokenView(token, tokenTime.now(token.id))),
+    handle: async (_, { state, tokenClock }) =>
+      [...state.get().tokens.values()].map((token) => tokenView(token, tokenClock.now(token.id))),
     forLegacyClient: (tokens) =>
       tokens.filter(({ role }) => role !== "viewer" && role !== "deploy"),
   },
@@ -55,7 +55,7 @@ export const tokenHandlers: Handlers<"tokens", Deps> = {
   },
 };
 
-function toTokenOptions(body: RouteRequest<"createToken">["body"]): WantedToken {
+function toTokenOptions(body: RouteRequest<"createToken">["body"]): TokenSpec {
   const { role, ttlMs, uses, name, namespaces } = body;
   if (role !== "node" && uses !== undefined) {
     throw new ApiError(

@@ -20,12 +20,12 @@ export function watchDigests({
   const differing = new Map<NodeId, number>();
   const nameOf = (node: NodeId) => store.state.get().nodes.get(node)?.name ?? node;
 
-  function look(): void {
+  function compare(): void {
     const { reports } = observations.get();
     for (const [node, { digest }] of reports) {
-      const own = digest && store.digestAt(digest.index);
-      if (node === self || digest === undefined || own === undefined) continue;
-      if (own === digest.value) differing.delete(node);
+      const local = digest && store.digestAt(digest.index);
+      if (node === self || digest === undefined || local === undefined) continue;
+      if (local === digest.value) differing.delete(node);
       else if (differing.get(node) !== digest.index) {
         differing.set(node, digest.index);
         const fields = { node: nameOf(self), other: nameOf(node), index: digest.index };
@@ -37,13 +37,13 @@ export function watchDigests({
 
   let compared = store.digest;
   // A digest from ahead of this node's log is compared once the log catches up.
-  const lookAtNew = () => {
+  const compareIfChanged = () => {
     if (store.digest === compared) return;
     compared = store.digest;
-    look();
+    compare();
   };
-  look();
-  const stops = [observations.subscribe(look), store.state.subscribe(lookAtNew)];
+  compare();
+  const stops = [observations.subscribe(compare), store.state.subscribe(compareIfChanged)];
   return {
     warnings: () =>
       [...differing].map(([node, index]) =>

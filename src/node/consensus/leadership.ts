@@ -13,7 +13,7 @@ const retryMs = 100;
  * leader that acted on older state would repeat its predecessor's decisions. Updated until `signal`
  * aborts.
  */
-export function followLeader(
+export function watchLeadership(
   raft: Pick<RaftRunner, "status" | "barrier">,
   { self, clock, signal }: Pick<NodeContext, "self" | "clock" | "signal">,
 ): ReadableCell<boolean> {
@@ -30,7 +30,7 @@ export function followLeader(
       }
     }
   };
-  const look = (): void => {
+  const update = (): void => {
     const { leader, term } = raft.status.get();
     const next = leader === self ? term : undefined;
     if (next === leadingTerm) return;
@@ -38,8 +38,8 @@ export function followLeader(
     isLeader.set(false);
     if (next !== undefined) void catchUp(next);
   };
-  signal.addEventListener("abort", raft.status.subscribe(look), { once: true });
-  look();
+  signal.addEventListener("abort", raft.status.subscribe(update), { once: true });
+  update();
   return isLeader;
 }
 

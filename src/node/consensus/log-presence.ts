@@ -13,7 +13,7 @@ const markerName = "log-held";
  * A node that has forgotten its votes and entries could help to undo acknowledged writes.
  * @throws CodedError `corrupt_log` if the log is empty although the marker exists.
  */
-export function refuseLostLog(
+export function assertLogNotLost(
   dataDirectory: string,
   storage: Pick<LogStorage, "lastIndex" | "hardState" | "snapshotMeta">,
 ): void {
@@ -29,17 +29,17 @@ export function refuseLostLog(
 }
 
 /** Writes the marker when the first entry is committed. Returns a function that unsubscribes. */
-export function noteLogHeld(
+export function markLogOnFirstCommit(
   dataDirectory: string,
   status: ReadableCell<Pick<RaftStatus, "commitIndex">>,
 ): () => void {
   const marker = join(dataDirectory, markerName);
-  let isNoted = existsSync(marker);
-  const look = () => {
-    if (isNoted || status.get().commitIndex === 0) return;
-    isNoted = true;
+  let isMarked = existsSync(marker);
+  const check = () => {
+    if (isMarked || status.get().commitIndex === 0) return;
+    isMarked = true;
     writeFileInPlaceSync(marker, "");
   };
-  look();
-  return status.subscribe(look);
+  check();
+  return status.subscribe(check);
 }

@@ -14,15 +14,15 @@ import type { EntryId, RaftRunner } from "../../raft/index.ts";
 import type { NodeContext } from "../context.ts";
 
 /** How long other nodes have to report their log positions. */
-const answerMs = 3_000;
+const positionTimeoutMs = 3_000;
 /** How long the surviving node has to become leader and apply the recovery. */
-const recoverMs = 30_000;
+const recoverTimeoutMs = 30_000;
 
 export type RecoveryOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
   readonly raft: Pick<RaftRunner, "status" | "position" | "positions" | "recover">;
 };
 
-export class Recovery {
+export class QuorumRecovery {
   readonly #options: RecoveryOptions;
 
   constructor(options: RecoveryOptions) {
@@ -34,12 +34,12 @@ export class Recovery {
     const { self, raft, state } = this.#options;
     const { nodes, clusterId } = state.get();
     const others = [...nodes.keys()].filter((node) => node !== self);
-    const inTime = timeoutSignal(answerMs, signal);
-    const positions = new Map(await raft.positions(others, { signal: inTime }));
+    const timeout = timeoutSignal(positionTimeoutMs, signal);
+    const positions = new Map(await raft.positions(others, { signal: timeout }));
     signal.throwIfAborted();
     positions.set(self, raft.position());
     const { voters, commitIndex } = raft.status.get();
-    const silent = [...nodes.keys()].filter((node) => !positions.has(node));
+    const unreachable = [...nodes.keys()].filter((node) => !positions.has(node));
     return {
       clusterId,
       commitIndex,
@@ -50,9 +50,9 @@ export class Recovery {
         isVoter: voters.includes(id),
         position: positions.get(id) ?? null,
       })),
-      volumes: neededVolumesOn(state.get(), silent),
-      storage: storageLeftOn(state.get(), silent),
-      refusal: this.#refusal(positions) ?? null,
+      volumes: neededVolumesOn(state.get(), unreachable),
+      storage: storageLeftOn(state.get(), unreachable),
+      refusal: this.#findBlocker(positions) ?? null,
     };
   }
 
@@ -67,36 +67,38 @@ export class Recovery {
     const { raft, self } = this.#options;
     const { nodes, refusal } = await this.view({ signal });
     if (refusal !== null) throw new CodedError("conflict", refusal);
-    const gone = nodes.filter(({ position }) => position === null).map(({ id }) => id as NodeId);
-    if (new Set(lost).symmetricDifference(new Set(gone)).size > 0) {
+    const unreachable = nodes
+      .filter(({ position }) => position === null)
+      .map(({ id }) => id as NodeId);
+    if (new Set(lost).symmetricDifference(new Set(unreachable)).size > 0) {
       const text =
         "The set of responding nodes has changed since you confirmed. Run it again: skein recover";
       throw new CodedError("conflict", text);
     }
     const learners = nodes
       .map(({ id }) => id as NodeId)
-      .filter((id) => id !== self && !gone.includes(id));
-    const command: Command = { kind: "recover", lost: gone };
-    const inTime = timeoutSignal(recoverMs, signal);
-    const wanted = { learners, data: encodeCommand(command, this.#options.clock.now()) };
-    return { index: await raft.recover(wanted, { signal: inTime }) };
+      .filter((id) => id !== self && !unreachable.includes(id));
+    const command: Command = { kind: "recover", lost: unreachable };
+    const timeout = timeoutSignal(recoverTimeoutMs, signal);
+    const request = { learners, data: encodeCommand(command, this.#options.clock.now()) };
+    return { index: await raft.recover(request, { signal: timeout }) };
   }
 
   /** Returns why this node cannot recover the cluster, or undefined if it can. */
-  #refusal(positions: ReadonlyMap<NodeId, EntryId>): string | undefined {
+  #findBlocker(positions: ReadonlyMap<NodeId, EntryId>): string | undefined {
     const { raft, self, state } = this.#options;
     const { leader, voters, votersOutgoing } = raft.status.get();
     const name = (node: NodeId) => state.get().nodes.get(node)?.name ?? node;
     if (leader !== undefined) {
       return `The cluster has a leader (${name(leader)}). There is nothing to recover.`;
     }
-    const answering = voters.filter((node) => positions.has(node));
+    const responding = voters.filter((node) => positions.has(node));
     // During joint consensus, the outgoing voters need a majority too.
-    const isQuorumThere = [voters, votersOutgoing]
+    const hasQuorum = [voters, votersOutgoing]
       .filter(({ length }) => length > 0)
       .every((set) => set.filter((node) => positions.has(node)).length > set.length / 2);
-    if (isQuorumThere) {
-      return `${answering.length} of ${voters.length} voters respond, which is a quorum. They will elect a leader within seconds.`;
+    if (hasQuorum) {
+      return `${responding.length} of ${voters.length} voters respond, which is a quorum. They will elect a leader within seconds.`;
     }
     if (state.get().clusterId === "") {
       return "This node has never received the cluster's state, so it cannot recover it. Recover on a different node.";

@@ -4,7 +4,7 @@ import { type Abortable, startController } from "../../lib/index.ts";
 import { knownRules, membersWithout, rulesOf } from "../../model/state/index.ts";
 import type { NodeContext } from "../context.ts";
 
-type RulesLoopOptions = Pick<
+type ClusterVersionLoopOptions = Pick<
   NodeContext,
   "state" | "observations" | "submit" | "clock" | "logger" | "isLeader"
 > & {
@@ -19,7 +19,7 @@ const pollMs = 2_000;
  * On the leader, proposes the newest cluster version as soon as every member supports it. Once the
  * version is current, the loop has no timer.
  */
-export function startRulesLoop(options: RulesLoopOptions): AsyncDisposable {
+export function startClusterVersionLoop(options: ClusterVersionLoopOptions): AsyncDisposable {
   const { isLeader, state, observations, submit, addressRange, clock, logger } = options;
   const isOutdated = () => rulesOf(state.get()) < knownRules;
 

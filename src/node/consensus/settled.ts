@@ -11,7 +11,7 @@ import {
 } from "../../lib/index.ts";
 
 /** After this long without a leader, the node acts on its last committed state. */
-export const graceMs = 10_000;
+export const settleTimeoutMs = 10_000;
 const retryMs = 100;
 
 /**
@@ -32,14 +32,17 @@ export function watchSettled(options: {
 
   async function wait(): Promise<void> {
     while (!settled.get() && !signal.aborted) {
-      const leftMs = graceMs - (clock.monotonic() - startedAt);
-      if (leftMs <= 0) {
-        logger.warn({ graceMs }, "no leader found, acting on the last committed state");
+      const remainingMs = settleTimeoutMs - (clock.monotonic() - startedAt);
+      if (remainingMs <= 0) {
+        logger.warn(
+          { graceMs: settleTimeoutMs },
+          "no leader found, acting on the last committed state",
+        );
         settled.set(true);
         return;
       }
       try {
-        using limit = deadline(clock, { timeoutMs: leftMs, signal });
+        using limit = deadline(clock, { timeoutMs: remainingMs, signal });
         await barrier({ signal: limit.signal });
         settled.set(true);
       } catch (error) {

@@ -10,21 +10,25 @@ import {
 } from "../../raft/index.ts";
 import { openFileLogStorage } from "../../raft/io/file-log-storage.ts";
 import type { LocalContext, NodeContext } from "../context.ts";
-import { noteLogHeld, refuseLostLog } from "./log-presence.ts";
+import { assertLogNotLost, markLogOnFirstCommit } from "./log-presence.ts";
 
 /** Opens the Raft log on disk. Throws if this node had a log and has lost it. */
-export async function openLog({ paths, onFatal, resources }: LocalContext): Promise<LogStorage> {
+export async function openRaftLog({
+  paths,
+  onFatal,
+  resources,
+}: LocalContext): Promise<LogStorage> {
   const storage = resources.use(await openFileLogStorage({ directory: paths.log, onFatal }));
-  refuseLostLog(paths.data, storage);
+  assertLogNotLost(paths.data, storage);
   return storage;
 }
 
-export async function startLog(
+export async function startNodeRaft(
   context: LocalContext & Pick<NodeContext, "network">,
   storage: LogStorage,
   knownHead: ReadableCell<number>,
 ): Promise<RaftRunner> {
-  const { self, settings, paths, store, state, entered, credentials, network } = context;
+  const { self, settings, paths, store, state, membership, credentials, network } = context;
   const { clock, random, logger, onFatal, resources } = context;
   const seeds = credentials.seeds.map((seed) => nodeId(seed.nodeId));
   const transport = resources.use(
@@ -39,15 +43,15 @@ export async function startLog(
     random,
     logger: logger.child({ part: "raft" }),
     timing: raftTimings[settings.timing],
-    bootstrap: entered.isFounder,
+    bootstrap: membership.isFounder,
     feeders: () => {
-      const agreed = state.get().nodes;
-      return agreed.size > 0 ? [...agreed.keys()] : seeds;
+      const nodes = state.get().nodes;
+      return nodes.size > 0 ? [...nodes.keys()] : seeds;
     },
     knownHead,
     onFatal,
   });
   resources.use(raft);
-  resources.defer(noteLogHeld(paths.data, raft.status));
+  resources.defer(markLogOnFirstCommit(paths.data, raft.status));
   return raft;
 }

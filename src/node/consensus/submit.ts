@@ -7,7 +7,7 @@ import type { NodeContext, Submit } from "../context.ts";
  * Creates the single path by which commands enter the Raft log. It rejects those that some member
  * is too old to apply, or that fail admission.
  */
-export function submitter(
+export function createSubmit(
   options: Pick<NodeContext, "self" | "observations" | "store"> & {
     readonly log: CommandLog;
     /** The wall clock, for entry timestamps. */
@@ -17,7 +17,7 @@ export function submitter(
   },
 ): Submit {
   const { self, store, log, observations, now, tokenNow } = options;
-  return async (command, { author = "", from, queuedAtMs, ...wanted }) => {
+  return async (command, { author = "", from, queuedAtMs, ...submitOptions }) => {
     const facts = { state: store.state.get(), observations: observations.get() };
     const message = upgradeNeeded(command, facts);
     if (message !== undefined) return { kind: "rejected", code: "conflict", message };
@@ -27,8 +27,13 @@ export function submitter(
     const denial = isReplay ? undefined : admitToken(tokenId, command, facts);
     if (denial !== undefined) return { kind: "rejected", ...denial };
     const authority = tokenId === undefined ? undefined : { tokenId, nowMs: tokenNow(tokenId) };
-    const asked = { self, author, from, queuedAtMs };
-    const asker = author === "" ? undefined : askerOf(facts.state, asked);
-    return await store.submit(log, command, { ...wanted, atMs: now(), authority, asker });
+    const origin = { self, author, from, queuedAtMs };
+    const actor = author === "" ? undefined : askerOf(facts.state, origin);
+    return await store.submit(log, command, {
+      ...submitOptions,
+      atMs: now(),
+      authority,
+      asker: actor,
+    });
   };
 }

@@ -20,13 +20,13 @@ type VoterLoopOptions = Pick<
 };
 
 /** A failed voter is not replaced for this long, since most nodes come back. */
-const failedSeatMs = 60_000;
+const failedVoterGraceMs = 60_000;
 /** How far behind a learner may be and still become a voter. */
 const maxLagEntries = 100;
 /** A learner that is not ready after this long is replaced. */
 const learnerGraceMs = 10_000;
 /** A replaced learner is not chosen again for this long. */
-const droppedRestMs = 60_000;
+const learnerCooldownMs = 60_000;
 const resyncMs = 5_000;
 /** The polling interval for learner progress, which triggers no notification. */
 const progressMs = 500;
@@ -34,29 +34,29 @@ const progressMs = 500;
 /** A future voter becomes a learner first. All other nodes are log followers. */
 export function startVoterLoop(options: VoterLoopOptions): AsyncDisposable {
   const { self, raft, state, observations, clock, logger } = options;
-  const learning = new LearnerWatch(clock);
+  const tracker = new LearnerTracker(clock);
 
   async function reconcile({ signal }: Abortable): Promise<void> {
     const { leader, isSettled, voters, learners } = raft.status.get();
     if (leader !== self) {
-      learning.clear();
+      tracker.clear();
       return;
     }
     if (!isSettled) return;
     const current = { voters, learners, votersOutgoing: [], learnersNext: [] };
-    const members = candidates(options);
-    learning.look(learners, members);
+    const members = listCandidates(options);
+    tracker.update(learners, members);
     if (learners.length > 0) controller.wakeAfter(progressMs);
     const target = planVoters({
       members: members.map((member) =>
-        learning.isResting(member.nodeId) ? { ...member, isHealthy: false } : member,
+        tracker.isInCooldown(member.nodeId) ? { ...member, isHealthy: false } : member,
       ),
       current,
       maxVoters: state.get().maxVoters ?? defaultMaxVoters,
     });
     if (target === undefined) return;
-    const arriving = target.voters.filter((node) => !voters.includes(node));
-    if (arriving.length > 0 && !(await options.mayVote(arriving, { signal }))) return;
+    const promoted = target.voters.filter((node) => !voters.includes(node));
+    if (promoted.length > 0 && !(await options.mayVote(promoted, { signal }))) return;
     logger.info({ voters: target.voters, learners: target.learners }, "changing voters");
     await raft.changeConfiguration(target, { signal });
   }
@@ -74,64 +74,64 @@ export function startVoterLoop(options: VoterLoopOptions): AsyncDisposable {
 }
 
 /** Tracks how long each node has been a learner, and which ones timed out. */
-class LearnerWatch {
+class LearnerTracker {
   readonly #clock: Clock;
   #sinceMs = new Map<NodeId, number>();
-  readonly #restingUntilMs = new Map<NodeId, number>();
+  readonly #cooldownUntilMs = new Map<NodeId, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  look(learners: readonly NodeId[], members: readonly VoterCandidate[]): void {
+  update(learners: readonly NodeId[], members: readonly VoterCandidate[]): void {
     const nowMs = this.#clock.monotonic();
     const ready = new Set(members.filter(({ isReady }) => isReady).map(({ nodeId }) => nodeId));
     this.#sinceMs = new Map(learners.map((node) => [node, this.#sinceMs.get(node) ?? nowMs]));
     for (const [node, sinceMs] of this.#sinceMs) {
       const isLate = !ready.has(node) && nowMs - sinceMs > learnerGraceMs;
-      if (isLate) this.#restingUntilMs.set(node, nowMs + droppedRestMs);
+      if (isLate) this.#cooldownUntilMs.set(node, nowMs + learnerCooldownMs);
     }
-    for (const [node, untilMs] of this.#restingUntilMs) {
-      if (untilMs <= nowMs) this.#restingUntilMs.delete(node);
+    for (const [node, untilMs] of this.#cooldownUntilMs) {
+      if (untilMs <= nowMs) this.#cooldownUntilMs.delete(node);
     }
   }
 
-  isResting(node: NodeId): boolean {
-    return this.#restingUntilMs.has(node);
+  isInCooldown(node: NodeId): boolean {
+    return this.#cooldownUntilMs.has(node);
   }
 
   clear(): void {
     this.#sinceMs.clear();
-    this.#restingUntilMs.clear();
+    this.#cooldownUntilMs.clear();
   }
 }
 
-function candidates(options: VoterLoopOptions): readonly VoterCandidate[] {
+function listCandidates(options: VoterLoopOptions): readonly VoterCandidate[] {
   const { self, raft, clock } = options;
   const observations = options.observations.get();
   const progress = new Map((raft.progress() ?? []).map((each) => [each.node, each]));
   const lastIndex = progress.get(self)?.matchIndex ?? 0;
-  const isShut = (node: NodeId) => observations.reports.get(node)?.isDialOutOnly === true;
+  const isDialOutOnly = (node: NodeId) => observations.reports.get(node)?.isDialOutOnly === true;
   // Voters must reach each other, so at most one of them can be dial-out only.
-  const hasWays = [...observations.reports.keys()].filter(isShut).length < 2;
+  const allowsDialOutOnly = [...observations.reports.keys()].filter(isDialOutOnly).length < 2;
   return [...options.state.get().nodes.values()].map((node) => {
-    const own = progress.get(node.id);
+    const nodeProgress = progress.get(node.id);
     // An index of 0 means that the node has not responded to this leader yet.
-    const matchIndex = own?.matchIndex ?? 0;
+    const matchIndex = nodeProgress?.matchIndex ?? 0;
     const isCaughtUp = matchIndex > 0 && lastIndex - matchIndex <= maxLagEntries;
-    const saidIndex = observations.reports.get(node.id)?.logIndex ?? 0;
+    const reportedIndex = observations.reports.get(node.id)?.logIndex ?? 0;
     const member = observations.members.get(node.id);
     const isAlive = memberStatus(observations, node.id) === "alive";
     const isFailed =
-      member?.status === "failed" && elapsedMs(member.sinceMs, clock.now()) > failedSeatMs;
+      member?.status === "failed" && elapsedMs(member.sinceMs, clock.now()) > failedVoterGraceMs;
     const zone = node.labels["zone"];
     return {
       nodeId: node.id,
       isHealthy: node.id === self || isAlive,
-      isReady: node.id === self || (isCaughtUp && own?.isActive === true && isAlive),
-      isEligible: node.eligibility !== "drain" && (hasWays || !isShut(node.id)),
+      isReady: node.id === self || (isCaughtUp && nodeProgress?.isActive === true && isAlive),
+      isEligible: node.eligibility !== "drain" && (allowsDialOutOnly || !isDialOutOnly(node.id)),
       isFailed,
-      isNear: lastIndex - saidIndex <= maxLagEntries,
+      isNear: lastIndex - reportedIndex <= maxLagEntries,
       ...(zone === undefined ? {} : { zone }),
     };
   });

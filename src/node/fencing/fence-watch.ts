@@ -16,7 +16,7 @@ import { fenceMarginMs, leaseMs, stopTimeMs } from "../../model/spec/index.ts";
 import { rulesOf, storageRules } from "../../model/state/fsm/rules.ts";
 import type { ClusterState, Task } from "../../model/state/index.ts";
 import { templateOf } from "../../model/state/index.ts";
-import { graceMs as settlingMs } from "../consensus/settled.ts";
+import { settleTimeoutMs as settlingMs } from "../consensus/settled.ts";
 import type { NodeContext } from "../context.ts";
 import type { WatchdogClient } from "./watchdog.ts";
 
@@ -40,13 +40,13 @@ export type FenceWatch = AsyncDisposable & {
 
 /** The lease renewal interval. */
 const renewMs = 1_000;
-const maxAnswerMs = 2_000;
+const renewTimeoutMs = 2_000;
 /**
  * How long a new daemon waits for its first lease. It must end before the agent falls back to the
  * last committed state, or the agent would start tasks without a lease.
  */
-const firstAnswerMs = settlingMs - 1_000;
-const unknownGraceMs = 10_000;
+const firstLeaseTimeoutMs = settlingMs - 1_000;
+const defaultGraceMs = 10_000;
 /** The deadline of a forgotten task is enforced for as long as a start may be in flight. */
 const retentionMs = 120_000;
 
@@ -59,14 +59,14 @@ const retentionMs = 120_000;
 export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
   const { self, state, barrier, watchdog, clock, logger } = options;
   const fencedOff = new Cell<ReadonlySet<TaskId>>(new Set());
-  const askedAtMs = new Map<TaskId, number>();
+  const renewedAtMs = new Map<TaskId, number>();
   const startedAtMs = options.sinceMs ?? clock.monotonic();
-  const needsLease = () => fencedTasks(state.get(), self).some(({ id }) => !askedAtMs.has(id));
+  const needsLease = () => fencedTasks(state.get(), self).some(({ id }) => !renewedAtMs.has(id));
   const deadlines = new Cell(watchdog.found);
   /** The deadlines that the watchdog has acknowledged. */
   const held = new Cell(watchdog.found);
   /** Until the first barrier succeeds, the state may be older than the previous daemon's. */
-  let hasAnswer = false;
+  let hasRenewed = false;
   // Below this cluster version, the node may roll back to a daemon that does not renew the
   // deadlines.
   const usesWatchdog = () => rulesOf(state.get()) >= storageRules;
@@ -75,16 +75,16 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
   function killAtMs(task: Task): number | undefined {
     const service = state.get().services.get(task.service);
     const lease = service === undefined ? 0 : (leaseMs(service.spec) ?? 0);
-    const askedAt = askedAtMs.get(task.id);
-    return askedAt === undefined ? undefined : askedAt + lease - fenceMarginMs;
+    const renewedAt = renewedAtMs.get(task.id);
+    return renewedAt === undefined ? undefined : renewedAt + lease - fenceMarginMs;
   }
 
   /** When the task must begin to stop. */
   function stopAtMs(task: Task): number {
     const atMs = killAtMs(task);
-    if (atMs === undefined) return startedAtMs + firstAnswerMs;
+    if (atMs === undefined) return startedAtMs + firstLeaseTimeoutMs;
     const template = templateOf(state.get(), task);
-    return atMs - (template === undefined ? unknownGraceMs : stopTimeMs(template));
+    return atMs - (template === undefined ? defaultGraceMs : stopTimeMs(template));
   }
 
   function isObsolete(id: TaskId, atMs: number): boolean {
@@ -108,7 +108,7 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
       const task = fencedTasks(state.get(), self).find((each) => each.id === id);
       if (task === undefined) return;
       // Do not use `fencedOff`, which is stale in a daemon that has just resumed.
-      if (!askedAtMs.has(id) || stopAtMs(task) <= clock.monotonic()) {
+      if (!renewedAtMs.has(id) || stopAtMs(task) <= clock.monotonic()) {
         throw new CodedError("no_lease", `The fenced task ${id} has no valid lease.`);
       }
       const known = held.get();
@@ -118,28 +118,29 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
   }
 
   /** Updates `fencedOff`, and returns the time of the next check. */
-  function look(): number {
+  function updateFencedOff(): number {
     const now = clock.monotonic();
     const tasks = fencedTasks(state.get(), self);
-    const off = tasks.filter((task) => stopAtMs(task) <= now).map(({ id }) => id);
-    const next = new Set(off);
+    const expired = tasks.filter((task) => stopAtMs(task) <= now).map(({ id }) => id);
+    const next = new Set(expired);
     if (next.symmetricDifference(fencedOff.get()).size > 0) {
-      const late = off.filter((id) => askedAtMs.has(id) && !fencedOff.get().has(id));
-      if (late.length > 0) logger.warn({ tasks: late }, "lease not renewed, stopping fenced tasks");
+      const newlyExpired = expired.filter((id) => renewedAtMs.has(id) && !fencedOff.get().has(id));
+      if (newlyExpired.length > 0)
+        logger.warn({ tasks: newlyExpired }, "lease not renewed, stopping fenced tasks");
       fencedOff.set(next);
     }
     const later = tasks.map(stopAtMs).filter((atMs) => atMs > now);
-    return Math.min(now + maxAnswerMs, ...later);
+    return Math.min(now + renewTimeoutMs, ...later);
   }
 
-  async function ask(untilMs: number, signal: AbortSignal): Promise<void> {
+  async function renewLeases(untilMs: number, signal: AbortSignal): Promise<void> {
     const before = clock.monotonic();
     using limit = deadline(clock, { timeoutMs: Math.max(1, untilMs - before), signal });
     try {
       await barrier({ signal: limit.signal });
-      hasAnswer = true;
+      hasRenewed = true;
       for (const task of fencedTasks(state.get(), self)) {
-        if (task.desired === "running") askedAtMs.set(task.id, before);
+        if (task.desired === "running") renewedAtMs.set(task.id, before);
       }
     } catch {
       // The leases are not renewed, and keep running out.
@@ -148,18 +149,18 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
 
   async function reconcile({ signal }: Abortable): Promise<void> {
     const known = new Set(fencedTasks(state.get(), self).map(({ id }) => id));
-    for (const id of askedAtMs.keys()) if (!known.has(id)) askedAtMs.delete(id);
+    for (const id of renewedAtMs.keys()) if (!known.has(id)) renewedAtMs.delete(id);
     if (known.size > 0 || deadlines.get().size > 0) {
-      await ask(look(), signal);
-      if (hasAnswer && usesWatchdog()) updateDeadlines();
-      controller.wakeAfter(Math.min(renewMs, look() - clock.monotonic()));
+      await renewLeases(updateFencedOff(), signal);
+      if (hasRenewed && usesWatchdog()) updateDeadlines();
+      controller.wakeAfter(Math.min(renewMs, updateFencedOff() - clock.monotonic()));
     } else if (fencedOff.get().size > 0) {
       fencedOff.set(new Set());
     }
   }
 
   // The agent must see expired leases from its very first pass.
-  look();
+  updateFencedOff();
   const controller = startController({
     watch: [filterChanges([state], needsLease)],
     reconcile,

@@ -26,8 +26,8 @@ type Context = Pick<
 export async function connectWatchdog(context: Context): Promise<WatchdogClient> {
   const { paths, clock } = context;
   const send = (request: { method: "GET" | "PUT"; body?: string }, signal: AbortSignal) =>
-    withTimeout(clock, { timeoutMs: requestTimeoutMs, signal }, (limited) =>
-      requestOverSocket(paths.watchdogSocket, { ...request, path, signal: limited }),
+    withTimeout(clock, { timeoutMs: requestTimeoutMs, signal }, (deadlineSignal) =>
+      requestOverSocket(paths.watchdogSocket, { ...request, path, signal: deadlineSignal }),
     );
   const found = existsSync(paths.watchdogSocket)
     ? await send({ method: "GET" }, context.signal).catch(() => undefined)
@@ -67,7 +67,9 @@ async function spawnWatchdog(
   child.once("exit", () => exited.abort());
   try {
     const limits = { timeoutMs: spawnTimeoutMs, signal: AbortSignal.any([signal, exited.signal]) };
-    await withTimeout(clock, limits, (limited) => once(child, "message", { signal: limited }));
+    await withTimeout(clock, limits, (deadlineSignal) =>
+      once(child, "message", { signal: deadlineSignal }),
+    );
   } catch (cause) {
     // Do not kill it on shutdown, when it is needed most.
     signal.throwIfAborted();

@@ -2,7 +2,7 @@
 
 import { closeSync, openSync, readdirSync, readSync } from "node:fs";
 import { type Clock, codeOf } from "../../lib/index.ts";
-import { isOfEngine } from "./own-address.ts";
+import { isEngineInterface } from "./own-address.ts";
 
 /**
  * Keep listing for this long after a change: a new link's addresses appear only once it has a
@@ -21,15 +21,15 @@ const maxTableBytes = 2 ** 16;
  * milliseconds, since the kernel describes every container's interface. It is made only after a
  * fingerprint changes, and periodically.
  */
-export function addressLook(options: {
+export function createAddressCache(options: {
   readonly list: () => readonly string[];
   /** Changes when an address is added or removed. Undefined if unavailable. */
-  readonly sign: () => string | undefined;
+  readonly fingerprint: () => string | undefined;
   /** Changes when a link gains or loses its carrier. */
   readonly links: () => string | undefined;
   readonly clock: Pick<Clock, "monotonic">;
 }): () => readonly string[] {
-  const { list, sign, links, clock } = options;
+  const { list, fingerprint, links, clock } = options;
   let addresses: readonly string[] = [];
   let known: string | undefined;
   let changedAtMs = 0;
@@ -42,7 +42,7 @@ export function addressLook(options: {
     return linked.states === undefined || linked.states !== before;
   };
   return () => {
-    const [present, nowMs] = [sign(), clock.monotonic()];
+    const [present, nowMs] = [fingerprint(), clock.monotonic()];
     if (present === undefined || present !== known) changedAtMs = nowMs;
     known = present;
     if (mayLinksDiffer(nowMs) || nowMs - changedAtMs < settleMs || nowMs - listedAtMs >= maxAgeMs) {
@@ -54,25 +54,25 @@ export function addressLook(options: {
 }
 
 /** Returns the IPv4 routes and the IPv6 route counters. Each local address has a route. */
-export function addressTables(): string | undefined {
+export function readRouteFingerprint(): string | undefined {
   try {
-    const four = readTable("/proc/net/fib_trie");
-    if (four === undefined) return undefined;
+    const ipv4Routes = readTable("/proc/net/fib_trie");
+    if (ipv4Routes === undefined) return undefined;
     // The file is missing without IPv6. The IPv6 address list is avoided, since it grows with the
     // containers.
-    const [, , , present, , , gone] = (readTable("/proc/net/rt6_stats") ?? "").split(" ");
-    return `${four}${present} ${gone}`;
+    const [, , , present, , , discarded] = (readTable("/proc/net/rt6_stats") ?? "").split(" ");
+    return `${ipv4Routes}${present} ${discarded}`;
   } catch {
     return undefined;
   }
 }
 
 /** Returns the state and carrier change count of each interface that is not an engine's. */
-export function linkStates(): string | undefined {
+export function readLinkFingerprint(): string | undefined {
   const folder = "/sys/class/net";
   try {
     return readdirSync(folder, { withFileTypes: true })
-      .filter((entry) => !(entry.isFile() || isOfEngine(entry.name)))
+      .filter((entry) => !(entry.isFile() || isEngineInterface(entry.name)))
       .flatMap(({ name }) => ["operstate", "carrier_changes"].map((file) => `${name}/${file}`))
       .map((path) => readTable(`${folder}/${path}`))
       .join();

@@ -12,12 +12,12 @@ import {
   sameValue,
 } from "../../model/state/index.ts";
 import type { NodeContext } from "../context.ts";
-import { pathsOf } from "../paths.ts";
+import { resolveNodePaths } from "../paths.ts";
 import { issueToken } from "../pki/issue-token.ts";
 import { defaultDataDirectory, type Settings } from "../settings.ts";
-import { addressLook, addressTables, linkStates } from "./address-look.ts";
-import { machineAddresses, ownAddress } from "./own-address.ts";
-import { refuseTwinAt } from "./twin.ts";
+import { createAddressCache, readLinkFingerprint, readRouteFingerprint } from "./address-look.ts";
+import { chooseAdvertiseAddress, listHostAddresses } from "./own-address.ts";
+import { assertNoDuplicateAt } from "./twin.ts";
 
 type CreateJoinToken = (
   request: { readonly role: "node"; readonly ttlMs: number; readonly uses: number },
@@ -28,7 +28,7 @@ type AnnounceOptions = Pick<
   NodeContext,
   | "self"
   | "settings"
-  | "entered"
+  | "membership"
   | "state"
   | "submit"
   | "clock"
@@ -41,21 +41,21 @@ type AnnounceOptions = Pick<
   /** Returns the host's current addresses. */
   readonly addresses: () => readonly string[];
   /** @throws if another daemon with this node's identity responds at that address. */
-  readonly refuseTwinAt: (address: string) => Promise<void>;
+  readonly assertNoDuplicateAt: (address: string) => Promise<void>;
   /** Closes dead connections and opens new ones. */
   readonly reconnect: () => Promise<void>;
 };
 
 const retryMs = 1_000;
 /** The timeout after which a proposal is retried, in case it was lost with its connection. */
-const attemptMs = 5_000;
+const attemptTimeoutMs = 5_000;
 const firstTokenTtlMs = 24 * 3_600_000;
 
 /**
  * Address changes must be detected quickly, because an unreachable node is marked failed within
  * seconds.
  */
-const lookMs = 1_000;
+const pollMs = 1_000;
 
 /** Runs {@link announceSelf} until the daemon stops. A rejection is fatal. */
 export function startAnnouncing(context: NodeContext): void {
@@ -65,15 +65,15 @@ export function startAnnouncing(context: NodeContext): void {
   announceSelf({
     ...context,
     signal,
-    createToken: (wanted, options) => issueToken(context, wanted, options),
-    addresses: addressLook({
-      list: machineAddresses,
-      sign: addressTables,
-      links: linkStates,
+    createToken: (request, options) => issueToken(context, request, options),
+    addresses: createAddressCache({
+      list: listHostAddresses,
+      fingerprint: readRouteFingerprint,
+      links: readLinkFingerprint,
       clock,
     }),
-    refuseTwinAt: (address) =>
-      refuseTwinAt(address, { dataDirectory: paths.data, identity, signal }),
+    assertNoDuplicateAt: (address) =>
+      assertNoDuplicateAt(address, { dataDirectory: paths.data, identity, signal }),
     reconnect: () => libp2p.reconnect(),
   }).catch((error: unknown) => {
     if (!signal.aborted) context.onFatal(error);
@@ -86,14 +86,14 @@ export function startAnnouncing(context: NodeContext): void {
  * @throws if the cluster rejects the node, for example because its name is taken.
  */
 export async function announceSelf(options: AnnounceOptions): Promise<void> {
-  const { entered, state, self, logger, signal, clock } = options;
+  const { membership, state, self, logger, signal, clock } = options;
   const { maxVoters, addressRange } = options.settings;
   // Also applies to a later start, if the first one ended before the bootstrap was committed.
-  if (entered.isFounder && state.get().clusterId === "") {
-    await untilDone(options, async () => ({
+  if (membership.isFounder && state.get().clusterId === "") {
+    await submitWithRetry(options, async () => ({
       kind: "bootstrap",
-      clusterId: entered.credentials.clusterId,
-      node: await nodeOf(options, undefined),
+      clusterId: membership.credentials.clusterId,
+      node: await buildNodeRecord(options, undefined),
       ...(maxVoters === undefined ? {} : { maxVoters }),
       rules: knownRules,
       ...(addressRange === undefined ? {} : { addressRange }),
@@ -102,52 +102,58 @@ export async function announceSelf(options: AnnounceOptions): Promise<void> {
   } else {
     // Wait for this node's committed record, so that only a difference is proposed.
     const known = await whenCell(state, ({ nodes }) => nodes.has(self), { signal });
-    const agreed = known.maxVoters ?? defaultMaxVoters;
-    if (maxVoters !== undefined && maxVoters !== agreed) {
+    const committed = known.maxVoters ?? defaultMaxVoters;
+    if (maxVoters !== undefined && maxVoters !== committed) {
       const remedy = `skein voters ${maxVoters}`;
-      logger.warn({ maxVoters, agreed, remedy }, "--voters only applies to a new cluster");
+      logger.warn(
+        { maxVoters, agreed: committed, remedy },
+        "--voters only applies to a new cluster",
+      );
     }
-    if (entered.kind === "resumed") await tellChange(options);
+    if (membership.kind === "resumed") await announceChange(options);
   }
-  const agreedAddress = () => state.get().nodes.get(self)?.address;
+  const committedAddress = () => state.get().nodes.get(self)?.address;
   let addresses = options.addresses();
-  let told = agreedAddress();
+  let announced = committedAddress();
   for (;;) {
-    await clock.sleep(lookMs, { slackMs: lookMs / 2, signal });
+    await clock.sleep(pollMs, { slackMs: pollMs / 2, signal });
     const present = options.addresses();
-    const agreed = agreedAddress();
-    if (sameValue(present, addresses) && agreed === told) continue;
+    const committed = committedAddress();
+    if (sameValue(present, addresses) && committed === announced) continue;
     // Only this identity changes its address, so either a duplicate did, or the log has just
     // reached an earlier change. Skip the local address, where this daemon itself would respond.
-    if (agreed !== undefined && agreed !== told) {
-      const { address } = await nodeOf(options, state.get().nodes.get(self));
-      if (address !== agreed) await options.refuseTwinAt(agreed);
+    if (committed !== undefined && committed !== announced) {
+      const { address } = await buildNodeRecord(options, state.get().nodes.get(self));
+      if (address !== committed) await options.assertNoDuplicateAt(committed);
     }
     if (!sameValue(present, addresses)) {
       logger.info({ addresses: present }, "host addresses changed");
       await options.reconnect();
     }
     addresses = present;
-    await tellChange(options);
-    told = agreedAddress();
+    await announceChange(options);
+    announced = committedAddress();
   }
 }
 
 /** Commits this node's record if it has changed. */
-async function tellChange(options: AnnounceOptions): Promise<void> {
+async function announceChange(options: AnnounceOptions): Promise<void> {
   const { state, self, logger, clock } = options;
-  await untilDone(options, async () => {
+  await submitWithRetry(options, async () => {
     const before = state.get().nodes.get(self);
-    const now = await nodeOf(options, before);
-    const shown = { ...now, labels: effectiveLabels(now.labels, now.assignedLabels) };
-    if (before === undefined || sameValue(before, shown)) return undefined;
-    logger.info({ address: now.address, name: now.name }, "updating this node's record");
-    return { kind: "admit_node", node: now, nowMs: clock.now() };
+    const current = await buildNodeRecord(options, before);
+    const effective = {
+      ...current,
+      labels: effectiveLabels(current.labels, current.assignedLabels),
+    };
+    if (before === undefined || sameValue(before, effective)) return undefined;
+    logger.info({ address: current.address, name: current.name }, "updating this node's record");
+    return { kind: "admit_node", node: current, nowMs: clock.now() };
   });
 }
 
-async function nodeOf(
-  { settings, entered, self, state, addresses, clock }: AnnounceOptions,
+async function buildNodeRecord(
+  { settings, membership, self, state, addresses, clock }: AnnounceOptions,
   before: ClusterNode | undefined,
 ): Promise<ClusterNode> {
   const assignedLabels = before?.assignedLabels;
@@ -155,8 +161,8 @@ async function nodeOf(
   return {
     id: self,
     name: settings.name,
-    address: await ownAddress(settings, {
-      known: before?.address ?? entered.address,
+    address: await chooseAdvertiseAddress(settings, {
+      known: before?.address ?? membership.address,
       others: others.map(({ address }) => address),
       present: addresses(),
     }),
@@ -171,34 +177,34 @@ async function nodeOf(
  * Retries until the command is committed. Rebuilds it each time, since it can change while there is
  * no quorum.
  */
-async function untilDone(
+async function submitWithRetry(
   { submit, clock, logger, signal }: AnnounceOptions,
-  make: () => Promise<Command | undefined>,
+  buildCommand: () => Promise<Command | undefined>,
 ): Promise<void> {
   for (;;) {
     try {
-      const command = await make();
+      const command = await buildCommand();
       if (command === undefined) return;
-      const inTime = timeoutSignal(attemptMs, signal);
-      const outcome = await submit(command, { signal: inTime });
+      const timeout = timeoutSignal(attemptTimeoutMs, signal);
+      const outcome = await submit(command, { signal: timeout });
       if (outcome.kind === "accepted") return;
       // This node already committed the bootstrap before a crash.
       if (outcome.code === "conflict") return;
-      throw new RefusedError(outcome.message);
+      throw new RejectedError(outcome.message);
     } catch (error) {
-      if (error instanceof RefusedError || signal.aborted) throw error;
+      if (error instanceof RejectedError || signal.aborted) throw error;
       logger.debug({ error: messageOf(error) }, "not committed yet, retrying");
       await clock.sleep(retryMs, { signal });
     }
   }
 }
 
-class RefusedError extends Error {}
+class RejectedError extends Error {}
 
 /** Adds `--host` unless the CLI finds the socket by default. */
 function tokenCommand({ dataDirectory }: Settings): string {
   if (dataDirectory === defaultDataDirectory(process.env)) return "skein token create";
-  const path = resolve(pathsOf(dataDirectory).apiSocket);
+  const path = resolve(resolveNodePaths(dataDirectory).apiSocket);
   const ownSocket = quoted(path);
   return `skein token create --host ${ownSocket}`;
 }

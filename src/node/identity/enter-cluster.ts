@@ -31,12 +31,12 @@ import {
   saveCredentials,
 } from "../../transport/io/pki/credentials.ts";
 import type { Identity } from "../../transport/io/pki/identity.ts";
-import { pathsOf } from "../paths.ts";
+import { resolveNodePaths } from "../paths.ts";
 import { everyAddress, type Settings, SettingsError } from "../settings.ts";
-import { ownAddress, settledAddress } from "./own-address.ts";
+import { chooseAdvertiseAddress, configuredAddress } from "./own-address.ts";
 
 /** The node's membership, and how this daemon obtained it. */
-export type Entered = {
+export type ClusterMembership = {
   readonly kind: "created" | "joined" | "resumed";
   /**
    * Whether this node created the cluster. The founder writes the first entries, at a later start
@@ -64,12 +64,12 @@ type EnterOptions = {
  * cluster.
  * @throws NetworkError, SettingsError
  */
-export async function enterCluster(options: EnterOptions): Promise<Entered> {
+export async function enterCluster(options: EnterOptions): Promise<ClusterMembership> {
   const { settings, logger } = options;
   const saved = loadCredentials(settings.dataDirectory);
   if (saved !== undefined) {
     if (settings.join.length > 0) {
-      refuseOtherCluster(settings, saved);
+      assertSameCluster(settings, saved);
       logger.info({ clusterId: saved.clusterId }, "already a member, --join is ignored");
     }
     const clusterKey = loadClusterKey(settings.dataDirectory);
@@ -81,15 +81,15 @@ export async function enterCluster(options: EnterOptions): Promise<Entered> {
     return { kind: "resumed", isFounder, credentials: saved, clusterKey, address: undefined };
   }
   // Stop a proxy left running by a former node, whose data directory was moved away.
-  await stopProxyAt(pathsOf(settings.dataDirectory).proxySocket);
+  await stopProxyAt(resolveNodePaths(settings.dataDirectory).proxySocket);
   // Check first, so that an unreachable node neither becomes a member nor uses up a token.
-  await refuseTakenPort(settings);
-  const entered = settings.join.length > 0 ? await join(options) : await create(options);
-  if (entered.clusterKey !== undefined) {
-    saveClusterKey(settings.dataDirectory, entered.clusterKey);
+  await assertPortFree(settings);
+  const membership = settings.join.length > 0 ? await join(options) : await create(options);
+  if (membership.clusterKey !== undefined) {
+    saveClusterKey(settings.dataDirectory, membership.clusterKey);
   }
-  saveCredentials(settings.dataDirectory, entered.credentials);
-  return entered;
+  saveCredentials(settings.dataDirectory, membership.credentials);
+  return membership;
 }
 
 /** @throws SettingsError if the token file cannot be read. */
@@ -103,7 +103,7 @@ function readToken({ token, tokenFile }: Settings): string | undefined {
 }
 
 /** Ignores a missing or invalid token, which a member no longer needs. */
-function clusterOfToken(settings: Settings): string | undefined {
+function readTokenClusterId(settings: Settings): string | undefined {
   try {
     return decodeToken(readToken(settings) ?? "").clusterId;
   } catch {
@@ -112,9 +112,9 @@ function clusterOfToken(settings: Settings): string | undefined {
 }
 
 /** Throws if the token is for another cluster, rather than silently staying in the old one. */
-export function refuseOtherCluster(settings: Settings, saved: Credentials): void {
+export function assertSameCluster(settings: Settings, saved: Credentials): void {
   const { dataDirectory } = settings;
-  const clusterId = clusterOfToken(settings);
+  const clusterId = readTokenClusterId(settings);
   if (clusterId === undefined || clusterId === saved.clusterId) return;
   throw new SettingsError(
     "usage",
@@ -123,7 +123,7 @@ export function refuseOtherCluster(settings: Settings, saved: Credentials): void
 }
 
 /** @throws CodedError `port_taken` if another process uses the cluster port. */
-async function refuseTakenPort({ listen: { host, port } }: Settings): Promise<void> {
+async function assertPortFree({ listen: { host, port } }: Settings): Promise<void> {
   const probe = createServer();
   try {
     // For the wildcard address, checking IPv4 is enough.
@@ -131,20 +131,25 @@ async function refuseTakenPort({ listen: { host, port } }: Settings): Promise<vo
     await once(probe, "listening");
   } catch (error) {
     if (codeOf(error) !== "EADDRINUSE") return;
-    const ofService = isInstalled()
+    const serviceHint = isInstalled()
       ? " If it is the installed service and you want to change its settings, pass your flags to: sudo skein install"
       : "";
     // Not a settings error, since a retry may find the port free.
     throw new CodedError(
       "port_taken",
-      `Cluster port ${port}${host === everyAddress ? "" : ` on ${host}`} is taken by another process. Stop that process, or choose another port with --listen.${ofService}`,
+      `Cluster port ${port}${host === everyAddress ? "" : ` on ${host}`} is taken by another process. Stop that process, or choose another port with --listen.${serviceHint}`,
     );
   } finally {
     probe.close();
   }
 }
 
-async function create({ settings, identity, clock, random }: EnterOptions): Promise<Entered> {
+async function create({
+  settings,
+  identity,
+  clock,
+  random,
+}: EnterOptions): Promise<ClusterMembership> {
   const { clusterKeyPem, caKeyPem, ...credentials } = await createCluster({
     clusterId: randomName(random, 12),
     self: identity.nodeId,
@@ -152,12 +157,12 @@ async function create({ settings, identity, clock, random }: EnterOptions): Prom
     lifetimeMs: settings.certificateLifetimeMs,
   });
   const clusterKey = { clusterKeyPem, caKeyPem };
-  const address = await ownAddress(settings, { others: [] });
+  const address = await chooseAdvertiseAddress(settings, { others: [] });
   return { kind: "created", isFounder: true, credentials, clusterKey, address };
 }
 
 /** @throws SettingsError if no token is set. */
-export function joinToken(settings: Settings, preface = ""): string {
+export function requireJoinToken(settings: Settings, preface = ""): string {
   const token = readToken(settings);
   if (token === undefined || token === "") {
     throw new SettingsError(
@@ -168,13 +173,13 @@ export function joinToken(settings: Settings, preface = ""): string {
   return token;
 }
 
-async function join({ settings, identity, signal }: EnterOptions): Promise<Entered> {
+async function join({ settings, identity, signal }: EnterOptions): Promise<ClusterMembership> {
   const { credentials, address } = await joinCluster({
     identity,
     seeds: settings.join,
-    token: joinToken(settings),
+    token: requireJoinToken(settings),
     name: settings.name,
-    advertise: settledAddress(settings),
+    advertise: configuredAddress(settings),
     port: settings.listen.port,
     labels: settings.labels,
     rules: knownRules,
@@ -184,7 +189,7 @@ async function join({ settings, identity, signal }: EnterOptions): Promise<Enter
 }
 
 /** Returns a lookup of member addresses: from the cluster state, or else from the join's seeds. */
-export function addressBook(
+export function createAddressLookup(
   credentials: Credentials,
   state: () => ClusterState,
 ): (node: NodeId) => string | undefined {

@@ -10,7 +10,7 @@ import { everyAddress, formatAddress, type Settings } from "../settings.ts";
 const wildcards = new Set([everyAddress, "0.0.0.0", "::"]);
 
 /** Returns the address from `--advertise` or a specific `--listen`, which disables detection. */
-export function settledAddress({ advertise, listen }: Settings): string | undefined {
+export function configuredAddress({ advertise, listen }: Settings): string | undefined {
   return advertise ?? (wildcards.has(listen.host) ? undefined : formatAddress(listen));
 }
 
@@ -18,14 +18,14 @@ export function settledAddress({ advertise, listen }: Settings): string | undefi
  * Whether an interface belongs to a container engine or hypervisor, and so is useless to other
  * nodes.
  */
-export function isOfEngine(interfaceName: string): boolean {
+export function isEngineInterface(interfaceName: string): boolean {
   return /^(docker|br-|veth|virbr)/.test(interfaceName);
 }
 
 /** Lists the host's candidate addresses, IPv4 first. */
-export function machineAddresses(interfaces = networkInterfaces()): readonly string[] {
+export function listHostAddresses(interfaces = networkInterfaces()): readonly string[] {
   const all = Object.entries(interfaces)
-    .filter(([name]) => !isOfEngine(name))
+    .filter(([name]) => !isEngineInterface(name))
     .flatMap(([, list]) => list ?? [])
     .filter(({ internal, scopeid }) => !internal && !scopeid)
     .map(({ address }) => address);
@@ -36,27 +36,27 @@ export function machineAddresses(interfaces = networkInterfaces()): readonly str
  * Returns the advertised `HOST:PORT`. The known address is kept while the host has it, since it is
  * proven to work. Otherwise the source address towards the other nodes is used.
  */
-export async function ownAddress(
+export async function chooseAdvertiseAddress(
   settings: Settings,
   {
     known,
     others,
-    present = machineAddresses(),
+    present = listHostAddresses(),
   }: {
     readonly known?: string | undefined;
     readonly others: readonly string[];
     readonly present?: readonly string[];
   },
 ): Promise<string> {
-  const settled = settledAddress(settings);
-  if (settled !== undefined) return settled;
+  const configured = configuredAddress(settings);
+  if (configured !== undefined) return configured;
   const { port } = settings.listen;
   const knownHost = known === undefined ? undefined : splitAddress(known).host;
   if (knownHost !== undefined && present.includes(knownHost)) {
     return formatAddress({ host: knownHost, port });
   }
-  for (const other of others.slice(0, maxAsked)) {
-    const host = await sourceTowards(other);
+  for (const other of others.slice(0, maxPeersTried)) {
+    const host = await findSourceAddress(other);
     if (host !== undefined) return formatAddress({ host, port });
   }
   // Between two DHCP leases the host has no address, so keep the known one.
@@ -64,10 +64,10 @@ export async function ownAddress(
 }
 
 /** One peer is enough, unless there is currently no route to it. */
-const maxAsked = 5;
+const maxPeersTried = 5;
 
 /** Returns the source address that the kernel would use to reach `address`. Sends nothing. */
-async function sourceTowards(address: string): Promise<string | undefined> {
+async function findSourceAddress(address: string): Promise<string | undefined> {
   const { host, port } = splitAddress(address);
   const family = isIP(host);
   if (family === 0) return undefined;

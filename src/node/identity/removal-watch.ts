@@ -5,12 +5,12 @@ import { dropClusterKey } from "../../transport/io/pki/cluster-key.ts";
 import type { LocalContext, NodeContext } from "../context.ts";
 import { markRemoved, removedError } from "./removal.ts";
 
-const stopMs = 30_000;
+const cleanupTimeoutMs = 30_000;
 
 /**
  * When this node is removed from the cluster, removes its containers, stops its proxy and exits.
  */
-export function endWhenRemoved(
+export function exitWhenRemoved(
   context: LocalContext & Pick<NodeContext, "proxy" | "runtime">,
 ): void {
   const { removedBy, settings, state, proxy, runtime, logger, onFatal, resources } = context;
@@ -35,32 +35,32 @@ export function endWhenRemoved(
 }
 
 /** Time to respond to the removal request, and for other nodes to learn that it is committed. */
-const farewellMs = 500;
+const exitDelayMs = 500;
 
 /**
  * Calls `act` shortly after this node applies its own removal. Returns a function that
  * unsubscribes.
  */
 function onOwnRemoval({ self, state, clock, signal }: LocalContext, act: () => void): () => void {
-  const isGone = () => state.get().removedNodes.has(self) && !state.get().nodes.has(self);
+  const isRemovedInState = () => state.get().removedNodes.has(self) && !state.get().nodes.has(self);
   let isWaiting = false;
-  const look = () => {
-    if (isWaiting || !isGone()) return;
+  const check = () => {
+    if (isWaiting || !isRemovedInState()) return;
     isWaiting = true;
     const decide = () => {
       isWaiting = false;
       // A log replay may pass through the removal of an earlier membership.
-      if (isGone()) act();
+      if (isRemovedInState()) act();
     };
-    clock.sleep(farewellMs, { signal }).then(decide, () => undefined);
+    clock.sleep(exitDelayMs, { signal }).then(decide, () => undefined);
   };
-  look();
-  return state.subscribe(look);
+  check();
+  return state.subscribe(check);
 }
 
 /** The tasks have been rescheduled, and nothing else would stop these containers. */
 async function removeContainers(runtime: ContainerRuntime, logger: Logger): Promise<void> {
-  const signal = timeoutSignal(stopMs);
+  const signal = timeoutSignal(cleanupTimeoutMs);
   try {
     const containers = await runtime.list({ signal });
     logger.warn({ containers: containers.length }, "removing this node's containers");

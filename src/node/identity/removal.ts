@@ -15,7 +15,7 @@ export function removedError(dataDirectory: string, by: string): NetworkError {
 }
 
 /** @throws NetworkError `not_admitted` if the directory belongs to a removed node. */
-export function refuseRemoved(dataDirectory: string): void {
+export function assertNotRemoved(dataDirectory: string): void {
   const marker = join(dataDirectory, markerName);
   if (existsSync(marker)) throw removedError(dataDirectory, readFileSync(marker, "utf8"));
 }

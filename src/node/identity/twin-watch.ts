@@ -12,19 +12,19 @@ import { defaultName } from "../settings.ts";
 /**
  * A supervisor keeps restarting a copy, so this long without an attempt means that it has stopped.
  */
-const toldMs = 600_000;
+const warningTtlMs = 600_000;
 
-type Copy = {
-  readonly where: CopyLocation;
+type Duplicate = {
+  readonly location: CopyLocation;
   readonly atMs: number;
-  readonly isSeenTo: () => boolean;
+  readonly isResolved: () => boolean;
 };
 
 /** Remembers the last duplicate until it is resolved or the warning expires. */
-export class TwinWatch {
+export class DuplicateNodeTracker {
   readonly #clock: Clock;
   readonly #state: ReadableCell<ClusterState>;
-  #last: Copy | undefined;
+  #last: Duplicate | undefined;
 
   constructor(clock: Clock, state: ReadableCell<ClusterState>) {
     this.#clock = clock;
@@ -35,23 +35,23 @@ export class TwinWatch {
    * A local copy is resolved when it is deleted, and a remote one when its host joins as a new
    * node.
    */
-  readonly met = (where: CopyLocation): void => {
-    const { directory, host } = where;
-    const isHere = host === hostname() && existsSync(directory);
+  readonly record = (location: CopyLocation): void => {
+    const { directory, host } = location;
+    const isLocal = host === hostname() && existsSync(directory);
     const before = this.#state.get().nodes;
     const hasJoined = () =>
       this.#state
         .get()
         .nodes.values()
         .some(({ id, name }) => name === defaultName(host) && !before.has(id));
-    const isSeenTo = isHere ? () => !existsSync(directory) : hasJoined;
-    this.#last = { where, atMs: this.#clock.monotonic(), isSeenTo };
+    const isResolved = isLocal ? () => !existsSync(directory) : hasJoined;
+    this.#last = { location, atMs: this.#clock.monotonic(), isResolved };
   };
 
   warnings(): readonly NodeWarning[] {
     if (this.#last === undefined) return [];
-    const { where, atMs, isSeenTo } = this.#last;
-    if (this.#clock.monotonic() - atMs > toldMs || isSeenTo()) {
+    const { location, atMs, isResolved } = this.#last;
+    if (this.#clock.monotonic() - atMs > warningTtlMs || isResolved()) {
       this.#last = undefined;
       return [];
     }
@@ -59,7 +59,7 @@ export class TwinWatch {
       nodeWarning(
         "node_copied",
         (node = "this node") =>
-          `a copy of ${node}'s data directory was started in the last ten minutes: ${where.directory} on ${where.host}. It refused to run`,
+          `a copy of ${node}'s data directory was started in the last ten minutes: ${location.directory} on ${location.host}. It refused to run`,
         { remedy: "Delete the copy, then join that host with an empty data directory" },
       ),
     ];

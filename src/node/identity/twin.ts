@@ -9,25 +9,25 @@ import { isDirectoryInUse } from "../../raft/io/directory-lock.ts";
 import { meetsTwin } from "../../transport/io/join/twin.ts";
 import type { Identity } from "../../transport/io/pki/identity.ts";
 import type { NodeContext } from "../context.ts";
-import { pathsOf } from "../paths.ts";
+import { resolveNodePaths } from "../paths.ts";
 
 /** Stores this node's last committed address, so that it is known before the log is read. */
 const fileName = "address";
 
 /** Keeps the committed address on disk. Returns a function that unsubscribes. */
-export function noteAddress(
+export function persistAddress(
   dataDirectory: string,
   { self, state }: Pick<NodeContext, "self" | "state">,
 ): () => void {
-  let noted: string | undefined;
-  const look = () => {
+  let saved: string | undefined;
+  const save = () => {
     const address = state.get().nodes.get(self)?.address;
-    if (address === undefined || address === noted) return;
-    noted = address;
+    if (address === undefined || address === saved) return;
+    saved = address;
     writeFileAtomicSync(join(dataDirectory, fileName), address);
   };
-  look();
-  return state.subscribe(look);
+  save();
+  return state.subscribe(save);
 }
 
 /**
@@ -36,15 +36,15 @@ export function noteAddress(
  * @throws CodedError `forbidden`, after which systemd does not restart the daemon. Otherwise the
  * copy, with its stale log, would take over at the original's next restart.
  */
-export async function refuseTwin(
+export async function assertNoDuplicate(
   dataDirectory: string,
   options: { readonly identity: Identity; readonly signal: AbortSignal },
 ): Promise<void> {
   const file = join(dataDirectory, fileName);
   if (!existsSync(file)) return;
   const address = readFileSync(file, "utf8");
-  if (!isDirectoryInUse(pathsOf(dataDirectory).log))
-    return await refuseTwinAt(address, { ...options, dataDirectory });
+  if (!isDirectoryInUse(resolveNodePaths(dataDirectory).log))
+    return await assertNoDuplicateAt(address, { ...options, dataDirectory });
   // This is the running daemon's own directory. Reporting it as a copy would advise deleting its
   // only data.
   const { identity, signal } = options;
@@ -59,7 +59,7 @@ export async function refuseTwin(
  * Throws if a daemon with this identity responds at `address`. The one at the committed address is
  * the real node.
  */
-export async function refuseTwinAt(
+export async function assertNoDuplicateAt(
   address: string,
   {
     dataDirectory,

@@ -4,7 +4,7 @@ import type { Admission } from "../../transport/io/join/join-messages.ts";
 import type { NodeContext } from "../context.ts";
 import { hashSecret, joinRefusal } from "./tokens.ts";
 
-const tooOld =
+const tooOldMessage =
   "its Skein version is older than the cluster's. Install the version that `skein node ls` shows there, then join again.";
 
 type Member = { readonly nodeId: NodeId; readonly address: string };
@@ -14,15 +14,15 @@ type Member = { readonly nodeId: NodeId; readonly address: string };
  * here. The state machine rechecks whatever may have changed since, and consumes one use of the
  * token.
  */
-export function admitter(
+export function createNodeAdmitter(
   options: Pick<NodeContext, "state" | "submit"> & {
     /** The wall-clock time against which a token's expiry is checked. */
     readonly now: (tokenId: string) => number;
   },
 ): (admission: Admission, options: Abortable) => Promise<readonly Member[]> {
   const { state, submit, now } = options;
-  return async ({ nodeId, name, address, labels, tokenId, secret, ...known }, { signal }) => {
-    if (rulesOf(known) < rulesOf(state.get())) throw new CodedError("invalid", tooOld);
+  return async ({ nodeId, name, address, labels, tokenId, secret, ...rest }, { signal }) => {
+    if (rulesOf(rest) < rulesOf(state.get())) throw new CodedError("invalid", tooOldMessage);
     const nowMs = now(tokenId);
     const secretHash = hashSecret(secret);
     const refusal = joinRefusal(state.get(), { nodeId, tokenId, secretHash }, nowMs);
@@ -37,9 +37,9 @@ export function admitter(
     } as const;
     const outcome = await submit({ kind: "admit_node", node, tokenId, nowMs }, { signal });
     if (outcome.kind === "rejected") throw new CodedError(outcome.code, outcome.message);
-    return [...state.get().nodes.values()].map(({ id, address: where }) => ({
+    return [...state.get().nodes.values()].map(({ id, address: memberAddress }) => ({
       nodeId: id,
-      address: where,
+      address: memberAddress,
     }));
   };
 }

@@ -26,18 +26,18 @@ const warnBelow = 1 / 3;
 /** A certificate issued up to this far in the future counts as fresh, to allow for clock skew. */
 const clockSkewMs = 3_600_000;
 /** A larger clock step triggers another attempt. */
-const clockSetMs = 60_000;
+const clockStepMs = 60_000;
 /** The polling interval that detects clock steps. Each poll is only a comparison. */
-const lookMaxMs = 5_000;
+const maxPollMs = 5_000;
 const renewAgainMaxMs = 3_600_000;
 /** A certificate that only lacks a name is not renewed during startup. */
-const settleMs = 60_000;
+const startupDelayMs = 60_000;
 const retryMaxMs = 300_000;
-const attemptMs = 30_000;
+const attemptTimeoutMs = 30_000;
 
 type CertificateLoopOptions = {
   readonly credentials: Cell<Credentials>;
-  readonly desk: Pick<AdmissionDesk, "renew">;
+  readonly joinService: Pick<AdmissionDesk, "renew">;
   /** Must be durable before it returns. */
   readonly save: (credentials: Credentials) => void;
   /** Passes new certificates to the proxy, which keeps its connections. */
@@ -52,15 +52,15 @@ export type CertificateLoop = AsyncDisposable & {
 
 /** Renews the certificates without a restart, and rotates the TLS key with them. */
 export function startCertificateLoop(options: CertificateLoopOptions): CertificateLoop {
-  const { credentials, desk, clock, logger } = options;
+  const { credentials, joinService, clock, logger } = options;
   let inProxy = credentials.get();
-  let renewed: { readonly atMs: number; readonly clockSetTo: number } | undefined;
+  let renewed: { readonly atMs: number; readonly clockOffsetMs: number } | undefined;
   let isNamed = hasAnyNodeName(inProxy);
   const startedAtMs = clock.monotonic();
   const { fromMs, untilMs } = validityOf(credentials.get());
   /** An interval that scales with the certificate lifetime. */
-  const share = Math.max(1_000, (untilMs - fromMs) / 20);
-  const renewAgainMs = Math.min(renewAgainMaxMs, share);
+  const scaledIntervalMs = Math.max(1_000, (untilMs - fromMs) / 20);
+  const renewAgainMs = Math.min(renewAgainMaxMs, scaledIntervalMs);
 
   /**
    * Rate-limits renewals that cannot help: with clock skew against the issuer no certificate is
@@ -68,22 +68,22 @@ export function startCertificateLoop(options: CertificateLoopOptions): Certifica
    * a clock step, and periodically.
    */
   function isDue(): boolean {
-    const lacksName = !isNamed && clock.monotonic() - startedAtMs >= settleMs;
-    if (!lacksName && isInItsTime(validityOf(credentials.get()), clock.now())) return false;
+    const lacksName = !isNamed && clock.monotonic() - startedAtMs >= startupDelayMs;
+    if (!lacksName && isFresh(validityOf(credentials.get()), clock.now())) return false;
     if (renewed === undefined || clock.monotonic() - renewed.atMs >= renewAgainMs) return true;
-    return Math.abs(clockSetTo(clock) - renewed.clockSetTo) > clockSetMs;
+    return Math.abs(wallClockOffsetMs(clock) - renewed.clockOffsetMs) > clockStepMs;
   }
 
   async function reconcile({ signal }: Abortable): Promise<void> {
     if (isDue()) {
       const { privateKeyPem, publicKeyPem } = newTlsKey();
-      const inTime = timeoutSignal(attemptMs, signal);
-      const issued = await desk.renew(publicKeyPem, { signal: inTime });
+      const timeout = timeoutSignal(attemptTimeoutMs, signal);
+      const issued = await joinService.renew(publicKeyPem, { signal: timeout });
       const latest = { ...credentials.get(), ...issued, tlsKeyPem: privateKeyPem };
       options.save(latest);
       credentials.set(latest);
       isNamed = hasAnyNodeName(latest);
-      renewed = { atMs: clock.monotonic(), clockSetTo: clockSetTo(clock) };
+      renewed = { atMs: clock.monotonic(), clockOffsetMs: wallClockOffsetMs(clock) };
       const { untilMs } = validityOf(latest);
       logger.info({ until: new Date(untilMs).toISOString() }, "certificates renewed");
     }
@@ -96,30 +96,30 @@ export function startCertificateLoop(options: CertificateLoopOptions): Certifica
 
   const controller = startController({
     reconcile,
-    resyncMs: Math.min(lookMaxMs, share),
-    retryMaxMs: Math.min(retryMaxMs, share),
+    resyncMs: Math.min(maxPollMs, scaledIntervalMs),
+    retryMaxMs: Math.min(retryMaxMs, scaledIntervalMs),
     failureMessage: "cannot renew the node's certificates",
     clock,
     logger,
   });
   return {
-    warnings: () => warningsOf(credentials, clock.now(), controller.failure),
+    warnings: () => buildExpiryWarnings(credentials, clock.now(), controller.failure),
     [Symbol.asyncDispose]: () => controller[Symbol.asyncDispose](),
   };
 }
 
 /** Whether the certificates were issued recently, by a clock that agrees with this one. */
-function isInItsTime({ fromMs, untilMs }: ReturnType<typeof validityOf>, nowMs: number): boolean {
+function isFresh({ fromMs, untilMs }: ReturnType<typeof validityOf>, nowMs: number): boolean {
   const dueAtMs = fromMs + (untilMs - fromMs) * renewAfter;
   return fromMs - clockSkewMs <= nowMs && nowMs < dueAtMs;
 }
 
 /** Constant until the wall clock is set. */
-function clockSetTo(clock: Clock): number {
+function wallClockOffsetMs(clock: Clock): number {
   return clock.now() - clock.monotonic();
 }
 
-function warningsOf(
+function buildExpiryWarnings(
   credentials: ReadableCell<Credentials>,
   nowMs: number,
   problem: string | undefined,
@@ -127,10 +127,10 @@ function warningsOf(
   const { fromMs, untilMs } = validityOf(credentials.get());
   if (untilMs - nowMs > (untilMs - fromMs) * warnBelow) return [];
   const when = new Date(untilMs).toISOString();
-  const why = problem === undefined ? "" : ` The last attempt failed: ${problem}`;
+  const cause = problem === undefined ? "" : ` The last attempt failed: ${problem}`;
   const message = (node = "This node") =>
     nowMs < untilMs
-      ? `${node}'s certificates end at ${when} and have not been renewed.${why}`
-      : `${node}'s certificates ended at ${when}.${why}`;
+      ? `${node}'s certificates end at ${when} and have not been renewed.${cause}`
+      : `${node}'s certificates ended at ${when}.${cause}`;
   return [nodeWarning("node_certificate_expiring", message)];
 }

@@ -16,17 +16,17 @@ import type { AdmissionDesk } from "../../transport/io/join/admission.ts";
 import type { ClusterKey } from "../../transport/io/pki/cluster-key.ts";
 
 /** A demoted voter keeps the key for this long, in case it is promoted again. */
-const keptMs = 30_000;
+const retentionMs = 30_000;
 const resyncMs = 5_000;
 const retryMaxMs = 5_000;
 /** A voter that has waited this long for the key raises a warning. */
-const missedAfterMs = 30_000;
+const warnAfterMs = 30_000;
 
 type ClusterKeyLoopOptions = {
   readonly self: NodeId;
   readonly status: ReadableCell<RaftStatus>;
   readonly clusterKey: Cell<ClusterKey | undefined>;
-  readonly desk: Pick<AdmissionDesk, "fetchClusterKey" | "holdersAmong">;
+  readonly joinService: Pick<AdmissionDesk, "fetchClusterKey" | "holdersAmong">;
   /** Must be durable before it returns. */
   readonly save: (key: ClusterKey) => void;
   readonly drop: () => void;
@@ -43,7 +43,7 @@ export type ClusterKeyLoop = AsyncDisposable & {
  * majority of the voters confirm that they hold it.
  */
 export function startClusterKeyLoop(options: ClusterKeyLoopOptions): ClusterKeyLoop {
-  const { self, status, clusterKey, desk, clock, logger } = options;
+  const { self, status, clusterKey, joinService, clock, logger } = options;
   /** When holding the key stopped matching this node's role. */
   let sinceMs: number | undefined;
 
@@ -57,14 +57,14 @@ export function startClusterKeyLoop(options: ClusterKeyLoopOptions): ClusterKeyL
     }
     sinceMs ??= clock.monotonic();
     if (shouldHold) {
-      const key = await desk.fetchClusterKey({ signal });
+      const key = await joinService.fetchClusterKey({ signal });
       options.save(key);
       clusterKey.set(key);
       logger.info({}, "cluster key fetched");
       return;
     }
-    if (voters.length === 0 || clock.monotonic() - sinceMs < keptMs) return;
-    const holders = await desk.holdersAmong(voters, { signal });
+    if (voters.length === 0 || clock.monotonic() - sinceMs < retentionMs) return;
+    const holders = await joinService.holdersAmong(voters, { signal });
     if (holders.length <= voters.length / 2) return;
     // This node may have been promoted again in the meantime.
     if (status.get().voters.includes(self) || status.get().learners.includes(self)) return;
@@ -88,7 +88,7 @@ export function startClusterKeyLoop(options: ClusterKeyLoopOptions): ClusterKeyL
       const { voters } = status.get();
       const isMissing = clusterKey.get() === undefined && voters.includes(self);
       if (!isMissing || sinceMs === undefined) return [];
-      if (clock.monotonic() - sinceMs < missedAfterMs) return [];
+      if (clock.monotonic() - sinceMs < warnAfterMs) return [];
       return [
         nodeWarning(
           "cluster_key_missing",

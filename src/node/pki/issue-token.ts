@@ -6,9 +6,9 @@ import { type Asked, rulesOf, type Token } from "../../model/state/index.ts";
 import { caFingerprint } from "../../transport/io/pki/credentials.ts";
 import { encodeToken } from "../../transport/token.ts";
 import type { NodeContext } from "../context.ts";
-import { newSecret } from "./tokens.ts";
+import { generateTokenSecret } from "./tokens.ts";
 
-export type WantedToken = Pick<Token, "role" | "name" | "namespaces"> & {
+export type TokenSpec = Pick<Token, "role" | "name" | "namespaces"> & {
   readonly ttlMs: number;
   readonly uses?: number;
 };
@@ -19,34 +19,34 @@ export async function issueToken(
     self,
     state,
     credentials,
-    tokenTime,
+    tokenClock,
     submit,
-  }: Pick<NodeContext, "self" | "state" | "credentials" | "tokenTime" | "submit">,
-  { ttlMs, uses, ...wanted }: WantedToken,
-  asking: Partial<Asked> & Abortable,
+  }: Pick<NodeContext, "self" | "state" | "credentials" | "tokenClock" | "submit">,
+  { ttlMs, uses, ...spec }: TokenSpec,
+  options: Partial<Asked> & Abortable,
 ): Promise<CreatedToken> {
-  const role = wanted.role === "node" ? "node" : "admin";
+  const role = spec.role === "node" ? "node" : "admin";
   // Only API tokens are signing keys. A joining node sends its secret to a voter, which needs all
   // of it.
   const isKey = role === "admin" && rulesOf(state.get()) >= 2;
-  const { secret, known } = newSecret({ isKey });
-  const nowMs = tokenTime.now();
+  const { secret, stored } = generateTokenSecret({ isKey });
+  const nowMs = tokenClock.now();
   const expiresAtMs = nowMs + ttlMs;
   const token: Token = {
-    ...known,
-    ...wanted,
+    ...stored,
+    ...spec,
     expiresAtMs,
     ...(uses === undefined ? {} : { usesLeft: uses }),
     createdAtMs: nowMs,
   };
-  const outcome = await submit({ kind: "put_token", token }, asking);
+  const outcome = await submit({ kind: "put_token", token }, options);
   if (outcome.kind === "rejected") throw rejectionError(outcome);
   const text = encodeToken({
     clusterId: credentials.clusterId,
     clusterPublicKey: credentials.clusterPublicKey,
     caFingerprint: caFingerprint(credentials.caPem),
     role,
-    tokenId: known.id,
+    tokenId: stored.id,
     secret,
     expiresAtMs,
   });

@@ -8,26 +8,26 @@ import {
 } from "../../transport/io/pki/cluster-key.ts";
 import { saveCredentials } from "../../transport/io/pki/credentials.ts";
 import type { LocalContext, NodeContext, Trust } from "../context.ts";
-import { TwinWatch } from "../identity/twin-watch.ts";
+import { DuplicateNodeTracker } from "../identity/twin-watch.ts";
 import { proxyConfiguration } from "../start-proxy.ts";
-import { admitter } from "./admit.ts";
+import { createNodeAdmitter } from "./admit.ts";
 import { startCertificateLoop } from "./certificate-loop.ts";
 import { startClusterKeyLoop } from "./cluster-key-loop.ts";
 
-const keyAnswerMs = 2_000;
+const keyCheckTimeoutMs = 2_000;
 
 /** Starts the node's PKI: the join service, certificate renewal and cluster key distribution. */
 export function startTrust(
-  context: LocalContext & Pick<NodeContext, "libp2p" | "raft" | "proxy" | "submit" | "tokenTime">,
+  context: LocalContext & Pick<NodeContext, "libp2p" | "raft" | "proxy" | "submit" | "tokenClock">,
 ): Trust {
-  const { self, settings, paths, entered, identity, state, clock, logger, resources } = context;
-  const { libp2p: network, raft, proxy, submit, tokenTime } = context;
+  const { self, settings, paths, membership, identity, state, clock, logger, resources } = context;
+  const { libp2p: network, raft, proxy, submit, tokenClock } = context;
   const credentials = new Cell(context.credentials);
-  const clusterKey = new Cell<ClusterKey | undefined>(entered.clusterKey);
+  const clusterKey = new Cell<ClusterKey | undefined>(membership.clusterKey);
   resources.defer(credentials.subscribe(() => network.useCredentials(credentials.get())));
-  const twin = new TwinWatch(clock, state);
-  const desk = new AdmissionDesk({
-    onTwin: twin.met,
+  const duplicates = new DuplicateNodeTracker(clock, state);
+  const joinService = new AdmissionDesk({
+    onTwin: duplicates.record,
     network,
     identity,
     credentials: () => credentials.get(),
@@ -35,7 +35,7 @@ export function startTrust(
     voters: () => raft.status.get().voters,
     keyHolders: () => [...raft.status.get().voters, ...raft.status.get().learners],
     isMember: (node) => state.get().nodes.has(node),
-    admit: admitter({ state, submit, now: (tokenId) => tokenTime.now(tokenId) }),
+    admit: createNodeAdmitter({ state, submit, now: (tokenId) => tokenClock.now(tokenId) }),
     now: () => clock.now(),
     lifetimeMs: settings.certificateLifetimeMs,
   });
@@ -44,7 +44,7 @@ export function startTrust(
       self,
       status: raft.status,
       clusterKey,
-      desk,
+      joinService,
       save: (key) => saveClusterKey(paths.data, key),
       drop: () => dropClusterKey(paths.data),
       clock,
@@ -54,23 +54,27 @@ export function startTrust(
   const certificateLoop = resources.use(
     startCertificateLoop({
       credentials,
-      desk,
+      joinService,
       save: (renewed) => saveCredentials(paths.data, renewed),
-      configureProxy: (renewed, wanted) =>
-        proxy.configure(proxyConfiguration(context, renewed), wanted),
+      configureProxy: (renewed, options) =>
+        proxy.configure(proxyConfiguration(context, renewed), options),
       clock,
       logger: logger.child({ part: "trust" }),
     }),
   );
   return {
-    warnings: () => [...twin.warnings(), ...keyLoop.warnings(), ...certificateLoop.warnings()],
+    warnings: () => [
+      ...duplicates.warnings(),
+      ...keyLoop.warnings(),
+      ...certificateLoop.warnings(),
+    ],
     credentials,
     clusterKey,
     mayVote: async (nodes, { signal }) => {
       // A leader that has lost the key itself must not block promotions.
       if (clusterKey.get() === undefined) return true;
-      const inTime = timeoutSignal(keyAnswerMs, signal);
-      return (await desk.holdersAmong(nodes, { signal: inTime })).length === nodes.length;
+      const timeout = timeoutSignal(keyCheckTimeoutMs, signal);
+      return (await joinService.holdersAmong(nodes, { signal: timeout })).length === nodes.length;
     },
   };
 }

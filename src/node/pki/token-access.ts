@@ -3,7 +3,7 @@
 import type { ApiAccess, TokenUse } from "../../api/server/access.ts";
 import { endOfAccess, type Grant, grantOf, type TokenRefusal } from "../../model/state/index.ts";
 import type { NodeContext } from "../context.ts";
-import { apiRefusal } from "./tokens.ts";
+import { checkApiToken } from "./tokens.ts";
 
 /** Recheck at least this often, in case the wall clock is set. */
 const maxSleepMs = 60_000;
@@ -23,7 +23,7 @@ export class TokenAccess implements ApiAccess {
   checkToken(bearer: string | undefined, use?: TokenUse): TokenRefusal | undefined {
     const { self, state, now } = this.#options;
     const [tokenId = ""] = bearer?.split(".") ?? [];
-    return apiRefusal(state.get(), bearer, { self, nowMs: now(tokenId), ...use });
+    return checkApiToken(state.get(), bearer, { self, nowMs: now(tokenId), ...use });
   }
 
   findGrant(tokenId: string): Grant | undefined {
@@ -32,26 +32,26 @@ export class TokenAccess implements ApiAccess {
 
   watch(tokenId: string, onEnd: (reason: TokenRefusal) => void): () => void {
     const { state, now } = this.#options;
-    const over = new AbortController();
-    const look = () => {
+    const controller = new AbortController();
+    const check = () => {
       const reason = endOfAccess(state.get().tokens.get(tokenId), now(tokenId));
-      if (reason === undefined || over.signal.aborted) return;
-      over.abort();
+      if (reason === undefined || controller.signal.aborted) return;
+      controller.abort();
       onEnd(reason);
     };
-    over.signal.addEventListener("abort", state.subscribe(look), { once: true });
-    void this.#lookAtExpiry(tokenId, look, over.signal);
-    return () => over.abort();
+    controller.signal.addEventListener("abort", state.subscribe(check), { once: true });
+    void this.#checkAtExpiry(tokenId, check, controller.signal);
+    return () => controller.abort();
   }
 
-  async #lookAtExpiry(tokenId: string, look: () => void, signal: AbortSignal): Promise<void> {
+  async #checkAtExpiry(tokenId: string, check: () => void, signal: AbortSignal): Promise<void> {
     const { state, now, clock } = this.#options;
     while (!signal.aborted) {
-      const leftMs = (state.get().tokens.get(tokenId)?.expiresAtMs ?? 0) - now(tokenId);
+      const remainingMs = (state.get().tokens.get(tokenId)?.expiresAtMs ?? 0) - now(tokenId);
       await clock
-        .sleep(Math.min(Math.max(leftMs, 1), maxSleepMs), { signal })
+        .sleep(Math.min(Math.max(remainingMs, 1), maxSleepMs), { signal })
         .catch(() => undefined);
-      look();
+      check();
     }
   }
 }

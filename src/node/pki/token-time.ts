@@ -4,10 +4,10 @@ import { type Clock, isFarAhead } from "../../lib/index.ts";
 import type { ClusterStore } from "../../model/state/index.ts";
 
 /** The measurement error of another node's clock, caused by network latency. */
-const misreadMs = 2_000;
+const measurementErrorMs = 2_000;
 const unknown = Number.NEGATIVE_INFINITY;
 
-type TokenTimeOptions = {
+type TokenClockOptions = {
   readonly store: Pick<ClusterStore, "state" | "proposedAtMs">;
   readonly clock: Clock;
 };
@@ -18,30 +18,30 @@ type TokenTimeOptions = {
  * entries are ignored: one from a clock that was ahead would skew new tokens forever, and
  * differently after each restart.
  */
-export class TokenTime implements Disposable {
+export class TokenClock implements Disposable {
   readonly #clock: Clock;
-  readonly #undo: () => void;
+  readonly #unsubscribe: () => void;
   /** Observed times keep advancing: each is stored as an offset from the monotonic clock. */
   #othersLeadMs = unknown;
   #logLeadsMs: ReadonlyMap<string, number> = new Map();
 
-  constructor({ store, clock }: TokenTimeOptions) {
+  constructor({ store, clock }: TokenClockOptions) {
     this.#clock = clock;
-    const look = () => {
+    const update = () => {
       const leads = [...store.state.get().tokens.values()].map(({ id, createdAtMs }) => {
         const leadMs = Math.max(createdAtMs, store.proposedAtMs ?? 0) - clock.monotonic();
         return [id, Math.max(leadMs, this.#logLeadsMs.get(id) ?? unknown)] as const;
       });
       this.#logLeadsMs = new Map(leads);
     };
-    look();
-    this.#undo = store.state.subscribe(look);
+    update();
+    this.#unsubscribe = store.state.subscribe(update);
   }
 
   /** Records how far the local clock is ahead of the other nodes', or undefined if unknown. */
-  compared(aheadMs: number | undefined): void {
+  setSkew(aheadMs: number | undefined): void {
     const ownLeadMs = this.#clock.now() - this.#clock.monotonic();
-    this.#othersLeadMs = aheadMs === undefined ? unknown : ownLeadMs - aheadMs - misreadMs;
+    this.#othersLeadMs = aheadMs === undefined ? unknown : ownLeadMs - aheadMs - measurementErrorMs;
   }
 
   /** Returns the wall-clock time for this token, or for a new one. */
@@ -56,6 +56,6 @@ export class TokenTime implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#undo();
+    this.#unsubscribe();
   }
 }

@@ -25,23 +25,26 @@ export function hashSecret(secret: string): string {
  * Generates a 64-bit token id and a secret of at least 192 bits. With `isKey`, the holder can prove
  * possession without revealing the secret: see `token-proof.ts`.
  */
-export function newSecret({ isKey }: { readonly isKey: boolean }): {
+export function generateTokenSecret({ isKey }: { readonly isKey: boolean }): {
   readonly secret: string;
   /** The fields that are stored in the cluster state. */
-  readonly known: Pick<Token, "id" | "secretHash" | "publicKey">;
+  readonly stored: Pick<Token, "id" | "secretHash" | "publicKey">;
 } {
   const secret = randomBytes(isKey ? 32 : 24).toString("base64url");
-  const known = { id: randomBytes(8).toString("hex"), secretHash: hashSecret(secret) };
-  return { secret, known: isKey ? { ...known, publicKey: deriveTokenPublicKey(secret) } : known };
+  const stored = { id: randomBytes(8).toString("hex"), secretHash: hashSecret(secret) };
+  return {
+    secret,
+    stored: isKey ? { ...stored, publicKey: deriveTokenPublicKey(secret) } : stored,
+  };
 }
 
-function isSecretOf(token: Token, secretHash: string): boolean {
+function matchesSecret(token: Token, secretHash: string): boolean {
   const given = Buffer.from(secretHash, "hex");
-  const wanted = Buffer.from(token.secretHash, "hex");
-  return given.length === wanted.length && timingSafeEqual(given, wanted);
+  const expected = Buffer.from(token.secretHash, "hex");
+  return given.length === expected.length && timingSafeEqual(given, expected);
 }
 
-function isProof({ id, publicKey }: Token, given: string, nodeId: string): boolean {
+function isValidProof({ id, publicKey }: Token, given: string, nodeId: string): boolean {
   return publicKey !== undefined && verifyTokenProof(publicKey, { tokenId: id, nodeId }, given);
 }
 
@@ -58,7 +61,7 @@ export function joinRefusal(
   const token = state.tokens.get(tokenId);
   const refusal = refusalOf(token, nowMs, { isRepeated: state.nodes.has(nodeId) });
   if (refusal !== undefined || token === undefined) return refusal;
-  if (isSecretOf(token, secretHash)) return undefined;
+  if (matchesSecret(token, secretHash)) return undefined;
   return "The join token's secret is invalid. Create a new token with: skein token create";
 }
 
@@ -66,7 +69,7 @@ export function joinRefusal(
  * Verifies a bearer token: `ID.SECRET`, or `ID.PROOF` for this node. Returns why it is refused, or
  * undefined if it is valid.
  */
-export function apiRefusal(
+export function checkApiToken(
   state: ClusterState,
   bearer: string | undefined,
   {
@@ -80,11 +83,11 @@ export function apiRefusal(
   const [id = "", secret = ""] = bearer.split(".");
   const token = state.tokens.get(id);
   // Reveal nothing about a token to a client without its secret.
-  const isHolder = (of: Token) =>
-    isSecretOf(of, hashSecret(secret)) ||
-    (isForMetrics && isProof(of, secret, metricsProofAudience)) ||
-    isProof(of, secret, self);
-  if (token !== undefined && !isForMetrics && isProof(token, secret, metricsProofAudience))
+  const isHolder = (candidate: Token) =>
+    matchesSecret(candidate, hashSecret(secret)) ||
+    (isForMetrics && isValidProof(candidate, secret, metricsProofAudience)) ||
+    isValidProof(candidate, secret, self);
+  if (token !== undefined && !isForMetrics && isValidProof(token, secret, metricsProofAudience))
     return { summary: "The token is valid for /metrics only.", mayBeAdmin: true };
   if (token === undefined || !isHolder(token)) {
     return { summary: "The token is not known to this cluster, or was revoked.", mayBeAdmin: true };

@@ -5,11 +5,11 @@ import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
 
 /** More skew than this affects certificates, tokens and schedules. */
-export const clockProblemMs = 30_000;
+export const clockSkewWarningMs = 30_000;
 
 /** `aheadMs` is this node's offset from the other nodes' clocks. */
 export function clockWarnings(aheadMs: number): readonly NodeWarning[] {
-  if (Math.abs(aheadMs) < clockProblemMs) return [];
+  if (Math.abs(aheadMs) < clockSkewWarningMs) return [];
   return [
     nodeWarning(
       "clock_wrong",

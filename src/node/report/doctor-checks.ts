@@ -11,7 +11,7 @@ import {
 } from "../../proxy/io/mesh/data-path.ts";
 import { connectTcp } from "../../proxy/io/sockets/connect-tcp.ts";
 import { splitAddress } from "../../transport/io/peer-address.ts";
-import { diskSpaceOf } from "./machine-usage.ts";
+import { computeDiskSpace } from "./machine-usage.ts";
 
 /**
  * The host and network checks that `skein doctor` runs on a node. Failures are returned as results,
@@ -25,7 +25,7 @@ const syncRounds = 5;
 const syncBytes = 4_096;
 
 /** Tests a new TCP connection to `HOST:PORT`. */
-export async function tryPort(address: string, signal: AbortSignal): Promise<PortState> {
+export async function probePort(address: string, signal: AbortSignal): Promise<PortState> {
   const { promise, resolve } = Promise.withResolvers<PortState>();
   const { host, port } = splitAddress(address);
   const socket = connect({ host, port });
@@ -41,20 +41,24 @@ export async function tryPort(address: string, signal: AbortSignal): Promise<Por
 }
 
 /** A task that does not exist, so that the probe reaches no application. */
-const nowhere = { taskId: taskId("doctor"), target: 1 };
+const probeEndpoint = { taskId: taskId("doctor"), target: 1 };
 
 /**
  * Tests the proxy-to-proxy mTLS tunnel that requests take to a node. Returns the error, or
  * undefined if it works.
  */
-export async function tryDataPath(
+export async function probeDataPath(
   node: { readonly id: NodeId; readonly address: string },
   identity: TlsIdentity,
 ): Promise<{ readonly message: string; readonly isTimeout: boolean } | undefined> {
   const { host, port } = splitAddress(node.address);
   const connect = () => connectTcp({ host, port, timeoutMs: connectMs });
   try {
-    const socket = await openTunnel({ nodeId: node.id, host, port, connect }, nowhere, identity);
+    const socket = await openTunnel(
+      { nodeId: node.id, host, port, connect },
+      probeEndpoint,
+      identity,
+    );
     socket.destroy();
     return undefined;
   } catch (error) {
@@ -87,11 +91,11 @@ export async function measureSync(directory: string): Promise<number | undefined
   return times.sort((a, b) => a - b)[Math.floor(syncRounds / 2)];
 }
 
-export async function diskSpace(
+export async function readDiskSpace(
   directory: string,
 ): Promise<{ readonly freeBytes: number; readonly capacityBytes: number } | undefined> {
   try {
-    const { freeBytes, capacityBytes } = diskSpaceOf(await statfs(directory));
+    const { freeBytes, capacityBytes } = computeDiskSpace(await statfs(directory));
     return { freeBytes, capacityBytes };
   } catch {
     return undefined;

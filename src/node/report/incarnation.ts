@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
 
 /** Persists this node's gossip incarnation across restarts, since peers ignore a lower one. */
-export function fileIncarnation(directory: string): {
+export function createIncarnationStore(directory: string): {
   load(): number;
   save(value: number): void;
 } {

@@ -7,15 +7,15 @@ import { Cell, type Clock, type Logger, messageOf, type ReadableCell } from "../
 import { fullDiskPercent, type MachineUsage } from "../../model/state/index.ts";
 
 /** Measure early, so that a newly started node already shows its usage. */
-const firstMs = 1_000;
+const initialDelayMs = 1_000;
 const intervalMs = 5_000;
 /** The smallest changes worth gossiping, as fractions of capacity. */
-const noticeable = { cpu: 0.05, memory: 0.02, disk: 0.01 };
+const changeThresholds = { cpu: 0.05, memory: 0.02, disk: 0.01 };
 
-export type MachineMeter = { read(): Promise<MachineUsage> };
+export type HostMeter = { read(): Promise<MachineUsage> };
 
 /** Measures CPU usage since the previous read, memory, and the disk that holds `directory`. */
-export function machineMeter(directory: string): MachineMeter {
+export function createHostMeter(directory: string): HostMeter {
   let before = cpuTimes();
   return {
     read: async () => {
@@ -23,7 +23,7 @@ export function machineMeter(directory: string): MachineMeter {
       const totalMs = now.totalMs - before.totalMs;
       const busyShare = totalMs > 0 ? 1 - (now.idleMs - before.idleMs) / totalMs : 0;
       before = now;
-      const { usedBytes, capacityBytes } = diskSpaceOf(await statfs(directory));
+      const { usedBytes, capacityBytes } = computeDiskSpace(await statfs(directory));
       return {
         cpuMillis: Math.round(Math.min(1, Math.max(0, busyShare)) * now.count * 1_000),
         memoryBytes: totalmem() - freemem(),
@@ -35,7 +35,7 @@ export function machineMeter(directory: string): MachineMeter {
 }
 
 /** Excludes the blocks reserved for root from the capacity, as `df` does for its percentage. */
-export function diskSpaceOf({
+export function computeDiskSpace({
   blocks,
   bfree,
   bavail,
@@ -59,7 +59,7 @@ function cpuTimes(): { readonly totalMs: number; readonly idleMs: number; readon
 
 /** Measures periodically. The cell is updated only on a significant change. */
 export function watchUsage(options: {
-  readonly meter: MachineMeter;
+  readonly meter: HostMeter;
   /** The base of the change thresholds. */
   readonly capacity: { readonly cpuMillis: number; readonly memoryBytes: number };
   readonly clock: Clock;
@@ -79,7 +79,7 @@ export function watchUsage(options: {
   }
 
   async function run(): Promise<void> {
-    for (let waitMs = firstMs; !signal.aborted; waitMs = intervalMs) {
+    for (let waitMs = initialDelayMs; !signal.aborted; waitMs = intervalMs) {
       await clock.sleep(waitMs, { slackMs: waitMs / 10, signal });
       await measure();
     }
@@ -100,14 +100,14 @@ function hasChanged(
     Math.abs(a - b) > whole * share;
   return (
     fullDiskPercent({ usage: before }) !== fullDiskPercent({ usage: next }) ||
-    isOver(before.cpuMillis, next.cpuMillis, cpuMillis, noticeable.cpu) ||
-    isOver(before.memoryBytes, next.memoryBytes, memoryBytes, noticeable.memory) ||
-    isOver(before.diskBytes, next.diskBytes, next.diskCapacityBytes, noticeable.disk) ||
+    isOver(before.cpuMillis, next.cpuMillis, cpuMillis, changeThresholds.cpu) ||
+    isOver(before.memoryBytes, next.memoryBytes, memoryBytes, changeThresholds.memory) ||
+    isOver(before.diskBytes, next.diskBytes, next.diskCapacityBytes, changeThresholds.disk) ||
     isOver(
       before.diskCapacityBytes,
       next.diskCapacityBytes,
       next.diskCapacityBytes,
-      noticeable.disk,
+      changeThresholds.disk,
     )
   );
 }

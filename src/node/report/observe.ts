@@ -10,7 +10,7 @@ import {
 } from "../../model/state/index.ts";
 
 /** The output of gossip: membership and opaque records. */
-type Gossiped = {
+type GossipState = {
   readonly members: ReadableCell<ReadonlyMap<NodeId, Member>>;
   readonly records: ReadableCell<ReadonlyMap<NodeId, { readonly body: Uint8Array }>>;
 };
@@ -19,8 +19,8 @@ type Gossiped = {
  * Builds {@link Observations}, decoding each record once. A node with an undecodable record has no
  * report.
  */
-export function observe(
-  { members, records }: Gossiped,
+export function decodeObservations(
+  { members, records }: GossipState,
   decode: typeof decodeReport = decodeReport,
 ): {
   readonly cell: ReadableCell<Observations>;
@@ -36,7 +36,7 @@ export function observe(
       const entry =
         known?.body === body
           ? known
-          : { body, report: withKnownTasks(decode(body, node, known?.report), known?.report) };
+          : { body, report: reuseUnchangedTasks(decode(body, node, known?.report), known?.report) };
       next.set(node, entry);
       if (entry.report !== undefined) reports.set(node, entry.report);
     }
@@ -60,7 +60,7 @@ export function observe(
  * Changed statuses are cloned: their strings are slices of the whole report's text, and would keep
  * it in memory.
  */
-function withKnownTasks(
+function reuseUnchangedTasks(
   report: NodeReport | undefined,
   before: NodeReport | undefined,
 ): NodeReport | undefined {

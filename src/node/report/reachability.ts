@@ -11,8 +11,8 @@ import {
 } from "../../lib/index.ts";
 import { serveUnary, unaryProtocol } from "../../transport/index.ts";
 import type { NodeContext } from "../context.ts";
-import { clockProblemMs } from "./clock-warning.ts";
-import { tryPort } from "./doctor-checks.ts";
+import { clockSkewWarningMs } from "./clock-warning.ts";
+import { probePort } from "./doctor-checks.ts";
 
 export const dialBackProtocol = unaryProtocol({
   id: "/skein/dial-back/1",
@@ -26,16 +26,16 @@ export const dialBackProtocol = unaryProtocol({
 });
 
 /** Peers queried per round. One successful connection proves reachability. */
-const maxAsked = 3;
+const maxPeers = 3;
 /** The intervals before and after the first response. */
-const firstMs = 1_000;
+const initialIntervalMs = 1_000;
 const intervalMs = 60_000;
 /** The interval while the clock is skewed, and for detecting clock steps. */
-const soonMs = 5_000;
+const shortIntervalMs = 5_000;
 
-type Answer = { readonly port: string; readonly aheadMs: number | undefined };
+type DialBackResult = { readonly port: string; readonly aheadMs: number | undefined };
 
-export type OthersView = {
+export type NodeReachability = {
   /**
    * Whether this node accepts no inbound connections, as behind NAT, and is reachable only over
    * those that it opened.
@@ -53,17 +53,17 @@ export type OthersView = {
  */
 export function watchReachability(
   options: Pick<NodeContext, "self" | "state" | "network" | "clock" | "logger"> & Abortable,
-): OthersView {
+): NodeReachability {
   const { self, network, state, clock, logger, signal } = options;
   const isDialOutOnly = new Cell(false);
   const clockAheadMs = new Cell<number | undefined>(undefined);
-  const dialBack = serveUnary(options, dialBackProtocol, async (_, { from, signal: gone }) => {
+  const dialBack = serveUnary(options, dialBackProtocol, async (_, { from, signal: cancelled }) => {
     const address = state.get().nodes.get(from)?.address;
-    const port = address === undefined ? "unknown" : await tryPort(address, gone);
+    const port = address === undefined ? "unknown" : await probePort(address, cancelled);
     return { port, nowMs: clock.now() };
   });
 
-  async function ask(node: NodeId): Promise<Answer | undefined> {
+  async function queryPeer(node: NodeId): Promise<DialBackResult | undefined> {
     try {
       const fromMs = clock.monotonic();
       const { port, nowMs } = await dialBack(node, undefined, { signal });
@@ -78,20 +78,20 @@ export function watchReachability(
   }
 
   /** Queries the peers, and returns whether any gave a result. */
-  async function look(): Promise<boolean> {
+  async function probe(): Promise<boolean> {
     if (!state.get().nodes.has(self)) return false;
-    const peers = [...network.connected.get()].slice(0, maxAsked);
-    const answers = (await Promise.all(peers.map(ask))).filter((each) => each !== undefined);
+    const peers = [...network.connected.get()].slice(0, maxPeers);
+    const results = (await Promise.all(peers.map(queryPeer))).filter((each) => each !== undefined);
     // Use the smallest offset: if one peer agrees with this clock, the others are wrong.
-    const differences = answers.flatMap(({ aheadMs }) => aheadMs ?? []);
+    const differences = results.flatMap(({ aheadMs }) => aheadMs ?? []);
     clockAheadMs.set(differences.sort((a, b) => Math.abs(a) - Math.abs(b))[0]);
-    const ports = answers.map(({ port }) => port).filter((port) => port !== "unknown");
+    const ports = results.map(({ port }) => port).filter((port) => port !== "unknown");
     if (ports.length === 0) return false;
-    const isShut = !ports.includes("open");
-    if (isShut !== isDialOutOnly.get()) {
-      logger.info({ isDialOutOnly: isShut }, "inbound reachability changed");
+    const isUnreachable = !ports.includes("open");
+    if (isUnreachable !== isDialOutOnly.get()) {
+      logger.info({ isDialOutOnly: isUnreachable }, "inbound reachability changed");
     }
-    isDialOutOnly.set(isShut);
+    isDialOutOnly.set(isUnreachable);
     return true;
   }
 
@@ -100,19 +100,19 @@ export function watchReachability(
       // Without peers, the last measurement may be out of date.
       if (network.connected.get().size === 0) clockAheadMs.set(undefined);
       await whenCell(network.connected, ({ size }) => size > 0, { signal });
-      const isKnown = await look();
-      const isOff = Math.abs(clockAheadMs.get() ?? 0) >= clockProblemMs;
-      if (isKnown && !isOff) await rest();
-      else await clock.sleep(isKnown ? soonMs : firstMs, { signal });
+      const isKnown = await probe();
+      const isSkewed = Math.abs(clockAheadMs.get() ?? 0) >= clockSkewWarningMs;
+      if (isKnown && !isSkewed) await waitForNextRound();
+      else await clock.sleep(isKnown ? shortIntervalMs : initialIntervalMs, { signal });
     }
   }
 
   /** Waits for the interval, or until the wall clock is stepped. */
-  async function rest(): Promise<void> {
+  async function waitForNextRound(): Promise<void> {
     const [fromMs, wallFromMs] = [clock.monotonic(), clock.now()];
     for (let passedMs = 0; passedMs < intervalMs; passedMs = clock.monotonic() - fromMs) {
-      if (Math.abs(clock.now() - wallFromMs - passedMs) >= clockProblemMs / 2) return;
-      await clock.sleep(soonMs, { slackMs: soonMs / 10, signal });
+      if (Math.abs(clock.now() - wallFromMs - passedMs) >= clockSkewWarningMs / 2) return;
+      await clock.sleep(shortIntervalMs, { slackMs: shortIntervalMs / 10, signal });
     }
   }
 

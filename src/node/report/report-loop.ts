@@ -21,18 +21,18 @@ import {
   type TaskStatus,
 } from "../../model/state/index.ts";
 import type { NodeContext } from "../context.ts";
-import { hasProgressed, hasWoken, isDue, isUrgent, warnsAlike } from "./urgency.ts";
+import { hasProgressed, hasSameAlerts, hasScaledFromZero, isDue, isUrgent } from "./urgency.ts";
 
 /** Changes within this time are sent as one report. */
 const coalesceMs = 20;
 /** The delay for informational changes: start progress and new events. */
 const progressDelayMs = 500;
 /** Warnings are polled, since most send no notification and some expire with time. */
-const glanceMs = 1_000;
+const warningPollMs = 1_000;
 /** The interval for other changes, such as log progress. */
 const quietIntervalMs = 5_000;
 
-export type UpgradeNews = Pick<NodeReport, "isUpgrading" | "proxyPid" | "isDialOutOnly">;
+export type UpgradeReportFields = Pick<NodeReport, "isUpgrading" | "proxyPid" | "isDialOutOnly">;
 
 type ReportOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
   readonly fixed: Pick<
@@ -54,7 +54,7 @@ type ReportOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
    * because one without tasks would mean that they have exited, unless it also says that the engine
    * is down.
    */
-  readonly hasLooked: ReadableCell<boolean>;
+  readonly hasListed: ReadableCell<boolean>;
   readonly routesIndex: ReadableCell<number>;
   /** Tasks that a rollout waits for, and that this node does not yet see as serving. */
   readonly awaited: ReadableCell<readonly TaskId[]>;
@@ -71,14 +71,14 @@ type ReportOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
   readonly images: ReadableCell<readonly ImageAhead[]>;
   /** The results of this node's storage probes. */
   readonly volumes?: ReadableCell<NonNullable<NodeReport["volumes"]>>;
-  readonly upgrade?: ReadableCell<UpgradeNews>;
+  readonly upgrade?: ReadableCell<UpgradeReportFields>;
   readonly digest: () => NodeReport["digest"];
   readonly portProblems: ReadableCell<readonly PortProblem[]>;
   readonly portAddresses: ReadableCell<NodeReport["portAddresses"]>;
   /** This node's problems that need an operator. */
   readonly warnings: () => readonly NodeWarning[];
   /** Cells that trigger an immediate check of the warnings, which are otherwise polled. */
-  readonly warnedBy?: readonly ReadableCell<unknown>[];
+  readonly warningSources?: readonly ReadableCell<unknown>[];
   readonly eventsHead: ReadableCell<number>;
   /** Empty unless this node is the leader. */
   readonly pending: ReadableCell<ReadonlyMap<ServiceKey, readonly PendingReason[]>>;
@@ -95,7 +95,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
     fixed,
     state,
     statuses,
-    hasLooked,
+    hasListed,
     routesIndex,
     awaited,
     log,
@@ -114,21 +114,21 @@ export function startReportLoop(options: ReportOptions): Disposable {
   } = options;
   let last: NodeReport | undefined;
   /** The last report that was built, whether or not it was sent. */
-  let seen: NodeReport | undefined;
+  let lastBuilt: NodeReport | undefined;
   let sentAtMs = 0;
   let isProgressDue = false;
   const stopping = new AbortController();
 
-  function current(): NodeReport {
-    const report = facts();
+  function buildReport(): NodeReport {
+    const report = collectFields();
     const isDraining = state.get().nodes.get(self)?.eligibility === "drain";
-    const onsets = onsetsOf(report, seen, { nowMs: clock.now(), isDraining });
-    seen = { ...report, ...optional("onsets", onsets) };
-    return seen;
+    const onsets = onsetsOf(report, lastBuilt, { nowMs: clock.now(), isDraining });
+    lastBuilt = { ...report, ...omitIfEmpty("onsets", onsets) };
+    return lastBuilt;
   }
 
-  function facts(): NodeReport {
-    const digested = digest();
+  function collectFields(): NodeReport {
+    const stateDigest = digest();
     const addresses = portAddresses.get();
     const used = usage.get();
     const { appliedIndex, feeder } = log.get();
@@ -137,27 +137,27 @@ export function startReportLoop(options: ReportOptions): Disposable {
       ...fixed,
       ...options.upgrade?.get(),
       routesIndex: routesIndex.get(),
-      ...optional("awaited", awaited.get()),
+      ...omitIfEmpty("awaited", awaited.get()),
       appliedIndex: state.get().index,
       logIndex: appliedIndex,
       ...(isDialOutOnly.get() ? { isDialOutOnly: true } : {}),
       ...(isEngineSilent.get() ? { isEngineSilent: true } : {}),
       ...(feeder === undefined ? {} : { feeder }),
       ...(used === undefined ? {} : { usage: used }),
-      ...(digested === undefined ? {} : { digest: digested }),
-      ...optional("portProblems", portProblems.get().slice(0, maxPortProblems).map(short)),
+      ...(stateDigest === undefined ? {} : { digest: stateDigest }),
+      ...omitIfEmpty("portProblems", portProblems.get().slice(0, maxPortProblems).map(truncate)),
       ...(addresses && { portAddresses: addresses }),
-      ...optional("warnings", shortWarnings()),
-      ...optional("images", images.get().slice(0, maxImagesAhead).map(shortImage)),
-      ...optional("volumes", options.volumes?.get() ?? []),
+      ...omitIfEmpty("warnings", listWarnings()),
+      ...omitIfEmpty("images", images.get().slice(0, maxImagesAhead).map(truncateImage)),
+      ...omitIfEmpty("volumes", options.volumes?.get() ?? []),
       tasks: statuses.get(),
       eventsHead: eventsHead.get(),
-      pending: shortened(pending.get()),
+      pending: truncatePending(pending.get()),
     };
   }
 
-  function shortWarnings(): readonly NodeWarning[] {
-    return warnings().slice(0, maxWarnings).map(short);
+  function listWarnings(): readonly NodeWarning[] {
+    return warnings().slice(0, maxWarnings).map(truncate);
   }
 
   function send(report: NodeReport): void {
@@ -166,9 +166,9 @@ export function startReportLoop(options: ReportOptions): Disposable {
     publish(encodeReport(report, maxRecordBytes));
   }
 
-  function look(): void {
-    if (!hasLooked.get() && !isEngineSilent.get()) return;
-    const report = current();
+  function check(): void {
+    if (!hasListed.get() && !isEngineSilent.get()) return;
+    const report = buildReport();
     if (last === undefined || isUrgent(state.get(), report, last)) {
       send(report);
     } else if (hasProgressed(report, last) && !isProgressDue) {
@@ -179,16 +179,16 @@ export function startReportLoop(options: ReportOptions): Disposable {
 
   function sendProgress(): void {
     isProgressDue = false;
-    const report = current();
+    const report = buildReport();
     if (last === undefined || hasProgressed(report, last)) send(report);
   }
 
-  const changing = [
+  const sources = [
     ...[options.volumes, options.upgrade].filter((cell) => cell !== undefined),
-    ...(options.warnedBy ?? []),
+    ...(options.warningSources ?? []),
     state,
     statuses,
-    hasLooked,
+    hasListed,
     routesIndex,
     awaited,
     images,
@@ -199,61 +199,61 @@ export function startReportLoop(options: ReportOptions): Disposable {
     portProblems,
     portAddresses,
   ];
-  const stop = onChange(changing, look, {
+  const stop = onChange(sources, check, {
     delayMs: coalesceMs,
     clock,
   });
-  const stopHurrying = statuses.subscribe(() => {
-    if (last !== undefined && hasWoken(state.get(), statuses.get(), last.tasks)) look();
+  const stopColdStartWatch = statuses.subscribe(() => {
+    if (last !== undefined && hasScaledFromZero(state.get(), statuses.get(), last.tasks)) check();
   });
-  const sendNowAndThen = () => {
-    if (hasLooked.get()) {
-      const report = current();
+  const sendPeriodically = () => {
+    if (hasListed.get()) {
+      const report = buildReport();
       if (last === undefined || isDue(report, last, clock.monotonic() - sentAtMs)) send(report);
     }
     // Rejects only on disposal.
     clock
       .sleep(quietIntervalMs, { slackMs: quietIntervalMs / 10, signal: stopping.signal })
-      .then(sendNowAndThen, () => undefined);
+      .then(sendPeriodically, () => undefined);
   };
-  sendNowAndThen();
-  const glance = () => {
+  sendPeriodically();
+  const pollWarnings = () => {
     const used = usage.get();
-    const now = { warnings: shortWarnings(), ...(used && { usage: used }) };
-    if (last !== undefined && !warnsAlike(now, last)) look();
+    const now = { warnings: listWarnings(), ...(used && { usage: used }) };
+    if (last !== undefined && !hasSameAlerts(now, last)) check();
     clock
-      .sleep(glanceMs, { slackMs: glanceMs / 4, signal: stopping.signal })
-      .then(glance, () => undefined);
+      .sleep(warningPollMs, { slackMs: warningPollMs / 4, signal: stopping.signal })
+      .then(pollWarnings, () => undefined);
   };
-  glance();
+  pollWarnings();
   return {
     [Symbol.dispose]: () => {
       stop();
-      stopHurrying();
+      stopColdStartWatch();
       stopping.abort();
     },
   };
 }
 
 /** Omits an empty list, to keep the gossiped report small. */
-function optional<K extends string, T>(key: K, list: readonly T[]) {
+function omitIfEmpty<K extends string, T>(key: K, list: readonly T[]) {
   return list.length === 0 ? {} : ({ [key]: list } as { readonly [key in K]?: readonly T[] });
 }
 
-function short<Some extends { readonly details?: object | undefined }>(item: Some): Some {
+function truncate<Some extends { readonly details?: object | undefined }>(item: Some): Some {
   return truncateTexts(item, maxReasonLength);
 }
 
 /** Keeps the full image name, which the scheduler looks up. */
-function shortImage({ image, ...rest }: ImageAhead): ImageAhead {
-  return { image, ...short(rest) };
+function truncateImage({ image, ...rest }: ImageAhead): ImageAhead {
+  return { image, ...truncate(rest) };
 }
 
-function shortened(
+function truncatePending(
   pending: ReadonlyMap<ServiceKey, readonly PendingReason[]>,
 ): readonly PendingService[] {
   return [...pending].slice(0, maxPendingServices).map(([service, reasons]) => ({
     service,
-    reasons: reasons.slice(0, maxPendingReasons).map(short),
+    reasons: reasons.slice(0, maxPendingReasons).map(truncate),
   }));
 }

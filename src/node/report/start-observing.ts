@@ -5,8 +5,8 @@ import { Cell, type NodeId, nodeId, type ReadableCell } from "../../lib/index.ts
 import type { Observations } from "../../model/state/index.ts";
 import { nodeSigner } from "../../transport/io/pki/node-signer.ts";
 import type { LocalContext, NodeContext } from "../context.ts";
-import { fileIncarnation } from "./incarnation.ts";
-import { observe } from "./observe.ts";
+import { createIncarnationStore } from "./incarnation.ts";
+import { decodeObservations } from "./observe.ts";
 
 export async function startObserving(
   context: LocalContext & Pick<NodeContext, "network" | "raft">,
@@ -28,7 +28,7 @@ export async function startObserving(
         network,
         signer: nodeSigner(identity),
         admitted,
-        incarnation: fileIncarnation(paths.data),
+        incarnation: createIncarnationStore(paths.data),
         heardMs: (node) => raft.heardMs(node),
         clock,
         random,
@@ -38,20 +38,20 @@ export async function startObserving(
       { store, log: raft },
     ),
   );
-  const observing = observe(gossip);
+  const observing = decodeObservations(gossip);
   resources.defer(observing.stop);
   return { observations: observing.cell, gossip };
 }
 
 /** Tracks the highest log index that any node reports. Returns a function that unsubscribes. */
-export function followHead(
+export function trackLogHead(
   head: Cell<number>,
   observations: ReadableCell<Observations>,
 ): () => void {
-  const look = () => {
+  const update = () => {
     const indexes = [...observations.get().reports.values()].map(({ logIndex = 0 }) => logIndex);
     head.set(Math.max(0, ...indexes));
   };
-  look();
-  return observations.subscribe(look);
+  update();
+  return observations.subscribe(update);
 }

@@ -15,25 +15,25 @@ import { blobWarnings } from "./blob-warning.ts";
 import { clockWarnings } from "./clock-warning.ts";
 import { diskWarnings } from "./disk-warning.ts";
 import { linkWarnings } from "./link-warning.ts";
-import { type MachineMeter, watchUsage } from "./machine-usage.ts";
+import { type HostMeter, watchUsage } from "./machine-usage.ts";
 import { watchReachability } from "./reachability.ts";
-import { startReportLoop, type UpgradeNews } from "./report-loop.ts";
+import { startReportLoop, type UpgradeReportFields } from "./report-loop.ts";
 
 /** The inputs of a node's report that are not in its context. */
 type ReportSources = Pick<Scheduling, "pending"> & {
   readonly agent: Agent;
   readonly routes: RouteLoop;
   readonly ensureImage: ContainerRuntime["ensureImage"];
-  readonly meter: MachineMeter;
+  readonly meter: HostMeter;
   readonly volumes: ReadableCell<readonly StorageProbe[]>;
   readonly eventsHead: ReadableCell<number>;
-  readonly upgrade: ReadableCell<UpgradeNews>;
+  readonly upgrade: ReadableCell<UpgradeReportFields>;
   readonly featureWarnings: Warnings;
   readonly discoveryWarnings: Warnings;
 };
 
 /** Reported from the engine's first failure on; `isEngineSilent` follows if it lasts. */
-const engineAwayWarning = nodeWarning(
+const engineUnreachableWarning = nodeWarning(
   "engine_away",
   (node = "this machine") => `the container engine of ${node} does not answer`,
 );
@@ -41,7 +41,7 @@ const engineAwayWarning = nodeWarning(
 export type NodeWarnings = {
   readonly warnings: Warnings;
   /** The subset of `warnings` that `skein doctor` does not detect by its own checks. */
-  readonly troubles: Warnings;
+  readonly componentWarnings: Warnings;
 };
 
 /** Publishes this node's report whenever it changes, and returns the warnings that it carries. */
@@ -49,14 +49,14 @@ export async function startReporting(
   context: NodeContext,
   sources: ReportSources,
 ): Promise<NodeWarnings> {
-  const { self, state, store, raft, gossip, proxy, tokenTime, clock, logger, resources } = context;
+  const { self, state, store, raft, gossip, proxy, tokenClock, clock, logger, resources } = context;
   const { agent, routes, meter } = sources;
   const info = await context.runtime.info({ signal: context.signal });
   const signal = abortOnDispose(resources);
   const reachability = watchReachability({ ...context, network: context.libp2p, signal });
   const { clockAheadMs, isDialOutOnly } = reachability;
-  resources.defer(clockAheadMs.subscribe(() => tokenTime.compared(clockAheadMs.get())));
-  const { warnings, troubles } = collectWarnings(context, sources, reachability);
+  resources.defer(clockAheadMs.subscribe(() => tokenClock.setSkew(clockAheadMs.get())));
+  const { warnings, componentWarnings } = collectWarnings(context, sources, reachability);
   const { images } = resources.use(
     startImagePrefetch({ self, state, statuses: agent.statuses, runtime: sources, clock, logger }),
   );
@@ -66,7 +66,7 @@ export async function startReporting(
       fixed: fixedFields(context, info),
       state,
       statuses: agent.statuses,
-      hasLooked: agent.hasListed,
+      hasListed: agent.hasListed,
       isEngineSilent: agent.isEngineDown,
       eventsHead: sources.eventsHead,
       routesIndex: routes.routesIndex,
@@ -76,7 +76,7 @@ export async function startReporting(
       portProblems: routes.problems,
       portAddresses: watchPortAddresses(state, { clock, logger, signal }),
       warnings,
-      warnedBy: [agent.isEngineUnreachable, proxy.trouble, clockAheadMs],
+      warningSources: [agent.isEngineUnreachable, proxy.trouble, clockAheadMs],
       usage: watchUsage({ meter, capacity: info, clock, logger, signal }),
       volumes: sources.volumes,
       upgrade: sources.upgrade,
@@ -87,15 +87,18 @@ export async function startReporting(
       clock,
     }),
   );
-  return { warnings, troubles };
+  return { warnings, componentWarnings };
 }
 
 /** The fields of the report that do not change while the daemon runs. */
-function fixedFields({ settings, version, trial, runtimeKind }: NodeContext, info: RuntimeInfo) {
+function fixedFields(
+  { settings, version, verification, runtimeKind }: NodeContext,
+  info: RuntimeInfo,
+) {
   return {
-    skeinVersion: trial ? `${version},trial` : version,
+    skeinVersion: verification ? `${version},trial` : version,
     // The cluster version must not be raised while this node may still roll back.
-    rules: Math.min(knownRules, trial?.rules ?? knownRules),
+    rules: Math.min(knownRules, verification?.rules ?? knownRules),
     runtime: runtimeKind,
     runtimeVersion: info.version,
     platform: { os: info.os, arch: info.arch },
@@ -112,7 +115,7 @@ function collectWarnings(
   { agent, featureWarnings, discoveryWarnings }: ReportSources,
   { isDialOutOnly, clockAheadMs }: ReturnType<typeof watchReachability>,
 ): NodeWarnings {
-  const troubles = () => [
+  const componentWarnings = () => [
     ...[proxy.trouble.get() ?? []].flat(),
     ...gossip.warnings(),
     ...trust.warnings(),
@@ -122,8 +125,8 @@ function collectWarnings(
     ...(isLeader.get() ? blobWarnings(state.get(), content.lost) : []),
   ];
   const warnings = () => [
-    ...(agent.isEngineUnreachable.get() ? [engineAwayWarning] : []),
-    ...troubles(),
+    ...(agent.isEngineUnreachable.get() ? [engineUnreachableWarning] : []),
+    ...componentWarnings(),
     ...discoveryWarnings(),
     // Two dial-out-only nodes can never connect, and any other broken link is reported by its other
     // end.
@@ -134,5 +137,5 @@ function collectWarnings(
       directory: paths.log,
     }),
   ];
-  return { warnings, troubles };
+  return { warnings, componentWarnings };
 }

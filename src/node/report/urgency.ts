@@ -19,7 +19,7 @@ const usageDelay = { perTaskMs: 250, maxMs: 60_000 };
 /** Whether another node acts on, or waits for, a change since the last report. */
 export function isUrgent(state: ClusterState, report: NodeReport, last: NodeReport): boolean {
   return (
-    isDecisive(report.tasks, last.tasks) ||
+    hasSignificantChange(report.tasks, last.tasks) ||
     !sameValue(report.pending, last.pending) ||
     !sameValue(report.awaited, last.awaited) ||
     !sameValue(report.images, last.images) ||
@@ -28,18 +28,18 @@ export function isUrgent(state: ClusterState, report: NodeReport, last: NodeRepo
     report.isUpgrading !== last.isUpgrading ||
     report.proxyPid !== last.proxyPid ||
     report.isEngineSilent !== last.isEngineSilent ||
-    !warnsAlike(report, last) ||
+    !hasSameAlerts(report, last) ||
     !sameValue(report.portProblems, last.portProblems) ||
     !sameValue(report.portAddresses, last.portAddresses) ||
-    isAwaited(state, last) ||
+    isDrainWaiting(state, last) ||
     isAwaitedHere(state, last.routesIndex)
   );
 }
 
-type Alarms = Pick<NodeReport, "warnings" | "usage">;
+type AlertFields = Pick<NodeReport, "warnings" | "usage">;
 
 /** Whether both reports would raise the same alerts. */
-export function warnsAlike(report: Alarms, last: Alarms): boolean {
+export function hasSameAlerts(report: AlertFields, last: AlertFields): boolean {
   return (
     sameValue(report.warnings ?? [], last.warnings ?? []) &&
     fullDiskPercent(report) === fullDiskPercent(last)
@@ -50,16 +50,19 @@ export function warnsAlike(report: Alarms, last: Alarms): boolean {
  * Whether a change affects placement or routing. Start progress does not, but a task's
  * disappearance always does.
  */
-function isDecisive(tasks: readonly TaskStatus[], last: readonly TaskStatus[]): boolean {
+function hasSignificantChange(tasks: readonly TaskStatus[], last: readonly TaskStatus[]): boolean {
   const ids = new Set(tasks.map(({ taskId }) => taskId));
-  return last.some(({ taskId }) => !ids.has(taskId)) || !sameValue(begun(tasks), begun(last));
+  return (
+    last.some(({ taskId }) => !ids.has(taskId)) ||
+    !sameValue(selectStarted(tasks), selectStarted(last))
+  );
 }
 
 /**
  * Includes starting tasks that have a network: a pod's first container gets no DNS answers until
  * its address is known.
  */
-function begun(tasks: readonly TaskStatus[]): readonly TaskStatus[] {
+function selectStarted(tasks: readonly TaskStatus[]): readonly TaskStatus[] {
   return tasks.filter(
     ({ phase, network }) =>
       network !== undefined || (phase !== "preparing" && phase !== "starting"),
@@ -69,7 +72,7 @@ function begun(tasks: readonly TaskStatus[]): readonly TaskStatus[] {
 /**
  * Whether the first replica of a service scaled to zero has become ready. Requests are held for it.
  */
-export function hasWoken(
+export function hasScaledFromZero(
   state: ClusterState,
   tasks: readonly TaskStatus[],
   last: readonly TaskStatus[],
@@ -98,7 +101,7 @@ export function hasProgressed(report: NodeReport, last: NodeReport): boolean {
 }
 
 /** Whether a task's stop waits for this node's proxy to confirm that it has no route to it. */
-function isAwaited(state: ClusterState, last: NodeReport): boolean {
+function isDrainWaiting(state: ClusterState, last: NodeReport): boolean {
   for (const { stoppedAtIndex } of state.tasks.values()) {
     if (stoppedAtIndex !== undefined && stoppedAtIndex > last.routesIndex) return true;
   }

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import t from "tap";
 import { tlsTransport } from "../../../src/api/client/io/http-transport.ts";
 import { verifyTokenProof } from "../../../src/api/client/io/token-proof.ts";
-import { newSecret } from "../../../src/node/pki/tokens.ts";
+import { generateTokenSecret } from "../../../src/node/pki/tokens.ts";
 import { credentialsOf, self, startEdge } from "../edge.ts";
 
 const { signal } = new AbortController();
@@ -32,11 +32,11 @@ t.test(
     t.equal(await ask(edge), 200);
     t.strictSame(heard, [`Bearer a1.${"x".repeat(32)}`], "a legacy secret is sent as is");
 
-    const { secret, known } = newSecret({ isKey: true });
+    const { secret, stored } = generateTokenSecret({ isKey: true });
     t.equal(await ask(edge, secret), 200);
     const proof = heard.pop()?.slice("Bearer a1.".length) ?? "";
     t.ok(
-      verifyTokenProof(known.publicKey ?? "", { tokenId: "a1", nodeId: self }, proof),
+      verifyTokenProof(stored.publicKey ?? "", { tokenId: "a1", nodeId: self }, proof),
       "a key is sent only as a proof",
     );
 

@@ -159,7 +159,7 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
     ...bindHandlers(tokenHandlers, {
       state,
       submit,
-      tokenTime: deps.clock,
+      tokenClock: deps.clock,
       createToken: () => Promise.reject(new Error("unexpected")),
     }),
     ...fakeHandlers({ listIntents: async () => [], nameless: async () => [] }),

@@ -8,7 +8,7 @@ import t, { type Test } from "tap";
 import { formatTable } from "../../../src/cli/output/table.ts";
 import { shellWord } from "../../../src/lib/index.ts";
 import { visible, visibleWithColours } from "../../../src/lib/visible.ts";
-import { plainLine } from "../../../src/node/log-output.ts";
+import { formatLogLine } from "../../../src/node/log-output.ts";
 import { serviceView, taskView } from "../views.ts";
 
 const main = new URL("../../../src/main.mjs", import.meta.url).pathname;
@@ -122,6 +122,8 @@ t.test(
 );
 
 t.test("the daemon's log at a terminal shows control codes as text", async (t) => {
-  const line = plainLine(JSON.stringify({ time: 0, level: 40, msg: "failed", error: steering }));
+  const line = formatLogLine(
+    JSON.stringify({ time: 0, level: 40, msg: "failed", error: steering }),
+  );
   t.notMatch(line, /(?!\n)\p{Cc}/u);
 });

@@ -2,7 +2,7 @@ import t from "tap";
 import { AlertEvaluator } from "../../../src/features/alerts/index.ts";
 import { Cell } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
-import { TwinWatch } from "../../../src/node/identity/twin-watch.ts";
+import { DuplicateNodeTracker } from "../../../src/node/identity/twin-watch.ts";
 import { explainService, whatWouldHelp } from "../../../src/scheduler/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { serviceSpec, template } from "../../builders.ts";
@@ -161,8 +161,8 @@ t.test("causes use the singular for one task and the plural for several", async 
 t.test("node_copied clears ten minutes after the copy last started", async (t) => {
   const { looking } = cluster();
   const clock = new VirtualClock();
-  const twins = new TwinWatch(clock, new Cell(looking.circumstances.state));
-  twins.met({ directory: "/var/lib/skein", host: "spare" });
+  const twins = new DuplicateNodeTracker(clock, new Cell(looking.circumstances.state));
+  twins.record({ directory: "/var/lib/skein", host: "spare" });
   looking.said.set("n2", { warnings: twins.warnings() });
   t.equal(looking.concerns()[0]?.reason, "node_copied");
   t.strictSame(looking.words(), [

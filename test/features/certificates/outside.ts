@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { pathsOf } from "../../../src/node/paths.ts";
+import { resolveNodePaths } from "../../../src/node/paths.ts";
 import { openFileLogStorage } from "../../../src/raft/io/file-log-storage.ts";
 import type { Actions, Setup } from "./outside-main.ts";
 
@@ -53,7 +53,7 @@ export class Outside implements AsyncDisposable {
 
 /** Writes the Raft log's entries to a searchable file, since the log itself is masked on disk. */
 export async function unmaskedLog(dataDirectory: string, directory: string): Promise<string> {
-  cpSync(pathsOf(dataDirectory).log, directory, { recursive: true });
+  cpSync(resolveNodePaths(dataDirectory).log, directory, { recursive: true });
   await using log = await openFileLogStorage({ directory, onFatal: () => undefined });
   const entries = log.entries({ from: log.firstIndex(), to: log.lastIndex(), maxBytes: 2 ** 30 });
   const bytes = Buffer.concat(entries.map(({ data }) => data));

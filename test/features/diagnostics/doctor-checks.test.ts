@@ -1,6 +1,6 @@
 import t from "tap";
 import { nodeId } from "../../../src/lib/index.ts";
-import { tryDataPath } from "../../../src/node/report/doctor-checks.ts";
+import { probeDataPath } from "../../../src/node/report/doctor-checks.ts";
 import { tlsIdentity } from "../../../src/proxy/io/mesh/data-path.ts";
 import { makeAuthority } from "../../proxy/fixtures/certificates.ts";
 import { authority, freePort, startRig } from "../../proxy/fixtures/rig.ts";
@@ -13,19 +13,19 @@ t.test(
     const rig = await startRig(t, "n2");
     const there = { id: nodeId("n2"), address: `127.0.0.1:${rig.configuration.edgePort}` };
     const ours = tlsIdentity(await authority.issue(self));
-    t.equal(await tryDataPath(there, ours), undefined, "succeeds even with no published port");
-    t.match(await tryDataPath({ ...there, id: nodeId("n3") }, ours), {
+    t.equal(await probeDataPath(there, ours), undefined, "succeeds even with no published port");
+    t.match(await probeDataPath({ ...there, id: nodeId("n3") }, ours), {
       message: /not issued for node n3/,
       isTimeout: false,
     });
     const stranger = await makeAuthority();
     const foreign = tlsIdentity({ ...(await stranger.issue(self)), ca: authority.pem });
     t.match(
-      await tryDataPath(there, foreign),
+      await probeDataPath(there, foreign),
       { message: /closed/, isTimeout: false },
       "the peer rejects our certificate",
     );
     const nobody = { ...there, address: `127.0.0.1:${await freePort()}` };
-    t.match(await tryDataPath(nobody, ours), { message: /ECONNREFUSED/, isTimeout: false });
+    t.match(await probeDataPath(nobody, ours), { message: /ECONNREFUSED/, isTimeout: false });
   },
 );

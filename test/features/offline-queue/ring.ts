@@ -12,7 +12,7 @@ import {
   noObservations,
   type Outcome,
 } from "../../../src/model/state/index.ts";
-import { submitter } from "../../../src/node/consensus/submit.ts";
+import { createSubmit } from "../../../src/node/consensus/submit.ts";
 import type { RaftRunner } from "../../../src/raft/index.ts";
 import { MemoryNetwork, soon, startNode } from "../../raft/runners.ts";
 
@@ -40,7 +40,7 @@ export function startDesk(
     queue,
     state: store.state,
     log: runner.status,
-    submit: submitter({
+    submit: createSubmit({
       self: nodeId("n1"),
       ...{ store, log: runner, observations: new Cell(noObservations) },
       ...{ now: Date.now, tokenNow: Date.now },

@@ -1,6 +1,6 @@
 import t from "tap";
 import { Cell, nodeId } from "../../../src/lib/index.ts";
-import { followLeader } from "../../../src/node/consensus/leadership.ts";
+import { watchLeadership } from "../../../src/node/consensus/leadership.ts";
 import type { RaftStatus } from "../../../src/raft/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 
@@ -18,7 +18,7 @@ t.test("a node counts as leader only after it has applied all earlier entries", 
   };
   const stopping = new AbortController();
   const clock = new VirtualClock();
-  const isLeader = followLeader({ status, barrier }, { self, clock, signal: stopping.signal });
+  const isLeader = watchLeadership({ status, barrier }, { self, clock, signal: stopping.signal });
   t.equal(barriers.length, 0, "another node leads");
 
   status.set(statusOf(self, 2));

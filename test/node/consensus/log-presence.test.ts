@@ -3,24 +3,27 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
 import { Cell } from "../../../src/lib/index.ts";
-import { noteLogHeld, refuseLostLog } from "../../../src/node/consensus/log-presence.ts";
+import {
+  assertLogNotLost,
+  markLogOnFirstCommit,
+} from "../../../src/node/consensus/log-presence.ts";
 import { MemoryLogStorage } from "../../../src/raft/index.ts";
 
 t.test("a node that has lost its log refuses to start", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "skein-log-presence-"));
   t.teardown(() => rmSync(directory, { recursive: true }));
   const lost = new MemoryLogStorage();
-  refuseLostLog(directory, lost);
+  assertLogNotLost(directory, lost);
   const status = new Cell({ commitIndex: 0 });
-  t.teardown(noteLogHeld(directory, status));
-  refuseLostLog(directory, lost);
+  t.teardown(markLogOnFirstCommit(directory, status));
+  assertLogNotLost(directory, lost);
   status.set({ commitIndex: 3 });
-  t.throws(() => refuseLostLog(directory, lost), {
+  t.throws(() => assertLogNotLost(directory, lost), {
     code: "corrupt_log",
     message: /is missing.*--name/,
   });
 
   const held = new MemoryLogStorage();
   await held.save({ hardState: { term: 1, vote: undefined, commitIndex: 0 }, entries: [] });
-  refuseLostLog(directory, held);
+  assertLogNotLost(directory, held);
 });

@@ -3,7 +3,7 @@ import { recover } from "../../../src/cli/commands/cluster/recover.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { Cell, type NodeId, nodeId } from "../../../src/lib/index.ts";
 import { type ClusterState, emptyClusterState } from "../../../src/model/state/index.ts";
-import { Recovery } from "../../../src/node/consensus/recovery.ts";
+import { QuorumRecovery } from "../../../src/node/consensus/recovery.ts";
 import type { EntryId, RaftStatus } from "../../../src/raft/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { applyAll, serviceSpec, template } from "../../builders.ts";
@@ -40,7 +40,7 @@ function recoveryOf(given: Case) {
     Object.entries(answers).map(([node, index]) => [nodeId(node), { index, term: 3 }]),
   );
   const recovered: (readonly NodeId[])[] = [];
-  const recovery = new Recovery({
+  const recovery = new QuorumRecovery({
     self: nodeId(self),
     raft: {
       status: new Cell(status),

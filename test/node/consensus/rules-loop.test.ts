@@ -8,7 +8,7 @@ import {
   type Observations,
   rulesOf,
 } from "../../../src/model/state/index.ts";
-import { startRulesLoop } from "../../../src/node/consensus/rules-loop.ts";
+import { startClusterVersionLoop } from "../../../src/node/consensus/rules-loop.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { clusterOf } from "../../builders.ts";
 import { reportOf } from "../../model/state/reports.ts";
@@ -19,7 +19,7 @@ t.test("the leader raises the cluster version once every member supports it", as
   const isLeader = new Cell(true);
   const observations = new Cell<Observations>(noObservations);
   const asked: Command[] = [];
-  const loop = startRulesLoop({
+  const loop = startClusterVersionLoop({
     isLeader,
     state,
     observations,

@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import t from "tap";
-import { addressLook } from "../../../src/node/identity/address-look.ts";
+import { createAddressCache } from "../../../src/node/identity/address-look.ts";
 
 function machine() {
   const kernel = {
@@ -10,12 +10,12 @@ function machine() {
     lists: 0,
   };
   let nowMs = 0;
-  const look = addressLook({
+  const look = createAddressCache({
     list: () => {
       kernel.lists += 1;
       return kernel.addresses;
     },
-    sign: () => kernel.sign,
+    fingerprint: () => kernel.sign,
     links: () => kernel.links,
     clock: { monotonic: () => nowMs },
   });

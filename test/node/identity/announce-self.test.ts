@@ -26,7 +26,7 @@ async function startAnnouncing(address: string) {
   const credentials = await createCluster({ clusterId: "c1", self, nowMs: clock.now() });
   const done = announceSelf({
     settings: readSettings({ name: "n1", dataDir: "/d" }, {}),
-    entered: {
+    membership: {
       kind: "resumed",
       isFounder: false,
       credentials,
@@ -44,7 +44,7 @@ async function startAnnouncing(address: string) {
     },
     createToken: () => Promise.reject(new Error("no token is expected")),
     addresses: () => machine.addresses,
-    refuseTwinAt: async (at) => {
+    assertNoDuplicateAt: async (at) => {
       if (machine.twinAt === at) throw new Error("The node runs there.");
     },
     reconnect: async () => {

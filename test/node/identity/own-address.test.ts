@@ -1,5 +1,8 @@
 import t from "tap";
-import { machineAddresses, ownAddress } from "../../../src/node/identity/own-address.ts";
+import {
+  chooseAdvertiseAddress,
+  listHostAddresses,
+} from "../../../src/node/identity/own-address.ts";
 import { readSettings } from "../../../src/node/settings.ts";
 
 const settingsOf = (flags: Readonly<Record<string, string>> = {}) =>
@@ -16,7 +19,7 @@ function card(
 }
 
 t.test("loopback, link-local and engine addresses are excluded", async (t) => {
-  const found = machineAddresses({
+  const found = listHostAddresses({
     lo: [card("127.0.0.1", { internal: true })],
     docker0: [card("172.17.0.1")],
     eth0: [card("fe80::1", { scopeid: 2 }), card("2001:db8::1"), card("10.0.0.1")],
@@ -29,7 +32,7 @@ t.test("the known address is kept while the host has it", async (t) => {
   const present = ["10.0.0.1", "192.168.1.7"];
   const others: readonly string[] = [];
   const of = (known: string | undefined, flags = {}) =>
-    ownAddress(settingsOf(flags), { known, others, present });
+    chooseAdvertiseAddress(settingsOf(flags), { known, others, present });
   t.equal(await of("192.168.1.7:7946"), "192.168.1.7:7946", "even if it is not the first");
   t.equal(await of("192.168.1.7:7946", { listen: "0.0.0.0:8000" }), "192.168.1.7:8000");
   t.equal(await of("192.168.1.6:7946"), "10.0.0.1:7946", "it is gone");
@@ -41,6 +44,9 @@ t.test("the known address is kept while the host has it", async (t) => {
 t.test("without a known address, the source address towards the peers is used", async (t) => {
   const others = ["no-address.example:7946", "127.0.0.1:7946"];
   const present = ["10.0.0.1"];
-  t.equal(await ownAddress(settingsOf(), { others, present }), "127.0.0.1:7946");
-  t.equal(await ownAddress(settingsOf(), { others: [], present: [] }), "127.0.0.1:7946");
+  t.equal(await chooseAdvertiseAddress(settingsOf(), { others, present }), "127.0.0.1:7946");
+  t.equal(
+    await chooseAdvertiseAddress(settingsOf(), { others: [], present: [] }),
+    "127.0.0.1:7946",
+  );
 });

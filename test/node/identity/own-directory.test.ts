@@ -13,7 +13,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
 import { listenPrivately } from "../../../src/lib/io/private-socket.ts";
-import { ownDirectory } from "../../../src/node/identity/own-directory.ts";
+import { ensureSecureDirectory } from "../../../src/node/identity/own-directory.ts";
 
 const parent = mkdtempSync(join(tmpdir(), "skein-own-"));
 t.teardown(() => rmSync(parent, { recursive: true }));
@@ -43,7 +43,7 @@ t.test("listenPrivately creates a 0600 socket regardless of umask", async (t) =>
 
 t.test("removes write access for other users, and rejects a shared directory", async (t) => {
   const fresh = join(parent, "a", "b");
-  t.equal(ownDirectory(fresh), undefined);
+  t.equal(ensureSecureDirectory(fresh), undefined);
   t.equal(modeOf(fresh), 0o700);
   for (const [before, after] of [
     [0o777, 0o755],
@@ -52,22 +52,25 @@ t.test("removes write access for other users, and rejects a shared directory", a
     [0o700, 0o700],
   ] as const) {
     const directory = made(`from-${before.toString(8)}`, before);
-    t.equal(ownDirectory(directory), undefined);
+    t.equal(ensureSecureDirectory(directory), undefined);
     t.equal(modeOf(directory), after);
   }
   const shared = made("shared", 0o1777);
-  t.match(ownDirectory(shared), /shared is shared by all users.*choose a directory/);
+  t.match(ensureSecureDirectory(shared), /shared is shared by all users.*choose a directory/);
   t.equal(modeOf(shared), 0o1777, "a shared directory is not changed");
 });
 
 t.test("rejects a directory that another user owns or has written to", asRoot, async (t) => {
   const theirs = made("theirs", 0o755);
   chownSync(theirs, 1_234, 1_234);
-  t.match(ownDirectory(theirs), /theirs belongs to user 1234.*chown 0 .*theirs$/);
+  t.match(ensureSecureDirectory(theirs), /theirs belongs to user 1234.*chown 0 .*theirs$/);
   const open = made("open", 0o777);
   writeFileSync(join(open, "identity.key"), "");
   chownSync(join(open, "identity.key"), 1_234, 1_234);
-  t.match(ownDirectory(open), /open contains identity\.key, which belongs to another user/);
+  t.match(
+    ensureSecureDirectory(open),
+    /open contains identity\.key, which belongs to another user/,
+  );
 });
 
 t.test("fails rather than hangs on a directory under /proc", async (t) => {

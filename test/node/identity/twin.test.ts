@@ -4,17 +4,17 @@ import { join } from "node:path";
 import t from "tap";
 import { Cell } from "../../../src/lib/index.ts";
 import { emptyClusterState } from "../../../src/model/state/index.ts";
-import { TwinWatch } from "../../../src/node/identity/twin-watch.ts";
+import { DuplicateNodeTracker } from "../../../src/node/identity/twin-watch.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { clusterNode } from "../../builders.ts";
 
 t.test("the warning expires ten minutes after a copy's last start", async (t) => {
   const clock = new VirtualClock();
-  const watch = new TwinWatch(clock, new Cell(emptyClusterState));
+  const watch = new DuplicateNodeTracker(clock, new Cell(emptyClusterState));
   t.strictSame(watch.warnings(), []);
-  watch.met({ directory: "/copy", host: "n2" });
+  watch.record({ directory: "/copy", host: "n2" });
   await clock.advance(300_000);
-  watch.met({ directory: "/copy", host: "n2" });
+  watch.record({ directory: "/copy", host: "n2" });
   await clock.advance(500_000);
   t.match(watch.warnings()[0]?.message, /copy of this node's data.*\/copy on n2/);
   t.equal(watch.warnings().length, 1);
@@ -24,12 +24,12 @@ t.test("the warning expires ten minutes after a copy's last start", async (t) =>
 
 t.test("the warning for a local copy ends when it is deleted", async (t) => {
   const copy = join(t.testdir({ "put on hold": {} }), "put on hold");
-  const watch = new TwinWatch(new VirtualClock(), new Cell(emptyClusterState));
-  watch.met({ directory: copy, host: hostname() });
+  const watch = new DuplicateNodeTracker(new VirtualClock(), new Cell(emptyClusterState));
+  watch.record({ directory: copy, host: hostname() });
   t.equal(watch.warnings().length, 1);
   rmSync(copy, { recursive: true });
   t.strictSame(watch.warnings(), []);
-  watch.met({ directory: copy, host: hostname() });
+  watch.record({ directory: copy, host: hostname() });
   t.equal(
     watch.warnings().length,
     1,
@@ -43,12 +43,12 @@ t.test("the warning for a remote copy ends when its host joins as a new node", a
     const node = clusterNode(name);
     state.set({ ...state.get(), nodes: new Map(state.get().nodes).set(node.id, node) });
   };
-  const watch = new TwinWatch(new VirtualClock(), state);
-  watch.met({ directory: "/var/lib/skein", host: "Spare.example" });
+  const watch = new DuplicateNodeTracker(new VirtualClock(), state);
+  watch.record({ directory: "/var/lib/skein", host: "Spare.example" });
   admit("n2");
   t.equal(watch.warnings().length, 1);
   admit("spare");
   t.strictSame(watch.warnings(), []);
-  watch.met({ directory: "/copy", host: "spare" });
+  watch.record({ directory: "/copy", host: "spare" });
   t.equal(watch.warnings().length, 1, "an existing member can start a copy too");
 });

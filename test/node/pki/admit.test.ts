@@ -1,7 +1,7 @@
 import t from "tap";
 import { Cell, nodeId } from "../../../src/lib/index.ts";
 import { apply } from "../../../src/model/state/index.ts";
-import { admitter } from "../../../src/node/pki/admit.ts";
+import { createNodeAdmitter } from "../../../src/node/pki/admit.ts";
 import { hashSecret } from "../../../src/node/pki/tokens.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { applyAll, clusterOf } from "../../builders.ts";
@@ -13,7 +13,7 @@ t.test("an older node can join only until the cluster version is raised", async 
     ...{ expiresAtMs: clock.now() + 1_000, createdAtMs: clock.now() },
   };
   const state = new Cell(applyAll([{ kind: "put_token", token }], clusterOf("n1")));
-  const admit = admitter({
+  const admit = createNodeAdmitter({
     state,
     submit: async (command) => {
       const { state: next, outcome } = apply(state.get(), state.get().index + 1, command);

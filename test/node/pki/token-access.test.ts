@@ -3,9 +3,9 @@ import { tokenError } from "../../../src/api/server/access.ts";
 import { qualifyCommands } from "../../../src/cli/session/typed-here.ts";
 import { type Clock, nodeId } from "../../../src/lib/index.ts";
 import { ClusterStore, encodeCommand, type Token } from "../../../src/model/state/index.ts";
-import { admitter } from "../../../src/node/pki/admit.ts";
+import { createNodeAdmitter } from "../../../src/node/pki/admit.ts";
 import { TokenAccess } from "../../../src/node/pki/token-access.ts";
-import { TokenTime } from "../../../src/node/pki/token-time.ts";
+import { TokenClock } from "../../../src/node/pki/token-time.ts";
 import { hashSecret } from "../../../src/node/pki/tokens.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 
@@ -20,7 +20,7 @@ function startNode(t: Test, { behindMs = 0 } = {}) {
     sleep: (ms, options) => right.sleep(ms, options),
   };
   const store = new ClusterStore();
-  const time = new TokenTime({ store, clock });
+  const time = new TokenClock({ store, clock });
   t.teardown(() => time[Symbol.dispose]());
   const access = new TokenAccess({
     self: nodeId("n1"),
@@ -52,12 +52,12 @@ t.test("a node whose clock is behind rejects an expired token", async (t) => {
 
   const restarted = new ClusterStore();
   restarted.restore(store.snapshot(), store.state.get().index);
-  using later = new TokenTime({ store: restarted, clock });
+  using later = new TokenClock({ store: restarted, clock });
   t.equal(later.now("a1"), right.now() - 61_000, "a snapshot provides the token's creation time");
-  later.compared(-30 * dayMs);
+  later.setSkew(-30 * dayMs);
   t.equal(later.now("a1"), right.now() - 2_000, "peers provide the current time");
   t.equal(later.now(), later.now("a1"), "new tokens use that time");
-  later.compared(undefined);
+  later.setSkew(undefined);
   t.equal(later.now(), clock.now());
 });
 
@@ -84,7 +84,7 @@ t.test("an entry from a clock that was ahead does not affect later tokens", asyn
 
 t.test("a node whose clock is behind rejects an expired join token", async (t) => {
   const { right, store, time, put } = startNode(t, { behindMs: dayMs });
-  const admit = admitter({
+  const admit = createNodeAdmitter({
     state: store.state,
     submit: () => Promise.reject(new Error("it was not refused")),
     now: (tokenId) => time.now(tokenId),
@@ -106,8 +106,8 @@ t.test("the token clock returns whole milliseconds", async (t) => {
     monotonic: () => monotonicMs,
     sleep: () => Promise.reject(new Error("no sleep is expected")),
   };
-  using time = new TokenTime({ store: new ClusterStore(), clock });
-  time.compared(-3_000);
+  using time = new TokenClock({ store: new ClusterStore(), clock });
+  time.setSkew(-3_000);
   monotonicMs = 7.9;
   t.equal(time.now(), 1_007);
 });
@@ -116,7 +116,7 @@ t.test("the local clock is used if the skew is small", async (t) => {
   const { right, time, put } = startNode(t);
   put(1);
   await right.advance(5_000);
-  time.compared(-500);
+  time.setSkew(-500);
   t.equal(time.now("a1"), right.now());
 });
 
@@ -164,7 +164,7 @@ t.test("the remedy for a refused token does not add --host to its command", asyn
 t.test("a token survives an entry whose timestamp is far ahead of all clocks", async (t) => {
   const { right, time, access, apply, put } = startNode(t);
   put(60_000);
-  time.compared(0);
+  time.setSkew(0);
   apply({ kind: "set_max_voters", maxVoters: 3 }, right.now() + 900 * dayMs);
   t.equal(access.checkToken("a1.secret"), undefined);
   await right.advance(60_000);

@@ -7,7 +7,7 @@ import {
   type Token,
   type TokenRefusal,
 } from "../../../src/model/state/index.ts";
-import { apiRefusal, hashSecret, newSecret } from "../../../src/node/pki/tokens.ts";
+import { checkApiToken, generateTokenSecret, hashSecret } from "../../../src/node/pki/tokens.ts";
 
 const admin: Token = {
   id: "a1",
@@ -24,7 +24,7 @@ const tokens = new Map([
 t.test("a refusal explains what is wrong with the token", async (t) => {
   const refusal = (bearer: string | undefined, nowMs = 0) =>
     refusalText(
-      apiRefusal({ ...emptyClusterState, tokens }, bearer, { self: nodeId("n1"), nowMs }),
+      checkApiToken({ ...emptyClusterState, tokens }, bearer, { self: nodeId("n1"), nowMs }),
     );
   t.equal(refusal("a1.secret"), undefined);
   t.match(refusal("a1.secret", 1_000), /has expired/);
@@ -36,25 +36,31 @@ t.test("a refusal explains what is wrong with the token", async (t) => {
 });
 
 t.test("a proof of a token is valid only for the node that it was made for", async (t) => {
-  const { secret, known } = newSecret({ isKey: true });
-  const token: Token = { ...admin, ...known };
-  const state = { ...emptyClusterState, tokens: new Map([[known.id, token]]) };
+  const { secret, stored } = generateTokenSecret({ isKey: true });
+  const token: Token = { ...admin, ...stored };
+  const state = { ...emptyClusterState, tokens: new Map([[stored.id, token]]) };
   const [n1, n2] = [nodeId("n1"), nodeId("n2")];
   const at = (self: NodeId, proof: string) =>
-    refusalText(apiRefusal(state, `${known.id}.${proof}`, { self, nowMs: 0 }));
-  const proof = signTokenProof(secret, { tokenId: known.id, nodeId: n1 });
+    refusalText(checkApiToken(state, `${stored.id}.${proof}`, { self, nowMs: 0 }));
+  const proof = signTokenProof(secret, { tokenId: stored.id, nodeId: n1 });
   t.notOk(proof.includes(secret));
   t.equal(at(n1, proof), undefined);
   t.match(at(n2, proof), /not known/, "replaying it to another node fails");
   t.match(at(n1, signTokenProof(secret, { tokenId: "a2", nodeId: n1 })), /not known/);
   t.match(
-    at(n1, signTokenProof(newSecret({ isKey: true }).secret, { tokenId: known.id, nodeId: n1 })),
+    at(
+      n1,
+      signTokenProof(generateTokenSecret({ isKey: true }).secret, {
+        tokenId: stored.id,
+        nodeId: n1,
+      }),
+    ),
     /not/,
   );
-  t.match(at(n1, known.publicKey ?? ""), /not known/);
+  t.match(at(n1, stored.publicKey ?? ""), /not known/);
   t.equal(at(n2, secret), undefined, "older clients send the secret itself");
-  const older = newSecret({ isKey: false });
-  t.equal(older.known.publicKey, undefined);
+  const older = generateTokenSecret({ isKey: false });
+  t.equal(older.stored.publicKey, undefined);
 });
 
 function refusalText(refusal: TokenRefusal | undefined): string | undefined {

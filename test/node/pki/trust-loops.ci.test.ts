@@ -41,7 +41,7 @@ function startKeyLoop(options: {
     self: n1,
     status,
     clusterKey,
-    desk: {
+    joinService: {
       fetchClusterKey: async () => {
         if (!others.isKeyThere) throw new CodedError("no_quorum", "Nobody has it.");
         return key;
@@ -152,7 +152,7 @@ async function startCertificates(aheadMs = 0, own: Partial<Credentials> = {}) {
   const proxy = { isThere: true };
   const loop = startCertificateLoop({
     credentials,
-    desk: {
+    joinService: {
       renew: async (publicKeyPem) => {
         voters.asked += 1;
         if (!voters.answer) throw new CodedError("no_quorum", "No voter answers.");

@@ -1,7 +1,11 @@
 import t from "tap";
 import { silentLogger } from "../../../src/lib/index.ts";
 import type { MachineUsage } from "../../../src/model/state/index.ts";
-import { diskSpaceOf, machineMeter, watchUsage } from "../../../src/node/report/machine-usage.ts";
+import {
+  computeDiskSpace,
+  createHostMeter,
+  watchUsage,
+} from "../../../src/node/report/machine-usage.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 
 const capacity = { cpuMillis: 4_000, memoryBytes: 1_000 };
@@ -13,7 +17,7 @@ const quiet: MachineUsage = {
 };
 
 t.test("the real host's usage is within its capacity", async (t) => {
-  const meter = machineMeter(t.testdir());
+  const meter = createHostMeter(t.testdir());
   const until = performance.now() + 30;
   while (performance.now() < until) Math.sqrt(until);
   const usage = await meter.read();
@@ -23,7 +27,7 @@ t.test("the real host's usage is within its capacity", async (t) => {
 });
 
 t.test("blocks reserved for root are neither used nor free", async (t) => {
-  t.strictSame(diskSpaceOf({ blocks: 252, bfree: 223, bavail: 73, bsize: 10 }), {
+  t.strictSame(computeDiskSpace({ blocks: 252, bfree: 223, bavail: 73, bsize: 10 }), {
     usedBytes: 290,
     freeBytes: 730,
     capacityBytes: 1_020,

@@ -1,7 +1,7 @@
 import t from "tap";
 import { Cell, type NodeId, nodeId, taskId } from "../../../src/lib/index.ts";
 import type { Member, NodeReport, TaskStatus } from "../../../src/model/state/index.ts";
-import { observe } from "../../../src/node/report/observe.ts";
+import { decodeObservations } from "../../../src/node/report/observe.ts";
 
 type Records = ReadonlyMap<NodeId, { readonly body: Uint8Array }>;
 
@@ -37,7 +37,7 @@ t.test("a report with unchanged tasks reuses the previous task list", async (t) 
   const bodies: NodeReport[] = [];
   const records = new Cell<Records>(new Map());
   const members = new Cell<ReadonlyMap<NodeId, Member>>(new Map());
-  const { cell } = observe({ members, records }, (body) => bodies[body[0] ?? 0]);
+  const { cell } = decodeObservations({ members, records }, (body) => bodies[body[0] ?? 0]);
   const hear = (report: NodeReport) => {
     bodies.push(report);
     records.set(new Map([[n1, { body: new Uint8Array([bodies.length - 1]) }]]));
@@ -58,7 +58,9 @@ t.test("a changed task status is cloned, and unchanged ones are reused", async (
   const [first, second] = [both("running"), both("stopping")];
   const records = new Cell<Records>(new Map([[n1, { body: new Uint8Array(1) }]]));
   const members = new Cell<ReadonlyMap<NodeId, Member>>(new Map());
-  const { cell } = observe({ members, records }, ({ length }) => (length === 1 ? first : second));
+  const { cell } = decodeObservations({ members, records }, ({ length }) =>
+    length === 1 ? first : second,
+  );
   records.set(new Map([[n1, { body: new Uint8Array(2) }]]));
   const tasks = cell.get().reports.get(n1)?.tasks ?? [];
   t.strictSame(tasks, second.tasks);

@@ -50,7 +50,7 @@ function startDaemon(usage = new Cell<MachineUsage | undefined>(undefined)) {
     },
     state,
     statuses,
-    hasLooked,
+    hasListed: hasLooked,
     isEngineSilent,
     routesIndex: new Cell(0),
     awaited: new Cell([]),

@@ -36,7 +36,7 @@ export function startFileSync(context: NodeContext, events: EventRecorder) {
     [...state.get().nodes.keys()].filter(
       (id) => id === self || observations.get().members.get(id)?.status !== "failed",
     );
-  const syncStates = new SyncStateStore(paths.deliveries);
+  const syncStates = new SyncStateStore(paths.fileSync);
   const store =
     volumes &&
     new SyncedVolumeStore({

@@ -14,7 +14,7 @@ import {
 import { kernelCounters } from "../../../lib/stats/io/control-groups.ts";
 import type { MachineUsage } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import { type MachineMeter, machineMeter } from "../../../node/report/machine-usage.ts";
+import { createHostMeter, type HostMeter } from "../../../node/report/machine-usage.ts";
 import { countedRoutesOf } from "../../../proxy/index.ts";
 import { serveUnary } from "../../../transport/index.ts";
 import { metricsHandlers } from "./metrics-handlers.ts";
@@ -35,7 +35,7 @@ export type MetricsSampling = {
   read(options: Abortable): Promise<Readings>;
   readonly taskMeter: TaskMeter;
   /** Each read also feeds the history. */
-  readonly hostMeter: MachineMeter;
+  readonly hostMeter: HostMeter;
   readonly handlers: Handlers<"metrics">;
 };
 
@@ -76,7 +76,7 @@ export function startMetricsSampling(context: NodeContext, agent: Agent): Metric
     return createMetricQueries({ self, state, observations, collector });
   });
 
-  const meter = machineMeter(context.paths.data);
+  const meter = createHostMeter(context.paths.data);
   return {
     read: async (options) => ({
       routes: await traffic.totals(options),

@@ -1,5 +1,5 @@
 import { bindHandlers } from "../../../api/server/handler.ts";
-import { Recovery } from "../../../node/consensus/recovery.ts";
+import { QuorumRecovery } from "../../../node/consensus/recovery.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { FactsSource } from "../../../node/facts.ts";
 import { issueToken } from "../../../node/pki/issue-token.ts";
@@ -18,7 +18,7 @@ export function startNodes(
     handlers: {
       ...bindHandlers(clusterHandlers, deps),
       ...bindHandlers(nodeHandlers, deps),
-      ...bindHandlers(recoveryHandlers, new Recovery(context)),
+      ...bindHandlers(recoveryHandlers, new QuorumRecovery(context)),
       ...bindHandlers(tokenHandlers, {
         ...context,
         createToken: (options, caller) => issueToken(context, options, caller),

@@ -41,7 +41,7 @@ export function startOfflineQueue(
   const log = logger.child({ part: "intents" });
   let damaged: WarningText | undefined;
   const queue = openChangeQueue({
-    file: paths.intents,
+    file: paths.queuedChanges,
     onFatal,
     onDamaged: (movedTo) => {
       damaged = (node = "this node") =>

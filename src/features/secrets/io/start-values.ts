@@ -16,7 +16,7 @@ import {
 } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
-import { sharedMemoryOf } from "../../../node/paths.ts";
+import { sharedMemoryPath } from "../../../node/paths.ts";
 import { clusterKeySeed } from "../../../transport/io/pki/cluster-key.ts";
 import {
   mayStartContainers,
@@ -116,7 +116,7 @@ function startKeyService(context: NodeContext, grants: GrantedKeys) {
 /** Never inside the data directory, which users copy. */
 function memoryDirectory({ paths, self }: NodeContext): string {
   const hasOwn = paths.run !== paths.data && isInMemory(paths.run);
-  return hasOwn ? join(paths.run, "values") : sharedMemoryOf(self);
+  return hasOwn ? join(paths.run, "values") : sharedMemoryPath(self);
 }
 
 /**

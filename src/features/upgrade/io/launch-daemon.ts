@@ -6,7 +6,7 @@ import { parseArgs } from "node:util";
 import type { UpgradeVerification } from "../../../api/contract/cluster/upgrade.ts";
 import { codeOf, messageOf } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
-import { ownDirectory } from "../../../node/identity/own-directory.ts";
+import { ensureSecureDirectory } from "../../../node/identity/own-directory.ts";
 import { defaultDataDirectory } from "../../../node/settings.ts";
 import { chooseVersion, execProgram } from "./launch.ts";
 import { originalProgramPath } from "./older-package.ts";
@@ -45,7 +45,7 @@ export async function launchDaemon(
     const isSelected = state.current.isInstalled && state.installed.root === root;
     if (isSelected && state.trial === undefined) return undefined;
     // Tightens loose permissions first, as the daemon would.
-    ownDirectory(data);
+    ensureSecureDirectory(data);
     versions.requireSecure();
     const chosen = await chooseVersion(versions, { args, clock, note });
     if (chosen === undefined) process.exit(0);

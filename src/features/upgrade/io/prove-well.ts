@@ -4,7 +4,7 @@ import type { UpgradeVerification } from "../../../api/contract/cluster/upgrade.
 import { type Cell, messageOf, type ReadableCell, whenCell } from "../../../lib/index.ts";
 import { rulesOf } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import type { UpgradeNews } from "../../../node/report/report-loop.ts";
+import type { UpgradeReportFields } from "../../../node/report/report-loop.ts";
 import { upgradeProxy } from "./renew-proxy.ts";
 
 const retryMs = 200;
@@ -24,7 +24,7 @@ export async function runUpgradeSelfCheck(
   context: NodeContext,
   deps: ReadinessSignals & {
     readonly trial: UpgradeVerification;
-    readonly report: Cell<UpgradeNews>;
+    readonly report: Cell<UpgradeReportFields>;
   },
 ): Promise<void> {
   const { signal, paths, state, proxy, clock } = context;
@@ -74,7 +74,7 @@ async function waitUntilReady(
  */
 async function resetPeerTunnels(
   { observations, clock, signal }: NodeContext,
-  report: Cell<UpgradeNews>,
+  report: Cell<UpgradeReportFields>,
 ): Promise<void> {
   // Two dial-out-only nodes cannot reach each other.
   if (

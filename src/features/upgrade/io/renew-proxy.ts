@@ -30,7 +30,7 @@ export async function upgradeProxy(
     await waitUntilReplaced();
     return "handed_over";
   }
-  if (context.trial === undefined) return "kept";
+  if (context.verification === undefined) return "kept";
   await checkProxyLoads(command, context);
   await using _delay = await delayNewConnections(await listeningSockets(pid), context);
   await stopBetweenRequests(pid, context);

@@ -18,7 +18,7 @@ import {
 } from "../../../lib/index.ts";
 import { nodeName, rulesOf } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import type { UpgradeNews } from "../../../node/report/report-loop.ts";
+import type { UpgradeReportFields } from "../../../node/report/report-loop.ts";
 import {
   describeFailure,
   NetworkError,
@@ -50,7 +50,7 @@ const longPollMs = 20_000;
 
 type Upgrades = {
   readonly handlers: Handlers<"upgrade">;
-  readonly report: ReadableCell<UpgradeNews>;
+  readonly report: ReadableCell<UpgradeReportFields>;
 };
 
 /** Handles upgrade requests for this node, and forwards those for other nodes. */
@@ -63,10 +63,10 @@ export function startUpgrades(
   const { network, content, proxy, clock, resources } = nodeContext;
   const signal = abortOnDispose(resources);
   const context = { ...nodeContext, signal };
-  const { trial, store, logger } = context;
-  const report = new Cell<UpgradeNews>({
+  const { verification, store, logger } = context;
+  const report = new Cell<UpgradeReportFields>({
     proxyPid: proxy.pid.get(),
-    ...(trial && { isUpgrading: true }),
+    ...(verification && { isUpgrading: true }),
   });
   resources.defer(
     proxy.pid.subscribe(() => report.set({ ...report.get(), proxyPid: proxy.pid.get() })),
@@ -104,7 +104,8 @@ export function startUpgrades(
   };
 
   async function activate(): Promise<void> {
-    if (trial !== undefined) return await runUpgradeSelfCheck(context, { ...deps, trial, report });
+    if (verification !== undefined)
+      return await runUpgradeSelfCheck(context, { ...deps, trial: verification, report });
     versions.finalize();
     if (proxy.hasStarted) return;
     await whenCell(deps.routesIndex, (index) => index > 0, { signal });
@@ -114,7 +115,7 @@ export function startUpgrades(
   const onError = (error: unknown) => {
     if (signal.aborted) return;
     logger.warn({ error: messageOf(error) }, "failed to activate this version");
-    trial?.report({ kind: "unwell", reason: messageOf(error) });
+    verification?.report({ kind: "unwell", reason: messageOf(error) });
   };
   whenCell(context.hasStarted, Boolean, { signal }).then(activate).catch(onError);
   return { handlers: bindHandlers(upgradeHandlers, { state: context.state, runStep }), report };

@@ -8,7 +8,7 @@ import type { Resource } from "../../../../src/model/state/admission/resource.ts
 import { maxOwners } from "../../../../src/model/state/fsm/apply-owners.ts";
 import { encodeState } from "../../../../src/model/state/fsm/snapshot.ts";
 import { authorOf, ClusterStore, type Command } from "../../../../src/model/state/index.ts";
-import { submitter } from "../../../../src/node/consensus/submit.ts";
+import { createSubmit } from "../../../../src/node/consensus/submit.ts";
 import { applyAll, serviceSpec, template } from "../../../builders.ts";
 import { down, port, put, putSecret, Rig, volume } from "./rig.ts";
 
@@ -154,7 +154,7 @@ t.test("below version 7 nothing is recorded, and the proposer admits", async (t)
   const store = new ClusterStore();
   store.restore(encodeState(rig.state), rig.state.index);
   const log = { propose: () => Promise.reject(new Error("proposed")) } as never;
-  const submit = submitter({
+  const submit = createSubmit({
     self: nodeId("n1"),
     store,
     log,

@@ -17,7 +17,7 @@ import type { DebugRequest } from "./debug-protocol.ts";
 
 type DebugDeps = Pick<
   NodeContext,
-  "version" | "settings" | "paths" | "state" | "proxy" | "ownLog" | "logger"
+  "version" | "settings" | "paths" | "state" | "proxy" | "daemonLog" | "logger"
 > & { readonly call: UnaryClient<DebugRequest, unknown> };
 
 /** Fits in one response together with the daemon's log. */
@@ -89,7 +89,7 @@ export class DebugService {
 
   async handle(request: DebugRequest, options: Abortable): Promise<LogLevelsView | NodeDebugInfo> {
     if (request.kind === "levels") return await this.#localLevels(request.change, options);
-    const { version, settings, paths, ownLog } = this.#deps;
+    const { version, settings, paths, daemonLog } = this.#deps;
     const about = {
       versions: { skein: version, node: process.versions.node, kernel: release() },
       platform: `${process.platform}/${process.arch}`,
@@ -100,17 +100,21 @@ export class DebugService {
       logLevels: await this.#localLevels(undefined, options),
       settings: redactSettings(settings),
     };
-    return { about, daemonLog: [...ownLog.recent], proxyLog: await readLastLines(paths.proxyLog) };
+    return {
+      about,
+      daemonLog: [...daemonLog.recent],
+      proxyLog: await readLastLines(paths.proxyLog),
+    };
   }
 
   async #localLevels(change: LevelChange | undefined, options: Abortable): Promise<LogLevelsView> {
-    const { ownLog, settings, logger } = this.#deps;
+    const { daemonLog, settings, logger } = this.#deps;
     if (change !== undefined) {
       // Logged first, since the new level may suppress it.
       logger.warn({ to: change.level ?? "usual", forMs: change.forMs }, "log level changed");
-      ownLog.levels.set(change);
+      daemonLog.levels.set(change);
     }
-    const own = { node: settings.name, daemon: toLevelView(ownLog.levels.inForce) };
+    const own = { node: settings.name, daemon: toLevelView(daemonLog.levels.inForce) };
     try {
       const proxy = toLevelView(await this.#deps.proxy.logLevel(change, options));
       return { ...own, proxy, problem: null };

@@ -10,7 +10,7 @@ import { counted, type NodeId } from "../../../../lib/index.ts";
 import { formatDuration } from "../../../../lib/units.ts";
 import type { NodeWarning } from "../../../../model/reasons/schemas.ts";
 import type { ClusterNode } from "../../../../model/state/index.ts";
-import { clockProblemMs } from "../../../../node/report/clock-warning.ts";
+import { clockSkewWarningMs } from "../../../../node/report/clock-warning.ts";
 import type { ProbeReport } from "../../network/io/on-site.ts";
 import { findDiscoveryProblems, toDiscoveryView } from "./names-findings.ts";
 
@@ -324,7 +324,7 @@ function findClockSkew(name: string, aheadMs: number | undefined, by: string): F
   if (aheadMs === undefined || offMs < clockWarningMs) return [];
   return [
     {
-      severity: offMs < clockProblemMs ? "warning" : "problem",
+      severity: offMs < clockSkewWarningMs ? "warning" : "problem",
       message: `The clock of ${name} is ${formatDuration(offMs)} ${aheadMs > 0 ? "ahead of" : "behind"} that of ${by}.`,
       remedy:
         "Synchronize the clocks with NTP: tokens and certificates are validated against them.",

@@ -13,11 +13,11 @@ import { type NodeWarning, nodeWarningSchema } from "../../../../model/reasons/s
 import { type ClusterNode, compareText } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import {
-  diskSpace,
   forwardsPackets,
   measureSync,
-  tryDataPath,
-  tryPort,
+  probeDataPath,
+  probePort,
+  readDiskSpace,
 } from "../../../../node/report/doctor-checks.ts";
 import { tlsFiles } from "../../../../node/start-proxy.ts";
 import { tlsIdentity } from "../../../../proxy/io/mesh/data-path.ts";
@@ -154,7 +154,7 @@ export class Doctor {
       const [engine, leftovers, disk, diskSyncMs, forwards, names, links] = await Promise.all([
         this.#checkEngine(signal),
         this.#findLeftovers(signal),
-        diskSpace(dataDirectory),
+        readDiskSpace(dataDirectory),
         measureSync(dataDirectory),
         forwardsPackets(),
         this.#options.checkDiscovery(signal),
@@ -218,10 +218,10 @@ export class Doctor {
   ): Promise<
     Pick<NodeCheckResult["links"][number], "port" | "dataPathProblem" | "isDataPathTimeout">
   > {
-    const port = await tryPort(node.address, signal).catch(() => "unreachable" as const);
+    const port = await probePort(node.address, signal).catch(() => "unreachable" as const);
     if (port !== "open") return { port };
     const identity = tlsIdentity(tlsFiles(this.#options.credentials()));
-    const problem = await tryDataPath(node, identity);
+    const problem = await probeDataPath(node, identity);
     if (problem === undefined) return { port };
     return {
       port,
