@@ -90,7 +90,8 @@ export class Daemon {
       catchUp,
       dataDirectory,
       content: this.content,
-      tell: (_reason, _volume, message) => context.trace.line(() => `${self} reports: ${message}`),
+      recordEvent: (_reason, _volume, message) =>
+        context.trace.line(() => `${self} reports: ${message}`),
       beforeFilling: async () => undefined,
     });
     this.#start().catch((error: unknown) => context.time.violated(messageOf(error)));

@@ -21,7 +21,7 @@ const keepReasons: Readonly<Record<string, string>> = {
 const syncedName = /_[A-Za-z0-9-]+-[0-9a-f]{8}$/;
 
 /** Whether this is a leftover copy, which the volume's services would not use. */
-export function isLeftCopy({ status, wasLeft }: VolumeView): boolean {
+export function isLeftoverCopy({ status, wasLeft }: VolumeView): boolean {
   return status === "left" || wasLeft === true;
 }
 
@@ -35,8 +35,8 @@ export function planPrune(
     .filter(({ isOwn, kind }) => isOwn && kind !== "plugin")
     .filter(({ status }) => status === "unused" || status === "left");
   return partition(candidates, (view) => {
-    const doubt = whyMayBeLastCopy(view, volumes);
-    if (doubt !== undefined || !isUnattended) return doubt;
+    const risk = whyMayBeLastCopy(view, volumes);
+    if (risk !== undefined || !isUnattended) return risk;
     if (view.status === "left") return "--yes skips leftover copies";
     const isSynced = view.isSynced || syncedName.test(view.name);
     return isSynced ? "it may be the only copy of what was written to a synced folder" : undefined;
@@ -54,16 +54,16 @@ export function removalRefusal(
     const remedy = spare
       ? `For the copy on ${spare.node}, add --node ${spare.node}`
       : "Remove that first.";
-    return `The volume ${used.name} on ${used.node} is used by ${usersOf(used) || "a task that is stopping"}, now or after a rollback. ${remedy}`;
+    return `The volume ${used.name} on ${used.node} is used by ${formatVolumeUsers(used) || "a task that is stopping"}, now or after a rollback. ${remedy}`;
   }
   for (const view of views.filter(({ status }) => status === "lost" || status === "left")) {
     const { name, node, status, storage: volume = name } = view;
     if (status === "lost" && view.services.length > 0) {
-      return `${usersOf(view)} still needs the lost volume ${name} on ${node}. To start empty: skein volume reset ${volume} --node ${node}`;
+      return `${formatVolumeUsers(view)} still needs the lost volume ${name} on ${node}. To start empty: skein volume reset ${volume} --node ${node}`;
     }
-    const doubt = hasNode ? undefined : whyMayBeLastCopy(view, views);
-    if (doubt === undefined) continue;
-    return `The volume ${name} on ${node} was not removed: ${doubt}. To delete it anyway, add --node ${node}`;
+    const risk = hasNode ? undefined : whyMayBeLastCopy(view, views);
+    if (risk === undefined) continue;
+    return `The volume ${name} on ${node} was not removed: ${risk}. To delete it anyway, add --node ${node}`;
   }
   return undefined;
 }
@@ -93,13 +93,13 @@ export function planProjectDeletion(
     if (user !== undefined) return `${user} uses it`;
     if (composeLabels.project in labels) return "Compose created it";
     if (kind === "plugin") return "its plugin may delete data that others use";
-    const maker = labels["skein.namespace"] ?? labels["skein.service"]?.split("/")[0];
-    return isOwn && maker === namespace ? undefined : "it was not created for this project";
+    const creator = labels["skein.namespace"] ?? labels["skein.service"]?.split("/")[0];
+    return isOwn && creator === namespace ? undefined : "it was not created for this project";
   });
 }
 
 /** Lists a copy's users. Services do not use a leftover copy, but the one on another node. */
-export function usersOf({ status, services, containers }: VolumeView): string {
+export function formatVolumeUsers({ status, services, containers }: VolumeView): string {
   return [
     ...(status === "left" ? [] : services),
     ...containers.map(({ name }) => `container ${name}`),
@@ -108,11 +108,11 @@ export function usersOf({ status, services, containers }: VolumeView): string {
 
 /** A leftover copy is redundant only while its successors are known to be intact. */
 function whyMayBeLastCopy(view: VolumeView, volumes: readonly VolumeView[]): string | undefined {
-  if (!isLeftCopy(view)) return undefined;
+  if (!isLeftoverCopy(view)) return undefined;
   const { keepReason, supersededBy = [] } = view;
   if (keepReason !== undefined) return keepReasons[keepReason] ?? keepReason;
   const intact = volumes
-    .filter((each) => each.name === view.name && !isLeftCopy(each))
+    .filter((each) => each.name === view.name && !isLeftoverCopy(each))
     .filter(({ status }) => status !== "lost" && status !== "incomplete")
     .map(({ node }) => node);
   if (intact.length > 0 && supersededBy.every((node) => intact.includes(node))) return undefined;
@@ -123,9 +123,9 @@ function partition(
   candidates: readonly VolumeView[],
   whySpared: (view: VolumeView) => string | undefined,
 ): DeletionPlan {
-  const judged = candidates.map((volume) => ({ volume, why: whySpared(volume) }));
+  const evaluated = candidates.map((volume) => ({ volume, why: whySpared(volume) }));
   return {
-    deleted: judged.flatMap(({ volume, why }) => (why === undefined ? volume : [])),
-    spared: judged.flatMap(({ volume, why }) => (why === undefined ? [] : { volume, why })),
+    deleted: evaluated.flatMap(({ volume, why }) => (why === undefined ? volume : [])),
+    spared: evaluated.flatMap(({ volume, why }) => (why === undefined ? [] : { volume, why })),
   };
 }

@@ -19,7 +19,7 @@ import {
 type Facts = { readonly state: ClusterState; readonly observations: Observations };
 
 /** The unreachable node whose data an import on `node` replaces, should that node be removed. */
-export function findStandIn(
+export function findReplacedNode(
   { state, observations }: Facts,
   volume: string,
   node: NodeId,
@@ -28,13 +28,13 @@ export function findStandIn(
   if (state.storage === undefined) return undefined;
   const locations = locationsOfVolume(state, volume);
   if (locations.some(({ nodeId, lost }) => nodeId === node || lost)) return undefined;
-  const away = locations.filter(
+  const unreachable = locations.filter(
     ({ slot, nodeId }) => slot !== perNodeSlot && memberStatus(observations, nodeId) !== "alive",
   );
   const chosen =
-    away.find(({ replacement }) => replacement === node) ??
-    away.find(({ replacement }) => !replacement) ??
-    away[0];
+    unreachable.find(({ replacement }) => replacement === node) ??
+    unreachable.find(({ replacement }) => !replacement) ??
+    unreachable[0];
   return chosen?.nodeId;
 }
 

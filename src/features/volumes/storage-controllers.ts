@@ -38,7 +38,7 @@ export function startStorageControllers(options: Options) {
   const running = new AsyncDisposableStack();
   const records = onChange(state, () => [state.get().storage, state.get().volumeLocks]);
   // A new version of a service may follow a `mkdir`, so it refreshes the probes.
-  const questions = onChange(state, () => [
+  const probeRequests = onChange(state, () => [
     ...probedStorage(state.get()),
     ...state
       .get()
@@ -49,7 +49,7 @@ export function startStorageControllers(options: Options) {
     startController({
       ...common,
       failureMessage: "storage probes failed",
-      watch: [records(), questions(), offeredPaths],
+      watch: [records(), probeRequests(), offeredPaths],
       reconcile: async (pass) => {
         const found = await probeAll(options, pass);
         if (!sameValue(found, probes.get())) probes.set(found);
@@ -73,7 +73,7 @@ export function startStorageControllers(options: Options) {
     startController({
       ...common,
       failureMessage: "failed to update storage records",
-      watch: [records(), questions(), observed(), isSettled],
+      watch: [records(), probeRequests(), observed(), isSettled],
       reconcile: async ({ signal }) => {
         if (isSettled.get()) await guard.reconcile({ signal, allowsCached: true });
       },

@@ -87,10 +87,10 @@ export class StorageGuard {
    */
   async claim(task: Task, options: Abortable): Promise<string | undefined> {
     const { self, submit } = this.#options;
-    const all = await this.#claimsOf(task, options);
+    const all = await this.#collectClaims(task, options);
     const state = this.#options.state.get();
     // Another node may have claimed the storage since the check.
-    const cause = all.map((each) => this.#problemOf(each)).find(Boolean);
+    const cause = all.map((each) => this.#findProblem(each)).find(Boolean);
     if (cause !== undefined) return cause;
     const claims = all
       .filter(({ mount, claim }) => {
@@ -165,7 +165,9 @@ export class StorageGuard {
     const own = state.storage?.get(name)?.locations.filter(({ nodeId }) => nodeId === self) ?? [];
     if (isLocked(state, name) || own.some(({ lost }) => lost)) return;
     const unknown = own.flatMap((each) =>
-      sourcesOf(name, each).filter((source) => each.hasData && !detailsOf(each, source).identity),
+      sourcesOf(name, each).filter(
+        (source) => each.hasData && !withSourceIdentity(each, source).identity,
+      ),
     );
     const identities = [];
     for (const source of new Set(unknown)) {
@@ -194,7 +196,8 @@ export class StorageGuard {
     const { store } = this.#options;
     if (!location.hasData || store === undefined) return false;
     for (const source of sourcesOf(name, location)) {
-      if (!holdsData(detailsOf(location, source), await store.probe(source, options))) return true;
+      if (!holdsData(withSourceIdentity(location, source), await store.probe(source, options)))
+        return true;
     }
     return false;
   }
@@ -216,11 +219,11 @@ export class StorageGuard {
   async #recordRunning(task: Task, options: Abortable): Promise<void> {
     const { state, submit } = this.#options;
     const all = [
-      ...(await this.#claimsOf(task, options)),
-      ...(await this.#imageClaimsOf(task, options)),
+      ...(await this.#collectClaims(task, options)),
+      ...(await this.#collectImageClaims(task, options)),
     ];
     const claims = all
-      .filter((each) => each.mount.kind === "image" || this.#problemOf(each) === undefined)
+      .filter((each) => each.mount.kind === "image" || this.#findProblem(each) === undefined)
       .filter(({ mount, claim }) => {
         const record = claimedRecord(state.get(), task, mount, claim);
         return !sameValue(record, state.get().storage?.get(claim.name));
@@ -230,11 +233,11 @@ export class StorageGuard {
       await submit({ kind: "claim_storage", taskId: task.id, claims }, options);
   }
 
-  #problemOf({ mount, claim }: MountClaim): string | undefined {
+  #findProblem({ mount, claim }: MountClaim): string | undefined {
     return locationProblem(this.#options.state.get(), mount, this.#options.self, claim.shareId);
   }
 
-  async #claimsOf(task: Task, options: Abortable): Promise<readonly MountClaim[]> {
+  async #collectClaims(task: Task, options: Abortable): Promise<readonly MountClaim[]> {
     const { self, store } = this.#options;
     const state = this.#options.state.get();
     const claims: MountClaim[] = [];
@@ -264,7 +267,7 @@ export class StorageGuard {
     return claims;
   }
 
-  async #imageClaimsOf(task: Task, options: Abortable): Promise<readonly MountClaim[]> {
+  async #collectImageClaims(task: Task, options: Abortable): Promise<readonly MountClaim[]> {
     const { store, observations } = this.#options;
     const state = this.#options.state.get();
     const mounts = storageOfTask(state, task);
@@ -325,7 +328,7 @@ function isLocked({ volumeLocks = [] }: ClusterState, name: string): boolean {
 }
 
 /** A location with the identity of one of its sources. Each anonymous volume has its own. */
-function detailsOf(location: StorageLocation, source: string): StorageLocation {
+function withSourceIdentity(location: StorageLocation, source: string): StorageLocation {
   const identity = location.imageVolumes?.find(({ name }) => name === source)?.identity;
   return identity === undefined ? location : { ...location, identity };
 }

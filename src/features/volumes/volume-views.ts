@@ -40,7 +40,7 @@ export function volumeView(state: ClusterState, node: NodeId, local: LocalVolume
   const isOwn = labels[containerLabels.clusterId] === state.clusterId;
   const storage = recordNameOf(state, name);
   const labelled = isOwn ? labels[containerLabels.service] : undefined;
-  const services = servicesOf(state, name, labelled);
+  const services = findUsingServices(state, name, labelled);
   // A reset takes anonymous volumes out of their service's record.
   const wasReset =
     storage === name && storageOf(state).get(labelled ?? "")?.generation !== undefined;
@@ -49,22 +49,22 @@ export function volumeView(state: ClusterState, node: NodeId, local: LocalVolume
       each.nodeId === node && (each.lost || (each.hasData && probe && !holdsData(each, probe))),
   );
   const isMounted = users.some((user) => user.isRunning || !user.isOwn);
-  const need = isMounted
+  const usage = isMounted
     ? "used"
     : services.length === 0
       ? "unused"
       : wasReset
         ? "left"
-        : needOf(state, node, name);
+        : classifyUsage(state, node, name);
   const isStale = wasReset || isOutdated(state, node, name);
-  const isLeft = isStale && (need === "left" || need === "unused");
+  const isLeft = isStale && (usage === "left" || usage === "unused");
   return {
     name,
     node: nodeName(state, node),
-    status: isIncomplete ? "incomplete" : lost ? "lost" : need,
-    ...(isLeft && need === "unused" && !isIncomplete && { wasLeft: true }),
+    status: isIncomplete ? "incomplete" : lost ? "lost" : usage,
+    ...(isLeft && usage === "unused" && !isIncomplete && { wasLeft: true }),
     ...(isStale && { isOutdated: true }),
-    ...(isLeft && succession(state, node, name)),
+    ...(isLeft && findSuccessors(state, node, name)),
     ...(lost && { loss: describeLoss(state, storage, { lost: "missing", ...lost }) }),
     ...(storage !== name && { storage }),
     ...(storageOf(state).get(name)?.kind === "synced" && { isSynced: true }),
@@ -103,7 +103,7 @@ export function lostVolumeViews(state: ClusterState, listed: readonly VolumeView
             ...(kind === "image" && { [containerLabels.service]: storage }),
           },
           isOwn: namespace !== undefined,
-          services: servicesOf(state, name),
+          services: findUsingServices(state, name),
           containers: [],
           sizeBytes: null,
         });
@@ -115,7 +115,7 @@ export function lostVolumeViews(state: ClusterState, listed: readonly VolumeView
 }
 
 /** An anonymous volume belongs to the service in its record, or else in its label. */
-function servicesOf(state: ClusterState, volume: string, labelled?: string): string[] {
+function findUsingServices(state: ClusterState, volume: string, labelled?: string): string[] {
   const owners = [recordNameOf(state, volume), labelled];
   return [
     ...usesOfVolume(state, volume).map(({ service }) => service),
@@ -124,7 +124,11 @@ function servicesOf(state: ClusterState, volume: string, labelled?: string): str
 }
 
 /** Classifies a volume that services mount. */
-function needOf(state: ClusterState, node: NodeId, volume: string): "used" | "kept" | "left" {
+function classifyUsage(
+  state: ClusterState,
+  node: NodeId,
+  volume: string,
+): "used" | "kept" | "left" {
   const storage = recordNameOf(state, volume);
   const isNeededAnywhere = usesOfVolume(state, volume).some(
     ({ spec, mount }) => !tiesToMachine(mount) || runsPerNode(spec.mode),
@@ -148,7 +152,7 @@ function isOutdated(state: ClusterState, node: NodeId, volume: string): boolean 
 }
 
 /** Which copies supersede an outdated one, or why none does. */
-function succession(
+function findSuccessors(
   state: ClusterState,
   node: NodeId,
   volume: string,

@@ -5,8 +5,8 @@ import { Readable } from "node:stream";
 import t from "tap";
 import { formatLeftData } from "../../../src/cli/output/left-data.ts";
 import { planPrune, removalRefusal } from "../../../src/features/volumes/deletion.ts";
-import { findStandIn } from "../../../src/features/volumes/import-effect.ts";
-import { Inventory } from "../../../src/features/volumes/io/inventory.ts";
+import { findReplacedNode } from "../../../src/features/volumes/import-effect.ts";
+import { ArchiveInventory } from "../../../src/features/volumes/io/inventory.ts";
 import { storageLeftOn } from "../../../src/model/state/index.ts";
 import { operationsOn, tarOf } from "./operations.ts";
 import { archiveOf, volumeRig } from "./volume-rig.ts";
@@ -45,10 +45,10 @@ for (const to of ["b", "c"]) {
 t.test("no import stands in for a node before the cluster has storage records", async (t) => {
   const { a, b, world } = await volumeRig(t);
   world.setMember("a", "failed");
-  t.equal(findStandIn(world, "data", b.id), a.id);
+  t.equal(findReplacedNode(world, "data", b.id), a.id);
   const { storage: _, ...rest } = world.state;
   const state = { ...rest, volumeHomes: new Map([["data#1", a.id]]) };
-  t.equal(findStandIn({ state, observations: world.observations }, "data", b.id), undefined);
+  t.equal(findReplacedNode({ state, observations: world.observations }, "data", b.id), undefined);
 });
 
 t.test("an import that no service will use says so", async (t) => {
@@ -93,7 +93,7 @@ t.test("an inventory ignores order, path spelling and the direction of hard link
   const cwd = t.testdir({ d: { a: "text" } });
   linkSync(join(cwd, "d/a"), join(cwd, "b"));
   const of = (...names: string[]) =>
-    Inventory.of(Readable.from([execFileSync("tar", ["-c", ...names], { cwd })]));
+    ArchiveInventory.of(Readable.from([execFileSync("tar", ["-c", ...names], { cwd })]));
   const archive = await of("b", "d/a");
   t.equal(archive.findMismatch(await of("./d", "./b")), undefined);
   t.equal(archive.findMismatch(await of("./d")), '"b"');

@@ -66,7 +66,8 @@ export async function volumeRig(
         settle();
         return { kind: "accepted", index: world.state.index };
       },
-      tell: (reason, _volume, message) => events.set([...events.get(), `${reason}: ${message}`]),
+      recordEvent: (reason, _volume, message) =>
+        events.set([...events.get(), `${reason}: ${message}`]),
       beforeFilling: async (volume) => void filled.push(volume),
       dataDirectory: directory,
     });

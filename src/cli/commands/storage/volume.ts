@@ -1,7 +1,11 @@
 // Implements `skein volume ls`, `inspect`, `rm` and `prune`.
 
 import type { VolumeList, VolumeView } from "../../../api/contract/index.ts";
-import { planPrune, removalRefusal, usersOf } from "../../../features/volumes/deletion.ts";
+import {
+  formatVolumeUsers,
+  planPrune,
+  removalRefusal,
+} from "../../../features/volumes/deletion.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { formatExportCommand } from "../../output/save-volume.ts";
 import { formatTable } from "../../output/table.ts";
@@ -185,7 +189,7 @@ function formatVolumeTable(views: readonly VolumeView[]): string {
       view.node,
       view.kind,
       formatStatus(view),
-      usersOf(view) || "-",
+      formatVolumeUsers(view) || "-",
     ]),
   );
 }
@@ -199,7 +203,7 @@ function formatVolume(view: VolumeView): string {
       ["node", view.node],
       ["status", formatStatus(view)],
       ...(view.loss ? [["cause", view.loss]] : []),
-      ["used by", usersOf(view) || "-"],
+      ["used by", formatVolumeUsers(view) || "-"],
       ["size", view.sizeBytes === null ? "unknown" : formatBytes(view.sizeBytes)],
       ["driver", `${view.driver} (${view.kind})`],
       ...pairs("option", view.options),

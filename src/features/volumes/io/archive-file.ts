@@ -10,12 +10,12 @@ import { portions } from "../../../lib/portions.ts";
 import { lookForRoomEveryBytes, requireRoom } from "../../../transport/blobs/io/disk-room.ts";
 import type { ExportArchive } from "../export-retention.ts";
 import { hasEntries } from "./inventory.ts";
-import type { VolumeParts } from "./volume-parts.ts";
+import type { VolumeDeps } from "./volume-parts.ts";
 
 /**
  * Tasks may be stopped during an export, and a write to an unreachable file server blocks forever.
  */
-const stallMs = 600_000;
+const stallTimeoutMs = 600_000;
 
 type Origin = Omit<ExportArchive, "bytes">;
 
@@ -54,29 +54,34 @@ export async function writeArchiveFile(
   {
     read,
     lineage,
-  }: { readonly read: (wanted: Abortable) => AsyncIterable<Uint8Array>; readonly lineage: string },
-  { dataDirectory, clock, signal: asked }: Pick<VolumeParts, "dataDirectory" | "clock"> & Abortable,
+  }: { readonly read: (options: Abortable) => AsyncIterable<Uint8Array>; readonly lineage: string },
+  {
+    dataDirectory,
+    clock,
+    signal: callerSignal,
+  }: Pick<VolumeDeps, "dataDirectory" | "clock"> & Abortable,
 ): Promise<void> {
-  const over = new AbortController();
-  const signal = AbortSignal.any([asked, over.signal]);
-  let movedAtMs = clock.monotonic();
+  const finished = new AbortController();
+  const signal = AbortSignal.any([callerSignal, finished.signal]);
+  let progressedAtMs = clock.monotonic();
 
   async function* chunks() {
-    const isBesideLog = (await stat(dirname(path))).dev === (await stat(dataDirectory)).dev;
-    let roomBytes = 0;
+    const isOnDataDisk = (await stat(dirname(path))).dev === (await stat(dataDirectory)).dev;
+    let bytesUntilSpaceCheck = 0;
     for await (const chunk of read({ signal })) {
-      if (isBesideLog && roomBytes <= 0) {
+      if (isOnDataDisk && bytesUntilSpaceCheck <= 0) {
         await requireRoom(dataDirectory);
-        roomBytes = lookForRoomEveryBytes;
+        bytesUntilSpaceCheck = lookForRoomEveryBytes;
       }
-      roomBytes -= chunk.byteLength;
-      movedAtMs = clock.monotonic();
+      bytesUntilSpaceCheck -= chunk.byteLength;
+      progressedAtMs = clock.monotonic();
       yield chunk;
     }
   }
-  async function stalled(): Promise<never> {
-    while (clock.monotonic() - movedAtMs < stallMs) await clock.sleep(stallMs / 10, { signal });
-    throw new Error(`No progress for ${stallMs / 60_000} minutes while writing ${path}.`);
+  async function failOnStall(): Promise<never> {
+    while (clock.monotonic() - progressedAtMs < stallTimeoutMs)
+      await clock.sleep(stallTimeoutMs / 10, { signal });
+    throw new Error(`No progress for ${stallTimeoutMs / 60_000} minutes while writing ${path}.`);
   }
 
   async function write() {
@@ -92,8 +97,8 @@ export async function writeArchiveFile(
   }
 
   try {
-    await Promise.race([write(), stalled()]);
+    await Promise.race([write(), failOnStall()]);
   } finally {
-    over.abort();
+    finished.abort();
   }
 }

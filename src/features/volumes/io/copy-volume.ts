@@ -18,14 +18,14 @@ import {
   unmetConstraint,
   usesOfVolume,
 } from "../../../model/state/index.ts";
-import { isLeftCopy } from "../deletion.ts";
+import { isLeftoverCopy } from "../deletion.ts";
 import { bindingsMovingWith, type StorageBinding } from "../storage-move.ts";
 import {
   findNode,
-  findSource,
+  findSourceVolume,
+  listNodeVolumes,
   refuseForeignUser,
-  type VolumeDesk,
-  volumesOn,
+  type VolumeContext,
 } from "./find-volumes.ts";
 import { activeTasks } from "./volume-locks.ts";
 import { asApiError } from "./volume-rpc.ts";
@@ -36,17 +36,20 @@ type Request = RouteRequest<"copyVolume">;
  * Copies a volume to another node: stops its tasks, copies, verifies, and only then moves the
  * tasks. The original is never modified.
  */
-export async function* copyVolume(desk: VolumeDesk, request: Request): AsyncGenerator<VolumeStep> {
+export async function* copyVolume(
+  context: VolumeContext,
+  request: Request,
+): AsyncGenerator<VolumeStep> {
   const {
     params: { volume },
     body,
     author,
     signal,
   } = request;
-  const { from, to, views, leftBehind, bindings } = await planCopy(desk, request);
+  const { from, to, views, leftBehind, bindings } = await planCopy(context, request);
   const volumes = views.map(({ name }) => name);
   const purpose = `copied from ${from.name} to ${to.name}`;
-  await using lock = await desk.locks.take(
+  await using lock = await context.locks.acquire(
     { volumes: [...volumes, ...leftBehind], nodes: [from.id, to.id], purpose },
     { author, signal },
   );
@@ -55,19 +58,20 @@ export async function* copyVolume(desk: VolumeDesk, request: Request): AsyncGene
   let failure: string | undefined = `${notDone} The command was interrupted.`;
   try {
     yield { step: "stopping", volume, node: from.name, services };
-    await lock.untilStopped();
-    const added = bindingsMovingWith(desk.state.get(), volume, from.id).find(
+    await lock.waitUntilStopped();
+    const added = bindingsMovingWith(context.state.get(), volume, from.id).find(
       ({ name }) => !bindings.some((each) => each.name === name) && !volumes.includes(name),
     );
     if (added) throw conflict(`${added.service} has started using ${added.name} too. Try again.`);
     for (const { name, options, labels, isOwn, sizeBytes } of views) {
       // The plan was made without the lock. The data may have been moved or lost since.
-      const checkSource = () => findSource(desk, { name, on: from.id, flag: "--from" }, lock);
-      const [there] = await volumesOn(desk, to, { name }, lock);
-      refuseTaken(desk, { source: (await checkSource()).view, there }, to, body);
+      const checkSource = () =>
+        findSourceVolume(context, { name, on: from.id, flag: "--from" }, lock);
+      const [existing] = await listNodeVolumes(context, to, { name }, lock);
+      checkTargetFree(context, { source: (await checkSource()).view, existing }, to, body);
       const definition = { name, options, labels, isForeign: !isOwn };
-      const order = { definition, from: from.id, replace: body.replace ?? false };
-      for await (const progress of desk.peers.fill(to.id, order, lock)) {
+      const fillRequest = { definition, from: from.id, replace: body.replace ?? false };
+      for await (const progress of context.peers.fill(to.id, fillRequest, lock)) {
         yield { ...progress, volume: name, node: to.name, totalBytes: sizeBytes ?? undefined };
       }
       await checkSource();
@@ -78,20 +82,20 @@ export async function* copyVolume(desk: VolumeDesk, request: Request): AsyncGene
     if (!signal.aborted) failure = `${notDone} ${message}`;
     throw new ApiError(code, failure ?? message);
   } finally {
-    if (failure !== undefined) desk.tell("VolumeWorkFailed", volume, failure);
+    if (failure !== undefined) context.recordEvent("VolumeWorkFailed", volume, failure);
   }
-  await lock.settleOn(to.id);
+  await lock.releaseTo(to.id);
   for (const name of volumes)
-    desk.tell("VolumeCopied", name, `${name} was ${purpose}; the original is kept.`);
+    context.recordEvent("VolumeCopied", name, `${name} was ${purpose}; the original is kept.`);
   yield { step: "done", volume, node: to.name, services };
 }
 
 /** Runs every possible check before any task is stopped. */
-async function planCopy(desk: VolumeDesk, { params: { volume }, body, signal }: Request) {
-  await desk.catchUp({ signal });
-  const to = findNode(desk, body.to);
-  const { node: from, view } = await findSource(
-    desk,
+async function planCopy(context: VolumeContext, { params: { volume }, body, signal }: Request) {
+  await context.catchUp({ signal });
+  const to = findNode(context, body.to);
+  const { node: from, view } = await findSourceVolume(
+    context,
     { name: volume, on: body.from, flag: "--from" },
     { signal },
   );
@@ -100,26 +104,26 @@ async function planCopy(desk: VolumeDesk, { params: { volume }, body, signal }: 
       `The volume ${volume} is already on ${to.name}. To copy it from another node, use --from.`,
     );
   }
-  const bindings = bindingsMovingWith(desk.state.get(), volume, from.id);
+  const bindings = bindingsMovingWith(context.state.get(), volume, from.id);
   const moved = bindings.filter(
     ({ kind, location }) => kind !== "path" && location.nodeId === from.id,
   );
   const anonymous = moved.filter(({ kind }) => kind === "image").map(({ name }) => name);
   const leftBehind = body.leaveUnnamed ? anonymous.filter((name) => name !== view.storage) : [];
   const copied = moved.filter(({ name }) => !leftBehind.includes(name));
-  const views = await sourceViews(desk, { view, from, bindings: copied }, { signal });
+  const views = await sourceViews(context, { view, from, bindings: copied }, { signal });
   for (const each of views) {
-    refuseImmovable(desk, each, to);
-    const [there] = await volumesOn(desk, to, { name: each.name }, { signal });
-    refuseTaken(desk, { source: each, there }, to, body);
+    checkMovable(context, each, to);
+    const [existing] = await listNodeVolumes(context, to, { name: each.name }, { signal });
+    checkTargetFree(context, { source: each, existing }, to, body);
   }
-  await refuseStranded(desk, { bindings, from, to }, { signal });
-  const tasks = activeTasks(desk, { volumes: views.map(({ name }) => name), nodes: [from.id] });
-  refuseUnfit(desk, to, tasks);
+  await checkHostPaths(context, { bindings, from, to }, { signal });
+  const tasks = activeTasks(context, { volumes: views.map(({ name }) => name), nodes: [from.id] });
+  checkCapacity(context, to, tasks);
   // Anonymous volumes without a record are scratch space, or the cluster is too old to move them.
   const unnamed = tasks.find(
     (task) =>
-      statusOf(desk.observations.get(), task)?.holdsVolumes && !anonymous.includes(task.service),
+      statusOf(context.observations.get(), task)?.holdsVolumes && !anonymous.includes(task.service),
   );
   if (unnamed !== undefined && !body.leaveUnnamed) {
     throw conflict(
@@ -133,7 +137,7 @@ type Move = { readonly from: ClusterNode; readonly bindings: readonly StorageBin
 
 /** The volumes to copy. One that no service mounts now is skipped if it no longer exists. */
 async function sourceViews(
-  desk: VolumeDesk,
+  context: VolumeContext,
   { view, from, bindings }: Move & { readonly view: VolumeView },
   options: Abortable,
 ): Promise<readonly VolumeView[]> {
@@ -141,11 +145,12 @@ async function sourceViews(
   for (const { name: storage, service, location } of bindings) {
     for (const name of engineVolumesOf(storage, location).filter((each) => !views.has(each))) {
       const isMounted =
-        desk.state.get().services.has(service) && sourcesOf(storage, location).includes(name);
-      if (!isMounted && (await volumesOn(desk, from, { name }, options)).length === 0) continue;
+        context.state.get().services.has(service) && sourcesOf(storage, location).includes(name);
+      if (!isMounted && (await listNodeVolumes(context, from, { name }, options)).length === 0)
+        continue;
       views.set(
         name,
-        (await findSource(desk, { name, on: from.id, flag: "--from" }, options)).view,
+        (await findSourceVolume(context, { name, on: from.id, flag: "--from" }, options)).view,
       );
     }
   }
@@ -153,15 +158,15 @@ async function sourceViews(
 }
 
 /** Host paths are not copied, and a task whose storage is on two nodes can run on neither. */
-async function refuseStranded(
-  desk: VolumeDesk,
+async function checkHostPaths(
+  context: VolumeContext,
   { bindings, from, to }: Move & { readonly to: ClusterNode },
   options: Abortable,
 ): Promise<void> {
-  const state = desk.state.get();
+  const state = context.state.get();
   for (const { name, kind, service, location } of bindings) {
     if (kind !== "path" || location.nodeId === to.id) continue;
-    const probe = reportedProbe(desk.observations.get(), to.id, name);
+    const probe = reportedProbe(context.observations.get(), to.id, name);
     // The paths of a removed service are not probed.
     if (isSharedWith(state, name, location, probe ? probe.shareId : networkShareId)) continue;
     const node = locationNodeName(state, location);
@@ -178,7 +183,7 @@ async function refuseStranded(
   });
   for (const [name, service] of new Map(paths)) {
     const isOn = async ({ id }: ClusterNode) =>
-      (await Array.fromAsync(desk.peers.hasPath(id, { name }, options)))[0];
+      (await Array.fromAsync(context.peers.hasPath(id, { name }, options)))[0];
     if ((await isOn(to)) || !(await isOn(from))) continue;
     throw conflict(
       `${service} mounts the host path ${name}, which ${to.name} does not have. Create it there first.`,
@@ -186,8 +191,8 @@ async function refuseStranded(
   }
 }
 
-function refuseImmovable(
-  { state, observations }: VolumeDesk,
+function checkMovable(
+  { state, observations }: VolumeContext,
   view: VolumeView,
   to: ClusterNode,
 ): void {
@@ -221,25 +226,25 @@ function refuseImmovable(
   }
 }
 
-function refuseTaken(
-  { state }: VolumeDesk,
-  { source, there }: { readonly source: VolumeView; readonly there: VolumeView | undefined },
+function checkTargetFree(
+  { state }: VolumeContext,
+  { source, existing }: { readonly source: VolumeView; readonly existing: VolumeView | undefined },
   to: ClusterNode,
   { replace }: Request["body"],
 ): void {
   const { name, storage = name } = source;
-  const status = there?.status;
+  const status = existing?.status;
   const locations = locationsOfVolume(state.get(), name);
-  const [ofSource, ofTarget] = [source.node, to.name].map((node) => `${name}-${node}.tgz`);
-  if (isLeftCopy(source) && locations.every(({ lost }) => lost)) {
+  const [sourceFile, targetFile] = [source.node, to.name].map((node) => `${name}-${node}.tgz`);
+  if (isLeftoverCopy(source) && locations.every(({ lost }) => lost)) {
     throw conflict(
       `The copy of ${name} on ${source.node} is not the current data. To make it current, first run: skein volume adopt ${storage} --node ${source.node}`,
     );
   }
   if (locations.some(({ nodeId }) => nodeId === to.id)) {
     // No task would follow a copy of leftover data, whichever node it goes to.
-    const remedy = isLeftCopy(source)
-      ? `To replace it with the data on ${source.node}, first: skein volume export ${name} ${ofSource} --node ${source.node}\nThen: skein volume import ${name} ${ofSource} --node ${to.name} --replace`
+    const remedy = isLeftoverCopy(source)
+      ? `To replace it with the data on ${source.node}, first: skein volume export ${name} ${sourceFile} --node ${source.node}\nThen: skein volume import ${name} ${sourceFile} --node ${to.name} --replace`
       : "Choose another node, or add one.";
     const use =
       status === "kept"
@@ -249,13 +254,13 @@ function refuseTaken(
           : "on record";
     throw conflict(`${to.name} has a volume ${name} ${use}, with data of its own. ${remedy}`);
   }
-  if (there !== undefined && status !== "incomplete" && !replace) {
+  if (existing !== undefined && status !== "incomplete" && !replace) {
     throw conflict(
-      `${to.name} already has a volume ${name}, possibly with data that ${source.node} lacks. To save it: skein volume export ${name} ${ofTarget} --node ${to.name}\nTo overwrite it, add --replace.`,
+      `${to.name} already has a volume ${name}, possibly with data that ${source.node} lacks. To save it: skein volume export ${name} ${targetFile} --node ${to.name}\nTo overwrite it, add --replace.`,
     );
   }
   // The engine does not delete a volume that a container mounts, even a stopped one.
-  const holder = there?.containers[0];
+  const holder = existing?.containers[0];
   if (holder !== undefined) {
     throw conflict(
       `The container ${holder.name} on ${to.name} mounts the volume ${name}. Remove the container first.`,
@@ -263,25 +268,26 @@ function refuseTaken(
   }
 }
 
-function refuseUnfit(desk: VolumeDesk, to: ClusterNode, coming: readonly Task[]): void {
+function checkCapacity(context: VolumeContext, to: ClusterNode, incoming: readonly Task[]): void {
   if (to.eligibility !== "active")
     throw conflict(`${to.name} is draining and accepts no tasks. Choose another node.`);
-  const state = desk.state.get();
-  const capacity = desk.observations.get().reports.get(to.id)?.capacity;
-  const there = state.tasks
+  const state = context.state.get();
+  const capacity = context.observations.get().reports.get(to.id)?.capacity;
+  const existing = state.tasks
     .values()
     .filter(({ nodeId, desired, result }) => nodeId === to.id && desired === "running" && !result);
-  const held = [...there, ...coming].map((task) => heldOf(state, task));
-  for (const [amount, word] of [
+  const reserved = [...existing, ...incoming].map((task) => heldOf(state, task));
+  for (const [amount, label] of [
     ["cpuMillis", "CPU"],
     ["memoryBytes", "memory"],
   ] as const) {
     if (
-      held.reduce((sum, each) => sum + (each[amount] ?? 0), 0) <= (capacity?.[amount] ?? Infinity)
+      reserved.reduce((sum, each) => sum + (each[amount] ?? 0), 0) <=
+      (capacity?.[amount] ?? Infinity)
     )
       continue;
     throw conflict(
-      `${to.name} does not have enough free ${word} for the reservations of the volume's tasks. Free some, or choose another node.`,
+      `${to.name} does not have enough free ${label} for the reservations of the volume's tasks. Free some, or choose another node.`,
     );
   }
 }

@@ -7,9 +7,9 @@ import { ApiError } from "../../../api/contract/index.ts";
 import { type Abortable, messageOf } from "../../../lib/index.ts";
 import { storageKind } from "../../../model/spec/index.ts";
 import { locationsOfVolume } from "../../../model/state/index.ts";
-import { hasEntries, Inventory } from "./inventory.ts";
-import type { OwnVolumes } from "./own-volumes.ts";
-import type { VolumeParts } from "./volume-parts.ts";
+import { ArchiveInventory, hasEntries } from "./inventory.ts";
+import type { LocalVolumes } from "./own-volumes.ts";
+import type { VolumeDeps } from "./volume-parts.ts";
 import { asApiError } from "./volume-rpc.ts";
 
 type FillOptions = {
@@ -30,163 +30,163 @@ type FillOptions = {
  * Replaces a volume's files with those of an archive. The volume is marked incomplete from its
  * first change until it has been read back.
  */
-export class VolumeFill {
-  readonly #parts: VolumeParts;
-  readonly #own: OwnVolumes;
+export class VolumeFiller {
+  readonly #deps: VolumeDeps;
+  readonly #local: LocalVolumes;
   readonly #options: FillOptions;
   readonly #name: string;
-  readonly #what: string;
-  readonly #expected = new Inventory();
+  readonly #label: string;
+  readonly #expected = new ArchiveInventory();
 
-  constructor(parts: VolumeParts, own: OwnVolumes, options: FillOptions) {
-    this.#parts = parts;
-    this.#own = own;
+  constructor(deps: VolumeDeps, local: LocalVolumes, options: FillOptions) {
+    this.#deps = deps;
+    this.#local = local;
     this.#options = options;
     this.#name = options.definition.name;
-    this.#what = `volume ${this.#name} on ${own.node}`;
+    this.#label = `volume ${this.#name} on ${local.node}`;
   }
 
   async run(options: Abortable): Promise<void> {
-    const [own, name] = [this.#own, this.#name];
+    const [local, name] = [this.#local, this.#name];
     const { definition, replace, compare } = this.#options;
-    const found = await own.store.find(name, options);
+    const found = await local.store.find(name, options);
     const { driver = "local", options: driverOptions = {} } = found ?? definition;
     const kind = storageKind({ name: driver, options: driverOptions });
     if (kind === "memory")
       throw new ApiError(
         "invalid",
-        `The ${this.#what} is in memory and starts empty every time, so it cannot be filled.`,
+        `The ${this.#label} is in memory and starts empty every time, so it cannot be filled.`,
       );
-    const isIncomplete = own.isIncomplete(name);
+    const isIncomplete = local.isIncomplete(name);
     // The remains of an interrupted copy can be deleted at once, because its original exists.
     if (kind === "engine" && (found === undefined || (isIncomplete && compare))) {
-      if (found !== undefined) await own.erase(name, options);
+      if (found !== undefined) await local.erase(name, options);
       return await this.#fillNew(found ? this.#definitionOf(found) : definition, options);
     }
-    const volume = found ?? (await own.store.create(definition, options));
-    const mustErase = await hasEntries(own.store.read(name, options));
+    const volume = found ?? (await local.store.create(definition, options));
+    const mustErase = await hasEntries(local.store.read(name, options));
     if (mustErase && kind !== "engine") {
       throw new ApiError(
         "conflict",
-        `The ${this.#what} has files that the container engine does not manage. Delete them at their source first.`,
+        `The ${this.#label} has files that the container engine does not manage. Delete them at their source first.`,
       );
     }
     if (mustErase && !replace && !isIncomplete) {
       throw new ApiError(
         "conflict",
-        `The ${this.#what} is not empty. To replace its files, add --replace.`,
+        `The ${this.#label} is not empty. To replace its files, add --replace.`,
       );
     }
     await this.#fillExisting(volume, { mustErase, ...options });
   }
 
   async #fillNew(definition: VolumeDefinition, options: Abortable): Promise<void> {
-    const [parts, own, name] = [this.#parts, this.#own, this.#name];
+    const [deps, local, name] = [this.#deps, this.#local, this.#name];
     const { archive, compare } = this.#options;
     // After an earlier import has deleted the data, only the mark may keep tasks from starting empty.
-    const keepsMark = own.isIncomplete(name) && !compare;
-    await own.markIncomplete(name);
+    const keepsMark = local.isIncomplete(name) && !compare;
+    await local.markIncomplete(name);
     try {
-      await own.store.create(definition, options);
-      await own.store.write(name, compare ? archive : this.#expected.record(archive), options);
-      this.#judgeArchive(undefined);
+      await local.store.create(definition, options);
+      await local.store.write(name, compare ? archive : this.#expected.record(archive), options);
+      this.#checkArchive(undefined);
       await this.#verify(options);
     } catch (error) {
-      await own.store.remove(name, parts).then(
-        () => (keepsMark ? undefined : own.markComplete(name)),
-        (why: unknown) =>
-          parts.logger.warn(
-            { volume: name, reason: messageOf(why) },
+      await local.store.remove(name, deps).then(
+        () => (keepsMark ? undefined : local.markComplete(name)),
+        (cause: unknown) =>
+          deps.logger.warn(
+            { volume: name, reason: messageOf(cause) },
             "failed to remove incomplete volume",
           ),
       );
       throw error;
     }
-    await own.markComplete(name);
+    await local.markComplete(name);
   }
 
   async #fillExisting(
     volume: Volume,
     { mustErase, ...options }: Abortable & { readonly mustErase: boolean },
   ): Promise<void> {
-    const [parts, own, name] = [this.#parts, this.#own, this.#name];
-    const { content } = parts;
+    const [deps, local, name] = [this.#deps, this.#local, this.#name];
+    const { content } = deps;
     const archive = prefixTarEntries(".", this.#expected.record(this.#options.archive));
     const { digest } = await content.put(archive, options);
     await using staged = new AsyncDisposableStack();
     staged.defer(() => content.drop(digest));
     staged.use(content.hold([digest]));
     this.#options.report({ step: "checking" });
-    const before = mustErase ? await this.#readIfPossible(options) : new Inventory();
-    this.#judgeArchive(before);
-    if (mustErase) await this.#rehearse(() => content.read(digest), options);
+    const before = mustErase ? await this.#readIfPossible(options) : new ArchiveInventory();
+    this.#checkArchive(before);
+    if (mustErase) await this.#testImport(() => content.read(digest), options);
     options.signal.throwIfAborted();
     // The following steps cannot be undone, so they continue if the client disconnects.
     if (mustErase) await this.#recreate(volume, before);
-    else await own.markIncomplete(name);
-    await own.store.write(name, content.read(digest), parts);
-    await this.#verify(parts);
-    await own.markComplete(name);
+    else await local.markIncomplete(name);
+    await local.store.write(name, content.read(digest), deps);
+    await this.#verify(deps);
+    await local.markComplete(name);
   }
 
   /** Verifies on a scratch volume that the engine can unpack this archive and has space for it. */
-  async #rehearse(archive: () => AsyncIterable<Uint8Array>, options: Abortable): Promise<void> {
-    const { store } = this.#own;
+  async #testImport(archive: () => AsyncIterable<Uint8Array>, options: Abortable): Promise<void> {
+    const { store } = this.#local;
     // A fixed name, so that the next attempt removes what a crash has left.
-    const name = `skein-import-${hash("sha256", `${this.#parts.self} ${this.#name}`).slice(0, 12)}`;
+    const name = `skein-import-${hash("sha256", `${this.#deps.self} ${this.#name}`).slice(0, 12)}`;
     await store.remove(name, options);
     try {
       await store.create({ name }, options);
       await store.write(name, archive(), options);
       await this.#readBack(name, options);
     } catch (error) {
-      await store.remove(name, this.#parts).catch(() => undefined);
+      await store.remove(name, this.#deps).catch(() => undefined);
       const { code, message } = asApiError(error);
       throw new ApiError(
         code,
-        `The ${this.#what} is unchanged, because a test import into a scratch volume failed. ${message}`,
+        `The ${this.#label} is unchanged, because a test import into a scratch volume failed. ${message}`,
       );
     }
-    await store.remove(name, this.#parts);
+    await store.remove(name, this.#deps);
   }
 
-  async #recreate(volume: Volume, before: Inventory | undefined): Promise<void> {
-    const [parts, own, name] = [this.#parts, this.#own, this.#name];
-    const wasComplete = !own.isIncomplete(name);
-    await own.removeEndedUsers(name, parts);
-    await own.markIncomplete(name);
+  async #recreate(volume: Volume, before: ArchiveInventory | undefined): Promise<void> {
+    const [deps, local, name] = [this.#deps, this.#local, this.#name];
+    const wasComplete = !local.isIncomplete(name);
+    await local.removeExitedContainers(name, deps);
+    await local.markIncomplete(name);
     try {
-      await own.store.remove(name, parts);
+      await local.store.remove(name, deps);
     } catch (error) {
-      const after = await this.#readIfPossible(parts);
+      const after = await this.#readIfPossible(deps);
       if (wasComplete && before && after && !before.findMismatch(after))
-        await own.markComplete(name);
+        await local.markComplete(name);
       throw error;
     }
-    await own.store.create(this.#definitionOf(volume), parts);
+    await local.store.create(this.#definitionOf(volume), deps);
   }
 
   /** `before` is undefined if the volume is missing or unreadable. */
-  #judgeArchive(before: Inventory | undefined): void {
+  #checkArchive(before: ArchiveInventory | undefined): void {
     if (this.#options.force || this.#options.compare) return;
-    const { state, self } = this.#parts;
-    const standsInForData = locationsOfVolume(state.get(), this.#name).some(
+    const { state, self } = this.#deps;
+    const replacesData = locationsOfVolume(state.get(), this.#name).some(
       ({ hasData, lost, nodeId }) => hasData && (lost || nodeId !== self || before === undefined),
     );
-    const refusal = (why: string) =>
-      new ApiError("conflict", `Nothing was imported: ${why}. To import it anyway, add --force.`);
-    if (!this.#expected.hasFiles && (before?.hasFiles || standsInForData)) {
-      throw refusal(`the archive has no files, and would replace the data of ${this.#what}`);
+    const refusal = (cause: string) =>
+      new ApiError("conflict", `Nothing was imported: ${cause}. To import it anyway, add --force.`);
+    if (!this.#expected.hasFiles && (before?.hasFiles || replacesData)) {
+      throw refusal(`the archive has no files, and would replace the data of ${this.#label}`);
     }
     if (!before?.hasFiles) return;
     const [present, top] = [before.namesAt(0), this.#expected.namesAt(0)];
     if (!present.isDisjointFrom(top)) return;
     if (top.size === 1 && !present.isDisjointFrom(this.#expected.namesAt(1))) {
       throw refusal(
-        `the archive has the files of ${this.#what} one level too deep, in ${[...top]}/. Create it from inside that directory`,
+        `the archive has the files of ${this.#label} one level too deep, in ${[...top]}/. Create it from inside that directory`,
       );
     }
-    this.#options.report({ warning: `the archive has none of the files that ${this.#what} had` });
+    this.#options.report({ warning: `the archive has none of the files that ${this.#label} had` });
   }
 
   async #verify(options: Abortable): Promise<void> {
@@ -197,22 +197,22 @@ export class VolumeFill {
 
   async #readBack(name: string, options: Abortable): Promise<void> {
     const path = this.#expected.findMismatch(
-      await Inventory.of(this.#own.store.read(name, options)),
+      await ArchiveInventory.of(this.#local.store.read(name, options)),
     );
     if (path === undefined) return;
     throw new ApiError(
       "conflict",
-      `The container engine of ${this.#own.node} did not store ${path} as the archive has it. Check the engine's log and its disk.`,
+      `The container engine of ${this.#local.node} did not store ${path} as the archive has it. Check the engine's log and its disk.`,
     );
   }
 
   /** Damaged data must not prevent the import of its backup. */
-  #readIfPossible(options: Abortable): Promise<Inventory | undefined> {
-    return Inventory.of(this.#own.store.read(this.#name, options)).catch(() => undefined);
+  #readIfPossible(options: Abortable): Promise<ArchiveInventory | undefined> {
+    return ArchiveInventory.of(this.#local.store.read(this.#name, options)).catch(() => undefined);
   }
 
   /** A volume that the cluster did not create stays foreign. */
   #definitionOf(volume: Volume): VolumeDefinition {
-    return { ...volume, isForeign: !this.#own.isOwn(volume) };
+    return { ...volume, isForeign: !this.#local.isOwn(volume) };
   }
 }

@@ -12,43 +12,48 @@ import {
   recordNameOf,
 } from "../../../model/state/index.ts";
 import { fanOut } from "../../../transport/index.ts";
-import { isLeftCopy } from "../deletion.ts";
+import { isLeftoverCopy } from "../deletion.ts";
 import { lostVolumeViews } from "../volume-views.ts";
 import type { VolumeLocks } from "./volume-locks.ts";
-import type { VolumeParts } from "./volume-parts.ts";
+import type { VolumeDeps } from "./volume-parts.ts";
 import type { VolumePeers } from "./volume-peers.ts";
 
 /** The dependencies of the volume commands. */
-export type VolumeDesk = VolumeParts & { readonly peers: VolumePeers; readonly locks: VolumeLocks };
+export type VolumeContext = VolumeDeps & {
+  readonly peers: VolumePeers;
+  readonly locks: VolumeLocks;
+};
 
 type Query = Parameters<VolumePeers["list"]>[1];
 
-const answerTimeoutMs = 20_000;
+const listTimeoutMs = 20_000;
 
-export async function volumesOn(
-  { peers }: VolumeDesk,
+export async function listNodeVolumes(
+  { peers }: VolumeContext,
   node: ClusterNode,
   query: Query,
-  wanted: Abortable,
+  options: Abortable,
 ): Promise<VolumeView[]> {
-  const late = timeoutSignal(answerTimeoutMs);
+  const timeout = timeoutSignal(listTimeoutMs);
   try {
-    const signal = AbortSignal.any([wanted.signal, late]);
+    const signal = AbortSignal.any([options.signal, timeout]);
     return (await Array.fromAsync(peers.list(node.id, query, { signal }))).flat();
   } catch (error) {
-    throw late.aborted ? new ApiError("timed_out", `${node.name} did not respond in time.`) : error;
+    throw timeout.aborted
+      ? new ApiError("timed_out", `${node.name} did not respond in time.`)
+      : error;
   }
 }
 
-export async function gatherVolumes(
-  desk: VolumeDesk,
+export async function listClusterVolumes(
+  context: VolumeContext,
   query: Query,
-  wanted: Abortable,
+  options: Abortable,
 ): Promise<VolumeList> {
   const { results, failures } = await fanOut(
-    desk.state.get().nodes.values(),
-    (node, options) => volumesOn(desk, node, query, options),
-    { clock: desk.clock, signal: wanted.signal },
+    context.state.get().nodes.values(),
+    (node, options) => listNodeVolumes(context, node, query, options),
+    { clock: context.clock, signal: options.signal },
   );
   const unanswered = [...failures].map(([node, error]) => ({
     node: node.name,
@@ -57,20 +62,20 @@ export async function gatherVolumes(
   const volumes = [...results.values()]
     .flat()
     .sort((a, b) => compareText(a.name, b.name) || compareText(a.node, b.node));
-  const lost = lostVolumeViews(desk.state.get(), volumes).filter(
+  const lost = lostVolumeViews(context.state.get(), volumes).filter(
     ({ name }) => name === (query.name ?? name),
   );
   return { volumes, unanswered, ...(lost.length > 0 && { lost }) };
 }
 
 /** Infers the node when the user names none. Returns undefined if no node has the volume. */
-export async function nodeWith(
-  desk: VolumeDesk,
+export async function inferVolumeNode(
+  context: VolumeContext,
   name: string,
   flag: string,
-  { isReplaced = false, ...wanted }: Abortable & { readonly isReplaced?: boolean },
+  { isReplaced = false, ...options }: Abortable & { readonly isReplaced?: boolean },
 ): Promise<ClusterNode | undefined> {
-  const state = desk.state.get();
+  const state = context.state.get();
   // Records take precedence: while the recorded node is down, an old copy must not be mistaken for
   // the data.
   const locations = locationsOfVolume(state, name).filter(({ slot }) => slot !== perNodeSlot);
@@ -84,25 +89,25 @@ export async function nodeWith(
     );
   }
   if (names.length === 0) {
-    const { volumes, unanswered } = await gatherVolumes(desk, { name }, wanted);
-    const [[found], [silent]] = [volumes, unanswered];
-    if (isReplaced && found !== undefined && silent !== undefined) {
+    const { volumes, unanswered } = await listClusterVolumes(context, { name }, options);
+    const [[found], [unreachable]] = [volumes, unanswered];
+    if (isReplaced && found !== undefined && unreachable !== undefined) {
       throw new ApiError(
         "conflict",
-        `${found.node} has a volume ${name}, and ${silent.node} may have one too but is not responding. Select a node with ${flag}.`,
+        `${found.node} has a volume ${name}, and ${unreachable.node} may have one too but is not responding. Select a node with ${flag}.`,
       );
     }
-    const outdated = volumes.find(isLeftCopy);
+    const outdated = volumes.find(isLeftoverCopy);
     if (outdated !== undefined) {
       throw new ApiError(
         "conflict",
         `The copy of ${name} on ${outdated.node} is not the current data, but may be the last one. Select a node with ${flag}.`,
       );
     }
-    const areOne = volumes.every(({ kind }) => kind === "server");
-    names = (areOne ? volumes.slice(0, 1) : volumes).map(({ node }) => node);
+    const isShared = volumes.every(({ kind }) => kind === "server");
+    names = (isShared ? volumes.slice(0, 1) : volumes).map(({ node }) => node);
   }
-  if (names.length <= 1) return names[0] === undefined ? undefined : findNode(desk, names[0]);
+  if (names.length <= 1) return names[0] === undefined ? undefined : findNode(context, names[0]);
   throw new ApiError(
     "invalid",
     `Each of ${names.sort().join(", ")} has a volume ${name}. Select a node with ${flag}.`,
@@ -110,19 +115,22 @@ export async function nodeWith(
 }
 
 /** Finds a readable copy of a volume, with its size. */
-export async function findSource(
-  desk: VolumeDesk,
+export async function findSourceVolume(
+  context: VolumeContext,
   {
     name,
     on,
     flag,
   }: { readonly name: string; readonly on: string | undefined; readonly flag: string },
-  wanted: Abortable,
+  options: Abortable,
 ): Promise<{ readonly node: ClusterNode; readonly view: VolumeView }> {
-  const node = on === undefined ? await nodeWith(desk, name, flag, wanted) : findNode(desk, on);
+  const node =
+    on === undefined ? await inferVolumeNode(context, name, flag, options) : findNode(context, on);
   const [view] =
-    node === undefined ? [] : await volumesOn(desk, node, { name, withSize: true }, wanted);
-  const state = desk.state.get();
+    node === undefined
+      ? []
+      : await listNodeVolumes(context, node, { name, withSize: true }, options);
+  const state = context.state.get();
   const lost = locationsOfVolume(state, name).find(
     (each) => each.lost && each.nodeId === (node?.id ?? each.nodeId),
   );
@@ -133,12 +141,12 @@ export async function findSource(
       `Cannot read ${name}: ${loss}. See: skein volume locations`,
     );
   }
-  if (node === undefined || view === undefined) throw noVolume(name, node?.name);
+  if (node === undefined || view === undefined) throw volumeNotFoundError(name, node?.name);
   if (view.status !== "incomplete") return { node, view };
   throw new ApiError("conflict", `The volume ${name} on ${node.name} is an incomplete copy.`);
 }
 
-export function findNode({ state }: VolumeDesk, text: string): ClusterNode {
+export function findNode({ state }: VolumeContext, text: string): ClusterNode {
   const node = state
     .get()
     .nodes.values()
@@ -147,7 +155,7 @@ export function findNode({ state }: VolumeDesk, text: string): ClusterNode {
   throw new ApiError("not_found", `Node "${text}" not found. See: skein node ls`);
 }
 
-export function noVolume(name: string, where = "any reachable node"): ApiError {
+export function volumeNotFoundError(name: string, where = "any reachable node"): ApiError {
   return new ApiError("not_found", `Volume "${name}" not found on ${where}. See: skein volume ls`);
 }
 

@@ -12,11 +12,11 @@ const directory = "directory";
  * The paths in an archive, with a digest of what each holds. Unlike a fingerprint, it does not
  * depend on the tool that wrote the archive, nor on owners and modes, which file servers map.
  */
-export class Inventory {
+export class ArchiveInventory {
   readonly #contents = new Map<string, string>();
 
-  static async of(archive: AsyncIterable<Uint8Array>): Promise<Inventory> {
-    const inventory = new Inventory();
+  static async of(archive: AsyncIterable<Uint8Array>): Promise<ArchiveInventory> {
+    const inventory = new ArchiveInventory();
     for await (const _ of inventory.record(archive));
     return inventory;
   }
@@ -39,7 +39,7 @@ export class Inventory {
   }
 
   /** A path that `other` lacks or has with other content, quoted for a message. */
-  findMismatch(other: Inventory): string | undefined {
+  findMismatch(other: ArchiveInventory): string | undefined {
     const path = this.#contents
       .keys()
       .find((each) => other.#contents.get(each) !== this.#contents.get(each));

@@ -20,8 +20,8 @@ import {
 } from "../../../model/state/index.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
 import { imageVolumesOf, recordedContainer, type StorageGuard } from "../storage-guard.ts";
-import type { VolumeDesk } from "./find-volumes.ts";
-import type { OwnVolumes } from "./own-volumes.ts";
+import type { VolumeContext } from "./find-volumes.ts";
+import type { LocalVolumes } from "./own-volumes.ts";
 
 type Use = { readonly source: string; readonly mount: MountSpec; readonly spec: ServiceSpec };
 
@@ -30,39 +30,39 @@ type Use = { readonly source: string; readonly mount: MountSpec; readonly spec: 
  * directories.
  */
 export function prepareMounts(
-  desk: VolumeDesk,
-  own: OwnVolumes,
+  context: VolumeContext,
+  local: LocalVolumes,
   guard: StorageGuard,
 ): PrestartHook {
-  return async (request, wanted) => {
-    const state = desk.state.get();
+  return async (request, options) => {
+    const state = context.state.get();
     const task = state.tasks.get(request.taskId);
     const spec = task && state.services.get(task.service)?.spec;
-    if (desk.runtime.volumes === undefined || !task || !spec) return request;
+    if (context.runtime.volumes === undefined || !task || !spec) return request;
     const { mounts } = request.template;
     const volumes = mounts.flatMap((mount) =>
       mount.kind === "volume" && mount.source !== undefined
         ? [{ source: mount.source, mount, spec }]
         : [],
     );
-    for (const { source } of volumes) refuseIncomplete(own, source);
-    const cause = await guard.check(task, wanted);
+    for (const { source } of volumes) refuseIncomplete(local, source);
+    const cause = await guard.check(task, options);
     if (cause !== undefined) throw storageRefusal(cause);
     const missing: string[] = [];
     for (const mount of mounts) {
       const source = hostPathOf(mount);
-      if (source && (await mustCreatePath(desk, own, { source, mount, spec }, wanted)))
+      if (source && (await mustCreatePath(context, local, { source, mount, spec }, options)))
         missing.push(source);
     }
     for (const use of volumes) {
-      if (use.mount.delivery === undefined) await prepareVolume(desk, own, use, wanted);
+      if (use.mount.delivery === undefined) await prepareVolume(context, local, use, options);
     }
     for (const path of new Set(missing)) {
-      await own.store.makePath(path, wanted);
-      desk.tell(
+      await local.store.makePath(path, options);
+      context.recordEvent(
         "DirectoryMade",
         path,
-        `Created the empty directory ${path} on ${own.node} for ${spec.name}.`,
+        `Created the empty directory ${path} on ${local.node} for ${spec.name}.`,
       );
     }
     const name = recordedContainer(state, task, request.labels[containerLabels.container]);
@@ -84,10 +84,10 @@ export function prepareMounts(
 }
 
 /** Records the location of new storage before its first writer starts. */
-export function claimStorage({ state }: VolumeDesk, guard: StorageGuard): PrestartHook {
-  return async (request, wanted) => {
+export function claimStorage({ state }: VolumeContext, guard: StorageGuard): PrestartHook {
+  return async (request, options) => {
     const task = state.get().tasks.get(request.taskId);
-    const cause = task && (await guard.claim(task, wanted));
+    const cause = task && (await guard.claim(task, options));
     if (cause !== undefined) throw storageRefusal(cause);
     return request;
   };
@@ -98,10 +98,10 @@ function storageRefusal(cause: string): Error {
   return refusal(`${summary}.`, { summary });
 }
 
-function refuseIncomplete(own: OwnVolumes, name: string): void {
-  if (!own.isIncomplete(name)) return;
-  const summary = `The volume ${name} on ${own.node} is incomplete: a copy or import did not finish`;
-  const remedy = `Repeat it, or start empty after: skein volume rm ${name} --node ${own.node}`;
+function refuseIncomplete(local: LocalVolumes, name: string): void {
+  if (!local.isIncomplete(name)) return;
+  const summary = `The volume ${name} on ${local.node} is incomplete: a copy or import did not finish`;
+  const remedy = `Repeat it, or start empty after: skein volume rm ${name} --node ${local.node}`;
   throw refusal(`${summary}. ${remedy}`, { summary, remedy });
 }
 
@@ -110,15 +110,15 @@ function refuseIncomplete(own: OwnVolumes, name: string): void {
  * them.
  */
 async function prepareVolume(
-  { tell }: VolumeDesk,
-  own: OwnVolumes,
+  { recordEvent }: VolumeContext,
+  local: LocalVolumes,
   { source: name, mount, spec }: Use,
-  wanted: Abortable,
+  options: Abortable,
 ): Promise<void> {
   const { driver = { name: "local", options: {} }, volumeLabels } = mount;
   const labels = { ...volumeLabels, "skein.namespace": spec.namespace };
   const isExternal = isExternalVolume(spec, name);
-  const found = await own.store.find(name, wanted);
+  const found = await local.store.find(name, options);
   const definition = {
     name,
     driver: driver.name,
@@ -126,32 +126,33 @@ async function prepareVolume(
     labels,
     isForeign: isExternal,
   };
-  const volume = found ?? (await own.store.create(definition, wanted));
+  const volume = found ?? (await local.store.create(definition, options));
   if (isExternal && found === undefined) {
-    tell(
+    recordEvent(
       "VolumeUnexpected",
       name,
-      `The external volume ${name} did not exist on ${own.node}: ${spec.name} starts with a new one.`,
+      `The external volume ${name} did not exist on ${local.node}: ${spec.name} starts with a new one.`,
     );
   }
   const isSameDriver = [driver.name, `${driver.name}:latest`].includes(volume.driver);
   // The options of a plugin's volume are known only to the engine that created it.
-  const isUntold = driver.name !== "local" && (isExternal || sameValue(volume.options, {}));
-  if (isSameDriver && (isUntold || sameValue(volume.options, driver.options))) return;
-  const is = driverText({ name: volume.driver, options: volume.options });
-  const asked = driverText(driver) === is ? "another password" : driverText(driver);
-  const difference = `It is ${is}, but ${spec.name} requires ${asked}.`;
-  if (mount.driver !== undefined || (own.isOwn(volume) && !isExternal)) {
-    const summary = `The volume ${name} on ${own.node} was created with other options, which cannot be changed`;
+  const areOptionsUnknown =
+    driver.name !== "local" && (isExternal || sameValue(volume.options, {}));
+  if (isSameDriver && (areOptionsUnknown || sameValue(volume.options, driver.options))) return;
+  const actual = driverText({ name: volume.driver, options: volume.options });
+  const expected = driverText(driver) === actual ? "another password" : driverText(driver);
+  const difference = `It is ${actual}, but ${spec.name} requires ${expected}.`;
+  if (mount.driver !== undefined || (local.isOwn(volume) && !isExternal)) {
+    const summary = `The volume ${name} on ${local.node} was created with other options, which cannot be changed`;
     const remedy = "give the volume another `name`, or remove the old one";
     throw refusal(`${summary}: ${remedy}. ${difference}`, { summary, remedy });
   }
   // Created manually for this service, as was necessary before manifests supported volume options.
   if (!isExternal) {
-    tell(
+    recordEvent(
       "VolumeUnexpected",
       name,
-      `The volume ${name} on ${own.node} was created outside Skein and is used as it is; set \`external: true\` if that is intended. ${difference}`,
+      `The volume ${name} on ${local.node} was created outside Skein and is used as it is; set \`external: true\` if that is intended. ${difference}`,
     );
   }
 }
@@ -160,50 +161,50 @@ async function prepareVolume(
  * Compose creates a missing directory, but here an empty one must not replace another node's data.
  */
 async function mustCreatePath(
-  desk: VolumeDesk,
-  own: OwnVolumes,
+  context: VolumeContext,
+  local: LocalVolumes,
   { source: path, mount, spec }: Use,
-  wanted: Abortable,
+  options: Abortable,
 ): Promise<boolean> {
   // Older cluster versions do not store `requiredPaths`.
-  if (rulesOf(desk.state.get()) < namesRules) return false;
-  if ((await own.store.probe(path, wanted)) !== undefined) return false;
-  const { storage } = desk.state.get();
+  if (rulesOf(context.state.get()) < namesRules) return false;
+  if ((await local.store.probe(path, options)) !== undefined) return false;
+  const { storage } = context.state.get();
   // There is nothing to wait for if it holds no data, or if the operator has reset it.
   const isExpendable =
     storage !== undefined &&
     (dataPaths([mount]).length === 0 || storage.get(path)?.hasOutdatedCopies);
   if (!mount.createsSource && !runsPerNode(spec.mode) && !isExpendable) {
-    const doubt = await whereElse(desk, { path, spec }, wanted);
-    if (doubt !== undefined) {
-      const summary = `The path ${path} does not exist on ${own.node}, and ${doubt}`;
+    const elsewhere = await findPathElsewhere(context, { path, spec }, options);
+    if (elsewhere !== undefined) {
+      const summary = `The path ${path} does not exist on ${local.node}, and ${elsewhere}`;
       const remedy = "To start empty here, create it.";
       throw refusal(`${summary} ${remedy}`, { summary, remedy });
     }
   }
   const isRequired = spec.requiredPaths?.some((source) => mayName(source, mount.source ?? path));
   if (mount.kind === "bind" && !isRequired) return true;
-  const summary = `The path ${path} does not exist on ${own.node}`;
+  const summary = `The path ${path} does not exist on ${local.node}`;
   const remedy = "Create it, or correct the mount";
   throw refusal(`${summary}. ${remedy}.`, { summary, remedy, isNodeSpecific: true });
 }
 
-async function whereElse(
-  { state, observations, self, peers }: VolumeDesk,
+async function findPathElsewhere(
+  { state, observations, self, peers }: VolumeContext,
   { path, spec }: { readonly path: string; readonly spec: ServiceSpec },
-  wanted: Abortable,
+  options: Abortable,
 ): Promise<string | undefined> {
   const { reports } = observations.get();
   const others = [...state.get().nodes.values()].filter(
     (node) => node.id !== self && !unmetConstraint(spec, { node, report: reports.get(node.id) }),
   );
-  const answers = others.map(({ id, name }) =>
-    Array.fromAsync(peers.hasPath(id, { name: path }, wanted)).then(
+  const responses = others.map(({ id, name }) =>
+    Array.fromAsync(peers.hasPath(id, { name: path }, options)).then(
       ([has]) => (has ? `${name} has it.` : undefined),
       (error: unknown) => `${name} may have it: ${messageOf(error)}`,
     ),
   );
-  return (await Promise.all(answers)).find(Boolean);
+  return (await Promise.all(responses)).find(Boolean);
 }
 
 function refusal(message: string, details: FailureDetails): Error {

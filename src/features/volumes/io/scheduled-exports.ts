@@ -23,13 +23,13 @@ import {
   tasksOf,
   volumesOfTask,
 } from "../../../model/state/index.ts";
-import { isLeftCopy } from "../deletion.ts";
+import { isLeftoverCopy } from "../deletion.ts";
 import { dataLineage, expiredArchives } from "../export-retention.ts";
 import { inspectArchiveFile, writeArchiveFile } from "./archive-file.ts";
-import type { VolumeDesk } from "./find-volumes.ts";
-import type { OwnVolumes } from "./own-volumes.ts";
+import type { VolumeContext } from "./find-volumes.ts";
+import type { LocalVolumes } from "./own-volumes.ts";
 import { activeTasks, jobRefusal, nodesSharing } from "./volume-locks.ts";
-import { isAway } from "./volume-rpc.ts";
+import { isNodeDown } from "./volume-rpc.ts";
 
 type Plan = NonNullable<VolumeCare["export"]> & {
   readonly volume: string;
@@ -54,49 +54,51 @@ const stamp = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.tar\.gz$/;
 
 /** Each node exports its own volumes, one at a time. The archives are the only persistent state. */
 export class ScheduledExports {
-  readonly #desk: VolumeDesk;
-  readonly #own: OwnVolumes;
+  readonly #context: VolumeContext;
+  readonly #local: LocalVolumes;
   /** By plan: the time up to which due exports have been handled; wall clock, ms. */
   #doneUntilMs = new Map<string, number>();
   readonly #pending = new Map<string, Pending>();
   /** By plan: why the last export on this node failed. */
   readonly #failures = new Map<string, string>();
 
-  constructor(desk: VolumeDesk, own: OwnVolumes) {
-    this.#desk = desk;
-    this.#own = own;
+  constructor(context: VolumeContext, local: LocalVolumes) {
+    this.#context = context;
+    this.#local = local;
   }
 
   /** Shown in `skein status`, because backup events are rarely read until the backup is needed. */
   warnings(): readonly NodeWarning[] {
     if (this.#failures.size === 0) return [];
     return [...this.#plans()].flatMap(([key, { volume }]) => {
-      const why = this.#failures.get(key)?.replace(/\.$/, "");
-      const what = `the last export of the volume ${volume} has failed.`;
-      return why === undefined
+      const cause = this.#failures.get(key)?.replace(/\.$/, "");
+      const subject = `the last export of the volume ${volume} has failed.`;
+      return cause === undefined
         ? []
-        : nodeWarning("export_failed", `${what} ${why}`, {
+        : nodeWarning("export_failed", `${subject} ${cause}`, {
             remedy: "Fix this before the next export is due.",
           });
     });
   }
 
   /** Runs the exports that are due. One export covers any number of missed times. */
-  async runDue(wanted: Abortable): Promise<void> {
-    const { clock, isSettled } = this.#desk;
+  async runDue(options: Abortable): Promise<void> {
+    const { clock, isSettled } = this.#context;
     if (!isSettled.get()) return;
     const doneUntilMs = new Map<string, number>();
     for (const [key, plan] of this.#plans()) {
       const markMs = this.#doneUntilMs.get(key);
       const afterMs =
-        markMs === undefined || isFarAhead(markMs, clock.now()) ? await this.#lastMs(plan) : markMs;
+        markMs === undefined || isFarAhead(markMs, clock.now())
+          ? await this.#lastExportMs(plan)
+          : markMs;
       const parsed = parseCron(plan.cron);
       const dueMs =
         parsed.kind === "valid" ? nextDueMs(parsed.cron, plan.timezone, afterMs) : undefined;
       const nowMs = clock.now();
       const isDue = dueMs !== undefined && dueMs <= nowMs;
       if (isDue) this.#enqueue(key, plan);
-      await this.#attempt(key, plan, wanted);
+      await this.#attempt(key, plan, options);
       doneUntilMs.set(key, isDue ? nowMs : afterMs);
     }
     this.#doneUntilMs = doneUntilMs;
@@ -107,11 +109,11 @@ export class ScheduledExports {
 
   /** Returns the plans of all nodes. A shared volume is exported by only one of them. */
   #plans(): ReadonlyMap<string, Plan> {
-    const state = this.#desk.state.get();
+    const state = this.#context.state.get();
     const plans = [...state.services].flatMap(([key, service]) =>
-      Object.entries(service.spec.volumes ?? {}).flatMap(([source, { export: how }]) => {
-        if (how === undefined) return [];
-        const tied = allStorageMounts(state)
+      Object.entries(service.spec.volumes ?? {}).flatMap(([source, { export: schedule }]) => {
+        if (schedule === undefined) return [];
+        const pinned = allStorageMounts(state)
           .filter((mount) => mount.service === key && isLocalVolume(mount))
           .filter(({ name }) => mayName(source, name) && !name.includes("{{"))
           .flatMap(({ name: volume }) =>
@@ -124,8 +126,8 @@ export class ScheduledExports {
               .filter((each) => each.source === source)
               .map(({ volume }) => ({ volume, node: task.nodeId })),
           );
-        return (tied.length > 0 ? tied : mounted).map((where) => ({
-          ...how,
+        return (pinned.length > 0 ? pinned : mounted).map((where) => ({
+          ...schedule,
           ...where,
           sinceMs: service.createdAtMs,
         }));
@@ -133,14 +135,14 @@ export class ScheduledExports {
     );
     return new Map(
       plans.map((plan) => [
-        `${plan.volume} ${nodesSharing(this.#desk, plan.volume, plan.node)}`,
+        `${plan.volume} ${nodesSharing(this.#context, plan.volume, plan.node)}`,
         plan,
       ]),
     );
   }
 
   #enqueue(key: string, plan: Plan): void {
-    const { self, clock, isLeader } = this.#desk;
+    const { self, clock, isLeader } = this.#context;
     if (plan.node === self) {
       const notBeforeMs = Math.min(
         this.#pending.get(key)?.notBeforeMs ?? Infinity,
@@ -151,12 +153,12 @@ export class ScheduledExports {
     }
     this.#pending.delete(key);
     this.#failures.delete(key);
-    if (isLeader.get() && isAway(this.#desk, plan.node))
+    if (isLeader.get() && isNodeDown(this.#context, plan.node))
       this.#reportFailure(key, plan, "The node is not responding.");
   }
 
-  async #attempt(key: string, plan: Plan, wanted: Abortable): Promise<void> {
-    const { self, clock, tell } = this.#desk;
+  async #attempt(key: string, plan: Plan, options: Abortable): Promise<void> {
+    const { self, clock, recordEvent } = this.#context;
     const pending = this.#pending.get(key);
     if (pending === undefined || pending.notBeforeMs > clock.monotonic() || plan.node !== self)
       return;
@@ -168,20 +170,20 @@ export class ScheduledExports {
     }
     this.#pending.delete(key);
     try {
-      const path = await this.#export(plan, wanted);
+      const path = await this.#export(plan, options);
       const extra = (await this.#rotate(plan, path)) - plan.keep;
       const kept =
         extra > 0
           ? ` Its data was reset or has shrunk, so rotation keeps ${counted(extra, "older archive")}.`
           : "";
       this.#failures.delete(key);
-      tell(
+      recordEvent(
         "VolumeExported",
         plan.volume,
-        `${plan.volume} on ${this.#own.node} was exported to ${path}.${kept}`,
+        `${plan.volume} on ${this.#local.node} was exported to ${path}.${kept}`,
       );
     } catch (error) {
-      wanted.signal.throwIfAborted();
+      options.signal.throwIfAborted();
       const delayMs = retryDelaysMs[pending.failures];
       if (delayMs !== undefined)
         this.#pending.set(key, {
@@ -193,9 +195,9 @@ export class ScheduledExports {
   }
 
   #reportFailure(key: string, { volume, node }: Plan, cause: string): void {
-    const { self, state, tell } = this.#desk;
+    const { self, state, recordEvent } = this.#context;
     if (node === self) this.#failures.set(key, cause.slice(0, maxCauseLength));
-    tell(
+    recordEvent(
       "VolumeExportFailed",
       volume,
       `${volume} on ${nodeName(state.get(), node)} was not exported; earlier archives are kept. ${cause}`,
@@ -204,54 +206,54 @@ export class ScheduledExports {
 
   /** Both causes end with a change of the state, which triggers the next attempt. */
   #whyBusy({ volume, node, stops }: Plan): string | undefined {
-    const lock = this.#desk.state
+    const lock = this.#context.state
       .get()
       .volumeLocks?.find(({ volumes, nodes }) => volumes.includes(volume) && nodes.includes(node));
     if (lock !== undefined) return `It is being ${lock.purpose}.`;
-    const where = { volumes: [volume], nodes: nodesSharing(this.#desk, volume, node) };
-    return stops ? jobRefusal(activeTasks(this.#desk, where)) : undefined;
+    const where = { volumes: [volume], nodes: nodesSharing(this.#context, volume, node) };
+    return stops ? jobRefusal(activeTasks(this.#context, where)) : undefined;
   }
 
-  async #export(plan: Plan, wanted: Abortable): Promise<string> {
-    await this.#checkSource(plan, wanted);
-    const { directory, prefix } = this.#placeOf(plan);
+  async #export(plan: Plan, options: Abortable): Promise<string> {
+    await this.#checkSource(plan, options);
+    const { directory, prefix } = this.#archiveLocation(plan);
     // A configured directory is not created, since it may be the mount point of a missing disk.
     if (plan.directory === undefined) createDirectorySync(directory);
     // Fails for a missing directory before any task is stopped.
     await this.#archives(plan);
-    const time = new Date(this.#desk.clock.now()).toISOString().replace(/[-:]|\.\d+/g, "");
+    const time = new Date(this.#context.clock.now()).toISOString().replace(/[-:]|\.\d+/g, "");
     const pathOf = (end: string) => join(directory, `${prefix}${end}`);
-    const write = (temporary: string) => this.#write(plan, temporary, wanted);
+    const write = (temporary: string) => this.#write(plan, temporary, options);
     await createAtomic(pathOf(`${time}.tar.gz`), write, { temporary: pathOf("part") });
     return pathOf(`${time}.tar.gz`);
   }
 
-  async #checkSource({ volume, stops }: Plan, wanted: Abortable): Promise<void> {
-    const [view] = await this.#own.views(volume, wanted);
+  async #checkSource({ volume, stops }: Plan, options: Abortable): Promise<void> {
+    const [view] = await this.#local.views(volume, options);
     if (view === undefined || view.status === "lost") throw new Error("Its data is missing.");
     if (view.status === "incomplete") throw new Error("It is an incomplete copy.");
-    if (isLeftCopy(view)) throw new Error("It is no longer the current copy.");
+    if (isLeftoverCopy(view)) throw new Error("It is no longer the current copy.");
     if (stops && view.kind === "memory") {
       throw new Error("It is in memory and would be empty after a stop: remove `stop`.");
     }
   }
 
-  async #write({ volume, node, stops }: Plan, path: string, wanted: Abortable): Promise<void> {
-    const what = {
+  async #write({ volume, node, stops }: Plan, path: string, options: Abortable): Promise<void> {
+    const subject = {
       volumes: [volume],
-      nodes: nodesSharing(this.#desk, volume, node),
+      nodes: nodesSharing(this.#context, volume, node),
       purpose: "exported",
     };
-    await using lock = stops ? await this.#desk.locks.take(what, wanted) : undefined;
-    await lock?.untilStopped();
-    const { signal } = lock ?? wanted;
+    await using lock = stops ? await this.#context.locks.acquire(subject, options) : undefined;
+    await lock?.waitUntilStopped();
+    const { signal } = lock ?? options;
     const lineage = dataLineage(
-      this.#desk.state.get(),
+      this.#context.state.get(),
       volume,
-      await this.#own.store.probe(volume, { signal }),
+      await this.#local.store.probe(volume, { signal }),
     );
-    const read = (reading: Abortable) => this.#desk.peers.read(node, volume, reading);
-    await writeArchiveFile(path, { read, lineage }, { ...this.#desk, signal });
+    const read = (reading: Abortable) => this.#context.peers.read(node, volume, reading);
+    await writeArchiveFile(path, { read, lineage }, { ...this.#context, signal });
   }
 
   /** Deletes the archives that the newest one supersedes. Returns how many remain. */
@@ -279,16 +281,16 @@ export class ScheduledExports {
    * service's creation, so that after a restore the empty volume does not immediately replace an
    * archive.
    */
-  async #lastMs(plan: Plan): Promise<number> {
-    const { self, clock } = this.#desk;
+  async #lastExportMs(plan: Plan): Promise<number> {
+    const { self, clock } = this.#context;
     const [newest] = plan.node === self ? await this.#archives(plan).catch(() => []) : [];
     return Math.min(Math.max(newest?.atMs ?? Infinity, plan.sinceMs), clock.now());
   }
 
   /** Lists archives, newest first. Any that a wrong clock has dated in the future come last. */
   async #archives(plan: Plan) {
-    const nowMs = this.#desk.clock.now();
-    const { directory, prefix } = this.#placeOf(plan);
+    const nowMs = this.#context.clock.now();
+    const { directory, prefix } = this.#archiveLocation(plan);
     const names = await readdir(directory).catch((error: unknown) => {
       throw codeOf(error) === "ENOENT"
         ? new Error(`The directory ${directory} does not exist.`)
@@ -310,10 +312,10 @@ export class ScheduledExports {
   }
 
   /** The prefix includes the node's name, since several nodes may write to one file server. */
-  #placeOf({ volume, directory = join(this.#desk.dataDirectory, "exports") }: Plan) {
+  #archiveLocation({ volume, directory = join(this.#context.dataDirectory, "exports") }: Plan) {
     return {
       directory,
-      prefix: `${encodeURIComponent(volume)}@${encodeURIComponent(this.#own.node)}.`,
+      prefix: `${encodeURIComponent(volume)}@${encodeURIComponent(this.#local.node)}.`,
     };
   }
 }

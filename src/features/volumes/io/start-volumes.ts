@@ -7,13 +7,13 @@ import type { NodeContext } from "../../../node/context.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { startStorageControllers } from "../storage-controllers.ts";
 import { discoverOwners } from "./discover-owners.ts";
-import { OwnVolumes } from "./own-volumes.ts";
+import { LocalVolumes } from "./own-volumes.ts";
 import { claimStorage, prepareMounts } from "./prepare-mounts.ts";
 import { ScheduledExports } from "./scheduled-exports.ts";
 import { storageHandlers } from "./storage-handlers.ts";
 import { volumeHandlers } from "./volume-handlers.ts";
 import { VolumeLocks } from "./volume-locks.ts";
-import type { VolumeParts } from "./volume-parts.ts";
+import type { VolumeDeps } from "./volume-parts.ts";
 import { serveVolumes } from "./volume-peers.ts";
 
 /** An export may start up to this late. */
@@ -22,10 +22,10 @@ const resyncMs = 30_000;
 export function startVolumes(
   context: NodeContext,
   events: EventRecorder,
-  beforeFilling: VolumeParts["beforeFilling"],
+  beforeFilling: VolumeDeps["beforeFilling"],
 ) {
   const { self, state, paths, raft, logger, resources } = context;
-  const tell: VolumeParts["tell"] = (reason, name, message) =>
+  const recordEvent: VolumeDeps["recordEvent"] = (reason, name, message) =>
     events.note({
       reason,
       object: {
@@ -39,9 +39,9 @@ export function startVolumes(
   return resources.use(
     runVolumes({
       ...context,
-      tell,
+      recordEvent,
       beforeFilling,
-      catchUp: (wanted) => raft.barrier(wanted),
+      catchUp: (options) => raft.barrier(options),
       dataDirectory: paths.data,
       logger: logger.child({ part: "volumes" }),
     }),
@@ -49,17 +49,17 @@ export function startVolumes(
 }
 
 /** Serves this node's volumes, releases abandoned locks, runs exports and monitors storage. */
-export function runVolumes(given: Omit<VolumeParts, "signal">) {
-  const ending = new AbortController();
-  const parts = { ...given, signal: ending.signal };
-  const { state, observations, isLeader, isSettled, runtime, clock, logger } = parts;
-  const own = new OwnVolumes(parts);
-  const locks = new VolumeLocks(parts);
-  const desk = { ...parts, locks, peers: serveVolumes(parts, own) };
-  const exports = new ScheduledExports(desk, own);
+export function runVolumes(base: Omit<VolumeDeps, "signal">) {
+  const shutdown = new AbortController();
+  const deps = { ...base, signal: shutdown.signal };
+  const { state, observations, isLeader, isSettled, runtime, clock, logger } = deps;
+  const local = new LocalVolumes(deps);
+  const locks = new VolumeLocks(deps);
+  const context = { ...deps, locks, peers: serveVolumes(deps, local) };
+  const exports = new ScheduledExports(context, local);
 
   const isLocked = () => state.get().volumeLocks !== undefined;
-  const isCared = () =>
+  const hasVolumeSettings = () =>
     state
       .get()
       .services.values()
@@ -71,7 +71,7 @@ export function runVolumes(given: Omit<VolumeParts, "signal">) {
     failureMessage: "volume reconciliation failed",
     clock,
     logger,
-    signal: ending.signal,
+    signal: shutdown.signal,
   };
   const running = new AsyncDisposableStack();
   running.use(
@@ -84,27 +84,30 @@ export function runVolumes(given: Omit<VolumeParts, "signal">) {
   running.use(
     startController({
       ...common,
-      watch: [filterChanges(cells, isCared)],
+      watch: [filterChanges(cells, hasVolumeSettings)],
       reconcile: (pass) => exports.runDue(pass),
     }),
   );
   const { guard, probes } = running.use(
     startStorageControllers({
-      ...parts,
+      ...deps,
       store: runtime.volumes,
-      isIncomplete: (name) => own.isIncomplete(name),
-      offeredPaths: own.offeredPaths,
+      isIncomplete: (name) => local.isIncomplete(name),
+      offeredPaths: local.offeredPaths,
     }),
   );
-  running.defer(() => ending.abort());
+  running.defer(() => shutdown.abort());
 
   return {
     probes,
     warnings: () => exports.warnings(),
-    prestart: prepareMounts(desk, own, guard),
-    claimStorage: claimStorage(desk, guard),
-    handlers: { ...bindHandlers(volumeHandlers, desk), ...bindHandlers(storageHandlers, desk) },
-    discoverOwners: (options: Abortable) => discoverOwners(desk, options),
+    prestart: prepareMounts(context, local, guard),
+    claimStorage: claimStorage(context, guard),
+    handlers: {
+      ...bindHandlers(volumeHandlers, context),
+      ...bindHandlers(storageHandlers, context),
+    },
+    discoverOwners: (options: Abortable) => discoverOwners(context, options),
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
 }

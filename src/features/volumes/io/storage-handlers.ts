@@ -21,10 +21,10 @@ import {
   sourcesOf,
   storageOf,
 } from "../../../model/state/index.ts";
-import { findNode, type VolumeDesk, volumesOn } from "./find-volumes.ts";
-import { isAway } from "./volume-rpc.ts";
+import { findNode, listNodeVolumes, type VolumeContext } from "./find-volumes.ts";
+import { isNodeDown } from "./volume-rpc.ts";
 
-export const storageHandlers: Handlers<"storage", VolumeDesk> = {
+export const storageHandlers: Handlers<"storage", VolumeContext> = {
   listStorage: {
     permission: {
       role: "viewer",
@@ -42,7 +42,7 @@ export const storageHandlers: Handlers<"storage", VolumeDesk> = {
             })),
           })),
     },
-    handle: async (_, desk) => listRecords(desk),
+    handle: async (_, context) => listRecords(context),
   },
   resetStorage: {
     permission: { role: "deploy", authorize: checkOwnStorage, filter: unfiltered },
@@ -68,8 +68,8 @@ function checkOwnStorage(
   else checkOwnership(scope, { kind: "volume", name });
 }
 
-function listRecords(desk: VolumeDesk) {
-  const state = desk.state.get();
+function listRecords(context: VolumeContext) {
+  const state = context.state.get();
   return [...storageOf(state)]
     .sort(([a], [b]) => compareText(a, b))
     .map(([name, { kind, namespace = null, isSingle, locations }]) => ({
@@ -79,51 +79,61 @@ function listRecords(desk: VolumeDesk) {
       locations: locations.map((location) => ({
         node: locationNodeName(state, location),
         slot: isSingle || location.slot === perNodeSlot ? null : location.slot,
-        status: location.lost ?? (isAway(desk, location.nodeId) ? "unreachable" : "ok"),
+        status: location.lost ?? (isNodeDown(context, location.nodeId) ? "unreachable" : "ok"),
         hasData: location.hasData,
         services: location.users.filter((key) => state.services.has(key)),
       })),
     }));
 }
 
-async function reset(request: RouteRequest<"resetStorage">, desk: VolumeDesk) {
+async function reset(request: RouteRequest<"resetStorage">, context: VolumeContext) {
   const { name, node } = request.body;
-  const locations = await locationsOf(desk, name, request);
+  const locations = await readLocations(context, name, request);
   const lost = locations.filter((each) => each.lost !== undefined);
-  const unusable = lost.length > 0 ? lost : locations.filter(({ nodeId }) => isAway(desk, nodeId));
-  const chosen = choose(desk, {
+  const unusable =
+    lost.length > 0 ? lost : locations.filter(({ nodeId }) => isNodeDown(context, nodeId));
+  const chosen = selectLocation(context, {
     name,
     locations,
     given: node,
-    otherwise: unusable,
+    fallback: unusable,
     flag: "--node",
   });
   if (chosen === undefined && locations.length > 0)
-    throw stillIntact(desk, name, locations, "--node");
+    throw dataIntactError(context, name, locations, "--node");
   const nodes = chosen === undefined ? [] : [chosen.nodeId];
-  const outcome = await desk.submit({ kind: "reset_storage", name, nodes }, request);
+  const outcome = await context.submit({ kind: "reset_storage", name, nodes }, request);
   if (outcome.kind === "rejected") throw rejectionError(outcome);
-  return { name, node: chosen === undefined ? null : locationNodeName(desk.state.get(), chosen) };
+  return {
+    name,
+    node: chosen === undefined ? null : locationNodeName(context.state.get(), chosen),
+  };
 }
 
-async function adopt(request: RouteRequest<"adoptStorage">, desk: VolumeDesk) {
+async function adopt(request: RouteRequest<"adoptStorage">, context: VolumeContext) {
   const { name, from } = request.body;
-  const locations = await locationsOf(desk, name, request);
-  const state = desk.state.get();
-  const node = findNode(desk, request.body.node);
+  const locations = await readLocations(context, name, request);
+  const state = context.state.get();
+  const node = findNode(context, request.body.node);
   const here = locations.filter((each) => locationNodeName(state, each) === node.name);
-  const otherwise = here.length > 0 ? here : locations.filter(({ lost }) => lost !== undefined);
-  const replaced = choose(desk, { name, locations, given: from, otherwise, flag: "--from" });
+  const fallback = here.length > 0 ? here : locations.filter(({ lost }) => lost !== undefined);
+  const replaced = selectLocation(context, {
+    name,
+    locations,
+    given: from,
+    fallback,
+    flag: "--from",
+  });
   const hasFreeSlot = allStorageMounts(state).some(
     (mount) => mount.name === name && !findLocation(state, mount),
   );
   if (replaced === undefined && locations.length > 0 && !hasFreeSlot)
-    throw stillIntact(desk, name, locations, "--from");
+    throw dataIntactError(context, name, locations, "--from");
   for (const source of replaced === undefined ? [name] : sourcesOf(name, replaced)) {
-    await requireOn(desk, node, source, request);
+    await requireOn(context, node, source, request);
   }
   const command = { kind: "adopt_storage", name, nodeId: node.id } as const;
-  const outcome = await desk.submit(
+  const outcome = await context.submit(
     { ...command, ...(replaced && { from: replaced.nodeId }) },
     request,
   );
@@ -131,9 +141,9 @@ async function adopt(request: RouteRequest<"adoptStorage">, desk: VolumeDesk) {
   return { name, node: node.name };
 }
 
-async function locationsOf(desk: VolumeDesk, name: string, options: Abortable) {
-  await desk.catchUp(options);
-  const state = desk.state.get();
+async function readLocations(context: VolumeContext, name: string, options: Abortable) {
+  await context.catchUp(options);
+  const state = context.state.get();
   const record = storageOf(state).get(name);
   if (record !== undefined) return record.locations;
   if (allStorageMounts(state).some((mount) => mount.name === name && mount.kind !== "image"))
@@ -149,23 +159,26 @@ type Choice = {
   readonly locations: readonly StorageLocation[];
   /** A node that the user has named. It may no longer be a member. */
   readonly given: string | undefined;
-  readonly otherwise: readonly StorageLocation[];
+  readonly fallback: readonly StorageLocation[];
   readonly flag: string;
 };
 
 /** Selects a location on the intended node, preferring a lost one. */
-function choose(desk: VolumeDesk, { name, locations, given, otherwise, flag }: Choice) {
+function selectLocation(
+  context: VolumeContext,
+  { name, locations, given, fallback, flag }: Choice,
+) {
   const isGiven = (each: StorageLocation) =>
-    each.nodeId === given || locationNodeName(desk.state.get(), each) === given;
-  const candidates = given === undefined ? otherwise : locations.filter(isGiven);
+    each.nodeId === given || locationNodeName(context.state.get(), each) === given;
+  const candidates = given === undefined ? fallback : locations.filter(isGiven);
   if (given !== undefined && candidates.length === 0) {
-    const known = nodeNames(desk, locations).join(", ") || "no node";
+    const known = nodeNames(context, locations).join(", ") || "no node";
     throw new ApiError(
       "not_found",
       `The cluster has ${describeData(name)} on ${known}, not on ${given}.`,
     );
   }
-  const names = nodeNames(desk, candidates);
+  const names = nodeNames(context, candidates);
   if (names.length <= 1) return candidates.find(({ lost }) => lost) ?? candidates[0];
   throw new ApiError(
     "invalid",
@@ -173,28 +186,35 @@ function choose(desk: VolumeDesk, { name, locations, given, otherwise, flag }: C
   );
 }
 
-function stillIntact(
-  desk: VolumeDesk,
+function dataIntactError(
+  context: VolumeContext,
   name: string,
   locations: readonly StorageLocation[],
   flag: string,
 ) {
-  const names = nodeNames(desk, locations);
+  const names = nodeNames(context, locations);
   return new ApiError(
     "conflict",
     `The cluster still has ${describeData(name)} on ${names.join(", ")}. To stop using that data, add ${flag} ${names[0]}`,
   );
 }
 
-function nodeNames({ state }: VolumeDesk, locations: readonly StorageLocation[]): string[] {
+function nodeNames({ state }: VolumeContext, locations: readonly StorageLocation[]): string[] {
   return [...new Set(locations.map((each) => locationNodeName(state.get(), each)))].sort();
 }
 
-async function requireOn(desk: VolumeDesk, node: ClusterNode, name: string, options: Abortable) {
-  const [isThere] = name.startsWith("/")
-    ? await Array.fromAsync(desk.peers.hasPath(node.id, { name }, options))
-    : (await volumesOn(desk, node, { name }, options)).map(({ status }) => status !== "incomplete");
-  if (!isThere)
+async function requireOn(
+  context: VolumeContext,
+  node: ClusterNode,
+  name: string,
+  options: Abortable,
+) {
+  const [exists] = name.startsWith("/")
+    ? await Array.fromAsync(context.peers.hasPath(node.id, { name }, options))
+    : (await listNodeVolumes(context, node, { name }, options)).map(
+        ({ status }) => status !== "incomplete",
+      );
+  if (!exists)
     throw new ApiError(
       "not_found",
       `${node.name} does not have ${name}. Put the data there first.`,

@@ -23,27 +23,27 @@ import {
   usesOfVolume,
 } from "../../../model/state/index.ts";
 import { removalRefusal } from "../deletion.ts";
-import { findStandIn, whyImportUnused } from "../import-effect.ts";
+import { findReplacedNode, whyImportUnused } from "../import-effect.ts";
 import { copyVolume } from "./copy-volume.ts";
 import {
   findNode,
-  findSource,
-  gatherVolumes,
-  nodeWith,
-  noVolume,
+  findSourceVolume,
+  inferVolumeNode,
+  listClusterVolumes,
+  listNodeVolumes,
   refuseForeignUser,
-  type VolumeDesk,
-  volumesOn,
+  type VolumeContext,
+  volumeNotFoundError,
 } from "./find-volumes.ts";
 import { activeTasks, nodesSharing } from "./volume-locks.ts";
 import { asApiError } from "./volume-rpc.ts";
 
-const lineBytes = 256 * 1024;
+const chunkBytes = 256 * 1024;
 
-export const volumeHandlers: Handlers<"volumes", VolumeDesk> = {
+export const volumeHandlers: Handlers<"volumes", VolumeContext> = {
   listVolumes: {
     permission: { role: "viewer", authorize: anyRequest, filter: filterVolumes },
-    handle: (request, desk) => gatherVolumes(desk, {}, request),
+    handle: (request, context) => listClusterVolumes(context, {}, request),
   },
   getVolume: {
     permission: {
@@ -54,9 +54,14 @@ export const volumeHandlers: Handlers<"volumes", VolumeDesk> = {
       },
       filter: filterVolumes,
     },
-    handle: async ({ params, signal }, desk) => {
-      const found = await gatherVolumes(desk, { name: params.volume, withSize: true }, { signal });
-      if (found.volumes.length === 0 && found.lost === undefined) throw noVolume(params.volume);
+    handle: async ({ params, signal }, context) => {
+      const found = await listClusterVolumes(
+        context,
+        { name: params.volume, withSize: true },
+        { signal },
+      );
+      if (found.volumes.length === 0 && found.lost === undefined)
+        throw volumeNotFoundError(params.volume);
       return found;
     },
   },
@@ -75,13 +80,13 @@ export const volumeHandlers: Handlers<"volumes", VolumeDesk> = {
         `from ${node} to ${body.to}`,
         !!body.replace && "replace",
       ),
-    handle: (request, desk) => explained(copyVolume(desk, request)),
+    handle: (request, context) => withApiErrors(copyVolume(context, request)),
   },
   exportVolume: {
     permission: { role: "deploy", authorize: checkOwnVolume, filter: filterVolumeStep },
     audit: ({ params }, { node }) =>
       auditEntry("export", { kind: "volume", name: params.volume }, `on ${node}`),
-    handle: (request, desk) => explained(exportVolume(desk, request)),
+    handle: (request, context) => withApiErrors(exportVolume(context, request)),
   },
   importVolume: {
     permission: { role: "deploy", authorize: checkOwnVolume, filter: filterVolumeStep },
@@ -92,7 +97,7 @@ export const volumeHandlers: Handlers<"volumes", VolumeDesk> = {
         `on ${node}`,
         !!body.replace && "replace",
       ),
-    handle: (request, desk) => explained(importVolume(desk, request)),
+    handle: (request, context) => withApiErrors(importVolume(context, request)),
   },
 };
 
@@ -133,23 +138,25 @@ function filterVolumeStep(
   return { ...view, ...(view.services && { services: filterServiceKeys(view.services, scope) }) };
 }
 
-async function removeVolume(request: RouteRequest<"removeVolume">, desk: VolumeDesk) {
+async function removeVolume(request: RouteRequest<"removeVolume">, context: VolumeContext) {
   const [{ volume }, { node }] = [request.params, request.query];
-  const state = desk.state.get();
+  const state = context.state.get();
   const lost = locationsOfVolume(state, volume).find(
     (each) => each.lost && locationNodeName(state, each) === node,
   );
   const options = { signal: request.signal };
-  const list = lost && (await gatherVolumes(desk, { name: volume }, options));
+  const list = lost && (await listClusterVolumes(context, { name: volume }, options));
   const view = list?.lost?.find((each) => each.node === node);
   if (lost === undefined || view === undefined) {
-    await Array.fromAsync(desk.peers.remove(findNode(desk, node).id, { name: volume }, options));
+    await Array.fromAsync(
+      context.peers.remove(findNode(context, node).id, { name: volume }, options),
+    );
     return {};
   }
   // Only its record is left to remove.
   const refusal = removalRefusal([view], { hasNode: true });
   if (refusal !== undefined) throw new ApiError("conflict", refusal);
-  const outcome = await desk.submit(
+  const outcome = await context.submit(
     { kind: "forget_volume", volume, nodeId: lost.nodeId },
     request,
   );
@@ -157,7 +164,7 @@ async function removeVolume(request: RouteRequest<"removeVolume">, desk: VolumeD
   return {};
 }
 
-async function* explained(steps: AsyncIterable<VolumeStep>): AsyncGenerator<VolumeStep> {
+async function* withApiErrors(steps: AsyncIterable<VolumeStep>): AsyncGenerator<VolumeStep> {
   try {
     yield* steps;
   } catch (error) {
@@ -166,93 +173,101 @@ async function* explained(steps: AsyncIterable<VolumeStep>): AsyncGenerator<Volu
 }
 
 async function* exportVolume(
-  desk: VolumeDesk,
+  context: VolumeContext,
   { params: { volume }, body, author, signal }: RouteRequest<"exportVolume">,
 ): AsyncGenerator<VolumeStep> {
-  const { node, view } = await findSource(
-    desk,
+  const { node, view } = await findSourceVolume(
+    context,
     { name: volume, on: body.node, flag: "--node" },
     { signal },
   );
-  const about = { volume, node: node.name, totalBytes: view.sizeBytes ?? undefined };
-  const where = { volumes: [volume], nodes: nodesSharing(desk, volume, node.id) };
+  const common = { volume, node: node.name, totalBytes: view.sizeBytes ?? undefined };
+  const where = { volumes: [volume], nodes: nodesSharing(context, volume, node.id) };
   if (body.stop) {
     refuseForeignUser(view);
     if (view.kind === "memory")
       throw new ApiError("invalid", `${volume} is in memory: --stop would empty it.`);
   }
   await using lock = body.stop
-    ? await desk.locks.take({ ...where, purpose: "exported" }, { author, signal })
+    ? await context.locks.acquire({ ...where, purpose: "exported" }, { author, signal })
     : undefined;
-  if (lock !== undefined) yield { step: "stopping", ...about, services: lock.services };
-  await lock?.untilStopped();
+  if (lock !== undefined) yield { step: "stopping", ...common, services: lock.services };
+  await lock?.waitUntilStopped();
   let bytes = 0;
-  for await (const portion of portions(
-    desk.peers.read(node.id, volume, lock ?? { signal }),
-    lineBytes,
+  for await (const chunk of portions(
+    context.peers.read(node.id, volume, lock ?? { signal }),
+    chunkBytes,
   )) {
-    bytes += portion.length;
-    yield { step: "copying", ...about, bytes, data: portion.toString("base64") };
+    bytes += chunk.length;
+    yield { step: "copying", ...common, bytes, data: chunk.toString("base64") };
   }
-  const services = new Set(activeTasks(desk, where).map(({ service }) => service));
-  yield { step: "done", ...about, bytes, services: [...services] };
+  const services = new Set(activeTasks(context, where).map(({ service }) => service));
+  yield { step: "done", ...common, bytes, services: [...services] };
 }
 
 async function* importVolume(
-  desk: VolumeDesk,
+  context: VolumeContext,
   { params: { volume }, body, author, signal }: RouteRequest<"importVolume">,
 ): AsyncGenerator<VolumeStep> {
-  const { pieces, replace = false, force } = body;
+  const { pieces: blobs, replace = false, force } = body;
   await using uploaded = new AsyncDisposableStack();
-  for (const { digest } of pieces) uploaded.defer(() => desk.content.drop(digest));
-  uploaded.use(desk.content.hold(pieces.map(({ digest }) => digest)));
-  await desk.catchUp({ signal });
-  const meant =
-    body.node ?? (await nodeWith(desk, volume, "--node", { signal, isReplaced: replace }))?.id;
-  const node = findNode(desk, meant ?? desk.self);
-  const where = { volumes: [volume], nodes: nodesSharing(desk, volume, node.id) };
-  const [there] = await volumesOn(desk, node, { name: volume }, { signal });
-  if (there !== undefined) refuseForeignUser(there);
-  if (!replace && there?.status === "used" && activeTasks(desk, where).length > 0) {
+  for (const { digest } of blobs) uploaded.defer(() => context.content.drop(digest));
+  uploaded.use(context.content.hold(blobs.map(({ digest }) => digest)));
+  await context.catchUp({ signal });
+  const targetNode =
+    body.node ??
+    (await inferVolumeNode(context, volume, "--node", { signal, isReplaced: replace }))?.id;
+  const node = findNode(context, targetNode ?? context.self);
+  const where = { volumes: [volume], nodes: nodesSharing(context, volume, node.id) };
+  const [existing] = await listNodeVolumes(context, node, { name: volume }, { signal });
+  if (existing !== undefined) refuseForeignUser(existing);
+  if (!replace && existing?.status === "used" && activeTasks(context, where).length > 0) {
     throw new ApiError(
       "conflict",
       `The volume ${volume} on ${node.name} is in use. To stop its tasks and replace its files, add --replace.`,
     );
   }
-  const definition = definitionOf(desk.state.get(), volume);
-  const facts = () => ({ state: desk.state.get(), observations: desk.observations.get() });
-  const about = {
+  const definition = buildDefinition(context.state.get(), volume);
+  const facts = () => ({ state: context.state.get(), observations: context.observations.get() });
+  const common = {
     volume,
     node: node.name,
-    totalBytes: pieces.reduce((sum, { size }) => sum + size, 0),
+    totalBytes: blobs.reduce((sum, { size }) => sum + size, 0),
   };
-  await using lock = await desk.locks.take({ ...where, purpose: "imported" }, { author, signal });
+  await using lock = await context.locks.acquire(
+    { ...where, purpose: "imported" },
+    { author, signal },
+  );
   try {
-    yield { step: "stopping", ...about, services: lock.services };
-    await lock.untilStopped();
-    for await (const progress of desk.peers.fill(
+    yield { step: "stopping", ...common, services: lock.services };
+    await lock.waitUntilStopped();
+    for await (const progress of context.peers.fill(
       node.id,
-      { definition, from: desk.self, pieces, replace, force },
+      { definition, from: context.self, pieces: blobs, replace, force },
       lock,
     )) {
-      yield { ...progress, ...about };
+      yield { ...progress, ...common };
     }
-    await lock.settleOn(node.id, findStandIn(facts(), volume, node.id));
+    await lock.releaseTo(node.id, findReplacedNode(facts(), volume, node.id));
   } catch (error) {
-    desk.tell(
+    context.recordEvent(
       "VolumeWorkFailed",
       volume,
       `The import of ${volume} on ${node.name} failed: ${messageOf(error)}`,
     );
     throw error;
   }
-  desk.tell("VolumeImported", volume, `${volume} on ${node.name} was imported from an archive.`);
+  context.recordEvent(
+    "VolumeImported",
+    volume,
+    `${volume} on ${node.name} was imported from an archive.`,
+  );
   const warning = whyImportUnused(facts(), volume, node);
-  yield { step: "done", ...about, services: lock.services, ...(warning && { warning }) };
+  yield { step: "done", ...common, services: lock.services, ...(warning && { warning }) };
 }
 
 /** Returns the driver and labels that the volume's services expect it to have. */
-function definitionOf(state: ClusterState, name: string) {
+function buildDefinition(state: ClusterState, name: string) {
   const { driver, volumeLabels } = usesOfVolume(state, name)[0]?.mount ?? {};
   const storage = recordNameOf(state, name);
   const { kind, namespace } = storageOf(state).get(storage) ?? {};

@@ -18,11 +18,11 @@ import {
   usesOfVolume,
   type VolumeLock,
 } from "../../../model/state/index.ts";
-import type { VolumeParts } from "./volume-parts.ts";
-import { isAway } from "./volume-rpc.ts";
+import type { VolumeDeps } from "./volume-parts.ts";
+import { isNodeDown } from "./volume-rpc.ts";
 
 /** Added to the stop timeout in a task's spec. */
-const stopPatienceMs = 120_000;
+const stopMarginMs = 120_000;
 const releaseTimeoutMs = 5_000;
 
 /** A held lock. Disposing it lets the tasks restart where they were. */
@@ -31,37 +31,37 @@ export type HeldLock = AsyncDisposable & {
   readonly signal: AbortSignal;
   /** The services whose tasks are stopped. */
   readonly services: string[];
-  untilStopped(): Promise<void>;
+  waitUntilStopped(): Promise<void>;
   /** Releases the lock and records `node` as the volume's location, so the tasks start there. */
-  settleOn(home: NodeId, standsInFor?: NodeId): Promise<void>;
+  releaseTo(node: NodeId, standsInFor?: NodeId): Promise<void>;
 };
 
 /** Acquires volume locks for this daemon's operations, and releases abandoned ones. */
 export class VolumeLocks {
   /** Counts release attempts. A failed one leaves a lock for {@link releaseAbandoned}. */
   readonly releases = new Cell(0);
-  readonly #parts: VolumeParts;
+  readonly #deps: VolumeDeps;
   readonly #held = new Set<string>();
 
-  constructor(parts: VolumeParts) {
-    this.#parts = parts;
+  constructor(deps: VolumeDeps) {
+    this.#deps = deps;
   }
 
-  async take(
+  async acquire(
     request: Omit<VolumeLock, "id" | "holder">,
-    asking: Abortable & { readonly author?: string },
+    options: Abortable & { readonly author?: string },
   ): Promise<HeldLock> {
-    const { state, self } = this.#parts;
-    const what = { ...request, volumes: withRecordNames(this.#parts, request.volumes) };
-    const tasks = activeTasks(this.#parts, what);
+    const { state, self } = this.#deps;
+    const scope = { ...request, volumes: withRecordNames(this.#deps, request.volumes) };
+    const tasks = activeTasks(this.#deps, scope);
     const job = jobRefusal(tasks);
     if (job !== undefined) throw new ApiError("conflict", job);
     const id = randomUUID();
     const isLocked = () => state.get().volumeLocks?.some((lock) => lock.id === id) ?? false;
-    await using undo = new AsyncDisposableStack();
-    const over = undo.adopt(new AbortController(), (controller) => controller.abort());
+    await using cleanup = new AsyncDisposableStack();
+    const revocation = cleanup.adopt(new AbortController(), (controller) => controller.abort());
     this.#held.add(id);
-    undo.defer(async () => {
+    cleanup.defer(async () => {
       const signal = timeoutSignal(releaseTimeoutMs);
       // If this fails, the lock is released later as abandoned.
       if (isLocked())
@@ -69,11 +69,11 @@ export class VolumeLocks {
       this.#held.delete(id);
       this.releases.set(this.releases.get() + 1);
     });
-    await this.#submit({ kind: "lock_volumes", lock: { ...what, id, holder: self } }, asking);
-    const signal = AbortSignal.any([asking.signal, over.signal]);
+    await this.#submit({ kind: "lock_volumes", lock: { ...scope, id, holder: self } }, options);
+    const signal = AbortSignal.any([options.signal, revocation.signal]);
     whenCell(state, () => !isLocked(), { signal }).then(
       () =>
-        over.abort(
+        revocation.abort(
           new ApiError(
             "conflict",
             "The operation was aborted, because the cluster lost contact with this node and released its lock.",
@@ -81,15 +81,15 @@ export class VolumeLocks {
         ),
       () => undefined,
     );
-    const release = undo.move();
+    const release = cleanup.move();
     return {
       signal,
       services: [...new Set(tasks.map(({ service }) => service))],
-      untilStopped: () => this.#untilStopped(what, { signal }),
-      settleOn: (home, standsInFor) =>
+      waitUntilStopped: () => this.#waitUntilStopped(scope, { signal }),
+      releaseTo: (node, standsInFor) =>
         this.#submit(
-          { kind: "unlock_volumes", id, home, ...(standsInFor && { standsInFor }) },
-          asking,
+          { kind: "unlock_volumes", id, home: node, ...(standsInFor && { standsInFor }) },
+          options,
         ),
       [Symbol.asyncDispose]: () => release.disposeAsync(),
     };
@@ -98,8 +98,8 @@ export class VolumeLocks {
   /**
    * Releases the locks of an earlier daemon of this node and, on the leader, those of failed nodes.
    */
-  async releaseAbandoned(wanted: Abortable): Promise<void> {
-    const { state, self, isLeader, isSettled, submit, tell } = this.#parts;
+  async releaseAbandoned(options: Abortable): Promise<void> {
+    const { state, self, isLeader, isSettled, submit, recordEvent } = this.#deps;
     if (!isSettled.get()) return;
     for (const {
       id,
@@ -107,38 +107,41 @@ export class VolumeLocks {
       volumes: [volume = ""],
       purpose,
     } of state.get().volumeLocks ?? []) {
-      if (holder === self ? this.#held.has(id) : !(isLeader.get() && isAway(this.#parts, holder)))
+      if (
+        holder === self ? this.#held.has(id) : !(isLeader.get() && isNodeDown(this.#deps, holder))
+      )
         continue;
-      if ((await submit({ kind: "unlock_volumes", id }, wanted)).kind === "rejected") continue;
-      const who = nodeName(state.get(), holder);
-      tell(
+      if ((await submit({ kind: "unlock_volumes", id }, options)).kind === "rejected") continue;
+      const name = nodeName(state.get(), holder);
+      recordEvent(
         "VolumeWorkFailed",
         volume,
-        `${who} went down while ${volume} was being ${purpose}. Its tasks restart where they were.`,
+        `${name} went down while ${volume} was being ${purpose}. Its tasks restart where they were.`,
       );
     }
   }
 
-  async #untilStopped(
-    what: Pick<VolumeLock, "volumes" | "nodes">,
+  async #waitUntilStopped(
+    scope: Pick<VolumeLock, "volumes" | "nodes">,
     { signal }: Abortable,
   ): Promise<void> {
-    const { state, observations, clock } = this.#parts;
-    const left = () => tasksWithVolumes(state.get(), what).filter((task) => !this.#hasEnded(task));
-    const times = left()
+    const { state, observations, clock } = this.#deps;
+    const remaining = () =>
+      tasksWithVolumes(state.get(), scope).filter((task) => !this.#hasEnded(task));
+    const times = remaining()
       .flatMap((task) => templateOf(state.get(), task) ?? [])
       .map(stopTimeMs);
-    const untilMs = clock.monotonic() + Math.max(0, ...times) + stopPatienceMs;
+    const untilMs = clock.monotonic() + Math.max(0, ...times) + stopMarginMs;
     const changed = new Wakeup();
-    using undo = new DisposableStack();
-    for (const cell of [state, observations]) undo.defer(cell.subscribe(() => changed.wake()));
-    for (let [task] = left(); task !== undefined; [task] = left()) {
+    using cleanup = new DisposableStack();
+    for (const cell of [state, observations]) cleanup.defer(cell.subscribe(() => changed.wake()));
+    for (let [task] = remaining(); task !== undefined; [task] = remaining()) {
       const atMostMs = untilMs - clock.monotonic();
-      if (atMostMs <= 0 || isAway(this.#parts, task.nodeId)) {
-        const who = nodeName(state.get(), task.nodeId);
+      if (atMostMs <= 0 || isNodeDown(this.#deps, task.nodeId)) {
+        const name = nodeName(state.get(), task.nodeId);
         throw new ApiError(
           "timed_out",
-          `${who} did not confirm that ${fullTaskName(state.get(), task)} has stopped.`,
+          `${name} did not confirm that ${fullTaskName(state.get(), task)} has stopped.`,
         );
       }
       changed.reset();
@@ -148,37 +151,38 @@ export class VolumeLocks {
   }
 
   #hasEnded(task: Task): boolean {
-    const observations = this.#parts.observations.get();
+    const observations = this.#deps.observations.get();
     const report = observations.reports.get(task.nodeId);
     if (report === undefined || report.isEngineSilent) return false;
-    const knows =
+    const hasAppliedStop =
       task.result !== undefined || report.appliedIndex >= (task.stoppedAtIndex ?? Infinity);
     return (
-      knows && ["completed", "failed", undefined].includes(statusOf(observations, task)?.phase)
+      hasAppliedStop &&
+      ["completed", "failed", undefined].includes(statusOf(observations, task)?.phase)
     );
   }
 
-  async #submit(command: Command, asking: Abortable): Promise<void> {
-    const outcome = await this.#parts.submit(command, asking);
+  async #submit(command: Command, options: Abortable): Promise<void> {
+    const outcome = await this.#deps.submit(command, options);
     if (outcome.kind === "rejected") throw rejectionError(outcome);
-    await whenCell(this.#parts.state, ({ index }) => index >= outcome.index, asking);
+    await whenCell(this.#deps.state, ({ index }) => index >= outcome.index, options);
   }
 }
 
 /** Returns the tasks that should be running with any of these volumes. */
 export function activeTasks(
-  parts: VolumeParts,
+  deps: VolumeDeps,
   { volumes, nodes }: Pick<VolumeLock, "volumes" | "nodes">,
 ): readonly Task[] {
-  return tasksWithVolumes(parts.state.get(), {
-    volumes: withRecordNames(parts, volumes),
+  return tasksWithVolumes(deps.state.get(), {
+    volumes: withRecordNames(deps, volumes),
     nodes,
   }).filter(({ desired, result }) => desired === "running" && result === undefined);
 }
 
 /** The nodes whose tasks see the files that `node` has in a volume. */
 export function nodesSharing(
-  { state }: VolumeParts,
+  { state }: VolumeDeps,
   volume: string,
   node: NodeId,
 ): readonly NodeId[] {
@@ -192,7 +196,7 @@ export function jobRefusal(tasks: readonly Task[]): string | undefined {
   return job && `The job ${job.service} is using the volume. Wait until it has finished.`;
 }
 
-function withRecordNames({ state }: VolumeParts, volumes: readonly string[]): readonly string[] {
+function withRecordNames({ state }: VolumeDeps, volumes: readonly string[]): readonly string[] {
   if (state.get().storage === undefined) return volumes;
   return [...new Set(volumes.flatMap((volume) => [volume, recordNameOf(state.get(), volume)]))];
 }

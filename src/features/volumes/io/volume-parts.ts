@@ -4,7 +4,7 @@ import type { NodeContext } from "../../../node/context.ts";
 import type { EventDraft } from "../../events/index.ts";
 
 /** The dependencies of the volumes feature. */
-export type VolumeParts = Pick<
+export type VolumeDeps = Pick<
   NodeContext,
   | "network"
   | "observations"
@@ -19,11 +19,11 @@ export type VolumeParts = Pick<
 > & {
   readonly runtime: Pick<ContainerRuntime, "volumes" | "remove">;
   /** Resolves once this node has applied everything committed so far. */
-  readonly catchUp: (wanted: Abortable) => Promise<unknown>;
+  readonly catchUp: (options: Abortable) => Promise<unknown>;
   /** Records an event about a volume or directory. */
-  readonly tell: (reason: EventDraft["reason"], volume: string, message: string) => void;
+  readonly recordEvent: (reason: EventDraft["reason"], volume: string, message: string) => void;
   /** Called before a copy or import replaces a volume's files. */
-  readonly beforeFilling: (volume: string, wanted: Abortable) => Promise<void>;
+  readonly beforeFilling: (volume: string, options: Abortable) => Promise<void>;
   readonly dataDirectory: string;
   /** Aborts when the daemon stops. */
   readonly signal: AbortSignal;

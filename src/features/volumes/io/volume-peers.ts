@@ -10,23 +10,23 @@ import { volumeViewSchema } from "../../../api/contract/storage/volumes.ts";
 import { type Abortable, type NodeId, nodeId } from "../../../lib/index.ts";
 import { type Piece, pieceSchema } from "../../../lib/piece.ts";
 import { oneAhead, portions } from "../../../lib/portions.ts";
-import { VolumeFill } from "./fill-volume.ts";
-import type { OwnVolumes } from "./own-volumes.ts";
-import type { VolumeParts } from "./volume-parts.ts";
+import { VolumeFiller } from "./fill-volume.ts";
+import type { LocalVolumes } from "./own-volumes.ts";
+import type { VolumeDeps } from "./volume-parts.ts";
 import { serveVolumeRpc } from "./volume-rpc.ts";
 
 /** Only one blob is on each disk at a time, so a copy needs little space beyond the volume. */
-const pieceBytes = 16 * 2 ** 20;
-const viewsPerAnswer = 200;
+const blobBytes = 16 * 2 ** 20;
+const viewsPerResponse = 200;
 const progressMs = 500;
 
 const named = z.object({ name: z.string() });
-const texts = z.record(z.string(), z.string()).optional();
+const stringMap = z.record(z.string(), z.string()).optional();
 const fillSchema = z.object({
   definition: named.extend({
     driver: z.string().optional(),
-    options: texts,
-    labels: texts,
+    options: stringMap,
+    labels: stringMap,
     isForeign: z.boolean(),
   }),
   from: z.string().transform(nodeId),
@@ -59,116 +59,116 @@ export const volumeProtocols = {
 export type VolumePeers = ReturnType<typeof serveVolumes>;
 
 /** Serves this node's volumes, and returns the clients for those of any node. */
-export function serveVolumes(parts: VolumeParts, own: OwnVolumes) {
+export function serveVolumes(deps: VolumeDeps, local: LocalVolumes) {
   return {
-    list: serveVolumeRpc(parts, volumeProtocols.list, async function* ({ name, withSize }, wanted) {
-      const views = await own.views(name, wanted);
+    list: serveVolumeRpc(deps, volumeProtocols.list, async function* ({ name, withSize }, options) {
+      const views = await local.views(name, options);
       for (const view of withSize ? views : [])
-        view.sizeBytes = (await own.store.size(view.name, wanted)) ?? null;
-      while (views.length > 0) yield views.splice(0, viewsPerAnswer);
+        view.sizeBytes = (await local.store.size(view.name, options)) ?? null;
+      while (views.length > 0) yield views.splice(0, viewsPerResponse);
     }),
-    remove: serveVolumeRpc(parts, volumeProtocols.remove, async function* ({ name }, wanted) {
-      await own.remove(name, wanted);
+    remove: serveVolumeRpc(deps, volumeProtocols.remove, async function* ({ name }, options) {
+      await local.remove(name, options);
       yield { name };
     }),
-    hasPath: serveVolumeRpc(parts, volumeProtocols.path, async function* ({ name }, wanted) {
-      yield await own.offerPath(name, wanted);
+    hasPath: serveVolumeRpc(deps, volumeProtocols.path, async function* ({ name }, options) {
+      yield await local.offerPath(name, options);
     }),
-    ...serveFiles(parts, own),
+    ...serveFiles(deps, local),
   };
 }
 
-function serveFiles(parts: VolumeParts, own: OwnVolumes) {
-  const { content, self } = parts;
+function serveFiles(deps: VolumeDeps, local: LocalVolumes) {
+  const { content, self } = deps;
   const filling = new Set<string>();
 
-  const send = serveVolumeRpc(parts, volumeProtocols.send, async function* ({ name }, wanted) {
-    for await (const portion of oneAhead(portions(read(self, name, wanted), pieceBytes))) {
-      const piece = await content.put([portion], wanted);
-      await using _lent = lent(piece);
-      yield piece;
+  const send = serveVolumeRpc(deps, volumeProtocols.send, async function* ({ name }, options) {
+    for await (const chunk of oneAhead(portions(read(self, name, options), blobBytes))) {
+      const blob = await content.put([chunk], options);
+      await using _held = holdTemporarily(blob);
+      yield blob;
     }
   });
 
   const fingerprint = serveVolumeRpc(
-    parts,
+    deps,
     volumeProtocols.fingerprint,
-    async function* ({ name }, wanted) {
-      yield await fingerprintTar(own.store.read(name, wanted));
+    async function* ({ name }, options) {
+      yield await fingerprintTar(local.store.read(name, options));
     },
   );
 
   /** Reads a volume on any node as an archive. */
-  function read(node: NodeId, name: string, wanted: Abortable): AsyncIterable<Uint8Array> {
-    if (node === self) return verifyTarComplete(own.store.read(name, wanted));
-    return fetched(node, send(node, { name }, wanted), wanted);
+  function read(node: NodeId, name: string, options: Abortable): AsyncIterable<Uint8Array> {
+    if (node === self) return verifyTarComplete(local.store.read(name, options));
+    return fetchBlobs(node, send(node, { name }, options), options);
   }
 
-  async function* fetched(
+  async function* fetchBlobs(
     node: NodeId,
-    pieces: AsyncIterable<Piece> | Piece[],
+    blobs: AsyncIterable<Piece> | Piece[],
     { signal }: Abortable,
   ) {
-    for await (const piece of pieces) {
-      await using _lent = lent(piece);
-      await content.fetch(piece, { from: [node], signal });
-      yield* content.read(piece.digest);
+    for await (const blob of blobs) {
+      await using _held = holdTemporarily(blob);
+      await content.fetch(blob, { from: [node], signal });
+      yield* content.read(blob.digest);
     }
   }
 
-  function lent({ digest }: Piece): AsyncDisposable {
-    const undo = new AsyncDisposableStack();
-    undo.defer(() => content.drop(digest));
-    undo.use(content.hold([digest]));
-    return undo;
+  function holdTemporarily({ digest }: Piece): AsyncDisposable {
+    const cleanup = new AsyncDisposableStack();
+    cleanup.defer(() => content.drop(digest));
+    cleanup.use(content.hold([digest]));
+    return cleanup;
   }
 
   /** Both are read again, which also detects a change of the original. */
-  async function compare(from: NodeId, name: string, wanted: Abortable): Promise<void> {
+  async function compare(from: NodeId, name: string, options: Abortable): Promise<void> {
     const both = await Promise.all(
-      [from, self].map((node) => Array.fromAsync(fingerprint(node, { name }, wanted))),
+      [from, self].map((node) => Array.fromAsync(fingerprint(node, { name }, options))),
     );
     if (new Set(both.flat()).size === 1) return;
     throw new ApiError(
       "conflict",
-      `The copy of ${name} on ${own.node} differs from the original. Check whether something else is writing to it.`,
+      `The copy of ${name} on ${local.node} differs from the original. Check whether something else is writing to it.`,
     );
   }
 
   const fill = serveVolumeRpc(
-    parts,
+    deps,
     volumeProtocols.fill,
-    async function* ({ definition, from, pieces, replace, force = false }, asked) {
+    async function* ({ definition, from, pieces: blobs, replace, force = false }, context) {
       const { name } = definition;
       if (filling.has(name))
-        throw new ApiError("conflict", `${own.node} is still writing to ${name}. Try again.`);
-      const over = new AbortController();
-      const wanted = { signal: AbortSignal.any([asked.signal, over.signal]) };
+        throw new ApiError("conflict", `${local.node} is still writing to ${name}. Try again.`);
+      const finished = new AbortController();
+      const options = { signal: AbortSignal.any([context.signal, finished.signal]) };
       const progress = { step: "copying", bytes: 0 };
       async function* archive() {
-        const source = pieces ? fetched(from, pieces, wanted) : read(from, name, wanted);
-        for await (const bytes of oneAhead(portions(source, pieceBytes))) {
+        const source = blobs ? fetchBlobs(from, blobs, options) : read(from, name, options);
+        for await (const bytes of oneAhead(portions(source, blobBytes))) {
           progress.bytes += bytes.length;
           yield bytes;
         }
       }
       filling.add(name);
-      const work = new VolumeFill(parts, own, {
+      const work = new VolumeFiller(deps, local, {
         definition,
         archive: archive(),
         replace,
         force,
-        compare: pieces ? undefined : (options) => compare(from, name, options),
+        compare: blobs ? undefined : (options) => compare(from, name, options),
         report: (change) => Object.assign(progress, change),
-      }).run(wanted);
+      }).run(options);
       const ended = Promise.allSettled([work]).then(() => filling.delete(name));
       try {
-        while (!(await Promise.race([ended, parts.clock.sleep(progressMs, wanted)])))
+        while (!(await Promise.race([ended, deps.clock.sleep(progressMs, options)])))
           yield { ...progress };
         await work;
         yield progress;
       } finally {
-        over.abort();
+        finished.abort();
         await ended;
       }
     },

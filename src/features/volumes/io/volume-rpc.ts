@@ -12,17 +12,17 @@ import {
   type StreamHandler,
   servePullStream,
 } from "../../../transport/index.ts";
-import type { VolumeParts } from "./volume-parts.ts";
+import type { VolumeDeps } from "./volume-parts.ts";
 
 /** Serves a volume protocol. Calls fail with API errors, and end when gossip finds the peer down. */
 export function serveVolumeRpc<Request, Response>(
-  parts: VolumeParts,
+  deps: VolumeDeps,
   protocol: PullProtocol<Request, Response>,
   handler: NoInfer<StreamHandler<Request, Response>>,
 ): StreamClient<Request, Response> {
-  const watchPeer = (node: NodeId, options: Abortable) => whileAlive(parts, node, options);
+  const watchPeer = (node: NodeId, options: Abortable) => whileAlive(deps, node, options);
   const call = servePullStream(
-    { ...parts, watchPeer },
+    { ...deps, watchPeer },
     protocol,
     async function* (request, context) {
       try {
@@ -38,7 +38,7 @@ export function serveVolumeRpc<Request, Response>(
     } catch (error) {
       options.signal.throwIfAborted();
       if (!(error instanceof NetworkError)) throw asApiError(error);
-      const name = nodeName(parts.state.get(), node);
+      const name = nodeName(deps.state.get(), node);
       const message =
         error instanceof NotServedError
           ? describeFailure(error, name)
@@ -53,7 +53,7 @@ export function asApiError(error: unknown): ApiError {
   return new ApiError(isProblemCode(code) ? code : "internal", messageOf(error));
 }
 
-export function isAway({ self, observations }: VolumeParts, node: NodeId): boolean {
+export function isNodeDown({ self, observations }: VolumeDeps, node: NodeId): boolean {
   return node !== self && ["failed", "left"].includes(memberStatus(observations.get(), node));
 }
 
@@ -61,18 +61,18 @@ export function isAway({ self, observations }: VolumeParts, node: NodeId): boole
  * Aborts when the node is marked failed, or on disposal. A severed connection raises no error by
  * itself.
  */
-function whileAlive(parts: VolumeParts, node: NodeId, wanted: Abortable): Abortable & Disposable {
-  const over = new AbortController();
-  const signal = AbortSignal.any([wanted.signal, over.signal]);
-  whenCell(parts.observations, () => isAway(parts, node), { signal }).then(
+function whileAlive(deps: VolumeDeps, node: NodeId, options: Abortable): Abortable & Disposable {
+  const controller = new AbortController();
+  const signal = AbortSignal.any([options.signal, controller.signal]);
+  whenCell(deps.observations, () => isNodeDown(deps, node), { signal }).then(
     () =>
-      over.abort(
+      controller.abort(
         new ApiError(
           "unreachable",
-          `${nodeName(parts.state.get(), node)} is not responding, so its volumes are unavailable until it returns. See: skein status`,
+          `${nodeName(deps.state.get(), node)} is not responding, so its volumes are unavailable until it returns. See: skein status`,
         ),
       ),
     () => undefined,
   );
-  return { signal, [Symbol.dispose]: () => over.abort() };
+  return { signal, [Symbol.dispose]: () => controller.abort() };
 }
