@@ -11,7 +11,7 @@ import { startPrometheus } from "../features/metrics/io/start-metrics.ts";
 import { startNodes } from "../features/nodes/io/start-nodes.ts";
 import { startOfflineQueue } from "../features/offline-queue/io/start-intents.ts";
 import { startServices } from "../features/services/io/start-services.ts";
-import { startLive } from "../features/watch/io/start-live.ts";
+import { startWatch } from "../features/watch/io/start-live.ts";
 import type { NodeContext } from "../node/context.ts";
 import { createFacts } from "../node/facts.ts";
 import { combineFeatures } from "../node/feature.ts";
@@ -41,7 +41,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     pending,
     warnings: () => [...started.warnings(), ...started.statusWarnings(), ...queue.statusWarnings()],
   });
-  const live = startLive(context, {
+  const live = startWatch(context, {
     backend: { ...eventQueries.history, facts, intents: queue },
     warnings: () => [...started.warnings(), ...queue.losses()],
   });

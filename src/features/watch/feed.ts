@@ -13,11 +13,11 @@ import {
 import { timeText } from "../../lib/time-text.ts";
 import { compareText } from "../../model/state/index.ts";
 import type { EventsBackend } from "../events/event-handlers.ts";
-import { partsFor } from "./documents.ts";
-import type { Reader } from "./reader.ts";
-import type { Contents, Tables } from "./tables.ts";
+import { groupVisibleChanges } from "./documents.ts";
+import type { WatchSubscriber } from "./reader.ts";
+import type { TableContents, WatchTables } from "./tables.ts";
 
-export const signOfLifeMs = 10_000;
+export const watchHeartbeatMs = 10_000;
 /** Some rows change with time alone, and some inputs send no notification. */
 const resyncMs = 1_000;
 /**
@@ -26,18 +26,22 @@ const resyncMs = 1_000;
 const pauseFactor = 100;
 const pauseMinMs = 200;
 const pauseMaxMs = 1_000;
-const retrying = { resyncMs, retryMaxMs: 5_000, failureMessage: "cannot refresh the watch feed" };
+const controllerOptions = {
+  resyncMs,
+  retryMaxMs: 5_000,
+  failureMessage: "cannot refresh the watch feed",
+};
 const maxEvents = 100;
 /** How long the first document waits for peers' events. Later ones arrive as changes. */
 const firstEventsMs = 150;
 
-export type FeedOptions = {
-  readonly tables: Tables;
+export type WatchFeedOptions = {
+  readonly tables: WatchTables;
   /**
    * Returns the current rows, except events. `isPeriodic` means that another read follows within a
    * second.
    */
-  readonly read: (options?: { readonly looksAgain: boolean }) => Contents;
+  readonly read: (options?: { readonly looksAgain: boolean }) => TableContents;
   /** A change in any of these triggers a refresh. */
   readonly cells: readonly ReadableCell<unknown>[];
   readonly history: Pick<EventsBackend, "followEvents">;
@@ -46,24 +50,24 @@ export type FeedOptions = {
 };
 
 /** Keeps the tables current while there are subscribers, and sends each its changes. */
-export class Feed {
-  readonly #options: FeedOptions;
-  readonly #readers = new Map<Wakeup, Reader>();
-  #events: Pick<Contents, "events"> = {};
-  #looking: Controller | undefined;
-  #following: { readonly controller: Controller; readonly first: Promise<void> } | undefined;
+export class WatchFeed {
+  readonly #options: WatchFeedOptions;
+  readonly #subscribers = new Map<Wakeup, WatchSubscriber>();
+  #events: Pick<TableContents, "events"> = {};
+  #refresher: Controller | undefined;
+  #eventFollower: { readonly controller: Controller; readonly first: Promise<void> } | undefined;
 
-  constructor(options: FeedOptions) {
+  constructor(options: WatchFeedOptions) {
     this.#options = options;
   }
 
-  get hasReaders(): boolean {
-    return this.#readers.size > 0;
+  get hasSubscribers(): boolean {
+    return this.#subscribers.size > 0;
   }
 
   /** Triggers a refresh for a change that no cell reports. */
   wake(): void {
-    this.#looking?.wake();
+    this.#refresher?.wake();
   }
 
   /**
@@ -71,65 +75,67 @@ export class Feed {
    * for a slow subscriber.
    */
   async *documents(
-    reader: Reader,
+    subscriber: WatchSubscriber,
     { after, signal }: { readonly after: string | undefined; readonly signal: AbortSignal },
   ): AsyncIterable<WatchDocument> {
     const { tables, clock } = this.#options;
-    const news = new Wakeup();
-    const leave = () => {
-      this.#readers.delete(news);
-      this.#serveReaders();
+    const wakeup = new Wakeup();
+    const unsubscribe = () => {
+      this.#subscribers.delete(wakeup);
+      this.#syncControllers();
     };
-    this.#readers.set(news, reader);
+    this.#subscribers.set(wakeup, subscriber);
     // Unsubscribes even while the generator is suspended on a stalled client.
-    signal.addEventListener("abort", leave, { once: true });
+    signal.addEventListener("abort", unsubscribe, { once: true });
     try {
-      this.#serveReaders();
-      if (reader.topics.has("events")) await this.#firstEvents(signal);
+      this.#syncControllers();
+      if (subscriber.topics.has("events")) await this.#firstEvents(signal);
       this.#update(this.#options.read());
       let index = after;
-      let toldAtMs: number | undefined;
+      let sentAtMs: number | undefined;
       while (!signal.aborted) {
-        news.reset();
+        wakeup.reset();
         const changes = index === undefined ? undefined : tables.since(index);
-        const parts = partsFor(reader, changes ?? tables.all(), { isSnapshot: !changes });
+        const parts = groupVisibleChanges(subscriber, changes ?? tables.all(), {
+          isSnapshot: !changes,
+        });
         index = tables.index;
-        const isNews = toldAtMs === undefined || Object.keys(parts).length > 0;
-        if (isNews || clock.monotonic() - (toldAtMs ?? 0) >= signOfLifeMs) {
-          const kind = changes === undefined ? "snapshot" : isNews ? "changes" : "alive";
-          toldAtMs = clock.monotonic();
+        const hasChanges = sentAtMs === undefined || Object.keys(parts).length > 0;
+        if (hasChanges || clock.monotonic() - (sentAtMs ?? 0) >= watchHeartbeatMs) {
+          const kind = changes === undefined ? "snapshot" : hasChanges ? "changes" : "alive";
+          sentAtMs = clock.monotonic();
           yield { kind, index, time: timeText(clock.now()), ...parts };
         }
-        const atMostMs = Math.max(1, (toldAtMs ?? 0) + signOfLifeMs - clock.monotonic());
-        await news.wait(clock, { atMostMs, signal });
+        const atMostMs = Math.max(1, (sentAtMs ?? 0) + watchHeartbeatMs - clock.monotonic());
+        await wakeup.wait(clock, { atMostMs, signal });
       }
     } finally {
-      signal.removeEventListener("abort", leave);
-      leave();
+      signal.removeEventListener("abort", unsubscribe);
+      unsubscribe();
     }
   }
 
-  #update(contents: Contents): void {
+  #update(contents: TableContents): void {
     if (!this.#options.tables.update({ ...contents, ...this.#events })) return;
-    for (const news of this.#readers.keys()) news.wake();
+    for (const wakeup of this.#subscribers.keys()) wakeup.wake();
   }
 
   /** Starts or stops the background work that the current subscribers need. */
-  #serveReaders(): void {
-    if (this.hasReaders) this.#looking ??= this.#startLooking();
+  #syncControllers(): void {
+    if (this.hasSubscribers) this.#refresher ??= this.#startRefresher();
     else {
-      void this.#looking?.[Symbol.asyncDispose]();
-      this.#looking = undefined;
+      void this.#refresher?.[Symbol.asyncDispose]();
+      this.#refresher = undefined;
     }
-    if (this.#readers.values().some(({ topics }) => topics.has("events"))) {
-      this.#following ??= this.#startFollowing();
+    if (this.#subscribers.values().some(({ topics }) => topics.has("events"))) {
+      this.#eventFollower ??= this.#startEventFollower();
     } else {
-      void this.#following?.controller[Symbol.asyncDispose]();
-      this.#following = undefined;
+      void this.#eventFollower?.controller[Symbol.asyncDispose]();
+      this.#eventFollower = undefined;
     }
   }
 
-  #startLooking(): Controller {
+  #startRefresher(): Controller {
     const { cells, read, clock, logger } = this.#options;
     let nextAtMs = clock.monotonic() + pauseMinMs;
     const reconcile = async () => {
@@ -140,10 +146,17 @@ export class Feed {
     };
     // Never zero, so that changes made in the same tick share a document.
     const delayMs = () => Math.max(1, nextAtMs - clock.monotonic());
-    return startController({ ...retrying, watch: cells, reconcile, delayMs, clock, logger });
+    return startController({
+      ...controllerOptions,
+      watch: cells,
+      reconcile,
+      delayMs,
+      clock,
+      logger,
+    });
   }
 
-  #startFollowing(): { readonly controller: Controller; readonly first: Promise<void> } {
+  #startEventFollower(): { readonly controller: Controller; readonly first: Promise<void> } {
     const { clock, logger } = this.#options;
     const { promise: first, resolve } = Promise.withResolvers<void>();
     const query = { objects: [], reasons: [], types: [], sinceMs: 0, limit: maxEvents };
@@ -151,20 +164,23 @@ export class Feed {
     const reconcile = async ({ signal }: Abortable) => {
       for await (const { events } of this.#options.history.followEvents(query, { signal })) {
         signal.throwIfAborted();
-        const once = new Map([...newest, ...events].map((event) => [event.id, event]));
-        newest = [...once.values()].sort((a, b) => compareText(a.time, b.time)).slice(-maxEvents);
+        const byId = new Map([...newest, ...events].map((event) => [event.id, event]));
+        newest = [...byId.values()].sort((a, b) => compareText(a.time, b.time)).slice(-maxEvents);
         // Sent with the next refresh, so that events share a document with row changes.
         this.#events = { events: newest };
         this.wake();
         resolve();
       }
     };
-    return { controller: startController({ ...retrying, reconcile, clock, logger }), first };
+    return {
+      controller: startController({ ...controllerOptions, reconcile, clock, logger }),
+      first,
+    };
   }
 
   async #firstEvents(signal: AbortSignal): Promise<void> {
-    const come = new Wakeup();
-    void this.#following?.first.then(() => come.wake());
-    await come.wait(this.#options.clock, { atMostMs: firstEventsMs, signal });
+    const arrived = new Wakeup();
+    void this.#eventFollower?.first.then(() => arrived.wake());
+    await arrived.wait(this.#options.clock, { atMostMs: firstEventsMs, signal });
   }
 }

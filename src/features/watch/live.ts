@@ -14,20 +14,20 @@ import {
 import type { FactsSource } from "../../node/facts.ts";
 import { type AlertEvaluation, AlertEvaluator, type AlertInputs } from "../alerts/index.ts";
 import type { EventsBackend } from "../events/event-handlers.ts";
-import { Feed, type FeedOptions } from "./feed.ts";
-import { type Asking, isShown, readerOf } from "./reader.ts";
-import { Recollection } from "./recollection.ts";
-import { attentionRow, RowMaker } from "./row-maker.ts";
-import { Tables } from "./tables.ts";
+import { WatchFeed, type WatchFeedOptions } from "./feed.ts";
+import { isRowVisible, toSubscriber, type WatchRequest } from "./reader.ts";
+import { FailureCauseCache } from "./recollection.ts";
+import { toAlertRow, WatchRowBuilder } from "./row-maker.ts";
+import { WatchTables } from "./tables.ts";
 
 /**
  * How long rows are kept after the last subscriber, so that a reconnecting one needs no snapshot.
  */
-export const keptMs = 120_000;
+export const feedLingerMs = 120_000;
 /** How long a response waits for the event journal to supply the cause of a failed update. */
-const recallMs = 500;
+const failureLookupMs = 500;
 
-export type LiveOptions = {
+export type WatchServiceOptions = {
   readonly backend: FactsSource &
     Pick<EventsBackend, "events" | "followEvents"> & {
       readonly intents: { views(): readonly QueuedChangeView[] };
@@ -35,7 +35,7 @@ export type LiveOptions = {
   /** A change in any of these may change the facts. */
   readonly cells: readonly ReadableCell<unknown>[];
   /** Inputs that are local to this daemon. */
-  readonly own: () => Pick<
+  readonly localInputs: () => Pick<
     AlertInputs,
     "warnings" | "startedAtMs" | "leaderlessSinceMs" | "audience"
   >;
@@ -49,89 +49,96 @@ export type LiveOptions = {
 };
 
 /** Does no work while there are no requests. */
-export class Live {
-  readonly #options: LiveOptions;
-  readonly #lookout = new AlertEvaluator();
-  readonly #recollection: Recollection;
-  #feed: Feed | undefined;
-  #keeping: AbortController | undefined;
+export class WatchService {
+  readonly #options: WatchServiceOptions;
+  readonly #evaluator = new AlertEvaluator();
+  readonly #failureCache: FailureCauseCache;
+  #feed: WatchFeed | undefined;
+  #linger: AbortController | undefined;
 
-  constructor(options: LiveOptions) {
+  constructor(options: WatchServiceOptions) {
     const { backend, clock, signal } = options;
     const onFound = () => this.#feed?.wake();
     this.#options = options;
-    this.#recollection = new Recollection({ history: backend, clock, onFound, signal });
+    this.#failureCache = new FailureCauseCache({ history: backend, clock, onFound, signal });
   }
 
-  async listAttention(asking: Asking): Promise<Alert[]> {
+  async listAlerts(request: WatchRequest): Promise<Alert[]> {
     const { backend, clock } = this.#options;
-    let outlook = this.#look(backend.facts());
-    const { answered } = this.#recollection;
-    if (answered !== undefined) {
-      const come = new Wakeup();
-      void answered.then(() => come.wake());
-      await come.wait(clock, { atMostMs: recallMs, signal: asking.signal });
-      outlook = this.#look(backend.facts());
+    let evaluation = this.#evaluate(backend.facts());
+    const { pendingLookups } = this.#failureCache;
+    if (pendingLookups !== undefined) {
+      const settled = new Wakeup();
+      void pendingLookups.then(() => settled.wake());
+      await settled.wait(clock, { atMostMs: failureLookupMs, signal: request.signal });
+      evaluation = this.#evaluate(backend.facts());
     }
-    if (this.#feed === undefined) this.#lookout.clearCaches();
-    const reader = readerOf(asking);
-    return outlook.alerts.map(attentionRow).filter((row) => isShown(reader, "attention", row));
+    if (this.#feed === undefined) this.#evaluator.clearCaches();
+    const subscriber = toSubscriber(request);
+    return evaluation.alerts
+      .map(toAlertRow)
+      .filter((row) => isRowVisible(subscriber, "attention", row));
   }
 
   async *watch(
-    asking: Asking & { readonly query: { readonly after?: string | undefined } },
+    request: WatchRequest & { readonly query: { readonly after?: string | undefined } },
   ): AsyncIterable<WatchDocument> {
-    this.#keeping?.abort();
-    this.#feed ??= this.#newFeed();
+    this.#linger?.abort();
+    this.#feed ??= this.#createFeed();
     const feed = this.#feed;
     try {
-      yield* feed.documents(readerOf(asking), { after: asking.query.after, signal: asking.signal });
+      yield* feed.documents(toSubscriber(request), {
+        after: request.query.after,
+        signal: request.signal,
+      });
     } finally {
-      if (!feed.hasReaders) this.#dropLater();
+      if (!feed.hasSubscribers) this.#dropLater();
     }
   }
 
-  #look(facts: ClusterFacts, options?: { readonly looksAgain: boolean }): AlertEvaluation {
-    const { backend, own, clock } = this.#options;
+  #evaluate(facts: ClusterFacts, options?: { readonly looksAgain: boolean }): AlertEvaluation {
+    const { backend, localInputs, clock } = this.#options;
     const { self, state, observations, log, nowMs = clock.now() } = facts;
-    const { recall } = this.#recollection;
-    const intents = backend.intents.views();
-    const circumstances = {
+    const { findPastFailure } = this.#failureCache;
+    const queuedChanges = backend.intents.views();
+    const inputs = {
       self,
       state,
       observations,
       log,
       nowMs,
-      queuedChanges: intents,
-      findPastFailure: recall,
-      ...own(),
+      queuedChanges,
+      findPastFailure,
+      ...localInputs(),
     };
-    return this.#lookout.evaluate(circumstances, options);
+    return this.#evaluator.evaluate(inputs, options);
   }
 
-  #newFeed(): Feed {
+  #createFeed(): WatchFeed {
     const { backend, cells, backlog, clock, random, logger } = this.#options;
-    const maker = new RowMaker();
-    const read: FeedOptions["read"] = (options) => {
+    const builder = new WatchRowBuilder();
+    const read: WatchFeedOptions["read"] = (options) => {
       const facts = backend.facts();
-      const intents = backend.intents.views().map((view) => ({ id: String(view.number), ...view }));
-      return { ...maker.rows(facts, this.#look(facts, options)), intents };
+      const queuedChanges = backend.intents
+        .views()
+        .map((view) => ({ id: String(view.number), ...view }));
+      return { ...builder.rows(facts, this.#evaluate(facts, options)), intents: queuedChanges };
     };
-    const tables = new Tables(randomName(random, 8), backlog);
-    return new Feed({ tables, read, cells, history: backend, clock, logger });
+    const tables = new WatchTables(randomName(random, 8), backlog);
+    return new WatchFeed({ tables, read, cells, history: backend, clock, logger });
   }
 
   #dropLater(): void {
     const { clock } = this.#options;
-    this.#keeping?.abort();
-    this.#keeping = new AbortController();
+    this.#linger?.abort();
+    this.#linger = new AbortController();
     const drop = () => {
-      if (this.#feed?.hasReaders) return;
+      if (this.#feed?.hasSubscribers) return;
       this.#feed = undefined;
-      this.#lookout.clearCaches();
+      this.#evaluator.clearCaches();
     };
-    const signal = AbortSignal.any([this.#keeping.signal, this.#options.signal]);
+    const signal = AbortSignal.any([this.#linger.signal, this.#options.signal]);
     // Rejects only on abort.
-    clock.sleep(keptMs, { signal }).then(drop, () => undefined);
+    clock.sleep(feedLingerMs, { signal }).then(drop, () => undefined);
   }
 }

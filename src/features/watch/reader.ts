@@ -2,20 +2,20 @@ import type { Topic } from "../../api/contract/index.ts";
 import { isClusterWideEvent } from "../../api/contract/observability/events.ts";
 import { topics } from "../../api/contract/observability/watch.ts";
 import type { AlertReason } from "../alerts/index.ts";
-import type { Rows } from "./tables.ts";
+import type { TopicRows } from "./tables.ts";
 
 /** Access control for watch rows and alerts: decides which rows a subscriber may see. */
 
-export type Asking = {
+export type WatchRequest = {
   readonly query: { readonly topics?: string | undefined; readonly namespace?: string | undefined };
   /** The namespaces that the token is limited to. Absent if it has no limit. */
   readonly within?: readonly string[];
   readonly signal: AbortSignal;
 };
 
-export type Reader = {
+export type WatchSubscriber = {
   readonly topics: ReadonlySet<Topic>;
-  readonly sees: (namespace: string) => boolean;
+  readonly maySee: (namespace: string) => boolean;
   /**
    * If false, only node rows that can explain its own tasks are visible, since others may mention
    * any namespace.
@@ -23,32 +23,36 @@ export type Reader = {
   readonly maySeeAll: boolean;
 };
 
-const commonConcerns: ReadonlySet<string> = new Set<AlertReason>([
+const publicAlertReasons: ReadonlySet<string> = new Set<AlertReason>([
   "no_quorum",
   "node_lost",
   "engine_silent",
   "disk_full",
 ]);
 
-export function readerOf({ query, within }: Asking): Reader {
-  const asked = query.topics?.split(",");
+export function toSubscriber({ query, within }: WatchRequest): WatchSubscriber {
+  const requested = query.topics?.split(",");
   return {
-    topics: new Set(topics.filter((topic) => asked?.includes(topic) ?? true)),
-    sees: (namespace) =>
+    topics: new Set(topics.filter((topic) => requested?.includes(topic) ?? true)),
+    maySee: (namespace) =>
       namespace === (query.namespace ?? namespace) && (within?.includes(namespace) ?? true),
     maySeeAll: within === undefined,
   };
 }
 
 /** Whether the subscriber may see a row, or its removal. */
-export function isShown(reader: Reader, topic: Topic, row: Rows[Topic]): boolean {
-  if (!reader.topics.has(topic)) return false;
+export function isRowVisible(
+  subscriber: WatchSubscriber,
+  topic: Topic,
+  row: TopicRows[Topic],
+): boolean {
+  if (!subscriber.topics.has(topic)) return false;
   if ("services" in row) {
     const namespaces = row.services.map((key) => key.split("/")[0] ?? "");
-    return namespaces.length === 0 ? reader.maySeeAll : namespaces.every(reader.sees);
+    return namespaces.length === 0 ? subscriber.maySeeAll : namespaces.every(subscriber.maySee);
   }
   if (!("namespace" in row)) return true;
-  if (row.namespace !== null) return reader.sees(row.namespace);
+  if (row.namespace !== null) return subscriber.maySee(row.namespace);
   const reason = "reason" in row ? row.reason : "";
-  return reader.maySeeAll || commonConcerns.has(reason) || isClusterWideEvent(reason);
+  return subscriber.maySeeAll || publicAlertReasons.has(reason) || isClusterWideEvent(reason);
 }

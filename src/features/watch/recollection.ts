@@ -7,8 +7,8 @@ import type { AlertInputs } from "../alerts/index.ts";
 import type { EventsBackend } from "../events/event-handlers.ts";
 
 /** A miss is retried, since the node with the event may have been unreachable. */
-const askAgainMs = 30_000;
-const maxRemembered = 200;
+const retryMs = 30_000;
+const maxEntries = 200;
 
 type Options = {
   readonly history: Pick<EventsBackend, "events">;
@@ -21,44 +21,45 @@ type Options = {
  * Lookups run in the background: the first returns undefined, and `onFound` fires when there is a
  * result.
  */
-export class Recollection {
+export class FailureCauseCache {
   readonly #options: Options;
-  readonly #answers = new Map<string, { failure?: TaskFailure; readonly askedAtMs: number }>();
-  readonly #asking = new Set<Promise<void>>();
+  readonly #entries = new Map<string, { failure?: TaskFailure; readonly requestedAtMs: number }>();
+  readonly #lookups = new Set<Promise<void>>();
 
   constructor(options: Options) {
     this.#options = options;
   }
 
   /** Resolves when the lookups in flight have finished. Undefined if there are none. */
-  get answered(): Promise<unknown> | undefined {
-    return this.#asking.size === 0 ? undefined : Promise.all(this.#asking);
+  get pendingLookups(): Promise<unknown> | undefined {
+    return this.#lookups.size === 0 ? undefined : Promise.all(this.#lookups);
   }
 
-  readonly recall: AlertInputs["findPastFailure"] = (key, { revision, atMs }) => {
+  readonly findPastFailure: AlertInputs["findPastFailure"] = (key, { revision, atMs }) => {
     const { history, clock, onFound, signal } = this.#options;
     const id = `${key} ${revision} ${atMs}`;
-    const known = this.#answers.get(id);
-    if (known?.failure !== undefined) return known.failure;
-    if (known !== undefined && clock.monotonic() - known.askedAtMs < askAgainMs) return undefined;
-    const [oldest = ""] = this.#answers.keys();
-    if (this.#answers.size >= maxRemembered) this.#answers.delete(oldest);
-    const askedAtMs = clock.monotonic();
-    this.#answers.set(id, { askedAtMs });
+    const cached = this.#entries.get(id);
+    if (cached?.failure !== undefined) return cached.failure;
+    if (cached !== undefined && clock.monotonic() - cached.requestedAtMs < retryMs)
+      return undefined;
+    const [oldest = ""] = this.#entries.keys();
+    if (this.#entries.size >= maxEntries) this.#entries.delete(oldest);
+    const requestedAtMs = clock.monotonic();
+    this.#entries.set(id, { requestedAtMs });
     const reasons = ["Restarted", "StartFailed", "Unhealthy", "Failed"];
     const query = { objects: [key], reasons, types: [], sinceMs: atMs, limit: 50 };
-    const asking = history
+    const lookup = history
       .events(query, { signal })
       .then(({ events }) => {
         const last = events.findLast((event) => event.revision === revision);
         if (last?.failure === undefined) return;
-        this.#answers.set(id, { askedAtMs, failure: last.failure });
+        this.#entries.set(id, { requestedAtMs, failure: last.failure });
         onFound();
       })
       // The alert is shown without a cause, and the lookup is retried.
       .catch(() => undefined)
-      .finally(() => this.#asking.delete(asking));
-    this.#asking.add(asking);
+      .finally(() => this.#lookups.delete(lookup));
+    this.#lookups.add(lookup);
     return undefined;
   };
 }

@@ -13,23 +13,28 @@ import type { ServiceKey } from "../../lib/index.ts";
 import { timeText } from "../../lib/time-text.ts";
 import { earlierRevisions, nodeName, type Service } from "../../model/state/index.ts";
 import type { AlertEvaluation, Alert as Concern, TaskObservation } from "../alerts/index.ts";
-import type { Contents } from "./tables.ts";
+import type { TableContents } from "./tables.ts";
 
 const none: readonly TaskObservation[] = [];
 
 /** Builds watch rows from the API views. A row is rebuilt only when its inputs change. */
-export class RowMaker {
+export class WatchRowBuilder {
   readonly #services = new WeakMap<Service, Memo<LiveService>>();
   readonly #tasks = new WeakMap<TaskObservation, Memo<LiveTask>>();
   readonly #tasksOfService = new WeakMap<readonly TaskObservation[], Memo<readonly LiveTask[]>>();
   readonly #allTasks = new Memo<readonly LiveTask[]>();
   readonly #nodes = new Memo<readonly LiveNode[]>();
 
-  rows(facts: ClusterFacts, outlook: AlertEvaluation): Contents {
+  rows(facts: ClusterFacts, evaluation: AlertEvaluation): TableContents {
     const { state, log } = facts;
-    const machines = machinesText(facts);
+    const fingerprint = fingerprintNodes(facts);
     // A service's endpoints depend on the nodes, and on the time because certificates expire.
-    const around = [machines, state.nodes, state.https, Math.floor((facts.nowMs ?? 0) / 60_000)];
+    const endpointDeps = [
+      fingerprint,
+      state.nodes,
+      state.https,
+      Math.floor((facts.nowMs ?? 0) / 60_000),
+    ];
     const roles = [log.leader, log.voters.join(), log.learners.join()];
     return {
       cluster: [
@@ -42,21 +47,24 @@ export class RowMaker {
           quorum: quorumView(facts),
         },
       ],
-      attention: outlook.alerts.map(attentionRow),
+      attention: evaluation.alerts.map(toAlertRow),
       services: [...state.services].map(([key, service]) => {
-        const sightings = outlook.taskObservations.get(key) ?? none;
-        const unplaced = outlook.unplaced.get(key) ?? 0;
-        return memoOf(this.#services, service).of([sightings, unplaced, ...around], () =>
-          serviceRow(facts, { key, service, sightings, unplaced }),
+        const taskObservations = evaluation.taskObservations.get(key) ?? none;
+        const unplaced = evaluation.unplaced.get(key) ?? 0;
+        return getMemo(this.#services, service).get(
+          [taskObservations, unplaced, ...endpointDeps],
+          () => serviceRow(facts, { key, service, taskObservations, unplaced }),
         );
       }),
-      tasks: this.#allTasks.of([outlook.taskObservations, state.services], () =>
+      tasks: this.#allTasks.get([evaluation.taskObservations, state.services], () =>
         // Much faster than `flatMap`, which inspects every element.
         ([] as LiveTask[]).concat(
-          ...[...outlook.taskObservations].map(([key, list]) => this.#taskRows(facts, key, list)),
+          ...[...evaluation.taskObservations].map(([key, list]) =>
+            this.#taskRows(facts, key, list),
+          ),
         ),
       ),
-      nodes: this.#nodes.of([machines, state.nodes, state.tasks, ...roles], () =>
+      nodes: this.#nodes.get([fingerprint, state.nodes, state.tasks, ...roles], () =>
         nodeViews(facts).map(nodeRow),
       ),
     };
@@ -67,30 +75,32 @@ export class RowMaker {
     key: ServiceKey,
     list: readonly TaskObservation[],
   ): readonly LiveTask[] {
-    const from = [facts.state.services.get(key)];
-    return memoOf(this.#tasksOfService, list).of(from, () =>
-      list.map((sighting) =>
-        memoOf(this.#tasks, sighting).of(from, () => taskRow(taskView(facts, sighting.task))),
+    const deps = [facts.state.services.get(key)];
+    return getMemo(this.#tasksOfService, list).get(deps, () =>
+      list.map((observation) =>
+        getMemo(this.#tasks, observation).get(deps, () =>
+          taskRow(taskView(facts, observation.task)),
+        ),
       ),
     );
   }
 }
 
-export function attentionRow({ sinceMs, actions, ...told }: Concern): Alert {
-  return { ...told, since: timeText(sinceMs), actions: [...actions] };
+export function toAlertRow({ sinceMs, actions, ...fields }: Concern): Alert {
+  return { ...fields, since: timeText(sinceMs), actions: [...actions] };
 }
 
 function serviceRow(
   facts: ClusterFacts,
-  of: {
+  source: {
     readonly key: ServiceKey;
     readonly service: Service;
-    readonly sightings: readonly TaskObservation[];
+    readonly taskObservations: readonly TaskObservation[];
     readonly unplaced: number;
   },
 ): LiveService {
-  const { key, service, sightings, unplaced } = of;
-  const tasks = sightings.map(({ task }) => task);
+  const { key, service, taskObservations, unplaced } = source;
+  const tasks = taskObservations.map(({ task }) => task);
   const view = serviceView(facts, key, service, tasks);
   const isStopped = service.spec.isStopped === true;
   const nextDueAt = view.job?.nextDueAt ?? null;
@@ -131,7 +141,7 @@ function pick<View, Key extends keyof View>(view: View, keys: readonly Key[]): P
 }
 
 /** Encodes the report fields that appear in rows. Reports change for many other reasons. */
-function machinesText({ state, observations }: ClusterFacts): string {
+function fingerprintNodes({ state, observations }: ClusterFacts): string {
   let text = "";
   for (const id of state.nodes.keys()) {
     text += `${observations.members.get(id)?.status};`;
@@ -145,17 +155,18 @@ function machinesText({ state, observations }: ClusterFacts): string {
 
 /** Caches a value while its dependencies keep their identity. */
 class Memo<Value> {
-  #kept: { readonly from: readonly unknown[]; readonly value: Value } | undefined;
+  #cached: { readonly deps: readonly unknown[]; readonly value: Value } | undefined;
 
-  of(from: readonly unknown[], make: () => Value): Value {
-    const kept = this.#kept;
-    if (kept !== undefined && from.every((each, i) => each === kept.from[i])) return kept.value;
-    this.#kept = { from, value: make() };
-    return this.#kept.value;
+  get(deps: readonly unknown[], make: () => Value): Value {
+    const cached = this.#cached;
+    if (cached !== undefined && deps.every((each, i) => each === cached.deps[i]))
+      return cached.value;
+    this.#cached = { deps, value: make() };
+    return this.#cached.value;
   }
 }
 
-function memoOf<Key extends object, Value>(
+function getMemo<Key extends object, Value>(
   memos: WeakMap<Key, Memo<Value>>,
   key: Key,
 ): Memo<Value> {

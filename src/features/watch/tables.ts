@@ -13,7 +13,7 @@ import type {
 import { sameValue } from "../../model/state/index.ts";
 
 /** The row type of each topic. `attention` holds alerts, and `intents` queued changes. */
-export type Rows = {
+export type TopicRows = {
   readonly cluster: LiveCluster;
   readonly attention: Alert;
   readonly services: LiveService;
@@ -24,22 +24,26 @@ export type Rows = {
 };
 
 /** All rows of some topics. Lists and rows that keep their identity are not compared again. */
-export type Contents = { readonly [Each in Topic]?: readonly Rows[Each][] };
+export type TableContents = { readonly [Each in Topic]?: readonly TopicRows[Each][] };
 
 /** A row's current value, or its last value if it was removed. */
-export type Change = { readonly topic: Topic; readonly row: Rows[Topic]; readonly isGone: boolean };
+export type RowChange = {
+  readonly topic: Topic;
+  readonly row: TopicRows[Topic];
+  readonly isGone: boolean;
+};
 
 /** How many row changes are kept for slow or reconnecting subscribers. */
 export const maxBacklog = 10_000;
 
-type Table = { list: readonly Rows[Topic][]; rows: Map<string, Rows[Topic]> };
+type Table = { list: readonly TopicRows[Topic][]; rows: Map<string, TopicRows[Topic]> };
 
-export class Tables {
+export class WatchTables {
   /** Distinguishes these indexes from those of another node or an earlier instance. */
   readonly #epoch: string;
   readonly #maxBacklog: number;
   readonly #tables = new Map<Topic, Table>();
-  #backlog: Change[] = [];
+  #backlog: RowChange[] = [];
   /** The total number of changes. */
   #count = 0;
 
@@ -53,7 +57,7 @@ export class Tables {
   }
 
   /** Returns whether anything has changed. */
-  update(contents: Contents): boolean {
+  update(contents: TableContents): boolean {
     const before = this.#count;
     for (const [topic, list] of Object.entries(contents)) this.#replace(topic as Topic, list);
     // Trimmed in batches, since it copies the array.
@@ -64,7 +68,7 @@ export class Tables {
   }
 
   /** Returns every row, in order. */
-  all(): readonly Change[] {
+  all(): readonly RowChange[] {
     return [...this.#tables].flatMap(([topic, { list }]) =>
       list.map((row) => ({ topic, row, isGone: false })),
     );
@@ -73,7 +77,7 @@ export class Tables {
   /**
    * Returns each row's latest change since an index, or undefined if the backlog does not cover it.
    */
-  since(index: string): readonly Change[] | undefined {
+  since(index: string): readonly RowChange[] | undefined {
     const [, epoch, count] = /^(.*)\.(\d{1,15})$/.exec(index) ?? [];
     const missed = this.#count - Number(count);
     if (epoch !== this.#epoch || missed < 0 || missed > this.#maxBacklog) return undefined;
@@ -81,7 +85,7 @@ export class Tables {
     return [...new Map(changes.map((each) => [`${each.topic} ${each.row.id}`, each])).values()];
   }
 
-  #replace(topic: Topic, list: readonly Rows[Topic][]): void {
+  #replace(topic: Topic, list: readonly TopicRows[Topic][]): void {
     const table = this.#tables.getOrInsertComputed(topic, () => ({ list: [], rows: new Map() }));
     if (table.list === list) return;
     const { rows, list: before } = table;
@@ -91,18 +95,18 @@ export class Tables {
       const known = rows.get(row.id);
       if (known === row) continue;
       rows.set(row.id, row);
-      if (!sameValue(known, row)) this.#note({ topic, row, isGone: false });
+      if (!sameValue(known, row)) this.#record({ topic, row, isGone: false });
     }
     if (rows.size === list.length) return;
     const ids = new Set(list.map(({ id }) => id));
     for (const [id, row] of rows) {
       if (ids.has(id)) continue;
       rows.delete(id);
-      this.#note({ topic, row, isGone: true });
+      this.#record({ topic, row, isGone: true });
     }
   }
 
-  #note(change: Change): void {
+  #record(change: RowChange): void {
     this.#backlog.push(change);
     this.#count += 1;
   }

@@ -6,9 +6,9 @@ import { checkQueryNamespace, unfiltered } from "../../api/server/rbac/checks.ts
 import { keepMessages, redactMessage } from "../../api/views/redact.ts";
 import type { Audience } from "../../model/reasons/redact.ts";
 import { redactEvent } from "../events/redact-event.ts";
-import type { Live } from "./live.ts";
+import type { WatchService } from "./live.ts";
 
-type Deps = { readonly live: (audience: Audience | undefined) => Promise<Live> };
+type Deps = { readonly serviceFor: (audience: Audience | undefined) => Promise<WatchService> };
 
 export const watchHandlers: Handlers<"watch" | "alerts", Deps> = {
   watch: {
@@ -19,8 +19,8 @@ export const watchHandlers: Handlers<"watch" | "alerts", Deps> = {
       filter: unfiltered,
       redact: redactDocument,
     },
-    handle: async function* (request, { live }) {
-      yield* (await live(request.audience)).watch(request);
+    handle: async function* (request, { serviceFor }) {
+      yield* (await serviceFor(request.audience)).watch(request);
     },
   },
   listAttention: {
@@ -30,7 +30,8 @@ export const watchHandlers: Handlers<"watch" | "alerts", Deps> = {
       filter: unfiltered,
       redact: keepMessages,
     },
-    handle: async (request, { live }) => (await live(request.audience)).listAttention(request),
+    handle: async (request, { serviceFor }) =>
+      (await serviceFor(request.audience)).listAlerts(request),
   },
 };
 

@@ -9,7 +9,7 @@ import { Scope } from "../../../src/api/server/rbac/scope.ts";
 import type { ClusterFacts } from "../../../src/api/views/views-of-state.ts";
 import { parseEvent } from "../../../src/features/events/index.ts";
 import { createEventsBackend } from "../../../src/features/events/io/events-backend.ts";
-import { startLive } from "../../../src/features/watch/io/start-live.ts";
+import { startWatch } from "../../../src/features/watch/io/start-live.ts";
 import { Cell, nodeId, seededRandom, silentLogger } from "../../../src/lib/index.ts";
 import type { FailureFields } from "../../../src/model/reasons/failure.ts";
 import { mask } from "../../../src/model/reasons/mask.ts";
@@ -136,7 +136,7 @@ async function ask(
     logger: silentLogger,
     resources,
   };
-  const live = startLive(context as unknown as NodeContext, {
+  const live = startWatch(context as unknown as NodeContext, {
     backend: { ...history, facts, intents: { views: () => [] } },
     warnings: () => [],
   });

@@ -5,8 +5,8 @@ import {
   watchDocumentSchema,
 } from "../../../src/api/contract/observability/watch.ts";
 import { type ClusterFacts, taskViews } from "../../../src/api/views/views-of-state.ts";
-import { signOfLifeMs } from "../../../src/features/watch/feed.ts";
-import { keptMs, Live } from "../../../src/features/watch/live.ts";
+import { watchHeartbeatMs } from "../../../src/features/watch/feed.ts";
+import { feedLingerMs, WatchService } from "../../../src/features/watch/live.ts";
 import { Cell, nodeId, randomBelow, seededRandom, silentLogger } from "../../../src/lib/index.ts";
 import { timeText } from "../../../src/lib/time-text.ts";
 import { type NodeReport, type Observations, sameValue } from "../../../src/model/state/index.ts";
@@ -18,13 +18,13 @@ import { World } from "../../scheduler/world.ts";
 import { leading } from "../alerts/looking.ts";
 import { Mirror } from "./mirror.ts";
 
-type Asking = Partial<Omit<Parameters<Live["watch"]>[0], "signal">>;
+type Asking = Partial<Omit<Parameters<WatchService["watch"]>[0], "signal">>;
 
 /** A node's watch service over the scheduler's cluster model. */
 class Rig {
   readonly world: World;
   readonly clock: VirtualClock;
-  readonly live: Live;
+  readonly live: WatchService;
   readonly events = new Cell<readonly EventView[]>([]);
   warnings: readonly string[] = [];
   looks = 0;
@@ -47,8 +47,8 @@ class Rig {
     return { ...known, ...own, nowMs: this.clock.now() };
   }
 
-  newLive(backlog?: number): Live {
-    return new Live({
+  newLive(backlog?: number): WatchService {
+    return new WatchService({
       backend: {
         facts: () => {
           this.looks += 1;
@@ -59,7 +59,7 @@ class Rig {
         followEvents: (_, { signal }) => this.#follow(signal),
       },
       cells: [this.#observations],
-      own: () => ({
+      localInputs: () => ({
         warnings: this.warnings.map(uncoded),
         startedAtMs: 0,
         leaderlessSinceMs: undefined,
@@ -198,7 +198,7 @@ t.test("heartbeats come every ten seconds, even while filtered rows change", asy
   await rig.pass(250);
   for (let replicas = 1; replicas <= 4; replicas += 1) {
     rig.world.put({ mode: { kind: "replicated", replicas } });
-    await rig.pass(signOfLifeMs / 2);
+    await rig.pass(watchHeartbeatMs / 2);
   }
   t.strictSame(
     documents.map(({ kind, time }) => [kind, Date.parse(time) - 1_000_000]),
@@ -255,7 +255,7 @@ t.test(
     rig.world.scale(20);
     await rig.pass(5_000);
     t.equal(await visit(mirror), "snapshot", "more changes than the backlog holds");
-    await rig.clock.advance(keptMs);
+    await rig.clock.advance(feedLingerMs);
     t.equal(await visit(mirror), "snapshot", "the feed was dropped after its linger time");
     t.equal(await visit(mirror, rig.newLive()), "snapshot", "another daemon");
     for (const index of ["", "x", "x.1", `${mirror.index}000`, ".-1"]) {
@@ -281,7 +281,7 @@ t.test("a scoped token sees its namespaces, and the node rows that affect them",
   await rig.pass(1_000);
   const ids = ["node/n3:node_lost", "service/shop/big:no_place"];
   const { signal } = new AbortController();
-  const listed = await rig.live.listAttention({ query: {}, within: ["shop"], signal });
+  const listed = await rig.live.listAlerts({ query: {}, within: ["shop"], signal });
   t.strictSame(listed, kept.mirror.rows("attention"));
   t.strictSame(
     listed.map(({ id }) => id),

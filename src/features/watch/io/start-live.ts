@@ -3,14 +3,14 @@ import { abortOnDispose } from "../../../lib/index.ts";
 import type { Audience } from "../../../model/reasons/redact.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import type { LiveOptions } from "../live.ts";
+import type { WatchServiceOptions } from "../live.ts";
 import { watchHandlers } from "../watch-handlers.ts";
 
 /** Serves alerts and the watch stream. Their code is loaded on the first request. */
-export function startLive(
+export function startWatch(
   { state, observations, raft, clock, random, logger, resources }: NodeContext,
-  parts: {
-    readonly backend: LiveOptions["backend"];
+  sources: {
+    readonly backend: WatchServiceOptions["backend"];
     /** This node's own warnings. */
     readonly warnings: () => readonly NodeWarning[];
   },
@@ -18,19 +18,24 @@ export function startLive(
   const log = raft.status;
   const startedAtMs = clock.now();
   let leaderlessSinceMs: number | undefined;
-  const noteLeader = () => {
+  const trackLeader = () => {
     leaderlessSinceMs = log.get().hasQuorum ? undefined : (leaderlessSinceMs ?? clock.now());
   };
-  noteLeader();
-  resources.defer(log.subscribe(noteLeader));
+  trackLeader();
+  resources.defer(log.subscribe(trackLeader));
   const signal = abortOnDispose(resources);
 
   const create = async (audience: Audience | undefined) => {
-    const { Live } = await import("../index.ts");
-    return new Live({
-      backend: parts.backend,
+    const { WatchService } = await import("../index.ts");
+    return new WatchService({
+      backend: sources.backend,
       cells: [state, observations, log],
-      own: () => ({ warnings: parts.warnings(), startedAtMs, leaderlessSinceMs, audience }),
+      localInputs: () => ({
+        warnings: sources.warnings(),
+        startedAtMs,
+        leaderlessSinceMs,
+        audience,
+      }),
       clock,
       random,
       logger: logger.child({ part: "live" }),
@@ -39,10 +44,11 @@ export function startLive(
   };
   // Alerts are worded from redacted failures, so each audience has its own rows.
   const instances = new Map<Audience | undefined, ReturnType<typeof create>>();
-  const live = (audience: Audience | undefined) => instances.getOrInsertComputed(audience, create);
+  const serviceFor = (audience: Audience | undefined) =>
+    instances.getOrInsertComputed(audience, create);
   return {
-    attention: async (asking: Pick<RouteRequest<"status">, "within" | "audience" | "signal">) =>
-      (await live(asking.audience)).listAttention({ ...asking, query: {} }),
-    handlers: bindHandlers(watchHandlers, { live }),
+    attention: async (request: Pick<RouteRequest<"status">, "within" | "audience" | "signal">) =>
+      (await serviceFor(request.audience)).listAlerts({ ...request, query: {} }),
+    handlers: bindHandlers(watchHandlers, { serviceFor }),
   };
 }
