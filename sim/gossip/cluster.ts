@@ -1,8 +1,8 @@
 // A simulated cluster that runs the production gossip code.
 
 import { type Gossip, type GossipTiming, startGossip } from "../../src/gossip/index.ts";
-import { encode } from "../../src/gossip/message.ts";
-import { signedBytes } from "../../src/gossip/record-table.ts";
+import { encodeGossip } from "../../src/gossip/message.ts";
+import { recordSigningBytes } from "../../src/gossip/record-table.ts";
 import {
   Cell,
   type NodeId,
@@ -170,8 +170,8 @@ export class GossipCluster extends VirtualTime {
   ): void {
     const epoch = victim.usedIncarnation + 1;
     const unsigned = { owner: victim.id, epoch, version: 1, body: Buffer.from("forged") };
-    const signature = simSigner(liar.id).sign(signedBytes(unsigned));
-    const body = encode({ claims: [], digest: [], records: [{ ...unsigned, signature }] });
+    const signature = simSigner(liar.id).sign(recordSigningBytes(unsigned));
+    const body = encodeGossip({ claims: [], digest: [], records: [{ ...unsigned, signature }] });
     const { signal } = new AbortController();
     liar.machine?.act(() => {
       liar.network?.request(fool.id, "/skein/sync/1", body, { signal }).catch(() => undefined);

@@ -132,7 +132,7 @@ export async function startDaemon(
   const gossip = await startOwnGossip(context, host, {
     network,
     admitted,
-    heardMs: (node) => raft.heardMs(node),
+    lastContactMs: (node) => raft.heardMs(node),
     logger,
   });
   const { cell: observations } = decodeObservations(gossip, decodeOnce);
@@ -271,7 +271,7 @@ function startOwnGossip(
   parts: {
     readonly network: PeerNetwork;
     readonly admitted: ReadableCell<ReadonlySet<NodeId>>;
-    readonly heardMs: (node: NodeId) => number | undefined;
+    readonly lastContactMs: (node: NodeId) => number | undefined;
     readonly logger: Logger;
   },
 ): Promise<Gossip> {

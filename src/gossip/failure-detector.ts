@@ -3,19 +3,19 @@
 import { backoffMs, type Clock, type NodeId, type Random, randomBelow } from "../lib/index.ts";
 import type { MemberEntry } from "./member-table.ts";
 import type { GossipTiming } from "./presets.ts";
-import { isRefusal, type Reach } from "./prober.ts";
-import { watchedBy } from "./watch-ring.ts";
+import { type IndirectProbeResult, isRefusal } from "./prober.ts";
+import { selectWatchTargets } from "./watch-ring.ts";
 
 /** Number of members that probe an unresponsive member on this node's behalf. */
-const helpers = 3;
+const indirectProbeCount = 3;
 /** Rounds after a local stall during which timeouts do not raise a suspicion. */
-const forgivingRounds = 4;
+const graceRoundsAfterStall = 4;
 /**
  * A member seen within this fraction of the ping interval is not pinged. It exceeds one half
  * because Raft heartbeats arrive twice per interval. It is below the shortest interval, so that the
  * ack of the last ping does not suppress the next one.
  */
-const recentShare = 0.6;
+const recentContactFraction = 0.6;
 /** Maximum backoff between pings to a failed member. */
 const maxRetryMs = 5_000;
 /** A connection with no traffic for this multiple of `silenceMs` is stalled, not just busy. */
@@ -32,12 +32,12 @@ export type FailureDetectorOptions = {
   /**
    * Time of the last contact that was not reported through {@link FailureDetector.recordContact}.
    */
-  readonly heardMs: (node: NodeId) => number | undefined;
+  readonly lastContactMs: (node: NodeId) => number | undefined;
   /**
    * Whether a stream is open, so that a process exit triggers {@link
    * FailureDetector.onStreamBroken}.
    */
-  readonly isOpenTo: (node: NodeId) => boolean;
+  readonly hasOpenStream: (node: NodeId) => boolean;
   /** Rejects if the member does not respond. */
   readonly ping: (node: NodeId, signal: AbortSignal) => Promise<void>;
   /** Probes `target` through `helper`. Returns undefined if the helper does not respond either. */
@@ -45,12 +45,12 @@ export type FailureDetectorOptions = {
     helper: NodeId,
     target: NodeId,
     signal: AbortSignal,
-  ) => Promise<Reach | undefined>;
+  ) => Promise<IndirectProbeResult | undefined>;
   /**
    * Called when direct and indirect probes both fail. `isGone` means that the host refused every
    * connection, so the process has exited.
    */
-  readonly onSilent: (node: NodeId, isGone: boolean) => void;
+  readonly onUnresponsive: (node: NodeId, isGone: boolean) => void;
   /** Called with true when no member responds, helpers included, and with false once one does. */
   readonly onIsolated: (isIsolated: boolean) => void;
   /** Called repeatedly while a member stays reachable only through other members. */
@@ -65,17 +65,17 @@ export type FailureDetectorOptions = {
 };
 
 type Watch = {
-  lastHeardMs: number;
+  lastSeenMs: number;
   isPinging: boolean;
   isProbing: boolean;
   /** Whether the last ping was refused instead of timing out. */
   isRefused: boolean;
   /** Whether the member has ever acknowledged a ping from this node. */
-  hasAnswered: boolean;
+  hasAcked: boolean;
   /** False once the member is marked failed, which stops indirect probes. */
   isSuspectable: boolean;
   /** When a broken stream last triggered an immediate ping. */
-  followedUpMs: number;
+  lastBreakPingMs: number;
   failures: number;
   nextPingMs: number;
   /** When the member became reachable only through others. */
@@ -93,23 +93,23 @@ type Watch = {
 export class FailureDetector {
   readonly #options: FailureDetectorOptions;
   readonly #watches = new Map<NodeId, Watch>();
-  #forgiving = 0;
+  #graceRoundsLeft = 0;
   #signal = AbortSignal.abort();
   #isIsolated = false;
   /** Last contact with any member. */
-  #lastHeardMs: number;
+  #lastSeenMs: number;
 
   constructor(options: FailureDetectorOptions) {
     this.#options = options;
-    this.#lastHeardMs = options.clock.monotonic();
+    this.#lastSeenMs = options.clock.monotonic();
   }
 
   /** Records any message from the member as proof that it is alive. */
-  heardFrom(node: NodeId): void {
-    this.#lastHeardMs = this.#options.clock.monotonic();
+  recordContact(node: NodeId): void {
+    this.#lastSeenMs = this.#options.clock.monotonic();
     const watch = this.#watches.get(node);
     if (watch !== undefined) {
-      watch.lastHeardMs = this.#lastHeardMs;
+      watch.lastSeenMs = this.#lastSeenMs;
       watch.isRefused = false;
       watch.unreachedSinceMs = undefined;
     }
@@ -120,12 +120,12 @@ export class FailureDetector {
    * Pings a member immediately, since a broken stream may mean that its process exited. Limited to
    * once per interval for a flapping connection.
    */
-  brokeOff(node: NodeId): void {
+  onStreamBroken(node: NodeId): void {
     const { clock, timing } = this.#options;
     const watch = this.#watches.get(node);
     const nowMs = clock.monotonic();
-    if (watch === undefined || nowMs - watch.followedUpMs < timing.pingIntervalMs) return;
-    watch.followedUpMs = nowMs;
+    if (watch === undefined || nowMs - watch.lastBreakPingMs < timing.pingIntervalMs) return;
+    watch.lastBreakPingMs = nowMs;
     this.#ping(node, watch, this.#signal);
   }
 
@@ -147,11 +147,11 @@ export class FailureDetector {
     let dueMs = clock.monotonic();
     while (!signal.aborted) {
       const isLate = clock.monotonic() - dueMs > timing.pingIntervalMs / 2;
-      if (isLate) this.#forgive();
-      else if (this.#forgiving > 0) this.#forgiving -= 1;
+      if (isLate) this.#startGracePeriod();
+      else if (this.#graceRoundsLeft > 0) this.#graceRoundsLeft -= 1;
       // Messages that arrived during a local stall are still unread and may hold a refutation.
-      if (!isLate) onTick({ isGoneOnly: this.#forgiving > 0 });
-      this.#round(signal);
+      if (!isLate) onTick({ isGoneOnly: this.#graceRoundsLeft > 0 });
+      this.#runRound(signal);
       dueMs = clock.monotonic() + timing.pingIntervalMs;
       const slackMs = timing.pingIntervalMs / 6;
       await clock.sleep(timing.pingIntervalMs, { slackMs, signal }).catch(() => undefined);
@@ -165,46 +165,49 @@ export class FailureDetector {
   }
 
   /** Resets all contact times after a local stall, which may have caused the timeouts. */
-  #forgive(): void {
-    this.#forgiving = forgivingRounds;
+  #startGracePeriod(): void {
+    this.#graceRoundsLeft = graceRoundsAfterStall;
     const nowMs = this.#options.clock.monotonic();
-    this.#lastHeardMs = nowMs;
-    for (const watch of this.#watches.values()) watch.lastHeardMs = nowMs;
+    this.#lastSeenMs = nowMs;
+    for (const watch of this.#watches.values()) watch.lastSeenMs = nowMs;
   }
 
-  #round(signal: AbortSignal): void {
-    const { self, members, heardMs, clock, timing, onReleased } = this.#options;
-    const here = members().filter(({ status }) => status !== "left");
+  #runRound(signal: AbortSignal): void {
+    const { self, members, lastContactMs, clock, timing, onReleased } = this.#options;
+    const present = members().filter(({ status }) => status !== "left");
     const idsOf = (list: readonly MemberEntry[]) => list.map(({ nodeId }) => nodeId);
     // Failed members are still pinged, since they may return. Their own targets pass to their
     // neighbours on the ring.
-    const running = here.filter(({ status }) => status !== "failed");
+    const running = present.filter(({ status }) => status !== "failed");
     const suspectable = new Set(idsOf(running));
-    const watched = new Set([...watchedBy(self, idsOf(running)), ...watchedBy(self, idsOf(here))]);
+    const watched = new Set([
+      ...selectWatchTargets(self, idsOf(running)),
+      ...selectWatchTargets(self, idsOf(present)),
+    ]);
     for (const node of this.#watches.keys()) {
       if (watched.has(node)) continue;
       this.#watches.delete(node);
       onReleased(node);
     }
-    const alive = new Set(idsOf(here.filter(({ status }) => status === "alive")));
+    const alive = new Set(idsOf(present.filter(({ status }) => status === "alive")));
     const nowMs = clock.monotonic();
     // Include unwatched members: those that receive other traffic from this node do not ping it.
-    for (const { nodeId } of here) {
-      this.#lastHeardMs = Math.max(this.#lastHeardMs, heardMs(nodeId) ?? 0);
+    for (const { nodeId } of present) {
+      this.#lastSeenMs = Math.max(this.#lastSeenMs, lastContactMs(nodeId) ?? 0);
     }
     for (const node of watched) {
       const watch = this.#watches.get(node) ?? newWatch(nowMs);
       this.#watches.set(node, watch);
-      const heardAtMs = heardMs(node) ?? 0;
-      watch.lastHeardMs = Math.max(watch.lastHeardMs, heardAtMs);
+      const contactMs = lastContactMs(node) ?? 0;
+      watch.lastSeenMs = Math.max(watch.lastSeenMs, contactMs);
       // An indirect probe of a failed member would change nothing.
       watch.isSuspectable = suspectable.has(node);
-      const isReached = heardAtMs > (watch.unreachedSinceMs ?? Infinity);
+      const isReached = contactMs > (watch.unreachedSinceMs ?? Infinity);
       if (isReached || !alive.has(node)) watch.unreachedSinceMs = undefined;
-      if (alive.has(node) && this.#talksAnyway(node, watch)) continue;
+      if (alive.has(node) && this.#canSkipPing(node, watch)) continue;
       if (watch.isSuspectable || nowMs >= watch.nextPingMs) this.#ping(node, watch, signal);
-      if (!watch.isSuspectable || this.#forgiving > 0) continue;
-      if (nowMs - watch.lastHeardMs > timing.silenceMs) this.#probe(node, watch, signal);
+      if (!watch.isSuspectable || this.#graceRoundsLeft > 0) continue;
+      if (nowMs - watch.lastSeenMs > timing.silenceMs) this.#probe(node, watch, signal);
     }
   }
 
@@ -213,11 +216,11 @@ export class FailureDetector {
    * both alive. The first ping is never skipped, because a refused connection proves an exit only
    * after an earlier ack.
    */
-  #talksAnyway(node: NodeId, { lastHeardMs, hasAnswered }: Watch): boolean {
-    const { clock, timing, isOpenTo } = this.#options;
-    if (this.#forgiving > 0 || this.#isIsolated || !hasAnswered) return false;
-    const recentMs = recentShare * timing.pingIntervalMs;
-    return clock.monotonic() - lastHeardMs < recentMs && isOpenTo(node);
+  #canSkipPing(node: NodeId, { lastSeenMs, hasAcked }: Watch): boolean {
+    const { clock, timing, hasOpenStream } = this.#options;
+    if (this.#graceRoundsLeft > 0 || this.#isIsolated || !hasAcked) return false;
+    const recentMs = recentContactFraction * timing.pingIntervalMs;
+    return clock.monotonic() - lastSeenMs < recentMs && hasOpenStream(node);
   }
 
   #ping(node: NodeId, watch: Watch, signal: AbortSignal): void {
@@ -228,16 +231,16 @@ export class FailureDetector {
       .then(
         () => {
           watch.failures = 0;
-          watch.hasAnswered = true;
+          watch.hasAcked = true;
         },
         // Acks are recorded where they are read, and most failures surface as timeouts. A refusal
         // suggests that the process exited, so probe indirectly at once. This also applies after a
         // local stall, which can explain a timeout but not a refusal.
         (error: unknown) => {
           watch.isRefused = isRefusal(error);
-          this.#putOff(watch);
-          const mayAsk = watch.isSuspectable && !signal.aborted;
-          if (watch.isRefused && mayAsk) this.#probe(node, watch, signal);
+          this.#backOff(watch);
+          const mayProbe = watch.isSuspectable && !signal.aborted;
+          if (watch.isRefused && mayProbe) this.#probe(node, watch, signal);
         },
       )
       .finally(() => {
@@ -246,7 +249,7 @@ export class FailureDetector {
   }
 
   /** Backs off pings to a failed member, which announces its own return. */
-  #putOff(watch: Watch): void {
+  #backOff(watch: Watch): void {
     const { clock, timing, random } = this.#options;
     const pauseMs = backoffMs(watch.failures, {
       initialMs: timing.pingIntervalMs,
@@ -260,21 +263,21 @@ export class FailureDetector {
     if (watch.isProbing) return;
     watch.isProbing = true;
     const startedAtMs = this.#options.clock.monotonic();
-    this.#reachByOthers(node, signal)
-      .then((reach) => {
+    this.#probeIndirectly(node, signal)
+      .then((result) => {
         if (signal.aborted) return;
-        if (reach !== "acked") watch.unreachedSinceMs = undefined;
-        else if (watch.lastHeardMs <= startedAtMs) this.#noteUnreached(node, watch, startedAtMs);
-        if (reach === "acked") watch.lastHeardMs = this.#options.clock.monotonic();
-        const hasSpoken = watch.lastHeardMs > startedAtMs;
-        const isUnreached = reach === "unresponsive" || reach === "refused";
+        if (result !== "acked") watch.unreachedSinceMs = undefined;
+        else if (watch.lastSeenMs <= startedAtMs) this.#recordUnreached(node, watch, startedAtMs);
+        if (result === "acked") watch.lastSeenMs = this.#options.clock.monotonic();
+        const wasSeen = watch.lastSeenMs > startedAtMs;
+        const isUnreached = result === "unresponsive" || result === "refused";
         // Members also refuse a new node that they do not know yet. A refusal therefore proves an
         // exit only if the member has accepted this node before.
-        const isGone = reach === "refused" && watch.isRefused && watch.hasAnswered;
-        if (this.#forgiving > 0 && !isGone) return;
-        if (isUnreached && !hasSpoken) this.#options.onSilent(node, isGone);
+        const isGone = result === "refused" && watch.isRefused && watch.hasAcked;
+        if (this.#graceRoundsLeft > 0 && !isGone) return;
+        if (isUnreached && !wasSeen) this.#options.onUnresponsive(node, isGone);
         // A lost response from a helper does not mean isolation while other traffic arrives.
-        if (reach === undefined && !hasSpoken && this.#hearsNobody()) this.#setIsolated(true);
+        if (result === undefined && !wasSeen && this.#hasLostAllContact()) this.#setIsolated(true);
       })
       .finally(() => {
         watch.isProbing = false;
@@ -282,7 +285,7 @@ export class FailureDetector {
       .catch(() => undefined);
   }
 
-  #noteUnreached(node: NodeId, watch: Watch, atMs: number): void {
+  #recordUnreached(node: NodeId, watch: Watch, atMs: number): void {
     const { timing, onStalled } = this.#options;
     watch.unreachedSinceMs ??= atMs;
     const sinceMs = Math.max(watch.unreachedSinceMs, watch.stalledMs);
@@ -291,13 +294,16 @@ export class FailureDetector {
     onStalled(node);
   }
 
-  #hearsNobody(): boolean {
+  #hasLostAllContact(): boolean {
     const { clock, timing } = this.#options;
-    return clock.monotonic() - this.#lastHeardMs > timing.silenceMs;
+    return clock.monotonic() - this.#lastSeenMs > timing.silenceMs;
   }
 
   /** Returns undefined if no helper responds, which suggests that this node is partitioned. */
-  async #reachByOthers(node: NodeId, signal: AbortSignal): Promise<Reach | undefined> {
+  async #probeIndirectly(
+    node: NodeId,
+    signal: AbortSignal,
+  ): Promise<IndirectProbeResult | undefined> {
     const { self, members, random, indirectPing } = this.#options;
     const candidates = members()
       .filter(({ nodeId, status }) => status === "alive" && nodeId !== node && nodeId !== self)
@@ -306,26 +312,26 @@ export class FailureDetector {
     // Without helpers, the result of the direct ping decides.
     if (candidates.length === 0)
       return this.#watches.get(node)?.isRefused ? "refused" : "unresponsive";
-    const asked: NodeId[] = [];
-    while (asked.length < helpers && candidates.length > 0) {
-      asked.push(...candidates.splice(randomBelow(random, candidates.length), 1));
+    const chosen: NodeId[] = [];
+    while (chosen.length < indirectProbeCount && candidates.length > 0) {
+      chosen.push(...candidates.splice(randomBelow(random, candidates.length), 1));
     }
-    const answers = await Promise.all(asked.map((helper) => indirectPing(helper, node, signal)));
-    if (answers.includes("acked")) return "acked";
-    if (answers.includes("unresponsive")) return "unresponsive";
-    return answers.includes("refused") ? "refused" : undefined;
+    const results = await Promise.all(chosen.map((helper) => indirectPing(helper, node, signal)));
+    if (results.includes("acked")) return "acked";
+    if (results.includes("unresponsive")) return "unresponsive";
+    return results.includes("refused") ? "refused" : undefined;
   }
 }
 
 function newWatch(nowMs: number): Watch {
   return {
-    lastHeardMs: nowMs,
+    lastSeenMs: nowMs,
     isPinging: false,
     isProbing: false,
     isRefused: false,
-    hasAnswered: false,
+    hasAcked: false,
     isSuspectable: true,
-    followedUpMs: Number.NEGATIVE_INFINITY,
+    lastBreakPingMs: Number.NEGATIVE_INFINITY,
     failures: 0,
     nextPingMs: nowMs,
     unreachedSinceMs: undefined,

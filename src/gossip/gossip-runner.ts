@@ -6,19 +6,31 @@ import type { NodeWarning } from "../model/reasons/schemas.ts";
 import { nodeWarning } from "../model/reasons/warning.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import type { Gossip, GossipOptions } from "./gossip.ts";
-import { type Claim, claimOf, isPlausible, MemberTable, strongest } from "./member-table.ts";
+import {
+  type Claim,
+  isPlausible,
+  MemberTable,
+  selectWinningClaims,
+  toClaim,
+} from "./member-table.ts";
 import { type KnownMember, MemberView } from "./member-view.ts";
-import { decodeMessage, encode, type GossipMessage, maxRecordBytes, type Sync } from "./message.ts";
+import {
+  decodeGossipMessage,
+  encodeGossip,
+  type GossipMessage,
+  type GossipSync,
+  maxRecordBytes,
+} from "./message.ts";
 import { OwnRecordId } from "./own-record-id.ts";
 import { Prober } from "./prober.ts";
-import { RecordExchange } from "./record-exchange.ts";
+import { AntiEntropy } from "./record-exchange.ts";
 import {
-  isNewer,
-  newestOf,
+  isNewerRecord,
   type RecordId,
   RecordTable,
+  recordSigningBytes,
   type StateRecord,
-  signedBytes,
+  selectNewestRecords,
 } from "./record-table.ts";
 
 const memberTopic = "skein/members/1";
@@ -27,15 +39,15 @@ const stateTopic = "skein/state/1";
 /** Larger records exceed the gossip message limit, so they are announced and then fetched. */
 const maxPublishedRecordBytes = 15 * 1024;
 /** Maximum number of new members to sync with at once. Gossip delivers the state of the rest. */
-const maxGreeted = 8;
+const maxInitialSyncs = 8;
 /** Requests are limited to 1 MiB. The rest of a large difference follows in the next sync. */
 const maxSyncBytes = 768 * 1024;
 
-const twinProblem = (node = "this node") =>
+const describeDuplicateNode = (node = "this node") =>
   `something was said in ${node}'s name by another process with the same identity`;
 /** The warning expires after this time. Two live duplicates overtake each other in every sync. */
-const twinSilentMs = 300_000;
-const twinRemedy =
+const duplicateWarningTtlMs = 300_000;
+const duplicateRemedy =
   "If its data directory was copied, stop one of the two daemons: a node that votes twice can cause a split brain.";
 
 /** Starts failure detection and the exchange of records with the other members. */
@@ -57,9 +69,9 @@ class RunningGossip implements Gossip {
   /** Members that relayed a record with an invalid signature. Each is logged once. */
   readonly #forgers = new Set<NodeId>();
   /** Members with a final ping in flight, which decides whether their connection is dropped. */
-  readonly #lastTried = new Set<NodeId>();
+  readonly #finalPings = new Set<NodeId>();
   /** When the last record arrived that only a duplicate of this node can have signed. */
-  #twinHeardMs = Number.NEGATIVE_INFINITY;
+  #duplicateSeenMs = Number.NEGATIVE_INFINITY;
   readonly #stopping = new AbortController();
   readonly #loops: readonly Promise<void>[];
   readonly #detector: FailureDetector;
@@ -67,11 +79,11 @@ class RunningGossip implements Gossip {
   #sentAtMs = Number.NEGATIVE_INFINITY;
   #isIsolated = false;
   #isStarted = false;
-  #shown: { readonly revision: number; readonly isIsolated: boolean } | undefined;
-  #undo: readonly (() => void)[] = [];
+  #published: { readonly revision: number; readonly isIsolated: boolean } | undefined;
+  #unsubscribers: readonly (() => void)[] = [];
   readonly #view: MemberView;
   readonly #prober: Prober;
-  readonly #exchange: RecordExchange;
+  readonly #exchange: AntiEntropy;
 
   constructor(options: GossipOptions, incarnation: number) {
     const { network, clock, timing } = options;
@@ -90,18 +102,18 @@ class RunningGossip implements Gossip {
       clock,
       timing,
       incarnation: () => this.#table.incarnation,
-      known: (node) => this.#table.get(node),
-      onAsked: (about, from) => {
-        if (this.#isAdmitted(from)) this.#hear([about], from);
+      getClaim: (node) => this.#table.get(node),
+      onClaimAboutSelf: (about, from) => {
+        if (this.#isAdmitted(from)) this.#applyClaims([about], from);
       },
-      onHeard: (node, of) => this.#heardFrom(node, of),
-      onBroken: (node) => this.#detector.brokeOff(node),
+      onContact: (node, peerIncarnation) => this.#recordContact(node, peerIncarnation),
+      onBroken: (node) => this.#detector.onStreamBroken(node),
       signal,
     });
-    this.#exchange = new RecordExchange({
+    this.#exchange = new AntiEntropy({
       ...options,
-      offer: (digest) => this.#syncFor(digest),
-      takeIn: (theirs, from) => this.#takeIn(theirs, from),
+      offer: (digest) => this.#buildSync(digest),
+      merge: (remote, from) => this.#mergeSync(remote, from),
       signal,
     });
     this.#detector = new FailureDetector({
@@ -110,18 +122,21 @@ class RunningGossip implements Gossip {
       clock,
       random: options.random,
       members: () => this.#table.entries(),
-      heardMs: options.heardMs ?? (() => undefined),
-      isOpenTo: (node) => this.#prober.isOpenTo(node),
-      ping: (node, until) => this.#prober.ping(node, until),
-      indirectPing: (helper, target, until) => this.#prober.indirectPing(helper, target, until),
-      onSilent: (node, isGone) => {
-        this.#tell(this.#table.suspect(node, network.self, clock.monotonic(), { isGone }));
+      lastContactMs: options.lastContactMs ?? (() => undefined),
+      hasOpenStream: (node) => this.#prober.hasOpenStream(node),
+      ping: (node, pingSignal) => this.#prober.ping(node, pingSignal),
+      indirectPing: (helper, target, pingSignal) =>
+        this.#prober.indirectPing(helper, target, pingSignal),
+      onUnresponsive: (node, isGone) => {
+        this.#broadcastClaim(
+          this.#table.suspect(node, network.self, clock.monotonic(), { isGone }),
+        );
       },
       onIsolated: (isIsolated) => {
         this.#isIsolated = isIsolated;
         this.#update();
         // The host's address may have changed, which leaves its connections half-open.
-        if (isIsolated) for (const node of network.connected.get()) this.#dropIfSilent(node);
+        if (isIsolated) for (const node of network.connected.get()) this.#dropIfUnresponsive(node);
       },
       // TCP retransmission backs off to two minutes, so a repaired link would stay unused that
       // long.
@@ -131,14 +146,14 @@ class RunningGossip implements Gossip {
     });
     network.subscribe(memberTopic, (from, body) => this.#onMessage(from, body));
     network.subscribe(stateTopic, (from, body) => this.#onMessage(from, body));
-    this.#admit();
+    this.#updateAdmitted();
     this.#isStarted = true;
-    this.#undo = [
-      options.admitted.subscribe(() => this.#admit()),
-      network.connected.subscribe(() => this.#exchange.meet(network.connected.get())),
+    this.#unsubscribers = [
+      options.admitted.subscribe(() => this.#updateAdmitted()),
+      network.connected.subscribe(() => this.#exchange.syncNewPeers(network.connected.get())),
     ];
-    this.#exchange.meet(network.connected.get());
-    this.#tell({ nodeId: network.self, status: "alive", incarnation });
+    this.#exchange.syncNewPeers(network.connected.get());
+    this.#broadcastClaim({ nodeId: network.self, status: "alive", incarnation });
     this.#loops = [this.#detector.run(signal), this.#exchange.run()];
   }
 
@@ -157,7 +172,7 @@ class RunningGossip implements Gossip {
       return;
     }
     const unsigned = { ...this.#ownRecordId.next(), body };
-    const signature = this.#options.signer.sign(signedBytes(unsigned));
+    const signature = this.#options.signer.sign(recordSigningBytes(unsigned));
     this.#recordTable.put({ ...unsigned, signature });
     this.#update();
     if (this.#isPublishDue) return;
@@ -175,40 +190,42 @@ class RunningGossip implements Gossip {
   }
 
   warnings(): readonly NodeWarning[] {
-    return this.#hasTwin() ? [nodeWarning("node_copied", twinProblem, { remedy: twinRemedy })] : [];
+    return this.#hasDuplicate()
+      ? [nodeWarning("node_copied", describeDuplicateNode, { remedy: duplicateRemedy })]
+      : [];
   }
 
   unreached(): readonly NodeId[] {
     return this.#detector.unreached();
   }
 
-  #hasTwin(): boolean {
-    return this.#options.clock.monotonic() - this.#twinHeardMs < twinSilentMs;
+  #hasDuplicate(): boolean {
+    return this.#options.clock.monotonic() - this.#duplicateSeenMs < duplicateWarningTtlMs;
   }
 
   async leave(): Promise<void> {
     const claim = this.#table.leave(this.#options.clock.monotonic());
     this.#update();
-    const message = encode({ kind: "claims", claims: [claim] });
+    const message = encodeGossip({ kind: "claims", claims: [claim] });
     await this.#options.network.publish(memberTopic, message).catch(() => undefined);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const undo of this.#undo) undo();
+    for (const unsubscribe of this.#unsubscribers) unsubscribe();
     this.#stopping.abort(new Error("gossip stopped"));
     await Promise.all(this.#loops);
   }
 
   #onMessage(from: NodeId, body: Uint8Array): void {
-    const message = decodeMessage(body);
+    const message = decodeGossipMessage(body);
     if (message === undefined || !this.#isAdmitted(from)) return;
     switch (message.kind) {
       case "claims":
-        this.#hear(message.claims, from);
+        this.#applyClaims(message.claims, from);
         break;
       case "record":
         // Only the owner may publish its record.
-        if (message.record.owner === from) this.#takeRecords([message.record], from);
+        if (message.record.owner === from) this.#mergeRecords([message.record], from);
         break;
       case "announce":
         this.#fetch(from, message.id);
@@ -217,45 +234,45 @@ class RunningGossip implements Gossip {
   }
 
   #fetch(from: NodeId, id: RecordId): void {
-    if (id.owner !== from || !isNewer(id, this.#recordTable.records.get(from))) return;
-    this.#exchange.begin(from);
+    if (id.owner !== from || !isNewerRecord(id, this.#recordTable.records.get(from))) return;
+    this.#exchange.syncWith(from);
   }
 
-  #heardFrom(node: NodeId, incarnation: number): void {
+  #recordContact(node: NodeId, incarnation: number): void {
     if (!this.#isAdmitted(node)) return;
-    this.#detector.heardFrom(node);
-    this.#table.heardFrom(node, incarnation, this.#options.clock.monotonic());
+    this.#detector.recordContact(node);
+    this.#table.recordContact(node, incarnation, this.#options.clock.monotonic());
     this.#update();
   }
 
-  #hear(claims: readonly Claim[], from: NodeId): void {
+  #applyClaims(claims: readonly Claim[], from: NodeId): void {
     const { clock, logger, network } = this.#options;
     const credible = claims.filter(({ nodeId, incarnation }) =>
       this.#isCredible({ about: nodeId, from, incarnation }),
     );
-    for (const claim of strongest(credible)) {
+    for (const claim of selectWinningClaims(credible)) {
       if (claim.status === "suspect" && claim.nodeId !== network.self) {
         const { incarnation } = claim;
         this.#table.suspect(claim.nodeId, from, clock.monotonic(), { incarnation });
         continue;
       }
-      const answer = this.#table.hear(claim, clock.monotonic());
+      const refutation = this.#table.applyClaim(claim, clock.monotonic());
       // Other members received the claim from the topic too, so only a refutation is broadcast.
-      if (claim.nodeId === network.self && answer !== undefined) {
-        logger.info({ by: from, incarnation: answer.incarnation }, "refuting a suspicion");
-        this.#tell(answer);
+      if (claim.nodeId === network.self && refutation !== undefined) {
+        logger.info({ by: from, incarnation: refutation.incarnation }, "refuting a suspicion");
+        this.#broadcastClaim(refutation);
       }
     }
     this.#update();
   }
 
-  #isCredible(said: {
+  #isCredible(assertion: {
     readonly about: NodeId;
     readonly from: NodeId;
     readonly incarnation: number;
   }): boolean {
-    if (!this.#isAdmitted(said.about)) return false;
-    return isPlausible(said, this.#table.get(said.about)?.incarnation ?? 0);
+    if (!this.#isAdmitted(assertion.about)) return false;
+    return isPlausible(assertion, this.#table.get(assertion.about)?.incarnation ?? 0);
   }
 
   #expire({ isGoneOnly }: { readonly isGoneOnly: boolean }): void {
@@ -266,10 +283,10 @@ class RunningGossip implements Gossip {
       goneMs: timing.suspicionGoneMs,
       isGoneOnly,
     };
-    for (const claim of this.#table.expire(clock.monotonic(), bounds)) this.#tell(claim);
+    for (const claim of this.#table.expire(clock.monotonic(), bounds)) this.#broadcastClaim(claim);
   }
 
-  #tell(claim: Claim | undefined): void {
+  #broadcastClaim(claim: Claim | undefined): void {
     if (claim === undefined) return;
     this.#update();
     this.#send(memberTopic, { kind: "claims", claims: [claim] });
@@ -287,29 +304,29 @@ class RunningGossip implements Gossip {
   #send(topic: string, message: GossipMessage): void {
     const { network, logger } = this.#options;
     // Anti-entropy repairs lost messages.
-    network.publish(topic, encode(message)).catch((error: unknown) => {
+    network.publish(topic, encodeGossip(message)).catch((error: unknown) => {
       logger.debug({ topic, error: messageOf(error) }, "gossip publish failed");
     });
   }
 
-  #admit(): void {
+  #updateAdmitted(): void {
     const { admitted, clock, network } = this.#options;
     const members = admitted.get();
     this.#table.keepOnly(members);
-    this.#table.acquit(clock.monotonic());
+    this.#table.clearOrphanedSuspicions(clock.monotonic());
     this.#recordTable.keepOnly(new Set([...members, network.self]));
-    const newcomers = [...members].filter((node) => this.#table.get(node) === undefined);
-    for (const node of newcomers) {
+    const newMembers = [...members].filter((node) => this.#table.get(node) === undefined);
+    for (const node of newMembers) {
       // A new member starts as suspect, so it gets no tasks or traffic before its first contact.
       this.#table.suspect(node, network.self, clock.monotonic());
     }
     this.#update();
     if (!this.#isStarted) return;
     // Messages that a new member sent before this node admitted it were dropped.
-    for (const node of newcomers.slice(0, maxGreeted)) this.#exchange.begin(node);
+    for (const node of newMembers.slice(0, maxInitialSyncs)) this.#exchange.syncWith(node);
   }
 
-  #syncFor(digest: readonly RecordId[]): Sync {
+  #buildSync(digest: readonly RecordId[]): GossipSync {
     const records: StateRecord[] = [];
     let bytes = 0;
     for (const record of this.#recordTable.newerThan(digest)) {
@@ -318,7 +335,7 @@ class RunningGossip implements Gossip {
       records.push(record);
     }
     return {
-      claims: this.#table.entries().map(claimOf),
+      claims: this.#table.entries().map(toClaim),
       digest: this.#recordTable.digest(),
       records,
     };
@@ -328,60 +345,60 @@ class RunningGossip implements Gossip {
     return this.#options.admitted.get().has(node);
   }
 
-  #takeIn({ claims, digest, records }: Sync, from: NodeId): void {
+  #mergeSync({ claims, digest, records }: GossipSync, from: NodeId): void {
     // Ignore members that were removed or are not yet known here.
     if (!this.#isAdmitted(from)) return;
     // Only first-hand suspicions count as confirmations, so drop relayed ones.
-    this.#hear(
+    this.#applyClaims(
       claims.filter(({ status, nodeId }) => status !== "suspect" || nodeId === this.#table.self),
       from,
     );
-    this.#lookForTwin(records);
-    this.#goAbove([...digest, ...records]);
-    this.#takeRecords(records, from);
+    this.#detectDuplicate(records);
+    this.#supersedeOwnRecords([...digest, ...records]);
+    this.#mergeRecords(records, from);
   }
 
   /**
    * Only this node's key signs its records, so a newer one than its own proves a duplicate node.
    */
-  #lookForTwin(records: readonly StateRecord[]): void {
+  #detectDuplicate(records: readonly StateRecord[]): void {
     const { network, signer, clock, logger } = this.#options;
     const { self } = network;
     const own = this.#recordTable.records.get(self);
     if (own === undefined) return;
-    const [record] = newestOf(records.filter(({ owner }) => owner === self));
-    if (record === undefined || !isNewer(record, own)) return;
-    if (!signer.verify(self, signedBytes(record), record.signature)) return;
-    if (!this.#hasTwin()) logger.error({ remedy: twinRemedy }, twinProblem());
-    this.#twinHeardMs = clock.monotonic();
+    const [record] = selectNewestRecords(records.filter(({ owner }) => owner === self));
+    if (record === undefined || !isNewerRecord(record, own)) return;
+    if (!signer.verify(self, recordSigningBytes(record), record.signature)) return;
+    if (!this.#hasDuplicate()) logger.error({ remedy: duplicateRemedy }, describeDuplicateNode());
+    this.#duplicateSeenMs = clock.monotonic();
   }
 
   /**
    * Republishes above any newer id that peers hold for this node, or they would ignore its records.
    */
-  #goAbove(held: readonly RecordId[]): void {
+  #supersedeOwnRecords(held: readonly RecordId[]): void {
     const { self } = this.#options.network;
     let isOvertaken = false;
     for (const id of held) {
       if (id.owner !== self) continue;
-      const said = { about: self, from: undefined, incarnation: id.epoch };
-      if (!isPlausible(said, this.#table.incarnation)) continue;
-      isOvertaken = this.#ownRecordId.passOver(id) || isOvertaken;
+      const assertion = { about: self, from: undefined, incarnation: id.epoch };
+      if (!isPlausible(assertion, this.#table.incarnation)) continue;
+      isOvertaken = this.#ownRecordId.advanceTo(id) || isOvertaken;
     }
     const own = this.#recordTable.records.get(self);
     if (isOvertaken && own !== undefined) this.publish(own.body);
   }
 
-  #takeRecords(records: readonly StateRecord[], from: NodeId): void {
+  #mergeRecords(records: readonly StateRecord[], from: NodeId): void {
     const { network, signer, logger } = this.#options;
     // Verify one record per owner, which bounds the cost of a long list of forgeries.
-    for (const record of newestOf(records)) {
+    for (const record of selectNewestRecords(records)) {
       const { owner, epoch } = record;
       // The local record is authoritative, even over one from an earlier run.
       if (owner === network.self) continue;
       if (!this.#isCredible({ about: owner, from, incarnation: epoch })) continue;
-      if (!isNewer(record, this.#recordTable.records.get(owner))) continue;
-      if (signer.verify(owner, signedBytes(record), record.signature)) {
+      if (!isNewerRecord(record, this.#recordTable.records.get(owner))) continue;
+      if (signer.verify(owner, recordSigningBytes(record), record.signature)) {
         this.#recordTable.put(record);
       } else if (!this.#forgers.has(from)) {
         this.#forgers.add(from);
@@ -395,12 +412,12 @@ class RunningGossip implements Gossip {
   #update(): void {
     const { revision } = this.#table;
     const isIsolated = this.#isIsolated;
-    if (this.#shown?.revision !== revision || this.#shown.isIsolated !== isIsolated) {
-      this.#shown = { revision, isIsolated };
-      const changes = this.#view.show(this.#table.entries(), isIsolated);
+    if (this.#published?.revision !== revision || this.#published.isIsolated !== isIsolated) {
+      this.#published = { revision, isIsolated };
+      const changes = this.#view.update(this.#table.entries(), isIsolated);
       for (const change of changes) {
         this.#options.logger.info(change, "member changed");
-        if (change.status === "failed") this.#dropIfSilent(change.member);
+        if (change.status === "failed") this.#dropIfUnresponsive(change.member);
       }
       this.#members.set(this.#view.members);
     }
@@ -411,17 +428,17 @@ class RunningGossip implements Gossip {
    * Drops a stale connection, which would delay a failed member's return. Pings first, because the
    * failure claim may be mistaken or malicious.
    */
-  #dropIfSilent(member: NodeId): void {
+  #dropIfUnresponsive(member: NodeId): void {
     const { network, timing } = this.#options;
-    if (this.#lastTried.has(member) || !network.connected.get().has(member)) return;
-    this.#lastTried.add(member);
+    if (this.#finalPings.has(member) || !network.connected.get().has(member)) return;
+    this.#finalPings.add(member);
     const { signal } = this.#stopping;
     this.#prober
-      .askOnce(member, { atMostMs: timing.pingTimeoutMs, signal })
+      .pingOnce(member, { timeoutMs: timing.pingTimeoutMs, signal })
       .catch(() => {
         const isLost = this.#isIsolated || this.#table.get(member)?.status === "failed";
         if (isLost && !signal.aborted) network.drop(member);
       })
-      .finally(() => this.#lastTried.delete(member));
+      .finally(() => this.#finalPings.delete(member));
   }
 }

@@ -18,7 +18,7 @@ export type GossipOptions = {
    * Monotonic time at which another component last received a message from the member. Recent
    * contact replaces a ping.
    */
-  readonly heardMs?: (node: NodeId) => number | undefined;
+  readonly lastContactMs?: (node: NodeId) => number | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

@@ -1,7 +1,7 @@
 // The SWIM membership table: claims, incarnations, suspicion timeouts and refutation.
 
 import type { NodeId } from "../lib/index.ts";
-import { watchersAmong } from "./watch-ring.ts";
+import { countWatchers } from "./watch-ring.ts";
 
 /** SWIM member states. Only the member itself announces `left`. */
 export type MemberStatus = "alive" | "suspect" | "failed" | "left";
@@ -16,7 +16,7 @@ export type Claim = {
 };
 
 /** Strips an entry to the fields that are sent to peers. */
-export function claimOf({ nodeId, status, incarnation, isGone = false }: Claim): Claim {
+export function toClaim({ nodeId, status, incarnation, isGone = false }: Claim): Claim {
   const claim = { nodeId, status, incarnation };
   return isGone && status === "failed" ? { ...claim, isGone } : claim;
 }
@@ -40,7 +40,7 @@ export type SuspicionBounds = {
 };
 
 /** At equal incarnations the worse status wins. A healthy member refutes with a higher one. */
-const strength: Readonly<Record<MemberStatus, number>> = {
+const precedence: Readonly<Record<MemberStatus, number>> = {
   alive: 0,
   suspect: 1,
   failed: 2,
@@ -51,25 +51,32 @@ const strength: Readonly<Record<MemberStatus, number>> = {
 export function supersedes(claim: Claim, known: Claim | undefined): boolean {
   if (known === undefined) return true;
   if (claim.incarnation !== known.incarnation) return claim.incarnation > known.incarnation;
-  return strength[claim.status] > strength[known.status];
+  return precedence[claim.status] > precedence[known.status];
 }
 
 /**
  * Maximum by which a third party may raise a member's incarnation or epoch at once. A false claim
  * near the integer limit could never be refuted.
  */
-const maxLeap = 2 ** 20;
+const maxIncarnationJump = 2 ** 20;
 
 /** Whether an incarnation reported by `from` is plausible. A member may report any for itself. */
 export function isPlausible(
-  said: { readonly about: NodeId; readonly from: NodeId | undefined; readonly incarnation: number },
+  assertion: {
+    readonly about: NodeId;
+    readonly from: NodeId | undefined;
+    readonly incarnation: number;
+  },
   knownIncarnation: number,
 ): boolean {
-  return said.about === said.from || said.incarnation - knownIncarnation <= maxLeap;
+  return (
+    assertion.about === assertion.from ||
+    assertion.incarnation - knownIncarnation <= maxIncarnationJump
+  );
 }
 
 /** Keeps the winning claim for each member, so that a list triggers at most one refutation. */
-export function strongest(claims: readonly Claim[]): readonly Claim[] {
+export function selectWinningClaims(claims: readonly Claim[]): readonly Claim[] {
   const winners = new Map<NodeId, Claim>();
   for (const claim of claims) {
     if (supersedes(claim, winners.get(claim.nodeId))) winners.set(claim.nodeId, claim);
@@ -77,7 +84,7 @@ export function strongest(claims: readonly Claim[]): readonly Claim[] {
   return [...winners.values()];
 }
 
-const enoughConfirmations = 2;
+const expectedConfirmations = 2;
 
 /**
  * Returns the suspicion timeout. Each independent confirmation shortens it, from `maxMs` down to
@@ -86,10 +93,10 @@ const enoughConfirmations = 2;
 export function suspicionTimeoutMs(
   confirmations: number,
   { minMs, maxMs }: Pick<SuspicionBounds, "minMs" | "maxMs">,
-  enough = enoughConfirmations,
+  expected = expectedConfirmations,
 ): number {
-  if (enough <= 0) return minMs;
-  const share = Math.min(1, Math.log(Math.max(0, confirmations) + 1) / Math.log(enough + 1));
+  if (expected <= 0) return minMs;
+  const share = Math.min(1, Math.log(Math.max(0, confirmations) + 1) / Math.log(expected + 1));
   return Math.max(minMs, maxMs - (maxMs - minMs) * share);
 }
 
@@ -139,7 +146,7 @@ export class MemberTable {
     this.#admitted = admitted;
     let isChanged = false;
     for (const node of this.#entries.keys()) {
-      if (this.#mayBeKnown(node)) continue;
+      if (this.#isAdmitted(node)) continue;
       isChanged = this.#entries.delete(node) || isChanged;
     }
     if (isChanged) this.#revision += 1;
@@ -150,15 +157,15 @@ export class MemberTable {
    * Clears suspicions raised only by removed members. The suspect may have learned of the removal
    * first, ignored their claims, and so never refuted them.
    */
-  acquit(nowMs: number): void {
+  clearOrphanedSuspicions(nowMs: number): void {
     for (const { suspectedBy, ...claim } of this.entries()) {
       const accusers = [...suspectedBy];
-      if (accusers.length === 0 || accusers.some((node) => this.#mayBeKnown(node))) continue;
-      this.#put({ ...claimOf(claim), status: "alive" }, nowMs);
+      if (accusers.length === 0 || accusers.some((node) => this.#isAdmitted(node))) continue;
+      this.#put({ ...toClaim(claim), status: "alive" }, nowMs);
     }
   }
 
-  #mayBeKnown(node: NodeId): boolean {
+  #isAdmitted(node: NodeId): boolean {
     return node === this.self || this.#admitted === undefined || this.#admitted.has(node);
   }
 
@@ -166,19 +173,19 @@ export class MemberTable {
    * Applies a claim and returns the claim to broadcast: the same one if it is new, or a refutation
    * if it is a false claim about this node.
    */
-  hear(claim: Claim, nowMs: number): Claim | undefined {
+  applyClaim(claim: Claim, nowMs: number): Claim | undefined {
     if (claim.nodeId === this.self) return this.#refute(claim, nowMs);
-    if (!this.#mayBeKnown(claim.nodeId)) return undefined;
+    if (!this.#isAdmitted(claim.nodeId)) return undefined;
     if (!supersedes(claim, this.#entries.get(claim.nodeId))) return undefined;
     this.#put(claim, nowMs);
     return claim;
   }
 
   /** Records direct contact with a member as an `alive` claim at the given incarnation. */
-  heardFrom(node: NodeId, incarnation: number, nowMs: number): Claim | undefined {
+  recordContact(node: NodeId, incarnation: number, nowMs: number): Claim | undefined {
     const known = this.#entries.get(node);
     if (known?.status === "alive" && known.incarnation >= incarnation) return undefined;
-    return this.hear({ nodeId: node, status: "alive", incarnation }, nowMs);
+    return this.applyClaim({ nodeId: node, status: "alive", incarnation }, nowMs);
   }
 
   /**
@@ -191,7 +198,7 @@ export class MemberTable {
     nowMs: number,
     { incarnation, isGone = false }: { incarnation?: number; isGone?: boolean } = {},
   ): Claim | undefined {
-    if (!this.#mayBeKnown(node)) return undefined;
+    if (!this.#isAdmitted(node)) return undefined;
     const entry = this.#entries.get(node);
     const claimed = incarnation ?? entry?.incarnation ?? 0;
     if (entry !== undefined && claimed < entry.incarnation) return undefined;
@@ -208,8 +215,8 @@ export class MemberTable {
           isGone: false,
         };
     if (known.status === "failed" || known.status === "left") return undefined;
-    const isNews = !known.suspectedBy.has(by);
-    if (!isNews && (known.isGone || !isGone)) return undefined;
+    const isNew = !known.suspectedBy.has(by);
+    if (!isNew && (known.isGone || !isGone)) return undefined;
     this.#revision += 1;
     this.#entries.set(node, {
       ...known,
@@ -218,24 +225,24 @@ export class MemberTable {
       suspectedBy: new Set([...known.suspectedBy, by]),
       isGone: known.isGone || isGone,
     });
-    if (!isNews) return undefined;
+    if (!isNew) return undefined;
     return { nodeId: node, status: "suspect", incarnation: known.incarnation };
   }
 
   /** Marks members failed whose suspicion has timed out. Returns the claims to broadcast. */
   expire(nowMs: number, bounds: SuspicionBounds): readonly Claim[] {
     const failed: Claim[] = [];
-    const here = this.entries().filter(({ status }) => status === "alive" || status === "suspect");
+    const live = this.entries().filter(({ status }) => status === "alive" || status === "suspect");
     // A small cluster has fewer watchers, so expect no more confirmations than it can produce.
-    const enough = Math.min(enoughConfirmations, watchersAmong(here.length) - 1);
+    const expected = Math.min(expectedConfirmations, countWatchers(live.length) - 1);
     for (const entry of this.#entries.values()) {
       if (entry.status !== "suspect" || (bounds.isGoneOnly === true && !entry.isGone)) continue;
       const confirmations = entry.suspectedBy.size - 1;
-      const lastsMs = entry.isGone
+      const timeoutMs = entry.isGone
         ? bounds.goneMs
-        : suspicionTimeoutMs(confirmations, bounds, enough);
-      if (nowMs - entry.sinceMs < lastsMs) continue;
-      const claim = claimOf({ ...entry, status: "failed" });
+        : suspicionTimeoutMs(confirmations, bounds, expected);
+      if (nowMs - entry.sinceMs < timeoutMs) continue;
+      const claim = toClaim({ ...entry, status: "failed" });
       this.#put(claim, nowMs);
       failed.push(claim);
     }
@@ -256,9 +263,9 @@ export class MemberTable {
     this.#incarnation = claim.incarnation + 1;
     // Persist first, so that no incarnation is reused after a crash.
     this.#saveIncarnation(this.#incarnation);
-    const answer = this.#ownClaim("alive");
-    this.#put(answer, nowMs);
-    return answer;
+    const refutation = this.#ownClaim("alive");
+    this.#put(refutation, nowMs);
+    return refutation;
   }
 
   #ownClaim(status: MemberStatus): Claim {

@@ -19,16 +19,16 @@ export type MemberChange = {
 };
 
 /** One instant on both clocks. `atMs` is monotonic. */
-type Moment = { readonly atMs: number; readonly wallMs: number };
+type Timestamp = { readonly atMs: number; readonly wallMs: number };
 
 /** The public view of the member table, with wall-clock times. */
 export class MemberView {
   readonly #self: NodeId;
   readonly #clock: Clock;
   /** When each member's status began. */
-  #since: ReadonlyMap<NodeId, Moment> = new Map();
+  #since: ReadonlyMap<NodeId, Timestamp> = new Map();
   /** When this node lost contact with all members. */
-  #isolatedSince: Moment | undefined;
+  #isolatedSince: Timestamp | undefined;
   #members: ReadonlyMap<NodeId, KnownMember> = new Map();
 
   constructor(self: NodeId, clock: Clock) {
@@ -42,38 +42,38 @@ export class MemberView {
   }
 
   /** Updates the view and returns the members whose status changed. */
-  show(entries: readonly MemberEntry[], isIsolated: boolean): readonly MemberChange[] {
-    const since = new Map(entries.map((entry) => [entry.nodeId, this.#wallTimeOf(entry)]));
+  update(entries: readonly MemberEntry[], isIsolated: boolean): readonly MemberChange[] {
+    const since = new Map(entries.map((entry) => [entry.nodeId, this.#toTimestamp(entry)]));
     this.#since = since;
-    const isolatedSince = isIsolated ? (this.#isolatedSince ?? this.#present()) : undefined;
+    const isolatedSince = isIsolated ? (this.#isolatedSince ?? this.#now()) : undefined;
     this.#isolatedSince = isolatedSince;
     const members = new Map(
       entries.map(({ nodeId, status, incarnation, sinceMs: atMs, isGone }) => {
         // An isolated node shows its peers as suspect locally, so that it routes no requests to
         // them.
-        const isOutOfReach = isIsolated && status === "alive" && nodeId !== this.#self;
+        const isUnreachable = isIsolated && status === "alive" && nodeId !== this.#self;
         const own = since.get(nodeId) ?? { atMs, wallMs: atMs };
-        const isLater = isOutOfReach && isolatedSince !== undefined && isolatedSince.atMs > atMs;
+        const isLater = isUnreachable && isolatedSince !== undefined && isolatedSince.atMs > atMs;
         const sinceMs = isLater ? isolatedSince.wallMs : own.wallMs;
-        const shown = isOutOfReach ? "suspect" : status;
-        const gone = isGone && shown === "failed" ? { isGone } : {};
-        return [nodeId, { status: shown, sinceMs, incarnation, ...gone }] as const;
+        const visibleStatus = isUnreachable ? "suspect" : status;
+        const gone = isGone && visibleStatus === "failed" ? { isGone } : {};
+        return [nodeId, { status: visibleStatus, sinceMs, incarnation, ...gone }] as const;
       }),
     );
     const before = this.#members;
-    if (isSame(before, members)) return [];
+    if (isSameView(before, members)) return [];
     this.#members = members;
     return [...members]
       .map(([member, { status }]) => ({ member, status, was: before.get(member)?.status }))
       .filter(({ status, was }) => status !== was);
   }
 
-  #present(): Moment {
+  #now(): Timestamp {
     return { atMs: this.#clock.monotonic(), wallMs: Math.round(this.#clock.now()) };
   }
 
   /** Converts once per status change, because the wall clock may jump later. */
-  #wallTimeOf(entry: MemberEntry): Moment {
+  #toTimestamp(entry: MemberEntry): Timestamp {
     const known = this.#since.get(entry.nodeId);
     if (known?.atMs === entry.sinceMs) return known;
     const wallMs = Math.round(this.#clock.now() - (this.#clock.monotonic() - entry.sinceMs));
@@ -81,7 +81,7 @@ export class MemberView {
   }
 }
 
-function isSame(
+function isSameView(
   before: ReadonlyMap<NodeId, KnownMember>,
   after: ReadonlyMap<NodeId, KnownMember>,
 ): boolean {

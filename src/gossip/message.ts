@@ -58,20 +58,20 @@ export type GossipMessage =
 
 /** `about` is the sender's claim about the receiver, which lets the receiver refute it. */
 export type Ping = { readonly incarnation: number; readonly about?: Claim };
-export type Sync = {
+export type GossipSync = {
   readonly claims: readonly Claim[];
   readonly digest: readonly RecordId[];
   readonly records: readonly StateRecord[];
 };
 
-export function encode(
-  value: GossipMessage | Ping | Sync | { readonly target: string },
+export function encodeGossip(
+  value: GossipMessage | Ping | GossipSync | { readonly target: string },
 ): Uint8Array {
   return packr.pack(value);
 }
 
 /** Returns undefined for a malformed message. */
-export function decodeMessage(bytes: Uint8Array): GossipMessage | undefined {
+export function decodeGossipMessage(bytes: Uint8Array): GossipMessage | undefined {
   try {
     return messageSchema.parse(packr.unpack(bytes));
   } catch {
@@ -89,6 +89,6 @@ export function decodeIndirect(bytes: Uint8Array): z.infer<typeof indirectSchema
   return indirectSchema.parse(packr.unpack(bytes));
 }
 
-export function decodeSync(bytes: Uint8Array): Sync {
+export function decodeSync(bytes: Uint8Array): GossipSync {
   return syncSchema.parse(packr.unpack(bytes));
 }

@@ -1,5 +1,5 @@
 import type { NodeId } from "../lib/index.ts";
-import { isNewer, type RecordId } from "./record-table.ts";
+import { isNewerRecord, type RecordId } from "./record-table.ts";
 
 /**
  * Issues ids for this node's records, above any id that a peer holds. A peer can hold a higher id
@@ -14,17 +14,17 @@ export class OwnRecordId {
 
   next(): RecordId {
     const { owner, epoch, version } = this.#id;
-    const isUsedUp = version >= Number.MAX_SAFE_INTEGER;
-    this.#id = isUsedUp
+    const isExhausted = version >= Number.MAX_SAFE_INTEGER;
+    this.#id = isExhausted
       ? { owner, epoch: epoch + 1, version: 1 }
       : { owner, epoch, version: version + 1 };
     return this.#id;
   }
 
   /** Advances to an id that a peer holds. Returns whether it was above every id issued so far. */
-  passOver({ epoch, version }: RecordId): boolean {
+  advanceTo({ epoch, version }: RecordId): boolean {
     const held = { owner: this.#id.owner, epoch, version };
-    if (!isNewer(held, this.#id)) return false;
+    if (!isNewerRecord(held, this.#id)) return false;
     this.#id = held;
     return true;
   }

@@ -2,8 +2,8 @@
 
 import { type Clock, codeOf, deadline, type NodeId } from "../lib/index.ts";
 import { NetworkError, type PeerNetwork } from "../transport/index.ts";
-import { type Claim, claimOf } from "./member-table.ts";
-import { decodeIndirect, decodePing, encode } from "./message.ts";
+import { type Claim, toClaim } from "./member-table.ts";
+import { decodeIndirect, decodePing, encodeGossip } from "./message.ts";
 import type { GossipTiming } from "./presets.ts";
 import { WatchStreams } from "./watch-streams.ts";
 
@@ -16,11 +16,11 @@ export type ProberOptions = {
   readonly timing: GossipTiming;
   readonly incarnation: () => number;
   /** Returns this node's current claim about a member. */
-  readonly known: (node: NodeId) => Claim | undefined;
+  readonly getClaim: (node: NodeId) => Claim | undefined;
   /** Called when a ping carries a claim that this node is not alive. */
-  readonly onAsked: (about: Claim, from: NodeId) => void;
+  readonly onClaimAboutSelf: (about: Claim, from: NodeId) => void;
   /** Called for every ping or ack, with the sender's incarnation. */
-  readonly onHeard: (node: NodeId, incarnation: number) => void;
+  readonly onContact: (node: NodeId, incarnation: number) => void;
   /** Called when the stream to a watched member breaks, which may mean that its process exited. */
   readonly onBroken: (node: NodeId) => void;
   readonly signal: AbortSignal;
@@ -30,7 +30,7 @@ export type ProberOptions = {
  * Result of an indirect probe. `refused` means that the host refused the connection, so the process
  * has exited. `unresponsive` is a timeout or any other failure.
  */
-export type Reach = "acked" | "refused" | "unresponsive";
+export type IndirectProbeResult = "acked" | "refused" | "unresponsive";
 
 /** Whether an attempt was actively refused instead of timing out. */
 export function isRefusal(error: unknown): boolean {
@@ -44,19 +44,19 @@ export class Prober {
 
   constructor(options: ProberOptions) {
     this.#options = options;
-    const { network, timing, onHeard, onBroken } = options;
+    const { network, timing, onContact, onBroken } = options;
     this.#streams = new WatchStreams({
       network,
-      answer: (from, ping) => this.#answer(from, ping),
-      onAnswer: (from, answer) => onHeard(from, decodePing(answer).incarnation),
+      handlePing: (from, ping) => this.#handlePing(from, ping),
+      onAck: (from, ack) => onContact(from, decodePing(ack).incarnation),
       onBroken,
       signal: options.signal,
     });
-    network.handle(pingProtocol, async (from, body) => this.#answer(from, body));
+    network.handle(pingProtocol, async (from, body) => this.#handlePing(from, body));
     network.handle(indirectProtocol, async (_, body, { signal }) => {
       const { target } = decodeIndirect(body);
       // Shorter than the caller's timeout, because only a timely nack confirms a failure.
-      await this.askOnce(target, { atMostMs: timing.helperPingTimeoutMs, signal });
+      await this.pingOnce(target, { timeoutMs: timing.helperPingTimeoutMs, signal });
       return new Uint8Array();
     });
   }
@@ -65,23 +65,23 @@ export class Prober {
   async ping(node: NodeId, signal: AbortSignal): Promise<void> {
     const { clock, timing } = this.#options;
     using bounded = deadline(clock, { timeoutMs: timing.pingTimeoutMs, signal });
-    await this.#streams.ask(node, this.#pingTo(node), bounded.signal);
+    await this.#streams.ping(node, this.#encodePing(node), bounded.signal);
   }
 
   /** Pings any member with a single request. @throws if the member does not respond in time. */
-  async askOnce(
+  async pingOnce(
     node: NodeId,
-    { atMostMs, signal }: { readonly atMostMs: number; readonly signal: AbortSignal },
+    { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal: AbortSignal },
   ): Promise<void> {
-    const { network, clock, onHeard } = this.#options;
-    using bounded = deadline(clock, { timeoutMs: atMostMs, signal });
-    const answer = await network.request(node, pingProtocol, this.#pingTo(node), bounded);
-    onHeard(node, decodePing(answer).incarnation);
+    const { network, clock, onContact } = this.#options;
+    using bounded = deadline(clock, { timeoutMs, signal });
+    const ack = await network.request(node, pingProtocol, this.#encodePing(node), bounded);
+    onContact(node, decodePing(ack).incarnation);
   }
 
   /** Whether a stream is open, so that the member's exit would be noticed immediately. */
-  isOpenTo(node: NodeId): boolean {
-    return this.#streams.isOpenTo(node);
+  hasOpenStream(node: NodeId): boolean {
+    return this.#streams.hasOpenStream(node);
   }
 
   /** Closes the stream to a member that is no longer watched. */
@@ -89,22 +89,22 @@ export class Prober {
     this.#streams.release(node);
   }
 
-  #pingTo(node: NodeId): Uint8Array {
-    const { incarnation, known } = this.#options;
-    const entry = known(node);
+  #encodePing(node: NodeId): Uint8Array {
+    const { incarnation, getClaim } = this.#options;
+    const entry = getClaim(node);
     const about = entry?.status === "alive" ? undefined : entry;
-    return encode({
+    return encodeGossip({
       incarnation: incarnation(),
-      ...(about === undefined ? {} : { about: claimOf(about) }),
+      ...(about === undefined ? {} : { about: toClaim(about) }),
     });
   }
 
-  #answer(from: NodeId, body: Uint8Array): Uint8Array {
-    const { incarnation, onAsked, onHeard } = this.#options;
+  #handlePing(from: NodeId, body: Uint8Array): Uint8Array {
+    const { incarnation, onClaimAboutSelf, onContact } = this.#options;
     const ping = decodePing(body);
-    if (ping.about !== undefined) onAsked(ping.about, from);
-    onHeard(from, ping.incarnation);
-    return encode({ incarnation: incarnation() });
+    if (ping.about !== undefined) onClaimAboutSelf(ping.about, from);
+    onContact(from, ping.incarnation);
+    return encodeGossip({ incarnation: incarnation() });
   }
 
   /** Probes `target` through `helper`. Returns undefined if the helper does not respond. */
@@ -112,11 +112,11 @@ export class Prober {
     helper: NodeId,
     target: NodeId,
     signal: AbortSignal,
-  ): Promise<Reach | undefined> {
+  ): Promise<IndirectProbeResult | undefined> {
     const { network, clock, timing } = this.#options;
     using bounded = deadline(clock, { timeoutMs: timing.indirectTimeoutMs, signal });
     try {
-      const body = encode({ target });
+      const body = encodeGossip({ target });
       await network.request(helper, indirectProtocol, body, { signal: bounded.signal });
       return "acked";
     } catch (error) {

@@ -10,22 +10,22 @@ import {
   randomBelow,
 } from "../lib/index.ts";
 import type { PeerNetwork } from "../transport/index.ts";
-import { decodeSync, encode, type Sync } from "./message.ts";
+import { decodeSync, encodeGossip, type GossipSync } from "./message.ts";
 import type { GossipTiming } from "./presets.ts";
 import type { RecordId } from "./record-table.ts";
 
 const syncProtocol = "/skein/sync/1";
 const syncTimeoutMs = 5_000;
 
-export type RecordExchangeOptions = {
+export type AntiEntropyOptions = {
   readonly network: PeerNetwork;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
   readonly timing: GossipTiming;
   /** Returns all claims, and the records that a peer with this digest lacks. */
-  readonly offer: (digest: readonly RecordId[]) => Sync;
-  readonly takeIn: (theirs: Sync, from: NodeId) => void;
+  readonly offer: (digest: readonly RecordId[]) => GossipSync;
+  readonly merge: (remote: GossipSync, from: NodeId) => void;
   readonly signal: AbortSignal;
 };
 
@@ -33,45 +33,45 @@ export type RecordExchangeOptions = {
  * Repairs lost gossip messages. Two members compare digests when they connect and periodically
  * afterwards, and both keep the newer version of each record and claim.
  */
-export class RecordExchange {
-  readonly #options: RecordExchangeOptions;
-  #linked: ReadonlySet<NodeId> = new Set();
+export class AntiEntropy {
+  readonly #options: AntiEntropyOptions;
+  #connected: ReadonlySet<NodeId> = new Set();
   /** Syncs in flight, and whether another was requested meanwhile. */
-  readonly #underWay = new Map<NodeId, { isWantedAgain: boolean }>();
+  readonly #inFlight = new Map<NodeId, { shouldRepeat: boolean }>();
 
-  constructor(options: RecordExchangeOptions) {
+  constructor(options: AntiEntropyOptions) {
     this.#options = options;
     options.network.handle(syncProtocol, async (from, body) => {
-      const theirs = decodeSync(body);
-      options.takeIn(theirs, from);
-      return encode(options.offer(theirs.digest));
+      const remote = decodeSync(body);
+      options.merge(remote, from);
+      return encodeGossip(options.offer(remote.digest));
     });
   }
 
   /** Syncs with every newly connected peer. */
-  meet(linked: ReadonlySet<NodeId>): void {
-    for (const node of linked) if (!this.#linked.has(node)) this.begin(node);
-    this.#linked = linked;
+  syncNewPeers(connected: ReadonlySet<NodeId>): void {
+    for (const node of connected) if (!this.#connected.has(node)) this.syncWith(node);
+    this.#connected = connected;
   }
 
   /** Starts a sync. Calls during a sync with the same member are coalesced into one follow-up. */
-  begin(node: NodeId): void {
+  syncWith(node: NodeId): void {
     const { signal, logger } = this.#options;
-    const underWay = this.#underWay.get(node);
-    if (underWay !== undefined) {
-      underWay.isWantedAgain = true;
+    const inFlight = this.#inFlight.get(node);
+    if (inFlight !== undefined) {
+      inFlight.shouldRepeat = true;
       return;
     }
-    const exchange = { isWantedAgain: false };
-    this.#underWay.set(node, exchange);
+    const exchange = { shouldRepeat: false };
+    this.#inFlight.set(node, exchange);
     this.#exchange(node)
       .catch((error: unknown) => {
         if (signal.aborted) return;
         logger.debug({ node, error: messageOf(error) }, "anti-entropy sync failed");
       })
       .finally(() => {
-        this.#underWay.delete(node);
-        if (exchange.isWantedAgain && !signal.aborted) this.begin(node);
+        this.#inFlight.delete(node);
+        if (exchange.shouldRepeat && !signal.aborted) this.syncWith(node);
       })
       .catch(() => undefined);
   }
@@ -84,20 +84,20 @@ export class RecordExchange {
       await clock.sleep(timing.syncIntervalMs * jitter, { signal }).catch(() => undefined);
       const peers = [...network.connected.get()].sort();
       const peer = peers[randomBelow(random, Math.max(1, peers.length))];
-      if (peer !== undefined && !signal.aborted) this.begin(peer);
+      if (peer !== undefined && !signal.aborted) this.syncWith(peer);
     }
   }
 
   async #exchange(node: NodeId): Promise<void> {
-    const { network, clock, signal, offer, takeIn } = this.#options;
+    const { network, clock, signal, offer, merge } = this.#options;
     using bounded = deadline(clock, { timeoutMs: syncTimeoutMs, signal });
-    const ask = async (what: Sync) =>
+    const send = async (sync: GossipSync) =>
       decodeSync(
-        await network.request(node, syncProtocol, encode(what), { signal: bounded.signal }),
+        await network.request(node, syncProtocol, encodeGossip(sync), { signal: bounded.signal }),
       );
-    const theirs = await ask({ ...offer([]), records: [] });
-    takeIn(theirs, node);
-    const lacking = offer(theirs.digest);
-    if (lacking.records.length > 0) await ask(lacking);
+    const remote = await send({ ...offer([]), records: [] });
+    merge(remote, node);
+    const missing = offer(remote.digest);
+    if (missing.records.length > 0) await send(missing);
   }
 }

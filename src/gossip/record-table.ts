@@ -17,20 +17,25 @@ export type StateRecord = {
 export type RecordId = Omit<StateRecord, "body" | "signature">;
 
 /** Returns the bytes that the owner signs. The first line is a domain separator. */
-export function signedBytes({ owner, epoch, version, body }: Omit<StateRecord, "signature">) {
+export function recordSigningBytes({
+  owner,
+  epoch,
+  version,
+  body,
+}: Omit<StateRecord, "signature">) {
   return Buffer.concat([Buffer.from(`skein-record 1\n${owner}\n${epoch}\n${version}\n`), body]);
 }
 
-export function isNewer(a: RecordId, b: RecordId | undefined): boolean {
+export function isNewerRecord(a: RecordId, b: RecordId | undefined): boolean {
   if (b === undefined) return true;
   return a.epoch === b.epoch ? a.version > b.version : a.epoch > b.epoch;
 }
 
 /** Keeps the newest record of each owner. */
-export function newestOf(records: readonly StateRecord[]): readonly StateRecord[] {
+export function selectNewestRecords(records: readonly StateRecord[]): readonly StateRecord[] {
   const newest = new Map<NodeId, StateRecord>();
   for (const record of records) {
-    if (isNewer(record, newest.get(record.owner))) newest.set(record.owner, record);
+    if (isNewerRecord(record, newest.get(record.owner))) newest.set(record.owner, record);
   }
   return [...newest.values()];
 }
@@ -47,7 +52,7 @@ export class RecordTable {
   /** Stores the record if it is newer. Returns whether it was stored. */
   put(record: StateRecord): boolean {
     if (this.#owners?.has(record.owner) === false) return false;
-    if (!isNewer(record, this.#records.get(record.owner))) return false;
+    if (!isNewerRecord(record, this.#records.get(record.owner))) return false;
     this.#records = new Map(this.#records).set(record.owner, record);
     return true;
   }
@@ -72,6 +77,8 @@ export class RecordTable {
   /** Returns the records that a peer with this digest lacks. */
   newerThan(digest: readonly RecordId[]): readonly StateRecord[] {
     const known = new Map(digest.map((id) => [id.owner, id]));
-    return [...this.#records.values()].filter((record) => isNewer(record, known.get(record.owner)));
+    return [...this.#records.values()].filter((record) =>
+      isNewerRecord(record, known.get(record.owner)),
+    );
   }
 }

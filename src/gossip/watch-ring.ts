@@ -3,23 +3,23 @@
 import type { NodeId } from "../lib/index.ts";
 
 /** Watchers per member. With several, one overloaded watcher cannot decide alone. */
-const watchers = 3;
+const watchersPerMember = 3;
 
 /** Returns the number of watchers per member in a cluster of this size. */
-export function watchersAmong(members: number): number {
-  return Math.min(watchers, members - 1);
+export function countWatchers(members: number): number {
+  return Math.min(watchersPerMember, members - 1);
 }
 
 /**
  * Returns the members that `self` watches: its successors on a ring ordered by id hash. Every
  * member has the same number of watchers, and the cost per node is constant.
  */
-export function watchedBy(self: NodeId, members: Iterable<NodeId>): readonly NodeId[] {
+export function selectWatchTargets(self: NodeId, members: Iterable<NodeId>): readonly NodeId[] {
   const ring = [...new Set([self, ...members])].sort(
     (a, b) => hash(a) - hash(b) || (a < b ? -1 : 1),
   );
   const start = ring.indexOf(self);
-  const count = watchersAmong(ring.length);
+  const count = countWatchers(ring.length);
   return Array.from({ length: count }, (_, i) => ring[(start + 1 + i) % ring.length] as NodeId);
 }
 

@@ -7,11 +7,11 @@ import {
   encodeExecFrame,
 } from "../../src/api/contract/console/index.ts";
 import {
+  decodeGossipMessage,
   decodeIndirect,
-  decodeMessage,
   decodePing,
   decodeSync,
-  encode,
+  encodeGossip,
 } from "../../src/gossip/message.ts";
 import { FrameReader } from "../../src/lib/frames.ts";
 import {
@@ -207,14 +207,17 @@ const cases: readonly Case[] = [
   { name: "reports", samples: [report], decode: (bytes) => decodeReport(bytes, "a") },
   {
     name: "gossip messages",
-    samples: [encode({ kind: "claims", claims: [claim] }), encode({ kind: "record", record })],
-    decode: decodeMessage,
+    samples: [
+      encodeGossip({ kind: "claims", claims: [claim] }),
+      encodeGossip({ kind: "record", record }),
+    ],
+    decode: decodeGossipMessage,
   },
-  { name: "pings", samples: [encode({ incarnation: 1, about: claim })], decode: decodePing },
-  { name: "indirect pings", samples: [encode({ target: "a" })], decode: decodeIndirect },
+  { name: "pings", samples: [encodeGossip({ incarnation: 1, about: claim })], decode: decodePing },
+  { name: "indirect pings", samples: [encodeGossip({ target: "a" })], decode: decodeIndirect },
   {
     name: "anti-entropy syncs",
-    samples: [encode({ claims: [claim], digest: [record], records: [record] })],
+    samples: [encodeGossip({ claims: [claim], digest: [record], records: [record] })],
     decode: decodeSync,
   },
   {

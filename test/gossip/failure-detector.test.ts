@@ -1,8 +1,8 @@
 import t from "tap";
 import { FailureDetector, type FailureDetectorOptions } from "../../src/gossip/failure-detector.ts";
 import { gossipTimings, type MemberStatus } from "../../src/gossip/index.ts";
-import type { Reach } from "../../src/gossip/prober.ts";
-import { watchedBy } from "../../src/gossip/watch-ring.ts";
+import type { IndirectProbeResult } from "../../src/gossip/prober.ts";
+import { selectWatchTargets } from "../../src/gossip/watch-ring.ts";
 import { type NodeId, nodeId, seededRandom } from "../../src/lib/index.ts";
 import { NetworkError } from "../../src/transport/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
@@ -62,9 +62,9 @@ class Bench implements AsyncDisposable {
           suspectedBy: new Set<NodeId>(),
           isGone: false,
         })),
-      heardMs: (node) =>
+      lastContactMs: (node) =>
         this.script.talks?.(node) === true ? this.clock.monotonic() + this.frozenMs : undefined,
-      isOpenTo: (node) => this.pinged.includes(node),
+      hasOpenStream: (node) => this.pinged.includes(node),
       ping: (node) => this.#ping(node),
       indirectPing: (helper, node) => {
         this.asked.push([helper, node]);
@@ -72,7 +72,7 @@ class Bench implements AsyncDisposable {
         if (typeof reach !== "boolean") return Promise.resolve(reach);
         return Promise.resolve(reach ? "acked" : "unresponsive");
       },
-      onSilent: (node, isGone) => {
+      onUnresponsive: (node, isGone) => {
         this.silent.push(node);
         if (isGone) this.gone.push(node);
       },
@@ -99,7 +99,7 @@ class Bench implements AsyncDisposable {
       const refusal = new NetworkError("unreachable", "nothing listens there");
       return Promise.reject(this.script.isRefused === true ? refusal : new Error("no response"));
     }
-    this.detector.heardFrom(node);
+    this.detector.recordContact(node);
     return Promise.resolve();
   }
 }
@@ -249,7 +249,7 @@ t.test("an indirect probe uses three helpers, excluding the target and this node
 
 t.test("traffic from an unwatched member prevents isolation", async (t) => {
   const others = Object.keys(many).map(nodeId);
-  const watched = watchedBy(self, others);
+  const watched = selectWatchTargets(self, others);
   const talks = (node: NodeId) => others.includes(node) && !watched.includes(node);
   t.ok(others.some(talks));
   await using bench = new Bench({ others: many, answers: () => false, talks });
@@ -261,7 +261,7 @@ t.test("any contact ends isolation", async (t) => {
   await using bench = new Bench({ others: few, answers: () => false, helper: () => undefined });
   await bench.clock.advance(4_000);
   t.strictSame(bench.isolated, [true], "reported once");
-  bench.detector.heardFrom(nodeId("h2"));
+  bench.detector.recordContact(nodeId("h2"));
   t.strictSame(bench.isolated, [true, false]);
 });
 
@@ -341,14 +341,14 @@ t.test("a member has at most one ping in flight", async (t) => {
           isGone: false,
         };
       }),
-    heardMs: () => undefined,
-    isOpenTo: () => false,
+    lastContactMs: () => undefined,
+    hasOpenStream: () => false,
     ping: () => {
       pings += 1;
       return new Promise(() => undefined);
     },
     indirectPing: () => Promise.resolve(undefined),
-    onSilent: () => undefined,
+    onUnresponsive: () => undefined,
     onIsolated: () => undefined,
     onStalled: () => undefined,
     onReleased: () => undefined,
@@ -394,7 +394,7 @@ t.test("a broken stream triggers an immediate ping and indirect probe", async (t
   await using bench = new Bench({ others: few, answers: () => true });
   await bench.clock.advance(timing.pingIntervalMs + 100);
   bench.script = { others: few, answers: allButTarget, helper: () => "refused", isRefused: true };
-  bench.detector.brokeOff(target);
+  bench.detector.onStreamBroken(target);
   await bench.clock.advance(1);
   t.strictSame(bench.gone, [target]);
 });
@@ -407,7 +407,7 @@ t.test(
     bench.script = { others: few, answers: () => true, talks: (node) => node === target };
     await bench.clock.advance(2 * timing.pingIntervalMs + 100);
     bench.script = { others: few, answers: allButTarget, helper: () => "refused", isRefused: true };
-    bench.detector.brokeOff(target);
+    bench.detector.onStreamBroken(target);
     await bench.clock.advance(1);
     t.strictSame(bench.gone, [target]);
   },
@@ -422,7 +422,7 @@ t.test(
     bench.script = { others: few, answers: () => true, talks };
     await bench.clock.advance(2 * timing.pingIntervalMs);
     bench.script = { others: few, answers: allButTarget, helper: () => "refused", isRefused: true };
-    bench.detector.brokeOff(target);
+    bench.detector.onStreamBroken(target);
     await bench.clock.advance(1);
     t.strictSame(bench.gone, [target]);
   },
@@ -433,11 +433,11 @@ t.test("a flapping stream does not trigger a ping each time", async (t) => {
   await bench.clock.advance(timing.pingIntervalMs + 100);
   const before = bench.pinged.length;
   for (let time = 0; time < 50; time += 1) {
-    bench.detector.brokeOff(target);
+    bench.detector.onStreamBroken(target);
     await bench.clock.advance(1);
   }
   t.equal(bench.pinged.length - before, 1);
-  bench.detector.brokeOff(nodeId("outsider"));
+  bench.detector.onStreamBroken(nodeId("outsider"));
   t.equal(bench.pinged.length - before, 1, "an unwatched member is not pinged");
 });
 
@@ -472,8 +472,8 @@ t.test("a member that is not marked failed is pinged every round", async (t) => 
 
 t.test("the next member on the ring is watched while a watched one is failed", async (t) => {
   const all = Object.keys(many).map(nodeId);
-  const [failed = target] = watchedBy(self, all);
-  const watched = watchedBy(
+  const [failed = target] = selectWatchTargets(self, all);
+  const watched = selectWatchTargets(
     self,
     all.filter((node) => node !== failed),
   );
@@ -516,7 +516,7 @@ for (const [name, heardMs, isOpen, frozenMs, pings] of [
   ["just seen is pinged after a local stall", 2_000, true, 1_000, 2],
 ] as const) {
   t.test(`a member that was ${name}`, async (t) => {
-    const options = { heardMs: () => heardMs, isOpenTo: () => isOpen };
+    const options = { lastContactMs: () => heardMs, hasOpenStream: () => isOpen };
     await using bench = new Bench({ others: few, answers: () => true }, options);
     bench.frozenMs = frozenMs;
     await bench.clock.advance(1_000);
@@ -553,7 +553,7 @@ t.test(
 t.test("a node is isolated once silenceMs has passed since its last contact", async (t) => {
   await using bench = new Bench({ others: few });
   await bench.clock.advance(2_000 - timing.silenceMs);
-  bench.detector.heardFrom(nodeId("h1"));
+  bench.detector.recordContact(nodeId("h1"));
   await bench.clock.advance(timing.silenceMs);
   t.strictSame(bench.isolated, []);
   await bench.clock.advance(1_000);
@@ -574,13 +574,13 @@ for (const [name, happen, wanted] of [
   ["counts once, however long it takes", () => undefined, [target]],
   [
     "is ignored if the member has been seen since",
-    (bench: Bench) => bench.detector.heardFrom(target),
+    (bench: Bench) => bench.detector.recordContact(target),
     [],
   ],
   ["is ignored if this node has stopped since", (bench: Bench) => bench[Symbol.asyncDispose](), []],
 ] as const) {
   t.test(`an indirect probe's result ${name}`, async (t) => {
-    const word = Promise.withResolvers<Reach>();
+    const word = Promise.withResolvers<IndirectProbeResult>();
     await using bench = new Bench(
       { others: few, answers: allButTarget },
       { indirectPing: () => word.promise },
@@ -624,11 +624,11 @@ t.test(
     await using bench = new Bench({ others: few, answers: () => true });
     for (const afterMs of [100, 999, 1]) {
       await bench.clock.advance(afterMs);
-      bench.detector.brokeOff(target);
+      bench.detector.onStreamBroken(target);
     }
     await bench[Symbol.asyncDispose]();
     await bench.clock.advance(2_000);
-    bench.detector.brokeOff(target);
+    bench.detector.onStreamBroken(target);
     t.strictSame(bench.targetPingedMs, [0, 100, 1_000, 1_100]);
   },
 );

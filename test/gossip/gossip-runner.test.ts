@@ -251,7 +251,7 @@ t.test("a member whose process exits is suspected immediately and soon marked go
 
 t.test("a member in contact with another component is pinged only once", async (t) => {
   const { a, b, clock } = await amongPeers(t, {
-    heardMs: (node) => (node === "a" ? 3_000 : undefined),
+    lastContactMs: (node) => (node === "a" ? 3_000 : undefined),
   });
   await clock.advance(3_000);
   t.strictSame([a.streamedPings.length, b.streamedPings.length], [1, 4]);

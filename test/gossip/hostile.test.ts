@@ -1,8 +1,8 @@
 import t from "tap";
 import { simSigner } from "../../sim/gossip/signer.ts";
 import type { Claim, StateRecord } from "../../src/gossip/index.ts";
-import { encode, maxRecordBytes } from "../../src/gossip/message.ts";
-import { signedBytes } from "../../src/gossip/record-table.ts";
+import { encodeGossip, maxRecordBytes } from "../../src/gossip/message.ts";
+import { recordSigningBytes } from "../../src/gossip/record-table.ts";
 import { type NodeId, nodeId, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { failedWithinMs, GossipWorld } from "./gossip-world.ts";
 
@@ -17,7 +17,7 @@ function signed(
   record: Omit<StateRecord, "signature">,
   { by }: { readonly by: NodeId },
 ): StateRecord {
-  return { ...record, signature: simSigner(by).sign(signedBytes(record)) };
+  return { ...record, signature: simSigner(by).sign(recordSigningBytes(record)) };
 }
 
 class Stage {
@@ -45,7 +45,7 @@ class Stage {
   }
 
   async tell(...claims: Claim[]): Promise<void> {
-    await this.publish(memberTopic, encode({ kind: "claims", claims }));
+    await this.publish(memberTopic, encodeGossip({ kind: "claims", claims }));
   }
 
   /** Returns whether the request succeeded. */
@@ -65,7 +65,7 @@ class Stage {
     what: { claims?: Claim[]; records?: StateRecord[] },
   ): Promise<boolean> {
     const sync = { claims: [], digest: [], records: [], ...what };
-    return await this.ask(to, "/skein/sync/1", encode(sync));
+    return await this.ask(to, "/skein/sync/1", encodeGossip(sync));
   }
 }
 
@@ -146,8 +146,8 @@ t.test("only the owner can publish its record", async (t) => {
   const { world, victim, honest } = stage;
   const id = { owner: victim, epoch: 99, version: 99 };
   const record = signed({ ...id, body: Buffer.from("forged") }, { by: stage.liar });
-  await stage.publish(stateTopic, encode({ kind: "record", record }));
-  await stage.publish(stateTopic, encode({ kind: "announce", id }));
+  await stage.publish(stateTopic, encodeGossip({ kind: "record", record }));
+  await stage.publish(stateTopic, encodeGossip({ kind: "announce", id }));
   await world.clock.advance(1_000);
   t.equal(stage.bodyOf(victim, honest), "mine");
 });
@@ -213,7 +213,7 @@ t.test("a member with extreme counters affects only itself", async (t) => {
   const { world, liar, victim, honest } = stage;
   const last = { owner: liar, epoch: farthest, version: farthest };
   const record = signed({ ...last, body: Buffer.from("end") }, { by: liar });
-  await stage.publish(stateTopic, encode({ kind: "record", record }));
+  await stage.publish(stateTopic, encodeGossip({ kind: "record", record }));
   await stage.tell({ nodeId: liar, status: "alive", incarnation: farthest });
   await world.clock.advance(5_000);
   t.equal(stage.bodyOf(liar, honest), "end");
@@ -246,7 +246,7 @@ t.test("a flood of announcements causes few syncs", async (t) => {
   const before = asked();
   for (let version = 1; version <= 200; version += 1) {
     const id = { owner: liar, epoch: 50, version };
-    await world.networkOf(liar).publish(stateTopic, encode({ kind: "announce", id }));
+    await world.networkOf(liar).publish(stateTopic, encodeGossip({ kind: "announce", id }));
   }
   await world.clock.advance(1_000);
   const each = (asked() - before) / (world.ids.length - 1);
@@ -320,11 +320,11 @@ t.test("malformed messages change no state and crash no node", async (t) => {
   const stage = await set(14);
   const { world, victim, honest } = stage;
   const random = seededRandom(14);
-  const good = encode({ kind: "claims", claims: [] });
+  const good = encodeGossip({ kind: "claims", claims: [] });
   const damaged = Array.from({ length: 50 }, () =>
     Uint8Array.from({ length: randomBelow(random, 60) }, () => randomBelow(random, 256)),
   );
-  const packed = shapes.map((shape) => encode(shape as Parameters<typeof encode>[0]));
+  const packed = shapes.map((shape) => encodeGossip(shape as Parameters<typeof encodeGossip>[0]));
   const bodies = [...packed, ...damaged, new Uint8Array(), good.subarray(0, 3)];
   const before = world.sent;
   for (const body of bodies) {

@@ -14,7 +14,7 @@ t.test("an isolated node shows its peers as suspect since the isolation began", 
   const view = new MemberView(nodeId("self"), clock);
   const entries = [entry("self", "alive", 0), entry("old", "alive", 0), entry("bad", "failed", 5)];
   const shown = (isIsolated: boolean, more: readonly MemberEntry[] = []) => {
-    view.show([...entries, ...more], isIsolated);
+    view.update([...entries, ...more], isIsolated);
     return Object.fromEntries(
       [...view.members].map(([node, { status, sinceMs }]) => [node, `${status} ${sinceMs}`]),
     );
@@ -50,9 +50,9 @@ t.test("any change creates a new map, but only status changes are returned", asy
     [[entry("b", "alive", 0)], true, [{ member: "b", status: "alive", was: undefined }]],
   ] as const) {
     const view = new MemberView(steady.nodeId, new VirtualClock());
-    view.show([steady, before], false);
+    view.update([steady, before], false);
     const { members } = view;
-    t.strictSame(view.show([steady, ...after], false), changes);
+    t.strictSame(view.update([steady, ...after], false), changes);
     t.equal(view.members !== members, isNew);
   }
 });
@@ -63,7 +63,7 @@ t.test("only a member that has failed is shown as gone", async (t) => {
     ...each,
     isGone: true,
   }));
-  view.show([...gone, entry("c", "failed", 0)], false);
+  view.update([...gone, entry("c", "failed", 0)], false);
   t.strictSame(
     [...view.members.values()].map(({ isGone }) => isGone),
     [undefined, true, undefined],
@@ -74,9 +74,9 @@ t.test("a status keeps its first wall-clock time when the clock is changed later
   const clock = new VirtualClock(5_000);
   const view = new MemberView(nodeId("self"), clock);
   await clock.advance(100);
-  view.show([entry("a", "alive", 30)], false);
+  view.update([entry("a", "alive", 30)], false);
   clock.now = () => 9_100;
-  view.show([entry("a", "alive", 30), entry("b", "alive", 30)], false);
+  view.update([entry("a", "alive", 30), entry("b", "alive", 30)], false);
   t.strictSame(
     [...view.members.values()].map(({ sinceMs }) => sinceMs),
     [5_030, 9_030],

@@ -23,9 +23,9 @@ function stage(t: Test, { known, slow }: { known?: Claim | undefined; slow?: Nod
       clock,
       timing,
       incarnation: () => incarnation,
-      known: () => known,
-      onAsked: ({ status }, from) => events.push(`${from} claims ${node} ${status}`),
-      onHeard: (from, life) => events.push(`${node} sees ${from} ${life}`),
+      getClaim: () => known,
+      onClaimAboutSelf: ({ status }, from) => events.push(`${from} claims ${node} ${status}`),
+      onContact: (from, life) => events.push(`${node} sees ${from} ${life}`),
       onBroken: () => undefined,
       signal,
     });
@@ -42,10 +42,10 @@ t.test("a ping records contact on both sides and carries any claim to refute", a
     [claim(target, "suspect"), ["self claims target suspect", ...heard]],
   ] as const) {
     const { prober, events, signal } = stage(t, { known });
-    await prober.askOnce(target, { atMostMs: 1, signal });
-    t.strictSame([events.splice(0), prober.isOpenTo(target)], [wanted, false]);
+    await prober.pingOnce(target, { timeoutMs: 1, signal });
+    t.strictSame([events.splice(0), prober.hasOpenStream(target)], [wanted, false]);
     await prober.ping(target, signal);
-    t.strictSame([events, prober.isOpenTo(target)], [wanted, true]);
+    t.strictSame([events, prober.hasOpenStream(target)], [wanted, true]);
   }
 });
 

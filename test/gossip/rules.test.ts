@@ -5,20 +5,20 @@ import {
   isPlausible,
   type MemberStatus,
   MemberTable,
-  strongest,
+  selectWinningClaims,
   supersedes,
   suspicionTimeoutMs,
 } from "../../src/gossip/member-table.ts";
 import {
-  decodeMessage,
+  decodeGossipMessage,
   decodePing,
   decodeSync,
-  encode,
+  encodeGossip,
   maxRecordBytes,
 } from "../../src/gossip/message.ts";
 import { OwnRecordId } from "../../src/gossip/own-record-id.ts";
-import { isNewer, RecordTable, type StateRecord } from "../../src/gossip/record-table.ts";
-import { watchedBy } from "../../src/gossip/watch-ring.ts";
+import { isNewerRecord, RecordTable, type StateRecord } from "../../src/gossip/record-table.ts";
+import { selectWatchTargets } from "../../src/gossip/watch-ring.ts";
 import { nodeId, type Random, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { matchWhole } from "../match-whole.ts";
 
@@ -50,7 +50,7 @@ function hear(table: MemberTable, each: Claim): void {
   if (each.status === "suspect") {
     const { incarnation } = each;
     table.suspect(each.nodeId, third, 1, { incarnation });
-  } else table.hear(each, 1);
+  } else table.applyClaim(each, 1);
 }
 
 t.test("suspicions and claims converge on one status in any order", (t) => {
@@ -98,7 +98,7 @@ for (const [known, said, wanted] of [
     `a suspicion at incarnation ${said} is merged with ${known.status} at ${known.incarnation}`,
     (t) => {
       const table = newTable();
-      table.hear(known, 0);
+      table.applyClaim(known, 0);
       table.suspect(other, third, 1, { incarnation: said });
       t.match(table.get(other), wanted);
       t.end();
@@ -108,8 +108,8 @@ for (const [known, said, wanted] of [
 
 t.test("confirmations count for their own incarnation only", (t) => {
   const table = newTable();
-  for (const node of ["a", "b", "c"]) table.hear(claim("alive", 1, nodeId(node)), 0);
-  table.hear(claim("alive", 1), 0);
+  for (const node of ["a", "b", "c"]) table.applyClaim(claim("alive", 1, nodeId(node)), 0);
+  table.applyClaim(claim("alive", 1), 0);
   for (const by of ["a", "b", "c"]) {
     table.suspect(other, nodeId(by), 1_000, { incarnation: 1 });
   }
@@ -123,8 +123,8 @@ t.test("confirmations count for their own incarnation only", (t) => {
 t.test("a suspicion without an accuser expires like an unconfirmed one", (t) => {
   t.equal(suspicionTimeoutMs(-1, bounds), bounds.maxMs);
   const table = newTable();
-  for (const node of ["a", "b", "c"]) table.hear(claim("alive", 1, nodeId(node)), 0);
-  table.hear(claim("suspect", 1), 0);
+  for (const node of ["a", "b", "c"]) table.applyClaim(claim("alive", 1, nodeId(node)), 0);
+  table.applyClaim(claim("suspect", 1), 0);
   matchWhole(t, table.expire(bounds.maxMs, bounds), [claim("failed", 1)]);
   t.end();
 });
@@ -151,13 +151,13 @@ t.test("only the winning claim about each member is selected", (t) => {
   const random = seededRandom(31);
   for (let round = 0; round < 100; round += 1) {
     const claims = Array.from({ length: 10 }, () => someClaim(random));
-    const [winner, ...more] = strongest([...claims, claim("alive", 9, third)]);
+    const [winner, ...more] = selectWinningClaims([...claims, claim("alive", 9, third)]);
     t.equal(more.length, 1);
     if (winner === undefined || claims.some((each) => supersedes(each, winner))) {
       t.fail(JSON.stringify(claims));
     }
   }
-  t.strictSame(strongest([]), []);
+  t.strictSame(selectWinningClaims([]), []);
   t.end();
 });
 
@@ -211,9 +211,9 @@ t.test("OwnRecordId issues ids above any that a peer holds", (t) => {
     [5, 2, true],
     [5, Number.MAX_SAFE_INTEGER, true],
   ] as const) {
-    t.equal(ids.passOver({ owner: self, epoch, version }), isAbove, `${epoch}.${version}`);
+    t.equal(ids.advanceTo({ owner: self, epoch, version }), isAbove, `${epoch}.${version}`);
     const next = ids.next();
-    t.ok(isNewer(next, { owner: self, epoch, version }));
+    t.ok(isNewerRecord(next, { owner: self, epoch, version }));
     t.ok(Number.isSafeInteger(next.version) && Number.isSafeInteger(next.epoch));
   }
   t.end();
@@ -223,11 +223,14 @@ t.test("the watch ring does not depend on member order", (t) => {
   const nodes = Array.from({ length: 12 }, (_, at) => nodeId(`node-${at}`));
   const random = seededRandom(51);
   for (const node of nodes) {
-    t.strictSame(watchedBy(node, shuffled(random, nodes)), watchedBy(node, nodes));
+    t.strictSame(
+      selectWatchTargets(node, shuffled(random, nodes)),
+      selectWatchTargets(node, nodes),
+    );
   }
   const [alone] = nodes;
-  t.strictSame(watchedBy(alone ?? self, []), []);
-  t.strictSame(watchedBy(self, [other, other, self]), [other], "duplicates count once");
+  t.strictSame(selectWatchTargets(alone ?? self, []), []);
+  t.strictSame(selectWatchTargets(self, [other, other, self]), [other], "duplicates count once");
   t.end();
 });
 
@@ -236,7 +239,7 @@ t.test("removing a member changes only the targets of its watchers", (t) => {
   for (const gone of nodes) {
     const rest = nodes.filter((node) => node !== gone);
     const changed = rest.filter(
-      (node) => watchedBy(node, rest).join() !== watchedBy(node, nodes).join(),
+      (node) => selectWatchTargets(node, rest).join() !== selectWatchTargets(node, nodes).join(),
     );
     t.equal(changed.length, 3, `without ${gone}`);
   }
@@ -264,14 +267,14 @@ for (const [name, timing] of Object.entries(gossipTimings)) {
 t.test("messages with invalid counters are rejected", (t) => {
   const bad = [-1, 0.5, Number.NaN, Infinity, 2 ** 53, 1e300, 2n ** 60n, "1", null, [1], undefined];
   // A peer can send anything, so bypass the types.
-  const pack = (value: unknown) => encode(value as Parameters<typeof encode>[0]);
+  const pack = (value: unknown) => encodeGossip(value as Parameters<typeof encodeGossip>[0]);
   for (const value of bad) {
     const name = typeof value === "bigint" ? `${value}n` : JSON.stringify(value ?? String(value));
     const message = { kind: "claims", claims: [{ ...claim("failed", 1), incarnation: value }] };
-    t.equal(decodeMessage(pack(message)), undefined, `incarnation ${name}`);
+    t.equal(decodeGossipMessage(pack(message)), undefined, `incarnation ${name}`);
     for (const field of ["epoch", "version"]) {
       const id = { owner: other, epoch: 1, version: 1, [field]: value };
-      t.equal(decodeMessage(pack({ kind: "announce", id })), undefined, `${field} ${name}`);
+      t.equal(decodeGossipMessage(pack({ kind: "announce", id })), undefined, `${field} ${name}`);
     }
     t.throws(() => decodePing(pack({ incarnation: value })), `ping ${name}`);
   }
@@ -282,7 +285,7 @@ t.test("decodeSync drops an oversized record and keeps the others", (t) => {
   const record = { owner: other, epoch: 1, version: 1, signature };
   const claims = [claim("alive", 4)];
   const sync = decodeSync(
-    encode({
+    encodeGossip({
       claims,
       digest: [],
       records: [

@@ -9,22 +9,22 @@ import {
   startGossip,
 } from "../../src/gossip/index.ts";
 import {
-  decodeMessage,
+  decodeGossipMessage,
   decodePing,
   decodeSync,
-  encode,
+  encodeGossip,
   type GossipMessage,
+  type GossipSync,
   type Ping,
-  type Sync,
 } from "../../src/gossip/message.ts";
-import { signedBytes } from "../../src/gossip/record-table.ts";
+import { recordSigningBytes } from "../../src/gossip/record-table.ts";
 import { Cell, type Logger, type NodeId, nodeId } from "../../src/lib/index.ts";
 import { createMemoryNetwork, type PeerNetwork } from "../../src/transport/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 
 export const self = nodeId("self");
 const { signal } = new AbortController();
-const nothing: Sync = { claims: [], digest: [], records: [] };
+const nothing: GossipSync = { claims: [], digest: [], records: [] };
 const [memberTopic, stateTopic] = ["skein/members/1", "skein/state/1"];
 
 export function claim(of: string, status: MemberStatus, incarnation = 1): Claim {
@@ -36,20 +36,20 @@ export function record(
   { epoch = 1, version = 1, bytes = 1, by = of } = {},
 ): StateRecord {
   const unsigned = { owner: nodeId(of), epoch, version, body: Buffer.alloc(bytes) };
-  return { ...unsigned, signature: simSigner(nodeId(by)).sign(signedBytes(unsigned)) };
+  return { ...unsigned, signature: simSigner(nodeId(by)).sign(recordSigningBytes(unsigned)) };
 }
 
 /** A fake member that responds, records what it receives, and otherwise sends only on request. */
 class ScriptedPeer {
   readonly network: PeerNetwork;
   readonly published: (GossipMessage | undefined)[] = [];
-  readonly exchanges: Sync[] = [];
+  readonly exchanges: GossipSync[] = [];
   /** Pings received as unary requests. */
   readonly singlePings: Ping[] = [];
   readonly streamedPings: Ping[] = [];
   openStreams = 0;
   /** Its response in a sync. */
-  holds: Partial<Sync> = {};
+  holds: Partial<GossipSync> = {};
   isSilent = false;
   readonly #clock: VirtualClock;
 
@@ -58,7 +58,7 @@ class ScriptedPeer {
     this.#clock = clock;
     for (const topic of [memberTopic, stateTopic]) {
       network.subscribe(topic, (from, body) => {
-        if (from === self) this.published.push(decodeMessage(body));
+        if (from === self) this.published.push(decodeGossipMessage(body));
       });
     }
     network.handle("/skein/sync/1", (_, body) => {
@@ -75,7 +75,7 @@ class ScriptedPeer {
       try {
         for await (const ping of stream.frames()) {
           this.streamedPings.push(decodePing(ping));
-          if (!this.isSilent) await stream.send(encode({ incarnation: 1 }), { signal });
+          if (!this.isSilent) await stream.send(encodeGossip({ incarnation: 1 }), { signal });
         }
       } finally {
         this.openStreams -= 1;
@@ -86,7 +86,7 @@ class ScriptedPeer {
   async publish(message: GossipMessage): Promise<void> {
     await this.network.publish(
       message.kind === "claims" ? memberTopic : stateTopic,
-      encode(message),
+      encodeGossip(message),
     );
     await this.#clock.advance(0);
   }
@@ -95,7 +95,7 @@ class ScriptedPeer {
     return this.publish({ kind: "claims", claims });
   }
 
-  async exchange(what: Partial<Sync> = {}): Promise<Sync> {
+  async exchange(what: Partial<GossipSync> = {}): Promise<GossipSync> {
     return decodeSync(await this.#ask("/skein/sync/1", { ...nothing, ...what }));
   }
 
@@ -103,14 +103,14 @@ class ScriptedPeer {
     return decodePing(await this.#ask("/skein/ping/1", ping));
   }
 
-  async #ask(protocol: string, what: Ping | Sync): Promise<Uint8Array> {
-    const answer = await this.network.request(self, protocol, encode(what), { signal });
+  async #ask(protocol: string, what: Ping | GossipSync): Promise<Uint8Array> {
+    const answer = await this.network.request(self, protocol, encodeGossip(what), { signal });
     await this.#clock.advance(0);
     return answer;
   }
 
-  #answer(what: Ping | Sync): Promise<Uint8Array> {
-    return this.isSilent ? new Promise(() => undefined) : Promise.resolve(encode(what));
+  #answer(what: Ping | GossipSync): Promise<Uint8Array> {
+    return this.isSilent ? new Promise(() => undefined) : Promise.resolve(encodeGossip(what));
   }
 }
 

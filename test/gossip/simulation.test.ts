@@ -1,5 +1,5 @@
 import t from "tap";
-import { encode } from "../../src/gossip/message.ts";
+import { encodeGossip } from "../../src/gossip/message.ts";
 import { nodeId } from "../../src/lib/index.ts";
 import { freshSeed } from "../tier.ts";
 import { failedWithinMs, GossipWorld, timing } from "./gossip-world.ts";
@@ -143,16 +143,19 @@ t.test("invalid messages from a member change no state and crash no node", async
   const signature = new Uint8Array(64);
   const bad: readonly Uint8Array[] = [
     Uint8Array.of(0xc1),
-    encode({
+    encodeGossip({
       kind: "record",
       record: { owner: b, epoch: 99, version: 99, body: Buffer.from("forged"), signature },
     }),
-    encode({
+    encodeGossip({
       kind: "claims",
       claims: [{ nodeId: nodeId("outsider"), status: "alive", incarnation: 1 }],
     }),
-    encode({ kind: "claims", claims: [{ nodeId: b, status: "failed", incarnation: -1 }] }),
-    encode({ kind: "claims", claims: [{ nodeId: b, status: "failed", incarnation: Number.NaN }] }),
+    encodeGossip({ kind: "claims", claims: [{ nodeId: b, status: "failed", incarnation: -1 }] }),
+    encodeGossip({
+      kind: "claims",
+      claims: [{ nodeId: b, status: "failed", incarnation: Number.NaN }],
+    }),
   ];
   for (const body of bad) {
     await world.networkOf(c).publish("skein/members/1", body);

@@ -1,14 +1,18 @@
 import t from "tap";
 import {
   type Claim,
-  claimOf,
   type MemberStatus,
   MemberTable,
   supersedes,
   suspicionTimeoutMs,
+  toClaim,
 } from "../../src/gossip/member-table.ts";
-import { newestOf, RecordTable, signedBytes } from "../../src/gossip/record-table.ts";
-import { watchedBy } from "../../src/gossip/watch-ring.ts";
+import {
+  RecordTable,
+  recordSigningBytes,
+  selectNewestRecords,
+} from "../../src/gossip/record-table.ts";
+import { selectWatchTargets } from "../../src/gossip/watch-ring.ts";
 import { nodeId, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { matchWhole } from "../match-whole.ts";
 import { nameOf, record } from "./scripted-peers.ts";
@@ -59,7 +63,7 @@ t.test("claims converge despite reordering and duplication", (t) => {
     ];
     const beliefs = orders.map((order) => {
       const { table } = tableOf();
-      for (const each of order) table.hear(each, 1);
+      for (const each of order) table.applyClaim(each, 1);
       const entry = table.get(other);
       return [entry?.status, entry?.incarnation];
     });
@@ -89,7 +93,7 @@ for (const [members, by, lastsMs] of [
     (t) => {
       const { table } = tableOf();
       const others = ["b", "c"].slice(0, members - 2).map((name) => nodeId(name));
-      for (const node of [other, ...others]) table.hear(claim("alive", 1, node), 0);
+      for (const node of [other, ...others]) table.applyClaim(claim("alive", 1, node), 0);
       for (const node of [self, ...others].slice(0, by)) table.suspect(other, node, 1_000);
       t.strictSame(table.expire(1_000 + lastsMs - 1, bounds), []);
       matchWhole(t, table.expire(1_000 + lastsMs + 1, bounds), [{ status: "failed" }]);
@@ -101,7 +105,8 @@ for (const [members, by, lastsMs] of [
 t.test("a suspicion is short if the process has exited, even if that is learned later", (t) => {
   for (const isLearnedLater of [false, true]) {
     const { table } = tableOf();
-    for (const node of [other, nodeId("b"), nodeId("c")]) table.hear(claim("alive", 1, node), 0);
+    for (const node of [other, nodeId("b"), nodeId("c")])
+      table.applyClaim(claim("alive", 1, node), 0);
     if (isLearnedLater) table.suspect(other, self, 1_000);
     const told = table.suspect(other, self, 1_000, { isGone: true });
     t.equal(told === undefined, isLearnedLater, "a suspicion is broadcast only once");
@@ -109,15 +114,16 @@ t.test("a suspicion is short if the process has exited, even if that is learned 
     const failed = table.expire(2_500, bounds);
     matchWhole(t, failed, [{ status: "failed", isGone: true }]);
     const elsewhere = tableOf().table;
-    for (const each of failed) elsewhere.hear(each, 0);
+    for (const each of failed) elsewhere.applyClaim(each, 0);
     t.equal(elsewhere.get(other)?.isGone, true, "isGone propagates");
-    elsewhere.heardFrom(other, 2, 1);
+    elsewhere.recordContact(other, 2, 1);
     t.equal(elsewhere.get(other)?.isGone, false, "it clears when the member returns");
   }
   const { table } = tableOf();
-  for (const node of [other, nodeId("b"), nodeId("c")]) table.hear(claim("alive", 1, node), 0);
+  for (const node of [other, nodeId("b"), nodeId("c")])
+    table.applyClaim(claim("alive", 1, node), 0);
   table.suspect(other, self, 1_000, { isGone: true });
-  table.heardFrom(other, 2, 1_100);
+  table.recordContact(other, 2, 1_100);
   table.suspect(other, self, 2_000);
   t.strictSame(table.expire(9_999, bounds), [], "the next incarnation gets the full timeout");
   t.notOk(table.expire(10_000, bounds)[0]?.isGone, "it is not marked gone");
@@ -126,18 +132,22 @@ t.test("a suspicion is short if the process has exited, even if that is learned 
 
 t.test("claims and records of a removed member are ignored", (t) => {
   const { table } = tableOf();
-  table.hear(claim("alive", 1), 0);
+  table.applyClaim(claim("alive", 1), 0);
   table.keepOnly(new Set([self]));
   const records = new RecordTable();
   records.keepOnly(new Set([self]));
-  t.equal(table.hear(claim("alive", 9), 1), undefined);
+  t.equal(table.applyClaim(claim("alive", 9), 1), undefined);
   t.equal(table.suspect(other, self, 1), undefined);
-  t.equal(table.heardFrom(other, 9, 1), undefined);
+  t.equal(table.recordContact(other, 9, 1), undefined);
   const [body, signature] = [Uint8Array.of(1), Uint8Array.of(2)];
   t.equal(records.put({ owner: other, epoch: 1, version: 1, body, signature }), false);
   t.equal(table.get(other), undefined);
   table.keepOnly(new Set([self, other]));
-  t.match(table.hear(claim("alive", 1), 2), { status: "alive" }, "until it is admitted again");
+  t.match(
+    table.applyClaim(claim("alive", 1), 2),
+    { status: "alive" },
+    "until it is admitted again",
+  );
   t.end();
 });
 
@@ -145,13 +155,13 @@ t.test("a suspicion is cleared only if all of its accusers were removed", (t) =>
   const { table } = tableOf();
   const [removed, staying] = [nodeId("removed"), nodeId("staying")];
   const accused = [nodeId("a"), nodeId("b")] as const;
-  for (const node of [removed, staying, ...accused]) table.hear(claim("alive", 1, node), 0);
+  for (const node of [removed, staying, ...accused]) table.applyClaim(claim("alive", 1, node), 0);
   for (const node of accused) table.suspect(node, removed, 1_000);
   table.suspect(accused[1], staying, 1_000);
-  table.acquit(1_500);
+  table.clearOrphanedSuspicions(1_500);
   t.equal(table.get(accused[0])?.status, "suspect", "as long as its accuser is a member");
   table.keepOnly(new Set([self, staying, ...accused]));
-  table.acquit(2_000);
+  table.clearOrphanedSuspicions(2_000);
   t.match(table.get(accused[0]), { status: "alive", incarnation: 1, sinceMs: 2_000 });
   t.match(table.get(accused[1]), { status: "suspect", sinceMs: 1_000 });
   t.end();
@@ -159,14 +169,19 @@ t.test("a suspicion is cleared only if all of its accusers were removed", (t) =>
 
 t.test("a suspect fails after the timeout unless it refutes", (t) => {
   const { table } = tableOf();
-  for (const node of [other, nodeId("b"), nodeId("c")]) table.hear(claim("alive", 1, node), 0);
+  for (const node of [other, nodeId("b"), nodeId("c")])
+    table.applyClaim(claim("alive", 1, node), 0);
   t.match(table.suspect(other, self, 1_000), { status: "suspect", incarnation: 1 });
   t.equal(table.suspect(other, self, 1_500), undefined, "a repeated suspicion is not broadcast");
   t.strictSame(table.expire(8_999, bounds), []);
   matchWhole(t, table.expire(9_000, bounds), [{ status: "failed", incarnation: 1 }]);
   t.equal(table.suspect(other, self, 9_500), undefined, "a failed member is not suspected");
-  t.equal(table.hear(claim("alive", 1), 9_600), undefined, "a stale claim does not revive it");
-  table.heardFrom(other, 2, 9_700);
+  t.equal(
+    table.applyClaim(claim("alive", 1), 9_600),
+    undefined,
+    "a stale claim does not revive it",
+  );
+  table.recordContact(other, 2, 9_700);
   t.equal(table.get(other)?.status, "alive", "contact at a higher incarnation does");
 
   table.suspect(other, self, 10_000);
@@ -183,14 +198,18 @@ t.test("a suspect fails after the timeout unless it refutes", (t) => {
 
 t.test("a false claim about this node is refuted with a higher, persisted incarnation", (t) => {
   const { table, saved } = tableOf(5);
-  t.equal(table.hear(claim("failed", 4, self), 1), undefined, "an older incarnation is ignored");
-  t.match(table.hear(claim("suspect", 5, self), 1), { status: "alive", incarnation: 6 });
-  t.match(table.hear(claim("failed", 9, self), 2), { status: "alive", incarnation: 10 });
+  t.equal(
+    table.applyClaim(claim("failed", 4, self), 1),
+    undefined,
+    "an older incarnation is ignored",
+  );
+  t.match(table.applyClaim(claim("suspect", 5, self), 1), { status: "alive", incarnation: 6 });
+  t.match(table.applyClaim(claim("failed", 9, self), 2), { status: "alive", incarnation: 10 });
   t.strictSame(saved, [6, 10]);
-  t.equal(table.hear(claim("alive", 12, self), 3), undefined);
+  t.equal(table.applyClaim(claim("alive", 12, self), 3), undefined);
   table.leave(4);
   t.equal(
-    table.hear(claim("suspect", 20, self), 5),
+    table.applyClaim(claim("suspect", 20, self), 5),
     undefined,
     "a node that has left does not refute",
   );
@@ -199,7 +218,7 @@ t.test("a false claim about this node is refuted with a higher, persisted incarn
 
 t.test("keepOnly forgets unadmitted members, but never this node", (t) => {
   const { table } = tableOf();
-  table.hear(claim("alive", 1), 0);
+  table.applyClaim(claim("alive", 1), 0);
   t.equal(table.keepOnly(new Set([other])), false);
   t.equal(table.keepOnly(new Set()), true);
   t.strictSame(
@@ -231,7 +250,7 @@ t.test("every member has the same number of watchers, and a new member changes f
     const nodes = Array.from({ length: count }, (_, number) => nodeId(`node-${number}`));
     const watchers = new Map(nodes.map((node) => [node, 0]));
     for (const node of nodes) {
-      const watched = watchedBy(node, nodes);
+      const watched = selectWatchTargets(node, nodes);
       t.notOk(watched.includes(node), "no member watches itself");
       for (const each of watched) watchers.set(each, (watchers.get(each) ?? 0) + 1);
     }
@@ -239,8 +258,8 @@ t.test("every member has the same number of watchers, and a new member changes f
   }
   const nodes = Array.from({ length: 50 }, (_, number) => nodeId(`node-${number}`));
   const changed = nodes.filter((node) => {
-    const before = watchedBy(node, nodes);
-    const after = watchedBy(node, [...nodes, nodeId("newcomer")]);
+    const before = selectWatchTargets(node, nodes);
+    const after = selectWatchTargets(node, [...nodes, nodeId("newcomer")]);
     return before.some((each) => !after.includes(each));
   });
   t.equal(changed.length, 3, "only its three watchers change targets");
@@ -249,21 +268,30 @@ t.test("every member has the same number of watchers, and a new member changes f
 
 t.test("the ring order is fixed, since all versions must agree on it", async (t) => {
   // By FNV-1a: d e10c2473, a e40c292c, c e60c2c52, b e70c2de5, foobar bf9cf968.
-  t.strictSame(watchedBy(nodeId("c"), ["a", "b", "d", "foobar"].map(nodeId)), ["b", "foobar", "d"]);
+  t.strictSame(selectWatchTargets(nodeId("c"), ["a", "b", "d", "foobar"].map(nodeId)), [
+    "b",
+    "foobar",
+    "d",
+  ]);
   const alike = ["costarring", "liquid"].map(nodeId);
   for (const named of [alike, alike.toReversed()]) {
-    t.strictSame(watchedBy(self, named), alike, "colliding hashes are ordered by id");
+    t.strictSame(selectWatchTargets(self, named), alike, "colliding hashes are ordered by id");
   }
 });
 
 t.test("a signature covers the owner, epoch, version and body", async (t) => {
-  const bytes = signedBytes({ owner: other, epoch: 2, version: 3, body: Buffer.from("body") });
+  const bytes = recordSigningBytes({
+    owner: other,
+    epoch: 2,
+    version: 3,
+    body: Buffer.from("body"),
+  });
   t.equal(bytes.toString(), "skein-record 1\nother\n2\n3\nbody");
 });
 
 t.test("only the newest record of each owner is selected", async (t) => {
   const records = [...[1, 3, 2].map((version) => record(other, { version })), record(self)];
-  t.strictSame(newestOf(records).map(nameOf), ["other 1.3", "self 1.1"]);
+  t.strictSame(selectNewestRecords(records).map(nameOf), ["other 1.3", "self 1.1"]);
 });
 
 t.test("isGone is sent and accepted only with the failed status", async (t) => {
@@ -271,9 +299,9 @@ t.test("isGone is sent and accepted only with the failed status", async (t) => {
     for (const isGone of [true, false, undefined]) {
       const said = { ...claim(status, 1), isGone };
       const counts = status === "failed" && isGone === true;
-      t.strictSame(claimOf(said), counts ? said : claim(status, 1));
+      t.strictSame(toClaim(said), counts ? said : claim(status, 1));
       const { table } = tableOf();
-      table.hear(said, 0);
+      table.applyClaim(said, 0);
       t.equal(table.get(other)?.isGone, counts);
     }
   }
@@ -282,8 +310,8 @@ t.test("isGone is sent and accepted only with the failed status", async (t) => {
 t.test("the revision increases with each change, but not when it is repeated", async (t) => {
   const { table } = tableOf();
   for (const change of [
-    () => table.heardFrom(other, 1, 0),
-    () => table.heardFrom(other, 2, 0),
+    () => table.recordContact(other, 1, 0),
+    () => table.recordContact(other, 2, 0),
     () => table.suspect(other, self, 0),
     () => table.suspect(other, self, 0, { isGone: true }),
     () => table.expire(bounds.goneMs, bounds),
@@ -292,7 +320,7 @@ t.test("the revision increases with each change, but not when it is repeated", a
     const { revision } = table;
     change();
     change();
-    table.acquit(0);
+    table.clearOrphanedSuspicions(0);
     t.equal(table.revision, revision + 1, String(change));
   }
 });
@@ -300,7 +328,7 @@ t.test("the revision increases with each change, but not when it is repeated", a
 t.test("sinceMs changes with the status, not with the incarnation", async (t) => {
   const { table } = tableOf();
   const since = [claim("alive", 1), claim("alive", 2), claim("left", 2)].map((each, at) => {
-    table.hear(each, 10 + at);
+    table.applyClaim(each, 10 + at);
     return table.get(other)?.sinceMs;
   });
   t.strictSame(since, [10, 10, 12]);
@@ -319,7 +347,8 @@ t.test("with isGoneOnly, only suspicions of exited members expire", async (t) =>
 
 t.test("no confirmation is awaited from members that have failed or left", async (t) => {
   const { table } = tableOf();
-  for (const status of ["failed", "left"] as const) table.hear(claim(status, 1, nodeId(status)), 0);
+  for (const status of ["failed", "left"] as const)
+    table.applyClaim(claim(status, 1, nodeId(status)), 0);
   table.suspect(other, self, 0);
   t.strictSame(table.expire(bounds.minMs, bounds), [claim("failed", 0)]);
 });

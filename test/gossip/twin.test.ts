@@ -1,8 +1,8 @@
 import t from "tap";
 import { simSigner } from "../../sim/gossip/signer.ts";
 import { gossipTimings, startGossip } from "../../src/gossip/index.ts";
-import { encode } from "../../src/gossip/message.ts";
-import { signedBytes } from "../../src/gossip/record-table.ts";
+import { encodeGossip } from "../../src/gossip/message.ts";
+import { recordSigningBytes } from "../../src/gossip/record-table.ts";
 import {
   Cell,
   type Logger,
@@ -38,8 +38,8 @@ t.test("a node that receives a newer record with its own signature warns once", 
   gossip.publish(Buffer.from("mine"));
   const hand = async (by: NodeId, { epoch, version }: { epoch: number; version: number }) => {
     const unsigned = { owner: self, epoch, version, body: Buffer.from("duplicate") };
-    const record = { ...unsigned, signature: simSigner(by).sign(signedBytes(unsigned)) };
-    const body = encode({ claims: [], digest: [], records: [record] });
+    const record = { ...unsigned, signature: simSigner(by).sign(recordSigningBytes(unsigned)) };
+    const body = encodeGossip({ claims: [], digest: [], records: [record] });
     await other.request(self, "/skein/sync/1", body, { signal });
   };
   await hand(self, { epoch: 3, version: 900 });

@@ -33,15 +33,15 @@ function stage(t: Test, serve?: (network: PeerNetwork) => void) {
         },
         [Symbol.asyncDispose]: () => end[Symbol.asyncDispose](),
       },
-      answer: (from, body) => Buffer.from(`${from} sent ${Buffer.from(body)}`),
-      onAnswer: (_, answer) => answers.push(Buffer.from(answer).toString()),
+      handlePing: (from, body) => Buffer.from(`${from} sent ${Buffer.from(body)}`),
+      onAck: (_, answer) => answers.push(Buffer.from(answer).toString()),
       onBroken: (node) => broken.push(node),
       signal: stopping.signal,
     });
   const streams = watch(ends.watcher);
   if (serve === undefined) watch(ends.watched);
   else serve(ends.watched);
-  const ask = (signal: AbortSignal = stopping.signal) => streams.ask(watched, ping, signal);
+  const ask = (signal: AbortSignal = stopping.signal) => streams.ping(watched, ping, signal);
   return { ...ends, network, streams, ask, opened, answers, broken, stopping };
 }
 
@@ -113,7 +113,7 @@ t.test("a stream is replaced after five unacknowledged pings", async (t) => {
   }
   t.equal(opened.length, 1, "a late ack would still count");
   await t.rejects(ask(AbortSignal.abort(new Error("too late"))), { message: "too late" });
-  t.equal(streams.isOpenTo(watched), false, "closed even if no new one can be opened");
+  t.equal(streams.hasOpenStream(watched), false, "closed even if no new one can be opened");
   isDeaf = false;
   await ask();
   t.equal(opened.length, 3);
@@ -159,13 +159,13 @@ t.test("a ping fails when the new stream breaks, too, and leaves nothing open", 
     }),
   );
   await t.rejects(ask(), { code: "timed_out" });
-  t.strictSame([streams.isOpenTo(watched), broken], [false, []]);
+  t.strictSame([streams.hasOpenStream(watched), broken], [false, []]);
 });
 
 t.test("an ack is limited to 1,024 bytes", async (t) => {
   const { streams, stopping, answers } = stage(t);
   const askFor = (bytes: number) =>
-    streams.ask(watched, Buffer.alloc(bytes - "watcher sent ".length), stopping.signal);
+    streams.ping(watched, Buffer.alloc(bytes - "watcher sent ".length), stopping.signal);
   await askFor(1_024);
   await t.rejects(askFor(1_025), { code: "timed_out" });
   t.strictSame(
@@ -196,5 +196,5 @@ t.test("stopping reports no broken stream and closes streams that open later", a
   stopping.abort();
   await new Promise(setImmediate);
   await t.rejects(ask(new AbortController().signal), { code: "timed_out" });
-  t.strictSame([streams.isOpenTo(watched), broken], [false, []]);
+  t.strictSame([streams.hasOpenStream(watched), broken], [false, []]);
 });

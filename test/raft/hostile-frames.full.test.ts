@@ -1,6 +1,6 @@
 import { Packr } from "msgpackr";
 import t from "tap";
-import { decodeSync, encode } from "../../src/gossip/message.ts";
+import { decodeSync, encodeGossip } from "../../src/gossip/message.ts";
 import { nodeId } from "../../src/lib/index.ts";
 import { decodeFeed, encodeFeed, maxFeedFrameBytes } from "../../src/raft/followers/feed-codec.ts";
 import type { Entry } from "../../src/raft/index.ts";
@@ -79,7 +79,7 @@ const decoders: readonly {
     name: "a gossip sync",
     maxBytes: mebibyte,
     decode: decodeSync,
-    good: encode({
+    good: encodeGossip({
       claims: Array.from({ length: 9_000 }, (_, order) => ({
         nodeId: nodeId(`node ${order}`),
         status: "alive",

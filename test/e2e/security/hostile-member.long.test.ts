@@ -8,8 +8,8 @@ import { freePorts } from "../../../scripts/bench/processes.ts";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import type { CreatedToken, NodeDetail, NodeView } from "../../../src/api/contract/index.ts";
 import { type Gossip, gossipTimings, startGossip } from "../../../src/gossip/index.ts";
-import { decodeSync, encode } from "../../../src/gossip/message.ts";
-import { signedBytes } from "../../../src/gossip/record-table.ts";
+import { decodeSync, encodeGossip } from "../../../src/gossip/message.ts";
+import { recordSigningBytes } from "../../../src/gossip/record-table.ts";
 import { Cell, type NodeId, nodeId, silentLogger } from "../../../src/lib/index.ts";
 import { systemClock, systemRandom } from "../../../src/lib/io/system.ts";
 import { encodeReport, knownRules } from "../../../src/model/state/index.ts";
@@ -142,16 +142,18 @@ t.test("a member that forges another's records", { timeout: 390_000 }, async (t)
       await member.network.request(
         daemonId,
         syncProtocol,
-        encode({ claims: [], digest: [], records } as unknown as Parameters<typeof encode>[0]),
+        encodeGossip({ claims: [], digest: [], records } as unknown as Parameters<
+          typeof encodeGossip
+        >[0]),
         { signal },
       ),
     );
   const own = (member: Member, epoch: number, cpuMillis: number) => {
     const record = { owner: member.id, epoch, version: 1, body: report(member.id, cpuMillis) };
-    return { ...record, signature: member.signer.sign(signedBytes(record)) };
+    return { ...record, signature: member.signer.sign(recordSigningBytes(record)) };
   };
   const forged = { owner: victim.id, epoch: 50, version: 1, body: report(victim.id, 6_666) };
-  const byLiar = liar.signer.sign(signedBytes(forged));
+  const byLiar = liar.signer.sign(recordSigningBytes(forged));
 
   await t.test("forged records are rejected over both sync and pubsub", async (t) => {
     const held = (await exchange(liar, [])).records.find(({ owner }) => owner === victim.id);
@@ -167,7 +169,7 @@ t.test("a member that forges another's records", { timeout: 390_000 }, async (t)
       { ...held, body: report(victim.id, 6_666), version: held.version + 1 },
     ]) {
       await exchange(liar, [record]).catch(() => undefined);
-      const body = encode({ kind: "record", record: { signature: byLiar, ...record } });
+      const body = encodeGossip({ kind: "record", record: { signature: byLiar, ...record } });
       await liar.network.publish(stateTopic, body);
       // The attacker's own record is accepted, which shows that the forgeries were processed.
       const mark = 3_000 + heard.length + Math.floor(performance.now() % 1_000_000);
