@@ -11,7 +11,7 @@ import {
   type TaskId,
   withTimeout,
 } from "../lib/index.ts";
-import { Slots } from "../lib/slots.ts";
+import { Semaphore } from "../lib/slots.ts";
 import type { TaskFailure } from "../model/reasons/schemas.ts";
 import type { TaskTemplate } from "../model/spec/index.ts";
 import type { Task } from "../model/state/index.ts";
@@ -96,7 +96,7 @@ export class ActionRunner {
   readonly #inFlight = new Map<TaskId, InFlightAction>();
   readonly #promises = new Set<Promise<void>>();
   readonly #pulls = new Map<string, Promise<void>>();
-  readonly #starts = new Slots(maxConcurrentStarts);
+  readonly #starts = new Semaphore(maxConcurrentStarts);
   /** Monotonic time at which engine errors began to prevent each task from starting. */
   readonly #engineErrorSinceMs = new Map<TaskId, number>();
 
@@ -174,7 +174,7 @@ export class ActionRunner {
     const { runtime, run = runtime.run.bind(runtime), clock, logger, onProgress } = this.#options;
     const { taskId, task, container, restarts, leftovers } = action;
     await Promise.all(action.images.map((image) => this.#ensureImage(image, signal)));
-    using _permit = await this.#starts.take({ signal });
+    using _permit = await this.#starts.acquire({ signal });
     inFlight.activity = "starting";
     onProgress();
     // Remove only stopped containers: a start requested by the previous daemon may have completed

@@ -11,7 +11,7 @@ import {
   type ReadableCell,
   withTimeout,
 } from "../lib/index.ts";
-import { Slots } from "../lib/slots.ts";
+import { Semaphore } from "../lib/slots.ts";
 import {
   type ClusterState,
   type ImageAhead,
@@ -47,7 +47,7 @@ export interface ImagePrefetcher extends Disposable {
 export function startImagePrefetch(options: ImagePrefetchOptions): ImagePrefetcher {
   const { self, state, statuses } = options;
   const images = new Cell<readonly ImageAhead[]>([]);
-  const semaphore = new Slots(maxConcurrentPulls);
+  const semaphore = new Semaphore(maxConcurrentPulls);
   const pulls = new Map<string, { readonly abort: AbortController; status: ImageAhead }>();
 
   const publish = () => {
@@ -91,7 +91,7 @@ async function fetchImage(
   { runtime, clock, logger }: ImagePrefetchOptions,
   request: {
     readonly image: string;
-    readonly semaphore: Slots;
+    readonly semaphore: Semaphore;
     readonly onStatus: (status: ImageAhead) => void;
     readonly signal: AbortSignal;
   },
@@ -100,7 +100,7 @@ async function fetchImage(
   for (let failures = 0, retry = 0; ; retry += 1) {
     const delayMs = backoffMs(retry, { initialMs: retryFirstMs, maxMs: retryMaxMs });
     try {
-      using _permit = await semaphore.take({ signal });
+      using _permit = await semaphore.acquire({ signal });
       await withTimeout(clock, { timeoutMs: pullTimeoutMs, signal }, (deadlineSignal) =>
         runtime.ensureImage(image, { signal: deadlineSignal }),
       );

@@ -1,6 +1,6 @@
 import { Command, CommanderError } from "commander";
 import { messageOf } from "../lib/index.ts";
-import { visible } from "../lib/visible.ts";
+import { escapeControls } from "../lib/visible.ts";
 import {
   addOptions,
   addProjectName,
@@ -114,10 +114,12 @@ export async function runProgram(program: Command, argv: readonly string[]): Pro
   } catch (error) {
     if (isBrokenPipe(error)) return exitCode.brokenPipe;
     if (error instanceof CommanderError) {
-      if (!isHelpOrVersionExit(error)) process.stderr.write(visible(`${error.message}\n`));
+      if (!isHelpOrVersionExit(error)) process.stderr.write(escapeControls(`${error.message}\n`));
       return error.exitCode === 0 ? exitCode.done : exitCode.usage;
     }
-    process.stderr.write(visible(`skein: ${qualifyCommands(messageOf(error), targetFlags)}\n`));
+    process.stderr.write(
+      escapeControls(`skein: ${qualifyCommands(messageOf(error), targetFlags)}\n`),
+    );
     return exitCodeOf(error);
   }
 }

@@ -6,7 +6,7 @@ import { packageRootOf } from "../features/upgrade/io/launch-daemon.ts";
 import { programPath } from "../features/upgrade/io/package.ts";
 import { CodedError, codeOf, messageOf, onAbort } from "../lib/index.ts";
 import { returnFreedMemory } from "../lib/io/freed-memory.ts";
-import { outliveHabitualSignals } from "../lib/io/signals.ts";
+import { ignoreReloadSignals } from "../lib/io/signals.ts";
 import { systemClock } from "../lib/io/system.ts";
 import type { DaemonOptions } from "../node/context.ts";
 import { createDaemonLogger, DaemonLog } from "../node/log-output.ts";
@@ -55,7 +55,7 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
   // With a terminal, SIGHUP means that it was closed.
   const hasTerminal = process.stdin.isTTY === true;
   if (hasTerminal) process.on("SIGHUP", stop);
-  outliveHabitualSignals(logger, hasTerminal ? ["SIGUSR2"] : ["SIGUSR2", "SIGHUP"]);
+  ignoreReloadSignals(logger, hasTerminal ? ["SIGUSR2"] : ["SIGUSR2", "SIGHUP"]);
   const fatal = Promise.withResolvers<never>();
   fatal.promise.catch(() => undefined);
   let hasStarted = false;

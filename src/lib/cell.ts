@@ -50,14 +50,14 @@ export function whenCell<T>(
   if (signal.aborted) return Promise.reject(signal.reason);
   if (test(cell.get())) return Promise.resolve(cell.get());
   const { promise, resolve, reject } = Promise.withResolvers<T>();
-  const look = () => {
+  const check = () => {
     if (test(cell.get())) resolve(cell.get());
   };
-  const stop = cell.subscribe(look);
+  const unsubscribe = cell.subscribe(check);
   const abort = () => reject(signal.reason);
   signal.addEventListener("abort", abort, { once: true });
   return promise.finally(() => {
-    stop();
+    unsubscribe();
     signal.removeEventListener("abort", abort);
   });
 }

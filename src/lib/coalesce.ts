@@ -4,7 +4,7 @@ import type { Clock, ReadableCell } from "./index.ts";
  * Calls `action` after any of the cells changes: at most once per `delayMs`, and always after the
  * last change. Returns a function that unsubscribes.
  */
-export function onChange(
+export function coalesceChanges(
   cells: readonly ReadableCell<unknown>[],
   action: () => void,
   { delayMs, clock }: { readonly delayMs: number; readonly clock: Clock },

@@ -32,8 +32,8 @@ export class CodedError<
  * Throws if an invariant is violated. Enabled in production, where the process exits and recovers
  * from disk.
  */
-export function assert(condition: unknown, whatMustHold: string): asserts condition {
-  if (!condition) throw new Error(`Invariant violated: ${whatMustHold}`);
+export function assert(condition: unknown, invariant: string): asserts condition {
+  if (!condition) throw new Error(`Invariant violated: ${invariant}`);
 }
 
 /** Makes a `switch` over a union exhaustive: a missing case does not compile. */
@@ -44,7 +44,7 @@ export function assertNever(value: never): never {
 /** Returns the message of any thrown value. Filesystem errors get an explanation. */
 export function messageOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  return wordsOf(error) ?? error.message;
+  return explainFileError(error) ?? error.message;
 }
 
 /** Explanations and remedies for filesystem error codes. */
@@ -67,7 +67,7 @@ const fileProblems: Readonly<Record<string, string>> = {
  * Explains an error such as `ENOSPC: no space left on device, write`. Returns undefined for other
  * errors.
  */
-function wordsOf(error: Error): string | undefined {
+function explainFileError(error: Error): string | undefined {
   if (!("syscall" in error) || typeof error.syscall !== "string") return undefined;
   // Keep socket errors, whose messages include the address.
   if (["connect", "bind", "listen"].includes(error.syscall)) return undefined;

@@ -22,7 +22,7 @@ export {
 } from "./cell.ts";
 export { type Clock, elapsedMs, isFarAhead, maxClockSkewMs, type SleepOptions } from "./clock.ts";
 export { type Controller, startController } from "./controller.ts";
-export { counted } from "./counted.ts";
+export { pluralize } from "./counted.ts";
 export { assert, assertNever, CodedError, codeOf, messageOf } from "./errors.ts";
 export {
   type NodeId,
@@ -35,5 +35,5 @@ export {
 } from "./ids.ts";
 export { type Logger, type LogLevel, logLevels, silentLogger } from "./logger.ts";
 export { type Random, randomBelow, randomName, seededRandom } from "./random.ts";
-export { quoted, shellWord } from "./shell-word.ts";
+export { shellQuote, shellQuoteIfNeeded } from "./shell-word.ts";
 export { Wakeup } from "./wakeup.ts";

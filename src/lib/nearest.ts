@@ -1,26 +1,26 @@
-const maxSlips = 5;
+const maxEdits = 5;
 
 /** Returns a "did you mean" hint for an unknown word, if a candidate is close to it. */
 export function didYouMean(word: string, candidates: Iterable<string>): string | undefined {
-  const meant = nearest(word, candidates);
-  return meant === undefined ? undefined : `did you mean \`${meant}\`?`;
+  const match = findClosestMatch(word, candidates);
+  return match === undefined ? undefined : `did you mean \`${match}\`?`;
 }
 
 /**
  * Returns the closest candidate within one edit per three letters, and at most five edits. An edit
  * is a wrong, missing, extra or transposed letter.
  */
-export function nearest(word: string, candidates: Iterable<string>): string | undefined {
-  const wanted = normalise(word);
+export function findClosestMatch(word: string, candidates: Iterable<string>): string | undefined {
+  const input = normalise(word);
   // A word longer than any key is not a typo, and is slow to compare.
-  if (wanted.length > 64) return undefined;
+  if (input.length > 64) return undefined;
   let best: { readonly candidate: string; readonly distance: number } | undefined;
   for (const candidate of candidates) {
     const other = normalise(candidate);
-    const forgiven = Math.max(1, Math.floor(Math.min(wanted.length, other.length) / 3));
-    const atMost = Math.min(forgiven, (best?.distance ?? maxSlips + 1) - 1);
-    const distance = slips(wanted, other, atMost);
-    if (distance <= atMost) best = { candidate, distance };
+    const tolerance = Math.max(1, Math.floor(Math.min(input.length, other.length) / 3));
+    const limit = Math.min(tolerance, (best?.distance ?? maxEdits + 1) - 1);
+    const distance = editDistance(input, other, limit);
+    if (distance <= limit) best = { candidate, distance };
   }
   return best?.candidate;
 }
@@ -38,13 +38,13 @@ function normalise(word: string): string {
  * Computes the optimal string alignment variant of the Damerau-Levenshtein distance. May return
  * infinity early if the distance exceeds `limit`.
  */
-export function slips(left: string, right: string, atMost: number): number {
-  if (Math.abs(left.length - right.length) > atMost) return Number.POSITIVE_INFINITY;
+export function editDistance(left: string, right: string, limit: number): number {
+  if (Math.abs(left.length - right.length) > limit) return Number.POSITIVE_INFINITY;
   let beforePrevious: number[] = [];
   let previous = Array.from({ length: right.length + 1 }, (_, index) => index);
   for (let row = 1; row <= left.length; row += 1) {
     const current = [row];
-    let least = row;
+    let rowMinimum = row;
     for (let column = 1; column <= right.length; column += 1) {
       const isSame = left[row - 1] === right[column - 1];
       const isSwapped = left[row - 1] === right[column - 2] && left[row - 2] === right[column - 1];
@@ -55,10 +55,10 @@ export function slips(left: string, right: string, atMost: number): number {
         isSwapped ? at(beforePrevious, column - 2) + 1 : Number.POSITIVE_INFINITY,
       );
       current[column] = distance;
-      least = Math.min(least, distance);
+      rowMinimum = Math.min(rowMinimum, distance);
     }
     // A row's minimum never decreases.
-    if (least > atMost) return Number.POSITIVE_INFINITY;
+    if (rowMinimum > limit) return Number.POSITIVE_INFINITY;
     beforePrevious = previous;
     previous = current;
   }

@@ -1,5 +1,5 @@
 /** Regroups a byte stream into buffers of at least `size` bytes. The last may be smaller. */
-export async function* portions(
+export async function* batchChunks(
   bytes: AsyncIterable<Uint8Array>,
   size: number,
 ): AsyncGenerator<Buffer> {
@@ -16,7 +16,7 @@ export async function* portions(
 }
 
 /** Requests the next item while the consumer processes the current one. */
-export async function* oneAhead<Item>(items: AsyncGenerator<Item>): AsyncGenerator<Item> {
+export async function* readAhead<Item>(items: AsyncGenerator<Item>): AsyncGenerator<Item> {
   try {
     for (let current = await items.next(); !current.done; ) {
       const next = items.next();

@@ -1,61 +1,61 @@
 import type { Abortable } from "./async.ts";
 
 /** A FIFO counting semaphore with cancellable waits. */
-export class Slots {
-  #free: number;
+export class Semaphore {
+  #available: number;
   /** The callbacks that grant a permit to each waiter. */
-  readonly #waiting = new Set<() => void>();
+  readonly #waiters = new Set<() => void>();
 
   constructor(limit: number) {
-    this.#free = limit;
+    this.#available = limit;
   }
 
   /** Waits for a permit. Disposing the result releases it. */
-  async take({ signal }: Abortable): Promise<Disposable> {
+  async acquire({ signal }: Abortable): Promise<Disposable> {
     signal.throwIfAborted();
-    if (this.#free > 0) this.#free -= 1;
-    else await this.#turn(signal);
-    const place = this.#place();
-    if (!signal.aborted) return place;
+    if (this.#available > 0) this.#available -= 1;
+    else await this.#waitForPermit(signal);
+    const permit = this.#createPermit();
+    if (!signal.aborted) return permit;
     // Aborted after the permit was granted, but before it was returned.
-    place[Symbol.dispose]();
+    permit[Symbol.dispose]();
     throw signal.reason;
   }
 
   /** Rejects only if no permit has been granted, so that each permit has exactly one owner. */
-  #turn(signal: AbortSignal): Promise<void> {
+  #waitForPermit(signal: AbortSignal): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const giveUp = () => {
-      this.#waiting.delete(accept);
+    const cancel = () => {
+      this.#waiters.delete(grant);
       reject(signal.reason);
     };
-    const accept = () => {
-      signal.removeEventListener("abort", giveUp);
+    const grant = () => {
+      signal.removeEventListener("abort", cancel);
       resolve();
     };
-    this.#waiting.add(accept);
-    signal.addEventListener("abort", giveUp, { once: true });
+    this.#waiters.add(grant);
+    signal.addEventListener("abort", cancel, { once: true });
     return promise;
   }
 
-  #place(): Disposable {
+  #createPermit(): Disposable {
     let isHeld = true;
     return {
       [Symbol.dispose]: () => {
         if (!isHeld) return;
         isHeld = false;
-        this.#handOn();
+        this.#release();
       },
     };
   }
 
-  #handOn(): void {
-    const [next] = this.#waiting;
+  #release(): void {
+    const [next] = this.#waiters;
     if (next === undefined) {
-      this.#free += 1;
+      this.#available += 1;
       return;
     }
-    this.#waiting.delete(next);
+    this.#waiters.delete(next);
     next();
   }
 }

@@ -1,5 +1,5 @@
 /** Parsing and formatting of durations, sizes and CPU amounts. */
-import { counted } from "./counted.ts";
+import { pluralize } from "./counted.ts";
 
 const unitMs = {
   ns: 1e-6,
@@ -31,8 +31,8 @@ export function parseDuration(text: string): number | undefined {
 }
 
 /** The error message for a flag or variable whose value {@link parseDuration} rejects. */
-export function invalidDuration(place: string, text: string): string {
-  return `${place}: "${text}" is not a duration. Write numbers with ms, s, m, h, d or w, such as 90s or 1h30m`;
+export function invalidDuration(source: string, text: string): string {
+  return `${source}: "${text}" is not a duration. Write numbers with ms, s, m, h, d or w, such as 90s or 1h30m`;
 }
 
 /**
@@ -119,7 +119,7 @@ function scaleBytes(bytes: number) {
 
 /** Millicores in a sentence: `1 CPU`, `0.25 CPUs`. */
 export function formatCpus(millis: number): string {
-  return counted(Math.round(millis) / 1_000, "CPU");
+  return pluralize(Math.round(millis) / 1_000, "CPU");
 }
 
 /** A reservation or capacity in a table, exactly: `0.125`, `4`. */

@@ -4,8 +4,8 @@ import pino, { type DestinationStream } from "pino";
 import { z } from "zod";
 import type { Logger, LogLevel } from "../lib/index.ts";
 import { logDestination } from "../lib/io/log-destination.ts";
-import { LevelSwitch } from "../lib/io/log-level.ts";
-import { visible } from "../lib/visible.ts";
+import { LogLevelSwitch } from "../lib/io/log-level.ts";
+import { escapeControls } from "../lib/visible.ts";
 
 const lineSchema = z.looseObject({ time: z.number(), level: z.number(), msg: z.string() });
 
@@ -23,12 +23,12 @@ const maxRecentLength = 200_000;
 
 /** Gives the daemon access to its log level and recent lines, wherever stderr goes. */
 export class DaemonLog {
-  readonly levels: LevelSwitch;
+  readonly levels: LogLevelSwitch;
   readonly #recent: string[] = [];
   #length = 0;
 
   constructor(level: LogLevel) {
-    this.levels = new LevelSwitch(level);
+    this.levels = new LogLevelSwitch(level);
   }
 
   /** JSON lines, oldest first. */
@@ -57,7 +57,7 @@ export function createDaemonLogger(options: {
       stderr.write(isTerminal ? formatLogLine(line) : line);
     },
   };
-  return daemonLog.levels.gate(pino({ level: "debug", base: { node } }, destination));
+  return daemonLog.levels.wrap(pino({ level: "debug", base: { node } }, destination));
 }
 
 /** Formats a JSON line as `12:30:05 info  raft: leader changed term=3`. */
@@ -72,7 +72,7 @@ export function formatLogLine(json: string): string {
       ([name, value]) => ` ${name}=${typeof value === "string" ? value : JSON.stringify(value)}`,
     );
   const prefix = typeof part === "string" ? `${part}: ` : "";
-  return visible(
+  return escapeControls(
     `${clock} ${(levels[level] ?? "fatal").padEnd(5)} ${prefix}${msg}${details.join("")}\n`,
   );
 }

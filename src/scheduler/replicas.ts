@@ -1,6 +1,6 @@
 // Scales a service: chooses the replicas to stop and the slots to fill.
 
-import { counted, type ServiceKey } from "../lib/index.ts";
+import { pluralize, type ServiceKey } from "../lib/index.ts";
 import { wasStoppedAsFailed } from "../model/reasons/legacy/state.ts";
 import {
   replicasOf,
@@ -27,7 +27,7 @@ export function stopExcessReplicas(draft: Draft, key: ServiceKey, service: Servi
   while (slots.length > wanted && !draft.isFull) {
     const victim = chooseVictim(draft, service, slots);
     if (victim === undefined) return;
-    const reason = `Scaled down to ${counted(wanted, "replica")}.`;
+    const reason = `Scaled down to ${pluralize(wanted, "replica")}.`;
     for (const task of tasksAt(victim)) draft.stop(task, reason);
     slots = slots.filter((each) => each !== victim);
   }

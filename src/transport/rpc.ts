@@ -6,7 +6,7 @@
 import type { z } from "zod";
 import { type Abortable, deadline } from "../lib/async.ts";
 import { type Clock, messageOf, type NodeId } from "../lib/index.ts";
-import { Slots } from "../lib/slots.ts";
+import { Semaphore } from "../lib/slots.ts";
 import { NetworkError } from "./errors.ts";
 import { PeerCodec } from "./peer-codec.ts";
 import type { PeerNetwork } from "./peer-network.ts";
@@ -91,10 +91,10 @@ export async function fanOut<Target, Result>(
   readonly results: ReadonlyMap<Target, Result>;
   readonly failures: ReadonlyMap<Target, unknown>;
 }> {
-  const slots = new Slots(options.concurrency ?? Number.POSITIVE_INFINITY);
+  const slots = new Semaphore(options.concurrency ?? Number.POSITIVE_INFINITY);
   const attempt = async (target: Target) => {
     try {
-      using _slot = await slots.take(options);
+      using _slot = await slots.acquire(options);
       using limit = optionalDeadline(options.clock, options);
       return { ok: true, target, result: await call(target, { signal: limit.signal }) } as const;
     } catch (error) {

@@ -1,5 +1,5 @@
 import t from "tap";
-import { Slots } from "../../src/lib/slots.ts";
+import { Semaphore } from "../../src/lib/slots.ts";
 
 const { signal } = new AbortController();
 
@@ -13,15 +13,15 @@ async function turn(): Promise<void> {
  * state.
  */
 async function whoGetsIt(inOneTurn: (free: () => void, giveUp: () => void) => void) {
-  const slots = new Slots(1);
-  const held = await slots.take({ signal });
+  const slots = new Semaphore(1);
+  const held = await slots.acquire({ signal });
   const gone = new AbortController();
-  const first = slots.take({ signal: gone.signal }).then(
+  const first = slots.acquire({ signal: gone.signal }).then(
     () => "first",
     () => "cancelled",
   );
   let second = "waiting";
-  slots.take({ signal }).then(
+  slots.acquire({ signal }).then(
     () => {
       second = "acquired";
     },
@@ -51,11 +51,11 @@ t.test("a permit released while a waiter cancels goes to the next waiter", async
 });
 
 t.test("permits are granted in FIFO order, and never twice", async (t) => {
-  const slots = new Slots(2);
+  const slots = new Semaphore(2);
   const held: Disposable[] = [];
   const order: number[] = [];
   for (const each of [1, 2, 3, 4]) {
-    slots.take({ signal }).then(
+    slots.acquire({ signal }).then(
       (place) => {
         order.push(each);
         held.push(place);
@@ -70,5 +70,5 @@ t.test("permits are granted in FIFO order, and never twice", async (t) => {
   first?.[Symbol.dispose]();
   await turn();
   t.strictSame(order, [1, 2, 3], "a double release frees one permit");
-  await t.rejects(slots.take({ signal: AbortSignal.abort(new Error("gone")) }), /gone/);
+  await t.rejects(slots.acquire({ signal: AbortSignal.abort(new Error("gone")) }), /gone/);
 });

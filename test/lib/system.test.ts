@@ -2,9 +2,9 @@ import { mock } from "node:test";
 import t from "tap";
 import {
   systemClock as clock,
+  fireSlackTimers,
   longestTimerMs,
   timeoutSignal,
-  useWakeUp,
 } from "../../src/lib/io/system.ts";
 
 const hourMs = 3_600_000;
@@ -16,7 +16,7 @@ t.test("a sleep with slack ends when something else wakes the process", async (t
   await clock.sleep(1, { signal });
   await flexible;
   const again = clock.sleep(hourMs, { slackMs: hourMs, signal });
-  useWakeUp(); // As when a message arrives.
+  fireSlackTimers(); // As when a message arrives.
   await again;
   t.ok(clock.monotonic() - begunMs < hourMs);
 });
@@ -30,7 +30,7 @@ t.test("a sleep never ends earlier than its slack allows", async (t) => {
       (reason: unknown) => ended.push(String(reason)),
     ),
   );
-  useWakeUp();
+  fireSlackTimers();
   await clock.sleep(1, { signal });
   t.strictSame(ended, []);
   ending.abort("stopped");

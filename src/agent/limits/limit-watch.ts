@@ -2,10 +2,10 @@
 
 import type { Clock, TaskId } from "../../lib/index.ts";
 import {
-  type ControlGroup,
+  type Cgroup,
   type KernelCounters,
-  KillCount,
-  Throttling,
+  OomKillCounter,
+  ThrottlingMeter,
 } from "../../lib/stats/index.ts";
 import type { TaskTemplate } from "../../model/spec/index.ts";
 import type { ContainerHealth } from "../health/health.ts";
@@ -49,11 +49,11 @@ export type LimitMonitorOptions = {
 /** One run of a container, from start to exit. Times are monotonic. */
 type ContainerRun = {
   readonly container: OomEvent;
-  readonly kills: KillCount;
-  readonly throttling: Throttling;
+  readonly kills: OomKillCounter;
+  readonly throttling: ThrottlingMeter;
   template: TaskTemplate | undefined;
   seenAtMs: number;
-  group?: ControlGroup | undefined;
+  group?: Cgroup | undefined;
   isSettling?: boolean;
   killedAtMs?: number;
   end?: {
@@ -113,7 +113,7 @@ export class LimitMonitor implements Disposable {
   handleOomEvent(container: OomEvent): void {
     const run = this.#trackRun(container);
     // With the OOM killer disabled, processes block instead of being killed.
-    if (run.template?.engine?.oomKillDisable !== true) run.kills.alarm();
+    if (run.template?.engine?.oomKillDisable !== true) run.kills.recordEvent();
     this.#countKills(run);
   }
 
@@ -144,8 +144,8 @@ export class LimitMonitor implements Disposable {
     const key = containerRunKey(container);
     const run = this.#runs.get(key) ?? {
       container,
-      kills: new KillCount(runCounters.get(key) ?? 0),
-      throttling: new Throttling(),
+      kills: new OomKillCounter(runCounters.get(key) ?? 0),
+      throttling: new ThrottlingMeter(),
       template: undefined,
       seenAtMs: 0,
     };
@@ -173,7 +173,7 @@ export class LimitMonitor implements Disposable {
 
   #findCgroup(run: ContainerRun, { id, pid }: Container): void {
     if (pid === undefined || "group" in run) return;
-    run.group = this.#options.counters?.groupOf({ id, pid });
+    run.group = this.#options.counters?.findCgroup({ id, pid });
     this.#countKills(run);
     this.#measureThrottling(run);
   }
@@ -187,7 +187,7 @@ export class LimitMonitor implements Disposable {
       run.end = { exitCode, finishedAtMs, atMs: this.#options.clock.monotonic() };
       // A restart creates a new cgroup at the same path.
       delete run.group;
-      run.kills.atLeast(
+      run.kills.raiseTo(
         Number(isOomKilled || (state.isKilledEarly === true && this.#hasKernelKilled(run))),
       );
       this.#reportKills(run);
@@ -208,8 +208,8 @@ export class LimitMonitor implements Disposable {
   }
 
   #countKills(run: ContainerRun): void {
-    run.kills.atLeast(run.group?.oomKills());
-    if (!run.kills.isOpen || run.isSettling) return;
+    run.kills.raiseTo(run.group?.oomKills());
+    if (!run.kills.hasPending || run.isSettling) return;
     run.isSettling = true;
     const settle = () => {
       run.isSettling = false;
@@ -229,13 +229,13 @@ export class LimitMonitor implements Disposable {
     const newKills = kills.settle(group?.oomKills(), { hasEnded: end !== undefined });
     if (newKills === 0) return;
     run.killedAtMs = clock.monotonic();
-    const { told } = kills;
+    const { reported } = kills;
     for (
-      let number = told - Math.min(newKills, maxReportedPerBurst) + 1;
-      number <= told;
+      let number = reported - Math.min(newKills, maxReportedPerBurst) + 1;
+      number <= reported;
       number += 1
     ) {
-      const exitCode = number === told && end?.exitCode !== 0 ? end?.exitCode : undefined;
+      const exitCode = number === reported && end?.exitCode !== 0 ? end?.exitCode : undefined;
       const message = formatOomKill({
         container: containerNameOf(container),
         template,
@@ -244,7 +244,7 @@ export class LimitMonitor implements Disposable {
       });
       onIncident({ taskId: container.taskId, reason: "OOMKilled", message });
     }
-    runCounters.set(containerRunKey(container), told);
+    runCounters.set(containerRunKey(container), reported);
   }
 
   #scheduleMeasurement(): void {

@@ -1,7 +1,7 @@
 // Fits container requests to the host: caps CPU limits and assigns generic resources such as GPUs.
 
 import { CodedError } from "../../lib/index.ts";
-import { Slots } from "../../lib/slots.ts";
+import { Semaphore } from "../../lib/slots.ts";
 import { cpuLimitOn, type Equipment } from "../../model/spec/index.ts";
 import {
   type Container,
@@ -18,9 +18,9 @@ const oneCpu = 1_000;
 /** Wraps `run` to cap the CPU limit at the host's capacity and to claim generic resources. */
 export function withHostResources(runtime: Pick<ContainerRuntime, "info" | "list">, run: Run): Run {
   // Claims are stored in container labels, so claiming and creating must be serialized.
-  const claimLock = new Slots(1);
+  const claimLock = new Semaphore(1);
   const claimAndRun: Run = async (request, options) => {
-    using _permit = await claimLock.take(options);
+    using _permit = await claimLock.acquire(options);
     const { equipment: devices } = await runtime.info(options);
     return await run(withResources(request, devices, await runtime.list(options)), options);
   };

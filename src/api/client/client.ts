@@ -1,7 +1,7 @@
 // Typed client for the HTTP API, independent of the transport.
 
 import type { Abortable } from "../../lib/index.ts";
-import type { Bytes, Piece } from "../../lib/piece.ts";
+import type { BlobRef, Bytes } from "../../lib/piece.ts";
 import type { ExecStream } from "../contract/console/link.ts";
 import { blobsPath, maxRequestBytes } from "../contract/http.ts";
 import { ApiError, isProblem, parseProblem, problemStatus } from "../contract/problem.ts";
@@ -103,12 +103,12 @@ export class ApiClient {
   }
 
   /** Uploads a blob to the connected node, which verifies it. */
-  async upload(blob: Piece, body: Bytes, { signal }: Abortable): Promise<void> {
+  async upload(blob: BlobRef, body: Bytes, { signal }: Abortable): Promise<void> {
     await joinLines((await this.#sendBlobRequest(blob, { method: "PUT", body, signal })).lines);
   }
 
   /** Downloads a blob that any node of the cluster holds. */
-  async *download(blob: Piece, { signal }: Abortable): AsyncIterable<Uint8Array> {
+  async *download(blob: BlobRef, { signal }: Abortable): AsyncIterable<Uint8Array> {
     const { bytes } = await this.#sendBlobRequest(blob, { method: "GET", body: undefined, signal });
     if (bytes === undefined)
       throw new ApiError("internal", "This transport does not support binary responses.");
@@ -116,7 +116,7 @@ export class ApiClient {
   }
 
   async #sendBlobRequest(
-    { digest, size }: Piece,
+    { digest, size }: BlobRef,
     request: Omit<Parameters<ApiTransport["send"]>[0], "path" | "onSent">,
   ): Promise<TransportResponse> {
     const path = buildPath(`${blobsPath}/:digest`, { digest }, { size });

@@ -1,4 +1,4 @@
-import { timeText } from "../../lib/time-text.ts";
+import { formatIsoTime } from "../../lib/time-text.ts";
 import { formatFieldChange } from "../../model/reasons/field-change.ts";
 import { compareSpecs, type DifferenceOptions } from "../../model/spec/index.ts";
 import type { Service } from "../../model/state/index.ts";
@@ -28,7 +28,7 @@ export function historyView(
         : [];
     return {
       revision: record.revision,
-      createdAt: "atMs" in record && record.atMs !== undefined ? timeText(record.atMs) : null,
+      createdAt: "atMs" in record && record.atMs !== undefined ? formatIsoTime(record.atMs) : null,
       index: record.index,
       by: "cause" in record ? record.cause : "submitted",
       ...("source" in record && { source: record.source }),

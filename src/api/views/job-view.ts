@@ -1,4 +1,4 @@
-import { timeText } from "../../lib/time-text.ts";
+import { formatIsoTime } from "../../lib/time-text.ts";
 import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
 import { isJobMode, nextDueMs, parseCron } from "../../model/spec/index.ts";
 import { handledUntilMs } from "../../model/state/fsm/apply-jobs.ts";
@@ -38,7 +38,7 @@ function nextDue(state: ClusterState, service: Service, nowMs: number): string |
   if (parsed.kind === "invalid") return null;
   const afterMs = Math.max(nowMs, handledUntilMs(state, service, nowMs));
   const dueMs = nextDueMs(parsed.cron, schedule.timezone, afterMs);
-  return dueMs === undefined ? null : timeText(dueMs);
+  return dueMs === undefined ? null : formatIsoTime(dueMs);
 }
 
 function runView(run: JobRun, tasks: readonly Task[]): RunView {
@@ -49,9 +49,9 @@ function runView(run: JobRun, tasks: readonly Task[]): RunView {
     trigger: run.trigger,
     state: run.state,
     revision: run.revision,
-    dueAt: run.dueAtMs === undefined ? null : timeText(run.dueAtMs),
-    startedAt: timeText(run.startedAtMs),
-    endedAt: run.endedAtMs === undefined ? null : timeText(run.endedAtMs),
+    dueAt: run.dueAtMs === undefined ? null : formatIsoTime(run.dueAtMs),
+    startedAt: formatIsoTime(run.startedAtMs),
+    endedAt: run.endedAtMs === undefined ? null : formatIsoTime(run.endedAtMs),
     succeeded,
     failed,
     message: run.message,

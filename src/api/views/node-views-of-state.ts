@@ -1,7 +1,7 @@
 // Builds the API views of nodes from the desired and observed state.
 
 import type { NodeId, ServiceKey } from "../../lib/index.ts";
-import { timeText } from "../../lib/time-text.ts";
+import { formatIsoTime } from "../../lib/time-text.ts";
 import type { PendingReason } from "../../model/reasons/schemas.ts";
 import { reservationOf } from "../../model/spec/index.ts";
 import {
@@ -65,7 +65,7 @@ function nodeView(
     version: report?.skeinVersion ?? "",
     runtime: report === undefined ? "" : `${report.runtime} ${report.runtimeVersion}`.trim(),
     platform: report === undefined ? "" : `${report.platform.os}/${report.platform.arch}`,
-    admittedAt: timeText(node.admittedAtMs),
+    admittedAt: formatIsoTime(node.admittedAtMs),
     ...(report?.isUpgrading && { isUpgrading: true }),
   };
 }
@@ -104,7 +104,7 @@ export function nodeDetail(facts: ClusterFacts, id: NodeId, nowMs: number): Node
   const lastSeenMs = member?.status === "alive" ? nowMs : member?.sinceMs;
   return {
     ...view,
-    lastSeenAt: lastSeenMs === undefined ? null : timeText(lastSeenMs),
+    lastSeenAt: lastSeenMs === undefined ? null : formatIsoTime(lastSeenMs),
     feeder: replicationSource === undefined ? null : nodeName(state, replicationSource),
     isDialOutOnly: report?.isDialOutOnly ?? false,
     logIndex: report?.logIndex ?? null,

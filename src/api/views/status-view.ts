@@ -1,7 +1,7 @@
 // Builds the cluster status that `skein status` shows.
 
 import { type NodeId, type ServiceKey, serviceKey } from "../../lib/index.ts";
-import { timeText } from "../../lib/time-text.ts";
+import { formatIsoTime } from "../../lib/time-text.ts";
 import { type Audience, redactWarning } from "../../model/reasons/redact.ts";
 import type { WarningFields } from "../../model/reasons/warning.ts";
 import {
@@ -73,7 +73,9 @@ export function statusView(facts: ClusterFacts, audience?: Audience): StatusView
     ...portAddresses(facts),
     unsettled: unsettledServices(facts, audience),
     certificateExpiresAt:
-      facts.certificateExpiresAtMs === undefined ? null : timeText(facts.certificateExpiresAtMs),
+      facts.certificateExpiresAtMs === undefined
+        ? null
+        : formatIsoTime(facts.certificateExpiresAtMs),
     services: state.services.size,
     ...(asleep > 0 && { asleep }),
     tasks: {

@@ -1,4 +1,4 @@
-import { timeText } from "../../lib/time-text.ts";
+import { formatIsoTime } from "../../lib/time-text.ts";
 import type { Token } from "../../model/state/index.ts";
 import type { TokenView } from "../contract/cluster/tokens.ts";
 
@@ -11,7 +11,7 @@ export function tokenView(token: Token, nowMs: number): TokenView {
     role,
     ...(name !== undefined && { name }),
     ...(namespaces && { namespaces: [...namespaces] }),
-    expiresAt: timeText(expiresAtMs),
+    expiresAt: formatIsoTime(expiresAtMs),
     usesLeft: usesLeft ?? null,
     status,
   };

@@ -1,7 +1,7 @@
 // Builds the API views of services and tasks from the desired and observed state.
 
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../lib/index.ts";
-import { timeText } from "../../lib/time-text.ts";
+import { formatIsoTime } from "../../lib/time-text.ts";
 import { reportedFailure } from "../../model/reasons/failure.ts";
 import { decodeStoredFailure, wasStoppedAsFailed } from "../../model/reasons/legacy/state.ts";
 import type { NodeWarning, PendingReason } from "../../model/reasons/schemas.ts";
@@ -103,8 +103,8 @@ export function serviceView(
     ...(address && { address }),
     endpoints: listEndpoints(facts, service),
     ...pendingFields(facts.pending.get(key) ?? []),
-    createdAt: timeText(service.createdAtMs),
-    updatedAt: timeText(service.updatedAtMs),
+    createdAt: formatIsoTime(service.createdAtMs),
+    updatedAt: formatIsoTime(service.updatedAtMs),
     job: jobView(facts.state, service, tasks, facts.nowMs ?? 0),
     spec: withSecretsHidden(spec),
   };
@@ -204,7 +204,7 @@ export function taskView(facts: ClusterFacts, task: Task): TaskView {
     message: taskMessage(facts, task, isReachable ? status : undefined),
     ...(failure && { failure }),
     reason: task.reason,
-    createdAt: timeText(task.createdAtMs),
+    createdAt: formatIsoTime(task.createdAtMs),
   };
 }
 

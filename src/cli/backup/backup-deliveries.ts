@@ -4,7 +4,7 @@ import { buffer } from "node:stream/consumers";
 import { z } from "zod";
 import { uploadMissingBlobs } from "../../features/file-sync/io/deploy/upload.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
-import type { Piece } from "../../lib/piece.ts";
+import type { BlobRef } from "../../lib/piece.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { mountsOf, type ServiceSpec } from "../../model/spec/index.ts";
 import type { Session } from "../session/session.ts";
@@ -68,7 +68,7 @@ export function prepareBlobRestore(
   }
   const store = async () => {
     for (const own of whole.map(collectBlobs).filter(({ length }) => length > 0)) {
-      const decode = ({ digest }: Piece) => Buffer.from(blobs[digest] ?? "", "base64");
+      const decode = ({ digest }: BlobRef) => Buffer.from(blobs[digest] ?? "", "base64");
       await uploadMissingBlobs(
         session,
         own.map((blob) => ({ ...blob, bytes: decode(blob) })),
@@ -79,12 +79,12 @@ export function prepareBlobRestore(
   return { services: whole, store };
 }
 
-function collectBlobs({ template }: ServiceSpec): Piece[] {
+function collectBlobs({ template }: ServiceSpec): BlobRef[] {
   const all = mountsOf(template).flatMap(({ delivery }) => delivery?.pieces ?? []);
   return [...new Map(all.map((blob) => [blob.digest, blob])).values()];
 }
 
-function totalSize(blobs: readonly Piece[]): number {
+function totalSize(blobs: readonly BlobRef[]): number {
   return blobs.reduce((sum, { size }) => sum + size, 0);
 }
 

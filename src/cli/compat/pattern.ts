@@ -1,6 +1,6 @@
 // Parses, matches and expands the command patterns of the compatibility alias tables.
 
-import { quoted } from "../../lib/index.ts";
+import { shellQuoteIfNeeded } from "../../lib/index.ts";
 
 /** The words that each placeholder matched. */
 export type Captured = Readonly<Record<string, readonly string[]>>;
@@ -81,6 +81,6 @@ export function expandReplacement(
 /** Expands a template with shell quoting. Only its own `<` and `>` stay unquoted. */
 export function expandForShell(template: readonly string[], captured: Captured): readonly string[] {
   return template.flatMap((word) =>
-    /^[<>]$/.test(word) ? word : expandReplacement([word], captured).map(quoted),
+    /^[<>]$/.test(word) ? word : expandReplacement([word], captured).map(shellQuoteIfNeeded),
   );
 }

@@ -1,7 +1,7 @@
 // Translates a Docker, Compose, Swarm, kubectl or Nomad command line to a Skein command or a hint.
 
 import type { Command } from "commander";
-import { quoted } from "../../lib/index.ts";
+import { shellQuoteIfNeeded } from "../../lib/index.ts";
 import type { CompatAlias } from "../hints/habit.ts";
 import { commandPath, findOption, resolveCommand } from "../session/command-tree.ts";
 import { qualifyAliasNote } from "../session/typed-here.ts";
@@ -147,7 +147,7 @@ function translateMatch(
   const notes = [...(alias.kind === "near" ? [alias.note] : []), ...notesOf([...before, ...kept])];
   const argv = [...start, ...expandReplacement(rest, captured)];
   if (notes.length === 0) return { kind: "run", argv };
-  const typed = (words: readonly string[]) => ["skein", ...words.map(quoted)].join(" ");
+  const typed = (words: readonly string[]) => ["skein", ...words.map(shellQuoteIfNeeded)].join(" ");
   const line = [typed(start), ...expandForShell(rest, captured)].join(" ");
   const prefix = typed(wordsOf([...before, ...kept].filter(({ name }) => clusterFlags.test(name))));
   const namesNone = alias.replacement.includes("ARGS") || alias.pattern.includes("create");

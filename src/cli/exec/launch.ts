@@ -5,7 +5,7 @@ import type { ExecEndFrame } from "../../api/contract/console/index.ts";
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
 import { codeOf, messageOf, taskId } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
-import { visible } from "../../lib/visible.ts";
+import { escapeControls } from "../../lib/visible.ts";
 import { watchTransfers } from "../output/transfer-watch.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
@@ -97,7 +97,7 @@ async function runAttached(
 ): Promise<ExecEndFrame> {
   const { client, signal, now } = session;
   // A terminal in raw mode needs an explicit carriage return.
-  const note = (line: string) => process.stderr.write(visible(line) + (tty ? "\r" : ""));
+  const note = (line: string) => process.stderr.write(escapeControls(line) + (tty ? "\r" : ""));
   using transfers = watchTransfers({ client, signal, now, note }, oneOff);
   let hasStarted = false;
   let end: ExecEndFrame | undefined;

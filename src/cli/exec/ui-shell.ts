@@ -1,6 +1,6 @@
 import type { ApiClient } from "../../api/client/client.ts";
 import { taskId } from "../../lib/index.ts";
-import { visible } from "../../lib/visible.ts";
+import { escapeControls } from "../../lib/visible.ts";
 import type { ShellTarget } from "../../ui/tui/index.ts";
 import type { Tty } from "../../ui/tui/io/tty.ts";
 import { makeRaw, runExecSession } from "./console.ts";
@@ -19,7 +19,7 @@ export async function openShell(
 ): Promise<string | undefined> {
   return await tty.lend(async (keys) => {
     const { stdin, stdout, stderr } = process;
-    stdout.write(visible(`Shell in ${title}. Exit it to return to the UI.\n`));
+    stdout.write(escapeControls(`Shell in ${title}. Exit it to return to the UI.\n`));
     const restore = makeRaw(stdin);
     // Until the shell has started, Ctrl-C cancels the wait.
     const cancelled = new AbortController();

@@ -2,7 +2,7 @@
 
 import { Argument, type Command } from "commander";
 import { timeoutSignal } from "../../lib/io/system.ts";
-import { visible } from "../../lib/visible.ts";
+import { escapeControls } from "../../lib/visible.ts";
 import { makeSession } from "../project/process-session.ts";
 
 /** Short, because the shell blocks while it waits for candidates. */
@@ -35,6 +35,6 @@ In ~/.config/fish/config.fish   skein completion fish | source`,
         const client = () => connect(options, process.env, context);
         return makeSession(options, client, timeoutSignal(timeoutMs), context);
       });
-      process.stdout.write(lines.map((line) => `${visible(line)}\n`).join(""));
+      process.stdout.write(lines.map((line) => `${escapeControls(line)}\n`).join(""));
     });
 }

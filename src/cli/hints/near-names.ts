@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { messageOf } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
-import { nearest, slips } from "../../lib/nearest.ts";
+import { editDistance, findClosestMatch } from "../../lib/nearest.ts";
 import { suggestDeployedName } from "../project/other-name.ts";
 import type { GlobalOptions } from "../project/process-session.ts";
 import { CliError } from "../session/cli-error.ts";
@@ -193,9 +193,12 @@ function rankSimilar(text: string, known: readonly string[]): readonly string[] 
   const scored = [...new Set(known)].flatMap((name) => {
     const forms = [bare(name), name.slice(name.indexOf("_") + 1)];
     const form =
-      nearest(word, forms) ?? forms.find((each) => word.length >= 3 && each.startsWith(word));
+      findClosestMatch(word, forms) ??
+      forms.find((each) => word.length >= 3 && each.startsWith(word));
     if (form === undefined) return [];
-    return [{ name, distance: slips(text, word === text ? form : name, Number.POSITIVE_INFINITY) }];
+    return [
+      { name, distance: editDistance(text, word === text ? form : name, Number.POSITIVE_INFINITY) },
+    ];
   });
   return scored
     .sort((a, b) => a.distance - b.distance)

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { readlink, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Option } from "commander";
-import { counted, messageOf } from "../../lib/index.ts";
+import { messageOf, pluralize } from "../../lib/index.ts";
 import { systemClock as clock, timeoutSignal } from "../../lib/io/system.ts";
 import { formatSeconds } from "../../lib/units.ts";
 import { assertSameCluster, requireJoinToken } from "../../node/identity/enter-cluster.ts";
@@ -256,7 +256,7 @@ async function printOutcome({ print, note, signal }: Session, settings: Settings
   const { name, operator = "root", operatorGroup: group } = settings;
   for (const warning of warnings) note(`warning: ${warning}\n`);
   print(
-    `Skein ${version} runs on ${name}, in a cluster of ${counted(nodes.total, "node")}, and starts at boot.\n`,
+    `Skein ${version} runs on ${name}, in a cluster of ${pluralize(nodes.total, "node")}, and starts at boot.\n`,
   );
   const users = [
     ...(operator === "root" ? [] : [operator]),

@@ -1,5 +1,5 @@
 import type { RouteResponse } from "../../api/contract/routes.ts";
-import { quoted } from "../../lib/index.ts";
+import { shellQuoteIfNeeded } from "../../lib/index.ts";
 
 type Removal = Pick<RouteResponse<"removeNode">, "volumes" | "storage">;
 
@@ -21,7 +21,7 @@ export function describeLeftData({
     const users = services.join(", ") || "no service uses it now; one that does later";
     const action = replacement
       ? `start on the backup imported on ${replacement}`
-      : `wait until it is restored. To start empty: skein volume reset ${quoted(name)}`;
+      : `wait until it is restored. To start empty: skein volume reset ${shellQuoteIfNeeded(name)}`;
     return { which: `${prefix} ${name}`, effect: `${users} will ${action}` };
   });
 }

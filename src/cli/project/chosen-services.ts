@@ -1,4 +1,4 @@
-import { nearest } from "../../lib/nearest.ts";
+import { findClosestMatch } from "../../lib/nearest.ts";
 import { containersOf, type Manifest, type ServiceSpec } from "../../model/spec/index.ts";
 import { CliError } from "../session/cli-error.ts";
 
@@ -23,7 +23,7 @@ export function selectServices(
       throw new CliError("not_found", message);
     }
     const known = services.map((each) => each.name);
-    const suggestion = nearest(name, known);
+    const suggestion = findClosestMatch(name, known);
     const remedy =
       suggestion === undefined ? `It has: ${known.join(", ")}` : `Did you mean "${suggestion}"?`;
     throw new CliError("not_found", `The Compose file has no service "${name}". ${remedy}`, {

@@ -11,7 +11,7 @@ import {
   parseManifest,
   readManifestOutline,
 } from "../../compose/parse-manifest.ts";
-import { nearest } from "../../lib/nearest.ts";
+import { findClosestMatch } from "../../lib/nearest.ts";
 import type { Manifest, ManifestProblem } from "../../model/spec/index.ts";
 import { validateNamespace } from "../session/checked-namespace.ts";
 import { CliError } from "../session/cli-error.ts";
@@ -80,7 +80,7 @@ function warnOfUnknownProfiles(
 ): void {
   for (const name of requested) {
     if (name === "*" || known.includes(name)) continue;
-    const suggestion = nearest(name, known);
+    const suggestion = findClosestMatch(name, known);
     const others = known.length === 0 ? "" : `; there are: ${known.join(", ")}`;
     const hint = suggestion === undefined ? others : `; did you mean "${suggestion}"?`;
     session.note(`warning: no service has the profile "${name}"${hint}\n`);

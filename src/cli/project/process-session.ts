@@ -1,7 +1,7 @@
 // Creates a command's `Session` from the global flags and this process's environment and stdio.
 
 import { isatty } from "node:tty";
-import { visible, visibleWithColours } from "../../lib/visible.ts";
+import { escapeControls, escapeControlsExceptColours } from "../../lib/visible.ts";
 import { validateNamespace } from "../session/checked-namespace.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { NamedContext } from "../session/contexts/chosen-context.ts";
@@ -30,8 +30,8 @@ export function makeSession(
   const namespace = options.namespace ?? defaultNamespace;
   const output = parseOutputFormat(options);
   const sanitize = (text: string) =>
-    visible(output === "json" ? text : qualifyResult(text, options));
-  const passThrough = isatty(1) ? visibleWithColours : (text: string) => text;
+    escapeControls(output === "json" ? text : qualifyResult(text, options));
+  const passThrough = isatty(1) ? escapeControlsExceptColours : (text: string) => text;
   let client: Session["client"] | undefined;
   let project: Promise<string | undefined> | undefined;
   const session: Session = {
@@ -56,7 +56,7 @@ export function makeSession(
       (await import("./project.ts")).findProjectWith(session, options, { service, besides }),
     print: (text, { verbatim } = { verbatim: false }) =>
       process.stdout.write(verbatim ? passThrough(text) : sanitize(text)),
-    note: (text) => process.stderr.write(visible(qualifyCommands(text, options))),
+    note: (text) => process.stderr.write(escapeControls(qualifyCommands(text, options))),
     ask: isatty(0) && isatty(2) ? (prompt) => promptLine(prompt, signal) : undefined,
     setExitCode: (code) => {
       process.exitCode = code;
@@ -71,7 +71,7 @@ export function makeSession(
 export async function fitTables(options: GlobalOptions): Promise<void> {
   if (!isatty(1) || options.output === "wide") return;
   const { fitTablesTo } = await import("../output/table.ts");
-  await fitTablesTo(process.stdout, (text) => visible(qualifyResult(text, options)));
+  await fitTablesTo(process.stdout, (text) => escapeControls(qualifyResult(text, options)));
 }
 
 /** Adds only cluster flags to commands in results, which contain user text and other projects. */
@@ -82,7 +82,7 @@ function qualifyResult(text: string, flags: TargetFlags): string {
 /** Returns an empty string at EOF. The terminal does the line editing, so Ctrl-C still signals. */
 async function promptLine(prompt: string, signal: AbortSignal): Promise<string> {
   const { createInterface } = await import("node:readline");
-  process.stderr.write(visible(prompt));
+  process.stderr.write(escapeControls(prompt));
   using lines = createInterface({ input: process.stdin, terminal: false, signal });
   for await (const line of lines) return line;
   process.stderr.write("\n");

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RouteView, ServiceView } from "../../api/contract/index.ts";
-import { counted } from "../../lib/index.ts";
+import { pluralize } from "../../lib/index.ts";
 import type { Session } from "../session/session.ts";
 
 /** Issuance usually takes a few seconds. */
@@ -33,7 +33,7 @@ export async function awaitCertificates(
   const warnings = [...new Set(routes.flatMap(formatWarnings))];
   const more = warnings.splice(maxWarnings).length;
   if (more > 0)
-    warnings.push(`similar problems for ${counted(more, "more name")}. See: skein route ls`);
+    warnings.push(`similar problems for ${pluralize(more, "more name")}. See: skein route ls`);
   if (routes.some(({ urls }) => urls.some((url) => url.startsWith("https:"))))
     warnings.push(...(await checkOldProxies(session)));
   for (const warning of warnings) session.note(`warning: ${warning}\n`);
@@ -54,7 +54,7 @@ async function checkOldProxies({ client, signal }: Session): Promise<readonly st
   const [first, ...others] = alerts.filter(({ reason }) => reason === "proxy_old");
   if (first === undefined) return [];
   const more =
-    others.length === 0 ? "" : ` This also affects ${counted(others.length, "more node")}.`;
+    others.length === 0 ? "" : ` This also affects ${pluralize(others.length, "more node")}.`;
   return [`${first.cause}${more} See: skein status`];
 }
 

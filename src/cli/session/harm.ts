@@ -1,6 +1,6 @@
 import { describeCluster } from "../../api/client/right-cluster.ts";
 import type { ServiceView } from "../../api/contract/index.ts";
-import { counted } from "../../lib/index.ts";
+import { pluralize } from "../../lib/index.ts";
 import { confirm, type YesFlag } from "./confirm.ts";
 import type { Session } from "./session.ts";
 
@@ -24,5 +24,5 @@ export async function confirmDestructive(
 }
 
 export function describeAffectedService({ namespace, name, running }: ServiceView): string {
-  return `service ${namespace}/${name}, with ${counted(running, "running task")}`;
+  return `service ${namespace}/${name}, with ${pluralize(running, "running task")}`;
 }

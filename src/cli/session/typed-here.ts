@@ -1,7 +1,7 @@
 // Adds the user's `--host`, `--context` and `-f` flags to the `skein` commands in messages, so that
 // they can be pasted as printed.
 
-import { quoted } from "../../lib/index.ts";
+import { shellQuoteIfNeeded } from "../../lib/index.ts";
 
 /** The flags that selected the cluster and the project. */
 export type TargetFlags = {
@@ -78,7 +78,7 @@ function withOptions(text: string, commands: RegExp, words: readonly string[]): 
   return text.replace(commands, (start, offset: number) =>
     isQuoted(text, offset) || /^(?:daemon|ctx)\b/.test(text.slice(offset + start.length))
       ? start
-      : `${start}${words.map(quoted).join(" ")} `,
+      : `${start}${words.map(shellQuoteIfNeeded).join(" ")} `,
   );
 }
 

@@ -8,7 +8,7 @@ import {
 } from "../../api/contract/cluster/upgrade.ts";
 import type { NodeView } from "../../api/contract/index.ts";
 import type { LoadedBlob } from "../../features/file-sync/io/parcel.ts";
-import { shellWord } from "../../lib/index.ts";
+import { shellQuote } from "../../lib/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 
@@ -92,7 +92,7 @@ function createRemoteRunner(rsh: string, { name, address }: NodeView, env: NodeJ
   const shell = pattern.replaceAll("{host}", host).replaceAll("{name}", name);
   return (argv: readonly string[], { signal, blobs = [] }: Parameters<UpgradeChannel>[1]) => {
     const { promise, resolve, reject } = Promise.withResolvers<string>();
-    const args = ["-c", `exec ${shell} "$1"`, "sh", argv.map(shellWord).join(" ")];
+    const args = ["-c", `exec ${shell} "$1"`, "sh", argv.map(shellQuote).join(" ")];
     const child = execFile("/bin/sh", args, { env, signal }, (error, stdout, stderr) => {
       if (error === null) return resolve(stdout.trimEnd().split("\n").at(-1) ?? "");
       const reason = stderr.trim() || `\`${shell}\` failed without an error message.`;

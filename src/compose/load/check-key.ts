@@ -1,6 +1,6 @@
 // Checks manifest keys against the key schema, and suggests corrections.
 
-import { didYouMean, slips } from "../../lib/nearest.ts";
+import { didYouMean, editDistance } from "../../lib/nearest.ts";
 import type { KeySchema, SectionName, ValueType } from "../schema/key-rule.ts";
 import { keyTable } from "../schema/key-table.ts";
 import { excerpt, type MapEntry, type Tree } from "../schema/tree.ts";
@@ -81,7 +81,7 @@ export function isDefaultValue(value: Tree, defaults: readonly (string | boolean
 }
 
 function isExtensionTypo(key: string, known: string): boolean {
-  return known.startsWith("x-") && slips(key.slice(2).toLowerCase(), known.slice(2), 2) <= 2;
+  return known.startsWith("x-") && editDistance(key.slice(2).toLowerCase(), known.slice(2), 2) <= 2;
 }
 
 /** Suggests a correction for an invalid value, if one can be guessed. */

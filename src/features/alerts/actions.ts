@@ -1,4 +1,4 @@
-import { quoted, type ServiceKey } from "../../lib/index.ts";
+import { type ServiceKey, shellQuoteIfNeeded } from "../../lib/index.ts";
 
 /**
  * A suggested next step for an alert. Its command uses qualified names, so it works in any
@@ -63,7 +63,11 @@ export function removeNodeAction(name: string): AlertAction {
 }
 
 export function labelNodeAction(name: string, label: string): AlertAction {
-  return commandAction(`Label ${name}`, `skein node label ${name} ${quoted(label)}`, name);
+  return commandAction(
+    `Label ${name}`,
+    `skein node label ${name} ${shellQuoteIfNeeded(label)}`,
+    name,
+  );
 }
 
 export function doctorAction(target = ""): AlertAction {

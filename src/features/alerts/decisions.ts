@@ -1,7 +1,7 @@
 // Detects a lost quorum, a missing leader, and queued changes that were rejected.
 
 import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
-import { counted, type NodeId } from "../../lib/index.ts";
+import { type NodeId, pluralize } from "../../lib/index.ts";
 import { compareText, memberStatus, nodeName } from "../../model/state/index.ts";
 import { commandAction, doctorAction, startDaemonAction } from "./actions.ts";
 import { type AlertCandidate, clusterSubject, nodeSubject } from "./concern.ts";
@@ -82,7 +82,7 @@ function noQuorumAlert(context: AlertContext): AlertCandidate {
     ({ state: changeState }) => changeState === "waiting",
   ).length;
   const queued =
-    waiting === 0 ? "" : ` (${counted(waiting, "change")} queued on ${nodeName(state, self)})`;
+    waiting === 0 ? "" : ` (${pluralize(waiting, "change")} queued on ${nodeName(state, self)})`;
   const effect = `containers keep running on reachable nodes, but changes are blocked${queued}`;
   const common = {
     ...clusterSubject("no_quorum"),

@@ -1,5 +1,5 @@
 import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
-import { counted } from "../../lib/index.ts";
+import { pluralize } from "../../lib/index.ts";
 import { truncateTexts } from "../../model/reasons/failure.ts";
 import { redactWarning } from "../../model/reasons/redact.ts";
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
@@ -71,7 +71,7 @@ function nodeLostAlert(context: AlertContext, node: ClusterNode, sinceMs: number
     : member?.isGone === true
       ? `The daemon on ${name} has exited`
       : `${name} is unreachable`;
-  const rest = `, and ${counted(movable, "task")} on it ${byCount(movable, "is", "are")} not replaced yet`;
+  const rest = `, and ${pluralize(movable, "task")} on it ${byCount(movable, "is", "are")} not replaced yet`;
   const hasExited = hasStopped || member?.isGone === true;
   const recovery = hasExited
     ? `Start the daemon on ${name}, or boot the host if it is off`

@@ -1,4 +1,4 @@
-import { counted } from "../../lib/index.ts";
+import { pluralize } from "../../lib/index.ts";
 import { formatBytes, formatCpus } from "../../lib/units.ts";
 import { reservationOf } from "../../model/spec/index.ts";
 import {
@@ -147,7 +147,7 @@ function describeBlocker(
     case "max_replicas_per_node": {
       const max = subject.service.spec.placement.maxReplicasPerNode ?? 0;
       return {
-        cause: `every node eligible for ${them} already has the ${counted(max, "task")} that max_replicas_per_node allows`,
+        cause: `every node eligible for ${them} already has the ${pluralize(max, "task")} that max_replicas_per_node allows`,
         remedy: "raise max_replicas_per_node, run fewer replicas, or add a node",
       };
     }

@@ -2,7 +2,7 @@
 // ready.
 
 import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
-import { counted, type ServiceKey, serviceKey } from "../../lib/index.ts";
+import { pluralize, type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { conditionTexts } from "../../model/reasons/codes.ts";
 import { isJobMode } from "../../model/spec/index.ts";
 import { heldOf, isAlike, nodeName, onsetKeys } from "../../model/state/index.ts";
@@ -139,7 +139,7 @@ function pendingReplacementAlert(
   const isUpdate = isUpdating(subject);
   const what = isUpdate
     ? `${formatRolloutName(service)} cannot schedule a new task`
-    : `${counted(count, "task")} should move but cannot be scheduled`;
+    : `${pluralize(count, "task")} should move but cannot be scheduled`;
   return {
     ...serviceSubject(key, "no_place", "successor"),
     severity: "warning",
@@ -165,7 +165,7 @@ function drainBlockedAlert(
     ...nodeSubject(name, "drain_blocked", key),
     namespace: serviceSubject(key, "drain_blocked").namespace,
     severity: "warning",
-    cause: `The drain of ${name} is blocked, because ${counted(count, "task")} of ${key} cannot be rescheduled: ${cause}.`,
+    cause: `The drain of ${name} is blocked, because ${pluralize(count, "task")} of ${key} cannot be rescheduled: ${cause}.`,
     remedy: toSentence(isOnlyOne ? blocker.remedy : `${blocker.remedy}; otherwise resume ${name}`),
     actions: [whyAction(key), resumeNodeAction(name)],
   };

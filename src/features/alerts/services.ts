@@ -1,7 +1,7 @@
 // Detects failing tasks, paused or rolled-back rollouts, and failed job runs.
 
 import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
-import { counted, elapsedMs } from "../../lib/index.ts";
+import { elapsedMs, pluralize } from "../../lib/index.ts";
 import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import { isJobMode, type TaskTemplate } from "../../model/spec/index.ts";
@@ -170,7 +170,7 @@ function describeFailedUpdate(
       !isAlike(service, task.revision, service.revision),
   ).length;
   const meanwhile =
-    old === 0 ? "" : `${counted(old, "old task")} ${byCount(old, "is", "are")} still serving: `;
+    old === 0 ? "" : `${pluralize(old, "old task")} ${byCount(old, "is", "are")} still serving: `;
   const advice = `fix the cause and redeploy${isFailing ? "" : ", or resume the rollout"}`;
   return {
     cause: `${formatRolloutName(service)} is paused: ${what}.`,

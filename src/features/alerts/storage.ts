@@ -1,4 +1,4 @@
-import { quoted } from "../../lib/index.ts";
+import { shellQuoteIfNeeded } from "../../lib/index.ts";
 import { allStorageMounts, describeLoss, locationNodeName } from "../../model/state/index.ts";
 import type { Pending } from "../../scheduler/index.ts";
 import { type AlertAction, commandAction } from "./actions.ts";
@@ -10,7 +10,7 @@ export const lostDataRemedy =
   "import a backup, restore the data and adopt it, or reset the volume to start empty";
 
 export function resetVolumeAction(volume: string, node?: string): AlertAction {
-  const command = `skein volume reset ${quoted(volume)}`;
+  const command = `skein volume reset ${shellQuoteIfNeeded(volume)}`;
   return commandAction(
     "Start empty",
     node === undefined ? command : `${command} --node ${node}`,
@@ -21,7 +21,7 @@ export function resetVolumeAction(volume: string, node?: string): AlertAction {
 export function adoptVolumeAction(volume: string, node: string): AlertAction {
   return commandAction(
     `Use the files on ${node}`,
-    `skein volume adopt ${quoted(volume)} --node ${node}`,
+    `skein volume adopt ${shellQuoteIfNeeded(volume)} --node ${node}`,
     volume,
   );
 }

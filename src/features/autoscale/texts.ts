@@ -1,11 +1,11 @@
-import { counted } from "../../lib/index.ts";
+import { pluralize } from "../../lib/index.ts";
 import { durationLiteral, formatCpus } from "../../lib/units.ts";
 import { fractionalReplicas, isOverloaded, type Load, type ScalingPolicy } from "./need.ts";
 
 /** Formats the metrics that a service scales by: `200 concurrent requests (20 per replica)`. */
 export function formatScalingLoad(policy: ScalingPolicy, load: Load): string {
   const { concurrency, cpuPercent, cpuBaseMillis, max } = policy;
-  const requests = counted(round(load.concurrency, 1), "concurrent request");
+  const requests = pluralize(round(load.concurrency, 1), "concurrent request");
   const parts = [
     concurrency && `${requests} (${concurrency} per replica)`,
     cpuPercent &&
@@ -21,8 +21,8 @@ export function formatScalingLoad(policy: ScalingPolicy, load: Load): string {
 export function formatScalingPolicy(policy: ScalingPolicy): string {
   const { min, max, concurrency, cpuPercent, cpuBaseMillis, windowMs, cooldownMs, idleMs } = policy;
   const parts = [
-    `From ${min} to ${counted(max, "replica")}`,
-    concurrency && `${counted(concurrency, "concurrent request")} each`,
+    `From ${min} to ${pluralize(max, "replica")}`,
+    concurrency && `${pluralize(concurrency, "concurrent request")} each`,
     cpuPercent && `${cpuPercent} % of ${formatCpus(cpuBaseMillis)} each`,
     `window ${durationLiteral(windowMs)}`,
     `cooldown ${durationLiteral(cooldownMs)}`,

@@ -1,4 +1,4 @@
-import { counted } from "../../lib/index.ts";
+import { pluralize } from "../../lib/index.ts";
 import { storedHost } from "../../model/state/index.ts";
 import type { StateTransition } from "./agreed-step.ts";
 import { clusterObject, type EventDraft } from "./event.ts";
@@ -21,7 +21,7 @@ export function certificateEvents({ before, after }: StateTransition): readonly 
       const days = Math.round((certificate.untilMs - certificate.sinceMs) / dayMs);
       emit(
         "CertificateIssued",
-        `${host} has a new certificate, valid for ${counted(days, "day")}.`,
+        `${host} has a new certificate, valid for ${pluralize(days, "day")}.`,
       );
     }
     if (problem !== undefined && problem.cause !== previous.problem?.cause) {

@@ -1,4 +1,4 @@
-import { counted, type ServiceKey } from "../../lib/index.ts";
+import { pluralize, type ServiceKey } from "../../lib/index.ts";
 import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import { describeDifference } from "../../model/spec/index.ts";
@@ -39,7 +39,7 @@ export function serviceEvents({ before, after }: StateTransition): readonly Even
 function createdEvent(object: EventObject, service: Service): EventDraft {
   const { spec, revision } = service;
   const { mode, template } = spec;
-  const replicas = "replicas" in mode ? `, ${counted(replicasOf(service), "replica")}` : "";
+  const replicas = "replicas" in mode ? `, ${pluralize(replicasOf(service), "replica")}` : "";
   const message = `Revision ${revision}: image ${template.image}, mode ${mode.kind}${replicas}.`;
   return { reason: "ServiceCreated", object, revision, message };
 }
@@ -90,7 +90,7 @@ function scalingEvents({ object, previous, service }: Change): EventDraft[] {
   if (old === now || [previous, service].some(({ spec }) => spec.mode.kind !== "replicated"))
     return [];
   const { revision, scaling } = service;
-  const step = `${old} -> ${counted(now, "replica")}.`;
+  const step = `${old} -> ${pluralize(now, "replica")}.`;
   if (scaling === undefined) return [{ reason: "ServiceScaled", object, revision, message: step }];
   const reason = now === 0 ? "ServiceAsleep" : old === 0 ? "ServiceWoken" : "ServiceScaled";
   return [{ reason, object, revision, message: `${step} ${scaling.reason}` }];

@@ -11,7 +11,7 @@ import {
   type TaskId,
   taskId,
 } from "../../lib/index.ts";
-import { timeText } from "../../lib/time-text.ts";
+import { formatIsoTime } from "../../lib/time-text.ts";
 import {
   type ClusterState,
   nodeName,
@@ -138,7 +138,7 @@ export class TaskLogs {
       timeMs: number,
       rest: Pick<LogEntry, "stream" | "text" | "reason">,
     ): LogEntry => ({
-      time: timeText(timeMs),
+      time: formatIsoTime(timeMs),
       namespace,
       task: taskName(state.get(), task),
       ...(task.run !== undefined && { run: task.run }),

@@ -1,6 +1,6 @@
 import { ApiError } from "../../api/contract/problem.ts";
 import type { ClusterFacts } from "../../api/views/views-of-state.ts";
-import { counted } from "../../lib/index.ts";
+import { pluralize } from "../../lib/index.ts";
 import {
   type ClusterNode,
   describeData,
@@ -98,7 +98,7 @@ function checkTasks(
     const isStillRunning = isAlive && observed !== undefined && !isFinal(observed);
     return (task.desired === "running" && task.result === undefined) || isStillRunning;
   });
-  const count = counted(tasks.length, "task");
+  const count = pluralize(tasks.length, "task");
   if (!isAlive) {
     return tasks.length === 0
       ? undefined

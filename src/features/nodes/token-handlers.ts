@@ -6,7 +6,7 @@ import { commit } from "../../api/server/commit.ts";
 import type { CallerContext, Handlers, RouteRequest } from "../../api/server/handler.ts";
 import { anyRequest, unfiltered } from "../../api/server/rbac/checks.ts";
 import { tokenView } from "../../api/views/token-view.ts";
-import { timeText } from "../../lib/time-text.ts";
+import { formatIsoTime } from "../../lib/time-text.ts";
 import { compareText, tokenIdOf } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { TokenSpec } from "../../node/pki/issue-token.ts";
@@ -49,7 +49,7 @@ export const tokenHandlers: Handlers<"tokens", Deps> = {
         throw new ApiError("unauthorized", "The token was revoked.");
       }
       const { role, namespaces, name = null, expiresAtMs } = token;
-      const expiresAt = timeText(expiresAtMs);
+      const expiresAt = formatIsoTime(expiresAtMs);
       return { role, namespaces: namespaces ? [...namespaces] : null, tokenId, name, expiresAt };
     },
   },

@@ -4,8 +4,8 @@ import {
   CodedError,
   type Controller,
   codeOf,
-  counted,
   messageOf,
+  pluralize,
   type ReadableCell,
   randomName,
   startController,
@@ -111,7 +111,7 @@ export class ChangeSubmitter implements AsyncDisposable {
     if (changes.length === 0) return [];
     const refusedNote = refused === 0 ? "" : `; awaiting your decision: ${refused}`;
     const summary = (node = "this node") =>
-      `${counted(changes.length, "change")} queued on ${node}, not committed yet${refusedNote}. See: skein queue ls`;
+      `${pluralize(changes.length, "change")} queued on ${node}, not committed yet${refusedNote}. See: skein queue ls`;
     return [nodeWarning("changes_queued", summary)];
   }
 

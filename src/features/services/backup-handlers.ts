@@ -8,7 +8,7 @@ import { anyRequest } from "../../api/server/rbac/checks.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import type { Scope } from "../../api/server/rbac/scope.ts";
 import { codeOf } from "../../lib/index.ts";
-import { timeText } from "../../lib/time-text.ts";
+import { formatIsoTime } from "../../lib/time-text.ts";
 import { asFirstSpec } from "../../model/spec/first-spec.ts";
 import { ownersOf } from "../../model/state/admission/owners.ts";
 import { keyOf } from "../../model/state/index.ts";
@@ -36,7 +36,7 @@ export const backupHandlers: Handlers<"backup", Deps> = {
       );
       const { clusterId, index, services, maxVoters = null, quotas } = facts().state;
       const specs = [...services.values()].map(({ spec }) => spec);
-      const takenAt = timeText(clock.now());
+      const takenAt = formatIsoTime(clock.now());
       const owners = facts().state.owners && { owners: [...ownersOf(facts().state).values()] };
       const settings = { ...owners, maxVoters, quotas: Object.fromEntries(quotas) };
       const storage = exportStorage(facts().state);

@@ -10,7 +10,7 @@ import { formatBalancing } from "../../api/views/balancing-text.ts";
 import { withSecretsHidden } from "../../api/views/hidden-values.ts";
 import { defaultSchemePorts, listIngressUrls, servingPorts } from "../../api/views/ingress-urls.ts";
 import type { ClusterFacts } from "../../api/views/views-of-state.ts";
-import { nearest } from "../../lib/nearest.ts";
+import { findClosestMatch } from "../../lib/nearest.ts";
 import { mask } from "../../model/reasons/mask.ts";
 import { isHttpPort, routeKeys } from "../../model/spec/index.ts";
 import { certificateViews } from "../../model/state/certificates/views.ts";
@@ -158,7 +158,7 @@ function explainNoRoute(all: readonly ListedRoute[], { hostname, pathname }: URL
   const paths = all.flatMap(({ host, path }) => (host === hostname ? path : []));
   if (paths.length > 0)
     return `No route of ${hostname} matches ${pathname}. Its paths are: ${paths.join(", ")}`;
-  const suggestion = nearest(
+  const suggestion = findClosestMatch(
     hostname,
     all.map(({ host }) => host),
   );

@@ -1,4 +1,4 @@
-import { nearest } from "../../lib/nearest.ts";
+import { findClosestMatch } from "../../lib/nearest.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { type ClusterState, keyOf } from "../../model/state/index.ts";
 import { describeServices } from "../../proxy/discovery/index.ts";
@@ -19,7 +19,7 @@ export function noticeUnusedNetworks(specs: readonly ServiceSpec[], state: Clust
       .flatMap(({ networks }) => networks.map(({ name }) => name)),
   );
   return [...new Set(external).difference(inUse)].map((name) => {
-    const suggestion = nearest(name, inUse);
+    const suggestion = findClosestMatch(name, inUse);
     const hint =
       suggestion === undefined
         ? "Other services must use exactly this name to join it."

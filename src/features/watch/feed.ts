@@ -10,7 +10,7 @@ import {
   startController,
   Wakeup,
 } from "../../lib/index.ts";
-import { timeText } from "../../lib/time-text.ts";
+import { formatIsoTime } from "../../lib/time-text.ts";
 import { compareText } from "../../model/state/index.ts";
 import type { EventsBackend } from "../events/event-handlers.ts";
 import { groupVisibleChanges } from "./documents.ts";
@@ -104,7 +104,7 @@ export class WatchFeed {
         if (hasChanges || clock.monotonic() - (sentAtMs ?? 0) >= watchHeartbeatMs) {
           const kind = changes === undefined ? "snapshot" : hasChanges ? "changes" : "alive";
           sentAtMs = clock.monotonic();
-          yield { kind, index, time: timeText(clock.now()), ...parts };
+          yield { kind, index, time: formatIsoTime(clock.now()), ...parts };
         }
         const atMostMs = Math.max(1, (sentAtMs ?? 0) + watchHeartbeatMs - clock.monotonic());
         await wakeup.wait(clock, { atMostMs, signal });

@@ -10,7 +10,7 @@ import { nodeViews } from "../../api/views/node-views-of-state.ts";
 import { quorumView } from "../../api/views/status-view.ts";
 import { type ClusterFacts, serviceView, taskView } from "../../api/views/views-of-state.ts";
 import type { ServiceKey } from "../../lib/index.ts";
-import { timeText } from "../../lib/time-text.ts";
+import { formatIsoTime } from "../../lib/time-text.ts";
 import { earlierRevisions, nodeName, type Service } from "../../model/state/index.ts";
 import type { AlertEvaluation, Alert as Concern, TaskObservation } from "../alerts/index.ts";
 import type { TableContents } from "./tables.ts";
@@ -87,7 +87,7 @@ export class WatchRowBuilder {
 }
 
 export function toAlertRow({ sinceMs, actions, ...fields }: Concern): Alert {
-  return { ...fields, since: timeText(sinceMs), actions: [...actions] };
+  return { ...fields, since: formatIsoTime(sinceMs), actions: [...actions] };
 }
 
 function serviceRow(

@@ -1,6 +1,6 @@
 import type { Clock } from "../index.ts";
 
-const everyMs = 20_000;
+const intervalMs = 20_000;
 
 /**
  * Periodically returns freed memory to the kernel, until `signal` aborts. On its own glibc releases
@@ -8,7 +8,7 @@ const everyMs = 20_000;
  */
 export async function returnFreedMemory(clock: Clock, signal: AbortSignal): Promise<void> {
   const pause = () =>
-    clock.sleep(everyMs, { slackMs: everyMs / 10, signal }).catch(() => undefined);
+    clock.sleep(intervalMs, { slackMs: intervalMs / 10, signal }).catch(() => undefined);
   const trim = findTrim();
   while (trim !== undefined && !signal.aborted) {
     trim(0n);

@@ -7,9 +7,12 @@ import { longestTimerMs } from "./system.ts";
  * A null level restores the configured one. With `forMs`, that happens automatically after that
  * time.
  */
-export type LevelChange = { readonly level: LogLevel | null; readonly forMs?: number | undefined };
+export type LogLevelChange = {
+  readonly level: LogLevel | null;
+  readonly forMs?: number | undefined;
+};
 
-export type LevelInForce = {
+export type EffectiveLogLevel = {
   readonly level: LogLevel;
   readonly usual: LogLevel;
   /** Wall clock, ms. */
@@ -17,24 +20,24 @@ export type LevelInForce = {
 };
 
 /** Filters in front of pino, whose child loggers keep their level when the parent's changes. */
-export class LevelSwitch {
-  #inForce: LevelInForce;
+export class LogLevelSwitch {
+  #effective: EffectiveLogLevel;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(usual: LogLevel) {
-    this.#inForce = { level: usual, usual };
+    this.#effective = { level: usual, usual };
   }
 
-  get inForce(): LevelInForce {
-    return this.#inForce;
+  get effective(): EffectiveLogLevel {
+    return this.#effective;
   }
 
-  set({ level, forMs }: LevelChange): void {
-    const { usual } = this.#inForce;
+  set({ level, forMs }: LogLevelChange): void {
+    const { usual } = this.#effective;
     clearTimeout(this.#timer);
-    this.#inForce = { level: level ?? usual, usual };
+    this.#effective = { level: level ?? usual, usual };
     if (level === null || forMs === undefined) return;
-    this.#inForce = { level, usual, untilMs: Date.now() + forMs };
+    this.#effective = { level, usual, untilMs: Date.now() + forMs };
     this.#timer = setTimeout(
       () => this.set({ level: null }),
       Math.min(forMs, longestTimerMs),
@@ -42,19 +45,19 @@ export class LevelSwitch {
   }
 
   /** Wraps an unfiltered logger so that it honours the current level. */
-  gate(logger: Logger): Logger {
-    const at =
+  wrap(logger: Logger): Logger {
+    const logAt =
       (level: LogLevel): Logger["info"] =>
       (fields, message) => {
-        const isWanted = logLevels.indexOf(level) >= logLevels.indexOf(this.#inForce.level);
-        if (isWanted) logger[level](fields, message);
+        const isEnabled = logLevels.indexOf(level) >= logLevels.indexOf(this.#effective.level);
+        if (isEnabled) logger[level](fields, message);
       };
     return {
-      debug: at("debug"),
-      info: at("info"),
-      warn: at("warn"),
-      error: at("error"),
-      child: (fields) => this.gate(logger.child(fields)),
+      debug: logAt("debug"),
+      info: logAt("info"),
+      warn: logAt("warn"),
+      error: logAt("error"),
+      child: (fields) => this.wrap(logger.child(fields)),
     };
   }
 }

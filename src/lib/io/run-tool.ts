@@ -1,7 +1,7 @@
 // Runs system tools such as nft and iptables through a pool of shells.
 
 import { CodedError } from "../errors.ts";
-import { messageOf, shellWord } from "../index.ts";
+import { messageOf, shellQuote } from "../index.ts";
 import { ToolShell } from "./tool-shell.ts";
 
 const timeoutMs = 10_000;
@@ -32,11 +32,12 @@ export function keepToolShells(): Disposable {
 
 /** Runs a tool and returns its stdout. Error messages are sentence fragments. */
 export async function runTool(tool: string, args: readonly string[], input = ""): Promise<string> {
-  const call = [tool, ...args].map(shellWord).join(" ");
-  const fed = input === "" ? `${call} </dev/null` : `printf %s ${shellWord(input)} | ${call}`;
-  const isThere = `hash -r; command -v ${shellWord(tool)} >/dev/null`;
-  const { status, stdout, stderr } = await inShell(
-    `if ${isThere}; then ${fed}; else (exit ${missingStatus}); fi`,
+  const command = [tool, ...args].map(shellQuote).join(" ");
+  const withInput =
+    input === "" ? `${command} </dev/null` : `printf %s ${shellQuote(input)} | ${command}`;
+  const existsCheck = `hash -r; command -v ${shellQuote(tool)} >/dev/null`;
+  const { status, stdout, stderr } = await runInShell(
+    `if ${existsCheck}; then ${withInput}; else (exit ${missingStatus}); fi`,
   ).catch((error: unknown) => {
     throw new Error(`${tool} failed: ${messageOf(error)}`);
   });
@@ -45,7 +46,7 @@ export async function runTool(tool: string, args: readonly string[], input = "")
   throw new Error(`${tool} failed: ${stderr.trim().split("\n")[0] || `status ${status}`}`);
 }
 
-async function inShell(command: string) {
+async function runInShell(command: string) {
   idleShells = idleShells?.filter(({ isAlive }) => isAlive);
   const shell = idleShells?.pop() ?? new ToolShell(toolEnvironment());
   try {

@@ -15,7 +15,7 @@ export const systemClock: Clock = {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     const end = () => {
       clearTimeout(timer);
-      flexible.delete(sleeper);
+      slackSleepers.delete(sleeper);
       signal.removeEventListener("abort", end);
       if (signal.aborted) reject(signal.reason);
       else resolve();
@@ -24,12 +24,12 @@ export const systemClock: Clock = {
     let timer: NodeJS.Timeout | undefined;
     const wake = () => {
       end();
-      useWakeUp();
+      fireSlackTimers();
     };
-    after(ms + slackMs, wake, (next) => {
+    setLongTimeout(ms + slackMs, wake, (next) => {
       timer = next;
     });
-    if (slackMs > 0) flexible.add(sleeper);
+    if (slackMs > 0) slackSleepers.add(sleeper);
     signal.addEventListener("abort", end, { once: true });
     return promise;
   },
@@ -42,31 +42,35 @@ export const systemClock: Clock = {
 export function timeoutSignal(ms: number, parent?: AbortSignal): AbortSignal {
   if (parent !== undefined) return AbortSignal.any([parent, timeoutSignal(ms)]);
   if (ms <= longestTimerMs) return AbortSignal.timeout(ms);
-  const over = new AbortController();
+  const controller = new AbortController();
   const message = "The operation was aborted due to timeout";
-  after(
+  setLongTimeout(
     ms,
-    () => over.abort(new DOMException(message, "TimeoutError")),
+    () => controller.abort(new DOMException(message, "TimeoutError")),
     (timer) => timer.unref(),
   );
-  return over.signal;
+  return controller.signal;
 }
 
 /** Calls `done` after any delay by chaining timers. `onTimer` receives each of them. */
-function after(ms: number, done: () => void, hold: (timer: NodeJS.Timeout) => void): void {
-  const restMs = ms - longestTimerMs;
-  const next = restMs > 0 ? () => after(restMs, done, hold) : done;
-  hold(setTimeout(next, Math.min(ms, longestTimerMs)));
+function setLongTimeout(
+  ms: number,
+  done: () => void,
+  onTimer: (timer: NodeJS.Timeout) => void,
+): void {
+  const remainingMs = ms - longestTimerMs;
+  const next = remainingMs > 0 ? () => setLongTimeout(remainingMs, done, onTimer) : done;
+  onTimer(setTimeout(next, Math.min(ms, longestTimerMs)));
 }
 
 /** The pending sleeps that have slack. */
-const flexible = new Set<{ readonly fromMs: number; readonly end: () => void }>();
+const slackSleepers = new Set<{ readonly fromMs: number; readonly end: () => void }>();
 
 /** Ends all sleeps that are within their slack. Call it when the process is awake anyway. */
-export function useWakeUp(): void {
-  if (flexible.size === 0) return;
+export function fireSlackTimers(): void {
+  if (slackSleepers.size === 0) return;
   const now = performance.now();
-  for (const { fromMs, end } of flexible) if (fromMs <= now) end();
+  for (const { fromMs, end } of slackSleepers) if (fromMs <= now) end();
 }
 
 /** System entropy, 48 bits per draw. */

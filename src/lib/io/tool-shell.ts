@@ -43,10 +43,13 @@ export class ToolShell implements Disposable {
       () => this.#kill(`it timed out after ${formatSeconds(timeoutMs)}`),
       timeoutMs,
     );
-    const mark = randomUUID();
-    stdin?.write(`${command}; printf %03d${mark} $?; printf ${mark} >&2\n`);
-    const [out, said] = await Promise.all([this.#until(stdout, mark), this.#until(stderr, mark)]);
-    return { status: Number(out.slice(-3)), stdout: out.slice(0, -3), stderr: said };
+    const delimiter = randomUUID();
+    stdin?.write(`${command}; printf %03d${delimiter} $?; printf ${delimiter} >&2\n`);
+    const [out, errorOutput] = await Promise.all([
+      this.#readUntil(stdout, delimiter),
+      this.#readUntil(stderr, delimiter),
+    ]);
+    return { status: Number(out.slice(-3)), stdout: out.slice(0, -3), stderr: errorOutput };
   }
 
   [Symbol.dispose](): void {
@@ -57,7 +60,7 @@ export class ToolShell implements Disposable {
    * `stream` is undefined if the process ran out of descriptors. The spawn error then rejects the
    * read.
    */
-  async #until(stream: Readable | undefined, mark: string): Promise<string> {
+  async #readUntil(stream: Readable | undefined, delimiter: string): Promise<string> {
     const { signal } = this.#ended;
     signal.throwIfAborted();
     const { promise, resolve, reject } = Promise.withResolvers<string>();
@@ -65,17 +68,17 @@ export class ToolShell implements Disposable {
     let [text, tail] = ["", ""];
     const onData = (chunk: string) => {
       text += chunk;
-      tail = (tail + chunk).slice(-mark.length);
-      if (tail === mark) resolve(text.slice(0, -mark.length));
+      tail = (tail + chunk).slice(-delimiter.length);
+      if (tail === delimiter) resolve(text.slice(0, -delimiter.length));
       else if (text.length > outputMaxLength) this.#kill("its output is too large");
     };
     stream?.setEncoding("utf8").on("data", onData);
     return await promise.finally(() => stream?.off("data", onData));
   }
 
-  #kill(why: string): void {
+  #kill(reason: string): void {
     const { pid } = this.#child;
     if (this.isAlive && pid !== undefined) process.kill(-pid, "SIGKILL");
-    this.#ended.abort(new Error(why));
+    this.#ended.abort(new Error(reason));
   }
 }

@@ -1,7 +1,7 @@
 // Reads a container's CPU, memory and OOM counters from cgroup v1 or v2.
 
 /** A source of resource usage for one container's processes. */
-export interface Consumer {
+export interface UsageSource {
   /** Returns the usage since the container started, or undefined once it has exited. */
   consumption(): Consumption | undefined;
 }
@@ -15,7 +15,7 @@ type Consumption = {
 };
 
 /** A container's cgroup counters since its start. They are undefined once it has exited. */
-export interface ControlGroup extends Consumer {
+export interface Cgroup extends UsageSource {
   /** The number of OOM-killed processes. */
   oomKills(): number | undefined;
   /** The time for which it was throttled, summed over all CPUs. */
@@ -24,13 +24,13 @@ export interface ControlGroup extends Consumer {
 
 /** The host kernel's counters. */
 export interface KernelCounters {
-  groupOf(container: { readonly id: string; readonly pid: number }): ControlGroup | undefined;
+  findCgroup(container: { readonly id: string; readonly pid: number }): Cgroup | undefined;
   /** The host-wide total, including removed cgroups. */
   oomKills(): number;
 }
 
 /** Returns a file's text, or undefined if it cannot be read. */
-export type Read = (path: string) => string | undefined;
+export type ReadTextFile = (path: string) => string | undefined;
 
 const root = "/sys/fs/cgroup";
 
@@ -38,11 +38,11 @@ const root = "/sys/fs/cgroup";
  * Finds a container's cgroup through one of its processes. Returns undefined if it has no cgroup of
  * its own, since any other would also count unrelated processes.
  */
-export function controlGroupOf(
+export function findCgroup(
   { id, pid }: { readonly id: string; readonly pid: number },
-  read: Read,
-): ControlGroup | undefined {
-  const folders = foldersOf(read(`/proc/${pid}/cgroup`) ?? "", id);
+  read: ReadTextFile,
+): Cgroup | undefined {
+  const folders = parseMemberships(read(`/proc/${pid}/cgroup`) ?? "", id);
   if (folders.size === 0) return undefined;
   const counter = (controller: string, file: string, name: string, unit = 1) => {
     const folder = folders.get(controller);
@@ -87,17 +87,17 @@ export function controlGroupOf(
  * Maps controllers to directories, from lines such as `4:cpu,cpuacct:/docker/ID`. The key for v2 is
  * empty.
  */
-function foldersOf(memberships: string, containerId: string): ReadonlyMap<string, string> {
+function parseMemberships(memberships: string, containerId: string): ReadonlyMap<string, string> {
   const folders = new Map<string, string>();
   for (const [, controllers = "", path = ""] of memberships.matchAll(/^\d+:([^:]*):\/(.*)$/gm)) {
-    const steps = path.split("/");
+    const segments = path.split("/");
     // An init system in the container moves to a child cgroup, but the limits stay on the parent.
-    const depth = steps.findIndex((step) => step.includes(containerId));
+    const depth = segments.findIndex((segment) => segment.includes(containerId));
     if (depth < 0) continue;
     for (const controller of controllers.split(",")) {
       folders.set(
         controller,
-        [root, controller, ...steps.slice(0, depth + 1)].filter(Boolean).join("/"),
+        [root, controller, ...segments.slice(0, depth + 1)].filter(Boolean).join("/"),
       );
     }
   }

@@ -2,8 +2,8 @@
 
 import type { ServiceKey } from "../index.ts";
 import { type Traffic, trafficWidth } from "./tally.ts";
-import { sumOfTraffic } from "./traffic.ts";
-import { sumOfUsage, type Usage, usageWidth } from "./usage.ts";
+import { sumTraffic } from "./traffic.ts";
+import { sumUsage, type Usage, usageWidth } from "./usage.ts";
 
 export const stepMs = 10_000;
 /** One hour. */
@@ -12,16 +12,16 @@ export const historySteps = 360;
 export const historyMaxBytes: number = 8 * 1024 * 1024;
 
 /** V8's memory overhead for a step's objects, a list element, and a series key with its name. */
-const overheadBytes = { step: 700, place: 8, subject: 150 };
+const overheadBytes = { step: 700, element: 8, key: 150 };
 
 /** Identifies a time series: a slot such as `web.2`, or a route to the service. */
-export type Subject = { readonly service: ServiceKey; readonly name: string };
+export type SeriesKey = { readonly service: ServiceKey; readonly name: string };
 
-export type Entry<Row> = Subject & { readonly row: Row };
+export type Entry<Row> = SeriesKey & { readonly row: Row };
 
 /** A node's measurements for one step. */
 export type Sample = {
-  readonly machine: Usage;
+  readonly node: Usage;
   readonly tasks: readonly Entry<Usage>[];
   /** The rates of the routes that had requests. Undefined if the proxy did not respond. */
   readonly routes: readonly Entry<Traffic>[] | undefined;
@@ -29,9 +29,9 @@ export type Sample = {
 
 export type Selection = {
   /** Selects the node's usage instead of that of tasks. */
-  readonly isMachine?: boolean | undefined;
-  readonly task?: ((task: Subject) => boolean) | undefined;
-  readonly route?: ((route: Subject) => boolean) | undefined;
+  readonly isNode?: boolean | undefined;
+  readonly task?: ((task: SeriesKey) => boolean) | undefined;
+  readonly route?: ((route: SeriesKey) => boolean) | undefined;
 };
 
 /** The aggregate of a selection in one step. Undefined means unknown. */
@@ -39,8 +39,8 @@ export type Point = { readonly usage: Usage | undefined; readonly traffic: Traff
 
 type Step = {
   readonly number: number;
-  readonly tasks: readonly Subject[];
-  readonly routes: readonly Subject[] | undefined;
+  readonly tasks: readonly SeriesKey[];
+  readonly routes: readonly SeriesKey[] | undefined;
   /** The node's row, then one row per task, then one per route. */
   readonly values: Float32Array;
   /** Includes the lists and keys that no later step shares. */
@@ -51,7 +51,7 @@ type Step = {
  * Stored by step rather than by task, so only active series use memory and a task's history
  * outlives it.
  */
-export class History {
+export class MetricsHistory {
   readonly #maxBytes: number;
   readonly #steps: Step[] = [];
   #bytes = 0;
@@ -70,27 +70,27 @@ export class History {
     return this.#newestAtMs;
   }
 
-  add({ machine, tasks, routes }: Sample, atMs: number): void {
+  add({ node, tasks, routes }: Sample, atMs: number): void {
     const last = this.#steps.at(-1);
     const values = new Float32Array(
       (1 + tasks.length) * usageWidth + (routes?.length ?? 0) * trafficWidth,
     );
-    values.set(machine);
+    values.set(node);
     for (const [at, { row }] of tasks.entries()) values.set(row, (1 + at) * usageWidth);
     for (const [at, { row }] of (routes ?? []).entries())
       values.set(row, (1 + tasks.length) * usageWidth + at * trafficWidth);
-    const ofTasks = sharing(tasks, last?.tasks ?? []);
-    const ofRoutes = routes && sharing(routes, last?.routes ?? []);
-    const passed = Math.max(1, Math.round((atMs - this.#newestAtMs) / stepMs));
+    const taskKeys = internKeys(tasks, last?.tasks ?? []);
+    const routeKeys = routes && internKeys(routes, last?.routes ?? []);
+    const elapsedSteps = Math.max(1, Math.round((atMs - this.#newestAtMs) / stepMs));
     const step = {
-      number: (last?.number ?? 0) + passed,
-      tasks: ofTasks.subjects,
-      routes: ofRoutes?.subjects,
+      number: (last?.number ?? 0) + elapsedSteps,
+      tasks: taskKeys.keys,
+      routes: routeKeys?.keys,
       values,
-      bytes: overheadBytes.step + values.byteLength + ofTasks.bytes + (ofRoutes?.bytes ?? 0),
+      bytes: overheadBytes.step + values.byteLength + taskKeys.bytes + (routeKeys?.bytes ?? 0),
     };
     // Charge shared data to the later step, which keeps it alive.
-    const sharedBytes = ofTasks.sharedBytes + (ofRoutes?.sharedBytes ?? 0);
+    const sharedBytes = taskKeys.sharedBytes + (routeKeys?.sharedBytes ?? 0);
     if (last !== undefined) last.bytes -= sharedBytes;
     this.#bytes += step.bytes - sharedBytes;
     this.#steps.push(step);
@@ -109,45 +109,46 @@ export class History {
     for (const step of this.#steps) {
       while (points.length < step.number - first)
         points.push({ usage: undefined, traffic: undefined });
-      points.push(pointOf(step, selection));
+      points.push(aggregateStep(step, selection));
     }
     return points;
   }
 }
 
-function pointOf({ tasks, routes, values }: Step, { isMachine, task, route }: Selection): Point {
-  const rowsOf = (
-    subjects: readonly Subject[],
-    isWanted: (subject: Subject) => boolean,
+function aggregateStep({ tasks, routes, values }: Step, { isNode, task, route }: Selection): Point {
+  const selectRows = (
+    keys: readonly SeriesKey[],
+    isSelected: (series: SeriesKey) => boolean,
     { from, width }: { readonly from: number; readonly width: number },
   ) =>
-    subjects.flatMap((subject, at) =>
-      isWanted(subject) ? [values.subarray(from + at * width, from + (at + 1) * width)] : [],
+    keys.flatMap((series, at) =>
+      isSelected(series) ? [values.subarray(from + at * width, from + (at + 1) * width)] : [],
     );
-  const used = isMachine
+  const used = isNode
     ? [values.subarray(0, usageWidth)]
-    : task && rowsOf(tasks, task, { from: usageWidth, width: usageWidth });
+    : task && selectRows(tasks, task, { from: usageWidth, width: usageWidth });
   const from = (1 + tasks.length) * usageWidth;
   return {
-    usage: used?.length ? sumOfUsage(used) : undefined,
-    traffic: route && routes && sumOfTraffic(rowsOf(routes, route, { from, width: trafficWidth })),
+    usage: used?.length ? sumUsage(used) : undefined,
+    traffic:
+      route && routes && sumTraffic(selectRows(routes, route, { from, width: trafficWidth })),
   };
 }
 
 /** Returns the series keys of `entries`, reusing the previous step's objects where possible. */
-function sharing(entries: readonly Subject[], before: readonly Subject[]) {
-  const keyOf = ({ service, name }: Subject) => `${service} ${name}`;
-  const known = new Map(before.map((subject) => [keyOf(subject), subject]));
+function internKeys(entries: readonly SeriesKey[], before: readonly SeriesKey[]) {
+  const keyOf = ({ service, name }: SeriesKey) => `${service} ${name}`;
+  const known = new Map(before.map((series) => [keyOf(series), series]));
   let shared = 0;
-  const subjects = entries.map(({ service, name }) => {
+  const keys = entries.map(({ service, name }) => {
     const key = keyOf({ service, name });
-    const subject = known.get(key);
+    const series = known.get(key);
     if (known.delete(key)) shared += 1;
-    return subject ?? { service, name };
+    return series ?? { service, name };
   });
-  const isSame = subjects.length === before.length && subjects.every((s, at) => s === before[at]);
-  const bytes = subjects.length * (overheadBytes.place + overheadBytes.subject);
+  const isSame = keys.length === before.length && keys.every((s, at) => s === before[at]);
+  const bytes = keys.length * (overheadBytes.element + overheadBytes.key);
   return isSame
-    ? { subjects: before, bytes, sharedBytes: bytes }
-    : { subjects, bytes, sharedBytes: shared * overheadBytes.subject };
+    ? { keys: before, bytes, sharedBytes: bytes }
+    : { keys, bytes, sharedBytes: shared * overheadBytes.key };
 }

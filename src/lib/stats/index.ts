@@ -2,30 +2,36 @@
  * Metrics primitives: resource usage, OOM kills, CPU throttling, request histograms and one hour of
  * history. `io/` reads cgroups and /proc.
  */
-export type { ControlGroup, KernelCounters } from "./control-group.ts";
+export type { Cgroup, KernelCounters } from "./control-group.ts";
 export {
   type Entry,
-  History,
   historySteps,
+  MetricsHistory,
   type Point,
   type Sample,
   type Selection,
-  type Subject,
+  type SeriesKey,
   stepMs,
 } from "./history.ts";
-export { KillCount } from "./kill-count.ts";
-export type { Transferred } from "./processes.ts";
+export { OomKillCounter } from "./kill-count.ts";
+export type { NetworkBytes } from "./processes.ts";
 export { tickAt, ticksBetween } from "./stopwatch.ts";
-export { latencyBoundsMs, Tally, type Traffic, trafficAt, trafficWidth } from "./tally.ts";
-export { TaskMeter, type TaskTotals } from "./task-meter.ts";
-export { Throttling } from "./throttling.ts";
-export { sumOfTraffic, trafficFigures } from "./traffic.ts";
 export {
-  growthOf,
-  sumOfUsage,
+  latencyBoundsMs,
+  RequestHistogram,
+  type Traffic,
+  trafficOffsets,
+  trafficWidth,
+} from "./tally.ts";
+export { TaskMeter, type TaskTotals } from "./task-meter.ts";
+export { ThrottlingMeter } from "./throttling.ts";
+export { summarizeTraffic, sumTraffic } from "./traffic.ts";
+export {
+  counterIncrease,
+  summarizeUsage,
+  sumUsage,
   type Totals,
+  toUsageRow,
   type Usage,
   usageBetween,
-  usageFigures,
-  usageOf,
 } from "./usage.ts";

@@ -4,33 +4,33 @@
  * - Engine events arrive up to three times per kill, and are lost while disconnected.
  * - An inspection only shows whether there was a kill at any time.
  */
-export class KillCount {
-  #told: number;
+export class OomKillCounter {
+  #reported: number;
   #kills: number;
-  #isAlarmed = false;
+  #hasEvent = false;
   /** Set once a kill has terminated the container. Later events are duplicates. */
   #isClosed = false;
 
-  constructor(told: number) {
-    this.#told = told;
-    this.#kills = told;
+  constructor(reported: number) {
+    this.#reported = reported;
+    this.#kills = reported;
   }
 
-  get told(): number {
-    return this.#told;
+  get reported(): number {
+    return this.#reported;
   }
 
   /** Whether there is anything to {@link settle}. */
-  get isOpen(): boolean {
-    return this.#isAlarmed || this.#kills > this.#told;
+  get hasPending(): boolean {
+    return this.#hasEvent || this.#kills > this.#reported;
   }
 
-  alarm(): void {
-    this.#isAlarmed = !this.#isClosed;
+  recordEvent(): void {
+    this.#hasEvent = !this.#isClosed;
   }
 
   /** Raises the count to a value from the cgroup or an inspection. */
-  atLeast(kills = 0): void {
+  raiseTo(kills = 0): void {
     this.#kills = Math.max(this.#kills, kills);
   }
 
@@ -39,11 +39,11 @@ export class KillCount {
    * `counter` is authoritative; without it, the events count as one kill.
    */
   settle(counter: number | undefined, { hasEnded }: { readonly hasEnded: boolean }): number {
-    this.atLeast(counter ?? this.#told + Number(this.#isAlarmed));
-    const fresh = this.#kills - this.#told;
-    this.#told = this.#kills;
-    this.#isAlarmed = false;
-    this.#isClosed ||= hasEnded && fresh > 0;
-    return fresh;
+    this.raiseTo(counter ?? this.#reported + Number(this.#hasEvent));
+    const newKills = this.#kills - this.#reported;
+    this.#reported = this.#kills;
+    this.#hasEvent = false;
+    this.#isClosed ||= hasEnded && newKills > 0;
+    return newKills;
   }
 }

@@ -1,25 +1,28 @@
 // Reads the usage of process trees and network interfaces from /proc.
 
-import type { Consumer, Read } from "./control-group.ts";
+import type { ReadTextFile, UsageSource } from "./control-group.ts";
 
 /** USER_HZ is 100 on every architecture that Node supports. */
 const msPerTick = 10;
 /** Bounds the cost of measuring a task that keeps forking. */
 const maxProcesses = 1_000;
 
-export type Transferred = { readonly receivedBytes: number; readonly sentBytes: number };
+export type NetworkBytes = { readonly receivedBytes: number; readonly sentBytes: number };
 
 /** Measures a process and its descendants, for a task without its own cgroup. */
-export function familyOf(
-  first: number,
-  { read, list }: { readonly read: Read; readonly list: (folder: string) => readonly string[] },
-): Consumer {
+export function measureProcessTree(
+  rootPid: number,
+  {
+    read,
+    list,
+  }: { readonly read: ReadTextFile; readonly list: (folder: string) => readonly string[] },
+): UsageSource {
   return {
     consumption: () => {
-      const family = new Set([String(first)]);
+      const tree = new Set([String(rootPid)]);
       let cpuMs: number | undefined;
       let memoryBytes = 0;
-      for (const pid of family.values().take(maxProcesses)) {
+      for (const pid of tree.values().take(maxProcesses)) {
         const stat = read(`/proc/${pid}/stat`);
         if (stat === undefined) continue;
         // The name can contain anything. After it are the times of the process and of its reaped
@@ -33,7 +36,7 @@ export function familyOf(
         memoryBytes += Number(resident?.[1] ?? 0) * 1024;
         for (const thread of list(`/proc/${pid}/task`)) {
           const children = read(`/proc/${pid}/task/${thread}/children`)?.match(/\d+/g);
-          for (const child of children ?? []) family.add(child);
+          for (const child of children ?? []) tree.add(child);
         }
       }
       return cpuMs === undefined ? undefined : { cpuMs, memoryBytes, throttledMs: undefined };
@@ -42,21 +45,21 @@ export function familyOf(
 }
 
 /** Sums a container's traffic over all interfaces except loopback. */
-export function transferredBy(pid: number, read: Read): Transferred | undefined {
-  return sumOfInterfaces(read(`/proc/${pid}/net/dev`), /^(?!lo$)/);
+export function readNetworkBytes(pid: number, read: ReadTextFile): NetworkBytes | undefined {
+  return sumInterfaces(read(`/proc/${pid}/net/dev`), /^(?!lo$)/);
 }
 
 /** Sums only physical interfaces. Bridges, bonds, VLANs and tunnels would count traffic twice. */
-export function transferredByMachine(read: Read): Transferred | undefined {
-  return sumOfInterfaces(read("/proc/self/net/dev"), /^(?:en|eth|wl|ww|ib)[^.]*$/);
+export function readHostNetworkBytes(read: ReadTextFile): NetworkBytes | undefined {
+  return sumInterfaces(read("/proc/self/net/dev"), /^(?:en|eth|wl|ww|ib)[^.]*$/);
 }
 
-function sumOfInterfaces(table: string | undefined, counted: RegExp): Transferred | undefined {
-  let sum: Transferred | undefined;
+function sumInterfaces(table: string | undefined, included: RegExp): NetworkBytes | undefined {
+  let sum: NetworkBytes | undefined;
   for (const [, name = "", received, sent] of (table ?? "").matchAll(
     /^ *(\S+): *(\d+)(?: +\d+){7} +(\d+)/gm,
   )) {
-    if (!counted.test(name)) continue;
+    if (!included.test(name)) continue;
     sum = {
       receivedBytes: (sum?.receivedBytes ?? 0) + Number(received),
       sentBytes: (sum?.sentBytes ?? 0) + Number(sent),

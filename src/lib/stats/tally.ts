@@ -13,41 +13,41 @@ export const latencyBoundsMs: readonly number[] = [
 const bounds = Int32Array.from(latencyBoundsMs, (ms) => ms * ticksPerMs);
 
 /** Offsets in a traffic row, which starts with the counts of 1xx to 5xx responses. */
-export const trafficAt = { serverErrors: 4, broken: 5, waitedMs: 6, buckets: 7 } as const;
-export const trafficWidth: number = trafficAt.buckets + bounds.length + 1;
+export const trafficOffsets = { serverErrors: 4, aborted: 5, latencySumMs: 6, buckets: 7 } as const;
+export const trafficWidth: number = trafficOffsets.buckets + bounds.length + 1;
 
 /** Request counts or per-second rates. Trailing zeros may be omitted. */
 export type Traffic = ArrayLike<number>;
 
 /** Recording a request allocates nothing. */
-export class Tally {
+export class RequestHistogram {
   readonly #counts = new Float64Array(trafficWidth);
   #isEmpty = true;
 
   /** Records a request that reached no replica, without its latency. */
   count(status: number): void {
-    this.#add(Math.min(((status / 100) | 0) - 1, trafficAt.serverErrors), 1);
+    this.#add(Math.min(((status / 100) | 0) - 1, trafficOffsets.serverErrors), 1);
   }
 
   /** Records a request whose response began after `ticks`. */
-  time(status: number, ticks: number): void {
+  observe(status: number, ticks: number): void {
     let bucket = 0;
     while (bucket < bounds.length && ticks > (bounds[bucket] ?? 0)) bucket += 1;
     this.count(status);
-    this.#add(trafficAt.waitedMs, ticks);
-    this.#add(trafficAt.buckets + bucket, 1);
+    this.#add(trafficOffsets.latencySumMs, ticks);
+    this.#add(trafficOffsets.buckets + bucket, 1);
   }
 
   /** Records that a response already counted as successful was cut short. */
-  brokeOff(): void {
-    this.#add(trafficAt.broken, 1);
+  countAborted(): void {
+    this.#add(trafficOffsets.aborted, 1);
   }
 
   /** Returns the counts and resets them. Returns undefined if there were no requests. */
   take(): readonly number[] | undefined {
     if (this.#isEmpty) return undefined;
     const counts = [...this.#counts];
-    counts[trafficAt.waitedMs] = (counts[trafficAt.waitedMs] ?? 0) / ticksPerMs;
+    counts[trafficOffsets.latencySumMs] = (counts[trafficOffsets.latencySumMs] ?? 0) / ticksPerMs;
     this.#counts.fill(0);
     this.#isEmpty = true;
     return counts;

@@ -1,12 +1,12 @@
 // Accumulates the CPU, memory and network usage of this node's tasks.
 
 import type { TaskId } from "../index.ts";
-import type { Consumer, KernelCounters } from "./control-group.ts";
-import type { Transferred } from "./processes.ts";
+import type { KernelCounters, UsageSource } from "./control-group.ts";
+import type { NetworkBytes } from "./processes.ts";
 import type { Totals } from "./usage.ts";
 
 /** The fields of a runtime's container that the meter needs. */
-type Measured = {
+type MeteredContainer = {
   readonly id: string;
   readonly taskId: TaskId;
   readonly pid?: number;
@@ -15,9 +15,9 @@ type Measured = {
   readonly network?: { readonly address?: string };
 };
 
-export type TaskCounters = Pick<KernelCounters, "groupOf"> & {
-  familyOf(pid: number): Consumer;
-  transferredBy(pid: number): Transferred | undefined;
+export type TaskCounters = Pick<KernelCounters, "findCgroup"> & {
+  measureProcessTree(pid: number): UsageSource;
+  readNetworkBytes(pid: number): NetworkBytes | undefined;
 };
 
 /** Totals over a task's containers. They accumulate as long as any of them runs. */
@@ -26,19 +26,19 @@ export type TaskTotals = Totals & {
   readonly sinceMs: number;
 };
 
-type Life = {
-  readonly consumer: Consumer;
+type ContainerRun = {
+  readonly source: UsageSource;
   last?: Totals;
   /** The number of network reads that may still be skipped while it uses no CPU. */
-  rests?: number;
+  skipsLeft?: number;
 };
-type Counted = { readonly totals: TaskTotals; readonly lives: ReadonlyMap<string, Life> };
+type TaskState = { readonly totals: TaskTotals; readonly runs: ReadonlyMap<string, ContainerRun> };
 
 /**
  * Limited, because the kernel can forward packets for a container that uses no CPU, such as a
  * router.
  */
-const maxRests = 5;
+const maxSkippedReads = 5;
 
 const counterNames = ["cpuMs", "throttledMs", "receivedBytes", "sentBytes"] as const;
 
@@ -47,33 +47,36 @@ const counterNames = ["cpuMs", "throttledMs", "receivedBytes", "sentBytes"] as c
  * each other.
  */
 export class TaskMeter {
-  readonly #containers: () => readonly Measured[];
+  readonly #containers: () => readonly MeteredContainer[];
   readonly #counters: TaskCounters;
-  readonly #counted = new Map<TaskId, Counted>();
+  readonly #tasks = new Map<TaskId, TaskState>();
 
-  constructor(containers: () => readonly Measured[], counters: TaskCounters) {
+  constructor(containers: () => readonly MeteredContainer[], counters: TaskCounters) {
     this.#containers = containers;
     this.#counters = counters;
   }
 
   /** Omits tasks whose processes are not visible to the daemon. */
-  read(isWanted: (task: TaskId) => boolean = () => true): ReadonlyMap<TaskId, TaskTotals> {
+  read(isSelected: (task: TaskId) => boolean = () => true): ReadonlyMap<TaskId, TaskTotals> {
     const running = Map.groupBy(
       this.#containers().filter(({ state }) => state.kind === "running"),
       ({ taskId }) => taskId,
     );
-    for (const task of this.#counted.keys()) if (!running.has(task)) this.#counted.delete(task);
+    for (const task of this.#tasks.keys()) if (!running.has(task)) this.#tasks.delete(task);
     const read = new Map<TaskId, TaskTotals>();
     for (const [task, containers] of running) {
-      const counted = isWanted(task) && this.#count(containers, this.#counted.get(task));
-      if (!counted) continue;
-      this.#counted.set(task, counted);
-      read.set(task, counted.totals);
+      const state = isSelected(task) && this.#accumulate(containers, this.#tasks.get(task));
+      if (!state) continue;
+      this.#tasks.set(task, state);
+      read.set(task, state.totals);
     }
     return read;
   }
 
-  #count(containers: readonly Measured[], before: Counted | undefined): Counted | undefined {
+  #accumulate(
+    containers: readonly MeteredContainer[],
+    before: TaskState | undefined,
+  ): TaskState | undefined {
     const sums: { -readonly [Name in keyof TaskTotals]: TaskTotals[Name] } = {
       cpuMs: undefined,
       throttledMs: undefined,
@@ -83,46 +86,52 @@ export class TaskMeter {
       ...before?.totals,
       memoryBytes: undefined,
     };
-    const lives = new Map<string, Life>();
+    const runs = new Map<string, ContainerRun>();
     let isSeen = false;
     for (const { id, pid, network } of containers) {
       if (pid === undefined) continue;
       const key = `${id} ${pid}`;
-      const life = before?.lives.get(key) ?? { consumer: this.#consumerOf(id, pid) };
-      lives.set(key, life);
-      const networkOf = network?.address === undefined ? undefined : pid;
+      const run = before?.runs.get(key) ?? { source: this.#findSource(id, pid) };
+      runs.set(key, run);
+      const networkPid = network?.address === undefined ? undefined : pid;
       // The other containers of a pod use its network too.
-      const now = this.#totalsOf(life, networkOf, containers.length === 1);
+      const now = this.#readTotals(run, networkPid, containers.length === 1);
       if (now === undefined) continue;
       for (const name of counterNames) {
-        const [was = 0, is] = [life.last?.[name], now[name]];
+        const [previous = 0, current] = [run.last?.[name], now[name]];
         // A process that leaves the tree takes its CPU time with it.
-        if (is !== undefined) sums[name] = (sums[name] ?? 0) + Math.max(0, is - was);
+        if (current !== undefined) sums[name] = (sums[name] ?? 0) + Math.max(0, current - previous);
       }
       if (now.memoryBytes !== undefined)
         sums.memoryBytes = (sums.memoryBytes ?? 0) + now.memoryBytes;
-      life.last = now;
+      run.last = now;
       isSeen = true;
     }
-    return isSeen ? { totals: sums, lives } : undefined;
+    return isSeen ? { totals: sums, runs } : undefined;
   }
 
-  #consumerOf(id: string, pid: number): Consumer {
-    return this.#counters.groupOf({ id, pid }) ?? this.#counters.familyOf(pid);
+  #findSource(id: string, pid: number): UsageSource {
+    return this.#counters.findCgroup({ id, pid }) ?? this.#counters.measureProcessTree(pid);
   }
 
-  #totalsOf(life: Life, networkOf: number | undefined, isAlone: boolean): Totals | undefined {
-    const { consumer, last, rests = 0 } = life;
-    const own = consumer.consumption();
-    if (own === undefined) return undefined;
-    if (rests > 0 && own.cpuMs === last?.cpuMs) {
-      life.rests = rests - 1;
-      return { ...last, ...own };
+  #readTotals(
+    run: ContainerRun,
+    networkPid: number | undefined,
+    isAlone: boolean,
+  ): Totals | undefined {
+    const { source, last, skipsLeft = 0 } = run;
+    const usage = source.consumption();
+    if (usage === undefined) return undefined;
+    if (skipsLeft > 0 && usage.cpuMs === last?.cpuMs) {
+      run.skipsLeft = skipsLeft - 1;
+      return { ...last, ...usage };
     }
     const { receivedBytes, sentBytes } =
-      (networkOf === undefined ? undefined : this.#counters.transferredBy(networkOf)) ?? last ?? {};
+      (networkPid === undefined ? undefined : this.#counters.readNetworkBytes(networkPid)) ??
+      last ??
+      {};
     // Received bytes do not indicate activity, since broadcasts reach every container on a bridge.
-    life.rests = isAlone && sentBytes === last?.sentBytes ? maxRests : 0;
-    return { ...own, receivedBytes, sentBytes };
+    run.skipsLeft = isAlone && sentBytes === last?.sentBytes ? maxSkippedReads : 0;
+    return { ...usage, receivedBytes, sentBytes };
   }
 }

@@ -2,16 +2,16 @@
 
 const windowMs = 30_000;
 /** The kernel updates the counter once per 100 ms period, so shorter spans are too noisy. */
-const leastSpanMs = 1_000;
+const minSpanMs = 1_000;
 /** Every change is gossiped to all nodes, so smaller relative changes are ignored. */
-const noticeableShare = 0.05;
+const minRelativeChange = 0.05;
 /** A change of at most this many percentage points waits until the value is one window old. */
 const urgentPoints = 20;
 
 type Sample = { readonly atMs: number; readonly throttledMs: number };
 
 /** Tracks the share of the last 30 s in which a container was throttled. */
-export class Throttling {
+export class ThrottlingMeter {
   #samples: readonly Sample[] = [];
   #percent = 0;
   /** Small changes are suppressed until this time. Not set before the first full window. */
@@ -26,7 +26,7 @@ export class Throttling {
   add(sample: Sample): void {
     const { atMs, throttledMs } = sample;
     const last = this.#samples.at(-1);
-    if (last !== undefined && atMs - last.atMs < leastSpanMs) return;
+    if (last !== undefined && atMs - last.atMs < minSpanMs) return;
     const start = this.#samples.findLastIndex((each) => atMs - each.atMs >= windowMs);
     this.#samples = [...this.#samples.slice(Math.max(0, start)), sample];
     const [first = sample] = this.#samples;
@@ -35,7 +35,7 @@ export class Throttling {
       100 * Math.min(1, (throttledMs - first.throttledMs) / (atMs - first.atMs)),
     );
     const change = Math.abs(percent - this.#percent);
-    if (change <= (atMs < this.#heldUntilMs ? urgentPoints : percent * noticeableShare)) return;
+    if (change <= (atMs < this.#heldUntilMs ? urgentPoints : percent * minRelativeChange)) return;
     this.#percent = percent;
     if (start >= 0) this.#heldUntilMs = atMs + windowMs;
   }

@@ -25,22 +25,23 @@ export const usageWidth: number = usageNames.length;
 /** A usage row. NaN means unknown. */
 export type Usage = ArrayLike<number>;
 
-export function usageOf(
-  figures: { readonly [Name in (typeof usageNames)[number]]?: number | undefined },
+export function toUsageRow(
+  values: { readonly [Name in (typeof usageNames)[number]]?: number | undefined },
 ): Usage {
-  return usageNames.map((name) => figures[name] ?? Number.NaN);
+  return usageNames.map((name) => values[name] ?? Number.NaN);
 }
 
 /** Returns a counter's increase. A decrease means that it was reset. */
-export function growthOf(before: number | undefined, now: number | undefined): number {
+export function counterIncrease(before: number | undefined, now: number | undefined): number {
   if (before === undefined || now === undefined) return Number.NaN;
   return now >= before ? now - before : now;
 }
 
 /** Computes the rates between two readings. Without an earlier one, only memory is known. */
 export function usageBetween(before: Totals | undefined, now: Totals, spanMs: number): Usage {
-  const perSecond = (name: keyof Totals) => (growthOf(before?.[name], now[name]) * 1_000) / spanMs;
-  return usageOf({
+  const perSecond = (name: keyof Totals) =>
+    (counterIncrease(before?.[name], now[name]) * 1_000) / spanMs;
+  return toUsageRow({
     cpuMillis: perSecond("cpuMs"),
     memoryBytes: now.memoryBytes,
     receivedBytesPerSecond: perSecond("receivedBytes"),
@@ -50,7 +51,7 @@ export function usageBetween(before: Totals | undefined, now: Totals, spanMs: nu
 }
 
 /** Sums the known values of several rows, except throttling, of which it takes the maximum. */
-export function sumOfUsage(rows: readonly Usage[]): Usage {
+export function sumUsage(rows: readonly Usage[]): Usage {
   return usageNames.map((_, at) => {
     const known = rows.map((row) => row[at] ?? Number.NaN).filter((each) => !Number.isNaN(each));
     if (known.length === 0) return Number.NaN;
@@ -58,16 +59,16 @@ export function sumOfUsage(rows: readonly Usage[]): Usage {
   });
 }
 
-export function usageFigures(usage: Usage | undefined) {
-  const figure = (name: (typeof usageNames)[number]) => {
+export function summarizeUsage(usage: Usage | undefined) {
+  const column = (name: (typeof usageNames)[number]) => {
     const value = usage?.[usageNames.indexOf(name)] ?? Number.NaN;
     return Number.isFinite(value) ? value : null;
   };
   return {
-    cpuMillis: figure("cpuMillis"),
-    memoryBytes: figure("memoryBytes"),
-    receivedBytesPerSecond: figure("receivedBytesPerSecond"),
-    sentBytesPerSecond: figure("sentBytesPerSecond"),
-    throttledPercent: figure("throttledPercent"),
+    cpuMillis: column("cpuMillis"),
+    memoryBytes: column("memoryBytes"),
+    receivedBytesPerSecond: column("receivedBytesPerSecond"),
+    sentBytesPerSecond: column("sentBytesPerSecond"),
+    throttledPercent: column("throttledPercent"),
   };
 }

@@ -1,7 +1,7 @@
 // The manifest of an image that is distributed as content-addressed blobs, without a registry.
 
 import { z } from "zod";
-import { digestSchema, type Piece, pieceSchema } from "../../lib/piece.ts";
+import { type BlobRef, blobRefSchema, digestSchema } from "../../lib/piece.ts";
 
 /** Engines support about 125 layers, and each layer takes a few kilobytes of metadata. */
 const maxLayers = 512;
@@ -11,11 +11,11 @@ export const maxDescriptionBytes = 8 * 2 ** 20;
  * `diffId` is the digest of the uncompressed layer. The blob is as the engine exported it,
  * compressed or not.
  */
-const layerSchema = pieceSchema.extend({ diffId: digestSchema });
+const layerSchema = blobRefSchema.extend({ diffId: digestSchema });
 
 /** The config blob and layer blobs of an image. */
 export const parcelSchema = z.object({
-  config: pieceSchema,
+  config: blobRefSchema,
   layers: z.array(layerSchema).max(maxLayers),
 });
 
@@ -23,7 +23,7 @@ export type Layer = z.infer<typeof layerSchema>;
 export type Parcel = z.infer<typeof parcelSchema>;
 
 /** Lists an image's blobs without duplicates: a layer can occur more than once. */
-export function piecesOf({ config, layers }: Parcel): readonly Piece[] {
+export function piecesOf({ config, layers }: Parcel): readonly BlobRef[] {
   const sizes = new Map([config, ...layers].map(({ digest, size }) => [digest, size]));
   return [...sizes].map(([digest, size]) => ({ digest, size }));
 }

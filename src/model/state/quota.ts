@@ -1,6 +1,6 @@
 // Sets and enforces namespace quotas.
 
-import { counted, type ServiceKey } from "../../lib/index.ts";
+import { pluralize, type ServiceKey } from "../../lib/index.ts";
 import { reservationOf, type TaskTemplate } from "../spec/index.ts";
 import { type Applied, accepted, type CommandOf, rejected } from "./applied.ts";
 import type { ClusterState, Quota, Service } from "./cluster-state.ts";
@@ -138,7 +138,7 @@ function tasksOf(spec: Service["spec"], nodes: number): number {
 }
 
 function amountText(amount: Amount, count: number): string {
-  if (amount === "cpuMillis") return counted(count / 1_000, "CPU");
+  if (amount === "cpuMillis") return pluralize(count / 1_000, "CPU");
   if (amount === "memoryBytes") return `${Math.round(count / 2 ** 20)} MiB of memory`;
-  return counted(count, amount === "tasks" ? "task" : "service");
+  return pluralize(count, amount === "tasks" ? "task" : "service");
 }

@@ -7,7 +7,7 @@ import { Cell, messageOf } from "../../lib/index.ts";
 import { http } from "../../lib/io/http.ts";
 import { logDestination } from "../../lib/io/log-destination.ts";
 import { listenPrivately } from "../../lib/io/private-socket.ts";
-import { outliveHabitualSignals } from "../../lib/io/signals.ts";
+import { ignoreReloadSignals } from "../../lib/io/signals.ts";
 import { systemClock as clock } from "../../lib/io/system.ts";
 import { startWatchdog } from "./watchdog.ts";
 import { decodeDeadlines, encodeDeadlines, watchdogSettingsSchema } from "./watchdog-protocol.ts";
@@ -17,7 +17,7 @@ export async function runWatchdogProcess(argument: string): Promise<void> {
   const settings = watchdogSettingsSchema.parse(JSON.parse(argument));
   const { socketPath, runtimeKind, runtimeDirectory, nodeId } = settings;
   const logger = pino({ name: "fence-watchdog" }, logDestination(1));
-  outliveHabitualSignals(logger);
+  ignoreReloadSignals(logger);
   const deadlines = new Cell(decodeDeadlines(settings.deadlines, clock));
   const listRunning =
     runtimeKind === "docker" ? dockerKillSwitch(nodeId) : processKillSwitch(runtimeDirectory);

@@ -1,7 +1,13 @@
 // Registers this node in the cluster state, and keeps its name, labels and address current.
 
 import { resolve } from "node:path";
-import { type Abortable, abortOnDispose, messageOf, quoted, whenCell } from "../../lib/index.ts";
+import {
+  type Abortable,
+  abortOnDispose,
+  messageOf,
+  shellQuoteIfNeeded,
+  whenCell,
+} from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import {
   type ClusterNode,
@@ -205,7 +211,7 @@ class RejectedError extends Error {}
 function tokenCommand({ dataDirectory }: Settings): string {
   if (dataDirectory === defaultDataDirectory(process.env)) return "skein token create";
   const path = resolve(resolveNodePaths(dataDirectory).apiSocket);
-  const ownSocket = quoted(path);
+  const ownSocket = shellQuoteIfNeeded(path);
   return `skein token create --host ${ownSocket}`;
 }
 

@@ -1,7 +1,7 @@
 // Assembles this node's report and decides when to gossip it.
 
 import { maxRecordBytes } from "../../gossip/index.ts";
-import { onChange } from "../../lib/coalesce.ts";
+import { coalesceChanges } from "../../lib/coalesce.ts";
 import type { NodeId, ReadableCell, ServiceKey, TaskId } from "../../lib/index.ts";
 import { truncateTexts } from "../../model/reasons/failure.ts";
 import type { NodeWarning, PendingReason } from "../../model/reasons/schemas.ts";
@@ -199,7 +199,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
     portProblems,
     portAddresses,
   ];
-  const stop = onChange(sources, check, {
+  const stop = coalesceChanges(sources, check, {
     delayMs: coalesceMs,
     clock,
   });

@@ -4,9 +4,9 @@ import { existsSync } from "node:fs";
 import { pino } from "pino";
 import { type Logger, messageOf } from "../../lib/index.ts";
 import { logDestination } from "../../lib/io/log-destination.ts";
-import { LevelSwitch } from "../../lib/io/log-level.ts";
+import { LogLevelSwitch } from "../../lib/io/log-level.ts";
 import { keepToolShells } from "../../lib/io/run-tool.ts";
-import { outliveHabitualSignals } from "../../lib/io/signals.ts";
+import { ignoreReloadSignals } from "../../lib/io/signals.ts";
 import { systemRandom } from "../../lib/io/system.ts";
 import {
   type ControlAnswer,
@@ -34,9 +34,9 @@ export type ProxyProcessOptions = {
  * daemon, and keeps serving the last configuration and table.
  */
 export async function runProxyProcess({ socketPath, logger }: ProxyProcessOptions): Promise<void> {
-  const levels = new LevelSwitch("info");
-  const log = levels.gate(logger ?? pino({ name: "proxy", level: "debug" }, logDestination(1)));
-  outliveHabitualSignals(log);
+  const levels = new LogLevelSwitch("info");
+  const log = levels.wrap(logger ?? pino({ name: "proxy", level: "debug" }, logDestination(1)));
+  ignoreReloadSignals(log);
   using _shells = keepToolShells();
   const inherited = isSuccessor() ? new Map() : await inheritPorts();
   await using proxy = await startProxyServer({ socketPath, logger: log, levels, inherited });
@@ -57,7 +57,7 @@ type ProxyServer = AsyncDisposable & {
 
 type ProxyServerOptions = Required<ProxyProcessOptions> & {
   /** Controls the level of `logger`. */
-  readonly levels?: LevelSwitch;
+  readonly levels?: LogLevelSwitch;
   readonly inherited?: Map<string, InheritedPort>;
 };
 
@@ -65,7 +65,7 @@ type ProxyServerOptions = Required<ProxyProcessOptions> & {
 export async function startProxyServer({
   socketPath,
   logger,
-  levels = new LevelSwitch("info"),
+  levels = new LogLevelSwitch("info"),
   inherited,
 }: ProxyServerOptions): Promise<ProxyServer> {
   const { promise: stopped, resolve } = Promise.withResolvers<void>();
@@ -144,7 +144,7 @@ async function answer(
     readonly requestStop: () => void;
     readonly handOver: (command: readonly string[]) => Promise<void>;
     readonly logger: Logger;
-    readonly levels: LevelSwitch;
+    readonly levels: LogLevelSwitch;
   },
 ): Promise<ControlAnswer> {
   const { engine } = crew;
@@ -199,7 +199,7 @@ async function answer(
       };
     case "logLevel":
       if (request.change !== undefined) levels.set(request.change);
-      return { kind: "logLevel", ...levels.inForce };
+      return { kind: "logLevel", ...levels.effective };
     case "handOver":
       await handOver(request.command);
       return { kind: "handOver" };

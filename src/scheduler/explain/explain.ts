@@ -2,7 +2,7 @@
 // how these messages begin: see `model/reasons/legacy/pending.ts`.
 
 import type { NodeId, ServiceKey } from "../../lib/index.ts";
-import { quoted } from "../../lib/index.ts";
+import { shellQuoteIfNeeded } from "../../lib/index.ts";
 import { formatBytes, formatCpus, formatCpusCompact } from "../../lib/units.ts";
 import { pendingCauses } from "../../model/reasons/codes.ts";
 import type { PendingReason } from "../../model/reasons/schemas.ts";
@@ -170,7 +170,7 @@ export function explainDependency(place: Replica, { text, details }: UnmetDepend
 export function whatWouldHelp(refusals: readonly Refusal[]): string {
   const { decision, volume = "" } = refusals.find((each) => each.decision !== undefined) ?? {};
   if (decision === "lost")
-    return `restoring the data, or starting empty with \`skein volume reset ${quoted(volume)}\``;
+    return `restoring the data, or starting empty with \`skein volume reset ${shellQuoteIfNeeded(volume)}\``;
   if (decision !== undefined)
     return `choosing a copy with \`skein volume adopt ${volume} --node NODE\``;
   // A task must run where its data is, so no other node helps, not even a new one.

@@ -1,4 +1,4 @@
-import { counted } from "../../lib/index.ts";
+import { pluralize } from "../../lib/index.ts";
 import {
   containersOf,
   countOfKind,
@@ -79,6 +79,6 @@ function missingGpus(
   const absent = ids.find((id) => isNumber(id) && !numbers.includes(id));
   if (absent !== undefined) return `its engine reports no GPU ${absent}`;
   return count > numbers.length
-    ? `${counted(count, "GPU")} needed, it has ${numbers.length}`
+    ? `${pluralize(count, "GPU")} needed, it has ${numbers.length}`
     : undefined;
 }

@@ -1,6 +1,6 @@
 // Chooses the node for a task: filters the nodes by feasibility, then ranks the rest.
 
-import { counted, type NodeId } from "../../lib/index.ts";
+import { type NodeId, pluralize } from "../../lib/index.ts";
 import { formatBytes, formatCpus, formatCpusCompact } from "../../lib/units.ts";
 import { containersOf, cpuLimitOn } from "../../model/spec/index.ts";
 import { attributeOf } from "../../model/state/index.ts";
@@ -76,7 +76,7 @@ export function describeLoad(
   const freeMemory = (report?.capacity.memoryBytes ?? 0) - usage.memoryBytes;
   const own = siblings.get(node.id) ?? 0;
   const limits = report === undefined ? "" : changedLimits(template, report.capacity.cpuMillis);
-  return `${own} ${siblingsText}, ${counted(usage.tasks, "task")} in total, ${formatCpus(freeCpu)} and ${formatBytes(freeMemory)} unreserved${limits}`;
+  return `${own} ${siblingsText}, ${pluralize(usage.tasks, "task")} in total, ${formatCpus(freeCpu)} and ${formatBytes(freeMemory)} unreserved${limits}`;
 }
 
 /** A CPU limit does not affect placement: a node clamps a limit that it cannot set. */

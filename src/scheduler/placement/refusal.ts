@@ -1,4 +1,4 @@
-import { counted, type NodeId } from "../../lib/index.ts";
+import { type NodeId, pluralize } from "../../lib/index.ts";
 import { formatBytes, formatCpus, formatCpusCompact } from "../../lib/units.ts";
 import { claimText, isLoopback, reservationOf } from "../../model/spec/index.ts";
 import {
@@ -62,7 +62,7 @@ export function refusalOf(
   if (most !== undefined && siblings >= most) {
     return refuse(
       "max_replicas_per_node",
-      `it has ${counted(siblings, "replica")} and the limit is ${most}`,
+      `it has ${pluralize(siblings, "replica")} and the limit is ${most}`,
     );
   }
   // Check devices before the shortages that trigger preemption, which would not help here.

@@ -3,7 +3,7 @@
 import { z } from "zod";
 import type { Abortable } from "../../lib/async.ts";
 import { codeOf, messageOf, type NodeId } from "../../lib/index.ts";
-import { type Bytes, type Piece, pieceSchema } from "../../lib/piece.ts";
+import { type BlobRef, type Bytes, blobRefSchema } from "../../lib/piece.ts";
 import { serveUnary, type UnaryClient, unaryProtocol } from "../index.ts";
 import { serveChecks } from "./damage.ts";
 import { ContentError } from "./errors.ts";
@@ -17,7 +17,7 @@ const piecesPerRequest = 1_000;
  */
 export const takeProtocol = unaryProtocol({
   id: "/skein/content-take/1",
-  request: z.object({ pieces: z.array(pieceSchema).max(piecesPerRequest).readonly() }),
+  request: z.object({ pieces: z.array(blobRefSchema).max(piecesPerRequest).readonly() }),
   response: z.object({}),
   // Requests are limited to 30 s. A longer transfer resumes with the next request.
   timeoutMs: 25_000,
@@ -33,13 +33,13 @@ const fetchesAtOnce = 8;
  */
 export const unusedForMs = 3_600_000;
 
-type Roots = (wanted: Abortable) => Iterable<Piece> | Promise<Iterable<Piece>>;
+type Roots = (wanted: Abortable) => Iterable<BlobRef> | Promise<Iterable<BlobRef>>;
 
 /** One node's access to the cluster's blobs. Failures are {@link ContentError}s. */
 export class Content {
   readonly #options: FetcherOptions;
   readonly #fetcher: Fetcher;
-  readonly #take: UnaryClient<{ readonly pieces: readonly Piece[] }, unknown>;
+  readonly #take: UnaryClient<{ readonly pieces: readonly BlobRef[] }, unknown>;
   readonly #roots: Roots[] = [];
   readonly #holds = new Map<string, number>();
   #lost: ReadonlySet<string> = new Set();
@@ -68,7 +68,7 @@ export class Content {
     return store.has(digest);
   }
 
-  async put(bytes: Bytes, options: Abortable & { readonly expected?: Piece }): Promise<Piece> {
+  async put(bytes: Bytes, options: Abortable & { readonly expected?: BlobRef }): Promise<BlobRef> {
     const piece = await this.#options.store.put(bytes, options);
     this.#usedAtMs.set(piece.digest, this.#options.clock.monotonic());
     return piece;
@@ -81,14 +81,14 @@ export class Content {
   }
 
   /** Resolves once the blob is on this node. An interrupted transfer resumes where it stopped. */
-  async fetch(piece: Piece, options: FetchOptions): Promise<void> {
+  async fetch(piece: BlobRef, options: FetchOptions): Promise<void> {
     using _held = this.hold([piece.digest]);
     await this.#fetcher.fetch(piece, options);
   }
 
   /** Fetches blobs concurrently. A missing one is reported only after the others are fetched. */
   async fetchAll(
-    pieces: Iterable<Piece>,
+    pieces: Iterable<BlobRef>,
     options: Omit<FetchOptions, "onProgress">,
   ): Promise<void> {
     const queue = [...pieces].filter(({ digest }) => !this.has(digest)).values();
@@ -106,7 +106,7 @@ export class Content {
   }
 
   /** Fetches the blobs that this node must keep, and records those that no node has. */
-  async replicate(pieces: readonly Piece[], options: Abortable): Promise<void> {
+  async replicate(pieces: readonly BlobRef[], options: Abortable): Promise<void> {
     await this.fetchAll(pieces, options).catch((error: unknown) => {
       if (codeOf(error) !== "not_found") throw error;
     });
@@ -119,7 +119,7 @@ export class Content {
   }
 
   /** Resolves once a quorum of voters stores the blobs, so they are as durable as a commit. */
-  async spread(pieces: readonly Piece[], wanted: Abortable): Promise<void> {
+  async spread(pieces: readonly BlobRef[], wanted: Abortable): Promise<void> {
     await this.fetchAll(pieces, wanted);
     const voters = this.#options.voters();
     const majority = Math.floor(voters.length / 2) + 1;
@@ -168,8 +168,8 @@ export class Content {
     this.#roots.push(roots);
   }
 
-  async kept(wanted: Abortable): Promise<ReadonlyMap<string, Piece>> {
-    const kept = new Map<string, Piece>();
+  async kept(wanted: Abortable): Promise<ReadonlyMap<string, BlobRef>> {
+    const kept = new Map<string, BlobRef>();
     for (const roots of this.#roots) {
       for (const { digest, size } of await roots(wanted)) kept.set(digest, { digest, size });
     }
@@ -194,14 +194,14 @@ export class Content {
     for (const [digest, atMs] of this.#usedAtMs) if (isOld(atMs)) this.#usedAtMs.delete(digest);
   }
 
-  async #handTo(node: NodeId, pieces: readonly Piece[], wanted: Abortable): Promise<void> {
+  async #handTo(node: NodeId, pieces: readonly BlobRef[], wanted: Abortable): Promise<void> {
     if (node === this.#options.network.self) return;
     for (let first = 0; first < pieces.length; first += piecesPerRequest) {
       await this.#askToTake(node, pieces.slice(first, first + piecesPerRequest), wanted);
     }
   }
 
-  async #askToTake(node: NodeId, pieces: readonly Piece[], wanted: Abortable): Promise<void> {
+  async #askToTake(node: NodeId, pieces: readonly BlobRef[], wanted: Abortable): Promise<void> {
     const bytes = pieces.reduce((sum, { size }) => sum + size, 0);
     for (let turnsLeft = Math.ceil(bytes / leastBytesPerTurn); ; turnsLeft -= 1) {
       try {

@@ -1,7 +1,7 @@
 // Finds a node that has a blob and downloads it, with retries and resumption.
 
 import { backoffMs, Cell, type Clock, codeOf, messageOf, type NodeId } from "../../lib/index.ts";
-import type { Piece } from "../../lib/piece.ts";
+import type { BlobRef } from "../../lib/piece.ts";
 import { NetworkError, orInterrupted, type PeerNetwork } from "../index.ts";
 import { askToCheck } from "./damage.ts";
 import { ContentError } from "./errors.ts";
@@ -30,7 +30,7 @@ export type FetchOptions = {
 };
 
 type Search = {
-  readonly piece: Piece;
+  readonly piece: BlobRef;
   readonly holders: Set<NodeId>;
   readonly progress: Cell<number>;
   readonly signal: AbortSignal;
@@ -47,7 +47,7 @@ export class Fetcher {
     this.#options = options;
   }
 
-  async fetch(piece: Piece, { from = [], onProgress, signal: own }: FetchOptions): Promise<void> {
+  async fetch(piece: BlobRef, { from = [], onProgress, signal: own }: FetchOptions): Promise<void> {
     const signal = AbortSignal.any([own, this.#options.signal]);
     // If the caller that started the download cancels, the next waiter resumes it.
     while (!this.#options.store.has(piece.digest)) {

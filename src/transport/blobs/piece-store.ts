@@ -1,5 +1,5 @@
 import type { Abortable } from "../../lib/index.ts";
-import type { Bytes, Piece } from "../../lib/piece.ts";
+import type { BlobRef, Bytes } from "../../lib/piece.ts";
 
 /** One node's blob storage. A blob is either complete and durable, or absent. */
 export interface PieceStore {
@@ -7,12 +7,12 @@ export interface PieceStore {
   /** Lists all digests, including those of partial downloads. */
   digests(): readonly string[];
   /** @throws ContentError `too_large`, or `invalid` if the bytes do not match `expected`. */
-  put(bytes: Bytes, options: Abortable & { readonly expected?: Piece }): Promise<Piece>;
+  put(bytes: Bytes, options: Abortable & { readonly expected?: BlobRef }): Promise<BlobRef>;
   /**
    * Like `put`, but keeps partial data if `rest` fails, and resumes from it on the next call. Only
    * one call per blob may run at a time.
    */
-  resume(piece: Piece, rest: (offset: number) => Bytes, options: Abortable): Promise<void>;
+  resume(piece: BlobRef, rest: (offset: number) => Bytes, options: Abortable): Promise<void>;
   /**
    * @throws ContentError `not_found`, or `invalid` at the end of a corrupt blob, which is removed.
    */

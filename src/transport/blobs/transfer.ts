@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { Abortable } from "../../lib/async.ts";
 import type { Clock, NodeId } from "../../lib/index.ts";
-import { type Bytes, digestSchema, type Piece } from "../../lib/piece.ts";
+import { type BlobRef, type Bytes, digestSchema } from "../../lib/piece.ts";
 import { formatSeconds } from "../../lib/units.ts";
 import { NetworkError, openDuplex, type PeerStream, type RpcHost, serveDuplex } from "../index.ts";
 import { decodeMessage, encodeMessage } from "../rpc.ts";
@@ -95,7 +95,7 @@ async function sendPaced(
  */
 export async function* restFrom(
   node: NodeId,
-  { digest, size, offset }: Piece & { readonly offset: number },
+  { digest, size, offset }: BlobRef & { readonly offset: number },
   line: Line,
 ): AsyncIterable<Uint8Array> {
   using watch = new SilenceWatch(line);

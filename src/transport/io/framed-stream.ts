@@ -3,7 +3,7 @@
 import type { Stream } from "@libp2p/interface";
 import { encodeFrame, FrameReader } from "../../lib/frames.ts";
 import { type Abortable, messageOf, type NodeId } from "../../lib/index.ts";
-import { timeoutSignal, useWakeUp } from "../../lib/io/system.ts";
+import { fireSlackTimers, timeoutSignal } from "../../lib/io/system.ts";
 import { interruption, NetworkError, orInterrupted } from "../errors.ts";
 import { checkSize, maxFrameBytes, peerFrameFormat } from "../limits.ts";
 import type { PeerStream } from "../peer-network.ts";
@@ -44,7 +44,7 @@ export class FramedStream implements PeerStream {
     const changed = () => this.#changed();
     stream.addEventListener("message", ({ data }) => {
       this.#take(data.subarray());
-      useWakeUp();
+      fireSlackTimers();
     });
     stream.addEventListener("remoteCloseWrite", () => {
       this.#isClosedByPeer = true;

@@ -1,7 +1,7 @@
 // Describes the scheduler's what-if plan for a change, for the confirmation dialogs.
 
 import type { PendingView, WhatIfView } from "../../api/contract/index.ts";
-import { counted } from "../../lib/index.ts";
+import { pluralize } from "../../lib/index.ts";
 import type { Phrase } from "./words.ts";
 
 type Move = WhatIfView["services"][number]["moves"][number];
@@ -43,7 +43,7 @@ export function effectOf(
     const goes = all.flatMap(({ from, to }) => (from !== null && to !== null ? [to] : []));
     const told = (nodes: readonly string[], does: string, where: string) => {
       const verb = nodes.length === 1 ? `${does}s` : does;
-      const text = `${service}: ${counted(nodes.length, "task")} ${verb} ${where} ${some(nodes)}.`;
+      const text = `${service}: ${pluralize(nodes.length, "task")} ${verb} ${where} ${some(nodes)}.`;
       return nodes.length === 0 ? [] : [plain(text)];
     };
     return [
@@ -63,7 +63,7 @@ function homeless(pending: readonly PendingView[]): readonly Phrase[] {
   const unplaceable = pending.filter(({ cause }) => cause === "unplaceable");
   return [...Map.groupBy(unplaceable, ({ service }) => service)].map(([service, tasks]) => {
     const help = tasks[0]?.wouldHelp ? ` Would be placed by: ${tasks[0].wouldHelp}.` : "";
-    const text = `${service}: ${counted(tasks.length, "task")} would be pending.${help}`;
+    const text = `${service}: ${pluralize(tasks.length, "task")} would be pending.${help}`;
     return { text, tone: "broken" };
   });
 }

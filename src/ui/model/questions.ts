@@ -1,6 +1,6 @@
 import type { ApiClient } from "../../api/client/client.ts";
 import type { LiveService, WhatIfView } from "../../api/contract/index.ts";
-import { CodedError, codeOf, counted, messageOf } from "../../lib/index.ts";
+import { CodedError, codeOf, messageOf, pluralize } from "../../lib/index.ts";
 import { type ChangeLine, pairChangeLines } from "../../model/reasons/legacy/change-lines.ts";
 import { type Change, changeKinds, mostReplicas } from "./changes.ts";
 import { effectOf, ownPart, plain, some, warning } from "./effects.ts";
@@ -163,13 +163,13 @@ function steering(
   { client }: Asking,
 ): Draft {
   const params = paramsOf(id);
-  const tasks = running === 0 ? "its tasks (none is running)" : counted(running, "running task");
+  const tasks = running === 0 ? "its tasks (none is running)" : pluralize(running, "running task");
   const silent =
     endpoints.length === 0 ? [] : [warning(`${some(endpoints)} will stop responding.`)];
   if (kind === "resume_rollout") {
     return {
       title: `Resume the rollout of ${id} to revision ${revision}?`,
-      effect: [plain(`It replaces ${counted(running - updated, "task")} of older revisions.`)],
+      effect: [plain(`It replaces ${pluralize(running - updated, "task")} of older revisions.`)],
       command: `skein rollout resume ${id}`,
       done: `Resumed the rollout of ${id}.`,
       send: (signal) =>

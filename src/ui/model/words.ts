@@ -1,8 +1,8 @@
 // The status labels and colours that both UIs show for the cluster, services, tasks and nodes.
 
 import type { Alert, LiveNode, LiveService, LiveTask } from "../../api/contract/index.ts";
-import { counted } from "../../lib/index.ts";
-import { clockText } from "../../lib/time-text.ts";
+import { pluralize } from "../../lib/index.ts";
+import { formatLocalTime } from "../../lib/time-text.ts";
 import { closedPortsOf, isNotListening, loopingTasks } from "./causes.ts";
 import type { Live } from "./live.ts";
 import type { Mirror } from "./mirror.ts";
@@ -39,7 +39,8 @@ export function linkText(live: Live): Phrase {
   const { link, mirror, condition } = live;
   if (link.kind === "connecting") return { text: "connecting", tone: "quiet" };
   if (link.kind === "disconnected") {
-    const asOf = link.asOfMs === undefined ? "" : `as of ${clockText(link.asOfMs, live.now())}, `;
+    const asOf =
+      link.asOfMs === undefined ? "" : `as of ${formatLocalTime(link.asOfMs, live.now())}, `;
     return { text: `${asOf}reconnecting`, tone: "warning" };
   }
   if (condition === "no_quorum")
@@ -77,7 +78,7 @@ export function totalsOf(
 export function tasksText(tasks: readonly LiveTask[], unplaced: number): string {
   const kept = tasks.findLastIndex((task) => !isGivenUp(task)) + 1;
   return [
-    counted(kept, "task"),
+    pluralize(kept, "task"),
     ...(kept < tasks.length ? [`${tasks.length - kept} lost`] : []),
     ...(unplaced > 0 ? [`${unplaced} pending`] : []),
   ].join(", ");
@@ -221,7 +222,8 @@ function noteOf(service: LiveService, mirror: Mirror, nowMs: number): Phrase {
   if (updated < running) return { text: `updating, ${updated} of ${desired} new`, tone: "plain" };
   if (rollout === "rolled_back") return { text: "update rolled back", tone: "warning" };
   if (service.isAsleep) return quiet("asleep");
-  if (nextDueAt !== null) return quiet(`next run ${clockText(nextDueAt, nowMs).slice(0, -3)}`);
+  if (nextDueAt !== null)
+    return quiet(`next run ${formatLocalTime(nextDueAt, nowMs).slice(0, -3)}`);
   if (mode.endsWith("-job")) return quiet(desired === 0 ? "job, not running" : "job");
   if (running < desired) return shortfallOf(service, mirror);
   if (service.completed > 0) return quiet(`${service.completed} completed`);
@@ -248,7 +250,7 @@ export function machineState(node: LiveNode, mirror: Mirror): Phrase {
     const [worst] = mirror.attentionOf(`node/${node.name}`);
     return worst === undefined ? { text: "ready", tone: "plain" } : inBrief(worst);
   }
-  const text = tasks === 0 ? "drained" : `draining, ${counted(tasks, "task")} left`;
+  const text = tasks === 0 ? "drained" : `draining, ${pluralize(tasks, "task")} left`;
   return { text, tone: "warning" };
 }
 

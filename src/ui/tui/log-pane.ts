@@ -1,6 +1,6 @@
 // The terminal UI's scrollable log viewport.
 
-import { clockText } from "../../lib/time-text.ts";
+import { formatLocalTime } from "../../lib/time-text.ts";
 import type { LogLine, LogLines, Verb } from "../model/index.ts";
 import { type Colour, chopped, cut, type Line, lengthOf, quiet, span } from "./line.ts";
 
@@ -92,7 +92,7 @@ export class LogPane {
     const name = this.#nameOf(line, look).padEnd(this.#nameWidth);
     const shade = [...line.task].reduce((sum, sign) => sum + sign.charCodeAt(0), 0);
     const lead = [
-      quiet(this.hasTimes ? `${clockText(line.time, look.nowMs)} ` : ""),
+      quiet(this.hasTimes ? `${formatLocalTime(line.time, look.nowMs)} ` : ""),
       span(name, colours[shade % colours.length]),
     ];
     const text = highlighted(line.text, look.match);

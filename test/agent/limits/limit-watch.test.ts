@@ -19,7 +19,7 @@ function watching(first: Container = running, notes = new Map<string, number>())
   const limits = new LimitMonitor({
     counters: {
       oomKills: () => kernel.allKills,
-      groupOf: () => ({
+      findCgroup: () => ({
         oomKills: () => kernel.kills,
         consumption: () => undefined,
         throttledMs: () => (clock.monotonic() - fromMs) * kernel.share,

@@ -6,7 +6,7 @@ import { bindHandlers, type RouteRequest } from "../../../src/api/server/handler
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { backup, restore } from "../../../src/cli/commands/cluster/backup.ts";
 import { silentLogger as logger } from "../../../src/lib/index.ts";
-import type { Piece } from "../../../src/lib/piece.ts";
+import type { BlobRef } from "../../../src/lib/piece.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { contentHandlers } from "../../../src/node/content-handlers.ts";
 import { fakeHandlers } from "../../api/handlers.ts";
@@ -46,7 +46,7 @@ async function cluster(t: Test) {
   };
 }
 
-function mounting(name: string, piece: Piece): ServiceSpec {
+function mounting(name: string, piece: BlobRef): ServiceSpec {
   const delivery = { path: "./conf", pieces: [piece] };
   const mount = {
     kind: "bind",

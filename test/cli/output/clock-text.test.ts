@@ -1,6 +1,6 @@
 import t from "tap";
 import { parseSinceMs, parseTimeMs } from "../../../src/cli/output/clock-text.ts";
-import { clockText } from "../../../src/lib/time-text.ts";
+import { formatLocalTime } from "../../../src/lib/time-text.ts";
 
 // Local time, in any time zone.
 const now = new Date(2026, 0, 31, 14, 5, 0).getTime();
@@ -21,6 +21,6 @@ t.test("a past time can be relative, a time of day or RFC 3339", async (t) => {
 });
 
 t.test("times are shown in local time, older ones with their date", async (t) => {
-  t.equal(clockText(new Date(now).toISOString(), now + minuteMs), "14:05:00");
-  t.equal(clockText(new Date(now).toISOString(), now + 86_400_000), "2026-01-31 14:05:00");
+  t.equal(formatLocalTime(new Date(now).toISOString(), now + minuteMs), "14:05:00");
+  t.equal(formatLocalTime(new Date(now).toISOString(), now + 86_400_000), "2026-01-31 14:05:00");
 });

@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { formatTable } from "../../../src/cli/output/table.ts";
-import { shellWord } from "../../../src/lib/index.ts";
-import { visible, visibleWithColours } from "../../../src/lib/visible.ts";
+import { shellQuote } from "../../../src/lib/index.ts";
+import { escapeControls, escapeControlsExceptColours } from "../../../src/lib/visible.ts";
 import { formatLogLine } from "../../../src/node/log-output.ts";
 import { serviceView, taskView } from "../views.ts";
 
@@ -48,7 +48,7 @@ async function run(t: Test, argv: readonly string[], { isTerminal = false } = {}
   const { promise, resolve } = Promise.withResolvers<{ stdout: string; stderr: string }>();
   const command = [process.execPath, main, "--host", socketPath, ...argv];
   const [file = "", ...args] = isTerminal
-    ? ["script", "-qec", command.map(shellWord).join(" "), "/dev/null"]
+    ? ["script", "-qec", command.map(shellQuote).join(" "), "/dev/null"]
     : command;
   execFile(file, args, (_error, stdout, stderr) => resolve({ stdout, stderr }));
   return await promise;
@@ -77,8 +77,8 @@ t.test("logs are passed to a pipe unchanged", async (t) => {
 });
 
 t.test("text without control codes is unchanged", async (t) => {
-  t.equal(visible("größer\tals 1\n✓ 你好"), "größer\tals 1\n✓ 你好");
-  t.equal(visible("a\u202eb"), "a\\u202eb");
+  t.equal(escapeControls("größer\tals 1\n✓ 你好"), "größer\tals 1\n✓ 你好");
+  t.equal(escapeControls("a\u202eb"), "a\\u202eb");
   t.equal(formatTable(["A", "B"], [["x\ny", "z"]]), "A    B\nx y  z\n");
 });
 
@@ -116,8 +116,8 @@ t.test("logs at a terminal show control codes as text", needsScript, async (t) =
 t.test(
   "colours pass and end with their line; a carriage return passes only at its end",
   async (t) => {
-    t.equal(visibleWithColours("\x1b[1;31mred\r\n"), "\x1b[1;31mred\x1b[0m\r\n");
-    t.equal(visibleWithColours("a\rdb.1 | b\x1b[>4m\n"), "a\\u000ddb.1 | b\\u001b[>4m\n");
+    t.equal(escapeControlsExceptColours("\x1b[1;31mred\r\n"), "\x1b[1;31mred\x1b[0m\r\n");
+    t.equal(escapeControlsExceptColours("a\rdb.1 | b\x1b[>4m\n"), "a\\u000ddb.1 | b\\u001b[>4m\n");
   },
 );
 

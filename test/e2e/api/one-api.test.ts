@@ -8,7 +8,7 @@ import t from "tap";
 import { capture, DemoNode, request, skein } from "../../../scripts/demo/cluster.ts";
 import { makeDirectories } from "../../../scripts/demo/image.ts";
 import { root } from "../../../scripts/run.ts";
-import { listeningSockets } from "../../../src/lib/io/listening.ts";
+import { listListeningSockets } from "../../../src/lib/io/listening.ts";
 import { shortDirectory } from "../directory.ts";
 import { Documented, type OpenApi } from "../documented.ts";
 import { eventually } from "../figures/pair.ts";
@@ -85,7 +85,7 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
           [true],
         );
         const sockets = await Promise.all(
-          [pid, ...helpers].map((each) => listeningSockets(Number(each))),
+          [pid, ...helpers].map((each) => listListeningSockets(Number(each))),
         );
         const open = sockets.flat().filter(({ host }) => host !== "127.0.0.1");
         // The other two belong to the application: its published port and HTTP ingress.

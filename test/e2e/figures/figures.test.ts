@@ -125,7 +125,7 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
       { n1: "4" },
       "requests are counted once, at the entry node",
     );
-    const hasCard = kernelCounters.transferredByMachine() !== undefined;
+    const hasCard = kernelCounters.readHostNetworkBytes() !== undefined;
     const queries = dashboardQueries().filter((each) => hasCard || !/node_network/.test(each));
     t.ok(queries.length > 30);
     for (const each of queries) {

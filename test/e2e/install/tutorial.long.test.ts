@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { root } from "../../../scripts/run.ts";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
-import { shellWord } from "../../../src/lib/index.ts";
+import { shellQuote } from "../../../src/lib/index.ts";
 import { notLong } from "../../tier.ts";
 import { type DebianMachine, DebianMachines } from "../debian-machine.ts";
 import { shortDirectory } from "../directory.ts";
@@ -47,7 +47,7 @@ async function startHosts(machines: DebianMachines, scratch: string): Promise<Fi
 }
 
 async function saveFile(host: DebianMachine, name: string, text: string): Promise<void> {
-  await host.must(`printf %s ${shellWord(text)} >${name}`, user);
+  await host.must(`printf %s ${shellQuote(text)} >${name}`, user);
 }
 
 /** Performs the steps that the page describes in words. */

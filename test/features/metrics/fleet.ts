@@ -15,7 +15,7 @@ import {
   type TaskId,
   taskId,
 } from "../../../src/lib/index.ts";
-import { Tally, TaskMeter } from "../../../src/lib/stats/index.ts";
+import { RequestHistogram, TaskMeter } from "../../../src/lib/stats/index.ts";
 import type { Observations } from "../../../src/model/state/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { applyAll, clusterOf, serviceSpec, task } from "../../builders.ts";
@@ -27,7 +27,7 @@ type Running = { readonly id: TaskId; readonly cpuMillis: number; readonly since
 
 /** One node with a real recorder, and a fake kernel and proxy. */
 class Machine {
-  readonly tally = new Tally();
+  readonly tally = new RequestHistogram();
   readonly recorder: MetricsRecorder;
   readonly traffic: TrafficAccumulator;
   running: Running[] = [];
@@ -48,13 +48,13 @@ class Machine {
       return { cpuMs, memoryBytes: 1_000 - cpuMillis, throttledMs: 0 };
     };
     const tasks = new TaskMeter(containers, {
-      groupOf: ({ id }) => ({
+      findCgroup: ({ id }) => ({
         consumption: () => consumption(id),
         oomKills: () => 0,
         throttledMs: () => 0,
       }),
-      familyOf: () => ({ consumption: () => undefined }),
-      transferredBy: () => undefined,
+      measureProcessTree: () => ({ consumption: () => undefined }),
+      readNetworkBytes: () => undefined,
     });
     let takenAtMs = 0;
     const takeTraffic = async () => {

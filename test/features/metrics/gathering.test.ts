@@ -3,7 +3,7 @@ import { stepMs, tickAt } from "../../../src/lib/stats/index.ts";
 import { Fleet } from "./fleet.ts";
 
 function request(fleet: Fleet, at: string, count: number, { status = 200, ms = 3 } = {}) {
-  for (let sent = 0; sent < count; sent += 1) fleet.machine(at).tally.time(status, tickAt(ms));
+  for (let sent = 0; sent < count; sent += 1) fleet.machine(at).tally.observe(status, tickAt(ms));
 }
 
 t.test("service metrics sum all nodes, and can be filtered by node", async (t) => {

@@ -8,7 +8,7 @@ import { type ClusterFacts, taskViews } from "../../../src/api/views/views-of-st
 import { watchHeartbeatMs } from "../../../src/features/watch/feed.ts";
 import { feedLingerMs, WatchService } from "../../../src/features/watch/live.ts";
 import { Cell, nodeId, randomBelow, seededRandom, silentLogger } from "../../../src/lib/index.ts";
-import { timeText } from "../../../src/lib/time-text.ts";
+import { formatIsoTime } from "../../../src/lib/time-text.ts";
 import { type NodeReport, type Observations, sameValue } from "../../../src/model/state/index.ts";
 import { changesOfService } from "../../../src/ui/model/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
@@ -88,7 +88,7 @@ class Rig {
     const id = String(this.events.get().length).padStart(4, "0");
     const place = { object: "cluster", objectId: null, service: null, node: null, revision: null };
     const fields = { type: "Normal", reason, message: "", index: 1, isAgreed: true } as const;
-    const event = { id, time: timeText(this.clock.now()), namespace, ...place, ...fields };
+    const event = { id, time: formatIsoTime(this.clock.now()), namespace, ...place, ...fields };
     this.events.set([...this.events.get(), event]);
   }
 

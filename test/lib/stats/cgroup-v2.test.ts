@@ -4,7 +4,7 @@ import { LimitMonitor } from "../../../src/agent/limits/limit-watch.ts";
 import { parseContainerInspection } from "../../../src/agent/runtime/io/docker/containers/docker-container.ts";
 import { parseDockerEvent } from "../../../src/agent/runtime/io/docker/docker-events.ts";
 import { assert } from "../../../src/lib/index.ts";
-import { controlGroupOf } from "../../../src/lib/stats/control-group.ts";
+import { findCgroup } from "../../../src/lib/stats/control-group.ts";
 import { health } from "../../agent/containers.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { template } from "../../builders.ts";
@@ -28,7 +28,7 @@ async function replay(lines: readonly Line[]) {
   using limits = new LimitMonitor({
     counters: {
       oomKills: () => 0,
-      groupOf: (target) => controlGroupOf(target, (path) => seen.files[path]),
+      findCgroup: (target) => findCgroup(target, (path) => seen.files[path]),
     },
     templateOf: () => template({ limits: { memoryBytes: 16 * 2 ** 20, cpuMillis: 250 } }),
     ...{ runCounters: new Map(), clock, onChange: () => undefined },

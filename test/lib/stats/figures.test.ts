@@ -1,12 +1,12 @@
 import t from "tap";
 import { randomBelow, seededRandom } from "../../../src/lib/index.ts";
-import { controlGroupOf } from "../../../src/lib/stats/control-group.ts";
-import { Throttling } from "../../../src/lib/stats/index.ts";
+import { findCgroup } from "../../../src/lib/stats/control-group.ts";
+import { ThrottlingMeter } from "../../../src/lib/stats/index.ts";
 
 const id = "ccfe31ae9bbf";
 
 function countersOf(memberships: string, files: Readonly<Record<string, string>>) {
-  const group = controlGroupOf({ id, pid: 7 }, (path) =>
+  const group = findCgroup({ id, pid: 7 }, (path) =>
     path === "/proc/7/cgroup" ? memberships : files[path.replace("/sys/fs/cgroup/", "")],
   );
   return group && [group.oomKills(), group.throttledMs()];
@@ -48,7 +48,7 @@ t.test("a removed or unrelated cgroup yields no counters", async (t) => {
 
 t.test("the throttling percentage follows the load and ignores noise", async (t) => {
   const random = seededRandom(1);
-  const throttling = new Throttling();
+  const throttling = new ThrottlingMeter();
   const counter = { atMs: 0, throttledMs: 0 };
   /** Counts how often the percentage changes in ten minutes. */
   const changesAt = (percent: number, noise: number) => {

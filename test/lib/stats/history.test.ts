@@ -1,17 +1,17 @@
 import t from "tap";
 import { seededRandom, serviceKey } from "../../../src/lib/index.ts";
 import {
-  History,
   historySteps,
   latencyBoundsMs,
+  MetricsHistory,
+  RequestHistogram,
   type Sample,
   stepMs,
-  sumOfTraffic,
-  Tally,
+  summarizeTraffic,
+  summarizeUsage,
+  sumTraffic,
   tickAt,
-  trafficFigures,
-  usageFigures,
-  usageOf,
+  toUsageRow,
 } from "../../../src/lib/stats/index.ts";
 import { matchWhole } from "../../match-whole.ts";
 
@@ -22,8 +22,8 @@ function sample(tasks: number, routes: number, name = "web"): Sample {
   const some = <Row>(length: number, row: Row) =>
     Array.from({ length }, (_, at) => ({ service: web, name: `${name}.${at + 1}`, row }));
   return {
-    machine: usageOf({ cpuMillis: 900 }),
-    tasks: some(tasks, usageOf({ cpuMillis: 10, throttledPercent: 5 })),
+    node: toUsageRow({ cpuMillis: 900 }),
+    tasks: some(tasks, toUsageRow({ cpuMillis: 10, throttledPercent: 5 })),
     routes: some(routes, [0, 2]),
   };
 }
@@ -31,14 +31,14 @@ function sample(tasks: number, routes: number, name = "web"): Sample {
 t.test("percentiles of merged histograms are within a bucket of the true ones", async (t) => {
   const random = seededRandom(7);
   for (let round = 0; round < 30; round += 1) {
-    const tallies = [new Tally(), new Tally(), new Tally()];
+    const tallies = [new RequestHistogram(), new RequestHistogram(), new RequestHistogram()];
     const scaleMs = 10 ** (4 * random.next() - 1);
     const times = Array.from(
       { length: 300 },
       () => Math.ceil(scaleMs * 8 * 30 ** random.next()) / 8,
     );
-    for (const [at, ms] of times.entries()) tallies[at % 3]?.time(200, tickAt(ms));
-    const figures = trafficFigures(sumOfTraffic(tallies.map((each) => each.take() ?? [])));
+    for (const [at, ms] of times.entries()) tallies[at % 3]?.observe(200, tickAt(ms));
+    const figures = summarizeTraffic(sumTraffic(tallies.map((each) => each.take() ?? [])));
     times.sort((a, b) => a - b);
     const bucketOf = (ms: number | null = 0) => latencyBoundsMs.findIndex((to) => (ms ?? 0) <= to);
     t.strictSame(
@@ -49,21 +49,24 @@ t.test("percentiles of merged histograms are within a bucket of the true ones", 
 });
 
 t.test("latency is null without requests, and capped at the last bucket's bound", async (t) => {
-  t.match(trafficFigures([]), { requestsPerSecond: 0, p50Ms: null });
-  const tally = new Tally();
-  tally.time(999, tickAt(3_600_000));
-  t.match(trafficFigures(tally.take()), { failuresPerSecond: 1, p50Ms: 60_000 });
+  t.match(summarizeTraffic([]), { requestsPerSecond: 0, p50Ms: null });
+  const tally = new RequestHistogram();
+  tally.observe(999, tickAt(3_600_000));
+  t.match(summarizeTraffic(tally.take()), { failuresPerSecond: 1, p50Ms: 60_000 });
 });
 
 t.test("a point sums the selected series, and a missed step is unknown", async (t) => {
-  const history = new History();
+  const history = new MetricsHistory();
   history.add(sample(3, 2), stepMs);
   history.add({ ...sample(0, 0), routes: undefined }, 2 * stepMs + 400);
   history.add(sample(1, 0), 4 * stepMs - 400);
   const points = history.select({ task: all, route: all });
   matchWhole(
     t,
-    points.map(({ usage, traffic }) => ({ ...usageFigures(usage), ...trafficFigures(traffic) })),
+    points.map(({ usage, traffic }) => ({
+      ...summarizeUsage(usage),
+      ...summarizeTraffic(traffic),
+    })),
     [
       { cpuMillis: 30, throttledPercent: 5, memoryBytes: null, requestsPerSecond: 4 },
       { cpuMillis: null, requestsPerSecond: null },
@@ -71,11 +74,11 @@ t.test("a point sums the selected series, and a missed step is unknown", async (
       { cpuMillis: 10, requestsPerSecond: 0 },
     ],
   );
-  t.equal(usageFigures(history.select({ isMachine: true })[0]?.usage).cpuMillis, 900);
+  t.equal(summarizeUsage(history.select({ isNode: true })[0]?.usage).cpuMillis, 900);
 });
 
 t.test("200 tasks and 100 busy routes are kept for an hour in constant memory", async (t) => {
-  const history = new History();
+  const history = new MetricsHistory();
   const busy = sample(200, 100);
   const bytes = [1, 2].map((hour) => {
     for (let step = 0; step < historySteps; step += 1)
@@ -90,7 +93,7 @@ t.test(
   "constantly changing series shorten the history to stay within the memory limit",
   async (t) => {
     const maxBytes = 100_000;
-    const history = new History(maxBytes);
+    const history = new MetricsHistory(maxBytes);
     let most = 0;
     for (let step = 1; step <= 2 * historySteps; step += 1) {
       history.add(sample(10, 10, `job${step}`), step * stepMs);

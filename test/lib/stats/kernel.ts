@@ -1,7 +1,7 @@
 import type { Container } from "../../../src/agent/runtime/index.ts";
-import { controlGroupOf } from "../../../src/lib/stats/control-group.ts";
+import { findCgroup } from "../../../src/lib/stats/control-group.ts";
 import { TaskMeter } from "../../../src/lib/stats/index.ts";
-import { familyOf, transferredBy } from "../../../src/lib/stats/processes.ts";
+import { measureProcessTree, readNetworkBytes } from "../../../src/lib/stats/processes.ts";
 
 export type Files = Readonly<Record<string, string>>;
 
@@ -16,8 +16,8 @@ export function meterOf(containers: readonly Container[], files: () => Files): T
     ),
   ];
   return new TaskMeter(() => containers, {
-    groupOf: (container) => controlGroupOf(container, read),
-    familyOf: (pid) => familyOf(pid, { read, list }),
-    transferredBy: (pid) => transferredBy(pid, read),
+    findCgroup: (container) => findCgroup(container, read),
+    measureProcessTree: (pid) => measureProcessTree(pid, { read, list }),
+    readNetworkBytes: (pid) => readNetworkBytes(pid, read),
   });
 }

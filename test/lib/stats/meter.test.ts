@@ -3,9 +3,9 @@ import { once } from "node:events";
 import t from "tap";
 import type { Container } from "../../../src/agent/runtime/index.ts";
 import { assert, taskId } from "../../../src/lib/index.ts";
-import { TaskMeter, usageBetween, usageFigures } from "../../../src/lib/stats/index.ts";
+import { summarizeUsage, TaskMeter, usageBetween } from "../../../src/lib/stats/index.ts";
 import { kernelCounters } from "../../../src/lib/stats/io/control-groups.ts";
-import { transferredByMachine } from "../../../src/lib/stats/processes.ts";
+import { readHostNetworkBytes } from "../../../src/lib/stats/processes.ts";
 import { type Files, meterOf } from "./kernel.ts";
 
 const task = taskId("t1");
@@ -61,7 +61,7 @@ for (const [version, filesOf] of Object.entries(versions)) {
     seconds += 10;
     const now = meter.read().get(task);
     assert(now, "it runs");
-    t.strictSame(usageFigures(usageBetween(before, now, 10_000)), {
+    t.strictSame(summarizeUsage(usageBetween(before, now, 10_000)), {
       cpuMillis: 300,
       memoryBytes: 1_400,
       receivedBytesPerSecond: 50,
@@ -117,7 +117,7 @@ t.test("measures a child process through the real /proc", async (t) => {
 t.test("host traffic counts only physical interfaces", async (t) => {
   const table = devices({ lo: 1, eth0: 10, "eth0.7": 2, enp3s0: 20, docker0: 4, veth1: 5, wg0: 6 });
   t.strictSame(
-    transferredByMachine(() => table),
+    readHostNetworkBytes(() => table),
     { receivedBytes: 30, sentBytes: 60 },
   );
 });

@@ -1,5 +1,5 @@
 import t from "tap";
-import { nearest } from "../../../src/lib/nearest.ts";
+import { findClosestMatch } from "../../../src/lib/nearest.ts";
 import { parseBytes } from "../../../src/lib/units.ts";
 import {
   readCpuMillis,
@@ -113,7 +113,7 @@ table("words of a command line", splitWords, [
 
 table(
   "the nearest word",
-  (word) => nearest(word, ["replicas", "image", "user", "start-first", "tmpfs"]),
+  (word) => findClosestMatch(word, ["replicas", "image", "user", "start-first", "tmpfs"]),
   [
     ["replcas", "replicas"],
     ["repilcas", "replicas"],

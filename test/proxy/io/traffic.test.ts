@@ -4,11 +4,11 @@ import { connect } from "node:net";
 import t from "tap";
 import { serviceKey } from "../../../src/lib/index.ts";
 import {
-  sumOfTraffic,
+  summarizeTraffic,
+  sumTraffic,
   tickAt,
   ticksBetween,
-  trafficAt,
-  trafficFigures,
+  trafficOffsets,
 } from "../../../src/lib/stats/index.ts";
 import { countedRoutesOf } from "../../../src/proxy/index.ts";
 import { web } from "../../compose/parse.ts";
@@ -35,8 +35,8 @@ function taken({ engine }: Pick<Rig, "engine">) {
   const entries = engine.takeTraffic().map(({ service, name, row }) => {
     const counts = {
       ...Object.fromEntries([1, 2, 3, 4, 5].map((digit) => [`${digit}xx`, row[digit - 1]])),
-      broken: row[trafficAt.broken],
-      timed: row.slice(trafficAt.buckets).reduce((a, b) => a + b),
+      broken: row[trafficOffsets.aborted],
+      timed: row.slice(trafficOffsets.buckets).reduce((a, b) => a + b),
     };
     const told = Object.entries(counts).filter(([, count]) => count !== 0);
     return [`${service} ${name}`, Object.fromEntries(told)];
@@ -98,7 +98,7 @@ t.test("a failed request is counted once, with the status that the client got", 
   t.strictSame(counted(), { "2xx": 1, broken: 1, timed: 1 });
 
   t.equal((await rig.get("/hang")).status, 504);
-  const late = trafficFigures(sumOfTraffic(rig.engine.takeTraffic().map(({ row }) => row)));
+  const late = summarizeTraffic(sumTraffic(rig.engine.takeTraffic().map(({ row }) => row)));
   t.match(late, { requestsPerSecond: 1, failuresPerSecond: 1 });
   t.ok((late.p50Ms ?? 0) >= 700, `the latency includes the wait: ${late.p50Ms} ms`);
 

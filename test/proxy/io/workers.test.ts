@@ -3,7 +3,7 @@ import type { ServerResponse } from "node:http";
 import { createServer } from "node:net";
 import t, { type Test } from "tap";
 import { seededRandom, silentLogger, taskId } from "../../../src/lib/index.ts";
-import { sumOfTraffic, trafficFigures } from "../../../src/lib/stats/index.ts";
+import { summarizeTraffic, sumTraffic } from "../../../src/lib/stats/index.ts";
 import type { RoutePlan } from "../../../src/proxy/index.ts";
 import { Crew } from "../../../src/proxy/io/workers/crew.ts";
 import {
@@ -84,7 +84,7 @@ t.test("the pool collects route metrics from all workers exactly once", async (t
   await many(visit);
   const { routes } = await crew.traffic();
   t.equal(routes.length, 2, "each worker has some requests");
-  t.equal(trafficFigures(sumOfTraffic(routes.map(({ row }) => row))).requestsPerSecond, crowd);
+  t.equal(summarizeTraffic(sumTraffic(routes.map(({ row }) => row))).requestsPerSecond, crowd);
   t.strictSame((await crew.traffic()).routes, []);
 });
 

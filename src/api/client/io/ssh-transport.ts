@@ -3,7 +3,7 @@
 import { spawn } from "node:child_process";
 import type { ClientRequestArgs } from "node:http";
 import type { Socket } from "node:net";
-import { type Abortable, messageOf, quoted, raceAbort } from "../../../lib/index.ts";
+import { type Abortable, messageOf, raceAbort, shellQuoteIfNeeded } from "../../../lib/index.ts";
 import { http } from "../../../lib/io/http.ts";
 import { type HttpTransport, sendHttpRequest, upgradeToExecStream } from "./http-transport.ts";
 import { TransportError } from "./transport-error.ts";
@@ -83,7 +83,7 @@ async function dial(
     ...(user ? ["-l", user] : []),
     ...(port ? ["-p", port] : []),
   ];
-  const command = ["skein", "dial-stdio", ...(socketPath ? [quoted(socketPath)] : [])];
+  const command = ["skein", "dial-stdio", ...(socketPath ? [shellQuoteIfNeeded(socketPath)] : [])];
   const child = spawn("/bin/sh", ["-c", launcher, "sh", "-T", ...args, "--", host, ...command], {
     env,
     stdio: ["ignore", "ignore", "pipe", "pipe"],

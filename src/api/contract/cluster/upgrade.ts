@@ -1,7 +1,7 @@
 // API contract for rolling upgrades of Skein, and the messages of upgrade verification.
 
 import { z } from "zod";
-import { pieceSchema } from "../../../lib/piece.ts";
+import { blobRefSchema } from "../../../lib/piece.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
 /** A claim expires unless it is renewed, so a killed command does not hold it forever. */
@@ -33,9 +33,9 @@ export const versionSchema = z.object({
 
 const releasePackageSchema = z.object({
   name,
-  package: pieceSchema,
+  package: blobRefSchema,
   /** The package of the pinned Node.js version, for a host that has a different one. */
-  node: pieceSchema.optional(),
+  node: blobRefSchema.optional(),
 });
 
 /** Identifies one run of the upgrade command. */

@@ -1,7 +1,7 @@
 // API contract for finding and replicating content-addressed blobs.
 
 import { z } from "zod";
-import { digestSchema, pieceSchema } from "../../../lib/piece.ts";
+import { blobRefSchema, digestSchema } from "../../../lib/piece.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
 export const routes = {
@@ -16,7 +16,7 @@ export const routes = {
     method: "POST",
     path: "/v1/content/spread",
     summary: "Replicate blobs to a quorum, so that changes can refer to them",
-    body: z.strictObject({ pieces: z.array(pieceSchema) }),
+    body: z.strictObject({ pieces: z.array(blobRefSchema) }),
     response: z.object({}),
   },
 } as const satisfies RouteContracts;

@@ -2,7 +2,7 @@
 // use the term `delivery`.
 
 import { z } from "zod";
-import { pieceSchema } from "../../../lib/piece.ts";
+import { blobRefSchema } from "../../../lib/piece.ts";
 import { taskTemplateSchema } from "../../../model/spec/service-spec.ts";
 import { namespaceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
@@ -45,7 +45,7 @@ export const syncCheckRequestSchema = z.strictObject({
   volume: z.string().min(1).max(255),
   /** The destination of the listing inside the volume. */
   within: z.string().max(4_096),
-  listing: pieceSchema,
+  listing: blobRefSchema,
   /** Approves overwriting the application's conflicting changes when this listing is synced. */
   overwrite: z.boolean(),
 });

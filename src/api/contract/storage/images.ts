@@ -1,7 +1,7 @@
 // API contract for listing, distributing and pruning images.
 
 import { z } from "zod";
-import { pieceSchema } from "../../../lib/piece.ts";
+import { blobRefSchema } from "../../../lib/piece.ts";
 import { isImageName } from "../../../model/spec/images/image-name.ts";
 import { fingerprintIn } from "../../../model/spec/images/image-reference.ts";
 import { parcelSchema } from "../../../model/spec/parcel.ts";
@@ -56,7 +56,7 @@ export const pushedImageSchema = z.object({
 
 export const prunedImagesSchema = z.object({ removed: z.array(imageCopySchema), failures });
 export const offeredImageSchema = z.object({ isThere: z.boolean(), notices: z.array(z.string()) });
-export const loadedImageSchema = z.object({ missing: z.array(pieceSchema) });
+export const loadedImageSchema = z.object({ missing: z.array(blobRefSchema) });
 
 export type ImageCopy = z.infer<typeof imageCopySchema>;
 export type ImageTransfer = z.infer<typeof imageTransferSchema>;

@@ -1,7 +1,7 @@
 // API contract for listing, copying, exporting, importing and removing volumes.
 
 import { z } from "zod";
-import { pieceSchema } from "../../../lib/piece.ts";
+import { blobRefSchema } from "../../../lib/piece.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
 const texts = z.record(z.string(), z.string());
@@ -131,7 +131,7 @@ export const routes = {
     summary: "Import a volume from uploaded blobs that form a tar archive",
     params,
     body: z.strictObject({
-      pieces: z.array(pieceSchema),
+      pieces: z.array(blobRefSchema),
       node: node.optional(),
       replace: flag,
       force: flag,

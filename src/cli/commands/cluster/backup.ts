@@ -2,8 +2,8 @@
 
 import { resolve } from "node:path";
 import type { Change, NamespaceView } from "../../../api/contract/index.ts";
-import { counted } from "../../../lib/index.ts";
-import { visible } from "../../../lib/visible.ts";
+import { pluralize } from "../../../lib/index.ts";
+import { escapeControls } from "../../../lib/visible.ts";
 import type { ServiceSpec } from "../../../model/spec/index.ts";
 import { voterCounts } from "../../../model/state/voter-counts.ts";
 import { prepareBlobRestore, saveBlobs } from "../../backup/backup-deliveries.ts";
@@ -55,7 +55,7 @@ export async function backup(
     );
   }
   const isStdout = standardOutput.includes(file);
-  if (isStdout) session.print(visible(serializeBackup(content)), { verbatim: true });
+  if (isStdout) session.print(escapeControls(serializeBackup(content)), { verbatim: true });
   else writeBackup(resolve(session.workingDirectory, file), serializeBackup(content));
   const { index } = content;
   const report = isStdout ? session.note : session.print;
@@ -214,9 +214,9 @@ function summarizeBackup({
     ({ kind }) => kind,
   );
   const parts = [
-    counted(services.length, "service"),
-    ...[...kinds].map(([kind, { length }]) => counted(length, kind)),
-    ...(Object.keys(quotas).length > 0 ? [counted(Object.keys(quotas).length, "quota")] : []),
+    pluralize(services.length, "service"),
+    ...[...kinds].map(([kind, { length }]) => pluralize(length, kind)),
+    ...(Object.keys(quotas).length > 0 ? [pluralize(Object.keys(quotas).length, "quota")] : []),
     ...(maxVoters === null ? [] : ["the number of voters"]),
   ];
   return new Intl.ListFormat("en").format(parts);

@@ -1,7 +1,7 @@
 // Implements `skein node inspect`, `label`, `drain` and `resume`.
 
 import type { NodeDetail } from "../../../api/contract/index.ts";
-import { counted } from "../../../lib/index.ts";
+import { pluralize } from "../../../lib/index.ts";
 import {
   formatBytes,
   formatCpusCompact,
@@ -149,7 +149,7 @@ export async function drainNode(
   show(session, end, ({ name: shown, taskList }) =>
     taskList.length === 0
       ? `${shown} is drained and runs no tasks. To schedule tasks on it again: skein node resume ${shown}\n`
-      : `${shown} is being drained, ${counted(taskList.length, "task")} left. See: skein node inspect ${shown}\n`,
+      : `${shown} is being drained, ${pluralize(taskList.length, "task")} left. See: skein node inspect ${shown}\n`,
   );
 }
 
@@ -192,7 +192,7 @@ async function followDrain(
     if (limitMs !== undefined && session.now() - startedAt > limitMs) {
       throw new CliError(
         "timed_out",
-        `${name} is not empty yet: ${counted(node.taskList.length, "task")} left. The drain continues; see: skein node inspect ${name}`,
+        `${name} is not empty yet: ${pluralize(node.taskList.length, "task")} left. The drain continues; see: skein node inspect ${name}`,
       );
     }
     await new Promise((resolve) => setTimeout(resolve, pollMs));
@@ -212,7 +212,7 @@ export class StuckDrainError extends CliError {
       .map((task) => `${task.namespace}/${task.name} stays until its replacement is ready.`);
     const lines = [...pending, ...others].map((reason) => `\n  ${reason}`).join("");
     const stuck = Math.max(1, taskList.length - others.length);
-    const what = `${counted(stuck, "task")} cannot run elsewhere now`;
+    const what = `${pluralize(stuck, "task")} cannot run elsewhere now`;
     super(
       "not_placeable",
       `${name} stays drained, but ${what}. Its remaining tasks keep running. ${remedy}To cancel the drain: skein node resume ${name}${lines}`,
@@ -248,7 +248,7 @@ function formatProgress({ name, taskList }: NodeDetail): string {
   const names = taskList.map((task) => `${task.namespace}/${task.name}`);
   const some = names.slice(0, 5).join(", ");
   const more = names.length > 5 ? ` and ${names.length - 5} more` : "";
-  return `${name}: ${counted(taskList.length, "task")} left: ${some}${more}`;
+  return `${name}: ${pluralize(taskList.length, "task")} left: ${some}${more}`;
 }
 
 /** `skein node resume NAME` */

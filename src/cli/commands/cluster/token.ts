@@ -2,7 +2,7 @@
 
 import type { CreatedToken, TokenView } from "../../../api/contract/index.ts";
 import { hasReason } from "../../../api/contract/problem.ts";
-import { codeOf, counted } from "../../../lib/index.ts";
+import { codeOf, pluralize } from "../../../lib/index.ts";
 import { type DetailRows, formatDetails, formatTable, formatTimeLeft } from "../../output/table.ts";
 import { validateNamespace } from "../../session/checked-namespace.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -68,7 +68,7 @@ export async function createToken(
   show(session, created, formatToken);
   // A script's stderr usually ends up in a log, which must not contain the token.
   if (created.joinCommand === "" || !isInteractive) return;
-  const nodes = uses === undefined ? "any number of nodes" : counted(uses, "node");
+  const nodes = uses === undefined ? "any number of nodes" : pluralize(uses, "node");
   const address = created.joinCommand.split(" ").at(-1);
   // Use the daemon's version, since the CLI may be older. Package names omit the digest.
   const status = await session.client.call("status", { signal: session.signal });

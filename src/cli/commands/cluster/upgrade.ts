@@ -11,7 +11,7 @@ import {
   sortForUpgrade,
   type VersionChange,
 } from "../../../features/upgrade/index.ts";
-import { CodedError, codeOf, counted, messageOf } from "../../../lib/index.ts";
+import { CodedError, codeOf, messageOf, pluralize } from "../../../lib/index.ts";
 import { formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
@@ -105,7 +105,7 @@ export async function upgrade(
     if (newPackage) return `all nodes run ${newPackage.version.name}\n`;
     return rows.length === 0
       ? "no upgrade to roll back\n"
-      : `rolled back ${counted(rows.length, "node")}\n`;
+      : `rolled back ${pluralize(rows.length, "node")}\n`;
   });
   if (rollback) failIfNotRolledBack(findUnrevertedNodes(targets, plan.changes));
 }
@@ -257,7 +257,7 @@ function upgradeStoppedError(
     : messageOf(cause);
   const back = canRollBack && done > 0 ? " To roll back: skein upgrade --rollback" : "";
   const next = signal.aborted ? "The same command" : "Once that is fixed, the command";
-  const where = `Stopped with ${done} of ${counted(all, "node")} changed. ${next} resumes from here.${back}`;
+  const where = `Stopped with ${done} of ${pluralize(all, "node")} changed. ${next} resumes from here.${back}`;
   return new CodedError(
     signal.aborted ? "interrupted" : (codeOf(cause) ?? "failed"),
     `${reason}\n${where}`,

@@ -1,4 +1,4 @@
-import { counted } from "../../../lib/index.ts";
+import { pluralize } from "../../../lib/index.ts";
 import { voterCounts } from "../../../model/state/voter-counts.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
@@ -19,6 +19,6 @@ export async function voters(session: Session, count: string | undefined): Promi
   const { quorum } = await client.call("status", { signal });
   show(session, quorum, (now) => {
     const tolerated = Math.floor((now.voters - 1) / 2);
-    return `${counted(now.voters, "voter")} of at most ${now.maxVoters}; ${now.votersAlive} reachable, ${tolerated} may fail at a time\n`;
+    return `${pluralize(now.voters, "voter")} of at most ${now.maxVoters}; ${now.votersAlive} reachable, ${tolerated} may fail at a time\n`;
   });
 }

@@ -1,7 +1,7 @@
 // Implements `skein scale`, `restart`, `stop`, `start`, `rm` and `node rm`.
 
 import type { ServiceView, VolumeView } from "../../../api/contract/index.ts";
-import { counted } from "../../../lib/index.ts";
+import { pluralize } from "../../../lib/index.ts";
 import { findAdvice, formatAdvice } from "../../hints/advice.ts";
 import { describeChanges } from "../../output/changes-text.ts";
 import { formatLeftData } from "../../output/left-data.ts";
@@ -264,7 +264,7 @@ export async function removeNodes(
         params: { node },
         signal: session.signal,
       });
-      return `node ${name} (${status}, ${counted(tasks, "task")}); its volume data stays on the host`;
+      return `node ${name} (${status}, ${pluralize(tasks, "task")}); its volume data stays on the host`;
     }),
   );
   // List volumes before the nodes are removed. With --force they are usually unreachable.

@@ -4,7 +4,7 @@ import {
   type PrepareOptions,
   prepareDeploy,
 } from "../../../features/services/io/deploy/prepare.ts";
-import { counted } from "../../../lib/index.ts";
+import { pluralize } from "../../../lib/index.ts";
 import { parseBytes } from "../../../lib/units.ts";
 import { readCpuMillis } from "../../../model/spec/values.ts";
 import { describeChanges } from "../../output/changes-text.ts";
@@ -116,7 +116,7 @@ function formatPlan(view: WhatIfView, project: string | undefined): string {
   const undecided = view.undecided === "" ? "" : `${view.undecided}\n`;
   const loads = (view.loads ?? []).map(
     ({ service, replicas, reason }) =>
-      `${service}: ${counted(replicas, "replica")} for ${reason}\n`,
+      `${service}: ${pluralize(replicas, "replica")} for ${reason}\n`,
   );
   return [
     changes,
@@ -141,7 +141,7 @@ function formatTaskMoves(
 ): string {
   const waiting = new Set(pending.map(({ service, slot, node }) => `${service}.${node ?? slot}`));
   const moves = services.filter(isShown).flatMap(({ service, before, after, moves: list }) => [
-    `${service}: ${before} -> ${counted(after, "task")}\n`,
+    `${service}: ${before} -> ${pluralize(after, "task")}\n`,
     ...list.map(({ slot, from, to }) => {
       const end = waiting.has(`${service}.${slot}`) ? "pending" : "stopped";
       return `  ${slot}  ${from ?? "new"} -> ${to ?? end}\n`;

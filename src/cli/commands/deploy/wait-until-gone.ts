@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { codeOf, counted } from "../../../lib/index.ts";
+import { codeOf, pluralize } from "../../../lib/index.ts";
 import { awaitAccepted } from "../../session/accepted.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
@@ -67,7 +67,7 @@ async function waitForTasks(
       if (awaited.length === 0) return;
       // Finished tasks, such as a job's earlier runs, only await cleanup.
       const left = awaited.filter(({ status }) => !terminalStatuses.has(status)).length;
-      if (left !== shown && left > 0) session.note(`stopping ${counted(left, "task")} …\n`);
+      if (left !== shown && left > 0) session.note(`stopping ${pluralize(left, "task")} …\n`);
       shown = left;
       await sleep(pollMs, undefined, { signal });
     }

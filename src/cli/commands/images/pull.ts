@@ -1,5 +1,5 @@
 import { prepareServices } from "../../../features/services/io/deploy/prepare.ts";
-import { quoted } from "../../../lib/index.ts";
+import { shellQuoteIfNeeded } from "../../../lib/index.ts";
 import { selectServices } from "../../project/chosen-services.ts";
 import {
   loadManifestFiles,
@@ -62,7 +62,7 @@ export async function pull(
   if (moved.length === 0) return;
   const extraFlags = flags.allowIgnored ? ["--allow-ignored"] : [];
   const sameFiles = [...toProjectArguments(session.namespace, flags), ...extraFlags, ...names].map(
-    quoted,
+    shellQuoteIfNeeded,
   );
   const update = ["skein up --pull always", ...sameFiles].join(" ");
   session.note(`Services keep their current images. To update them: ${update}\n`);

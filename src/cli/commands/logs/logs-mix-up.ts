@@ -1,4 +1,4 @@
-import { quoted } from "../../../lib/index.ts";
+import { shellQuoteIfNeeded } from "../../../lib/index.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
 
@@ -16,7 +16,7 @@ export async function rejectMisreadFlags(
   const services = await client.call("listServices", { query: {}, signal });
   if (services.some((each) => each.namespace === namespace)) return;
   const logs = (...words: readonly string[]) =>
-    ["skein logs", ...(follow ? ["-f"] : []), ...words.map(quoted)].join(" ");
+    ["skein logs", ...(follow ? ["-f"] : []), ...words.map(shellQuoteIfNeeded)].join(" ");
   if (isCount) {
     throw new CliError(
       "usage",

@@ -1,7 +1,7 @@
 // Implements `skein audit`, which lists the records of the audit log.
 
 import type { AuditRecordView } from "../../../api/contract/index.ts";
-import { clockText } from "../../../lib/time-text.ts";
+import { formatLocalTime } from "../../../lib/time-text.ts";
 import { formatActor } from "../../output/asker-text.ts";
 import { parseSinceMs } from "../../output/clock-text.ts";
 import { formatTable } from "../../output/table.ts";
@@ -52,7 +52,7 @@ export async function audit(
   }
   // Print the resolved time: a time of day in the future means yesterday.
   if (view.records.length === 0 && query.until !== undefined)
-    session.note(`no records until ${clockText(query.until, session.now())}\n`);
+    session.note(`no records until ${formatLocalTime(query.until, session.now())}\n`);
   if (view.isCut) session.note("older records are omitted; see --until, --tail and OBJECT\n");
   if (!view.isWhole) {
     session.note(
@@ -65,11 +65,18 @@ export async function audit(
 /** Prints each changed field on its own line, so that none is truncated. */
 function formatAuditTable(records: readonly AuditRecordView[], nowMs: number): string {
   const rows = records.flatMap(({ time, by, action, object, details, queuedAt }) => {
-    const waited = queuedAt === null ? [] : [`queued at ${clockText(queuedAt, nowMs)}`];
+    const waited = queuedAt === null ? [] : [`queued at ${formatLocalTime(queuedAt, nowMs)}`];
     const [first = "", ...others] = [...details, ...waited];
     const from = by?.tokenId === null ? by.node : by?.from;
     return [
-      [clockText(time, nowMs), by ? formatActor(by) : "-", from ?? "-", action, object, first],
+      [
+        formatLocalTime(time, nowMs),
+        by ? formatActor(by) : "-",
+        from ?? "-",
+        action,
+        object,
+        first,
+      ],
       ...others.map((line) => ["", "", "", "", "", line]),
     ];
   });

@@ -3,7 +3,7 @@
 import { pack } from "tar-stream";
 import type { BundleFile, LogLevelsView } from "../../../api/contract/index.ts";
 import { logLevels } from "../../../lib/index.ts";
-import { clockText } from "../../../lib/time-text.ts";
+import { formatLocalTime } from "../../../lib/time-text.ts";
 import { formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
@@ -80,7 +80,7 @@ export async function logLevel(
   ).catch(rethrowAsOldDaemon);
   const cell = (view: LogLevelsView["daemon"]) =>
     view?.until
-      ? `${view.level} until ${clockText(view.until, session.now())}`
+      ? `${view.level} until ${formatLocalTime(view.until, session.now())}`
       : (view?.level ?? "-");
   show(session, rows, () =>
     formatTable(

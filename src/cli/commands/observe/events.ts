@@ -1,7 +1,7 @@
 // Implements `skein events`, which lists or follows cluster events.
 
 import type { EventsView, EventView } from "../../../api/contract/index.ts";
-import { clockText } from "../../../lib/time-text.ts";
+import { formatLocalTime } from "../../../lib/time-text.ts";
 import { formatActor } from "../../output/asker-text.ts";
 import { parseSinceMs } from "../../output/clock-text.ts";
 import { formatTable } from "../../output/table.ts";
@@ -107,7 +107,7 @@ class EventTable {
 
   format(events: readonly EventView[]): string {
     const rows = events.map((event) => [
-      clockText(event.time, this.#nowMs),
+      formatLocalTime(event.time, this.#nowMs),
       event.type,
       event.reason,
       event.object,

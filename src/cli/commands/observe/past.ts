@@ -1,5 +1,5 @@
 import type { EventView, PastTaskView, PastView } from "../../../api/contract/index.ts";
-import { clockText } from "../../../lib/time-text.ts";
+import { formatLocalTime } from "../../../lib/time-text.ts";
 import { parseTimeMs } from "../../output/clock-text.ts";
 import { formatAge } from "../../output/table.ts";
 import { qualifyEventObject } from "../../session/bare-names.ts";
@@ -33,8 +33,8 @@ export function noteUnreachableNodes(session: Session, unreachable: readonly str
 }
 
 function formatPast(view: PastView, nowMs: number): string {
-  const since = view.keptSince === null ? "none" : clockText(view.keptSince, nowMs);
-  const head = `${view.object} at ${clockText(view.at, nowMs)}  (history since ${since})\n`;
+  const since = view.keptSince === null ? "none" : formatLocalTime(view.keptSince, nowMs);
+  const head = `${view.object} at ${formatLocalTime(view.at, nowMs)}  (history since ${since})\n`;
   return [
     head,
     ...formatEventLines(view.service, nowMs),
@@ -58,7 +58,7 @@ export function formatEventLines(events: readonly EventView[], nowMs: number): r
   const width = Math.max(0, ...events.map(({ reason }) => reason.length));
   return events.map((event) => {
     const index = event.isAgreed ? `  (log index ${event.index})` : "";
-    const time = clockText(event.time, nowMs);
+    const time = formatLocalTime(event.time, nowMs);
     return `  ${time}  ${event.reason.padEnd(width)}  ${event.message}${index}\n`;
   });
 }

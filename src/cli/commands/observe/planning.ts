@@ -8,8 +8,8 @@ import type {
   TaskView,
   WhyView,
 } from "../../../api/contract/index.ts";
-import { counted } from "../../../lib/index.ts";
-import { clockText } from "../../../lib/time-text.ts";
+import { pluralize } from "../../../lib/index.ts";
+import { formatLocalTime } from "../../../lib/time-text.ts";
 import { formatAge, formatTable, formatTimeLeft, shortImage } from "../../output/table.ts";
 import { findKeptRevision } from "../../rollout/kept-revision.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -73,7 +73,7 @@ function formatIdle(key: string, { isStopped, mode, autoscale }: ServiceView["sp
 function formatScaling({ scaling }: WhyView): string {
   if (scaling === undefined) return "";
   const { replicas, rule, because, now } = scaling;
-  return `Autoscaled: ${counted(replicas, "replica")}\n  rule      ${rule}\n  because   ${because}\n  now       ${now}\n`;
+  return `Autoscaled: ${pluralize(replicas, "replica")}\n  rule      ${rule}\n  because   ${because}\n  now       ${now}\n`;
 }
 
 /** Describes a job's schedule, since it has no tasks to explain between runs. */
@@ -83,7 +83,7 @@ function formatSchedule(service: string, { schedule, nextDueAt }: JobView, nowMs
     return `Its schedule is suspended. To resume it: skein cron resume ${service}\n`;
   }
   if (nextDueAt === null) return "Its schedule has no next run.\n";
-  return `The next run is at ${clockText(nextDueAt, nowMs)}, in ${formatTimeLeft(nextDueAt, nowMs)}.\n`;
+  return `The next run is at ${formatLocalTime(nextDueAt, nowMs)}, in ${formatTimeLeft(nextDueAt, nowMs)}.\n`;
 }
 
 /** Event reasons that the task's summary lines already cover. */

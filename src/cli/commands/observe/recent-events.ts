@@ -1,5 +1,5 @@
 import type { EventView } from "../../../api/contract/index.ts";
-import { clockText } from "../../../lib/time-text.ts";
+import { formatLocalTime } from "../../../lib/time-text.ts";
 import { formatTable } from "../../output/table.ts";
 import type { Session } from "../../session/session.ts";
 import { noteUnreachableNodes } from "./past.ts";
@@ -23,7 +23,7 @@ export async function fetchRecentEvents(
 /** Formats the event table that ends the output of `inspect`. */
 export function formatRecentEvents(events: readonly EventView[], nowMs: number): string {
   const rows = events.map(({ time, reason, object, message }) => [
-    clockText(time, nowMs),
+    formatLocalTime(time, nowMs),
     reason,
     object.slice(object.lastIndexOf("/") + 1),
     message,

@@ -2,7 +2,7 @@
 
 import { describeMissingLeader } from "../../../api/client/quorum-text.ts";
 import type { StatusView } from "../../../api/contract/index.ts";
-import { counted } from "../../../lib/index.ts";
+import { pluralize } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { formatAlerts } from "../../output/attention-text.ts";
 import { type DetailRows, formatDetails } from "../../output/table.ts";
@@ -125,6 +125,6 @@ function unsettledRows({
 function certificateRows({ certificateExpiresAt }: StatusView, nowMs: number): DetailRows {
   if (certificateExpiresAt === null) return [];
   const leftMs = Date.parse(certificateExpiresAt) - nowMs;
-  const days = counted(Math.floor(leftMs / 86_400_000), "day");
+  const days = pluralize(Math.floor(leftMs / 86_400_000), "day");
   return [["certificate", leftMs <= 0 ? "expired" : `expires in ${days}`]];
 }

@@ -3,7 +3,7 @@
 import { hasReason } from "../../../api/contract/problem.ts";
 import { backoffMs, codeOf, messageOf } from "../../../lib/index.ts";
 import { systemClock } from "../../../lib/io/system.ts";
-import { clockText } from "../../../lib/time-text.ts";
+import { formatLocalTime } from "../../../lib/time-text.ts";
 import { wrapped } from "../../../ui/tui/text-width.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
@@ -109,7 +109,7 @@ async function showLive(session: Session, selection: TopSelection, poll: () => P
     const { rows: height, columns: width } = process.stdout;
     const notes = [...last.notes, ...(problem === undefined ? [] : [problem])];
     const footer = (hidden: number) =>
-      `${hidden > 0 ? `and ${hidden} more; ` : ""}as of ${clockText(last.time, session.now())}; Ctrl-C quits`;
+      `${hidden > 0 ? `and ${hidden} more; ` : ""}as of ${formatLocalTime(last.time, session.now())}; Ctrl-C quits`;
     const below = notes.flatMap((note) => wrapped(note, width || 80));
     const maxLines = Math.max(2, (height || 24) - below.length - 2);
     let shown = Math.min(last.rows.length, maxLines - 1);

@@ -9,8 +9,8 @@ import { createGunzip } from "node:zlib";
 import type { VolumeStep } from "../../../api/contract/index.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { openPipe } from "../../../lib/io/pipe.ts";
-import type { Piece } from "../../../lib/piece.ts";
-import { portions } from "../../../lib/portions.ts";
+import type { BlobRef } from "../../../lib/piece.ts";
+import { batchChunks } from "../../../lib/portions.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { qualifyResourceName, qualifyWriteTarget } from "../../session/bare-names.ts";
@@ -129,9 +129,9 @@ export async function importVolume(
       `the current content of volume ${volume}, for every replica that uses it; its tasks stop until ${file} is imported`,
     ]);
   const report = createProgressReporter(session);
-  const blobs: Piece[] = [];
+  const blobs: BlobRef[] = [];
   let size = 0;
-  for await (const chunk of portions(readArchive(session, file), blobBytes)) {
+  for await (const chunk of batchChunks(readArchive(session, file), blobBytes)) {
     const blob = { digest: `sha256:${hash("sha256", chunk)}`, size: chunk.length };
     await client.upload(blob, [chunk], { signal });
     blobs.push(blob);
@@ -167,7 +167,7 @@ async function* readArchive(
 ): AsyncGenerator<Uint8Array> {
   const path = resolve(workingDirectory, file);
   try {
-    const rest = portions(
+    const rest = batchChunks(
       addAbortSignal(signal, openPipe(path, file) ?? createReadStream(path)),
       512,
     );

@@ -5,7 +5,7 @@ import { isAbsolute, posix, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { isatty } from "node:tty";
 import type { TaskView } from "../../../api/contract/index.ts";
-import { codeOf, counted } from "../../../lib/index.ts";
+import { codeOf, pluralize } from "../../../lib/index.ts";
 import {
   type CopyEndpoint,
   copyBasename,
@@ -152,6 +152,6 @@ function requireFolder({ kind, text }: CopyEndpoint): void {
 function noteSkippedTasks({ note }: Session, others: readonly TaskView[]): void {
   if (others.length === 0) return;
   note(
-    `not copied to ${counted(others.length, "other task")} of the service: add --all to include them\n`,
+    `not copied to ${pluralize(others.length, "other task")} of the service: add --all to include them\n`,
   );
 }

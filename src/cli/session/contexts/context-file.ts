@@ -2,7 +2,7 @@
 
 import { closeSync, fstatSync, openSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { codeOf, messageOf, quoted } from "../../../lib/index.ts";
+import { codeOf, messageOf, shellQuoteIfNeeded } from "../../../lib/index.ts";
 import {
   createDirectorySync,
   removeFileSync,
@@ -83,7 +83,7 @@ function takeLock(lock: string): void {
     throw codeOf(error) === "EEXIST"
       ? new CliError(
           "conflict",
-          `Another command is changing the contexts. If none is: rm ${quoted(lock)}`,
+          `Another command is changing the contexts. If none is: rm ${shellQuoteIfNeeded(lock)}`,
         )
       : new CliError("failed", `Cannot write the contexts: ${messageOf(error)}`);
   }
@@ -104,7 +104,7 @@ function readPrivateFile(path: string): string | undefined {
       throw new CliError("usage", `${path} is a folder, not a contexts file.`);
     if (stats.isFile() && (stats.mode & 0o077) !== 0) {
       const problem = `${path} contains tokens, and is accessible to other users.`;
-      throw new CliError("usage", `${problem} Restrict it: chmod 600 ${quoted(path)}`);
+      throw new CliError("usage", `${problem} Restrict it: chmod 600 ${shellQuoteIfNeeded(path)}`);
     }
     return readFileBounded(descriptor).toString();
   } catch (error) {

@@ -1,5 +1,5 @@
 import { errorFieldsOf } from "../../../api/contract/problem.ts";
-import { CodedError, messageOf, quoted } from "../../../lib/index.ts";
+import { CodedError, messageOf, shellQuoteIfNeeded } from "../../../lib/index.ts";
 import type { NamedContext } from "./chosen-context.ts";
 
 /**
@@ -11,7 +11,10 @@ export function explainRejectedToken(
   error: unknown,
 ): Error {
   const cause = errorFieldsOf(error).details?.summary ?? messageOf(error);
-  const args = [...hosts.map(quoted), ...(namespace === undefined ? [] : ["-n", namespace])];
+  const args = [
+    ...hosts.map(shellQuoteIfNeeded),
+    ...(namespace === undefined ? [] : ["-n", namespace]),
+  ];
   const lines = [
     `The token of context ${name} was rejected. ${cause}`,
     "Have an admin create a token on a member, with the lowest ROLE that you need (viewer, deploy or admin): skein --context local token create --role ROLE",

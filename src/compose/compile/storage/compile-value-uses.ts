@@ -1,4 +1,4 @@
-import { nearest } from "../../../lib/nearest.ts";
+import { findClosestMatch } from "../../../lib/nearest.ts";
 import type { FileSpec, MountSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import {
   isValueName,
@@ -77,7 +77,7 @@ export function resolveDeclaredName(
   const file = declared.find(({ key }) => key === text);
   if (file === undefined) {
     const keys = declared.map(({ key }) => key);
-    const suggestion = nearest(text, keys);
+    const suggestion = findClosestMatch(text, keys);
     const hint = suggestion
       ? `did you mean \`${suggestion}\`?`
       : `add it to the top-level \`${kind}s\``;

@@ -1,7 +1,7 @@
 import { splitCommaList } from "../../../api/contract/common/queries.ts";
 import type { AuditRecordView, AuditView } from "../../../api/contract/index.ts";
 import type { RouteRequest } from "../../../api/server/handler.ts";
-import { timeText } from "../../../lib/time-text.ts";
+import { formatIsoTime } from "../../../lib/time-text.ts";
 import { parseOptionalTime } from "../../events/event-handlers.ts";
 import {
   type ClusterEvent,
@@ -56,7 +56,7 @@ function recordView(record: ClusterEvent): AuditRecordView {
   return {
     version: 1,
     id: eventIdOf(record),
-    time: timeText(timeMs),
+    time: formatIsoTime(timeMs),
     by: actor === undefined ? null : toActorView(actor),
     action: reason,
     object: formatEventObject(
@@ -65,6 +65,6 @@ function recordView(record: ClusterEvent): AuditRecordView {
     namespace: object.namespace ?? null,
     details: [...details],
     index: key === undefined && by === "log" ? index : null,
-    queuedAt: actor?.queuedAtMs === undefined ? null : timeText(actor.queuedAtMs),
+    queuedAt: actor?.queuedAtMs === undefined ? null : formatIsoTime(actor.queuedAtMs),
   };
 }

@@ -7,7 +7,7 @@ import type { Handlers } from "../../../api/server/handler.ts";
 import { anyDeployer, anyRequest, unfiltered } from "../../../api/server/rbac/checks.ts";
 import { isOwnHost } from "../../../api/server/rbac/filters.ts";
 import type { Abortable } from "../../../lib/index.ts";
-import { timeText } from "../../../lib/time-text.ts";
+import { formatIsoTime } from "../../../lib/time-text.ts";
 import { toStore } from "../../../model/state/certificates/own-secrets.ts";
 import { certificateViews } from "../../../model/state/certificates/views.ts";
 import { wantedHosts } from "../../../model/state/certificates/wanted.ts";
@@ -89,7 +89,7 @@ function buildRenewalCommand(state: ClusterState, host: string, nowMs: number): 
   if (kind === "limit" && source === desired.source && retryAtMs > nowMs) {
     throw new ApiError(
       "conflict",
-      `${cause} The next order for ${host} is at ${timeText(retryAtMs)}.`,
+      `${cause} The next order for ${host} is at ${formatIsoTime(retryAtMs)}.`,
     );
   }
   return {

@@ -8,8 +8,8 @@ import {
   type WhyView,
 } from "../../../api/contract/index.ts";
 import type { ServiceKey } from "../../../lib/index.ts";
-import { nearest } from "../../../lib/nearest.ts";
-import { timeText } from "../../../lib/time-text.ts";
+import { findClosestMatch } from "../../../lib/nearest.ts";
+import { formatIsoTime } from "../../../lib/time-text.ts";
 import type { Asker, ClusterState } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { EventsBackend } from "../event-handlers.ts";
@@ -86,7 +86,7 @@ export function createEventsBackend({
       const past = reconstructPastState(known, atMs);
       const service = past.service.filter((event) => matchesObjectName(event.object, object));
       if (past.tasks.length + past.pending.length + service.length === 0) {
-        const what = `No events found for ${object} at ${timeText(atMs)}.`;
+        const what = `No events found for ${object} at ${formatIsoTime(atMs)}.`;
         throw new ApiError("not_found", `${what} See: skein events`);
       }
       const [only, ...others] = past.namespaces;
@@ -97,15 +97,15 @@ export function createEventsBackend({
       }
       return {
         object,
-        at: timeText(atMs),
-        keptSince: found.events[0] === undefined ? null : timeText(found.events[0].timeMs),
+        at: formatIsoTime(atMs),
+        keptSince: found.events[0] === undefined ? null : formatIsoTime(found.events[0].timeMs),
         tasks: past.tasks.map((task) => ({
           name: task.name,
           id: task.id,
           node: task.node,
           revision: task.revision ?? null,
           state: task.events.at(-1)?.reason ?? "",
-          placedAt: timeText(task.placed.timeMs),
+          placedAt: formatIsoTime(task.placed.timeMs),
           index: task.placed.index,
           events: abridge(task.events),
         })),
@@ -136,7 +136,7 @@ function checkReasons(reasons: readonly string[]): void {
   const names = new Set(known.map((each) => each.toLowerCase()));
   const wrong = reasons.find((each) => !names.has(each.toLowerCase()));
   if (wrong === undefined) return;
-  const suggestion = nearest(wrong, known);
+  const suggestion = findClosestMatch(wrong, known);
   const help =
     suggestion === undefined ? `Valid reasons: ${known.join(", ")}` : `Did you mean ${suggestion}?`;
   throw new ApiError("invalid", `Unknown event reason "${wrong}". ${help}`);
@@ -219,7 +219,7 @@ function eventView(event: ClusterEvent): EventView {
   const { object, timeMs, type, reason, node, message, revision, index, by } = event;
   return {
     id: eventIdOf(event),
-    time: timeText(timeMs),
+    time: formatIsoTime(timeMs),
     type,
     reason,
     object: formatEventObject(object),

@@ -2,9 +2,9 @@
 
 import {
   type Clock,
-  counted,
   type Logger,
   messageOf,
+  pluralize,
   type ServiceKey,
 } from "../../../lib/index.ts";
 import type { Refusal } from "../../../proxy/discovery/index.ts";
@@ -82,7 +82,7 @@ function toEventDraft(
 ): EventDraft {
   const isService = from !== "machine";
   const pair = `from ${isService ? from : "a host process"} to ${to}`;
-  const summary = `Refused ${counted(count, "connection")}`;
+  const summary = `Refused ${pluralize(count, "connection")}`;
   return {
     reason: "CallsRefused",
     // Attributed to the client, whose events a user reads when it fails.

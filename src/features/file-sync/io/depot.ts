@@ -3,8 +3,8 @@
 import { containerLabels, type Volume, type VolumeStore } from "../../../agent/runtime/index.ts";
 import type { SyncCheckRequest, SyncFindings } from "../../../api/contract/storage/file-sync.ts";
 import type { Abortable } from "../../../lib/index.ts";
-import type { Piece } from "../../../lib/piece.ts";
-import { Slots } from "../../../lib/slots.ts";
+import type { BlobRef } from "../../../lib/piece.ts";
+import { Semaphore } from "../../../lib/slots.ts";
 import { sameValue } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import {
@@ -61,7 +61,7 @@ const maxApprovals = 16;
 /** Manages this node's synced volumes. Operations on one volume are serialized. */
 export class SyncedVolumeStore {
   readonly #options: SyncedVolumeStoreOptions;
-  readonly #locks = new Map<string, Slots>();
+  readonly #locks = new Map<string, Semaphore>();
   /** The digest of the listing that this process last synced, by volume and subpath. */
   readonly #synced = new Map<string, Map<string, string | undefined>>();
 
@@ -246,7 +246,7 @@ export class SyncedVolumeStore {
 
   #lock({ volume, within }: Subpath, signal: AbortSignal): Promise<Disposable> {
     requireInsideVolume(volume, within);
-    return this.#locks.getOrInsertComputed(volume, () => new Slots(1)).take({ signal });
+    return this.#locks.getOrInsertComputed(volume, () => new Semaphore(1)).acquire({ signal });
   }
 
   async #open(name: string, signal: AbortSignal): Promise<OpenVolume | undefined> {
@@ -280,7 +280,7 @@ export class SyncedVolumeStore {
   /** Without a listing, the desired files equal the base, so nothing changes. */
   async #loadSides(
     { folder, syncState }: OpenVolume,
-    { within, listing }: { readonly within: string; readonly listing: Piece | undefined },
+    { within, listing }: { readonly within: string; readonly listing: BlobRef | undefined },
     signal: AbortSignal,
   ) {
     const base = mergeBase(syncState, within);

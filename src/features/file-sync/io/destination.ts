@@ -1,5 +1,5 @@
 import type { NodeId } from "../../../lib/index.ts";
-import type { Piece } from "../../../lib/piece.ts";
+import type { BlobRef } from "../../../lib/piece.ts";
 import type { MountSpec } from "../../../model/spec/index.ts";
 import { FileSyncError, isInnerPath } from "../index.ts";
 import { digestContent } from "./digest.ts";
@@ -8,7 +8,7 @@ import { digestContent } from "./digest.ts";
 export type SyncTarget = {
   readonly volume: string;
   readonly within: string;
-  readonly blobs: readonly Piece[];
+  readonly blobs: readonly BlobRef[];
   readonly isFile: boolean;
 };
 

@@ -3,7 +3,7 @@
 import { z } from "zod";
 import type { Abortable } from "../../../lib/async.ts";
 import type { NodeId } from "../../../lib/index.ts";
-import { pieceSchema } from "../../../lib/piece.ts";
+import { blobRefSchema } from "../../../lib/piece.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { serveUnary, unaryProtocol } from "../../../transport/index.ts";
 import { encodeListing, type FileEntry } from "../index.ts";
@@ -13,7 +13,7 @@ import type { SyncStateStore } from "./receipts.ts";
 export const syncStateProtocol = unaryProtocol({
   id: "/skein/delivery-receipt/1",
   request: z.object({ volume: z.string().max(255) }),
-  response: z.object({ index: z.int(), listing: pieceSchema }).nullable(),
+  response: z.object({ index: z.int(), listing: blobRefSchema }).nullable(),
   timeoutMs: 5_000,
 });
 

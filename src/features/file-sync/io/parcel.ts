@@ -1,7 +1,7 @@
 // Packs local files into content-addressed blobs.
 
 import { readFileSync } from "node:fs";
-import type { Piece } from "../../../lib/piece.ts";
+import type { BlobRef } from "../../../lib/piece.ts";
 import { encodeListing, type FileEntry } from "../listing.ts";
 import { joinPath } from "../paths.ts";
 import { digestContent } from "./digest.ts";
@@ -12,7 +12,7 @@ const largeFileBytes = 2 ** 20;
 /** Small files share a single pack if their total size is below this. */
 const singlePackBytes = 2 ** 16;
 
-export type LoadedBlob = Piece & { readonly bytes: Uint8Array };
+export type LoadedBlob = BlobRef & { readonly bytes: Uint8Array };
 
 /**
  * Reads the files and returns their listing, followed by their packs. Small files are hashed by

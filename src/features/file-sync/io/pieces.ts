@@ -2,18 +2,18 @@
 
 import { buffer } from "node:stream/consumers";
 import type { Abortable } from "../../../lib/index.ts";
-import type { Piece } from "../../../lib/piece.ts";
+import type { BlobRef } from "../../../lib/piece.ts";
 import type { Content } from "../../../transport/blobs/index.ts";
 import { decodeListing, type FileEntry, FileSyncError } from "../index.ts";
 
-export async function readListing(content: Content, blob: Piece, options: Abortable) {
+export async function readListing(content: Content, blob: BlobRef, options: Abortable) {
   return decodeListing(await readBlob(content, blob, options));
 }
 
 /** Returns the packs that hold these files and are not on this node yet. */
 export function missingPacks(
   content: Content,
-  packs: readonly Piece[],
+  packs: readonly BlobRef[],
   files: readonly FileEntry[],
 ) {
   const needed = new Set(files.map(({ bytes }) => bytes?.pack));
@@ -21,8 +21,8 @@ export function missingPacks(
 }
 
 /** Returns a function that reads a file's content, fetching packs on demand. */
-export function createPackReader(content: Content, packs: readonly Piece[], options: Abortable) {
-  const cache = new Map<Piece, Promise<Uint8Array>>();
+export function createPackReader(content: Content, packs: readonly BlobRef[], options: Abortable) {
+  const cache = new Map<BlobRef, Promise<Uint8Array>>();
   return async ({ path, bytes }: FileEntry): Promise<Uint8Array> => {
     if (bytes === undefined) return new Uint8Array();
     const pack = packs[bytes.pack];
@@ -38,7 +38,7 @@ export function createPackReader(content: Content, packs: readonly Piece[], opti
   };
 }
 
-async function readBlob(content: Content, blob: Piece, options: Abortable): Promise<Uint8Array> {
+async function readBlob(content: Content, blob: BlobRef, options: Abortable): Promise<Uint8Array> {
   await content.fetch(blob, options);
   return await buffer(content.read(blob.digest));
 }

@@ -3,7 +3,7 @@
 import type { Volume, VolumeStore } from "../../../agent/runtime/index.ts";
 import { bindHandlers } from "../../../api/server/handler.ts";
 import { abortOnDispose, type Controller, startController } from "../../../lib/index.ts";
-import type { Piece } from "../../../lib/piece.ts";
+import type { BlobRef } from "../../../lib/piece.ts";
 import { mountsOf } from "../../../model/spec/index.ts";
 import { type ClusterState, usesOfVolume } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
@@ -60,7 +60,7 @@ export function startFileSync(context: NodeContext, events: EventRecorder) {
 }
 
 /** Returns the blobs of every revision that is running or can be rolled back to. */
-function referencedBlobs({ services }: ClusterState): Iterable<Piece> {
+function referencedBlobs({ services }: ClusterState): Iterable<BlobRef> {
   return services
     .values()
     .flatMap(({ templates }) => templates.values())

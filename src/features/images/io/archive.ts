@@ -7,11 +7,11 @@ import { extract, pack } from "tar-stream";
 import { z } from "zod";
 import { parseImageIdentity } from "../../../agent/runtime/io/inspection.ts";
 import { type Abortable, CodedError } from "../../../lib/index.ts";
-import type { Bytes, Piece } from "../../../lib/piece.ts";
+import type { BlobRef, Bytes } from "../../../lib/piece.ts";
 import { maxDescriptionBytes, type Parcel, piecesOf } from "../../../model/spec/parcel.ts";
 
 type BlobAccess = {
-  put(bytes: Bytes, options: Abortable): Promise<Piece>;
+  put(bytes: Bytes, options: Abortable): Promise<BlobRef>;
   read(digest: string): AsyncIterable<Uint8Array>;
 };
 
@@ -32,7 +32,7 @@ export async function readImageArchive(
   blobs: BlobAccess,
   options: Abortable,
 ): Promise<Parcel> {
-  const files = new Map<string, Piece>();
+  const files = new Map<string, BlobRef>();
   const links = new Map<string, string>();
   const entries = extract();
   // An input error also surfaces through the iteration of `entries`.
@@ -78,7 +78,7 @@ async function* coalesceChunks(bytes: Bytes): AsyncIterable<Uint8Array> {
 }
 
 export async function readJsonBlob(
-  { digest, size }: Piece,
+  { digest, size }: BlobRef,
   blobs: Pick<BlobAccess, "read">,
 ): Promise<unknown> {
   if (size <= maxDescriptionBytes) return await json(blobs.read(digest));
@@ -94,7 +94,7 @@ export function writeImageArchive(
   blobs: Pick<BlobAccess, "read">,
   { tag, reused }: { readonly tag: string; readonly reused: number },
 ): AsyncIterable<Uint8Array> {
-  const nameOf = ({ digest }: Piece) => digest.replace(":", "-");
+  const nameOf = ({ digest }: BlobRef) => digest.replace(":", "-");
   const archive = pack();
   const fill = async () => {
     const manifest = [{ Config: nameOf(config), RepoTags: [tag], Layers: layers.map(nameOf) }];

@@ -3,7 +3,7 @@
 import type { ImageStore, LocalImageInfo } from "../../../agent/runtime/image-store.ts";
 import { parseImageIdentity } from "../../../agent/runtime/io/inspection.ts";
 import { type Abortable, CodedError } from "../../../lib/index.ts";
-import type { Piece } from "../../../lib/piece.ts";
+import type { BlobRef } from "../../../lib/piece.ts";
 import { engineTagOf, fingerprintIn, isPinned, withoutPin } from "../../../model/spec/index.ts";
 import { type Layer, type Parcel, piecesOf } from "../../../model/spec/parcel.ts";
 import type { Content } from "../../../transport/blobs/index.ts";
@@ -21,7 +21,7 @@ export type LocalImage = LocalImageInfo & { readonly name: string };
 type LoadPlan = {
   readonly manifest: Parcel;
   readonly reused: number;
-  readonly missing: readonly Piece[];
+  readonly missing: readonly BlobRef[];
 };
 
 type Options = Abortable & {

@@ -1,7 +1,7 @@
 // Renders a scrape in the Prometheus text format.
 
 import { Counter, Gauge, type Metric, Registry } from "@prometheus-io/client";
-import { latencyBoundsMs, type Traffic, trafficAt } from "../../../lib/stats/index.ts";
+import { latencyBoundsMs, type Traffic, trafficOffsets } from "../../../lib/stats/index.ts";
 import {
   type MetricLabels,
   metricFamilies,
@@ -45,7 +45,7 @@ export async function renderScrape(scrape: Scrape): Promise<{ type: string; text
 function histogramSeries(labels: MetricLabels, row: Traffic) {
   const upTo = (ms: number) =>
     [...latencyBoundsMs, Number.POSITIVE_INFINITY].reduce(
-      (sum, bound, bucket) => sum + (bound <= ms ? (row[trafficAt.buckets + bucket] ?? 0) : 0),
+      (sum, bound, bucket) => sum + (bound <= ms ? (row[trafficOffsets.buckets + bucket] ?? 0) : 0),
       0,
     );
   const series = (suffix: string, value: number, more?: MetricLabels) => ({
@@ -59,7 +59,7 @@ function histogramSeries(labels: MetricLabels, row: Traffic) {
       series("bucket", upTo(ms), { le: String(ms / 1_000) }),
     ),
     series("bucket", count, { le: "+Inf" }),
-    series("sum", (row[trafficAt.waitedMs] ?? 0) / 1_000),
+    series("sum", (row[trafficOffsets.latencySumMs] ?? 0) / 1_000),
     series("count", count),
   ];
 }

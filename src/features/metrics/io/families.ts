@@ -5,10 +5,10 @@ import type { ClusterFacts } from "../../../api/views/views-of-state.ts";
 import { splitServiceKey } from "../../../lib/index.ts";
 import {
   type Entry,
+  type NetworkBytes,
   type TaskTotals,
   type Traffic,
-  type Transferred,
-  trafficAt,
+  trafficOffsets,
 } from "../../../lib/stats/index.ts";
 import { type MachineUsage, memberStatus } from "../../../model/state/index.ts";
 
@@ -19,7 +19,7 @@ export type Scrape = {
   readonly facts: ClusterFacts;
   readonly node: NodeView;
   readonly host: MachineUsage | undefined;
-  readonly transferred: Transferred | undefined;
+  readonly transferred: NetworkBytes | undefined;
   readonly isProxyUp: boolean;
   readonly process: {
     readonly cpuMs: number;
@@ -233,7 +233,7 @@ const routeFamilies: readonly MetricFamily[] = [
     help: "Responses with a status below 500 that the replica did not complete.",
     labelNames: routeLabelNames,
     samples: (scrape) =>
-      scrape.routes.map((route) => [routeLabels(route, scrape), route.row[trafficAt.broken]]),
+      scrape.routes.map((route) => [routeLabels(route, scrape), route.row[trafficOffsets.aborted]]),
   },
 ];
 

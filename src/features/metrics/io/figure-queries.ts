@@ -3,7 +3,7 @@ import type { RouteResponse } from "../../../api/contract/routes.ts";
 import type { RouteRequest } from "../../../api/server/handler.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { stepMs } from "../../../lib/stats/index.ts";
-import { timeText } from "../../../lib/time-text.ts";
+import { formatIsoTime } from "../../../lib/time-text.ts";
 import { type ClusterState, compareText, nodeName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { countedRoutesOf } from "../../../proxy/index.ts";
@@ -46,7 +46,7 @@ export function createMetricQueries(
       const state = deps.state.get();
       const facts = { state, observations: deps.observations.get(), nodes, samples, isSelected };
       return {
-        time: timeText(atMs),
+        time: formatIsoTime(atMs),
         rows: [...new Set(query.of.split(","))].flatMap((kind) =>
           (metricRowBuilders[kind]?.(facts) ?? []).sort((a, b) =>
             byName.compare(a.object, b.object),
@@ -69,7 +69,7 @@ export function createMetricQueries(
       const { fromMs, series } = mergeMetricSeries([...samples.values()], { atMs, isRouted });
       return {
         object: query.object,
-        from: timeText(fromMs),
+        from: formatIsoTime(fromMs),
         stepMs,
         series,
         unreachable: namesOf(nodes.filter((node) => !samples.has(node))),

@@ -4,12 +4,12 @@ import type { MetricsView, MetricValues } from "../../../api/contract/index.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import {
   type Entry,
-  sumOfTraffic,
-  sumOfUsage,
+  summarizeTraffic,
+  summarizeUsage,
+  sumTraffic,
+  sumUsage,
   type Traffic,
-  trafficFigures,
   type Usage,
-  usageFigures,
 } from "../../../lib/stats/index.ts";
 import {
   type ClusterState,
@@ -38,7 +38,7 @@ export function computeMetrics(
   usage: Usage | undefined,
   traffic: Traffic | undefined,
 ): MetricValues {
-  const metrics = { ...usageFigures(usage), ...trafficFigures(traffic) };
+  const metrics = { ...summarizeUsage(usage), ...summarizeTraffic(traffic) };
   for (const name of Object.keys(metrics) as (keyof MetricValues)[]) {
     const value = metrics[name];
     if (value !== null) metrics[name] = value >= 1_000 ? Math.round(value) : +value.toPrecision(3);
@@ -65,7 +65,7 @@ export const metricRowBuilders: Readonly<Record<string, (facts: MetricRowInputs)
       object: `service/${service}`,
       namespace: splitServiceKey(service).namespace,
       ...computeMetrics(
-        sumOfUsage((tasks.get(service) ?? []).flatMap(({ usage }) => (usage ? [usage] : []))),
+        sumUsage((tasks.get(service) ?? []).flatMap(({ usage }) => (usage ? [usage] : []))),
         sumRouteTraffic(routes.get(service) ?? []),
       ),
     }));
@@ -78,7 +78,7 @@ export const metricRowBuilders: Readonly<Record<string, (facts: MetricRowInputs)
       return {
         object: `node/${nodeName(state, node)}`,
         namespace: null,
-        ...computeMetrics(sample?.machine, routes && sumOfTraffic(routes.map(({ row }) => row))),
+        ...computeMetrics(sample?.node, routes && sumTraffic(routes.map(({ row }) => row))),
       };
     }),
 
@@ -134,5 +134,5 @@ function collectRoutes({
 
 function sumRouteTraffic(entries: readonly Entry<Traffic | undefined>[]): Traffic | undefined {
   const rows = entries.map(({ row }) => row).filter((row) => row !== undefined);
-  return rows.length === 0 ? undefined : sumOfTraffic(rows);
+  return rows.length === 0 ? undefined : sumTraffic(rows);
 }

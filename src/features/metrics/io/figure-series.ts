@@ -3,8 +3,8 @@ import {
   historySteps,
   type Point,
   stepMs,
-  sumOfTraffic,
-  sumOfUsage,
+  sumTraffic,
+  sumUsage,
 } from "../../../lib/stats/index.ts";
 import { computeMetrics } from "./figure-rows.ts";
 import type { NodeHistory } from "./shares.ts";
@@ -48,5 +48,5 @@ function mergePoints(points: readonly Point[], hasTraffic: boolean): MetricValue
   const usage = points.map((point) => point.usage).filter((row) => row !== undefined);
   const traffic = points.map((point) => point.traffic).filter((row) => row !== undefined);
   const isCounted = hasTraffic && traffic.length > 0;
-  return computeMetrics(sumOfUsage(usage), isCounted ? sumOfTraffic(traffic) : undefined);
+  return computeMetrics(sumUsage(usage), isCounted ? sumTraffic(traffic) : undefined);
 }

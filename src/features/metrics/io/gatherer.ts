@@ -2,7 +2,7 @@
 
 import { type Abortable, deadline } from "../../../lib/async.ts";
 import { type Clock, type NodeId, raceAbort } from "../../../lib/index.ts";
-import { Slots } from "../../../lib/slots.ts";
+import { Semaphore } from "../../../lib/slots.ts";
 import { fanOut, type UnaryClient } from "../../../transport/index.ts";
 import { type CurrentSample, sampledStep } from "./recorder.ts";
 import { type NodeHistory, parseCurrentSample, parseNodeHistory } from "./shares.ts";
@@ -34,7 +34,7 @@ export type CollectedMetrics<Data> = {
 
 export class MetricsCollector {
   readonly #options: CollectorOptions;
-  readonly #semaphore = new Slots(maxConcurrentRequests);
+  readonly #semaphore = new Semaphore(maxConcurrentRequests);
   readonly #cache = {
     present: new Map<string, Promise<CollectedMetrics<CurrentSample>>>(),
     past: new Map<string, Promise<CollectedMetrics<NodeHistory>>>(),
@@ -97,7 +97,7 @@ export class MetricsCollector {
     using all = deadline(clock, { timeoutMs: deadlineMs, signal: this.#options.signal });
     const fetchSample = async (node: NodeId, { signal }: Abortable) => {
       // The limit is shared by all collections, so `fanOut` cannot enforce it.
-      using _permit = await this.#semaphore.take({ signal });
+      using _permit = await this.#semaphore.acquire({ signal });
       using limit = deadline(clock, { timeoutMs: nodeTimeoutMs, signal });
       return read(await call(node, request, limit));
     };

@@ -10,18 +10,18 @@ import {
   type TaskId,
 } from "../../../lib/index.ts";
 import {
+  counterIncrease,
   type Entry,
-  growthOf,
-  History,
+  MetricsHistory,
+  type NetworkBytes,
   type Sample,
   stepMs,
   type TaskMeter,
   type TaskTotals,
   type Totals,
-  type Transferred,
+  toUsageRow,
   type Usage,
   usageBetween,
-  usageOf,
 } from "../../../lib/stats/index.ts";
 import { type ClusterState, type MachineUsage, taskName } from "../../../model/state/index.ts";
 import type { TrafficAccumulator } from "./traffic-ledger.ts";
@@ -48,7 +48,7 @@ type RecorderOptions = {
   readonly state: Pick<ReadableCell<ClusterState>, "get">;
   readonly tasks: TaskMeter;
   readonly traffic: TrafficAccumulator;
-  readonly transferred: () => Transferred | undefined;
+  readonly transferred: () => NetworkBytes | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -59,15 +59,15 @@ export type CurrentSample = Omit<Sample, "tasks"> & { readonly tasks: ReadonlyMa
 type Reading = {
   readonly atMs: number;
   readonly tasks: ReadonlyMap<TaskId, TaskTotals>;
-  readonly transferred: Transferred | undefined;
+  readonly transferred: NetworkBytes | undefined;
 };
 
 /** Samples the host, its tasks and its proxy's routes at each step. */
 export class MetricsRecorder {
-  readonly history = new History();
+  readonly history = new MetricsHistory();
   readonly #options: RecorderOptions;
   #reading: Reading | undefined;
-  #last: CurrentSample = { machine: usageOf({}), tasks: new Map(), routes: [] };
+  #last: CurrentSample = { node: toUsageRow({}), tasks: new Map(), routes: [] };
   #hostUsage: MachineUsage | undefined;
   /** CPU readings since the last sample. There are two per step. */
   #busyMillis: number[] = [];
@@ -107,10 +107,10 @@ export class MetricsRecorder {
     const tasks = new Map(last.tasks);
     for (const [task, totals] of newTasks)
       tasks.set(task, usageBetween(this.#baselineFor(totals), totals, stepMs));
-    const hostRow = Array.from(usageOf(this.#hostUsage ?? {}), (value, at) =>
-      Number.isNaN(value) ? (last.machine[at] ?? value) : value,
+    const hostRow = Array.from(toUsageRow(this.#hostUsage ?? {}), (value, at) =>
+      Number.isNaN(value) ? (last.node[at] ?? value) : value,
     );
-    return { ...last, machine: hostRow, tasks };
+    return { ...last, node: hostRow, tasks };
   }
 
   async #sample(options: Abortable): Promise<void> {
@@ -129,17 +129,17 @@ export class MetricsRecorder {
       const from = earlier?.sinceMs === totals.sinceMs ? earlier : this.#baselineFor(totals);
       tasks.set(task, usageBetween(from, totals, spanMs));
     }
-    const perSecond = (name: keyof Transferred) =>
-      (growthOf(before?.transferred?.[name], now.transferred?.[name]) * 1_000) / spanMs;
+    const perSecond = (name: keyof NetworkBytes) =>
+      (counterIncrease(before?.transferred?.[name], now.transferred?.[name]) * 1_000) / spanMs;
     const busy = this.#busyMillis.splice(0);
-    const hostRow = usageOf({
+    const hostRow = toUsageRow({
       cpuMillis:
         busy.length > 0 ? busy.reduce((a, b) => a + b) / busy.length : this.#hostUsage?.cpuMillis,
       memoryBytes: this.#hostUsage?.memoryBytes,
       receivedBytesPerSecond: perSecond("receivedBytes"),
       sentBytesPerSecond: perSecond("sentBytes"),
     });
-    this.#last = { machine: hostRow, tasks, routes: await traffic.endStep(options) };
+    this.#last = { node: hostRow, tasks, routes: await traffic.endStep(options) };
     this.history.add({ ...this.#last, tasks: this.#withNames(tasks) }, now.atMs);
   }
 

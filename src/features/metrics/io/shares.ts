@@ -4,7 +4,7 @@ import {
   historySteps,
   type Point,
   type Selection,
-  type Subject,
+  type SeriesKey,
   trafficWidth,
 } from "../../../lib/stats/index.ts";
 import type { CurrentSample, MetricsRecorder } from "./recorder.ts";
@@ -63,7 +63,7 @@ export function encodeUsageResponse(
         ]),
     };
   }
-  const { machine: hostRow, tasks, routes } = recorder.present();
+  const { node: hostRow, tasks, routes } = recorder.present();
   return {
     machine: encodeRow(hostRow),
     tasks: [...tasks].slice(0, maxTasks).map(([task, usage]) => [task, encodeRow(usage)]),
@@ -75,7 +75,7 @@ export function encodeUsageResponse(
 
 export function parseCurrentSample(response: unknown): CurrentSample {
   const { machine: hostRow, tasks, routes } = currentSchema.parse(response);
-  return { machine: hostRow, tasks: new Map(tasks), routes };
+  return { node: hostRow, tasks: new Map(tasks), routes };
 }
 
 export function parseNodeHistory(response: unknown): NodeHistory {
@@ -98,18 +98,18 @@ export function splitObject(object: string): { readonly kind: string; readonly n
 function toSelection({ object, namespace }: Extract<UsageRequest, { kind: "past" }>): Selection {
   const { kind, name } = splitObject(object);
   const namespaceOf = (key: ServiceKey) => splitServiceKey(key).namespace;
-  const inNamespace = (matches: (subject: Subject) => boolean) => (subject: Subject) =>
+  const inNamespace = (matches: (subject: SeriesKey) => boolean) => (subject: SeriesKey) =>
     matches(subject) && (namespace === undefined || namespaceOf(subject.service) === namespace);
   switch (kind) {
     case "node":
-      return { isMachine: true, route: inNamespace(() => true) };
+      return { isNode: true, route: inNamespace(() => true) };
     case "service": {
       const isOwn = inNamespace((subject) => subject.service === name);
       return { task: isOwn, route: isOwn };
     }
     case "task": {
       const taskName = name.slice(name.indexOf("/") + 1);
-      const isTask = (task: Subject) =>
+      const isTask = (task: SeriesKey) =>
         task.name === taskName && name === `${namespaceOf(task.service)}/${taskName}`;
       return { task: inNamespace(isTask) };
     }

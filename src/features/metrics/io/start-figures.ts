@@ -6,10 +6,10 @@ import { type Abortable, abortOnDispose, type TaskId } from "../../../lib/index.
 import { lazy } from "../../../lib/lazy.ts";
 import {
   type Entry,
+  type NetworkBytes,
   TaskMeter,
   type TaskTotals,
   type Traffic,
-  type Transferred,
 } from "../../../lib/stats/index.ts";
 import { kernelCounters } from "../../../lib/stats/io/control-groups.ts";
 import type { MachineUsage } from "../../../model/state/index.ts";
@@ -25,7 +25,7 @@ import { usageProtocol } from "./usage-protocol.ts";
 /** The current counter values. */
 export type Readings = {
   readonly host: MachineUsage | undefined;
-  readonly transferred: Transferred | undefined;
+  readonly transferred: NetworkBytes | undefined;
   readonly totals: ReadonlyMap<TaskId, TaskTotals>;
   readonly routes: readonly Entry<Traffic>[];
   readonly isProxyUp: boolean;
@@ -57,7 +57,7 @@ export function startMetricsSampling(context: NodeContext, agent: Agent): Metric
     state,
     tasks: taskMeter,
     traffic,
-    transferred: kernelCounters.transferredByMachine,
+    transferred: kernelCounters.readHostNetworkBytes,
     clock,
     logger: context.logger.child({ part: "figures" }),
   });
@@ -81,7 +81,7 @@ export function startMetricsSampling(context: NodeContext, agent: Agent): Metric
     read: async (options) => ({
       routes: await traffic.totals(options),
       host: recorder.machine,
-      transferred: kernelCounters.transferredByMachine(),
+      transferred: kernelCounters.readHostNetworkBytes(),
       totals: taskMeter.read(),
       isProxyUp: proxy.isAttached,
     }),

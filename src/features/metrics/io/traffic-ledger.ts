@@ -1,7 +1,7 @@
 // Accumulates the proxy's request counters into totals and per-step rates.
 
 import { type Abortable, type Clock, deadline, raceAbort } from "../../../lib/index.ts";
-import { type Entry, type Subject, sumOfTraffic, type Traffic } from "../../../lib/stats/index.ts";
+import { type Entry, type SeriesKey, sumTraffic, type Traffic } from "../../../lib/stats/index.ts";
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 
 /** A slower proxy does not delay the sample. Its late counts go into the next one. */
@@ -12,7 +12,7 @@ type Rows = Map<string, Entry<Traffic>>;
 type AccumulatorOptions = {
   readonly proxy: Pick<ProxyClient, "takeTraffic">;
   /** Whether the route still leads to that service. */
-  readonly exists: (route: Subject) => boolean;
+  readonly exists: (route: SeriesKey) => boolean;
   readonly clock: Pick<Clock, "sleep">;
 };
 
@@ -70,5 +70,5 @@ export class TrafficAccumulator {
 
 function add(rows: Rows, { service, name, row }: Entry<Traffic>): void {
   const key = `${service} ${name}`;
-  rows.set(key, { service, name, row: sumOfTraffic([rows.get(key)?.row ?? [], row]) });
+  rows.set(key, { service, name, row: sumTraffic([rows.get(key)?.row ?? [], row]) });
 }

@@ -2,7 +2,7 @@ import { ApiError, type QueuedChangeView } from "../../../api/contract/index.ts"
 import type { AuditRecorder } from "../../../api/server/audit.ts";
 import type { SubmitOrQueue } from "../../../api/server/commit.ts";
 import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
-import { timeText } from "../../../lib/time-text.ts";
+import { formatIsoTime } from "../../../lib/time-text.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning, type WarningText } from "../../../model/reasons/warning.ts";
 import { compareText, nodeName } from "../../../model/state/index.ts";
@@ -68,7 +68,7 @@ export function startOfflineQueue(
     change: describe(queued.command),
     services: [...affectedServices(queued.command)],
     author: queued.author,
-    takenAt: timeText(queued.takenAtMs),
+    takenAt: formatIsoTime(queued.takenAtMs),
     state: queued.refusal === undefined ? "waiting" : "refused",
     ...(queued.refusal && { refusal: queued.refusal.message }),
     message: formatStatus(queued, queue.findBlocker(queued), raft.status.get().hasQuorum),

@@ -5,7 +5,7 @@ import { buffer } from "node:stream/consumers";
 import { peerIdFromString } from "@libp2p/peer-id";
 import { containerLabels } from "../../../agent/runtime/index.ts";
 import { bindHandlers } from "../../../api/server/handler.ts";
-import { onChange } from "../../../lib/coalesce.ts";
+import { coalesceChanges } from "../../../lib/coalesce.ts";
 import { type Abortable, assert, messageOf } from "../../../lib/index.ts";
 import {
   factsOfTask,
@@ -136,7 +136,7 @@ function startCleanup(
       logger.warn({ error: messageOf(error) }, "failed to remove secret files of stopped tasks");
     }
   };
-  resources.defer(onChange([state, isSettled], cleanUp, { delayMs: coalesceMs, clock }));
+  resources.defer(coalesceChanges([state, isSettled], cleanUp, { delayMs: coalesceMs, clock }));
   cleanUp();
   resources.defer(() => {
     if (removedBy.get() === undefined) return cleanUp();

@@ -9,7 +9,7 @@ import { checkOwnership, checkStoredValue } from "../../../api/server/rbac/deplo
 import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
 import type { Scope } from "../../../api/server/rbac/scope.ts";
 import { maskValues } from "../../../api/server/rbac/without-values.ts";
-import { timeText } from "../../../lib/time-text.ts";
+import { formatIsoTime } from "../../../lib/time-text.ts";
 import {
   compareText,
   findValue,
@@ -113,7 +113,7 @@ function valueView(value: StoredValue, all: ReturnType<typeof valueUsers>): Stor
     const { version, atMs, isTemplate = false, body } = each;
     return {
       version,
-      createdAt: timeText(atMs),
+      createdAt: formatIsoTime(atMs),
       state: stateOf(each, current),
       isTemplate,
       usedBy: namesOf(users.filter((user) => (user.version ?? current) === version)),

@@ -1,5 +1,5 @@
 import { bindHandlers } from "../../../api/server/handler.ts";
-import { onChange } from "../../../lib/coalesce.ts";
+import { coalesceChanges } from "../../../lib/coalesce.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { Scheduling } from "../../../node/start-scheduler.ts";
 import { isPortTaken } from "../../../proxy/controller/io/machine-ports.ts";
@@ -31,7 +31,7 @@ export function startServices(
         ...deps,
         isCreatedFrom: async (...args) => (await runtime.usesCurrentImage?.(...args)) ?? true,
         subscribe: (listener) =>
-          onChange([state, observations, sources.pending], listener, {
+          coalesceChanges([state, observations, sources.pending], listener, {
             delayMs: coalesceMs,
             clock,
           }),

@@ -2,7 +2,7 @@
 
 import { existsSync, linkSync } from "node:fs";
 import { join } from "node:path";
-import { shellWord } from "../../../lib/index.ts";
+import { shellQuote } from "../../../lib/index.ts";
 import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { programPath, readPackageManifest } from "./package.ts";
 
@@ -26,16 +26,16 @@ export function installLauncher(
   if (!existsSync(original)) linkSync(program, original);
   const script = `#!/bin/sh
 # Written by skein upgrade to run the upgraded version. The original script is skein.installed.
-[ "\${1-}" = daemon ] && exec ${launcher.map(shellWord).join(" ")} "$@"
-versions=${shellWord(directory)}
+[ "\${1-}" = daemon ] && exec ${launcher.map(shellQuote).join(" ")} "$@"
+versions=${shellQuote(directory)}
 if [ -O "\${versions%/*}" ] && [ -O "$versions" ] && [ -O "$versions/command" ] &&
   read -r name _ <"$versions/command" && [ -O "$versions/$name" ] &&
   skein_open=$(find -H "\${versions%/*}" "$versions" "$versions/command" "$versions/$name" \\
     -prune \\( -perm -020 -o -perm -002 \\) 2>/dev/null) && [ -z "$skein_open" ]; then
-  export SKEIN_INSTALLED=${shellWord(root)}
+  export SKEIN_INSTALLED=${shellQuote(root)}
   exec "$versions/$name/bin/skein" "$@"
 fi
-exec ${shellWord(original)} "$@"
+exec ${shellQuote(original)} "$@"
 `;
   writeFileAtomicSync(program, script, { mode: 0o755, isShared: true });
 }

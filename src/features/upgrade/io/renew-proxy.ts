@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { whenCell } from "../../../lib/index.ts";
-import { listeningSockets } from "../../../lib/io/listening.ts";
+import { listListeningSockets } from "../../../lib/io/listening.ts";
 import { spawnDetached } from "../../../lib/io/spawn-detached.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { NodeContext } from "../../../node/context.ts";
@@ -32,7 +32,7 @@ export async function upgradeProxy(
   }
   if (context.verification === undefined) return "kept";
   await checkProxyLoads(command, context);
-  await using _delay = await delayNewConnections(await listeningSockets(pid), context);
+  await using _delay = await delayNewConnections(await listListeningSockets(pid), context);
   await stopBetweenRequests(pid, context);
   await waitUntilReplaced();
   await waitUntilServing(context);

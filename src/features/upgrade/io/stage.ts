@@ -16,7 +16,7 @@ import { dirname, join } from "node:path";
 import type { ReleasePackage } from "../../../api/contract/cluster/upgrade.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { createAtomic, createDirectorySync } from "../../../lib/io/atomic-file.ts";
-import type { Bytes, Piece } from "../../../lib/piece.ts";
+import type { BlobRef, Bytes } from "../../../lib/piece.ts";
 import { UpgradeError } from "../index.ts";
 import { formatExitCause } from "./last-words.ts";
 import { nodePackage, programPath, readPackageManifest } from "./package.ts";
@@ -24,7 +24,7 @@ import { readTarballFiles } from "./tarball.ts";
 
 const versionTimeoutMs = 30_000;
 
-export type ReadBlob = (blob: Piece) => Bytes;
+export type ReadBlob = (blob: BlobRef) => Bytes;
 
 /**
  * Unpacks a release with its Node.js into `directory`, and prunes the versions that are not `kept`.

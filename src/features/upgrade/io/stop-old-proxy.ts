@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { messageOf } from "../../../lib/index.ts";
-import type { Listening } from "../../../lib/io/listening.ts";
+import type { ListenerDescriptor } from "../../../lib/io/listening.ts";
 import { runTool, toolEnvironment } from "../../../lib/io/run-tool.ts";
 import type { NodeContext } from "../../../node/context.ts";
 
@@ -42,7 +42,7 @@ export async function stopBetweenRequests(
  * port would fail them. The rule expires in the kernel, in case the daemon dies.
  */
 export async function delayNewConnections(
-  sockets: readonly Listening[],
+  sockets: readonly ListenerDescriptor[],
   { settings, logger }: NodeContext,
 ): Promise<AsyncDisposable | undefined> {
   if (settings.names === "off") return undefined;

@@ -6,7 +6,7 @@ import { dirname } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import type { Abortable } from "../../../lib/index.ts";
-import { portions } from "../../../lib/portions.ts";
+import { batchChunks } from "../../../lib/portions.ts";
 import { lookForRoomEveryBytes, requireRoom } from "../../../transport/blobs/io/disk-room.ts";
 import type { ExportArchive } from "../export-retention.ts";
 import { hasEntries } from "./inventory.ts";
@@ -34,7 +34,7 @@ export async function inspectArchiveFile(path: string): Promise<ExportArchive> {
 
 async function* withOrigin(gzip: AsyncIterable<Uint8Array>, { lineage, isEmpty }: Origin) {
   let isFirst = true;
-  for await (const chunk of portions(gzip, 64 * 1024)) {
+  for await (const chunk of batchChunks(gzip, 64 * 1024)) {
     if (isFirst) {
       chunk[gzipHeader.flagsAt] = gzipHeader.hasComment;
       yield chunk.subarray(0, gzipHeader.bytes);

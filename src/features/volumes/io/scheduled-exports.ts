@@ -5,10 +5,10 @@ import { join } from "node:path";
 import {
   type Abortable,
   codeOf,
-  counted,
   isFarAhead,
   messageOf,
   type NodeId,
+  pluralize,
 } from "../../../lib/index.ts";
 import { createAtomic, createDirectorySync } from "../../../lib/io/atomic-file.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
@@ -174,7 +174,7 @@ export class ScheduledExports {
       const extra = (await this.#rotate(plan, path)) - plan.keep;
       const kept =
         extra > 0
-          ? ` Its data was reset or has shrunk, so rotation keeps ${counted(extra, "older archive")}.`
+          ? ` Its data was reset or has shrunk, so rotation keeps ${pluralize(extra, "older archive")}.`
           : "";
       this.#failures.delete(key);
       recordEvent(

@@ -13,7 +13,7 @@ import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
 import type { Scope } from "../../../api/server/rbac/scope.ts";
 import { maskValues } from "../../../api/server/rbac/without-values.ts";
 import { messageOf } from "../../../lib/index.ts";
-import { portions } from "../../../lib/portions.ts";
+import { batchChunks } from "../../../lib/portions.ts";
 import {
   type ClusterState,
   locationNodeName,
@@ -194,7 +194,7 @@ async function* exportVolume(
   if (lock !== undefined) yield { step: "stopping", ...common, services: lock.services };
   await lock?.waitUntilStopped();
   let bytes = 0;
-  for await (const chunk of portions(
+  for await (const chunk of batchChunks(
     context.peers.read(node.id, volume, lock ?? { signal }),
     chunkBytes,
   )) {

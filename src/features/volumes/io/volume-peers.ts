@@ -8,8 +8,8 @@ import {
 import { ApiError } from "../../../api/contract/index.ts";
 import { volumeViewSchema } from "../../../api/contract/storage/volumes.ts";
 import { type Abortable, type NodeId, nodeId } from "../../../lib/index.ts";
-import { type Piece, pieceSchema } from "../../../lib/piece.ts";
-import { oneAhead, portions } from "../../../lib/portions.ts";
+import { type BlobRef, blobRefSchema } from "../../../lib/piece.ts";
+import { batchChunks, readAhead } from "../../../lib/portions.ts";
 import { VolumeFiller } from "./fill-volume.ts";
 import type { LocalVolumes } from "./own-volumes.ts";
 import type { VolumeDeps } from "./volume-parts.ts";
@@ -33,7 +33,7 @@ const fillSchema = z.object({
   /**
    * The blobs of an uploaded archive. If absent, the volume of the same name on `from` is copied.
    */
-  pieces: z.array(pieceSchema).optional(),
+  pieces: z.array(blobRefSchema).optional(),
   replace: z.boolean(),
   force: z.boolean().optional(),
 });
@@ -51,7 +51,7 @@ export const volumeProtocols = {
   },
   remove: { id: "/skein/volume-remove/1", request: named, response: named },
   path: { id: "/skein/volume-path/1", request: named, response: z.boolean() },
-  send: { id: "/skein/volume-send/1", request: named, response: pieceSchema },
+  send: { id: "/skein/volume-send/1", request: named, response: blobRefSchema },
   fingerprint: { id: "/skein/volume-fingerprint/1", request: named, response: z.string() },
   fill: { id: "/skein/volume-fill/1", request: fillSchema, response: progressSchema },
 };
@@ -83,7 +83,7 @@ function serveFiles(deps: VolumeDeps, local: LocalVolumes) {
   const filling = new Set<string>();
 
   const send = serveVolumeRpc(deps, volumeProtocols.send, async function* ({ name }, options) {
-    for await (const chunk of oneAhead(portions(read(self, name, options), blobBytes))) {
+    for await (const chunk of readAhead(batchChunks(read(self, name, options), blobBytes))) {
       const blob = await content.put([chunk], options);
       await using _held = holdTemporarily(blob);
       yield blob;
@@ -106,7 +106,7 @@ function serveFiles(deps: VolumeDeps, local: LocalVolumes) {
 
   async function* fetchBlobs(
     node: NodeId,
-    blobs: AsyncIterable<Piece> | Piece[],
+    blobs: AsyncIterable<BlobRef> | BlobRef[],
     { signal }: Abortable,
   ) {
     for await (const blob of blobs) {
@@ -116,7 +116,7 @@ function serveFiles(deps: VolumeDeps, local: LocalVolumes) {
     }
   }
 
-  function holdTemporarily({ digest }: Piece): AsyncDisposable {
+  function holdTemporarily({ digest }: BlobRef): AsyncDisposable {
     const cleanup = new AsyncDisposableStack();
     cleanup.defer(() => content.drop(digest));
     cleanup.use(content.hold([digest]));
@@ -147,7 +147,7 @@ function serveFiles(deps: VolumeDeps, local: LocalVolumes) {
       const progress = { step: "copying", bytes: 0 };
       async function* archive() {
         const source = blobs ? fetchBlobs(from, blobs, options) : read(from, name, options);
-        for await (const bytes of oneAhead(portions(source, blobBytes))) {
+        for await (const bytes of readAhead(batchChunks(source, blobBytes))) {
           progress.bytes += bytes.length;
           yield bytes;
         }

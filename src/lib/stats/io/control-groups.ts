@@ -1,18 +1,23 @@
 // Binds the cgroup and /proc readers to the real filesystem.
 
 import { readdirSync, readFileSync } from "node:fs";
-import { controlGroupOf, type KernelCounters } from "../control-group.ts";
-import { familyOf, type Transferred, transferredBy, transferredByMachine } from "../processes.ts";
+import { findCgroup, type KernelCounters } from "../control-group.ts";
+import {
+  measureProcessTree,
+  type NetworkBytes,
+  readHostNetworkBytes,
+  readNetworkBytes,
+} from "../processes.ts";
 import type { TaskCounters } from "../task-meter.ts";
 
-type MachineCounters = { transferredByMachine(): Transferred | undefined };
+type HostCounters = { readHostNetworkBytes(): NetworkBytes | undefined };
 
-export const kernelCounters: KernelCounters & TaskCounters & MachineCounters = {
-  groupOf: (container) => controlGroupOf(container, read),
+export const kernelCounters: KernelCounters & TaskCounters & HostCounters = {
+  findCgroup: (container) => findCgroup(container, read),
   oomKills: () => Number(/^oom_kill (\d+)$/m.exec(read("/proc/vmstat") ?? "")?.[1] ?? 0),
-  familyOf: (pid) => familyOf(pid, { read, list }),
-  transferredBy: (pid) => transferredBy(pid, read),
-  transferredByMachine: () => transferredByMachine(read),
+  measureProcessTree: (pid) => measureProcessTree(pid, { read, list }),
+  readNetworkBytes: (pid) => readNetworkBytes(pid, read),
+  readHostNetworkBytes: () => readHostNetworkBytes(read),
 };
 
 /** Synchronous, because the kernel responds from memory faster than a thread pool handoff. */

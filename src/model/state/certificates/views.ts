@@ -1,6 +1,6 @@
 // Derives each ingress host's certificate status, warnings and HTTPS behavior from the state.
 
-import { counted } from "../../../lib/index.ts";
+import { pluralize } from "../../../lib/index.ts";
 import type { NodeWarning } from "../../reasons/schemas.ts";
 import { nodeWarning } from "../../reasons/warning.ts";
 import type { IngressRule } from "../../spec/index.ts";
@@ -79,7 +79,7 @@ export function certificateWarnings(state: ClusterState, nowMs: number): readonl
   });
   const warning = (message: string) => nodeWarning("certificate_failed", message);
   if (all.length <= maxWarnings) return all.map(warning);
-  const more = counted(all.length - maxWarnings, "more host name");
+  const more = pluralize(all.length - maxWarnings, "more host name");
   return [
     ...all.slice(0, maxWarnings),
     `Certificate problems affect ${more}. See: skein certificate ls`,

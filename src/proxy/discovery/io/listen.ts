@@ -3,7 +3,7 @@
 import { createSocket, type Socket as DatagramSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer, isIPv6, type Server } from "node:net";
-import { takeSocket } from "../../../lib/io/listening.ts";
+import { takeInheritedSocket } from "../../../lib/io/listening.ts";
 
 /**
  * UDP receive buffer, capped by `net.core.rmem_max`. The default holds only 256 queries, and a
@@ -21,7 +21,7 @@ export function ignore(): void {
 /** Rejects if the port cannot be bound. Connections are accepted paused and half-open. */
 export async function listenTcp(host: string, port: number): Promise<Server> {
   const server = createServer({ pauseOnConnect: true, allowHalfOpen: true, noDelay: true });
-  const where = takeSocket({ protocol: "tcp", host, port }) ?? { host, port };
+  const where = takeInheritedSocket({ protocol: "tcp", host, port }) ?? { host, port };
   await once(server.listen(where, 4096), "listening");
   return server.on("error", ignore);
 }
@@ -33,7 +33,7 @@ export async function listenUdp(address: string, port: number): Promise<Datagram
   });
   try {
     const bound = once(socket, "listening");
-    socket.bind(takeSocket({ protocol: "udp", host: address, port }) ?? { address, port });
+    socket.bind(takeInheritedSocket({ protocol: "udp", host: address, port }) ?? { address, port });
     await bound;
   } catch (error) {
     socket.close();

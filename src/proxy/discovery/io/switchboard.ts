@@ -10,7 +10,7 @@ import {
   randomBelow,
   whenCell,
 } from "../../../lib/index.ts";
-import { areSocketsOffered } from "../../../lib/io/listening.ts";
+import { hasInheritedSockets } from "../../../lib/io/listening.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { type PortProblem, reservedAddresses } from "../../../model/state/index.ts";
 import { Directory } from "../directory.ts";
@@ -183,7 +183,7 @@ export class Switchboard {
       if (this.#off === undefined) this.#plumbing ??= await this.#plumb(range, settings);
       // In a hot restart the old rules are active, so traffic arrives as soon as a socket is
       // adopted.
-      if (areSocketsOffered()) this.#wired.set(directory);
+      if (hasInheritedSockets()) this.#wired.set(directory);
       await this.#plumbing?.apply(directory, settings);
     } catch (error) {
       this.#unplumb();

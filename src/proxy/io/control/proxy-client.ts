@@ -10,7 +10,7 @@ import {
   type TaskId,
   whenCell,
 } from "../../../lib/index.ts";
-import type { LevelChange } from "../../../lib/io/log-level.ts";
+import type { LogLevelChange } from "../../../lib/io/log-level.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { sameValue } from "../../../model/state/index.ts";
@@ -226,7 +226,7 @@ export class ProxyClient implements AsyncDisposable {
   }
 
   /** Returns the proxy's log level, after applying `change` if given. */
-  async logLevel(change: LevelChange | undefined, options: Abortable) {
+  async logLevel(change: LogLevelChange | undefined, options: Abortable) {
     return await this.#attached().connection.request({ kind: "logLevel", change }, options);
   }
 

@@ -1,6 +1,10 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { type Listening, listeningSockets, offerSockets } from "../../../lib/io/listening.ts";
+import {
+  type ListenerDescriptor,
+  listListeningSockets,
+  registerInheritedSockets,
+} from "../../../lib/io/listening.ts";
 import { ControlFrameReader, encodeControlFrame } from "../../control-frames.ts";
 import { type ControlRequest, controlRequestSchema } from "../../control-protocol.ts";
 
@@ -16,7 +20,7 @@ const variable = "SKEIN_SUCCESSION";
 const successionTimeoutMs = 9_000;
 
 /** `orders` holds the control frames to replay, in base64 because the IPC channel carries JSON. */
-type Legacy = { readonly sockets: readonly Listening[]; readonly orders: string };
+type Legacy = { readonly sockets: readonly ListenerDescriptor[]; readonly orders: string };
 
 /** Resolves once the successor has the control socket. On rejection, no successor is running. */
 export async function startSuccessor(options: {
@@ -26,7 +30,7 @@ export async function startSuccessor(options: {
   readonly onServing: () => void;
 }): Promise<void> {
   const [program = "", ...args] = options.command;
-  const own = await listeningSockets(process.pid);
+  const own = await listListeningSockets(process.pid);
   const usual = ["ignore", "inherit", "inherit", "ipc"] as const;
   const child = spawn(program, args, {
     detached: true,
@@ -79,7 +83,7 @@ export async function succeed<Control>(
     return (await reply)[0];
   };
   const { sockets, orders } = (await say("ready")) as Legacy;
-  using _offered = offerSockets(sockets);
+  using _offered = registerInheritedSockets(sockets);
   for (const { body } of new ControlFrameReader().push(Buffer.from(orders, "base64"))) {
     await obey(controlRequestSchema.parse(body));
   }

@@ -295,7 +295,7 @@ export class HttpExchange implements Exchange, ClientExchange {
     this.#status = status;
     const { tally } = this.#backend;
     if (this.#startTick < 0) tally.count(status);
-    else tally.time(status, ticksBetween(this.#startTick, tickAt(this.#context.nowMs())));
+    else tally.observe(status, ticksBetween(this.#startTick, tickAt(this.#context.nowMs())));
   }
 
   #fail(failure: ExchangeFailure): void {
@@ -304,7 +304,7 @@ export class HttpExchange implements Exchange, ClientExchange {
     // Every tunnel ends this way, so it is not an error.
     const isTunnel = this.asksUpgrade && failure.hasAnswered;
     if (this.#status === 0) this.#count(failure.status ?? 502);
-    else if (!isTunnel && this.#status < 500) this.#backend.tally.brokeOff();
+    else if (!isTunnel && this.#status < 500) this.#backend.tally.countAborted();
     if (!isTunnel) failures.note(failure.message, nowMs(), this.#endpoint?.endpoint.taskId);
     this.#client.exchangeFailed({ ...failure, fields: this.#ownFields?.() });
   }

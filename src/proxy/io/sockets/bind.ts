@@ -1,7 +1,7 @@
 // Binds TCP servers: dual-stack, shared with SO_REUSEPORT, or on an inherited socket.
 
 import { type AddressInfo, createServer, type Server } from "node:net";
-import { takeSocket } from "../../../lib/io/listening.ts";
+import { takeInheritedSocket } from "../../../lib/io/listening.ts";
 
 /** A bind address that stands for all IPv4 and IPv6 addresses. */
 export const everyAddress = "*";
@@ -17,7 +17,7 @@ export async function bind(
   sharing?: Sharing,
 ): Promise<void> {
   for (const each of host === everyAddress ? ["::", "0.0.0.0"] : [host]) {
-    const open = takeSocket({ protocol: "tcp", host: each, port });
+    const open = takeInheritedSocket({ protocol: "tcp", host: each, port });
     if (open !== undefined) return await listen(server, open);
   }
   if (sharing !== undefined) {

@@ -3,7 +3,7 @@
 import type { Socket } from "node:net";
 import type { ServiceKey } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
-import type { Tally } from "../../../lib/stats/index.ts";
+import type { RequestHistogram } from "../../../lib/stats/index.ts";
 import type { Asker, Balancer } from "../../balancer/balancer.ts";
 import type { Backend } from "../../route-table.ts";
 import type { ProxyContext } from "../context.ts";
@@ -28,7 +28,7 @@ export type LiveBackend = {
    */
   readonly listenBalancer: Balancer<UpstreamEndpoint>;
   /** Counts requests that enter the cluster on this node. The replica's node sees only a tunnel. */
-  readonly tally: Tally;
+  readonly tally: RequestHistogram;
   /** Set for a service that autoscales on requests. */
   readonly demand?: ServiceDemand | undefined;
 };

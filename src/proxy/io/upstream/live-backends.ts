@@ -1,7 +1,7 @@
 // Keeps the runtime state of backends and endpoints across route table updates.
 
 import { type Random, randomBelow } from "../../../lib/index.ts";
-import { Tally } from "../../../lib/stats/index.ts";
+import { RequestHistogram } from "../../../lib/stats/index.ts";
 import { Balancer } from "../../balancer/balancer.ts";
 import type { CountedTraffic } from "../../control-protocol.ts";
 import type { Preamble } from "../../preamble.ts";
@@ -112,7 +112,7 @@ export class LiveBackends implements Disposable {
       demand,
       route,
       // A port may pass from one service to another.
-      tally: known?.service === backend.service ? known.tally : new Tally(),
+      tally: known?.service === backend.service ? known.tally : new RequestHistogram(),
     };
     this.#backends.set(key, live);
     return live;

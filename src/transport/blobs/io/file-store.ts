@@ -4,7 +4,7 @@ import { open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { codeOf } from "../../../lib/index.ts";
 import { commitAtomic, createDirectorySync } from "../../../lib/io/atomic-file.ts";
-import { type Bytes, digestSchema, type Piece } from "../../../lib/piece.ts";
+import { type BlobRef, type Bytes, digestSchema } from "../../../lib/piece.ts";
 import { ContentError } from "../errors.ts";
 import type { PieceStore } from "../piece-store.ts";
 import { lookForRoomEveryBytes, requireRoom } from "./disk-room.ts";
@@ -12,7 +12,7 @@ import { noteMoved } from "./heap-room.ts";
 
 const chunkBytes = 2 ** 19;
 
-type Writing = { readonly expected?: Piece; readonly signal: AbortSignal };
+type Writing = { readonly expected?: BlobRef; readonly signal: AbortSignal };
 
 /** Opens a blob store with one file per blob, named by digest. Partial downloads end in `.part`. */
 export async function openFileStore(directory: string): Promise<PieceStore> {
@@ -46,7 +46,7 @@ class FileStore implements PieceStore {
     return [...this.#whole.union(this.#begun)];
   }
 
-  async put(bytes: Bytes, options: Writing): Promise<Piece> {
+  async put(bytes: Bytes, options: Writing): Promise<BlobRef> {
     const path = join(this.#directory, `${randomUUID()}.new`);
     try {
       return await this.#complete(path, () => bytes, options);
@@ -56,7 +56,11 @@ class FileStore implements PieceStore {
     }
   }
 
-  async resume(piece: Piece, rest: (offset: number) => Bytes, { signal }: Writing): Promise<void> {
+  async resume(
+    piece: BlobRef,
+    rest: (offset: number) => Bytes,
+    { signal }: Writing,
+  ): Promise<void> {
     const path = `${this.#pathOf(piece.digest)}.part`;
     await this.#removals.get(piece.digest);
     this.#begun.add(piece.digest);
@@ -111,7 +115,7 @@ class FileStore implements PieceStore {
     path: string,
     rest: (offset: number) => Bytes,
     { expected, signal }: Writing,
-  ): Promise<Piece> {
+  ): Promise<BlobRef> {
     if (!existsSync(this.#directory)) createDirectorySync(this.#directory);
     await using file = await open(path, "a", 0o600);
     let { size } = await file.stat();
@@ -155,7 +159,7 @@ class FileStore implements PieceStore {
   }
 }
 
-function requireSame(piece: Piece, { digest, size }: Piece): void {
+function requireSame(piece: BlobRef, { digest, size }: BlobRef): void {
   if (piece.digest === digest && piece.size === size) return;
   const what = `The data received for ${digest} does not match its digest: it changed while being read, or is corrupt. Try again.`;
   throw new ContentError("invalid", what);

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { clockText } from "../../../lib/time-text.ts";
+import { formatLocalTime } from "../../../lib/time-text.ts";
 import type { ChangeLine } from "../../../model/reasons/legacy/change-lines.ts";
 import { ageText, namesText, type Phrase, type Place, type Polled } from "../../model/index.ts";
 import { addressOf } from "../address.ts";
@@ -70,7 +70,7 @@ export function Said({ phrase }: { readonly phrase: Phrase }) {
 }
 
 export function Time({ of }: { readonly of: string }) {
-  return <time dateTime={of}>{clockText(of, usePage().live.now())}</time>;
+  return <time dateTime={of}>{formatLocalTime(of, usePage().live.now())}</time>;
 }
 
 /** An age that updates every second. */

@@ -1,7 +1,7 @@
 // An SVG line chart of one metric over time.
 
 import { useState } from "preact/hooks";
-import { clockText } from "../../../lib/time-text.ts";
+import { formatLocalTime } from "../../../lib/time-text.ts";
 import { usePage } from "../page.ts";
 
 export type Moment = { readonly atMs: number; readonly label: string };
@@ -35,7 +35,7 @@ export function Chart(props: ChartProps) {
   const top = Math.max(props.top ?? roundedUp(Math.max(highest * 1.2, props.least ?? 1)), highest);
   const xOf = (at: number) => (100 * at) / last;
   const yOf = (value: number) => 100 - (100 * value) / top;
-  const timeAt = (at: number) => clockText(fromMs + at * stepMs, nowMs);
+  const timeAt = (at: number) => formatLocalTime(fromMs + at * stepMs, nowMs);
   const runs = runsOf(values, (value, at) => [xOf(at), yOf(value)]);
   const marked = moments
     .map(({ atMs, label }) => ({ x: xOf((atMs - fromMs) / stepMs), label }))

@@ -1,5 +1,5 @@
 import type { EventView } from "../../../api/contract/index.ts";
-import { clockText } from "../../../lib/time-text.ts";
+import { formatLocalTime } from "../../../lib/time-text.ts";
 import { objectName, placeOfObject } from "../../model/index.ts";
 import { addressOf } from "../address.ts";
 import { usePage } from "../page.ts";
@@ -21,7 +21,7 @@ export function EventList({ events }: EventsProps) {
       <ol ref={holder} style={{ paddingTop: before, paddingBottom: after }}>
         {shown.map((event, at) => (
           <li key={event.id} aria-posinset={first + at + 1} aria-setsize={events.length} data-row>
-            <Told event={event} text={event.message} when={clockText(event.time, nowMs)} />
+            <Told event={event} text={event.message} when={formatLocalTime(event.time, nowMs)} />
           </li>
         ))}
       </ol>
@@ -40,7 +40,7 @@ export function BriefEvents({ events }: EventsProps) {
       const text = inShort(event.message);
       return (
         <li title={text === event.message ? undefined : event.message} data-row>
-          <Told event={event} text={text} when={clockText(event.time, nowMs)} />
+          <Told event={event} text={text} when={formatLocalTime(event.time, nowMs)} />
         </li>
       );
     },

@@ -1,7 +1,7 @@
 // A virtualized, live view of task logs.
 
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { counted } from "../../../lib/index.ts";
+import { pluralize } from "../../../lib/index.ts";
 import {
   followLogs,
   type LogLine,
@@ -95,7 +95,7 @@ export function LogBox(props: LogBoxProps) {
       </div>
       {isHeld && (
         <button type="button" class="button main follow" onClick={() => setHeld(undefined)}>
-          Follow{count > held.count && `: ${counted(count - held.count, "new line")}`}
+          Follow{count > held.count && `: ${pluralize(count - held.count, "new line")}`}
         </button>
       )}
       {broken && (

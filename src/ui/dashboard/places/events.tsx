@@ -2,8 +2,8 @@
 
 import { useMemo, useState } from "preact/hooks";
 import type { EventView } from "../../../api/contract/index.ts";
-import { counted, messageOf } from "../../../lib/index.ts";
-import { timeText } from "../../../lib/time-text.ts";
+import { messageOf, pluralize } from "../../../lib/index.ts";
+import { formatIsoTime } from "../../../lib/time-text.ts";
 import { keepTrying, newestFirst, searched } from "../../model/index.ts";
 import { useWhileSeen } from "../hooks.ts";
 import { usePage } from "../page.ts";
@@ -38,7 +38,7 @@ export function Events({ object }: { readonly object: string | undefined }) {
         line={
           <>
             <span>
-              {counted(events.length, "event")}
+              {pluralize(events.length, "event")}
               {isCut && ` of the newest ${mostEvents}`}
             </span>
             <span>Select a timestamp to see the service at that time</span>
@@ -72,7 +72,7 @@ function useEvents(object: string, minutes: number, isProblemsOnly: boolean): To
   const [told, setTold] = useState<Told>();
   useWhileSeen(
     (lasting) => {
-      const since = minutes === 0 ? undefined : timeText(live.now() - minutes * 60_000);
+      const since = minutes === 0 ? undefined : formatIsoTime(live.now() - minutes * 60_000);
       const type = isProblemsOnly ? "Warning" : undefined;
       const query = { object, reason: "", since, type, limit: mostEvents } as const;
       const follow = async () => {

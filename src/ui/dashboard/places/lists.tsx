@@ -1,6 +1,6 @@
 // The list screens for services, tasks and queued changes.
 
-import { counted } from "../../../lib/index.ts";
+import { pluralize } from "../../../lib/index.ts";
 import { namespacesOf, tasksText } from "../../model/index.ts";
 import { seldomMs, useAnswer, useLive } from "../hooks.ts";
 import { usePage } from "../page.ts";
@@ -22,7 +22,7 @@ export function Services({ namespace }: Within) {
   const services = within(all, namespace);
   return (
     <>
-      <Heading title="Services" line={counted(services.length, "service")}>
+      <Heading title="Services" line={pluralize(services.length, "service")}>
         <ListTools>
           <NamespaceChoice kind="services" namespace={namespace} />
         </ListTools>

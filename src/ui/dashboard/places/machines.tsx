@@ -1,7 +1,7 @@
 // The node list screen, and the detail screen of one node.
 
 import type { LiveNode, NodeDetail } from "../../../api/contract/index.ts";
-import { counted } from "../../../lib/index.ts";
+import { pluralize } from "../../../lib/index.ts";
 import {
   coresText,
   isMachineTroubled,
@@ -42,7 +42,7 @@ export function Machines() {
         title="Nodes"
         line={
           <>
-            <span>{counted(mirror.nodes.all.length, "node")}</span>
+            <span>{pluralize(mirror.nodes.all.length, "node")}</span>
             <span>
               {quorum?.votersAlive} of {quorum?.voters} voters reachable
             </span>

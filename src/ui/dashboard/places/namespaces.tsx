@@ -1,5 +1,5 @@
 import type { MetricValues } from "../../../api/contract/index.ts";
-import { counted } from "../../../lib/index.ts";
+import { pluralize } from "../../../lib/index.ts";
 import {
   cpuUseText,
   type NamespaceRow,
@@ -28,7 +28,7 @@ export function Namespaces() {
     }) satisfies Column<NamespaceRow>;
   return (
     <>
-      <Heading title="Namespaces" line={counted(rows.length, "namespace")} />
+      <Heading title="Namespaces" line={pluralize(rows.length, "namespace")} />
       <Table
         label="Namespaces"
         rows={rows}
@@ -49,7 +49,7 @@ export function Namespaces() {
           {
             title: "Alerts",
             cell: ({ needs: { length, 0: worst } }) =>
-              worst && <span class={worst.severity}>{counted(length, "alert")}</span>,
+              worst && <span class={worst.severity}>{pluralize(length, "alert")}</span>,
           },
           summed("Req/s", "requestsPerSecond", rateText),
           summed("CPU", "cpuMillis", cpuUseText),

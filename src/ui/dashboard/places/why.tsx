@@ -2,7 +2,7 @@
 
 import { useMemo } from "preact/hooks";
 import type { LiveService, PendingView, WhyView } from "../../../api/contract/index.ts";
-import { counted } from "../../../lib/index.ts";
+import { pluralize } from "../../../lib/index.ts";
 import {
   byName,
   needsOf,
@@ -56,7 +56,7 @@ export function Why(props: { readonly service: LiveService; readonly task: strin
                 )}
                 <Pending all={pending} />
                 {scaling && (
-                  <Section title={`Autoscaling: ${counted(scaling.replicas, "replica")}`}>
+                  <Section title={`Autoscaling: ${pluralize(scaling.replicas, "replica")}`}>
                     <Facts
                       of={[
                         ["Rule", scaling.rule],
@@ -150,7 +150,7 @@ function TaskReasons({ task }: { readonly task: WhyTask }) {
 export function reasonsOf(task: WhyTask): readonly (readonly [string, string])[] {
   const { reason, placement, restarts, message, throttledPercent: held, stopReason } = task;
   return [
-    [restarts === 0 ? "Message" : counted(restarts, "restart"), message],
+    [restarts === 0 ? "Message" : pluralize(restarts, "restart"), message],
     ["Started", reason],
     ["Placed", placement],
     ["Throttled", held === undefined ? "" : `${held}% of the time, by its CPU limit`],

@@ -1,7 +1,7 @@
 // The events screen, and the event rows of other screens.
 
 import type { EventView } from "../../../api/contract/index.ts";
-import { clockText } from "../../../lib/time-text.ts";
+import { formatLocalTime } from "../../../lib/time-text.ts";
 import { objectName, placeOfObject, searched } from "../../model/index.ts";
 import { quiet, span } from "../line.ts";
 import { leadsTo } from "../offers.ts";
@@ -20,7 +20,7 @@ export function eventRows(
     width,
     widths: visit.widthsOf("events"),
     columns: [
-      { heading: "TIME", cell: ({ time }) => [quiet(clockText(time, nowMs))] },
+      { heading: "TIME", cell: ({ time }) => [quiet(formatLocalTime(time, nowMs))] },
       { heading: "OBJECT", least: 18, cell: ({ object }) => [span(objectName(object))] },
       { heading: "REASON", spare: 1, cell: (event) => [span(event.reason, tone(event))] },
       { heading: "MESSAGE", least: 26, cell: (event) => [span(event.message, tone(event))] },

@@ -1,4 +1,4 @@
-import { counted } from "../../../lib/index.ts";
+import { pluralize } from "../../../lib/index.ts";
 import { firstService } from "../../model/index.ts";
 import { bold, quiet, span } from "../line.ts";
 import { leadsTo } from "../offers.ts";
@@ -43,7 +43,7 @@ export function overviewSheet(whole: Scene): Sheet {
 function waitingRows({ mirror }: Scene): readonly Row[] {
   const { length } = mirror.intents.all;
   if (length === 0) return [];
-  const text = `▲ ${counted(length, "change")} queued`;
+  const text = `▲ ${pluralize(length, "change")} queued`;
   return [
     {
       ...row(span(text, "warning"), quiet(`  ${mirror.intents.all[0]?.change}`)),

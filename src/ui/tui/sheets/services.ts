@@ -1,7 +1,7 @@
 // The list screens for services and namespaces.
 
 import type { LiveService } from "../../../api/contract/index.ts";
-import { counted } from "../../../lib/index.ts";
+import { pluralize } from "../../../lib/index.ts";
 import {
   ageText,
   cpuUseText,
@@ -141,7 +141,7 @@ export function namespacesSheet({ mirror, visit, width }: Scene): Sheet {
       {
         heading: "ALERTS",
         cell: ({ needs }) =>
-          needs[0] ? [span(counted(needs.length, "alert"), needs[0].severity)] : [],
+          needs[0] ? [span(pluralize(needs.length, "alert"), needs[0].severity)] : [],
       },
     ],
     about: ({ id: namespace }) => ({

@@ -1,6 +1,6 @@
 import { connect, createServer, type Socket } from "node:net";
 import t, { type Test } from "tap";
-import { Tally } from "../../../../src/lib/stats/index.ts";
+import { RequestHistogram } from "../../../../src/lib/stats/index.ts";
 import { Balancer } from "../../../../src/proxy/balancer/balancer.ts";
 import type { Endpoint } from "../../../../src/proxy/index.ts";
 import { serveHttp } from "../../../../src/proxy/io/listeners/published-port.ts";
@@ -122,7 +122,12 @@ async function serveSlowly(t: Test, endpoints: readonly Endpoint[], nowMs: () =>
   const usage = new LocalUsage();
   const upstreams = endpoints.map((endpoint) => new UpstreamEndpoint(endpoint, usage));
   const balancer = new Balancer(upstreams, 0);
-  const backend = { service: web, balancer, listenBalancer: balancer, tally: new Tally() };
+  const backend = {
+    service: web,
+    balancer,
+    listenBalancer: balancer,
+    tally: new RequestHistogram(),
+  };
   const context = contextWith({ nowMs, usage });
   return { client, socket, connection: serveHttp(socket, () => ({ backend }), context) };
 }

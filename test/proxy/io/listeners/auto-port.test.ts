@@ -1,7 +1,7 @@
 import { connect, createServer, type Socket } from "node:net";
 import t, { type Test } from "tap";
 import { taskId } from "../../../../src/lib/index.ts";
-import { Tally } from "../../../../src/lib/stats/index.ts";
+import { RequestHistogram } from "../../../../src/lib/stats/index.ts";
 import { Balancer } from "../../../../src/proxy/balancer/balancer.ts";
 import type { Endpoint } from "../../../../src/proxy/index.ts";
 import { UndecidedConnection } from "../../../../src/proxy/io/listeners/published-port.ts";
@@ -54,7 +54,12 @@ async function serveUndecided(
     endpoints.map((endpoint) => new UpstreamEndpoint(endpoint, usage)),
     0,
   );
-  const backend = { service: web, balancer, listenBalancer: balancer, tally: new Tally() };
+  const backend = {
+    service: web,
+    balancer,
+    listenBalancer: balancer,
+    tally: new RequestHistogram(),
+  };
   const context = contextWith({ nowMs, usage });
   return { client, socket, connection: new UndecidedConnection(socket, () => backend, context) };
 }

@@ -8,8 +8,8 @@ import { logLevelsViewSchema } from "../../../../api/contract/observability/debu
 import { redactSettings } from "../../../../api/server/for-strangers.ts";
 import type { Abortable } from "../../../../lib/async.ts";
 import { codeOf, messageOf } from "../../../../lib/index.ts";
-import type { LevelChange, LevelInForce } from "../../../../lib/io/log-level.ts";
-import { timeText } from "../../../../lib/time-text.ts";
+import type { EffectiveLogLevel, LogLevelChange } from "../../../../lib/io/log-level.ts";
+import { formatIsoTime } from "../../../../lib/time-text.ts";
 import { type ClusterNode, compareText } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import { describeFailure, NetworkError, type UnaryClient } from "../../../../transport/index.ts";
@@ -52,7 +52,7 @@ export class DebugService {
    */
   async levels(
     names: string,
-    { change, signal }: Abortable & { readonly change?: LevelChange },
+    { change, signal }: Abortable & { readonly change?: LogLevelChange },
   ): Promise<LogLevelsView[]> {
     const requested = names.split(",").filter((name) => name !== "");
     const unknown = requested.find((name) => !this.nodes.some((node) => node.name === name));
@@ -107,14 +107,17 @@ export class DebugService {
     };
   }
 
-  async #localLevels(change: LevelChange | undefined, options: Abortable): Promise<LogLevelsView> {
+  async #localLevels(
+    change: LogLevelChange | undefined,
+    options: Abortable,
+  ): Promise<LogLevelsView> {
     const { daemonLog, settings, logger } = this.#deps;
     if (change !== undefined) {
       // Logged first, since the new level may suppress it.
       logger.warn({ to: change.level ?? "usual", forMs: change.forMs }, "log level changed");
       daemonLog.levels.set(change);
     }
-    const own = { node: settings.name, daemon: toLevelView(daemonLog.levels.inForce) };
+    const own = { node: settings.name, daemon: toLevelView(daemonLog.levels.effective) };
     try {
       const proxy = toLevelView(await this.#deps.proxy.logLevel(change, options));
       return { ...own, proxy, problem: null };
@@ -132,8 +135,8 @@ function toLevelView({
   level,
   usual,
   untilMs,
-}: LevelInForce): NonNullable<LogLevelsView["daemon"]> {
-  return { level, usual, until: untilMs === undefined ? null : timeText(untilMs) };
+}: EffectiveLogLevel): NonNullable<LogLevelsView["daemon"]> {
+  return { level, usual, until: untilMs === undefined ? null : formatIsoTime(untilMs) };
 }
 
 /** Returns the last complete lines of a file. */

@@ -6,7 +6,7 @@ import type {
   DoctorView,
   Finding,
 } from "../../../../api/contract/index.ts";
-import { counted, type NodeId } from "../../../../lib/index.ts";
+import { type NodeId, pluralize } from "../../../../lib/index.ts";
 import { formatDuration } from "../../../../lib/units.ts";
 import type { NodeWarning } from "../../../../model/reasons/schemas.ts";
 import type { ClusterNode } from "../../../../model/state/index.ts";
@@ -271,7 +271,7 @@ function findNodeProblems(name: string, result: NodeCheckResult): Finding[] {
     const names = result.leftovers.join(" ");
     findings.push({
       severity: "warning",
-      message: `${name} was reinitialized, and still runs ${counted(result.leftovers.length, result.engine.startsWith("docker") ? "container" : "program")} from before: ${names}.`,
+      message: `${name} was reinitialized, and still runs ${pluralize(result.leftovers.length, result.engine.startsWith("docker") ? "container" : "program")} from before: ${names}.`,
       remedy: `Each is stopped when a task needs its volume, port or slot. To stop them now, on ${name}: ${result.engine.startsWith("docker") ? "docker stop" : "kill"} ${names}`,
     });
   }

@@ -4,7 +4,7 @@ import { firstEphemeralPort } from "../../../../agent/index.ts";
 import type { ReachTarget } from "../../../../api/contract/index.ts";
 import { formatListeningPorts } from "../../../../api/views/task-network.ts";
 import { type NodeId, splitServiceKey } from "../../../../lib/index.ts";
-import { nearest } from "../../../../lib/nearest.ts";
+import { findClosestMatch } from "../../../../lib/nearest.ts";
 import {
   addressNumber,
   type ClusterState,
@@ -146,7 +146,7 @@ export function unknownNameVerdict({
       : commonNetworks(from, service).flatMap(({ aliases }) => [...own, ...aliases]);
   });
   const names = [...known, ...Object.keys({ ...from.links, ...from.externals })];
-  const suggestion = nearest(
+  const suggestion = findClosestMatch(
     host,
     names.filter((name) => name !== host),
   );

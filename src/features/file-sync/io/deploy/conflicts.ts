@@ -1,6 +1,6 @@
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import type { SyncCheckResult, SyncFindings } from "../../../../api/contract/index.ts";
-import { counted } from "../../../../lib/index.ts";
+import { pluralize } from "../../../../lib/index.ts";
 import { joinPath, relativeWithin } from "../../index.ts";
 import type { FileSyncOptions } from "./options.ts";
 import type { SyncMount } from "./shipments.ts";
@@ -48,7 +48,9 @@ function reportPreviews(
     const count = previews
       .map(({ checked }) => Math.max(0, ...checked.answers.map((each) => each[kind]?.count ?? 0)))
       .reduce((sum, each) => sum + each, 0);
-    return count === 0 ? "" : `${heading(counted(count, "file"))}:\n${[...lines].sort().join("")}`;
+    return count === 0
+      ? ""
+      : `${heading(pluralize(count, "file"))}:\n${[...lines].sort().join("")}`;
   };
   const warn: (...args: Parameters<typeof section>) => void = (kind, heading) => {
     const text = section(kind, heading);

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { nearest } from "../../../../lib/nearest.ts";
+import { findClosestMatch } from "../../../../lib/nearest.ts";
 import type { MountSpec } from "../../../../model/spec/index.ts";
 import { relativeWithin } from "../../index.ts";
 
@@ -20,7 +20,7 @@ export function findMistypedPaths(
     const folder = dirname(path);
     // Mounted siblings are not suggested: `./data1` and `./data2` are both intended.
     const others = listDirectory(folder).filter((name) => !mounted.has(join(folder, name)));
-    const suggestion = nearest(basename(path), others);
+    const suggestion = findClosestMatch(basename(path), others);
     if (suggestion === undefined) return [];
     return `warning: mount source ${source} does not exist locally. Did you mean ${dirname(source)}/${suggestion}?`;
   });

@@ -1,5 +1,5 @@
 import type { FileSyncView } from "../../../../api/contract/index.ts";
-import { counted } from "../../../../lib/index.ts";
+import { pluralize } from "../../../../lib/index.ts";
 import { formatBytes } from "../../../../lib/units.ts";
 import { runsPerNode } from "../../../../model/spec/index.ts";
 import { joinPath } from "../../index.ts";
@@ -35,7 +35,7 @@ function describeContent({ local, bundle }: SyncMount): string {
     return "empty or only placeholders locally, so the synced files are kept";
   const files = bundle.entries.filter(({ kind }) => kind !== "directory");
   const size = formatBytes(files.reduce((sum, each) => sum + each.size, 0));
-  return local.kind === "file" ? size : `${counted(files.length, "file")}, ${size}`;
+  return local.kind === "file" ? size : `${pluralize(files.length, "file")}, ${size}`;
 }
 
 function describeDestination(
