@@ -1,6 +1,6 @@
 // Removes the firewall rules and the route that the demo's service discovery has set up.
 
-import { addressText, isInRange, rangeOf } from "../../src/model/state/index.ts";
+import { isInRange, numberToIpv4, parseCidr } from "../../src/model/state/index.ts";
 import { unrouteRange } from "../../src/proxy/discovery/io/local-range.ts";
 import { permitInput } from "../../src/proxy/discovery/io/netfilter/input-permit.ts";
 import { openIptables } from "../../src/proxy/discovery/io/netfilter/iptables.ts";
@@ -13,9 +13,9 @@ export const demoRange = "198.19.240.0/20";
  * A killed proxy leaves its rules and route behind. Without privileges there are none to remove.
  */
 export async function removeFromNetwork(): Promise<void> {
-  const range = rangeOf(demoRange);
+  const range = parseCidr(demoRange);
   const removals = [openNftables, openIptables].map(async (open) => {
-    const firewall = await open(addressText(range.first + 1));
+    const firewall = await open(numberToIpv4(range.first + 1));
     for (const resolver of await firewall.resolvers()) {
       if (isInRange(range, resolver)) await firewall.remove(resolver);
     }

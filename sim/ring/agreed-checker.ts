@@ -3,7 +3,12 @@
 import type { NodeId, ServiceKey, TaskId } from "../../src/lib/index.ts";
 import { isJobMode } from "../../src/model/spec/index.ts";
 import { encodeState } from "../../src/model/state/fsm/snapshot.ts";
-import { type ClusterState, keyOf, type Service, type Task } from "../../src/model/state/index.ts";
+import {
+  type ClusterState,
+  type Service,
+  serviceKeyOf,
+  type Task,
+} from "../../src/model/state/index.ts";
 import { isUpToDate, priorityOf } from "../../src/scheduler/facts.ts";
 import { wasPreempted } from "../../src/scheduler/reasons.ts";
 import { watchedMs } from "./first-shown.ts";
@@ -246,7 +251,7 @@ function stoppedOutdated(
 ): readonly Task[] {
   return [...before.tasks.values()].filter(
     ({ id, service: key, desired, revision }) =>
-      key === keyOf(service.spec) &&
+      key === serviceKeyOf(service.spec) &&
       desired === "running" &&
       state.tasks.get(id)?.desired !== "running" &&
       !isUpToDate(service, revision),

@@ -3,10 +3,10 @@
 import type { NodeId, TaskId } from "../../src/lib/index.ts";
 import {
   type ClusterState,
+  clusterVersionOf,
   isFinal,
   type NodeReport,
   phaseOrder,
-  rulesOf,
   type TaskStatus,
 } from "../../src/model/state/index.ts";
 import { AddressChecker } from "./address-checker.ts";
@@ -57,7 +57,7 @@ export class Checker {
     const { store, observations, gossip } = daemon;
     const take = () => {
       const state = store.state.get();
-      if (rulesOf(state) < 2) this.#noteUncounted(state);
+      if (clusterVersionOf(state) < 2) this.#noteUncounted(state);
       this.addresses.take(state);
       this.intents.take(this.#ring.agreed, state);
       this.agreed.take(state);
@@ -65,7 +65,7 @@ export class Checker {
     };
     take();
     store.state.subscribe(take);
-    store.tell({
+    store.setObservers({
       applied: (entry) => {
         const { before, after, command } = entry;
         this.#ownership.applied(entry);

@@ -20,9 +20,9 @@ import { type Gossip, startGossip } from "../../src/gossip/index.ts";
 import { Cell, type Logger, type NodeId, type ReadableCell } from "../../src/lib/index.ts";
 import type { NodeWarning } from "../../src/model/reasons/schemas.ts";
 import {
-  authorOf,
   ClusterStore,
   type Command,
+  formatAuthor,
   type Observations,
 } from "../../src/model/state/index.ts";
 import { watchDigests } from "../../src/node/consensus/digest-watch.ts";
@@ -253,7 +253,7 @@ export async function startDaemon(
         ? desk.submit(command, { author, mayQueue: true, signal })
         : submit(command, { author, signal }),
     intents: queue.changes,
-    decide: (number, what) => desk[what](number, { author: authorOf(undefined) }),
+    decide: (number, what) => desk[what](number, { author: formatAuthor(undefined) }),
     warnings: () => digests.warnings(),
   };
 }

@@ -7,7 +7,7 @@ import {
 } from "../../src/agent/runtime/index.ts";
 import type { ServiceKey, TaskId } from "../../src/lib/index.ts";
 import { leaseMs } from "../../src/model/spec/index.ts";
-import { rulesOf, storageRules } from "../../src/model/state/fsm/rules.ts";
+import { clusterVersionOf, storageMinVersion } from "../../src/model/state/fsm/rules.ts";
 import type { AgreedChecker } from "./agreed-checker.ts";
 import { serviceOf, taskOf } from "./engine.ts";
 import type { Host } from "./host.ts";
@@ -66,7 +66,7 @@ export class FenceChecker {
       this.#unfenced.add(taskId);
       return;
     }
-    if (rulesOf(host.daemon?.store.state.get() ?? {}) >= storageRules)
+    if (clusterVersionOf(host.daemon?.store.state.get() ?? {}) >= storageMinVersion)
       this.#excusedAtMs.set(taskId, host.machine.clock.monotonic());
     const leastMs = lease * (1 - clockSkew);
     const endedMs = this.#agreed.endedForMs(taskId) ?? 0;

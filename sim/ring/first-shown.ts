@@ -1,6 +1,6 @@
 // The checkers' independent model of how long a rollout must monitor a new task.
 
-import { keyOf, type Service, type Task } from "../../src/model/state/index.ts";
+import { type Service, serviceKeyOf, type Task } from "../../src/model/state/index.ts";
 import { isUpToDate } from "../../src/scheduler/facts.ts";
 import type { Ring } from "./ring.ts";
 import { lookMs, type Sightings } from "./sightings.ts";
@@ -16,7 +16,7 @@ export function watchedMs(ring: Ring, sightings: Sightings, service: Service): n
   const { parallelism, monitorMs } = service.spec.update;
   // The leader compares a node's reported start time with its own clock.
   const leastMs = Math.max(0, monitorMs - 4 * lookMs - ring.driftMs);
-  const key = keyOf(service.spec);
+  const key = serviceKeyOf(service.spec);
   const running = [...ring.agreed.tasks.values()].filter(
     (task) => task.service === key && task.desired === "running",
   );

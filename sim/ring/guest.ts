@@ -1,5 +1,5 @@
 import { type Random, seededRandom } from "../../src/lib/index.ts";
-import { authorOf, rulesOf } from "../../src/model/state/index.ts";
+import { clusterVersionOf, formatAuthor } from "../../src/model/state/index.ts";
 import type { Host } from "./host.ts";
 import type { Ring } from "./ring.ts";
 
@@ -29,15 +29,15 @@ export class Guest {
 
   /** Chooses the author of the next request to this node. */
   authorAt(host: Host): string {
-    if (!this.isThere) return authorOf(undefined);
+    if (!this.isThere) return formatAuthor(undefined);
     const { agreed, leader = host } = this.#ring;
     // A change queued here must not be applied after the revocation. That is rare by chance, so
     // force it.
     const isCutOff = host.daemon?.raft.status.get().hasQuorum === false;
-    const isRevocable = rulesOf(agreed) >= 2 && agreed.tokens.has(guestToken.id);
+    const isRevocable = clusterVersionOf(agreed) >= 2 && agreed.tokens.has(guestToken.id);
     if (isRevocable && (isCutOff || this.#random.next() < 0.5)) {
       this.#ring.submit(leader, { kind: "revoke_token", tokenId: guestToken.id });
     }
-    return authorOf(isCutOff || this.#random.next() < 0.5 ? guestToken.id : undefined);
+    return formatAuthor(isCutOff || this.#random.next() < 0.5 ? guestToken.id : undefined);
   }
 }

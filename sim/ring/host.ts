@@ -1,7 +1,7 @@
 // A simulated host that can start, crash, pause and lose power.
 
 import { type NodeId, nodeId } from "../../src/lib/index.ts";
-import { knownRules } from "../../src/model/state/index.ts";
+import { maxClusterVersion } from "../../src/model/state/index.ts";
 import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
 import { Machine } from "../gossip/machine.ts";
 import { MemoryDisk } from "../memory-disk.ts";
@@ -38,7 +38,7 @@ export class Host {
   startedAtMs = 0;
   wallErrorMs = 0;
   /** The highest cluster version that the installed release reports. */
-  rules = knownRules;
+  rules = maxClusterVersion;
   readonly #context: RingContext;
   readonly #options: HostOptions;
   #onEnd: (() => void)[] = [];

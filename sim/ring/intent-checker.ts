@@ -2,10 +2,10 @@ import type { QueuedChange } from "../../src/features/offline-queue/index.ts";
 import type { NodeId } from "../../src/lib/index.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import {
-  authorOf,
   type ClusterState,
   type Command,
-  keyOf,
+  formatAuthor,
+  serviceKeyOf,
   unknownOutcome,
 } from "../../src/model/state/index.ts";
 import type { Decision } from "./daemon.ts";
@@ -49,7 +49,7 @@ export class IntentChecker {
   }
 
   accepted(index: number, command: Command): void {
-    if (command.kind === "revoke_token") this.#sentAway.add(authorOf(command.tokenId));
+    if (command.kind === "revoke_token") this.#sentAway.add(formatAuthor(command.tokenId));
     for (const name of namesOf(command)) {
       const authors = this.#authors.get(name);
       const indexes = this.#accepted.get(name) ?? new Set();
@@ -109,9 +109,9 @@ export class IntentChecker {
     // A cancelled change may disappear.
     if (decision === "cancel") for (const name of namesOf(command)) this.#queued.delete(name);
     // Releasing a change with an unknown outcome counts as a new request.
-    else if (refusal?.message === unknownOutcome) this.asked(command, authorOf(undefined));
+    else if (refusal?.message === unknownOutcome) this.asked(command, formatAuthor(undefined));
     // The user who releases it becomes an author.
-    else for (const name of namesOf(command)) this.#authors.get(name)?.add(authorOf(undefined));
+    else for (const name of namesOf(command)) this.#authors.get(name)?.add(formatAuthor(undefined));
   }
 
   #kept(): readonly { readonly id: NodeId; readonly intent: QueuedChange }[] {
@@ -130,5 +130,5 @@ function namesOf(command: Command): readonly string[] {
 }
 
 function nameOf(spec: ServiceSpec): string {
-  return `${keyOf(spec)} of version ${versionOf(spec.template)}`;
+  return `${serviceKeyOf(spec)} of version ${versionOf(spec.template)}`;
 }

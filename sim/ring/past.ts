@@ -1,5 +1,5 @@
 import { type Random, randomBelow, seededRandom } from "../../src/lib/index.ts";
-import { type Command, keyOf, knownRules } from "../../src/model/state/index.ts";
+import { type Command, maxClusterVersion, serviceKeyOf } from "../../src/model/state/index.ts";
 import type { Host } from "./host.ts";
 import type { Ring } from "./ring.ts";
 import { SpecMaker } from "./services.ts";
@@ -25,7 +25,10 @@ export class Past {
       this.founding = at < 0.1 ? {} : { rules: 2 };
       for (const host of ring.hosts) host.rules = 2;
     } else {
-      this.founding = { rules: knownRules, ...(at < 0.55 && { addressRange: smallRange.text }) };
+      this.founding = {
+        rules: maxClusterVersion,
+        ...(at < 0.55 && { addressRange: smallRange.text }),
+      };
     }
   }
 
@@ -43,13 +46,13 @@ export class Past {
     const spec = { ...drawn, template, mode: { kind: "replicated", replicas } } as const;
     return [
       { kind: "put_services", specs: [spec], nowMs: leader?.machine.clock.now() ?? 0 },
-      { kind: "remove_services", services: [keyOf(spec)] },
+      { kind: "remove_services", services: [serviceKeyOf(spec)] },
     ];
   }
 
   /** Upgrades each old daemon at a random time, regardless of other events. */
   upgradeWithin(ms: number): void {
-    for (const host of this.#ring.hosts.filter(({ rules }) => rules < knownRules)) {
+    for (const host of this.#ring.hosts.filter(({ rules }) => rules < maxClusterVersion)) {
       this.#ring.queue.after(randomBelow(this.#random, ms), () => this.#upgrade(host));
     }
   }
@@ -57,7 +60,7 @@ export class Past {
   #upgrade(host: Host): void {
     const { context, hosts } = this.#ring;
     context.note(() => `${host.id} is UPGRADED`);
-    host.rules = knownRules;
+    host.rules = maxClusterVersion;
     if (host.state !== "running") return;
     host.crash({ losesPower: false });
     host.start({ isFirst: false, seeds: hosts.flatMap(({ id }) => (id === host.id ? [] : id)) });

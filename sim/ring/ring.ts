@@ -4,7 +4,7 @@ import type { ChangeOutcome } from "../../src/features/offline-queue/index.ts";
 import type { NodeId, Random } from "../../src/lib/index.ts";
 import { messageOf } from "../../src/lib/index.ts";
 import type { ClusterState, Command } from "../../src/model/state/index.ts";
-import { authorOf, emptyClusterState } from "../../src/model/state/index.ts";
+import { emptyClusterState, formatAuthor } from "../../src/model/state/index.ts";
 import type { Machine } from "../gossip/machine.ts";
 import { Links } from "../links.ts";
 import { VirtualTime } from "../virtual-time.ts";
@@ -79,7 +79,7 @@ export class Ring extends VirtualTime {
     host: Host,
     command: Command,
     {
-      author = authorOf(undefined),
+      author = formatAuthor(undefined),
       onOutcome = () => undefined,
     }: { readonly author?: string; readonly onOutcome?: (outcome: ChangeOutcome) => void } = {},
   ) {

@@ -1,7 +1,7 @@
 // Generates random service specs for the cluster simulation.
 
 import { type Random, randomBelow } from "../../src/lib/index.ts";
-import { leastFenceAfterMs } from "../../src/model/spec/fence.ts";
+import { minFenceAfterMs } from "../../src/model/spec/fence.ts";
 import type { ServiceSpec, TaskTemplate } from "../../src/model/spec/index.ts";
 
 /** How a simulated container behaves. It is encoded in the container's environment. */
@@ -99,7 +99,7 @@ export class SpecMaker {
 
   /** Makes a service fenced: the old task stops first, and the next waits for its lease. */
   #fenced(spec: ServiceSpec): ServiceSpec {
-    const leastMs = spec.template.stopGracePeriodMs + leastFenceAfterMs;
+    const leastMs = spec.template.stopGracePeriodMs + minFenceAfterMs;
     return {
       ...spec,
       update: { ...spec.update, order: "stop-first" },

@@ -1,7 +1,12 @@
 import { type Random, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import type { AppliedEntry } from "../../src/model/state/fsm/cluster-store.ts";
-import { storageRules } from "../../src/model/state/fsm/rules.ts";
-import { authorOf, type Command, keyOf, rulesOf } from "../../src/model/state/index.ts";
+import { storageMinVersion } from "../../src/model/state/fsm/rules.ts";
+import {
+  type Command,
+  clusterVersionOf,
+  formatAuthor,
+  serviceKeyOf,
+} from "../../src/model/state/index.ts";
 import { guestToken } from "./guest.ts";
 import type { Ring } from "./ring.ts";
 import { SpecMaker } from "./services.ts";
@@ -33,7 +38,7 @@ export class Tenants {
 
   /** The commands that create their tokens. */
   tokens(): readonly Command[] {
-    if (!this.#isThere || rulesOf(this.#ring.agreed) < storageRules) return [];
+    if (!this.#isThere || clusterVersionOf(this.#ring.agreed) < storageMinVersion) return [];
     return namespaces.map((id) => ({
       kind: "put_token",
       token: { ...guestToken, id, role: "deploy", namespaces: [id] },
@@ -61,7 +66,7 @@ export class Tenants {
       ingress,
       mode: { kind: "replicated", replicas: 0 } as const,
     };
-    const author = authorOf(namespace);
+    const author = formatAuthor(namespace);
     this.#ring.submit(
       host,
       { kind: "put_services", specs: [spec], nowMs: host.machine.clock.now() },
@@ -71,7 +76,7 @@ export class Tenants {
           if (kind === "accepted")
             this.#ring.submit(
               host,
-              { kind: "remove_services", services: [keyOf(spec)] },
+              { kind: "remove_services", services: [serviceKeyOf(spec)] },
               { author },
             );
         },

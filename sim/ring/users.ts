@@ -1,7 +1,7 @@
 import type { QueuedChange } from "../../src/features/offline-queue/index.ts";
 import { type Random, randomBelow, type ServiceKey, splitServiceKey } from "../../src/lib/index.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
-import { type Command, keyOf, type Service } from "../../src/model/state/index.ts";
+import { type Command, type Service, serviceKeyOf } from "../../src/model/state/index.ts";
 import type { Decision } from "./daemon.ts";
 import type { Guest } from "./guest.ts";
 import type { Host } from "./host.ts";
@@ -180,7 +180,9 @@ function isServer({ mode }: ServiceSpec): boolean {
 function nameOf(command: Command): string {
   switch (command.kind) {
     case "put_services":
-      return command.specs.map((spec) => `${keyOf(spec)} ${JSON.stringify(spec.mode)}`).join(", ");
+      return command.specs
+        .map((spec) => `${serviceKeyOf(spec)} ${JSON.stringify(spec.mode)}`)
+        .join(", ");
     case "scale_service":
       return `${command.service} to ${command.replicas}`;
     case "set_eligibility":

@@ -3,7 +3,7 @@
 import type { ChangeOutcome } from "../../src/features/offline-queue/index.ts";
 import { assert, seededRandom } from "../../src/lib/index.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
-import { type Command, knownRules } from "../../src/model/state/index.ts";
+import { type Command, maxClusterVersion } from "../../src/model/state/index.ts";
 import { Trace } from "../raft/trace.ts";
 import { Checker } from "./checker.ts";
 import { countOutdated, whatIsWrong } from "./end.ts";
@@ -131,7 +131,7 @@ export async function runRingWorld({
 /** Bootstraps the cluster on the first node and joins the others. */
 export async function formCluster(
   ring: Ring,
-  founding: Past["founding"] = { rules: knownRules },
+  founding: Past["founding"] = { rules: maxClusterVersion },
 ): Promise<void> {
   const [first, ...others] = ring.hosts;
   if (first === undefined) return;

@@ -3,10 +3,10 @@
 import { exportStorage } from "../../src/features/services/storage-backup.ts";
 import {
   type Command,
-  keyOf,
   locationNodeName,
+  serviceKeyOf,
+  storageMinVersion,
   storageOf,
-  storageRules,
 } from "../../src/model/state/index.ts";
 import type { Host } from "./cluster.ts";
 import { formOf, type Project } from "./project.ts";
@@ -43,7 +43,7 @@ export const changes = {
     return scenario.up(project);
   },
   "stop and start": ({ context, cluster }, project) => {
-    const service = keyOf(context.one(project.specs));
+    const service = serviceKeyOf(context.one(project.specs));
     const steer = (action: "stop" | "start") =>
       cluster.commit({ kind: "steer_service", service, action, nowMs: cluster.wallMs });
     context.after(context.one(outagesMs), () => steer("start"));
@@ -203,7 +203,7 @@ function backUp(scenario: Scenario): () => void {
   return () => {
     context.trace.line(() => "operator: RESTORE");
     for (const host of cluster.hosts) retire(scenario, host);
-    cluster.bootstrap(storageRules);
+    cluster.bootstrap(storageMinVersion);
     oracle.upgraded();
     oracle.slots.clear();
     oracle.datasets.restore(known);

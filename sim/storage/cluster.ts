@@ -113,7 +113,7 @@ export class Cluster {
     for (const host of this.hosts) this.stop(host, { losesPower: true });
     this.#log = [];
     this.#store = new ClusterStore();
-    this.#store.tell({
+    this.#store.setObservers({
       applied: (entry) => this.#onAccepted(entry),
       restored: () => undefined,
       snapshotTaken: () => undefined,

@@ -4,7 +4,7 @@ import { type Agent, startAgent, startImagePrefetch } from "../../src/agent/inde
 import type { ContainerRequest } from "../../src/agent/runtime/index.ts";
 import { runVolumes } from "../../src/features/volumes/io/start-volumes.ts";
 import { type Abortable, Cell, messageOf, silentLogger } from "../../src/lib/index.ts";
-import { ClusterStore, knownRules, noObservations } from "../../src/model/state/index.ts";
+import { ClusterStore, maxClusterVersion, noObservations } from "../../src/model/state/index.ts";
 import { watchSettled } from "../../src/node/consensus/settled.ts";
 import { createSubmit } from "../../src/node/consensus/submit.ts";
 import { combineFeatures } from "../../src/node/feature.ts";
@@ -152,7 +152,7 @@ export class Daemon {
       ...parts,
       fixed: {
         skeinVersion: "sim",
-        rules: knownRules,
+        rules: maxClusterVersion,
         runtime: kind,
         runtimeVersion: version,
         platform: { os, arch },

@@ -1,6 +1,6 @@
 // The liveness check at the end of a storage simulation run.
 
-import { keyOf, locationNodeName, storageOf, tasksOf } from "../../src/model/state/index.ts";
+import { locationNodeName, serviceKeyOf, storageOf, tasksOf } from "../../src/model/state/index.ts";
 import type { Host } from "./cluster.ts";
 import type { Project } from "./project.ts";
 import type { Scenario } from "./scenario.ts";
@@ -37,7 +37,7 @@ function isRunning({ cluster }: Scenario, project: Project): boolean {
     .filter(({ request }) => request.template.environment["VERSION"] === String(project.version));
   const wanted = project.shape === "global" ? cluster.members.length : project.replicas;
   return project.specs.every((spec) => {
-    const tasks = tasksOf(cluster.state, keyOf(spec)).filter(
+    const tasks = tasksOf(cluster.state, serviceKeyOf(spec)).filter(
       ({ desired }) => desired === "running",
     );
     return (
@@ -49,7 +49,7 @@ function isRunning({ cluster }: Scenario, project: Project): boolean {
 
 function pendingOf({ cluster }: Scenario, { specs }: Project) {
   return specs.flatMap(
-    (spec) => cluster.leader?.scheduler?.explanations.get().get(keyOf(spec)) ?? [],
+    (spec) => cluster.leader?.scheduler?.explanations.get().get(serviceKeyOf(spec)) ?? [],
   );
 }
 

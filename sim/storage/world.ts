@@ -1,7 +1,7 @@
 import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { isRoaming, storageRules } from "../../src/model/state/index.ts";
+import { isUnboundVolume, storageMinVersion } from "../../src/model/state/index.ts";
 import { type Action, changes, faults, leaveData, volumeCommands } from "./actions.ts";
 import { isReachable } from "./cluster.ts";
 import { Context, type RunOptions } from "./context.ts";
@@ -24,7 +24,7 @@ export async function runStorageWorld(options: RunOptions): Promise<Record<strin
   const scenario = new Scenario(context, directory.path);
   const { cluster, oracle, projects } = scenario;
   const isOld = context.chance(0.2);
-  cluster.bootstrap(isOld ? storageRules - 1 : storageRules);
+  cluster.bootstrap(isOld ? storageMinVersion - 1 : storageMinVersion);
   if (!isOld) oracle.upgraded();
   for (const project of projects) {
     if (!isOld && project.shape === "single" && context.chance(0.4)) leaveData(scenario, project);
@@ -39,7 +39,7 @@ export async function runStorageWorld(options: RunOptions): Promise<Record<strin
       if (!cluster.hosts.find(({ id }) => id === node)?.engine.disk.find(name))
         scenario.damage(name);
     }
-    cluster.commit({ kind: "raise_rules", rules: storageRules });
+    cluster.commit({ kind: "raise_rules", rules: storageMinVersion });
     oracle.upgraded();
     context.count("upgrade");
   }
@@ -80,7 +80,7 @@ function tick(scenario: Scenario): void {
     directory: { name: volume },
   } of cluster.hosts.filter(isReachable).flatMap(({ engine }) => engine.running)) {
     const task = formOf(mount) === "roaming" && cluster.state.tasks.get(taskId);
-    if (task && isRoaming(cluster.state, task, volume))
+    if (task && isUnboundVolume(cluster.state, task, volume))
       cluster.commit({ kind: "bind_volume", taskId, volume });
   }
   for (const { reason, nodes } of [

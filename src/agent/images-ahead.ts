@@ -14,8 +14,8 @@ import {
 import { Semaphore } from "../lib/slots.ts";
 import {
   type ClusterState,
-  type ImageAhead,
-  imagesAheadOn,
+  type ImagePrefetch,
+  imagesToPrefetchOnNode,
   sameValue,
   type TaskStatus,
 } from "../model/state/index.ts";
@@ -40,22 +40,22 @@ export type ImagePrefetchOptions = {
 /** A running prefetcher. Disposing it cancels its pulls. */
 export interface ImagePrefetcher extends Disposable {
   /** The images that are currently needed, with their pull status. */
-  readonly images: ReadableCell<readonly ImageAhead[]>;
+  readonly images: ReadableCell<readonly ImagePrefetch[]>;
 }
 
 /** Pulls the images that pending updates need on this node and publishes their status. */
 export function startImagePrefetch(options: ImagePrefetchOptions): ImagePrefetcher {
   const { self, state, statuses } = options;
-  const images = new Cell<readonly ImageAhead[]>([]);
+  const images = new Cell<readonly ImagePrefetch[]>([]);
   const semaphore = new Semaphore(maxConcurrentPulls);
-  const pulls = new Map<string, { readonly abort: AbortController; status: ImageAhead }>();
+  const pulls = new Map<string, { readonly abort: AbortController; status: ImagePrefetch }>();
 
   const publish = () => {
     const next = [...pulls.values()].map(({ status }) => status);
     if (!sameValue(next, images.get())) images.set(next);
   };
   const reconcile = () => {
-    const needed = imagesAheadOn(state.get(), self, statuses.get());
+    const needed = imagesToPrefetchOnNode(state.get(), self, statuses.get());
     for (const [image, { abort }] of pulls) {
       if (needed.has(image)) continue;
       abort.abort();
@@ -65,7 +65,7 @@ export function startImagePrefetch(options: ImagePrefetchOptions): ImagePrefetch
       if (pulls.has(image)) continue;
       const pull = { abort: new AbortController(), status: { image, isThere: false, failures: 0 } };
       pulls.set(image, pull);
-      const onStatus = (status: ImageAhead) => {
+      const onStatus = (status: ImagePrefetch) => {
         pull.status = { ...pull.status, ...status };
         publish();
       };
@@ -92,7 +92,7 @@ async function fetchImage(
   request: {
     readonly image: string;
     readonly semaphore: Semaphore;
-    readonly onStatus: (status: ImageAhead) => void;
+    readonly onStatus: (status: ImagePrefetch) => void;
     readonly signal: AbortSignal;
   },
 ): Promise<void> {

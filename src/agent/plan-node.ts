@@ -3,10 +3,10 @@
 
 import type { TaskId } from "../lib/index.ts";
 import {
+  containerImages,
   containersOf,
   drainTimeMs,
   type HookSpec,
-  imagesOfContainer,
   type TaskContainer,
   type TaskTemplate,
 } from "../model/spec/index.ts";
@@ -288,7 +288,7 @@ function buildStartAction(
     networkOf:
       container.role === "companion" ? present.get(template.pod?.main ?? "")?.id : undefined,
     volumesFrom,
-    images: [...new Set(first.flatMap((each) => imagesOfContainer(each.template)))],
+    images: [...new Set(first.flatMap((each) => containerImages(each.template)))],
     restarts: history.restarts,
     reuseId: ended.get(container.name)?.id,
     leftovers: others.filter((each) => !reusable.has(each)).map(({ id }) => id),

@@ -2,8 +2,8 @@
 
 import {
   containersOf,
+  forwardsToReplicas,
   type HealthCheckSpec,
-  reachesReplicas,
   type ServiceSpec,
   type TaskContainer,
   type TaskTemplate,
@@ -94,7 +94,7 @@ export function buildHealthTargets(
   { ports, ingress: rules, autoscale }: ServiceExposure = { ports: [], ingress: [] },
 ): readonly HealthTarget[] {
   const known = containersByName(template);
-  const ingress = rules.filter(reachesReplicas);
+  const ingress = rules.filter(forwardsToReplicas);
   const awaited = autoscale?.min === 0 && { holdMs: autoscale.holdMs };
   return containers.flatMap((each): HealthTarget[] => {
     const container = known.get(containerNameOf(each));

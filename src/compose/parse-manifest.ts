@@ -1,6 +1,6 @@
 // Entry point of the Compose compiler: parses a project's files into service specs.
 
-import { contextName, contextNameRule } from "../model/spec/service-name.ts";
+import { contextNamePattern, contextNameRule } from "../model/spec/service-name.ts";
 import type { Manifest, ParsedManifest, Position } from "../model/spec/service-spec.ts";
 import { checkUnique } from "./compile/check-unique.ts";
 import { compileRelations } from "./compile/compile-relations.ts";
@@ -206,7 +206,8 @@ export function compileManifest(
 function readContext(top: Section): Pick<Manifest, "context"> {
   const context = top.text("x-context");
   if (context === undefined) return {};
-  if (!contextName.test(context)) top.reject("x-context", `a cluster name: ${contextNameRule}`);
+  if (!contextNamePattern.test(context))
+    top.reject("x-context", `a cluster name: ${contextNameRule}`);
   return { context };
 }
 

@@ -7,9 +7,9 @@ import { z } from "zod";
 import { formatValidationError, quotesInput } from "../api/contract/validation-text.ts";
 import { CodedError, logLevels } from "../lib/index.ts";
 import { invalidDuration, parseDuration } from "../lib/units.ts";
-import { isAddressRange, rangeShapes } from "../model/spec/index.ts";
+import { addressRangeSyntax, isAddressRange } from "../model/spec/index.ts";
 import { readPort } from "../model/spec/values.ts";
-import { rangeProblem, voterCounts } from "../model/state/index.ts";
+import { validateAddressRange, voterCounts } from "../model/state/index.ts";
 import { nameWays } from "../proxy/discovery/index.ts";
 import { proxyWorkersMax } from "../proxy/index.ts";
 
@@ -244,7 +244,7 @@ function isResolver(text: string): boolean {
 
 function rangeSetting(addressRange: string | undefined): Pick<Settings, "addressRange"> {
   if (addressRange === undefined) return {};
-  const problem = rangeProblem(addressRange);
+  const problem = validateAddressRange(addressRange);
   if (problem !== undefined) throw new SettingsError("usage", `--address-range: ${problem}`);
   return { addressRange };
 }
@@ -255,7 +255,7 @@ function parseTrustedProxies(
 ): Pick<Settings, "trustedProxies" | "proxyProtocolPorts"> {
   const trustedProxies = splitList(ranges).map((each) => {
     if (isAddressRange(each.trim())) return each.trim();
-    throw new SettingsError("usage", `--trusted-proxy: "${each}" is not ${rangeShapes}`);
+    throw new SettingsError("usage", `--trusted-proxy: "${each}" is not ${addressRangeSyntax}`);
   });
   const proxyProtocolPorts = splitList(ports).map((each) => {
     const port = readPort(each.trim());

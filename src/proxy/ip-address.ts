@@ -1,6 +1,6 @@
 import ipaddr from "ipaddr.js";
 import { parseAddressRanges } from "../model/spec/network/address-ranges.ts";
-import { readAddress } from "../model/spec/network/port-address.ts";
+import { parseBindAddress } from "../model/spec/network/port-address.ts";
 
 const ipv4MappedPrefix = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
 
@@ -25,7 +25,7 @@ export class AddressRanges {
 
 /** Parses an IP address strictly. An IPv4 address is returned in its IPv4-mapped IPv6 form. */
 export function parseIp(text: string): ipaddr.IPv6 | undefined {
-  const known = text === "" ? undefined : readAddress(text);
+  const known = text === "" ? undefined : parseBindAddress(text);
   if (known === undefined) return undefined;
   const address = known || (text.includes(".") ? "0.0.0.0" : "::");
   if (address.includes(":")) return ipaddr.IPv6.parse(address);

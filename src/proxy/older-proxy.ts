@@ -1,7 +1,7 @@
 // Adapts route plans to a proxy process of an older release that has outlived an upgrade.
 
 import { nodeWarning } from "../model/reasons/warning.ts";
-import { atAddress, portsText } from "../model/spec/index.ts";
+import { formatBindAddress, formatPortRange } from "../model/spec/index.ts";
 import type { PortProblem } from "./control-protocol.ts";
 import type { HostRoute, NarrowPort, RoutePlan } from "./route-table.ts";
 import { isGuarded, movesPath } from "./rules/kinds.ts";
@@ -44,7 +44,7 @@ export function portsUnknownTo(
     ...(address && { address }),
     ...nodeWarning(
       "port_closed",
-      `Port ${atAddress(address, portsText(port, count))}/${protocol} is closed: the proxy process predates the upgrade`,
+      `Port ${formatBindAddress(address, formatPortRange(port, count))}/${protocol} is closed: the proxy process predates the upgrade`,
       { remedy: `Restart the proxy: ${toStopProxy(socketPath)}` },
     ),
   }));

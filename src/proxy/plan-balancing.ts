@@ -1,4 +1,8 @@
-import { type ClusterState, isAlike, rolloutOf } from "../model/state/index.ts";
+import {
+  activeRolloutSpec,
+  areRevisionsEquivalent,
+  type ClusterState,
+} from "../model/state/index.ts";
 import type { Backend, Balancing } from "./route-table.ts";
 
 /** Adds the service's load balancing settings, affinity and canary share to a backend. */
@@ -20,11 +24,13 @@ export function withBalancing(
 function canaryOf({ service: key, endpoints }: Backend, state: ClusterState): Balancing["canary"] {
   const service = state.services.get(key);
   if (service === undefined || service.promotedRevision === service.revision) return undefined;
-  const { strategy } = rolloutOf(service);
+  const { strategy } = activeRolloutSpec(service);
   if (strategy?.kind !== "canary") return undefined;
   const taskIds = endpoints
     .map(({ taskId }) => taskId)
-    .filter((id) => isAlike(service, state.tasks.get(id)?.revision ?? 0, service.revision));
+    .filter((id) =>
+      areRevisionsEquivalent(service, state.tasks.get(id)?.revision ?? 0, service.revision),
+    );
   if (taskIds.length === 0 || taskIds.length === endpoints.length) return undefined;
   const { weightPercent } = strategy;
   const share =

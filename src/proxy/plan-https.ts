@@ -1,7 +1,7 @@
 // Decides how ingress TLS coexists with services that publish the HTTPS port.
 
 import type { NodeId, ServiceKey } from "../lib/index.ts";
-import { covers, type IngressRule, type PortSpec } from "../model/spec/index.ts";
+import { coversPort, type IngressRule, type PortSpec } from "../model/spec/index.ts";
 import { type ClusterState, templateOf } from "../model/state/index.ts";
 
 /**
@@ -13,7 +13,7 @@ export function httpsPortHolder(
   node: NodeId,
   httpsPort: number,
 ): ServiceKey | undefined {
-  const isIt = (port: PortSpec) => port.protocol === "tcp" && covers(port, httpsPort);
+  const isIt = (port: PortSpec) => port.protocol === "tcp" && coversPort(port, httpsPort);
   for (const task of state.tasks.values()) {
     if (task.nodeId !== node || task.result !== undefined) continue;
     if (templateOf(state, task)?.hostPorts.some(isIt)) return task.service;

@@ -1,4 +1,9 @@
-import { type ClusterState, isAsleep, isMetered, type Service } from "../model/state/index.ts";
+import {
+  type ClusterState,
+  isMetered,
+  isScaledToZero,
+  type Service,
+} from "../model/state/index.ts";
 import type { RoutePlan } from "./route-table.ts";
 
 /** Lists the autoscaled services whose load the proxy must measure. */
@@ -7,7 +12,7 @@ export function planMetering({ services }: ClusterState): Pick<RoutePlan, "meter
     .filter(([, service]) => isMetered(service))
     .map(([key, service]) => ({
       service: key,
-      ...(isAsleep(service) && sharesRoute(service) && { isAsleep: true }),
+      ...(isScaledToZero(service) && sharesRoute(service) && { isAsleep: true }),
       ...(service.spec.autoscale?.min === 0 && { holdMs: service.spec.autoscale.holdMs }),
     }));
   return metered.length === 0 ? {} : { metered };

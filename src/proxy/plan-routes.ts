@@ -1,21 +1,26 @@
 // Computes a node's route table from desired and observed state.
 
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
-import { atAddress, isHttpPort, type PortSpec, type ServiceSpec } from "../model/spec/index.ts";
 import {
+  formatBindAddress,
+  isHttpPort,
+  type PortSpec,
+  type ServiceSpec,
+} from "../model/spec/index.ts";
+import {
+  availabilityOf,
   type ClusterState,
   compareText,
   getsTraffic,
   isServing,
+  type NodeAvailability,
+  nodeAvailabilities,
   type Observations,
-  type Standing,
+  routeToNode,
   splitAddress,
-  standingOf,
-  standings,
   statusOf,
   type Task,
   templateOf,
-  wayToNode,
 } from "../model/state/index.ts";
 import { planNames } from "./discovery/index.ts";
 import { withBalancing } from "./plan-balancing.ts";
@@ -53,7 +58,7 @@ export type RoutingFacts = {
 /** A serving replica and the reachability of its node. */
 type Candidate = {
   readonly endpoint: Endpoint;
-  readonly standing: Standing;
+  readonly standing: NodeAvailability;
   /** Whether its revision currently receives no traffic. */
   readonly isStandby: boolean;
 };
@@ -77,7 +82,7 @@ export function planRoutes(facts: RoutingFacts): RoutePlan {
     };
     for (const port of spec.ports.filter(isRoutedPort)) {
       const route = routeOf(port, backendOf(port.target, port.isSticky && "address"));
-      const key = atAddress(route.address, route.port);
+      const key = formatBindAddress(route.address, route.port);
       // The cluster rejects duplicate claims. If one exists anyway, all nodes pick the same winner.
       if (!ports.has(key)) ports.set(key, route);
     }
@@ -206,9 +211,9 @@ function candidatesOf(
       isStandby,
     }));
   }
-  const standing = standingOf(observations.members.get(task.nodeId));
+  const standing = availabilityOf(observations.members.get(task.nodeId));
   if (standing === undefined) return [];
-  const way = wayToNode({ state, observations }, task.nodeId);
+  const way = routeToNode({ state, observations }, task.nodeId);
   if (way === undefined) return [];
   const via = { kind: "node", ...way } as const;
   return status.endpoints.map(({ target }) => ({
@@ -222,7 +227,7 @@ function preferred(all: readonly Candidate[]): readonly Endpoint[] {
   // Fall back to standby replicas if this node knows of no active one.
   const chosen = all.filter(({ isStandby }) => !isStandby);
   const fitting = chosen.length > 0 ? chosen : all;
-  for (const standing of standings) {
+  for (const standing of nodeAvailabilities) {
     const best = fitting.filter((each) => each.standing === standing);
     if (best.length > 0) return best.map(({ endpoint }) => endpoint);
   }
@@ -252,7 +257,7 @@ function silentNodes({ state, observations, self }: RoutingFacts): RoutePlan["si
     if (member === undefined || member.status === "alive") continue;
     if (!observations.reports.has(nodeId)) continue;
     // If only the daemon has stopped, its proxy still serves, so connections stay open.
-    const standing = standingOf(member);
+    const standing = availabilityOf(member);
     if (standing !== "ended") silent.push({ nodeId, isLost: standing === undefined });
   }
   return silent;

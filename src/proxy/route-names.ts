@@ -1,6 +1,11 @@
 // Names routes for metrics, and classifies published ports by how the proxy handles them.
 
-import { atAddress, isLoopback, type PortSpec, type ServiceSpec } from "../model/spec/index.ts";
+import {
+  formatBindAddress,
+  isLoopback,
+  type PortSpec,
+  type ServiceSpec,
+} from "../model/spec/index.ts";
 
 /** Formats the metrics name of a host route: `shop.example/api`. */
 export function hostRouteName({ host, path }: { readonly host: string; readonly path: string }) {
@@ -9,7 +14,7 @@ export function hostRouteName({ host, path }: { readonly host: string; readonly 
 
 /** Formats the metrics name of a published port: `:8080` or `10.0.0.1:8080`. */
 export function portRouteName(address: string | undefined, port: number): string {
-  return atAddress(address ?? "", port);
+  return formatBindAddress(address ?? "", port);
 }
 
 /** Whether the port has a route. UDP ports and large ranges use the discovery table instead. */

@@ -1,7 +1,7 @@
 import { type ServiceKey, serviceKey } from "../lib/index.ts";
 import { conditionTexts } from "../model/reasons/codes.ts";
 import { type DependencySpec, isJobMode, isSwitchedOff } from "../model/spec/index.ts";
-import { isAsleep, type JobRun, type Service, type Task } from "../model/state/index.ts";
+import { isScaledToZero, type JobRun, type Service, type Task } from "../model/state/index.ts";
 import type { Draft } from "./draft.ts";
 import type { UnmetDependency } from "./explain/explain.ts";
 import { isUpToDate } from "./facts.ts";
@@ -69,7 +69,7 @@ function whyUnmet(
     return unmet(`: ${endOf(run)}`, run.state === "failed" ? { failedRun: run.number } : {});
   }
   // It has served before, and the first connection wakes it.
-  if (isAsleep(other)) return undefined;
+  if (isScaledToZero(other)) return undefined;
   const tasks = draft
     .everyTaskOf(key)
     .filter((task) => task.desired === "running" && isUpToDate(other, task.revision));

@@ -13,9 +13,9 @@ import type {
   Task,
   TaskResult,
   TaskStatus,
-  TrafficMove,
+  TrafficSwitch,
 } from "../model/state/index.ts";
-import { compareText, heldBy } from "../model/state/index.ts";
+import { compareText, templateResources } from "../model/state/index.ts";
 import type { Explanations, Pending } from "./explain/explain.ts";
 import type { Facts } from "./facts.ts";
 import { NodeUsages } from "./placement/node-usage.ts";
@@ -48,7 +48,7 @@ export class Draft {
   #byNode: Map<NodeId, Map<TaskId, Task>> | undefined;
   readonly #explanations = new Map<ServiceKey, Pending[]>();
   readonly #delayedUntilMs = new Map<ServiceKey, number>();
-  readonly #traffic: TrafficMove[] = [];
+  readonly #traffic: TrafficSwitch[] = [];
   /** The active task filter, if any. */
   #isInView: ((task: Task) => boolean) | undefined;
   #nextWakeMs: number | undefined;
@@ -151,7 +151,7 @@ export class Draft {
     };
     this.#create.push(task);
     this.#put(task);
-    this.usages.add(task, heldBy(template));
+    this.usages.add(task, templateResources(template));
     this.usages.addVolumes(task, template);
     this.#touched.add(task.service);
     return task;

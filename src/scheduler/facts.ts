@@ -3,10 +3,10 @@
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import { fenceNoticeMs, PortClaims } from "../model/spec/index.ts";
 import {
+  areRevisionsEquivalent,
   type ClusterNode,
   type ClusterState,
   compareText,
-  isAlike,
   isServing,
   type Member,
   type MemberStatus,
@@ -223,7 +223,7 @@ export function isUpToDate(service: Service, revision: number): boolean {
   upToDate.set(service, known);
   const before = known.get(revision);
   if (before !== undefined) return before;
-  const isSame = isAlike(service, revision, service.revision);
+  const isSame = areRevisionsEquivalent(service, revision, service.revision);
   known.set(revision, isSame);
   return isSame;
 }

@@ -5,13 +5,13 @@ import { backoffMs, type NodeId, type ServiceKey, type TaskId } from "../lib/ind
 import { reportedFailure } from "../model/reasons/failure.ts";
 import { wasStoppedAsFailed } from "../model/reasons/legacy/state.ts";
 import {
-  rolloutOf,
+  activeRolloutSpec,
+  findUnmetConstraint,
   type Service,
   type Task,
   type TaskStatus,
   tasksOf,
   templateOf,
-  unmetConstraint,
 } from "../model/state/index.ts";
 import type { Draft } from "./draft.ts";
 import type { Facts } from "./facts.ts";
@@ -107,7 +107,8 @@ export function isFailing(facts: Facts, service: Service, task: Task): boolean {
   if (isDown(service, status) && restarts >= forgiven) return true;
   const settledSinceMs = facts.settledSinceMs(task);
   const isProven =
-    settledSinceMs !== undefined && facts.now - settledSinceMs >= rolloutOf(service).monitorMs;
+    settledSinceMs !== undefined &&
+    facts.now - settledSinceMs >= activeRolloutSpec(service).monitorMs;
   return restarts - forgiven >= 2 && !isProven;
 }
 
@@ -206,7 +207,7 @@ function hasAnother({ nodesInOrder }: Facts, service: Service, { nodeId }: Task)
       each.node.id !== nodeId &&
       each.status === "alive" &&
       each.node.eligibility === "active" &&
-      unmetConstraint(service.spec, each) === undefined,
+      findUnmetConstraint(service.spec, each) === undefined,
   );
 }
 

@@ -3,8 +3,8 @@
 import type { ServiceKey, TaskId } from "../lib/index.ts";
 import { reservationOf, type TaskTemplate } from "../model/spec/index.ts";
 import {
+  activeRolloutSpec,
   getsTraffic,
-  rolloutOf,
   type Service,
   staticHostPorts,
   type Task,
@@ -50,7 +50,8 @@ function waitsForStop(
   { service: key, slot, only }: Position,
 ): Task | undefined {
   const mustNotOverlap =
-    rolloutOf(service).order === "stop-first" || staticHostPorts(service.spec.template).length > 0;
+    activeRolloutSpec(service).order === "stop-first" ||
+    staticHostPorts(service.spec.template).length > 0;
   return draft
     .stoppedOf(key)
     .filter((task) => mustNotOverlap || wasStoppedFirst(task) || wasLockedOut(task))

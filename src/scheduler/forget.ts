@@ -3,7 +3,12 @@
 import type { ServiceKey } from "../lib/index.ts";
 import { hasLeftVolumes, wasStoppedAsFailed } from "../model/reasons/legacy/state.ts";
 import { isJobMode } from "../model/spec/index.ts";
-import { replicasOf, rolloutOf, type Service, type Task } from "../model/state/index.ts";
+import {
+  activeRolloutSpec,
+  desiredReplicas,
+  type Service,
+  type Task,
+} from "../model/state/index.ts";
 import type { Draft } from "./draft.ts";
 import { isUpToDate } from "./facts.ts";
 import { maxRememberedFailures, rememberedFailures } from "./failures.ts";
@@ -54,7 +59,9 @@ function isNeeded(draft: Draft, service: Service, task: Task): boolean {
 function keepsSlot(draft: Draft, service: Service, task: Task): boolean {
   if (service.spec.mode.kind !== "replicated" || !wasLockedOut(task)) return false;
   const running = draft.runningOf(task.service);
-  return running.length < replicasOf(service) && !running.some(({ slot }) => slot === task.slot);
+  return (
+    running.length < desiredReplicas(service) && !running.some(({ slot }) => slot === task.slot)
+  );
 }
 
 /** Until the slot's next task is ready, only this task records where its anonymous volumes are. */
@@ -63,13 +70,13 @@ function showsWhereVolumesLie(draft: Draft, service: Service, task: Task): boole
   if (lastWithVolumes(draft, task) !== task) return false;
   const running = draft.runningOf(task.service);
   const next = running.filter(({ slot }) => slot === task.slot);
-  if (next.length === 0) return running.length < replicasOf(service);
+  if (next.length === 0) return running.length < desiredReplicas(service);
   return !next.some((each) => draft.facts.isSettled(each));
 }
 
 function wantsNothing(service: Service): boolean {
   const { isStopped, mode } = service.spec;
-  return isStopped === true || (mode.kind === "replicated" && replicasOf(service) === 0);
+  return isStopped === true || (mode.kind === "replicated" && desiredReplicas(service) === 0);
 }
 
 function rolloutSign(
@@ -90,7 +97,7 @@ function isProven(draft: Draft, key: ServiceKey, service: Service): boolean {
   let isProven = running.length > 0;
   for (const task of running) {
     const sinceMs = draft.facts.settledSinceMs(task);
-    const provenAtMs = (sinceMs ?? draft.facts.now) + rolloutOf(service).monitorMs;
+    const provenAtMs = (sinceMs ?? draft.facts.now) + activeRolloutSpec(service).monitorMs;
     if (sinceMs !== undefined) draft.wakeAt(provenAtMs);
     if (sinceMs === undefined || provenAtMs > draft.facts.now) isProven = false;
   }
@@ -113,7 +120,7 @@ function isMissed(draft: Draft, service: Service, task: Task): boolean {
   const isAlike = isOfUpdate ? wasStoppedFirst : wasPreempted;
   const newest = draft.stoppedOf(task.service).filter(isSamePlace).filter(isAlike).at(-1);
   if (newest !== task) return false;
-  return !isOfUpdate || mode.kind !== "replicated" || running.length < replicasOf(service);
+  return !isOfUpdate || mode.kind !== "replicated" || running.length < desiredReplicas(service);
 }
 
 function isRememberedFailure(draft: Draft, service: Service, task: Task): boolean {

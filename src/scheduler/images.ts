@@ -1,6 +1,11 @@
 // Delays a stop-first update until the node has pulled the new image.
 
-import { imagesAhead, maxImagesAhead, rulesOf, type Task } from "../model/state/index.ts";
+import {
+  clusterVersionOf,
+  imagesToPrefetch,
+  maxImagePrefetches,
+  type Task,
+} from "../model/state/index.ts";
 import type { Draft } from "./draft.ts";
 import { explainAwaitedImage, explainMissingImage } from "./explain/explain.ts";
 import type { Facts } from "./facts.ts";
@@ -48,10 +53,10 @@ export function isFetching(facts: Facts, { leaving }: Position): boolean {
 function missingImages(facts: Facts, task: Task) {
   const report = facts.nodes.get(task.nodeId)?.report;
   // Older daemons do not prefetch, and a full list may be incomplete.
-  if (report === undefined || rulesOf(report) < 2) return [];
+  if (report === undefined || clusterVersionOf(report) < 2) return [];
   const known = new Map((report.images ?? []).map((each) => [each.image, each]));
-  if (known.size >= maxImagesAhead) return [];
-  return imagesAhead(facts.state, task, facts.status(task))
+  if (known.size >= maxImagePrefetches) return [];
+  return imagesToPrefetch(facts.state, task, facts.status(task))
     .map((image) => known.get(image) ?? { image, isThere: false, failures: 0, message: "" })
     .filter(({ isThere }) => !isThere);
 }

@@ -4,11 +4,11 @@ import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import { storageStopReason } from "../model/reasons/legacy/state.ts";
 import { isJobMode } from "../model/spec/index.ts";
 import {
+  activeRolloutSpec,
   type ClusterState,
   compareText,
   locationProblem,
   type Observations,
-  rolloutOf,
   type Service,
   storageOfTask,
   tasksWithVolumes,
@@ -100,7 +100,7 @@ function planService(draft: Draft, key: ServiceKey, service: Service): void {
   judgeCanary(draft, key, service);
   const settle = (wanted: Service) =>
     settlePositions(draft, wanted, positionsOf(draft, key, wanted));
-  const { strategy } = rolloutOf(service);
+  const { strategy } = activeRolloutSpec(service);
   if (strategy?.kind !== "blue-green") settle(service);
   else planBlueGreen(draft, key, { service, keepMs: strategy.keepMs }, settle);
 }

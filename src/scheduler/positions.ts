@@ -1,7 +1,7 @@
 // Groups a service's tasks by slot, and classifies each as staying or due for replacement.
 
 import type { NodeId, ServiceKey } from "../lib/index.ts";
-import { type Service, type Task, unmetConstraint } from "../model/state/index.ts";
+import { findUnmetConstraint, type Service, type Task } from "../model/state/index.ts";
 import { restartsSince, whatIsWaitedFor } from "./dependencies.ts";
 import type { Draft } from "./draft.ts";
 import { type Facts, isUpToDate } from "./facts.ts";
@@ -110,7 +110,9 @@ function leavingCause(facts: Facts, service: Service, placed: Placed): LeavingCa
 function misfit(facts: Facts, { spec }: Service, task: Task): LeavingCause | undefined {
   const node = facts.nodes.get(task.nodeId);
   if (node?.node.eligibility === "drain") return "drain";
-  return node !== undefined && unmetConstraint(spec, node) !== undefined ? "constraint" : undefined;
+  return node !== undefined && findUnmetConstraint(spec, node) !== undefined
+    ? "constraint"
+    : undefined;
 }
 
 /**

@@ -3,8 +3,8 @@
 import { pluralize, type ServiceKey } from "../lib/index.ts";
 import { wasStoppedAsFailed } from "../model/reasons/legacy/state.ts";
 import {
-  replicasOf,
-  rolloutOf,
+  activeRolloutSpec,
+  desiredReplicas,
   type Service,
   slotsWithData,
   type Task,
@@ -22,7 +22,7 @@ import { hasProven } from "./rollout/rollout.ts";
  * siblings on their node.
  */
 export function stopExcessReplicas(draft: Draft, key: ServiceKey, service: Service): void {
-  const wanted = replicasOf(service);
+  const wanted = desiredReplicas(service);
   let slots = occupiedSlots(draft, key, service);
   while (slots.length > wanted && !draft.isFull) {
     const victim = chooseVictim(draft, service, slots);
@@ -53,7 +53,7 @@ export function vacantSlots(
   service: Service,
   occupied: readonly Position[],
 ): readonly Position[] {
-  const missing = replicasOf(service) - occupied.length;
+  const missing = desiredReplicas(service) - occupied.length;
   const taken = new Set(occupied.map(({ slot }) => slot));
   const slots: number[] = [];
   const offer = (slot: number) => {
@@ -79,7 +79,7 @@ function leavesTraces(draft: Draft, service: Service, task: Task): boolean {
   if (wasStoppedAsFailed(task)) return task.revision === service.revision;
   if (wasStoppedFirst(task) || wasLockedOut(task)) return true;
   return (
-    rolloutOf(service).order === "stop-first" &&
+    activeRolloutSpec(service).order === "stop-first" &&
     (draft.facts.mayStillRun(task) || mayRunUnseen(draft, service, task))
   );
 }

@@ -1,6 +1,6 @@
 // Rollout checks for services that were scaled to zero, and so have no old tasks.
 
-import { rolloutOf, type Service } from "../model/state/index.ts";
+import { activeRolloutSpec, type Service } from "../model/state/index.ts";
 import { isUpToDate } from "./facts.ts";
 
 /** Time allowed for an image pull and a first failed health check. */
@@ -19,5 +19,7 @@ export function isUpdatedInSleep(service: Service, nowMs: number): boolean {
   const { scaling, revisions } = service;
   if (scaling?.slept === undefined || hasSlept(service)) return false;
   const { index, atMs = 0 } = revisions?.at(-1) ?? {};
-  return index === scaling.index && nowMs < atMs + firstStartMs + rolloutOf(service).monitorMs;
+  return (
+    index === scaling.index && nowMs < atMs + firstStartMs + activeRolloutSpec(service).monitorMs
+  );
 }

@@ -6,7 +6,7 @@ import {
   apply,
   type ClusterState,
   type Command,
-  knownRules,
+  maxClusterVersion,
   noObservations,
   type Observations,
 } from "../../src/model/state/index.ts";
@@ -33,7 +33,7 @@ export function virtualCluster(t: Test, ...names: readonly string[]) {
   const clock = new VirtualClock();
   const hub = createMemoryNetwork();
   const state = new Cell<ClusterState>(
-    applyAll([{ kind: "raise_rules", rules: knownRules }], clusterOf(...names)),
+    applyAll([{ kind: "raise_rules", rules: maxClusterVersion }], clusterOf(...names)),
   );
   const reports = new Map(names.map((name) => reportOf(name, { runtime: "docker" })));
   const observations = new Cell<Observations>({ ...noObservations, reports });

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import t from "tap";
-import { namesRules } from "../../src/model/state/index.ts";
+import { discoveryMinVersion } from "../../src/model/state/index.ts";
 import { barrierBetween, describeServices } from "../../src/proxy/discovery/index.ts";
 import { applyAll, clusterOf } from "../builders.ts";
 import { valid } from "../compose/parse.ts";
@@ -22,7 +22,7 @@ t.test("the network policy example allows the connections that its guide lists",
   const { services: specs } = valid(read("examples/network-policy.yaml"));
   const state = applyAll(
     [
-      { kind: "raise_rules", rules: namesRules },
+      { kind: "raise_rules", rules: discoveryMinVersion },
       { kind: "put_services", specs, nowMs: 0 },
     ],
     clusterOf("n1"),

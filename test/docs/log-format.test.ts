@@ -1,8 +1,11 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
-import { knownRules } from "../../src/model/state/fsm/rules.ts";
+import { maxClusterVersion } from "../../src/model/state/fsm/rules.ts";
 
 t.test("the log format page names the newest cluster version", async (t) => {
   const page = readFileSync(new URL("../../docs/reference/log-format.md", import.meta.url), "utf8");
-  t.equal(/until all nodes run version \S+, then (\d+)\./.exec(page)?.[1], String(knownRules));
+  t.equal(
+    /until all nodes run version \S+, then (\d+)\./.exec(page)?.[1],
+    String(maxClusterVersion),
+  );
 });

@@ -1,7 +1,7 @@
 import t from "tap";
 import { Cell, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
 import { fenceMarginMs, leaseMs } from "../../src/model/spec/index.ts";
-import { storageRules } from "../../src/model/state/fsm/rules.ts";
+import { storageMinVersion } from "../../src/model/state/fsm/rules.ts";
 import type { ClusterState } from "../../src/model/state/index.ts";
 import { settleTimeoutMs as settlingMs, watchSettled } from "../../src/node/consensus/settled.ts";
 import { startFenceWatch } from "../../src/node/fencing/fence-watch.ts";
@@ -29,7 +29,7 @@ class Rig implements AsyncDisposable {
     answers = true,
     sinceMs,
     found = new Map(),
-    rules = storageRules,
+    rules = storageMinVersion,
   }: { answers?: boolean; sinceMs?: number; found?: Deadlines; rules?: number } = {}) {
     const put = { kind: "put_services", specs: [serviceSpec({ failover })], nowMs: 0 } as const;
     const known = applyAll([put], clusterOf("n1"));
@@ -207,7 +207,7 @@ t.test("The watchdog", async (t) => {
   });
 
   t.test("is not used while the node may fall back to 0.2", async (t) => {
-    await using rig = new Rig({ rules: storageRules - 1 });
+    await using rig = new Rig({ rules: storageMinVersion - 1 });
     await rig.clock.advance(2_000);
     await rig.watch.confirmLease(t1, never);
     t.equal(rig.held.size, 0);

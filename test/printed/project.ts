@@ -3,7 +3,7 @@ import { globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { parse } from "yaml";
 import { root } from "../../scripts/run.ts";
-import { registryOf, serverAddressOf } from "../../src/model/spec/images/registry-login.ts";
+import { registryOf, toServerAddress } from "../../src/model/spec/images/registry-login.ts";
 
 /** The default project, for hints and for pages without their own Compose file. */
 export const shop = `
@@ -79,7 +79,7 @@ const login = { auth: btoa("deploy:secret") };
 const beside = {
   ".env": "DB_PASSWORD=secret\n",
   ".docker/config.json": JSON.stringify({
-    auths: { "registry.example.com": login, [serverAddressOf(registryOf("web"))]: login },
+    auths: { "registry.example.com": login, [toServerAddress(registryOf("web"))]: login },
   }),
   "data/row": "1\n",
   "dump.sql": "select 1;\n",

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
 import { z } from "zod";
-import { asFirstSpec, type ServiceSpec } from "../../src/model/spec/index.ts";
+import { type ServiceSpec, toLegacySpec } from "../../src/model/spec/index.ts";
 import { serviceSpecSchema } from "../../src/model/spec/service-spec.ts";
 import { checkOut, release } from "./release.ts";
 
@@ -32,7 +32,8 @@ await t.test(
     const textsOf = (schema: z.ZodType) =>
       new Set(samplesOf(z.toJSONSchema(schema)).map((each) => JSON.stringify(each)));
     const [then, now] = [textsOf(first.serviceSpecSchema), textsOf(serviceSpecSchema)];
-    const isNewer = (text: string) => asFirstSpec(JSON.parse(text) as ServiceSpec).newer.length > 0;
+    const isNewer = (text: string) =>
+      toLegacySpec(JSON.parse(text) as ServiceSpec).newer.length > 0;
     t.ok(then.size > 200 && now.size > then.size);
     t.same([...then.difference(now)], [], "no field was removed");
     t.same([...now].filter(isNewer), [...now.difference(then)]);

@@ -5,12 +5,12 @@ import type { RolloutSpec, ServiceSpec, TaskTemplate } from "../../src/model/spe
 import {
   type ClusterNode,
   type ClusterState,
-  keyOf,
-  knownRules,
   type Member,
+  maxClusterVersion,
   type NodeReport,
   type Observations,
   type Service,
+  serviceKeyOf,
   type Task,
   type TaskStatus,
 } from "../../src/model/state/index.ts";
@@ -122,7 +122,7 @@ export class Scene {
         ...reportOf(name, {
           appliedIndex: 100,
           routesIndex: 100,
-          rules: knownRules,
+          rules: maxClusterVersion,
           images,
           tasks: own,
           ...report,
@@ -133,9 +133,9 @@ export class Scene {
     this.state = {
       ...clusterOf(),
       index: 100,
-      rules: knownRules,
+      rules: maxClusterVersion,
       nodes: admitted,
-      services: new Map([[keyOf(this.service.spec), this.service]]),
+      services: new Map([[serviceKeyOf(this.service.spec), this.service]]),
       tasks: new Map(all.map(({ agreed }) => [agreed.id, agreed])),
     };
   }
@@ -145,7 +145,7 @@ export class Scene {
     const other = serviceOf({ name, ...sketch });
     this.state = {
       ...this.state,
-      services: new Map(this.state.services).set(keyOf(other.spec), other),
+      services: new Map(this.state.services).set(serviceKeyOf(other.spec), other),
     };
     return this;
   }

@@ -17,14 +17,14 @@ import {
   apply,
   type ClusterState,
   type Command,
-  type ImageAhead,
-  imagesAheadOn,
+  type ImagePrefetch,
+  imagesToPrefetchOnNode,
   isServing,
-  knownRules,
+  listStorageToProbe,
   type Member,
+  maxClusterVersion,
   type NodeReport,
   type Observations,
-  probedStorage,
   type StorageProbe,
   storageOfTask,
   type Task,
@@ -55,7 +55,7 @@ export type WorldOptions = {
   /** How long a `dies` task runs before it restarts. Defaults to 3 s. */
   readonly livesMs?: number;
   /** The prefetch status that nodes report for an image. By default it is present. */
-  readonly imageOf?: (image: string) => Omit<ImageAhead, "image">;
+  readonly imageOf?: (image: string) => Omit<ImagePrefetch, "image">;
   /** How long a `completes` task runs. Defaults to 1 s. */
   readonly workMs?: number;
   /** The wall clock error of each node, and of the leader over time. */
@@ -104,7 +104,7 @@ export class World {
   #ids = 0;
 
   constructor(nodes: readonly string[], options: WorldOptions = {}) {
-    this.state = { ...clusterOf(...nodes), rules: knownRules };
+    this.state = { ...clusterOf(...nodes), rules: maxClusterVersion };
     this.#options = options;
     this.#random = seededRandom(options.seed ?? 1);
     for (const name of nodes) this.#members.set(nodeId(name), { status: "alive", sinceMs: 0 });
@@ -367,12 +367,12 @@ export class World {
         .filter((task) => this.#awaiting.get(id)?.(task) ?? false)
         .map((task) => task.id),
       ...(this.#silentEngines.has(id) ? { isEngineSilent: true } : {}),
-      rules: knownRules,
-      volumes: [...probedStorage(this.state)].map((name) => {
+      rules: maxClusterVersion,
+      volumes: [...listStorageToProbe(this.state)].map((name) => {
         const found = this.disks.get(`${id}:${name}`);
         return { name, isThere: found !== undefined, ...found };
       }),
-      images: [...imagesAheadOn(this.state, id, tasks)].map((image) => ({
+      images: [...imagesToPrefetchOnNode(this.state, id, tasks)].map((image) => ({
         image,
         ...(this.#options.imageOf?.(image) ?? { isThere: true, failures: 0 }),
       })),

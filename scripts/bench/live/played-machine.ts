@@ -11,7 +11,7 @@ import { systemClock } from "../../../src/lib/io/system.ts";
 import {
   type ClusterState,
   encodeReport,
-  knownRules,
+  maxClusterVersion,
   type Task,
   type TaskStatus,
 } from "../../../src/model/state/index.ts";
@@ -68,7 +68,7 @@ export class PlayedMachine {
     return encodeReport({
       nodeId: this.id,
       skeinVersion: "simulated",
-      rules: knownRules,
+      rules: maxClusterVersion,
       runtime: "docker",
       runtimeVersion: "simulated",
       platform: { os: "linux", arch: "amd64" },

@@ -2,7 +2,7 @@
 
 import { CodedError } from "../../lib/index.ts";
 import { Semaphore } from "../../lib/slots.ts";
-import { cpuLimitOn, type Equipment } from "../../model/spec/index.ts";
+import { clampCpuLimit, type NodeDevices } from "../../model/spec/index.ts";
 import {
   type Container,
   type ContainerRequest,
@@ -30,7 +30,7 @@ export function withHostResources(runtime: Pick<ContainerRuntime, "info" | "list
     const requested = template.limits.cpuMillis;
     if (requested === undefined) return await next(request, options);
     const capacity = requested > oneCpu ? (await runtime.info(options)).cpuMillis : oneCpu;
-    const limits = { ...template.limits, cpuMillis: cpuLimitOn(capacity, requested) };
+    const limits = { ...template.limits, cpuMillis: clampCpuLimit(capacity, requested) };
     return await next({ ...request, template: { ...template, limits } }, options);
   };
 }
@@ -41,7 +41,7 @@ export function withHostResources(runtime: Pick<ContainerRuntime, "info" | "list
  */
 function withResources(
   { reuseId, ...request }: ContainerRequest,
-  devices: Equipment | undefined,
+  devices: NodeDevices | undefined,
   containers: readonly Container[],
 ): ContainerRequest {
   const others = containers.filter(({ id }) => id !== reuseId);

@@ -3,7 +3,7 @@
 import type { Abortable, ReadableCell, TaskId } from "../../lib/index.ts";
 import type { FailureDetails } from "../../model/reasons/schemas.ts";
 import type { RegistryLogin } from "../../model/spec/images/registry-login.ts";
-import type { Equipment, TaskTemplate } from "../../model/spec/index.ts";
+import type { NodeDevices, TaskTemplate } from "../../model/spec/index.ts";
 import type { ContainerSession, ExecRequest } from "./container-console.ts";
 import type { ContainerFiles } from "./container-files.ts";
 import type { ForeignContainers } from "./foreign-containers.ts";
@@ -126,7 +126,7 @@ export type RuntimeInfo = {
   readonly arch: string;
   readonly cpuMillis: number;
   readonly memoryBytes: number;
-  readonly equipment?: Equipment;
+  readonly equipment?: NodeDevices;
 };
 
 /** The engine's defaults for containers that set no `dns`, `dns_search` or `dns_opt`. */

@@ -1,18 +1,18 @@
 // Records API actions that bypass the Raft log in the audit log.
 
-import type { Deed } from "../../model/state/index.ts";
+import type { AuditRecord } from "../../model/state/index.ts";
 import { type AnyHandler, type CallerContext, mapResponses } from "./handler.ts";
 
-export type AuditRecorder = (record: Deed, caller: Omit<CallerContext, "signal">) => void;
+export type AuditRecorder = (record: AuditRecord, caller: Omit<CallerContext, "signal">) => void;
 
 export const auditedCluster = { kind: "cluster", name: "cluster" } as const;
 
 /** Builds an audit entry, omitting details that are false. */
 export function auditEntry(
   action: string,
-  object: Deed["object"],
+  object: AuditRecord["object"],
   ...details: (string | false)[]
-): Deed {
+): AuditRecord {
   return { action, object, details: details.filter((line) => line !== false) };
 }
 

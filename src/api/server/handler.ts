@@ -2,7 +2,7 @@
 // them.
 
 import type { Audience } from "../../model/reasons/redact.ts";
-import type { Deed, Grant } from "../../model/state/index.ts";
+import type { AuditRecord, Grant } from "../../model/state/index.ts";
 import type { AuditRecordView } from "../contract/observability/audit.ts";
 import type {
   Contracts,
@@ -58,7 +58,7 @@ type Permission<Name extends RouteName, Deps> =
 type Audit<Name extends RouteName> =
   | "raft-log"
   | "none"
-  | ((request: RouteRequest<Name>, response: RouteResponse<Name>) => Deed | false);
+  | ((request: RouteRequest<Name>, response: RouteResponse<Name>) => AuditRecord | false);
 
 type Handler<Name extends RouteName, Deps> = {
   readonly permission: Permission<Name, Deps>;
@@ -92,7 +92,7 @@ export type AnyHandler = {
     readonly filter?: (response: unknown, scope: Scope) => unknown;
     readonly redact?: (response: unknown, audience: Audience) => unknown;
   };
-  readonly audit?: string | ((request: CallerContext, response: unknown) => Deed | false);
+  readonly audit?: string | ((request: CallerContext, response: unknown) => AuditRecord | false);
   readonly handle: (request: CallerContext, deps?: unknown) => HandlerResult;
   readonly forLegacyClient?: (response: unknown) => unknown;
 };

@@ -4,11 +4,11 @@ import { type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { formatFieldChange } from "../../model/reasons/field-change.ts";
 import {
   compareSpecs,
-  type DifferenceOptions,
   isJobMode,
   type ServiceSpec,
+  type SpecDiffOptions,
 } from "../../model/spec/index.ts";
-import { keyOf, replicasOf, type Service, sameValue } from "../../model/state/index.ts";
+import { desiredReplicas, type Service, sameValue, serviceKeyOf } from "../../model/state/index.ts";
 import type { Change } from "../contract/common/changes.ts";
 
 type Services = ReadonlyMap<ServiceKey, Service>;
@@ -17,7 +17,7 @@ type Services = ReadonlyMap<ServiceKey, Service>;
 export function diffService(
   before: Pick<Service, "spec"> | undefined,
   after: ServiceSpec,
-  options: DifferenceOptions = {},
+  options: SpecDiffOptions = {},
 ): Change {
   const { namespace, name } = after;
   if (before === undefined) {
@@ -41,7 +41,7 @@ export function diffReplicas(before: Service, desired: number): Change {
     ...before.spec,
     mode: { kind: "replicated", replicas },
   });
-  return diffService({ spec: withReplicas(replicasOf(before)) }, withReplicas(desired));
+  return diffService({ spec: withReplicas(desiredReplicas(before)) }, withReplicas(desired));
 }
 
 /** Adds the service's revision as of a Raft index, ignoring later changes. */
@@ -64,10 +64,10 @@ export function findOrphanedServices(
   services: Services,
 ): string[] {
   const namespaces = new Set(submitted.map(({ namespace }) => namespace));
-  const keys = new Set(submitted.map(keyOf));
+  const keys = new Set(submitted.map(serviceKeyOf));
   return [...services.values()]
     .map(({ spec }) => spec)
-    .filter((spec) => namespaces.has(spec.namespace) && !keys.has(keyOf(spec)))
+    .filter((spec) => namespaces.has(spec.namespace) && !keys.has(serviceKeyOf(spec)))
     .filter(
       (spec) => spec.isStopped !== true && (spec.schedule !== undefined || !isJobMode(spec.mode)),
     )

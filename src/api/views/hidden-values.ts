@@ -2,8 +2,8 @@
 // spec is submitted again.
 
 import { mask } from "../../model/reasons/mask.ts";
-import { type ServiceSpec, shownOption } from "../../model/spec/index.ts";
-import { type ClusterState, keyOf } from "../../model/state/index.ts";
+import { redactDriverOption, type ServiceSpec } from "../../model/spec/index.ts";
+import { type ClusterState, serviceKeyOf } from "../../model/state/index.ts";
 import { ApiError } from "../contract/problem.ts";
 import { maskSecretsInText, maskSecretVariable } from "./secret-looks.ts";
 
@@ -35,14 +35,14 @@ export function withSecretsRestored(
 ): readonly ServiceSpec[] {
   return specs.map((spec) => {
     if (!JSON.stringify(spec).includes(mask)) return spec;
-    const stored = services.get(keyOf(spec))?.spec;
+    const stored = services.get(serviceKeyOf(spec))?.spec;
     return mapStrings(spec, (text, path) => {
       if (!text.includes(mask)) return text;
       const before = path.reduce(findChild, stored);
       if (typeof before === "string" && maskField(before, path) === text) return before;
       throw new ApiError(
         "invalid",
-        `${path.join(".")} of service ${keyOf(spec)} contains "${mask}", the placeholder for a hidden secret. Use the real value, which this command shows: skein export ${spec.namespace}`,
+        `${path.join(".")} of service ${serviceKeyOf(spec)} contains "${mask}", the placeholder for a hidden secret. Use the real value, which this command shows: skein export ${spec.namespace}`,
       );
     });
   });
@@ -50,7 +50,7 @@ export function withSecretsRestored(
 
 function maskField(text: string, path: Path): string {
   if (path[0] === "ingress") return maskIngressField(text, path);
-  if (path.at(-3) === "driver") return shownOption(path.at(-1) ?? "", text, mask);
+  if (path.at(-3) === "driver") return redactDriverOption(path.at(-1) ?? "", text, mask);
   if (path.at(-2) === "environment") return maskSecretVariable(path.at(-1) ?? "", text);
   return path.some((key) => freeText.has(key)) ? maskSecretsInText(text) : text;
 }

@@ -1,13 +1,13 @@
 import { formatIsoTime } from "../../lib/time-text.ts";
 import { formatFieldChange } from "../../model/reasons/field-change.ts";
-import { compareSpecs, type DifferenceOptions } from "../../model/spec/index.ts";
+import { compareSpecs, type SpecDiffOptions } from "../../model/spec/index.ts";
 import type { Service } from "../../model/state/index.ts";
 import type { RevisionView } from "../contract/workloads/rollouts.ts";
 
 /** Builds the revision history of a service, newest first. */
 export function historyView(
   { revision, revisions, templates, spec }: Service,
-  options: DifferenceOptions = {},
+  options: SpecDiffOptions = {},
 ): RevisionView[] {
   const records = revisions ?? [...templates.keys()].map((each) => ({ revision: each, index: 0 }));
   // A restored template is stored under its newer revision number.

@@ -1,4 +1,4 @@
-import { atAddress, isHttpPort, type TaskTemplate } from "../../model/spec/index.ts";
+import { formatBindAddress, isHttpPort, type TaskTemplate } from "../../model/spec/index.ts";
 import type { NodeReport, TaskStatus } from "../../model/state/index.ts";
 
 /** Formats each host port of a task as `[ADDRESS:]8080->80/tcp`. */
@@ -13,7 +13,7 @@ export function formatHostPorts(
     .map(({ published: hostPort = 0, target, protocol }) => ({ hostPort, target, protocol }));
   const texts = [...shared, ...(status?.hostPorts ?? [])].flatMap((bound) =>
     findBindAddresses(bound, requested).map((address) =>
-      atAddress(address, `${bound.hostPort}->${bound.target}/${bound.protocol}`),
+      formatBindAddress(address, `${bound.hostPort}->${bound.target}/${bound.protocol}`),
     ),
   );
   return [...new Set(texts)];

@@ -2,7 +2,7 @@
 
 import {
   type MountSpec,
-  mapValueUses,
+  mapValueMounts,
   type ServiceSpec,
   type TaskTemplate,
 } from "../../model/spec/index.ts";
@@ -106,7 +106,7 @@ function renameVolumes(spec: ServiceSpec, namespace: string): ServiceSpec {
 /** Does the same for configs and secrets, and unpins them, so test passwords are not promoted. */
 function renameStoredValues(spec: ServiceSpec, namespace: string): ServiceSpec {
   const prefix = `${spec.namespace}_`;
-  return mapValueUses(spec, ({ version: _version, name, ...use }) => ({
+  return mapValueMounts(spec, ({ version: _version, name, ...use }) => ({
     ...use,
     name: name.startsWith(prefix) ? `${namespace}_${name.slice(prefix.length)}` : name,
   }));

@@ -8,7 +8,7 @@ import {
   compareText,
   defaultMaxVoters,
   fullDiskPercent,
-  isAsleep,
+  isScaledToZero,
   memberStatus,
   nodeName,
   type PauseCause,
@@ -38,7 +38,7 @@ export function statusView(facts: ClusterFacts, audience?: Audience): StatusView
   const desired = [...state.tasks.values()].filter(
     (task) => shouldRun(task) && !hasCompleted(facts, task),
   );
-  const asleep = [...state.services.values()].filter(isAsleep).length;
+  const asleep = [...state.services.values()].filter(isScaledToZero).length;
   return {
     version: facts.version,
     clusterId: state.clusterId,

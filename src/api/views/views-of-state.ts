@@ -5,22 +5,23 @@ import { formatIsoTime } from "../../lib/time-text.ts";
 import { reportedFailure } from "../../model/reasons/failure.ts";
 import { decodeStoredFailure, wasStoppedAsFailed } from "../../model/reasons/legacy/state.ts";
 import type { NodeWarning, PendingReason } from "../../model/reasons/schemas.ts";
-import { endpointText, isJobMode } from "../../model/spec/index.ts";
+import { formatPortMapping, isJobMode } from "../../model/spec/index.ts";
 import {
+  areRevisionsEquivalent,
   type ClusterNode,
   type ClusterState,
   compareText,
   containerNames,
+  desiredReplicas,
+  findUnmetConstraint,
   getsTraffic,
-  isAlike,
-  isAsleep,
+  hasCurrentReport,
+  isScaledToZero,
   isServing,
-  isWithinReach,
   type LogStatus,
   memberStatus,
   nodeName,
   type Observations,
-  replicasOf,
   type Service,
   serviceAddress,
   statusOf,
@@ -29,7 +30,6 @@ import {
   taskName,
   tasksOf,
   templateOf,
-  unmetConstraint,
 } from "../../model/state/index.ts";
 import type { ServiceView } from "../contract/workloads/services.ts";
 import type { TaskView } from "../contract/workloads/tasks.ts";
@@ -80,17 +80,20 @@ export function serviceView(
   const address = serviceAddress(state, key);
   const isJob = isJobMode(spec.mode);
   const completed = desired.filter(
-    (task) => hasCompleted(facts, task) && isAlike(service, task.revision, service.revision),
+    (task) =>
+      hasCompleted(facts, task) && areRevisionsEquivalent(service, task.revision, service.revision),
   ).length;
   const view: ServiceView = {
     namespace: spec.namespace,
     name: spec.name,
     mode: spec.mode.kind,
     desired: isJob ? desired.length : Math.max(0, desiredCount(facts, service) - completed),
-    ...(isAsleep(service) && { isAsleep: true }),
+    ...(isScaledToZero(service) && { isAsleep: true }),
     running: serving.length,
     // Compare templates, not numbers: after a rollback, the old tasks are up to date again.
-    updated: serving.filter((task) => isAlike(service, task.revision, service.revision)).length,
+    updated: serving.filter((task) =>
+      areRevisionsEquivalent(service, task.revision, service.revision),
+    ).length,
     standby: ready.length - serving.length,
     completed: isJob ? 0 : completed,
     stopping: tasks.filter((task) => task.desired === "stopped" && hasContainer(observations, task))
@@ -125,16 +128,16 @@ export function pendingFields(
 function desiredCount({ state, observations }: ClusterFacts, service: Service): number {
   const { spec } = service;
   if (spec.isStopped === true) return 0;
-  if (spec.mode.kind === "replicated") return replicasOf(service);
+  if (spec.mode.kind === "replicated") return desiredReplicas(service);
   const isEligible = (node: ClusterNode) =>
     memberStatus(observations, node.id) !== "failed" &&
     node.eligibility === "active" &&
-    unmetConstraint(spec, { node, report: observations.reports.get(node.id) }) === undefined;
+    findUnmetConstraint(spec, { node, report: observations.reports.get(node.id) }) === undefined;
   return [...state.nodes.values()].filter(isEligible).length;
 }
 
 function listEndpoints(facts: ClusterFacts, { spec }: Service): string[] {
-  const ports = spec.ports.map(endpointText);
+  const ports = spec.ports.map(formatPortMapping);
   return [...ports, ...spec.ingress.flatMap((rule) => listIngressUrls(facts, rule))];
 }
 
@@ -164,7 +167,7 @@ export function taskView(facts: ClusterFacts, task: Task): TaskView {
   const { namespace, name } = splitServiceKey(task.service);
   const service = state.services.get(task.service);
   const status = statusOf(observations, task);
-  const isReachable = isWithinReach(facts.observations, task.nodeId, facts.nowMs ?? 0);
+  const isReachable = hasCurrentReport(facts.observations, task.nodeId, facts.nowMs ?? 0);
   const shown = displayStatus(task, isReachable, status);
   const failure =
     reportedFailure(isReachable ? status : undefined) ??
@@ -290,7 +293,7 @@ export function isServingNow(facts: ClusterFacts, task: Task): boolean {
   return (
     status !== undefined &&
     isServing(status) &&
-    isWithinReach(facts.observations, task.nodeId, facts.nowMs ?? 0)
+    hasCurrentReport(facts.observations, task.nodeId, facts.nowMs ?? 0)
   );
 }
 

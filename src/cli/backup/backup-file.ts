@@ -11,7 +11,7 @@ import { writeFileAtomicSync, writeFileInPlaceSync } from "../../lib/io/atomic-f
 import { readFileBounded } from "../../lib/io/bounded-file.ts";
 import { openPipe, readPipe } from "../../lib/io/pipe.ts";
 import { formatBytes } from "../../lib/units.ts";
-import { newerSetting } from "../../model/spec/index.ts";
+import { findNewerSetting } from "../../model/spec/index.ts";
 import { type ServiceSpec, serviceSpecSchema } from "../../model/spec/service-spec.ts";
 import { ownershipSchema } from "../../model/state/admission/owner-commands.ts";
 import { storageRecordSchema } from "../../model/state/volumes/storage-codec.ts";
@@ -57,7 +57,7 @@ export function serializeBackup(backup: Backup & SavedValues & SavedBlobs): stri
   const { clusterId, index, takenAt, services, maxVoters, quotas } = backup;
   const { values, lock, pieces, https, owners, storage } = backup;
   // Use format 2 if nothing needs a newer one, so that older versions can restore the file.
-  const fitsFormat2 = values === undefined && newerSetting(services) === undefined;
+  const fitsFormat2 = values === undefined && findNewerSetting(services) === undefined;
   const header = { skeinBackup: fitsFormat2 ? 2 : newestFormat, clusterId, index, takenAt };
   const content = {
     ...header,

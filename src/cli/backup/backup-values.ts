@@ -8,14 +8,14 @@ import { savedHttpsSchema } from "../../api/contract/network/certificate-backup.
 import { readSecretFile } from "../../features/secrets/io/deploy/value-bytes.ts";
 import { derivePassphraseKeys, type PassphraseLock } from "../../features/secrets/io/passphrase.ts";
 import { codeOf } from "../../lib/index.ts";
-import { type ServiceSpec, valueUsesOf } from "../../model/spec/index.ts";
-import { valueKinds } from "../../model/spec/storage/value-spec.ts";
+import { type ServiceSpec, valueMountsOf } from "../../model/spec/index.ts";
+import { storedValueKinds } from "../../model/spec/storage/value-spec.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { hasHttpsKeys, httpsKeysLabel, saveHttps } from "./backup-https.ts";
 
 const savedValueSchema = z.object({
-  kind: z.enum(valueKinds),
+  kind: z.enum(storedValueKinds),
   name: z.string(),
   version: z.int().positive(),
   isCurrent: z.boolean(),
@@ -51,7 +51,7 @@ export async function saveStoredValues(
 ): Promise<SavedValues> {
   const passphrase = await readPassphrase(session, flags);
   const lock = passphrase === undefined ? undefined : derivePassphraseKeys(passphrase).lock;
-  const uses = services.flatMap(({ template }) => valueUsesOf(template));
+  const uses = services.flatMap(({ template }) => valueMountsOf(template));
   const referenced = new Set(uses.map(({ kind, name, version }) => `${kind} ${name} ${version}`));
   const values: SavedValue[] = [];
   const omitted = new Set<string>();

@@ -1,12 +1,12 @@
 import { openEnvelope } from "../../features/secrets/io/envelope.ts";
 import { derivePassphraseKeys } from "../../features/secrets/io/passphrase.ts";
 import {
-  ingressValuesOf,
-  mapValueUses,
+  ingressSecretsOf,
+  mapValueMounts,
   type ServiceSpec,
-  valueUsesOf,
+  valueMountsOf,
 } from "../../model/spec/index.ts";
-import { type ValueUse, valueKey } from "../../model/spec/storage/value-spec.ts";
+import { storedValueKey, type ValueMount } from "../../model/spec/storage/value-spec.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { hasHttpsKeys, httpsKeysLabel, restoreHttps } from "./backup-https.ts";
@@ -32,25 +32,25 @@ export async function prepareStoredValueRestore(
 ): Promise<{ readonly services: readonly ServiceSpec[]; store(): Promise<void> }> {
   const seed = deriveSeed(backup, await readPassphrase(session, flags));
   const decrypted = decryptValues(backup, seed);
-  const available = new Set(decrypted.map(valueKey));
+  const available = new Set(decrypted.map(storedValueKey));
   const uses = backup.services.flatMap((spec) => [
-    ...valueUsesOf(spec.template),
-    ...ingressValuesOf(spec),
+    ...valueMountsOf(spec.template),
+    ...ingressSecretsOf(spec),
   ]);
-  const locked = new Set(backup.values?.map(valueKey)).difference(available);
-  await requireInCluster(session, new Set(uses.map(valueKey)).difference(available), locked);
+  const locked = new Set(backup.values?.map(storedValueKey)).difference(available);
+  await requireInCluster(session, new Set(uses.map(storedValueKey)).difference(available), locked);
   if (seed === undefined && hasHttpsKeys(backup)) locked.add(httpsKeysLabel);
   if (locked.size > 0) {
     const names = [...locked].join(", ");
     session.note(`warning: not restored without the passphrase (${passphraseRemedy}): ${names}\n`);
   }
   await putValues(session, decrypted, { dryRun: true });
-  const resolveVersion = (use: ValueUse) => {
+  const resolveVersion = (use: ValueMount) => {
     const { version: _version, ...current } = use;
-    return available.has(valueKey(use)) ? use : current;
+    return available.has(storedValueKey(use)) ? use : current;
   };
   return {
-    services: backup.services.map((spec) => mapValueUses(spec, resolveVersion)),
+    services: backup.services.map((spec) => mapValueMounts(spec, resolveVersion)),
     store: async () => {
       await putValues(session, decrypted, { dryRun: false });
       await restoreHttps(session, backup, seed);
@@ -79,7 +79,9 @@ async function requireInCluster(
   locked: ReadonlySet<string>,
 ): Promise<void> {
   if (needed.size === 0) return;
-  const missing = needed.difference(new Set((await fetchStoredValues(session)).map(valueKey)));
+  const missing = needed.difference(
+    new Set((await fetchStoredValues(session)).map(storedValueKey)),
+  );
   if (missing.size === 0) return;
   const remedy = missing.isSubsetOf(locked)
     ? `Give its passphrase (${passphraseRemedy}), or create them`

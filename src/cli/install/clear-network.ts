@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { firewallTableName } from "../../features/firewall/firewall-rules.ts";
-import { isInRange, rangeOf } from "../../model/state/index.ts";
+import { isInRange, parseCidr } from "../../model/state/index.ts";
 import type { Paths } from "../../node/paths.ts";
 import { removalOf } from "../../proxy/discovery/index.ts";
 import { unrouteRange } from "../../proxy/discovery/io/local-range.ts";
@@ -33,9 +33,9 @@ export async function clearNetwork(paths: Paths): Promise<void> {
     "proto",
     "boot",
   );
-  const range = routes.match(/[\d.]+\/\d+/g)?.find((each) => isInRange(rangeOf(each), resolver));
+  const range = routes.match(/[\d.]+\/\d+/g)?.find((each) => isInRange(parseCidr(each), resolver));
   if (range === undefined) return;
-  if ((await resolversWithRules(resolver)).some((other) => isInRange(rangeOf(range), other)))
+  if ((await resolversWithRules(resolver)).some((other) => isInRange(parseCidr(range), other)))
     return;
   // A host without iptables has no such rule.
   await permitInput(range, []).catch(() => undefined);

@@ -1,5 +1,9 @@
 import type { ServiceView, StatusView } from "../../api/contract/index.ts";
-import { endpointText, isLoopback, portsText } from "../../model/spec/network/port-address.ts";
+import {
+  formatPortMapping,
+  formatPortRange,
+  isLoopback,
+} from "../../model/spec/network/port-address.ts";
 import type { PortSpec } from "../../model/spec/service-spec.ts";
 
 type Served = Pick<ServiceView, "name" | "endpoints" | "spec">;
@@ -57,14 +61,18 @@ export function formatEndpoints(
 ): readonly string[] {
   const urls = urlsOf(service);
   const rest = urls.length > urlsMax ? [`+${urls.length - urlsMax} more`] : [];
-  return [...mergeRanges(service.spec.ports).map(endpointText), ...urls.slice(0, urlsMax), ...rest];
+  return [
+    ...mergeRanges(service.spec.ports).map(formatPortMapping),
+    ...urls.slice(0, urlsMax),
+    ...rest,
+  ];
 }
 
 function describeRange(range: PortRange, { portAddresses }: PortStatus): string {
   const { protocol, published, count, among, address } = range;
   const kind = `${protocol === "udp" ? "UDP " : ""}${count === 1 ? "port" : "ports"}`;
   const choice = among === undefined ? "" : ` (out of ${among.first}-${among.last})`;
-  const label = `${kind} ${portsText(published, count)}${choice}`;
+  const label = `${kind} ${formatPortRange(published, count)}${choice}`;
   if (range.mode === "host")
     return `${label}${address ? ` on ${address}` : ""} of the nodes that run it`;
   if (address === undefined) return `${label} of every node`;

@@ -1,7 +1,7 @@
 import type { ServiceView, VolumeView } from "../../api/contract/index.ts";
 import { planProjectDeletion } from "../../features/volumes/deletion.ts";
 import { mountsOf, type ServiceSpec } from "../../model/spec/index.ts";
-import { mayName } from "../../model/state/index.ts";
+import { mayMatchVolume } from "../../model/state/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 
@@ -41,6 +41,6 @@ function isDeclaredBy({ template, volumes }: ServiceSpec, name: string): boolean
       source !== undefined &&
       sync === undefined &&
       volumes?.[source]?.isExternal !== true &&
-      mayName(source, name),
+      mayMatchVolume(source, name),
   );
 }

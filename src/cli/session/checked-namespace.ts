@@ -1,4 +1,4 @@
-import { namespaceProblem } from "../../model/state/names.ts";
+import { validateNamespaceName } from "../../model/state/names.ts";
 import { CliError } from "./cli-error.ts";
 
 /**
@@ -8,7 +8,7 @@ import { CliError } from "./cli-error.ts";
  * @throws CliError `usage`
  */
 export function validateNamespace(text: string): string {
-  const problem = namespaceProblem(text);
+  const problem = validateNamespaceName(text);
   if (problem !== undefined) throw new CliError("usage", problem);
   return text;
 }

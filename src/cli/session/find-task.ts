@@ -1,7 +1,7 @@
 // Resolves arguments such as `web`, `shop/web.3` or `web/ID` to services and tasks.
 
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
-import { namespaceProblem } from "../../model/state/names.ts";
+import { validateNamespaceName } from "../../model/state/names.ts";
 import { CliError } from "./cli-error.ts";
 import { findSidecar, serviceNamesOf } from "./companions.ts";
 import { kindPrefixPattern } from "./kinds.ts";
@@ -114,7 +114,7 @@ export async function splitTaskName(
   if (third !== undefined) return { service: `${first}/${second}`, task: third };
   if (second === undefined && !first.includes(".")) return { service: first, task: undefined };
   // Some valid service names are not valid namespaces.
-  if (second !== undefined && namespaceProblem(first) !== undefined) {
+  if (second !== undefined && validateNamespaceName(first) !== undefined) {
     return { service: first, task: second };
   }
   const services = await session.client.call("listServices", {

@@ -1,10 +1,10 @@
 import type { ServiceSpec } from "../../model/spec/service-spec.ts";
 import {
-  fillTexts,
-  holdsSwarmTemplate,
-  tryToFill,
+  hasSwarmTemplate,
+  mapStrings,
+  tryExpand,
 } from "../../model/spec/templates/swarm-templates.ts";
-import { templateFacts } from "../../model/spec/templates/template-facts.ts";
+import { buildTemplateContext } from "../../model/spec/templates/template-facts.ts";
 import type { Section } from "../load/section.ts";
 
 const sampleTask = {
@@ -18,7 +18,7 @@ const sampleTask = {
 export function checkTemplates(spec: ServiceSpec, section: Section): void {
   const { diagnostics } = section;
   const { environment, hostname, mounts } = spec.template;
-  const fill = (text: string) => tryToFill(text, () => templateFacts(spec, sampleTask));
+  const fill = (text: string) => tryExpand(text, () => buildTemplateContext(spec, sampleTask));
   const mustFill = (key: string, text: string) => {
     const filled = fill(text);
     if (typeof filled === "string") return filled;
@@ -38,10 +38,10 @@ export function checkTemplates(spec: ServiceSpec, section: Section): void {
       `\`${key}\` is passed to the container unchanged, because it is not a valid Swarm template: ${filled.message}`,
     );
   }
-  fillTexts(mounts, (text) => mustFill("volumes", text) ?? text);
+  mapStrings(mounts, (text) => mustFill("volumes", text) ?? text);
   const name = hostname && mustFill("hostname", hostname);
   if (hostname && name && !/^(?=.{1,63}$)[A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?$/.test(name)) {
-    const hint = holdsSwarmTemplate(hostname) ? `it expands to a name like \`${name}\`` : undefined;
+    const hint = hasSwarmTemplate(hostname) ? `it expands to a name like \`${name}\`` : undefined;
     section.reject("hostname", "a host name of at most 63 letters, digits, `-`, `_` and `.`", hint);
   }
 }

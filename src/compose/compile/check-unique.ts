@@ -1,4 +1,4 @@
-import { claimText, PortClaims } from "../../model/spec/network/port-claims.ts";
+import { formatPortClaim, PortClaims } from "../../model/spec/network/port-claims.ts";
 import { mayShareRoute, type RouteClaim } from "../../model/spec/service-queries.ts";
 import type { Position } from "../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../load/diagnostics.ts";
@@ -22,9 +22,9 @@ export function checkUnique(services: readonly CompiledService[], diagnostics: D
       const isOnHost = port.mode === "host";
       // Tasks of two services may bind the same port on different nodes.
       const conflictsWith = (other: Owner) => other.name === name || !(isOnHost && other.isOnHost);
-      const owner = claims.rivalsOf(port).find(conflictsWith);
+      const owner = claims.findConflicts(port).find(conflictsWith);
       if (owner === undefined) claims.add(port, { name, position, isOnHost });
-      else reportConflict(position, `port ${claimText(port)}`, owner);
+      else reportConflict(position, `port ${formatPortClaim(port)}`, owner);
     }
     for (const { rule, position } of rules) {
       const route = `route ${rule.host}${rule.path}`;

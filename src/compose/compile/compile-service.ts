@@ -3,7 +3,7 @@
 import { builtImageName } from "../../model/spec/images/build-spec.ts";
 import { isImageName, lowerCaseImageName } from "../../model/spec/images/image-name.ts";
 import { serviceNameRule, servicePattern } from "../../model/spec/service-name.ts";
-import { reachesReplicas } from "../../model/spec/service-queries.ts";
+import { forwardsToReplicas } from "../../model/spec/service-queries.ts";
 import type { Position, ServiceSpec, TaskTemplate } from "../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../load/diagnostics.ts";
 import type { Section } from "../load/section.ts";
@@ -75,7 +75,7 @@ export function compileService(
 
   const deploy = section.child("deploy");
   const { ports, containerPorts, rules } = compileAccess(section, networkMode);
-  const rulePorts = rules.flatMap(({ rule }) => (reachesReplicas(rule) ? rule.port : []));
+  const rulePorts = rules.flatMap(({ rule }) => (forwardsToReplicas(rule) ? rule.port : []));
   const container = compileContainer(service, context);
   const probePorts = healthCheckPorts(container);
   const engine = compileEngine(section, { ...context, deploy });

@@ -1,4 +1,4 @@
-import { joinPath, localPath } from "../../model/spec/storage/posix-paths.ts";
+import { joinPath, normalizeLocalPath } from "../../model/spec/storage/posix-paths.ts";
 import type { SectionName, ValueType } from "../schema/key-rule.ts";
 import { keyTable } from "../schema/key-table.ts";
 import type { MapEntry, Tree } from "../schema/tree.ts";
@@ -32,7 +32,7 @@ export function rebasePaths(tree: Tree, type: ValueType, directory: string): Tre
 
 /** Rebases a mount's source only if it is a path, not a volume name. */
 function rebaseMount(tree: Tree, directory: string): Tree {
-  const rebase = (path: string) => localPath(directory, path);
+  const rebase = (path: string) => normalizeLocalPath(directory, path);
   if (tree.kind === "scalar") return { ...tree, text: tree.text.replace(/^\.[^:]*(?=:)/, rebase) };
   if (tree.kind !== "map") return tree;
   const [type, source] = [tree.entries.get("type")?.value, tree.entries.get("source")];

@@ -1,5 +1,5 @@
 import { bytesLiteral } from "../../lib/units.ts";
-import { present } from "../../model/spec/diff/render-values.ts";
+import { omitEmpty } from "../../model/spec/diff/render-values.ts";
 import type { EngineOptions, Json } from "../../model/spec/service-spec.ts";
 
 /** Renders container engine options as Compose service keys. */
@@ -7,7 +7,7 @@ export function renderEngine(engine: EngineOptions | undefined): Readonly<Record
   if (engine === undefined) return {};
   const rates = (list: EngineOptions["blockReads"], isBytes: boolean) =>
     list?.map(({ path, rate }) => ({ path, rate: isBytes ? bytesLiteral(rate) : rate }));
-  return present({
+  return omitEmpty({
     domainname: engine.domainName,
     dns: engine.dnsServers,
     dns_opt: engine.dnsOptions,
@@ -46,7 +46,7 @@ export function renderEngine(engine: EngineOptions | undefined): Readonly<Record
     oom_kill_disable: engine.oomKillDisable,
     oom_score_adj: engine.oomScoreAdjustment,
     pids_limit: engine.pidsLimit,
-    blkio_config: present({
+    blkio_config: omitEmpty({
       weight: engine.blockWeight,
       weight_device: engine.blockWeights,
       device_read_bps: rates(engine.blockReadBytes, true),

@@ -1,9 +1,13 @@
 // Renders configs and secrets as Compose keys.
 
-import { present, unless } from "../../model/spec/diff/render-values.ts";
+import { omitDefault, omitEmpty } from "../../model/spec/diff/render-values.ts";
 import type { FileSpec, Json, Manifest } from "../../model/spec/service-spec.ts";
-import type { ValueUse } from "../../model/spec/storage/value-spec.ts";
-import { ingressValuesOf, valuePath, valueUsesOf } from "../../model/spec/storage/value-uses.ts";
+import type { ValueMount } from "../../model/spec/storage/value-spec.ts";
+import {
+  ingressSecretsOf,
+  resolveValueTarget,
+  valueMountsOf,
+} from "../../model/spec/storage/value-uses.ts";
 import type { DeclaredFiles } from "../compile/storage/compile-files.ts";
 
 type Keys = Record<string, Json>;
@@ -16,13 +20,13 @@ export function filesToRender(
     keys.secrets.map(({ source }) => source),
   );
   const uses = [
-    ...manifest.services.flatMap(({ template }) => valueUsesOf(template)),
-    ...manifest.services.flatMap(ingressValuesOf),
+    ...manifest.services.flatMap(({ template }) => valueMountsOf(template)),
+    ...manifest.services.flatMap(ingressSecretsOf),
     ...(manifest.secrets ?? [])
       .filter(({ key }) => buildSecrets?.includes(key))
       .map(({ name }) => ({ kind: "secret", name })),
   ];
-  const used = (kind: ValueUse["kind"]) =>
+  const used = (kind: ValueMount["kind"]) =>
     [...new Set(uses.filter((use) => use.kind === kind).map(({ name }) => name))]
       .sort()
       .map((name): FileSpec => {
@@ -36,28 +40,33 @@ export function filesToRender(
 export function renderFiles({ configs, secrets }: DeclaredFiles, namespace: string): Keys {
   const render = (files: readonly FileSpec[]) =>
     Object.fromEntries(files.map((file) => [file.key, renderFile(file, namespace)]));
-  return present({ configs: render(configs), secrets: render(secrets) });
+  return omitEmpty({ configs: render(configs), secrets: render(secrets) });
 }
 
 function renderFile({ key, name, source, labels, isTemplate }: FileSpec, namespace: string): Keys {
-  return present({
+  return omitEmpty({
     ...(source.kind === "file" && { file: source.path }),
     ...(source.kind === "environment" && { environment: source.variable }),
     ...(source.kind === "content" && { content: source.text }),
     ...(source.kind === "external" && { external: true }),
-    name: unless(name, source.kind === "external" ? key : `${namespace}_${key}`),
+    name: omitDefault(name, source.kind === "external" ? key : `${namespace}_${key}`),
     labels,
     template_driver: isTemplate && "golang",
   });
 }
 
 /** Renders the `configs` and `secrets` of one container. */
-export function renderFileReferences(uses: readonly ValueUse[], files: DeclaredFiles): Keys {
-  const render = ({ kind, name, target, mode, uid, gid }: ValueUse) => {
+export function renderFileReferences(uses: readonly ValueMount[], files: DeclaredFiles): Keys {
+  const render = ({ kind, name, target, mode, uid, gid }: ValueMount) => {
     const source = files[`${kind}s`].find((each) => each.name === name)?.key ?? name;
     const owner = { uid: uid?.toString(), gid: gid?.toString() };
-    return present({ source, target: unless(target, valuePath(kind, source)), ...owner, mode });
+    return omitEmpty({
+      source,
+      target: omitDefault(target, resolveValueTarget(kind, source)),
+      ...owner,
+      mode,
+    });
   };
   const { config, secret } = Object.groupBy(uses, ({ kind }) => kind);
-  return present({ configs: config?.map(render), secrets: secret?.map(render) });
+  return omitEmpty({ configs: config?.map(render), secrets: secret?.map(render) });
 }

@@ -1,11 +1,11 @@
-import { present } from "../../model/spec/diff/render-values.ts";
+import { omitEmpty } from "../../model/spec/diff/render-values.ts";
 import type { HookSpec, Json, TaskTemplate } from "../../model/spec/service-spec.ts";
 
 /** Renders the `post_start` and `pre_stop` lifecycle hooks. */
 export function renderHooks({ postStart, preStop }: TaskTemplate): Record<string, Json> {
-  return present({ post_start: postStart?.map(renderHook), pre_stop: preStop?.map(renderHook) });
+  return omitEmpty({ post_start: postStart?.map(renderHook), pre_stop: preStop?.map(renderHook) });
 }
 
 function renderHook({ command, user, privileged, workingDirectory, environment }: HookSpec): Json {
-  return present({ command, user, privileged, working_dir: workingDirectory, environment });
+  return omitEmpty({ command, user, privileged, working_dir: workingDirectory, environment });
 }

@@ -1,7 +1,7 @@
 // Renders a service's mode and its job settings as Compose keys.
 
 import { durationLiteral } from "../../lib/units.ts";
-import { present, unless } from "../../model/spec/diff/render-values.ts";
+import { omitDefault, omitEmpty } from "../../model/spec/diff/render-values.ts";
 import { isJobMode } from "../../model/spec/service-queries.ts";
 import type { Json, ServiceSpec } from "../../model/spec/service-spec.ts";
 import { defaultRetries } from "../compile/deploy/compile-job.ts";
@@ -14,7 +14,7 @@ export function renderMode(mode: ServiceSpec["mode"]): Keys {
     case "replicated":
       return mode.replicas === 1 ? {} : { replicas: mode.replicas };
     case "replicated-job":
-      return present({ mode: mode.kind, replicas: unless(mode.completions, 1) });
+      return omitEmpty({ mode: mode.kind, replicas: omitDefault(mode.completions, 1) });
     default:
       return { mode: mode.kind };
   }
@@ -23,14 +23,14 @@ export function renderMode(mode: ServiceSpec["mode"]): Keys {
 /** Renders `x-job` and `x-schedule`. */
 export function renderJob({ mode, schedule }: ServiceSpec): Keys {
   const parallelism =
-    mode.kind === "replicated-job" ? unless(mode.parallelism, mode.completions) : undefined;
+    mode.kind === "replicated-job" ? omitDefault(mode.parallelism, mode.completions) : undefined;
   return {
     ...(parallelism !== undefined && { "x-job": { parallelism } }),
     ...(schedule !== undefined && {
-      "x-schedule": present({
+      "x-schedule": omitEmpty({
         cron: schedule.cron,
-        timezone: unless(schedule.timezone, "UTC"),
-        overlap: unless(schedule.overlap, "forbid"),
+        timezone: omitDefault(schedule.timezone, "UTC"),
+        overlap: omitDefault(schedule.overlap, "forbid"),
         suspend: schedule.isSuspended || undefined,
       }),
     }),
@@ -40,7 +40,7 @@ export function renderJob({ mode, schedule }: ServiceSpec): Keys {
 /** Renders a job's retries as `deploy.restart_policy`, although each creates a new task. */
 export function renderRetries({ mode, template }: ServiceSpec): Keys | undefined {
   if (!isJobMode(mode)) return undefined;
-  const delay = unless(template.restart.delayMs, 0, durationLiteral);
-  if (mode.retries === 0) return present({ condition: "none", delay });
-  return present({ delay, max_attempts: unless(mode.retries, defaultRetries) });
+  const delay = omitDefault(template.restart.delayMs, 0, durationLiteral);
+  if (mode.retries === 0) return omitEmpty({ condition: "none", delay });
+  return omitEmpty({ delay, max_attempts: omitDefault(mode.retries, defaultRetries) });
 }

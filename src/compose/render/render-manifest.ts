@@ -1,5 +1,5 @@
 import { Document, visit } from "yaml";
-import { present } from "../../model/spec/diff/render-values.ts";
+import { omitEmpty } from "../../model/spec/diff/render-values.ts";
 import type { Json, Manifest } from "../../model/spec/service-spec.ts";
 import { filesToRender, renderFiles } from "./render-files.ts";
 import { VolumeRenderer } from "./render-mounts.ts";
@@ -22,7 +22,7 @@ export function renderManifest(manifest: RenderedManifest): Readonly<Record<stri
   const networks = new NetworkRenderer(namespace, services);
   return {
     "x-namespace": namespace,
-    ...present({ "x-context": manifest.context }),
+    ...omitEmpty({ "x-context": manifest.context }),
     ...escapeAll(extensions),
     services: Object.fromEntries(
       services
@@ -39,7 +39,7 @@ export function renderManifest(manifest: RenderedManifest): Readonly<Record<stri
 
 function renderBuild({ builds }: RenderedManifest, name: string): Record<string, Json> {
   const build = builds?.find(({ service }) => service === name);
-  return build === undefined ? {} : { build: present(build.keys) };
+  return build === undefined ? {} : { build: omitEmpty(build.keys) };
 }
 
 /** Strings that the serializer would not quote, but that YAML 1.1 parsers misread. */

@@ -1,6 +1,6 @@
-import { present, unless } from "../../model/spec/diff/render-values.ts";
+import { omitDefault, omitEmpty } from "../../model/spec/diff/render-values.ts";
 import { mountsOf } from "../../model/spec/pod.ts";
-import { tmpfsOptionsOf } from "../../model/spec/service-queries.ts";
+import { formatTmpfsOptions } from "../../model/spec/service-queries.ts";
 import type { Json, MountSpec, ServiceSpec } from "../../model/spec/service-spec.ts";
 import { mountsAsWritten } from "../../model/spec/storage/local-mounts.ts";
 import { defaultKeptExports } from "../schema/volume-keys.ts";
@@ -31,7 +31,7 @@ export class VolumeRenderer {
 
   renderTopLevel(): Keys {
     const volumes = this.#declared.values().map(({ key, keys }) => [key, keys]);
-    return present({ volumes: Object.fromEntries(volumes) });
+    return omitEmpty({ volumes: Object.fromEntries(volumes) });
   }
 
   /** Renders the `volumes` and `tmpfs` of a single-container service. */
@@ -43,25 +43,25 @@ export class VolumeRenderer {
         .map((mount) => this.#renderMount(mount, requiredPaths)),
       tmpfs: mounts
         .filter(({ kind }) => kind === "tmpfs")
-        .map((mount) => [mount.target, tmpfsOptionsOf(mount)].filter(Boolean).join(":")),
+        .map((mount) => [mount.target, formatTmpfsOptions(mount)].filter(Boolean).join(":")),
     };
   }
 
   #renderMount(mount: MountSpec, requiredPaths: readonly string[]): Json {
     const { kind, source = "", target, readOnly, propagation, recursive, subpath } = mount;
     const declared = kind === "volume" ? this.#declared.get(source) : undefined;
-    return present({
+    return omitEmpty({
       type: kind,
       source: declared?.key ?? mount.source,
       target,
       read_only: readOnly || undefined,
       "x-shared": kind === "bind" ? mount.isShared : undefined,
-      bind: present({
+      bind: omitEmpty({
         propagation,
         recursive,
-        create_host_path: mount.createsSource ?? unless(!requiredPaths.includes(source), true),
+        create_host_path: mount.createsSource ?? omitDefault(!requiredPaths.includes(source), true),
       }),
-      [kind === "image" ? kind : "volume"]: present({
+      [kind === "image" ? kind : "volume"]: omitEmpty({
         nocopy: mount.noCopy || undefined,
         subpath,
         labels: declared?.keys["labels"] === undefined ? mount.volumeLabels : undefined,
@@ -80,18 +80,18 @@ function renderDeclaration(
     services.flatMap(({ volumes }) => volumes?.[name] ?? [])[0] ?? {};
   const areLabelsEqual =
     new Set(mounts.map((each) => JSON.stringify(each.volumeLabels))).size === 1;
-  return present({
+  return omitEmpty({
     external: isExternal,
-    driver: driver && unless(driver.name, "local"),
+    driver: driver && omitDefault(driver.name, "local"),
     driver_opts: driver?.options,
     labels: areLabelsEqual ? volumeLabels : undefined,
     "x-shared": isShared,
     "x-export":
       exported &&
-      present({
+      omitEmpty({
         cron: exported.cron,
-        timezone: unless(exported.timezone, "UTC"),
-        keep: unless(exported.keep, defaultKeptExports),
+        timezone: omitDefault(exported.timezone, "UTC"),
+        keep: omitDefault(exported.keep, defaultKeptExports),
         directory: exported.directory,
         stop: exported.stops,
       }),

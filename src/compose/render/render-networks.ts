@@ -1,6 +1,6 @@
-import { present } from "../../model/spec/diff/render-values.ts";
-import { networkName, usualAttachment } from "../../model/spec/network/network-names.ts";
-import type { Attachment } from "../../model/spec/network/network-spec.ts";
+import { omitEmpty } from "../../model/spec/diff/render-values.ts";
+import { defaultAttachment, networkName } from "../../model/spec/network/network-names.ts";
+import type { NetworkAttachment } from "../../model/spec/network/network-spec.ts";
 import type { Json, ServiceSpec } from "../../model/spec/service-spec.ts";
 
 type Keys = Readonly<Record<string, Json>>;
@@ -33,19 +33,19 @@ export class NetworkRenderer {
       const ipam = subnet && { config: [{ subnet }] };
       this.#declared.set(
         key,
-        present({ name: isDefaultName ? undefined : name, external, internal, labels, ipam }),
+        omitEmpty({ name: isDefaultName ? undefined : name, external, internal, labels, ipam }),
       );
     }
   }
 
   renderTopLevel(): Keys {
     const declared = [...this.#declared].filter(
-      ([key, keys]) => key !== usualAttachment.key || Object.keys(keys).length > 0,
+      ([key, keys]) => key !== defaultAttachment.key || Object.keys(keys).length > 0,
     );
     const externals = this.#services
       .values()
       .flatMap(({ network }) => Object.entries(network?.externals ?? {}));
-    return present({
+    return omitEmpty({
       networks: Object.fromEntries(declared),
       "x-external": Object.fromEntries(externals),
     });
@@ -57,7 +57,7 @@ export class NetworkRenderer {
     const allow = network?.allow?.map((name) =>
       name.includes("/") || this.#services.has(name) ? name : `${namespace}/${name}`,
     );
-    return present({
+    return omitEmpty({
       network_mode: template.networkMode,
       networks: template.networkMode === undefined ? this.#renderAttachments(spec) : undefined,
       ...this.#renderLinks(spec),
@@ -67,18 +67,18 @@ export class NetworkRenderer {
 
   #renderAttachments(spec: ServiceSpec): Json | undefined {
     const attachments = attachmentsOf(spec);
-    const keyOf = (attachment: Attachment) =>
+    const keyOf = (attachment: NetworkAttachment) =>
       this.#keys.get(networkIdentity(attachment)) ?? attachment.key;
     if (attachments.some(({ aliases, address }) => aliases ?? address)) {
       return Object.fromEntries(
         attachments.map((attachment) => [
           keyOf(attachment),
-          present({ aliases: attachment.aliases, ipv4_address: attachment.address }),
+          omitEmpty({ aliases: attachment.aliases, ipv4_address: attachment.address }),
         ]),
       );
     }
     const keys = attachments.map(keyOf);
-    return keys.every((key) => key === usualAttachment.key) ? undefined : keys;
+    return keys.every((key) => key === defaultAttachment.key) ? undefined : keys;
   }
 
   /** `links` implies a dependency, so links without one are rendered as `external_links`. */
@@ -95,10 +95,10 @@ export class NetworkRenderer {
   }
 }
 
-function attachmentsOf({ network, template }: ServiceSpec): readonly Attachment[] {
-  return network?.attachments ?? (template.networkMode === undefined ? [usualAttachment] : []);
+function attachmentsOf({ network, template }: ServiceSpec): readonly NetworkAttachment[] {
+  return network?.attachments ?? (template.networkMode === undefined ? [defaultAttachment] : []);
 }
 
-function networkIdentity({ key, name, isInternal, isExternal, labels }: Attachment): string {
+function networkIdentity({ key, name, isInternal, isExternal, labels }: NetworkAttachment): string {
   return JSON.stringify([key, name, isInternal, isExternal, labels]);
 }

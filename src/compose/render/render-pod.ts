@@ -1,7 +1,7 @@
 // Renders a service or pod as Compose services, one per container.
 
-import { present } from "../../model/spec/diff/render-values.ts";
-import { stopsFirst } from "../../model/spec/exclusive.ts";
+import { omitEmpty } from "../../model/spec/diff/render-values.ts";
+import { defaultsToStopFirst } from "../../model/spec/exclusive.ts";
 import { containersOf } from "../../model/spec/pod.ts";
 import { isJobMode } from "../../model/spec/service-queries.ts";
 import type {
@@ -41,7 +41,7 @@ export function renderServices(
   const { pod, ...template } = spec.template;
   const own = {
     ...renderService({ ...spec, template }, context),
-    ...present({ container_name: context.names.get(pod?.main ?? "") }),
+    ...omitEmpty({ container_name: context.names.get(pod?.main ?? "") }),
     ...explicitPodKey(spec, template),
     ...context.networks.renderService(spec),
   };
@@ -150,7 +150,7 @@ function renderContainer(
       update: {
         parallelism: 1,
         delayMs: 0,
-        order: stopsFirst(template, undefined) ? "stop-first" : "start-first",
+        order: defaultsToStopFirst(template, undefined) ? "stop-first" : "start-first",
         monitorMs: 5_000,
         failureAction: "rollback",
         maxFailureRatio: 0,
@@ -164,7 +164,7 @@ function renderContainer(
   const isLongRunning = role === "companion" && template.restart.condition === "any";
   return {
     ...keys,
-    ...present({
+    ...omitEmpty({
       container_name: context.names.get(name),
       network_mode: spec.template.networkMode,
     }),
@@ -193,7 +193,7 @@ function renderDependsOn(dependencies: readonly Dependency[]): Keys {
   const needsExtension = dependencies.some(({ isRequired, restart }) => !isRequired || restart);
   const entries = dependencies.map(({ name, condition, isRequired, restart }) => [
     name,
-    present({
+    omitEmpty({
       condition: conditions[condition],
       required: isRequired ? undefined : false,
       restart: restart || undefined,

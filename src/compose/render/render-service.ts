@@ -5,19 +5,19 @@ import {
   renderStrategy,
   renderUpdate,
 } from "../../model/spec/diff/render-rollout.ts";
-import { present, unless } from "../../model/spec/diff/render-values.ts";
+import { omitDefault, omitEmpty } from "../../model/spec/diff/render-values.ts";
 import {
   renderBalance,
   renderHttps,
   renderRouteOptions,
 } from "../../model/spec/diff/route-keys.ts";
-import { askedText, portText } from "../../model/spec/network/port-claims.ts";
+import { formatPortSpec, formatRequestedPorts } from "../../model/spec/network/port-claims.ts";
 import { mountSourcesOf } from "../../model/spec/pod.ts";
-import { isJobMode, reachesReplicas } from "../../model/spec/service-queries.ts";
+import { forwardsToReplicas, isJobMode } from "../../model/spec/service-queries.ts";
 import type {
-  Amounts,
   Json,
   PortSpec,
+  ResourceAmounts,
   ServiceSpec,
   TaskTemplate,
 } from "../../model/spec/service-spec.ts";
@@ -41,7 +41,7 @@ export type RenderContext = {
 export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
   const { template } = spec;
   const deploy = renderDeploy(spec);
-  const keys = present({
+  const keys = omitEmpty({
     image: template.image,
     "x-pull-policy": template.pullPolicy,
     entrypoint: template.entrypoint,
@@ -66,7 +66,7 @@ export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
     ...renderEngine(template.engine),
     ...renderHooks(template),
     stop_signal: template.stopSignal,
-    stop_grace_period: unless(template.stopGracePeriodMs, 10_000, durationLiteral),
+    stop_grace_period: omitDefault(template.stopGracePeriodMs, 10_000, durationLiteral),
     restart: isJobMode(spec.mode) ? undefined : renderRestartKey(template.restart),
     "x-ingress": spec.ingress.map(({ host, path, port, options, https }) => ({
       host,
@@ -76,7 +76,7 @@ export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
       ...renderRouteOptions(options),
     })),
     "x-machines": renderNodeNames(spec),
-    "x-placement": present({ strategy: spec.placement.strategy }),
+    "x-placement": omitEmpty({ strategy: spec.placement.strategy }),
     "x-update": renderStrategy(spec),
     "x-balance": renderBalance(spec),
     "x-autoscale": renderAutoscale(spec),
@@ -91,18 +91,18 @@ export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
 
 function renderDeploy(spec: ServiceSpec): Keys {
   const { mode, template, placement } = spec;
-  const resources = present({
+  const resources = omitEmpty({
     limits: renderAmounts(template.limits),
     reservations: { ...renderAmounts(template.reservations), ...renderDeviceRequests(template) },
   });
-  return present({
+  return omitEmpty({
     ...renderMode(mode),
     labels: spec.labels,
     update_config: renderUpdate(spec),
     rollback_config: renderRollback(spec),
     restart_policy: renderRetries(spec) ?? renderRestart(template.restart),
     resources,
-    placement: present({
+    placement: omitEmpty({
       constraints: placement.constraints
         .filter(({ operator }) => operator !== "in")
         .map(({ key, operator, value }) => `${key} ${operator} ${value}`),
@@ -129,16 +129,16 @@ function isPlain({ condition, delayMs, windowMs, maxAttempts }: Restart): boolea
 
 function renderRestart(restart: Restart): Keys {
   if (isPlain(restart)) return {};
-  return present({
+  return omitEmpty({
     condition: restart.condition,
-    delay: unless(restart.delayMs, 0, durationLiteral),
+    delay: omitDefault(restart.delayMs, 0, durationLiteral),
     max_attempts: restart.maxAttempts,
-    window: unless(restart.windowMs, 0, durationLiteral),
+    window: omitDefault(restart.windowMs, 0, durationLiteral),
   });
 }
 
-function renderAmounts({ cpuMillis, memoryBytes }: Amounts): Keys {
-  return present({
+function renderAmounts({ cpuMillis, memoryBytes }: ResourceAmounts): Keys {
+  return omitEmpty({
     cpus: cpuMillis === undefined ? undefined : String(cpuMillis / 1_000),
     memory: memoryBytes === undefined ? undefined : bytesLiteral(memoryBytes),
   });
@@ -147,19 +147,19 @@ function renderAmounts({ cpuMillis, memoryBytes }: Amounts): Keys {
 function renderPort(port: PortSpec): Json {
   const { target, published, among, count, address, protocol, mode, appProtocol } = port;
   // The long form has no range of targets.
-  if (count !== undefined) return portText(port);
+  if (count !== undefined) return formatPortSpec(port);
   // docker-compose 1.29 accepts an address or a range only in the short form.
   const fitsShort =
     mode === "ingress" && appProtocol === "auto" && (published ?? among) !== undefined;
   if (fitsShort && !port.isSticky && !port.proxyProtocol && (address ?? among) !== undefined)
-    return portText(port);
-  return present({
+    return formatPortSpec(port);
+  return omitEmpty({
     target,
-    published: among === undefined ? published : askedText(port),
+    published: among === undefined ? published : formatRequestedPorts(port),
     host_ip: address,
-    protocol: unless(protocol, "tcp"),
+    protocol: omitDefault(protocol, "tcp"),
     mode,
-    "x-app-protocol": port.isH2c ? "h2c" : unless(appProtocol, "auto"),
+    "x-app-protocol": port.isH2c ? "h2c" : omitDefault(appProtocol, "auto"),
     "x-sticky": port.isSticky,
     "x-proxy-protocol": port.proxyProtocol,
   });
@@ -170,7 +170,7 @@ function renderExpose({ template, ports, ingress }: ServiceSpec): readonly strin
   const test = template.healthCheck?.test;
   const named = new Set([
     ...[...ports, ...template.hostPorts].flatMap(({ target, count }) => (count ? [] : target)),
-    ...ingress.filter(reachesReplicas).map(({ port }) => port),
+    ...ingress.filter(forwardsToReplicas).map(({ port }) => port),
     ...(test === undefined || test.kind === "command" ? [] : [test.port]),
   ]);
   return template.exposedPorts.filter((port) => !named.has(port)).map(String);
@@ -186,18 +186,18 @@ function renderHealthCheck({
   if (check === undefined) return {};
   const { test } = check;
   const timing = {
-    interval: unless(check.intervalMs, 30_000, durationLiteral),
-    timeout: unless(check.timeoutMs, 30_000, durationLiteral),
-    retries: unless(check.retries, 3),
-    start_period: unless(check.startPeriodMs, 0, durationLiteral),
+    interval: omitDefault(check.intervalMs, 30_000, durationLiteral),
+    timeout: omitDefault(check.timeoutMs, 30_000, durationLiteral),
+    retries: omitDefault(check.retries, 3),
+    start_period: omitDefault(check.startPeriodMs, 0, durationLiteral),
   };
-  const startInterval = unless(check.startIntervalMs, 5_000, durationLiteral);
+  const startInterval = omitDefault(check.startIntervalMs, 5_000, durationLiteral);
   if (test.kind === "command") {
     const [program, option, line, ...more] = test.argv;
     const isShell = program === "/bin/sh" && option === "-c" && more.length === 0;
     const words = isShell && line !== undefined ? ["CMD-SHELL", line] : ["CMD", ...test.argv];
     return {
-      healthcheck: present({
+      healthcheck: omitEmpty({
         test: words,
         ...timing,
         "x-start-interval": startInterval,
@@ -211,13 +211,13 @@ function renderHealthCheck({
       : { tcp: `:${test.port}` };
   const keep = { "keep-unhealthy": check.keepUnhealthy };
   return {
-    "x-healthcheck": present({ ...probe, ...timing, start_interval: startInterval, ...keep }),
+    "x-healthcheck": omitEmpty({ ...probe, ...timing, start_interval: startInterval, ...keep }),
   };
 }
 
 function renderImageTiming(timing: NonNullable<TaskTemplate["imageHealthTiming"]>): Keys {
   const { intervalMs, timeoutMs, startPeriodMs, retries } = timing;
-  return present({
+  return omitEmpty({
     interval: intervalMs && durationLiteral(intervalMs),
     timeout: timeoutMs && durationLiteral(timeoutMs),
     start_period: startPeriodMs && durationLiteral(startPeriodMs),

@@ -1,18 +1,18 @@
 // Key schema of `x-autoscale`.
 
-import { maxAutoscaled } from "../../model/spec/limits.ts";
+import { maxAutoscaleReplicas } from "../../model/spec/limits.ts";
 import { duration, integer, type SectionSchema, supported, text } from "./key-rule.ts";
 
 const time = duration(1);
 
 export const xAutoscaleKeys: SectionSchema = {
   min: supported(
-    integer(0, maxAutoscaled),
+    integer(0, maxAutoscaleReplicas),
     "2",
     "The minimum number of replicas. Default 1. With 0, an idle service scales to zero.",
   ),
   max: supported(
-    integer(1, maxAutoscaled),
+    integer(1, maxAutoscaleReplicas),
     "8",
     "The maximum number of replicas, which also counts towards the quota. Required.",
   ),

@@ -1,7 +1,7 @@
 // Converts Traefik routers to `x-ingress` entries.
 
 import { type Document, isPair, isScalar, stringify, visit } from "yaml";
-import { present } from "../../model/spec/diff/render-values.ts";
+import { omitEmpty } from "../../model/spec/diff/render-values.ts";
 import type { Json } from "../../model/spec/service-spec.ts";
 import { interpolate } from "../load/interpolate.ts";
 import type { TraefikRouter } from "./traefik-routers.ts";
@@ -29,7 +29,7 @@ export function toIngressEntries(
     same.slice(0, 1).map(({ host, path, port, keys }) => {
       const isKnown = same.every(({ servesPlain }) => servesPlain !== undefined);
       const redirects = isKnown ? !same.some(({ servesPlain }) => servesPlain) : undefined;
-      const options = present({ https_redirect: redirects, ...keys });
+      const options = omitEmpty({ https_redirect: redirects, ...keys });
       const route = `${uninterpolate(host)}${path ? uninterpolate(path) : ""}${port ? `:${port}` : ""}`;
       const long = JSON.stringify({ host, path, port, ...options }, (_key, value) =>
         typeof value === "string" ? uninterpolate(value) : value,

@@ -1,7 +1,11 @@
 // Translates Traefik middlewares to `x-ingress` options.
 
-import { present } from "../../model/spec/diff/render-values.ts";
-import { fieldValue, framingField, kindOfHash } from "../../model/spec/network/route-texts.ts";
+import { omitEmpty } from "../../model/spec/diff/render-values.ts";
+import {
+  detectHashKind,
+  framingHeaderPattern,
+  headerValuePattern,
+} from "../../model/spec/network/route-texts.ts";
 import type { Json } from "../../model/spec/service-spec.ts";
 import { readBoolean } from "../../model/spec/values.ts";
 import { splitUsers } from "../compile/ingress/compile-route-rules.ts";
@@ -66,7 +70,7 @@ const translators = new Map(
       reads: /^maxrequestbodybytes$/,
       ignores: /./,
       keys: (settings) =>
-        present({ max_body: Number(settings.get("maxrequestbodybytes")) || undefined }),
+        omitEmpty({ max_body: Number(settings.get("maxrequestbodybytes")) || undefined }),
     },
   }),
 );
@@ -126,7 +130,7 @@ function mergeKeys(first: IngressKeys, second: IngressKeys): IngressKeys | undef
   const merged = (key: string, ...all: IngressKeys[]) => ({
     [key]: Object.assign({}, ...all.map((keys) => keys[key])),
   });
-  return present({
+  return omitEmpty({
     ...first,
     ...second,
     ...merged("request_headers", first, second),
@@ -161,7 +165,7 @@ function redirectKeys(
   const to = redirectUrl.endsWith(rest) ? redirectUrl.slice(0, -rest.length) + path : redirectUrl;
   if (/[\0$?#]/.test(to) || (URL.parse(to)?.hostname ?? host) === host) return undefined;
   return {
-    redirect: present({
+    redirect: omitEmpty({
       to,
       permanent: isOn(settings, "permanent"),
       keep_path: to === redirectUrl ? false : undefined,
@@ -184,12 +188,12 @@ function headerKeys(settings: TraefikLabels): IngressKeys | undefined {
   ];
   if (
     [...request, ...response].some(
-      ([name, value]) => framingField.test(name) || !fieldValue.test(value),
+      ([name, value]) => framingHeaderPattern.test(name) || !headerValuePattern.test(value),
     )
   )
     return undefined;
   const seconds = Number(settings.get("stsseconds"));
-  const hsts = present({
+  const hsts = omitEmpty({
     max_age: `${seconds}s`,
     include_subdomains: isOn(settings, "stsincludesubdomains"),
     preload: isOn(settings, "stspreload"),
@@ -205,9 +209,9 @@ function headerKeys(settings: TraefikLabels): IngressKeys | undefined {
 function userKeys(settings: TraefikLabels): IngressKeys | undefined {
   const lists = [...settings].flatMap(([key, value]) => (key.startsWith("users") ? value : []));
   const hashes = lists.flatMap(splitUsers).map((user) => /^[^:]+:(.*)/.exec(user)?.[1] ?? "");
-  if (hashes.length === 0 || !hashes.every(kindOfHash)) return undefined;
+  if (hashes.length === 0 || !hashes.every(detectHashKind)) return undefined;
   const removed = isOn(settings, "removeheader") && Object.fromEntries([["Authorization", ""]]);
-  return present({ basic_auth: lists, request_headers: removed });
+  return omitEmpty({ basic_auth: lists, request_headers: removed });
 }
 
 function rateKeys(settings: TraefikLabels): IngressKeys | undefined {

@@ -1,6 +1,6 @@
 import { issuerWarnings } from "../../model/state/certificates/issuer-choice.ts";
 import { certificateViews } from "../../model/state/certificates/views.ts";
-import { storedHost } from "../../model/state/index.ts";
+import { getStoredHost } from "../../model/state/index.ts";
 import { commandAction } from "./actions.ts";
 import { type AlertCandidate, clusterSubject, serviceSubject } from "./concern.ts";
 import type { AlertContext } from "./scene.ts";
@@ -42,7 +42,7 @@ export function detectCertificateAlerts(context: AlertContext): readonly AlertCa
       ...serviceSubject(key, "certificate", host),
       severity: status === "valid" ? "warning" : "broken",
       tasks: 0,
-      sinceMs: isExpired ? storedHost(state, host).record.certificate?.untilMs : undefined,
+      sinceMs: isExpired ? getStoredHost(state, host).record.certificate?.untilMs : undefined,
       cause: `${what}${problem === undefined ? "" : `: ${toClause(problem.cause)}`}.`,
       remedy: toSentence(toClause(problem?.remedy || "The leader renews it as soon as it can.")),
       actions: [list],

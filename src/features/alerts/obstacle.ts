@@ -4,8 +4,8 @@ import { reservationOf } from "../../model/spec/index.ts";
 import {
   type ClusterNode,
   describeData,
+  findUnmetConstraint,
   reportedProbe,
-  unmetConstraint,
 } from "../../model/state/index.ts";
 import { leastShort, type Refusal, type RefusalCode } from "../../scheduler/index.ts";
 import { type AlertAction, doctorAction, labelNodeAction, resumeNodeAction } from "./actions.ts";
@@ -87,7 +87,7 @@ function resolveRejection(
   if (node === undefined) return [];
   const isUnavailable = refusal.code === "not_alive" || refusal.code === "draining";
   const known = { node, report: observations.reports.get(node.id) };
-  const isUnfit = isUnavailable && unmetConstraint(service.spec, known) !== undefined;
+  const isUnfit = isUnavailable && findUnmetConstraint(service.spec, known) !== undefined;
   return [{ ...refusal, node, ...(isUnfit && { code: "constraint", message: "" }) }];
 }
 
@@ -209,7 +209,7 @@ function describeUnmetConstraints(
   const { constraints } = spec.placement;
   const meets = (node: ClusterNode, some: typeof constraints) => {
     const candidateSpec = { ...spec, placement: { ...spec.placement, constraints: some } };
-    return !unmetConstraint(candidateSpec, {
+    return !findUnmetConstraint(candidateSpec, {
       node,
       report: context.observations.reports.get(node.id),
     });

@@ -5,7 +5,12 @@ import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
 import { pluralize, type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { conditionTexts } from "../../model/reasons/codes.ts";
 import { isJobMode } from "../../model/spec/index.ts";
-import { heldOf, isAlike, nodeName, onsetKeys } from "../../model/state/index.ts";
+import {
+  areRevisionsEquivalent,
+  nodeName,
+  onsetKeys,
+  taskResources,
+} from "../../model/state/index.ts";
 import type { Pending } from "../../scheduler/index.ts";
 import { resumeNodeAction, scaleAction, startAction, whyAction } from "./actions.ts";
 import { type AlertCandidate, nodeSubject, serviceSubject } from "./concern.ts";
@@ -41,7 +46,7 @@ export function mayBePending(
     if (task.desired !== "running") continue;
     const canStay =
       isWell || (isReachable && context.state.nodes.get(task.nodeId)?.eligibility === "active");
-    if (!canStay || !isAlike(service, task.revision, service.revision)) return true;
+    if (!canStay || !areRevisionsEquivalent(service, task.revision, service.revision)) return true;
     settled += 1;
   }
   return settled < slots;
@@ -258,7 +263,7 @@ function isCapacityBeingFreed(
     list.some(({ task, status }) => {
       const isStopping = task.desired === "stopped" && status?.phase !== "failed";
       if (!isStopping || task.result !== undefined || !short.has(task.nodeId)) return false;
-      const { cpuMillis, memoryBytes, hostPorts, resources } = heldOf(state, task);
+      const { cpuMillis, memoryBytes, hostPorts, resources } = taskResources(state, task);
       return Boolean(cpuMillis || memoryBytes || hostPorts?.length || resources);
     }),
   );

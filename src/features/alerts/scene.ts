@@ -3,16 +3,16 @@ import { elapsedMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
 import type { Audience } from "../../model/reasons/redact.ts";
 import type { NodeWarning, TaskFailure } from "../../model/reasons/schemas.ts";
 import {
+  areRevisionsEquivalent,
   type ClusterNode,
   type ClusterState,
-  isAlike,
+  desiredReplicas,
+  findUnmetConstraint,
   type LogStatus,
   type Observations,
   type Onset,
-  replicasOf,
   type Service,
   unknownAfterMs,
-  unmetConstraint,
 } from "../../model/state/index.ts";
 import type { TaskObservation, TaskObservations } from "./survey.ts";
 
@@ -74,12 +74,15 @@ export function toEvaluatedService(
 
 function countDesiredTasks({ state, observations }: AlertContext, service: Service): number {
   const { spec } = service;
-  if (spec.mode.kind === "replicated") return replicasOf(service);
+  if (spec.mode.kind === "replicated") return desiredReplicas(service);
   if (spec.mode.kind === "replicated-job") return spec.mode.completions;
   let count = 0;
   for (const node of state.nodes.values()) {
     const report = observations.reports.get(node.id);
-    if (node.eligibility === "active" && unmetConstraint(spec, { node, report }) === undefined) {
+    if (
+      node.eligibility === "active" &&
+      findUnmetConstraint(spec, { node, report }) === undefined
+    ) {
       count += 1;
     }
   }
@@ -89,7 +92,8 @@ function countDesiredTasks({ state, observations }: AlertContext, service: Servi
 /** Whether any desired task has yet to be replaced by the current revision. */
 export function isUpdating({ service, taskObservations }: EvaluatedService): boolean {
   return taskObservations.some(
-    ({ task }) => shouldRun(task) && !isAlike(service, task.revision, service.revision),
+    ({ task }) =>
+      shouldRun(task) && !areRevisionsEquivalent(service, task.revision, service.revision),
   );
 }
 

@@ -5,7 +5,13 @@ import { elapsedMs, pluralize } from "../../lib/index.ts";
 import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import { isJobMode, type TaskTemplate } from "../../model/spec/index.ts";
-import { imagesAhead, isAlike, isServing, nodeName, templateOf } from "../../model/state/index.ts";
+import {
+  areRevisionsEquivalent,
+  imagesToPrefetch,
+  isServing,
+  nodeName,
+  templateOf,
+} from "../../model/state/index.ts";
 import type { Pending } from "../../scheduler/index.ts";
 import {
   type AlertAction,
@@ -167,7 +173,7 @@ function describeFailedUpdate(
       isReachable &&
       status !== undefined &&
       isServing(status) &&
-      !isAlike(service, task.revision, service.revision),
+      !areRevisionsEquivalent(service, task.revision, service.revision),
   ).length;
   const meanwhile =
     old === 0 ? "" : `${pluralize(old, "old task")} ${byCount(old, "is", "are")} still serving: `;
@@ -260,7 +266,7 @@ function suggestUsefulRollback(
   if (revision === undefined) return [];
   const serves = subject.taskObservations.some(
     ({ task, isWell }) =>
-      isWell && shouldRun(task) && isAlike(subject.service, task.revision, revision),
+      isWell && shouldRun(task) && areRevisionsEquivalent(subject.service, task.revision, revision),
   );
   const before = serves ? undefined : describeRevisionFailure(context, subject, revision);
   return before !== undefined && before.reason === failure?.reason
@@ -301,7 +307,7 @@ function detectPrefetchFailure(context: AlertContext, subject: EvaluatedService)
   const { key, service } = subject;
   for (const { task, status, isHeard: isReachable } of subject.taskObservations) {
     if (task.revision === service.revision || !isReachable || !templateOf(state, task)) continue;
-    const prefetched = imagesAhead(state, task, status);
+    const prefetched = imagesToPrefetch(state, task, status);
     const missing = observations.reports
       .get(task.nodeId)
       ?.images?.find(({ image, isThere, failures }) => {
@@ -338,7 +344,11 @@ function detectFailedRun(
   const run = service.runs?.findLast(({ state }) => state === "succeeded" || state === "failed");
   // The client of a one-off command gets the result directly.
   if (run?.state !== "failed" || service.spec.removedAtEnd) return [];
-  if (!isJobMode(service.spec.mode) || !isAlike(service, run.revision, service.revision)) return [];
+  if (
+    !isJobMode(service.spec.mode) ||
+    !areRevisionsEquivalent(service, run.revision, service.revision)
+  )
+    return [];
   const reported = decodeStoredFailure(run.message);
   const failure = reported && describeOnce(context, reported, service.spec.template);
   const cause = failure ? `its last attempt ${failure.predicate(1)}` : toClause(run.message);

@@ -2,7 +2,7 @@ import { type ObservedTask, runsCleanly } from "../../api/views/rollout/replica-
 import type { NodeId, ServiceKey, TaskId } from "../../lib/index.ts";
 import {
   type ClusterState,
-  isWithinReach,
+  hasCurrentReport,
   memberStatus,
   type Observations,
   sameValue,
@@ -115,7 +115,7 @@ function snapshotNodes(
   const snapshots = new Map<NodeId, NodeSnapshot>();
   for (const { id, name, eligibility } of nodes.values()) {
     const before = cached.get(id);
-    const isReachable = isWithinReach(observations, id, nowMs);
+    const isReachable = hasCurrentReport(observations, id, nowMs);
     const fingerprint = `${name} ${eligibility} ${memberStatus(observations, id)} ${isReachable}`;
     const reported = observations.reports.get(id)?.tasks;
     if (before?.standing === fingerprint && before.reported === reported) snapshots.set(id, before);

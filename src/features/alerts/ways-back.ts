@@ -1,7 +1,7 @@
 // Decides whether an alert should suggest a rollback, by simulating it.
 
 import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
-import { apply, isAlike, type Service } from "../../model/state/index.ts";
+import { apply, areRevisionsEquivalent, type Service } from "../../model/state/index.ts";
 import { wouldFindPlace } from "../../scheduler/index.ts";
 import { type AlertAction, rollbackAction } from "./actions.ts";
 import type { AlertContext, AlertInputs, EvaluatedService } from "./scene.ts";
@@ -31,7 +31,7 @@ export class RollbackChecker {
     if (after.outcome.kind !== "accepted" || revision === undefined) return undefined;
     const isRunning = taskObservations.some(
       ({ task, isHeard: isReachable }) =>
-        isReachable && shouldRun(task) && isAlike(service, task.revision, revision),
+        isReachable && shouldRun(task) && areRevisionsEquivalent(service, task.revision, revision),
     );
     if (isRunning) return revision;
     const cacheKey = [state.nodes, observations.members, observations.reports.size];

@@ -1,18 +1,18 @@
 import { assertNever, type NodeId, type ServiceKey } from "../../lib/index.ts";
-import { describeDifference, reachOf } from "../../model/spec/index.ts";
+import { findPrivilegedSettings, formatSpecDiff } from "../../model/spec/index.ts";
 import {
+  type AuditRecord,
   type ClusterState,
   type Command,
-  type Deed,
+  desiredReplicas,
   type Quota,
-  replicasOf,
   type Service,
   type Token,
 } from "../../model/state/index.ts";
 import { clusterObject, nodeObject, type StateTransition, serviceObject } from "../events/index.ts";
 
 /** Describes a committed command for the audit log: one record per object that it changed. */
-export function describeCommandForAudit(step: StateTransition): readonly Deed[] {
+export function describeCommandForAudit(step: StateTransition): readonly AuditRecord[] {
   const { command, before } = step;
   switch (command.kind) {
     case "put_services":
@@ -61,7 +61,7 @@ type ClusterCommand = Exclude<
 function describeClusterCommand(
   { before, after }: StateTransition,
   command: ClusterCommand,
-): readonly Deed[] {
+): readonly AuditRecord[] {
   switch (command.kind) {
     case "set_eligibility": {
       const action = command.eligibility === "drain" ? "drain" : "resume";
@@ -134,28 +134,32 @@ function describeClusterCommand(
 
 function createRecord(
   action: string,
-  object: Deed["object"],
+  object: AuditRecord["object"],
   details: readonly string[] = [],
-): Deed {
+): AuditRecord {
   return { action, object, details };
 }
 
-function namespaceObject(namespace: string): Deed["object"] {
+function namespaceObject(namespace: string): AuditRecord["object"] {
   return { kind: "namespace", name: namespace, namespace };
 }
 
-function tokenObject(id: string): Deed["object"] {
+function tokenObject(id: string): AuditRecord["object"] {
   return { kind: "token", name: id };
 }
 
-function changedServiceRecords(step: StateTransition, action: string): readonly Deed[] {
+function changedServiceRecords(step: StateTransition, action: string): readonly AuditRecord[] {
   const { before, after } = step;
   return [...new Set([...before.services.keys(), ...after.services.keys()])]
     .filter((key) => before.services.get(key) !== after.services.get(key))
     .map((key) => serviceRecord(step, key, after.services.has(key) ? action : "rm"));
 }
 
-function serviceRecord({ before, after }: StateTransition, key: ServiceKey, action: string): Deed {
+function serviceRecord(
+  { before, after }: StateTransition,
+  key: ServiceKey,
+  action: string,
+): AuditRecord {
   const details = diffService(before.services.get(key), after.services.get(key));
   return createRecord(action, serviceObject(key), details);
 }
@@ -163,20 +167,20 @@ function serviceRecord({ before, after }: StateTransition, key: ServiceKey, acti
 function diffService(before: Service | undefined, after: Service | undefined): string[] {
   if (after === undefined) return before ? [`image ${before.spec.template.image}`] : [];
   const { spec } = after;
-  const addedPrivileges = reachOf(spec).filter(
-    (each) => !before || !reachOf(before.spec).includes(each),
+  const addedPrivileges = findPrivilegedSettings(spec).filter(
+    (each) => !before || !findPrivilegedSettings(before.spec).includes(each),
   );
   const privilegeLines =
     addedPrivileges.length === 0 ? [] : [`privileged by ${addedPrivileges.join(", ")}`];
   if (before === undefined) {
-    const mode = "replicas" in spec.mode ? `replicas ${replicasOf(after)}` : spec.mode.kind;
+    const mode = "replicas" in spec.mode ? `replicas ${desiredReplicas(after)}` : spec.mode.kind;
     return ["new", `image ${spec.template.image}`, mode, ...privilegeLines];
   }
   // The replica count of an autoscaled service is not in its spec.
   const isAutoscaled = spec.autoscale !== undefined && before.spec.autoscale !== undefined;
   return [
-    ...describeDifference(before.spec, spec),
-    ...(isAutoscaled ? diffField("replicas", replicasOf(before), replicasOf(after)) : []),
+    ...formatSpecDiff(before.spec, spec),
+    ...(isAutoscaled ? diffField("replicas", desiredReplicas(before), desiredReplicas(after)) : []),
     ...diffField("revision", before.revision, after.revision),
     ...privilegeLines,
   ];

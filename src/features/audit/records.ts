@@ -1,10 +1,10 @@
 import {
+  type Actor,
   type AppliedEntry,
-  type Asker,
-  type Deed,
-  type DeedCommand,
-  maxDetailLength,
-  maxDetails,
+  type AuditCommand,
+  type AuditRecord,
+  maxAuditDetailLength,
+  maxAuditDetails,
 } from "../../model/state/index.ts";
 import type { ClusterEvent } from "../events/index.ts";
 import { describeCommandForAudit } from "./deeds.ts";
@@ -26,7 +26,7 @@ export function deriveAuditEvents(
   const { index } = after;
   if (command.kind === "note_deed") return [noteToAuditEvent(command, { by: "log", index })];
   // A daemon that predates the audit log sends only the token.
-  const actor: Asker | undefined =
+  const actor: Actor | undefined =
     entry.asker ?? (authority && { node: "", tokenId: authority.tokenId });
   if (actor === undefined) return [];
   return describeCommandForAudit({ before, after, command }).map((record, sequence) =>
@@ -39,19 +39,24 @@ export function deriveAuditEvents(
  * every node after the commit; `key` deduplicates the two.
  */
 export function noteToAuditEvent(
-  { id, deed: record, by: actor, nowMs }: DeedCommand,
+  { id, deed: record, by: actor, nowMs }: AuditCommand,
   origin: Pick<ClusterEvent, "by" | "index">,
 ): ClusterEvent {
   return toEvent(record, { ...origin, sequence: 0, timeMs: nowMs, asker: actor, key: id });
 }
 
 /** Truncates a record to the size limits of the Raft log and the journal. */
-export function truncateAuditRecord({ action, object, details }: Deed): Deed {
+export function truncateAuditRecord({ action, object, details }: AuditRecord): AuditRecord {
   const truncate = (text: string) =>
-    text.length > maxDetailLength ? `${text.slice(0, maxDetailLength - 1).toWellFormed()}…` : text;
+    text.length > maxAuditDetailLength
+      ? `${text.slice(0, maxAuditDetailLength - 1).toWellFormed()}…`
+      : text;
   const kept =
-    details.length > maxDetails
-      ? [...details.slice(0, maxDetails - 1), `and ${details.length - maxDetails + 1} more`]
+    details.length > maxAuditDetails
+      ? [
+          ...details.slice(0, maxAuditDetails - 1),
+          `and ${details.length - maxAuditDetails + 1} more`,
+        ]
       : details;
   return {
     action,
@@ -61,7 +66,7 @@ export function truncateAuditRecord({ action, object, details }: Deed): Deed {
 }
 
 function toEvent(
-  { action, object, details }: Deed,
+  { action, object, details }: AuditRecord,
   rest: Pick<ClusterEvent, "by" | "index" | "sequence" | "timeMs" | "asker" | "key">,
 ): ClusterEvent {
   return { ...rest, type: "Normal", reason: action, object, message: "", details };

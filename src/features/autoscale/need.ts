@@ -1,7 +1,7 @@
 // Computes how many replicas a load requires under a service's autoscaling policy.
 
 import { type AutoscaleSpec, containersOf, type TaskTemplate } from "../../model/spec/index.ts";
-import { awakeWithin } from "../../model/state/index.ts";
+import { clampActiveReplicas } from "../../model/state/index.ts";
 
 /**
  * Total load of all replicas. Unlike a per-replica value, it stays valid when their count changes.
@@ -53,7 +53,7 @@ export function isOverloaded(replicas: number, need: number): boolean {
 }
 
 export function requiredReplicas(policy: ScalingPolicy, load: Load): number {
-  return awakeWithin(policy, Math.ceil(fractionalReplicas(policy, load) - roundingError));
+  return clampActiveReplicas(policy, Math.ceil(fractionalReplicas(policy, load) - roundingError));
 }
 
 /** Returns the replica count at which an awake service settles under a sustained load. */

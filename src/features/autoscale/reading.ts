@@ -1,19 +1,19 @@
 // Aggregates the load reports of all nodes into one autoscaler sample per service.
 
 import type { NodeId } from "../../lib/index.ts";
-import { wayPastProxy } from "../../model/spec/index.ts";
+import { findProxyBypass } from "../../model/spec/index.ts";
 import {
+  areRevisionsEquivalent,
+  availabilityOf,
   type ClusterState,
-  isAlike,
+  desiredReplicas,
   isServing,
-  keyOf,
   type ListeningPorts,
   maxListeningPorts,
   nodeName,
   type Observations,
-  replicasOf,
   type Service,
-  standingOf,
+  serviceKeyOf,
   statusOf,
   type Task,
   type TaskStatus,
@@ -37,7 +37,7 @@ export function sampleService(
   service: Service,
   tasks: readonly Task[],
 ): LoadSample & { readonly ports: ListeningPorts } {
-  const key = keyOf(service.spec);
+  const key = serviceKeyOf(service.spec);
   const parts = [...round.reports.values()].flatMap((reports) => reports?.[key] ?? []);
   const serving = tasks
     .flatMap((task) => statusOf(round.observations, task) ?? [])
@@ -49,7 +49,7 @@ export function sampleService(
     );
   return {
     atMs: round.atMs,
-    replicas: replicasOf(service),
+    replicas: desiredReplicas(service),
     load: {
       concurrency: parts.reduce((sum, { concurrency }) => sum + concurrency, 0),
       cpuMillis: parts.reduce((sum, { cpuMillis }) => sum + cpuMillis, 0),
@@ -80,7 +80,9 @@ function describeMissingReports({ state, reports }: PollRound, key: string): str
  * revision.
  */
 function findRolloutBlocker(service: Service, tasks: readonly Task[]): string | undefined {
-  const isComplete = tasks.every(({ revision }) => isAlike(service, revision, service.revision));
+  const isComplete = tasks.every(({ revision }) =>
+    areRevisionsEquivalent(service, revision, service.revision),
+  );
   return isComplete ? undefined : "A rollout is in progress.";
 }
 
@@ -93,12 +95,12 @@ function findSleepBlocker(
     return "Cannot scale to zero: its anonymous volumes would be lost. Replace them with a named volume or a tmpfs.";
   }
   const listens = serving.some(({ network }) => network?.tcp.length || network?.udp.length);
-  if (!listens || wayPastProxy(spec.template) !== undefined) {
+  if (!listens || findProxyBypass(spec.template) !== undefined) {
     return "Cannot scale to zero: it listens on no port through which the proxy could wake it.";
   }
   const stoppedNode = state.nodes
     .values()
-    .find(({ id }) => standingOf(observations.members.get(id)) === "ended");
+    .find(({ id }) => availabilityOf(observations.members.get(id)) === "ended");
   return (
     stoppedNode &&
     `Cannot scale to zero: the daemon on ${stoppedNode.name} is down and could not wake it. Start the daemon, or run: skein node rm ${stoppedNode.name}`

@@ -11,11 +11,11 @@ import {
 import type { AutoscaleSpec } from "../../model/spec/index.ts";
 import {
   autoscaleOf,
+  availabilityOf,
   type Command,
-  isAsleep,
+  isScaledToZero,
   type Service,
   scalingVersion,
-  standingOf,
   type Task,
 } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
@@ -116,7 +116,8 @@ export class ScalingLoop implements AsyncDisposable {
     const awake: AwakeService[] = [];
     for (const [key, service] of isLeader.get() ? state.get().services : []) {
       const autoscale = autoscaleOf(service);
-      if (autoscale !== undefined && !isAsleep(service)) awake.push({ key, service, autoscale });
+      if (autoscale !== undefined && !isScaledToZero(service))
+        awake.push({ key, service, autoscale });
     }
     return awake;
   }
@@ -124,7 +125,7 @@ export class ScalingLoop implements AsyncDisposable {
   #forgetChanged(): void {
     for (const [key, { version }] of this.#tracked) {
       const service = this.#options.state.get().services.get(key);
-      if (service?.version !== version || isAsleep(service)) this.#tracked.delete(key);
+      if (service?.version !== version || isScaledToZero(service)) this.#tracked.delete(key);
     }
   }
 
@@ -151,7 +152,7 @@ export class ScalingLoop implements AsyncDisposable {
     const reports = new Map<NodeId, NodeLoadReport | undefined>();
     const poll = async (node: NodeId) => {
       const member = observations.get().members.get(node);
-      const status = standingOf(member);
+      const status = availabilityOf(member);
       if (member === undefined || status === undefined) return;
       if (status !== "ended")
         reports.set(node, await fetchLoad(node, { signal }).catch(() => undefined));

@@ -3,7 +3,7 @@ import { durationLiteral } from "../../lib/units.ts";
 import {
   autoscaleOf,
   type ClusterState,
-  replicasOf,
+  desiredReplicas,
   scalingVersion,
 } from "../../model/state/index.ts";
 import { resolveScalingPolicy, steadyStateReplicas } from "./need.ts";
@@ -49,7 +49,7 @@ export function simulateLoad(
   }
   const policy = resolveScalingPolicy(autoscale, service.spec.template);
   const load = { concurrency, cpuMillis };
-  const current = replicasOf(service);
+  const current = desiredReplicas(service);
   const replicas = steadyStateReplicas(policy, load, Math.max(1, current));
   const delay = durationLiteral(replicas > current ? policy.windowMs : policy.cooldownMs);
   const when = replicas === current ? "" : `, after about ${delay}`;

@@ -2,10 +2,10 @@
 
 import { type Abortable, CodedError } from "../../lib/index.ts";
 import {
+  getStoredHost,
   type HostRecord,
   type HttpsCommand,
   type StoredHost,
-  storedHost,
 } from "../../model/state/index.ts";
 import type { IssuingDeps } from "./parts.ts";
 
@@ -32,7 +32,7 @@ export class HostRecordWriter {
   constructor(deps: IssuingDeps, host: string) {
     this.#deps = deps;
     this.#host = host;
-    this.#stored = storedHost(deps.state.get(), host);
+    this.#stored = getStoredHost(deps.state.get(), host);
   }
 
   get record(): HostRecord {

@@ -1,15 +1,15 @@
 // The leader's control loop that obtains and renews TLS certificates.
 
 import { type Abortable, startController } from "../../lib/index.ts";
-import { dayMs, dueAtMs, keptUntilMs } from "../../model/state/certificates/schedule.ts";
+import { dayMs, dueAtMs, retainUntilMs } from "../../model/state/certificates/schedule.ts";
 import {
+  type DesiredCertificate,
+  desiredCertificates,
   httpsChanges,
   ingressRules,
   isAcme,
-  type Wish,
-  wantedHosts,
 } from "../../model/state/certificates/wanted.ts";
-import { storedHost } from "../../model/state/index.ts";
+import { getStoredHost } from "../../model/state/index.ts";
 import { accountKey, ticketKey } from "../secrets/index.ts";
 import { commitHttpsCommand } from "./host-file.ts";
 import { IssuanceJobs } from "./jobs.ts";
@@ -34,15 +34,15 @@ export function startIssuing(deps: IssuingDeps): AsyncDisposable {
     if (!isLeader.get()) return;
     await syncIssuer(deps, options);
     await pruneHosts(deps, options);
-    const desiredHosts = wantedHosts(state.get());
+    const desiredHosts = desiredCertificates(state.get());
     jobs.retain(desiredHosts);
     await ensureSharedKeys(deps, [...desiredHosts.values()], options);
     if (!isLeader.get()) return;
     const nowMs = clock.now();
-    const local: Wish[] = [];
+    const local: DesiredCertificate[] = [];
     let nextMs = resyncMs;
     for (const desired of desiredHosts.values()) {
-      const { record } = storedHost(state.get(), desired.host);
+      const { record } = getStoredHost(state.get(), desired.host);
       const waitMs = Math.max(
         dueAtMs(desired, record, nowMs) - nowMs,
         jobs.remainingBackoffMs(desired),
@@ -77,7 +77,7 @@ async function syncIssuer(deps: IssuingDeps, options: Abortable): Promise<void> 
 
 async function ensureSharedKeys(
   deps: IssuingDeps,
-  desiredHosts: readonly Wish[],
+  desiredHosts: readonly DesiredCertificate[],
   options: Abortable,
 ) {
   const { seal, crypto } = deps;
@@ -99,7 +99,7 @@ async function pruneHosts(deps: IssuingDeps, options: Abortable): Promise<void> 
   const [state, nowMs] = [deps.state.get(), deps.clock.now()];
   const routed = new Set(ingressRules(state).map(({ host }) => host));
   const changes = [...(state.https?.hosts ?? [])]
-    .filter(([host, { record }]) => !routed.has(host) && keptUntilMs(record) <= nowMs)
+    .filter(([host, { record }]) => !routed.has(host) && retainUntilMs(record) <= nowMs)
     .slice(0, maxChanges)
     .map(([host, { version }]) => ({ host, seen: version }));
   if (changes.length > 0) await commitHttpsCommand(deps, { kind: "put_hosts", changes }, options);

@@ -1,8 +1,8 @@
 // Runs certificate issuance attempts with bounded concurrency and backoff.
 
 import { messageOf } from "../../lib/index.ts";
-import type { Wish } from "../../model/state/certificates/wanted.ts";
-import { storedHost } from "../../model/state/index.ts";
+import type { DesiredCertificate } from "../../model/state/certificates/wanted.ts";
+import { getStoredHost } from "../../model/state/index.ts";
 import { HostRecordWriter } from "./host-file.ts";
 import { obtainCertificate } from "./obtain.ts";
 import type { IssuingDeps } from "./parts.ts";
@@ -40,24 +40,24 @@ export class IssuanceJobs {
    * Does nothing if the host has a job or the limit is reached. `onEnd` prompts the caller to
    * retry.
    */
-  start(desired: Wish): void {
+  start(desired: DesiredCertificate): void {
     const { host, source } = desired;
     if (this.#running.has(host) || this.#running.size >= maxJobs) return;
     const abort = new AbortController();
     this.#running.set(host, { source, abort, done: this.#run(desired, abort.signal) });
   }
 
-  remainingBackoffMs({ host }: Wish): number {
+  remainingBackoffMs({ host }: DesiredCertificate): number {
     const { state, clock } = this.#deps;
     const backoff = this.#backoffs.get(host);
-    const applies = backoff?.version === storedHost(state.get(), host).version;
+    const applies = backoff?.version === getStoredHost(state.get(), host).version;
     return applies ? backoff.untilMs - clock.monotonic() : 0;
   }
 
   /**
    * Cancels the jobs and backoffs of hosts that are no longer desired or whose source has changed.
    */
-  retain(desiredHosts: ReadonlyMap<string, Wish>): void {
+  retain(desiredHosts: ReadonlyMap<string, DesiredCertificate>): void {
     for (const [host, { source, abort }] of this.#running) {
       if (desiredHosts.get(host)?.source !== source) abort.abort();
     }
@@ -71,7 +71,7 @@ export class IssuanceJobs {
     await Promise.all([...this.#running.values()].map(({ done }) => done));
   }
 
-  async #run(desired: Wish, signal: AbortSignal): Promise<void> {
+  async #run(desired: DesiredCertificate, signal: AbortSignal): Promise<void> {
     const { state, clock, logger } = this.#deps;
     const { host, source } = desired;
     const writer = new HostRecordWriter(this.#deps, host);
@@ -91,7 +91,7 @@ export class IssuanceJobs {
     if (needsBackoff) {
       const before = this.#backoffs.get(host);
       const lengthMs = before ? Math.min(1.5 * before.lengthMs, maxBackoffMs) : initialBackoffMs;
-      const { version } = storedHost(state.get(), host);
+      const { version } = getStoredHost(state.get(), host);
       this.#backoffs.set(host, {
         source,
         version,

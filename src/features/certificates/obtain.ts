@@ -2,14 +2,17 @@
 
 import { type Abortable, assert } from "../../lib/index.ts";
 import { CertificateError } from "../../model/state/certificates/errors.ts";
-import { toStore } from "../../model/state/certificates/own-secrets.ts";
-import { afterFailure, withCertificate } from "../../model/state/certificates/schedule.ts";
-import { isAcme, type Wish } from "../../model/state/certificates/wanted.ts";
+import { formatCertificateHint } from "../../model/state/certificates/own-secrets.ts";
 import {
-  findVersion,
+  recordCertificateFailure,
+  withCertificate,
+} from "../../model/state/certificates/schedule.ts";
+import { type DesiredCertificate, isAcme } from "../../model/state/certificates/wanted.ts";
+import {
+  findValueVersion,
+  getStoredHost,
   type HostCertificate,
   sameValue,
-  storedHost,
 } from "../../model/state/index.ts";
 import { authorityKey, certificateKey } from "../secrets/index.ts";
 import { commitHttpsCommand } from "./host-file.ts";
@@ -27,7 +30,7 @@ export async function obtainCertificate(job: IssuanceJob): Promise<void> {
     await writer.write(withCertificate(writer.record, sealCertificate(job, job, pair)), job);
   } catch (error) {
     if (!(error instanceof CertificateError)) throw error;
-    const record = afterFailure(writer.record, error, { source, nowMs: clock.now() });
+    const record = recordCertificateFailure(writer.record, error, { source, nowMs: clock.now() });
     if (!sameValue(record, writer.record)) await writer.write(record, job);
   }
 }
@@ -36,7 +39,7 @@ async function loadCustomCertificate(job: IssuanceJob): Promise<KeyPair> {
   const { host, secrets, clock, signal } = job;
   const texts = secrets.map((name) => {
     const secret = { kind: "secret", name } as const;
-    const body = findVersion(job.state.get(), secret)?.body;
+    const body = findValueVersion(job.state.get(), secret)?.body;
     if (body?.kind === "sealed") return job.open(secret, body);
     throw new CertificateError("setup", {
       cause: `Secret ${name} not found`,
@@ -48,14 +51,14 @@ async function loadCustomCertificate(job: IssuanceJob): Promise<KeyPair> {
   if (secrets.length > 1) await clock.sleep(secondSecretGraceMs, { signal });
   throw new CertificateError("setup", {
     cause: `The certificate in ${secrets.join(" and ")} cannot be used: ${pair}`,
-    remedy: `Store ${toStore(secrets)}`,
+    remedy: `Store ${formatCertificateHint(secrets)}`,
   });
 }
 
 /** Signs certificates for all given hosts with the local CA, in one Raft log entry. */
 export async function signLocally(
   deps: IssuingDeps,
-  desiredHosts: readonly Wish[],
+  desiredHosts: readonly DesiredCertificate[],
   options: Abortable,
 ) {
   const state = deps.state.get();
@@ -65,7 +68,7 @@ export async function signLocally(
   for (const desired of desiredHosts) {
     const { host } = desired;
     const pair = await deps.crypto.sign(authority, host, deps.clock.now());
-    const { version: seen, record } = storedHost(state, host);
+    const { version: seen, record } = getStoredHost(state, host);
     changes.push({
       host,
       seen,
@@ -91,7 +94,7 @@ export async function ensureAuthority(deps: IssuingDeps, options: Abortable) {
 
 function sealCertificate(
   { seal, clock }: IssuingDeps,
-  { host, source }: Wish,
+  { host, source }: DesiredCertificate,
   { chainPem, keyPem, untilMs }: KeyPair,
 ): HostCertificate {
   const key = seal(certificateKey(host), keyPem);

@@ -3,11 +3,11 @@
 import { type Abortable, assert, backoffMs, codeOf } from "../../lib/index.ts";
 import { CertificateError } from "../../model/state/certificates/errors.ts";
 import {
+  checkOrderRateLimit,
   dayMs,
   recentOrders,
-  requireRoomForOrder,
 } from "../../model/state/certificates/schedule.ts";
-import type { Wish } from "../../model/state/certificates/wanted.ts";
+import type { DesiredCertificate } from "../../model/state/certificates/wanted.ts";
 import type { HostRecord } from "../../model/state/index.ts";
 import { accountKey, certificateKey } from "../secrets/index.ts";
 import type { HostRecordWriter } from "./host-file.ts";
@@ -20,7 +20,9 @@ import {
   type OfferedChallenge,
 } from "./parts.ts";
 
-export type IssuanceJob = IssuingDeps & Wish & Abortable & { readonly writer: HostRecordWriter };
+export type IssuanceJob = IssuingDeps &
+  DesiredCertificate &
+  Abortable & { readonly writer: HostRecordWriter };
 
 /** About three minutes. */
 const maxPolls = 40;
@@ -74,7 +76,7 @@ async function findLostOrder(
 async function createOrder(job: IssuanceJob, issuer: Issuer, order: HostRecord["order"]) {
   const { writer, clock } = job;
   const nowMs = clock.now();
-  requireRoomForOrder(job.state.get(), nowMs);
+  checkOrderRateLimit(job.state.get(), nowMs);
   const orderedAtMs = [...recentOrders(writer.record, nowMs), nowMs];
   const { order: _lost, ...before } = writer.record;
   const startedAtMs = clock.monotonic();

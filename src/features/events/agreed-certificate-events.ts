@@ -1,5 +1,5 @@
 import { pluralize } from "../../lib/index.ts";
-import { storedHost } from "../../model/state/index.ts";
+import { getStoredHost } from "../../model/state/index.ts";
 import type { StateTransition } from "./agreed-step.ts";
 import { clusterObject, type EventDraft } from "./event.ts";
 
@@ -13,7 +13,7 @@ export function certificateEvents({ before, after }: StateTransition): readonly 
     drafts.push({ reason, object: clusterObject, message });
   for (const [host, { record }] of after.https?.hosts ?? []) {
     const { certificate, order, problem } = record;
-    const previous = storedHost(before, host).record;
+    const previous = getStoredHost(before, host).record;
     if (order?.url !== undefined && order.url !== previous.order?.url) {
       emit("CertificateOrdered", `A certificate for ${host} was ordered: ${order.url}`);
     }

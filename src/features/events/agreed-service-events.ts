@@ -1,12 +1,12 @@
 import { pluralize, type ServiceKey } from "../../lib/index.ts";
 import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
-import { describeDifference } from "../../model/spec/index.ts";
+import { formatSpecDiff } from "../../model/spec/index.ts";
 import {
   type ClusterState,
+  desiredReplicas,
   type JobRun,
   type RevisionRecord,
-  replicasOf,
   type Service,
   sameValue,
 } from "../../model/state/index.ts";
@@ -39,7 +39,7 @@ export function serviceEvents({ before, after }: StateTransition): readonly Even
 function createdEvent(object: EventObject, service: Service): EventDraft {
   const { spec, revision } = service;
   const { mode, template } = spec;
-  const replicas = "replicas" in mode ? `, ${pluralize(replicasOf(service), "replica")}` : "";
+  const replicas = "replicas" in mode ? `, ${pluralize(desiredReplicas(service), "replica")}` : "";
   const message = `Revision ${revision}: image ${template.image}, mode ${mode.kind}${replicas}.`;
   return { reason: "ServiceCreated", object, revision, message };
 }
@@ -86,7 +86,7 @@ function changeEvents(state: ClusterState, key: ServiceKey, change: Change): Eve
 }
 
 function scalingEvents({ object, previous, service }: Change): EventDraft[] {
-  const [old, now] = [replicasOf(previous), replicasOf(service)];
+  const [old, now] = [desiredReplicas(previous), desiredReplicas(service)];
   if (old === now || [previous, service].some(({ spec }) => spec.mode.kind !== "replicated"))
     return [];
   const { revision, scaling } = service;
@@ -183,7 +183,7 @@ function formatRestoredRevision({ revision, source }: RevisionRecord): string {
 }
 
 function differenceOf(previous: Service, service: Service): string {
-  return describeDifference(previous.spec, service.spec).join(", ");
+  return formatSpecDiff(previous.spec, service.spec).join(", ");
 }
 
 /** Returns the most recent distinct stop reason among the tasks of a revision. */

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { nodeId } from "../../lib/index.ts";
 import { upgradeEvent } from "../../model/reasons/legacy/events.ts";
 import { failureSchema, pendingReasonSchema } from "../../model/reasons/schemas.ts";
-import { askerSchema, detailsSchema } from "../../model/state/index.ts";
+import { actorSchema, auditDetailsSchema } from "../../model/state/index.ts";
 import { type ClusterEvent, type EventAuthor, maxEventMessageLength } from "./event.ts";
 
 const name = z.string().max(300);
@@ -32,8 +32,8 @@ const eventSchema = z.object({
   node: name.optional(),
   revision: z.int().optional(),
   key: z.string().max(2_000).optional(),
-  asker: askerSchema.optional(),
-  details: detailsSchema.optional(),
+  asker: actorSchema.optional(),
+  details: auditDetailsSchema.optional(),
   failure: failureSchema.optional(),
   pending: pendingReasonSchema.optional(),
 });

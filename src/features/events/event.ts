@@ -4,7 +4,7 @@ import { type NodeId, type ServiceKey, splitServiceKey } from "../../lib/index.t
 import { truncateTexts } from "../../model/reasons/failure.ts";
 import type { PendingReason, TaskFailure } from "../../model/reasons/schemas.ts";
 import {
-  type Asker,
+  type Actor,
   type ClusterState,
   compareText,
   nodeName,
@@ -68,7 +68,7 @@ export type ClusterEvent = EventCauses & {
   readonly revision?: number | undefined;
   readonly key?: string | undefined;
   /** The actor who submitted the entry, if any. */
-  readonly asker?: Asker | undefined;
+  readonly asker?: Actor | undefined;
   /** For audit records: one line per change. */
   readonly details?: readonly string[] | undefined;
 };

@@ -1,7 +1,7 @@
 // Builds the nftables table of the host firewall.
 
 import type { OpenPort } from "../../api/contract/index.ts";
-import { portsText } from "../../model/spec/index.ts";
+import { formatPortRange } from "../../model/spec/index.ts";
 import type { NftChain, NftSet, NftTable } from "../../proxy/discovery/index.ts";
 import { type FirewallExceptions, interfaceNamePattern } from "./exceptions.ts";
 
@@ -98,7 +98,7 @@ function acceptSource(source: string): string {
 }
 
 function formatRange({ first, last }: OpenPort): string {
-  return portsText(first, last - first + 1);
+  return formatPortRange(first, last - first + 1);
 }
 
 function familyOf(address: string): string {

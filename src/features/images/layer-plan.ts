@@ -1,7 +1,7 @@
 // Plans which layers of an incoming image can be taken from images already on this node.
 
 import type { LocalImageInfo } from "../../agent/runtime/image-store.ts";
-import type { Layer } from "../../model/spec/parcel.ts";
+import type { ImageLayer } from "../../model/spec/parcel.ts";
 
 /** An engine exports only whole images, so for smaller savings the network is cheaper. */
 const minSavedBytes = 2 ** 20;
@@ -15,7 +15,7 @@ type LayerPlan = {
 
 /** Picks donors greedily, by the number of bytes that each saves. */
 export function planLayers(
-  layers: readonly Layer[],
+  layers: readonly ImageLayer[],
   local: {
     readonly images: readonly Pick<LocalImageInfo, "id" | "layers">[];
     readonly reusesLayers: boolean;

@@ -4,15 +4,15 @@
 import type { Abortable, NodeId } from "../../lib/index.ts";
 import {
   containersOf,
-  fingerprintIn,
   isPinned,
+  parseImageFingerprint,
   type ServiceSpec,
   sameTemplate,
 } from "../../model/spec/index.ts";
 import {
   type ClusterState,
-  keyOf,
   type Observations,
+  serviceKeyOf,
   type Task,
   type TaskStatus,
 } from "../../model/state/index.ts";
@@ -49,7 +49,7 @@ export async function findMovedTagNotices(
   const notices = await Promise.all(
     submitted.map(async (spec, index): Promise<readonly string[]> => {
       const pinnedSpec = pinned[index];
-      const before = services.get(keyOf(spec))?.spec;
+      const before = services.get(serviceKeyOf(spec))?.spec;
       // The notice only explains why nothing changes.
       if (!pinnedSpec || !before || !sameTemplate(before.template, pinnedSpec.template)) return [];
       const found = containersOf(spec.template).map(async ({ name, template: { image } }) => {
@@ -77,11 +77,12 @@ async function describeMovedTag(
 ): Promise<string | undefined> {
   const { pin, isCreatedFrom, signal, facts } = context;
   // An explicit digest is intentional, and a content-pinned image already follows its tag.
-  if (isPinned(image) || fingerprintIn(subject.pinnedImage ?? "") !== undefined) return undefined;
+  if (isPinned(image) || parseImageFingerprint(subject.pinnedImage ?? "") !== undefined)
+    return undefined;
   const containerId = findLocalContainer(subject, context);
   if (containerId === undefined || (await isCreatedFrom(containerId, image, { signal })))
     return undefined;
-  const key = keyOf(subject.spec);
+  const key = serviceKeyOf(subject.spec);
   const node = facts.state.nodes.get(facts.self)?.name ?? facts.self;
   if (image.startsWith("/")) {
     return `On ${node}, ${image} has changed since ${key} was started. To run the new version: skein restart ${key}`;
@@ -102,7 +103,7 @@ function findLocalContainer(
   { spec, container }: { readonly spec: ServiceSpec; readonly container: string },
   { facts: { self, state, observations } }: Context,
 ): string | undefined {
-  const key = keyOf(spec);
+  const key = serviceKeyOf(spec);
   const isOfService = (task: Task | undefined) =>
     task?.service === key && task.desired === "running";
   const idIn = ({ containers, containerId }: TaskStatus) =>

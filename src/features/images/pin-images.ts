@@ -3,15 +3,15 @@
 import { serviceKey } from "../../lib/index.ts";
 import {
   containersOf,
-  fingerprintIn,
   isPinned,
   neverPulls,
-  originOf,
+  oneOffOrigin,
+  parseImageFingerprint,
   type ServiceSpec,
   type TaskTemplate,
   withoutPin,
 } from "../../model/spec/index.ts";
-import { type ClusterState, keyOf } from "../../model/state/index.ts";
+import { type ClusterState, serviceKeyOf } from "../../model/state/index.ts";
 
 export type PinOptions = {
   readonly namespace: string;
@@ -51,7 +51,8 @@ export async function withPinnedImages(
     if (isPinned(image) || image.startsWith("/")) return image;
     const running = before !== undefined && withoutPin(before) === image ? before : undefined;
     const policy = neverPulls(pullPolicy) ? pullPolicy : (options.policy ?? pullPolicy);
-    if (running && policy === undefined && fingerprintIn(running) === undefined) return running;
+    if (running && policy === undefined && parseImageFingerprint(running) === undefined)
+      return running;
     const request = { namespace, policy, running };
     const pinned = pins.getOrInsertComputed(JSON.stringify([image, request]), () =>
       pin(image, { ...options, ...request }),
@@ -61,7 +62,7 @@ export async function withPinnedImages(
   return await Promise.all(
     specs.map(async (spec) => {
       const { template } = spec;
-      const before = services.get(keyOf(spec))?.spec.template;
+      const before = services.get(serviceKeyOf(spec))?.spec.template;
       const image = await resolveImage(
         spec,
         template,
@@ -85,7 +86,7 @@ function findOriginImage(
   spec: ServiceSpec,
   services: ClusterState["services"],
 ): string | undefined {
-  const name = originOf(spec);
+  const name = oneOffOrigin(spec);
   const origin = name === undefined ? undefined : services.get(serviceKey(spec.namespace, name));
   return (origin ? containersOf(origin.spec.template) : [])
     .map(({ template }) => template.image)

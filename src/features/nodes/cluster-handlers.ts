@@ -10,7 +10,7 @@ import type { Scope } from "../../api/server/rbac/scope.ts";
 import { keepMessages } from "../../api/views/redact.ts";
 import { statusView } from "../../api/views/status-view.ts";
 import type { ClusterFacts } from "../../api/views/views-of-state.ts";
-import { covers } from "../../model/spec/index.ts";
+import { coversPort } from "../../model/spec/index.ts";
 import type { ClusterState } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
@@ -66,7 +66,8 @@ function filterStatus(view: RouteResponse<"status">, scope: Scope): RouteRespons
     // Warnings are for cluster operators, and may mention any namespace.
     warnings: [],
     closedPorts: view.closedPorts.filter(
-      ({ port, isHttp, isHttps }) => isHttp || isHttps || ports.some((each) => covers(each, port)),
+      ({ port, isHttp, isHttps }) =>
+        isHttp || isHttps || ports.some((each) => coversPort(each, port)),
     ),
     ...(addresses.length > 0 && { portAddresses: Object.fromEntries(addresses) }),
   };

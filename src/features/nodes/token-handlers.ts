@@ -7,7 +7,7 @@ import type { CallerContext, Handlers, RouteRequest } from "../../api/server/han
 import { anyRequest, unfiltered } from "../../api/server/rbac/checks.ts";
 import { tokenView } from "../../api/views/token-view.ts";
 import { formatIsoTime } from "../../lib/time-text.ts";
-import { compareText, tokenIdOf } from "../../model/state/index.ts";
+import { compareText, parseAuthorToken } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { TokenSpec } from "../../node/pki/issue-token.ts";
 
@@ -40,7 +40,7 @@ export const tokenHandlers: Handlers<"tokens", Deps> = {
   whoami: {
     permission: { role: "viewer", authorize: anyRequest, filter: unfiltered },
     handle: async ({ author }, { state }) => {
-      const tokenId = tokenIdOf(author);
+      const tokenId = parseAuthorToken(author);
       if (tokenId === undefined) {
         return { role: "admin", namespaces: null, tokenId: null, name: null, expiresAt: null };
       }

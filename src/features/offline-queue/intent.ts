@@ -9,7 +9,7 @@ import {
   decodeCommand,
   type ExpectedVersions,
   encodeCommand,
-  keyOf,
+  serviceKeyOf,
   servicesIn,
 } from "../../model/state/index.ts";
 
@@ -71,7 +71,7 @@ export function isQueueableCommand(command: Command): command is QueueableComman
 export function affectedServices(command: QueueableCommand): readonly ServiceKey[] {
   switch (command.kind) {
     case "put_services":
-      return command.specs.map(keyOf);
+      return command.specs.map(serviceKeyOf);
     case "remove_services":
       return command.services;
     case "remove_namespace":

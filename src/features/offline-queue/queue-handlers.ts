@@ -7,7 +7,7 @@ import type { CallerContext, Handlers, RouteRequest } from "../../api/server/han
 import { anyRequest, unfiltered } from "../../api/server/rbac/checks.ts";
 import { ForbiddenError, type Scope } from "../../api/server/rbac/scope.ts";
 import { keepMessages } from "../../api/views/redact.ts";
-import type { Deed } from "../../model/state/index.ts";
+import type { AuditRecord } from "../../model/state/index.ts";
 
 /** The changes that wait for a quorum on this node. */
 export type OfflineQueue = {
@@ -46,7 +46,7 @@ export const queueHandlers: Handlers<"offlineQueue", OfflineQueue> = {
 };
 
 /** Change numbers are per node. The audit record identifies the node. */
-export function queuedChangeObject(number: number): Deed["object"] {
+export function queuedChangeObject(number: number): AuditRecord["object"] {
   return { kind: "change", name: String(number) };
 }
 

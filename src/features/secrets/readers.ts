@@ -3,10 +3,10 @@
 import type { NodeId } from "../../lib/index.ts";
 import {
   type ClusterState,
-  findVersion,
-  referencesOf,
+  findValueVersion,
   type Task,
   templateOf,
+  templateValueReferences,
 } from "../../model/state/index.ts";
 
 /** Whether a container of the task may still be started. */
@@ -23,11 +23,11 @@ export function keysNeededOn(state: ClusterState, node: NodeId): ReadonlySet<str
     const template = templateOf(state, task);
     if (spec === undefined || template === undefined) continue;
     // The next revision's image is pulled before it has a task.
-    const nextLogins = referencesOf(spec.namespace, spec.template).filter(
+    const nextLogins = templateValueReferences(spec.namespace, spec.template).filter(
       ({ kind }) => kind === "login",
     );
-    for (const reference of [...referencesOf(spec.namespace, template), ...nextLogins]) {
-      const body = findVersion(state, reference)?.body;
+    for (const reference of [...templateValueReferences(spec.namespace, template), ...nextLogins]) {
+      const body = findValueVersion(state, reference)?.body;
       if (body?.kind === "sealed") keys.add(body.key);
     }
   }

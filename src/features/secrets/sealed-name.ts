@@ -1,10 +1,10 @@
 // The names to which encrypted data in the replicated state is bound.
 
-import { valueKinds } from "../../model/spec/storage/value-spec.ts";
-import { type ClusterState, type Envelope, findValue } from "../../model/state/index.ts";
+import { storedValueKinds } from "../../model/spec/storage/value-spec.ts";
+import { type ClusterState, type Envelope, findStoredValue } from "../../model/state/index.ts";
 
 /** `certificate` is the private key of a host name; `https` covers the cluster-wide TLS keys. */
-export const sealedKinds = [...valueKinds, "certificate", "https"] as const;
+export const sealedKinds = [...storedValueKinds, "certificate", "https"] as const;
 
 /** An envelope opens only under the name that it was sealed with. */
 export type SealedName = { readonly kind: (typeof sealedKinds)[number]; readonly name: string };
@@ -27,6 +27,6 @@ export function findShareableEnvelopes(
     const held = kind === "https" ? tickets : hosts?.get(name)?.record.certificate;
     return held === undefined ? [] : [held.key];
   }
-  const versions = findValue(state, { kind, name })?.versions ?? [];
+  const versions = findStoredValue(state, { kind, name })?.versions ?? [];
   return versions.flatMap(({ body }) => (body?.kind === "sealed" ? body : []));
 }

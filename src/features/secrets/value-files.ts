@@ -2,17 +2,17 @@
 
 import { codeOf, messageOf } from "../../lib/index.ts";
 import {
-  fillTemplate,
+  expandTemplate,
+  resolveValueTarget,
   type TaskTemplate,
-  type TemplateFacts,
-  valuePath,
+  type TemplateContext,
 } from "../../model/spec/index.ts";
-import { usualValueMode, type ValueUse } from "../../model/spec/storage/value-spec.ts";
+import { defaultValueMode, type ValueMount } from "../../model/spec/storage/value-spec.ts";
 import { TemplateError } from "../../model/spec/templates/template-syntax.ts";
-import { valueKey } from "../../model/state/index.ts";
+import { storedValueKey } from "../../model/state/index.ts";
 import { SecretsError } from "./errors.ts";
 
-type OpenedUse = ValueUse & { readonly bytes: Uint8Array; readonly isTemplate: boolean };
+type OpenedUse = ValueMount & { readonly bytes: Uint8Array; readonly isTemplate: boolean };
 
 /** A secret or config file, as the container sees it. */
 export type SecretFile = {
@@ -29,13 +29,13 @@ type Container = Pick<TaskTemplate, "user" | "environment">;
 export function renderSecretFiles(
   uses: readonly OpenedUse[],
   container: Container,
-  facts: TemplateFacts,
+  facts: TemplateContext,
 ): readonly SecretFile[] {
   const [user = 0, group = 0] = (container.user ?? "")
     .split(":")
     .map((part) => (/^\d+$/.test(part) ? Number(part) : 0));
   return uses.map((use) => {
-    const { target, mode = usualValueMode, uid = user, gid = group } = use;
+    const { target, mode = defaultValueMode, uid = user, gid = group } = use;
     const bytes = use.isTemplate ? renderTemplate(use, { uses, container, facts }) : use.bytes;
     return { target, bytes, mode, uid, gid };
   });
@@ -46,15 +46,15 @@ function renderTemplate(
   context: {
     readonly uses: readonly OpenedUse[];
     readonly container: Container;
-    readonly facts: TemplateFacts;
+    readonly facts: TemplateContext;
   },
 ): Uint8Array {
   const { uses, container, facts } = context;
   const variables = new Map(Object.entries(container.environment));
   // As in Swarm: looked up by target, limited to this container, and not expanded recursively.
-  const embed = (kind: ValueUse["kind"]) => (target: string) => {
+  const embed = (kind: ValueMount["kind"]) => (target: string) => {
     const other = uses.find(
-      (each) => each.kind === kind && each.target === valuePath(kind, target),
+      (each) => each.kind === kind && each.target === resolveValueTarget(kind, target),
     );
     if (other !== undefined) return decodeText(other);
     // The argument is not quoted, since it may be derived from a secret.
@@ -68,14 +68,14 @@ function renderTemplate(
     config: embed("config"),
   };
   try {
-    return new TextEncoder().encode(fillTemplate(decodeText(use), facts, functions));
+    return new TextEncoder().encode(expandTemplate(decodeText(use), facts, functions));
   } catch (error) {
     // Template errors quote unknown tokens, which would leak part of a secret.
     const mayLeak = use.kind === "secret" && codeOf(error) === "bad_template";
     const line =
       error instanceof TemplateError && error.line ? `line ${error.line}` : "the template";
     const reason = mayLeak ? `syntax error in ${line}` : messageOf(error);
-    throw new SecretsError("invalid", `Cannot render ${valueKey(use)}: ${reason}.`);
+    throw new SecretsError("invalid", `Cannot render ${storedValueKey(use)}: ${reason}.`);
   }
 }
 
@@ -83,7 +83,7 @@ function decodeText(use: OpenedUse): string {
   try {
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(use.bytes);
   } catch {
-    const message = `${valueKey(use)} is not valid UTF-8`;
+    const message = `${storedValueKey(use)} is not valid UTF-8`;
     throw new SecretsError("invalid", message);
   }
 }

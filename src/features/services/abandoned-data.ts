@@ -11,9 +11,9 @@ import {
   type ClusterState,
   declaredStorage,
   describeData,
-  keyOf,
   locationNodeName,
   type StorageLocation,
+  serviceKeyOf,
   storageOf,
 } from "../../model/state/index.ts";
 import { describeMount } from "./describe-mount.ts";
@@ -32,12 +32,12 @@ export function noticeAbandonedData(
   specs: readonly ServiceSpec[],
   removed: readonly ServiceSpec[],
 ): string[] {
-  const submitted = new Set(specs.map(keyOf));
+  const submitted = new Set(specs.map(serviceKeyOf));
   const orphans = [...state.services].flatMap(([key, { spec }]) =>
     submitted.has(key) ? [] : spec,
   );
   const notices = specs.flatMap((spec) => {
-    const own = state.services.get(keyOf(spec))?.spec;
+    const own = state.services.get(serviceKeyOf(spec))?.spec;
     const predecessors = own ? [own] : orphans.filter((old) => mayBeRenamed(old, spec));
     const replaced = own ? [own] : removed.filter((old) => mayBeRenamed(old, spec));
     return [
@@ -52,7 +52,7 @@ export function noticeAbandonedData(
 /** Warns of recorded anonymous volumes that `spec` treats as scratch space. */
 export function noticeUnboundData(state: ClusterState, spec: ServiceSpec): string[] {
   if (keepsAnonymousVolumes(spec)) return [];
-  const key = keyOf(spec);
+  const key = serviceKeyOf(spec);
   const cause =
     spec.update.strategy?.kind === "blue-green"
       ? "uses blue-green updates"
@@ -67,7 +67,7 @@ export function noticeUnboundData(state: ClusterState, spec: ServiceSpec): strin
 
 /** Warns of anonymous volumes that a running service has lost, as when its image moved a `VOLUME`. */
 export function noticeDetachedData(state: ClusterState, spec: ServiceSpec): string[] {
-  const key = keyOf(spec);
+  const key = serviceKeyOf(spec);
   return recordedVolumes(state, spec)
     .filter(({ isDetached }) => isDetached)
     .map(
@@ -78,7 +78,7 @@ export function noticeDetachedData(state: ClusterState, spec: ServiceSpec): stri
 
 /** A service's anonymous volumes, without those that a declared mount replaces. */
 function recordedVolumes(state: ClusterState, spec: ServiceSpec) {
-  return dataOf(state, keyOf(spec)).flatMap((location) =>
+  return dataOf(state, serviceKeyOf(spec)).flatMap((location) =>
     (location.imageVolumes ?? [])
       .filter(({ target }) => !isCovered(spec, target))
       .map((volume) => ({ ...volume, node: locationNodeName(state, location) })),
@@ -121,14 +121,14 @@ function changedWhileDown(state: ClusterState, spec: ServiceSpec): Abandoned[] {
     .map(([name]) => ({
       name,
       locations: dataOf(state, name).filter(
-        ({ users, slot }) => slot <= 1 && users.includes(keyOf(spec)),
+        ({ users, slot }) => slot <= 1 && users.includes(serviceKeyOf(spec)),
       ),
     }));
 }
 
 /** Anonymous volumes belong to a service's name, and are overridden by a declared mount. */
 function anonymousVolumes(state: ClusterState, old: ServiceSpec, spec: ServiceSpec): Abandoned[] {
-  return dataOf(state, keyOf(old)).flatMap((location) =>
+  return dataOf(state, serviceKeyOf(old)).flatMap((location) =>
     (location.imageVolumes ?? [])
       .filter(
         ({ isDetached, target }) =>
@@ -156,8 +156,10 @@ export function noticeRenamedWhileDown(
     }),
   );
   const known = new Set(data.flatMap(({ users }) => users));
-  const added = specs.filter((spec) => namespaces.has(spec.namespace) && !known.has(keyOf(spec)));
-  const present = new Set<string>([...specs.map(keyOf), ...state.services.keys()]);
+  const added = specs.filter(
+    (spec) => namespaces.has(spec.namespace) && !known.has(serviceKeyOf(spec)),
+  );
+  const present = new Set<string>([...specs.map(serviceKeyOf), ...state.services.keys()]);
   const mounted = new Set(specs.flatMap(mountsIn).map(({ name }) => name));
   const notices = data.flatMap(({ name, location, isAnonymous, users }) => {
     if (mounted.has(name) || users.some((user) => present.has(user))) return [];
@@ -185,7 +187,7 @@ function describeAbandoned(
   if (locations.length === 0 || (next && dataOf(state, next.name).length > 0)) return undefined;
   const nodes = [...new Set(locations.map((each) => locationNodeName(state, each)))].sort();
   const storage = `${next ? describeMount(next) : "new storage"}${target ? ` at ${target}` : ""}`;
-  return `${keyOf(spec)} starts with ${storage}, which may be empty, and leaves ${describeData(name)} behind on ${nodes.join(", ")}. ${remedy}`;
+  return `${serviceKeyOf(spec)} starts with ${storage}, which may be empty, and leaves ${describeData(name)} behind on ${nodes.join(", ")}. ${remedy}`;
 }
 
 function mountsIn(spec: ServiceSpec) {

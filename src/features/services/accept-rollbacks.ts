@@ -1,10 +1,10 @@
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import {
+  areRevisionsEquivalent,
   type ClusterState,
   type Command,
-  isAlike,
-  keyOf,
   sameValue,
+  serviceKeyOf,
   tasksOf,
 } from "../../model/state/index.ts";
 
@@ -21,12 +21,14 @@ export function buildAcceptRollbacksCommand(
   specs: readonly ServiceSpec[],
 ): Command | undefined {
   const accepted = specs.flatMap((spec) => {
-    const key = keyOf(spec);
+    const key = serviceKeyOf(spec);
     const service = state.services.get(key);
     if (service?.rollout !== "rolled_back" || !sameValue(service.spec.template, spec.template))
       return [];
     const isComplete = tasksOf(state, key).every(
-      (task) => task.desired !== "running" || isAlike(service, task.revision, service.revision),
+      (task) =>
+        task.desired !== "running" ||
+        areRevisionsEquivalent(service, task.revision, service.revision),
     );
     return isComplete ? [[key, service.version] as const] : [];
   });

@@ -4,7 +4,7 @@ import { commitOrQueue, type SubmitOrQueue } from "../../api/server/commit.ts";
 import type { CallerContext, RouteRequest } from "../../api/server/handler.ts";
 import { diffService, findOrphanedServices } from "../../api/views/changes.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
-import { type Command, keyOf } from "../../model/state/index.ts";
+import { type Command, serviceKeyOf } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import { findMovedTagNotices, type IsCreatedFrom } from "../images/moved-images.ts";
 import { buildAcceptRollbacksCommand } from "./accept-rollbacks.ts";
@@ -33,7 +33,7 @@ export async function applyServices(
   if (body.remove !== undefined && !body.dryRun) await deps.raft.barrier({ signal });
   const { specs, removed, notices } = await prepare(request, deps);
   const before = deps.facts().state.services;
-  const changes = specs.map((spec) => diffService(before.get(keyOf(spec)), spec));
+  const changes = specs.map((spec) => diffService(before.get(serviceKeyOf(spec)), spec));
   const isUnchanged =
     changes.every(({ action }) => action === "none") &&
     // A queued change may be about to modify these services.

@@ -9,9 +9,9 @@ import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import type { Scope } from "../../api/server/rbac/scope.ts";
 import { codeOf } from "../../lib/index.ts";
 import { formatIsoTime } from "../../lib/time-text.ts";
-import { asFirstSpec } from "../../model/spec/first-spec.ts";
+import { toLegacySpec } from "../../model/spec/first-spec.ts";
 import { ownersOf } from "../../model/state/admission/owners.ts";
-import { keyOf } from "../../model/state/index.ts";
+import { serviceKeyOf } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
 import { exportStorage, restoreStorage } from "./storage-backup.ts";
@@ -44,11 +44,11 @@ export const backupHandlers: Handlers<"backup", Deps> = {
     },
     forLegacyClient: (backup) => {
       // A backup is submitted again, so dropping fields would lose settings.
-      const newer = backup.services.find((spec) => asFirstSpec(spec).newer.length > 0);
+      const newer = backup.services.find((spec) => toLegacySpec(spec).newer.length > 0);
       if (newer === undefined) return backup;
       throw new ApiError(
         "conflict",
-        `Service ${keyOf(newer)} has settings that Skein 0.1 cannot read. Upgrade this client; other programs must send a User-Agent header.`,
+        `Service ${serviceKeyOf(newer)} has settings that Skein 0.1 cannot read. Upgrade this client; other programs must send a User-Agent header.`,
       );
     },
   },

@@ -1,12 +1,17 @@
 import { ApiError } from "../../api/contract/problem.ts";
 import type { ClusterFacts } from "../../api/views/views-of-state.ts";
 import {
-  needsNames,
+  needsDiscovery,
   type ServiceSpec,
-  withoutNames,
+  withoutDiscovery,
   withoutStorageHints,
 } from "../../model/spec/index.ts";
-import { namesRules, rulesOf, upgradeNeeded, upgradeRemedy } from "../../model/state/index.ts";
+import {
+  checkVersionGates,
+  clusterVersionOf,
+  discoveryMinVersion,
+  upgradeRemedy,
+} from "../../model/state/index.ts";
 
 /**
  * Adapts service specs to the current cluster version. Service discovery settings are dropped with
@@ -17,12 +22,13 @@ export function adaptToClusterVersion(
   submitted: readonly ServiceSpec[],
   facts: Pick<ClusterFacts, "state" | "observations">,
 ): { readonly specs: readonly ServiceSpec[]; readonly notices: readonly string[] } {
-  if (rulesOf(facts.state) >= namesRules) return { specs: submitted, notices: [] };
-  const specs = (withoutNames(submitted) ?? submitted).map(withoutStorageHints);
-  const refusal = upgradeNeeded({ kind: "put_services", specs, nowMs: 0 }, facts);
+  if (clusterVersionOf(facts.state) >= discoveryMinVersion)
+    return { specs: submitted, notices: [] };
+  const specs = (withoutDiscovery(submitted) ?? submitted).map(withoutStorageHints);
+  const refusal = checkVersionGates({ kind: "put_services", specs, nowMs: 0 }, facts);
   if (refusal !== undefined) throw new ApiError("conflict", refusal);
-  if (!submitted.some(needsNames)) return { specs, notices: [] };
+  if (!submitted.some(needsDiscovery)) return { specs, notices: [] };
   const notice =
     "Networks and service discovery are ignored until you deploy again after the cluster upgrade.";
-  return { specs, notices: [`${notice} ${upgradeRemedy(namesRules, facts)}`] };
+  return { specs, notices: [`${notice} ${upgradeRemedy(discoveryMinVersion, facts)}`] };
 }

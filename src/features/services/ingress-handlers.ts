@@ -12,10 +12,10 @@ import { defaultSchemePorts, listIngressUrls, servingPorts } from "../../api/vie
 import type { ClusterFacts } from "../../api/views/views-of-state.ts";
 import { findClosestMatch } from "../../lib/nearest.ts";
 import { mask } from "../../model/reasons/mask.ts";
-import { isHttpPort, routeKeys } from "../../model/spec/index.ts";
+import { isHttpPort, renderRouteKeys } from "../../model/spec/index.ts";
 import { certificateViews } from "../../model/state/certificates/views.ts";
 import {
-  isAsleep,
+  isScaledToZero,
   isServing,
   nodeName,
   statusOf,
@@ -82,12 +82,12 @@ function listRoutes(facts: ClusterFacts): readonly ListedRoute[] {
       service: spec.name,
       port: rule.port,
       urls: listIngressUrls(facts, rule),
-      keys: routeKeys(spec, rule),
+      keys: renderRouteKeys(spec, rule),
       replicas: tasks
         .sort((a, b) => a.slot - b.slot)
         .map((task) => ({ task: taskName(state, task), node: nodeName(state, task.nodeId) })),
       balancing: formatBalancing(backend),
-      isAsleep: isAsleep(service),
+      isAsleep: isScaledToZero(service),
       certificate: certificates?.get(host),
     };
     return { ...route, value };
@@ -149,7 +149,7 @@ function explainPublishedPort({ state, observations }: ClusterFacts, url: URL, p
     return task.desired === "running" && status !== undefined && isServing(status);
   });
   const prefix = `No route matches, so it goes to ${key}, which publishes port ${port}${address === undefined ? "" : ` on ${address}`}`;
-  return isReady || isAsleep(service)
+  return isReady || isScaledToZero(service)
     ? served(`${prefix}. See: skein why ${key}`)
     : refused(`${prefix} and has no ready replica. See: skein why ${key}`);
 }

@@ -1,6 +1,6 @@
 import { findClosestMatch } from "../../lib/nearest.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
-import { type ClusterState, keyOf } from "../../model/state/index.ts";
+import { type ClusterState, serviceKeyOf } from "../../model/state/index.ts";
 import { describeServices } from "../../proxy/discovery/index.ts";
 
 /**
@@ -12,7 +12,7 @@ export function noticeUnusedNetworks(specs: readonly ServiceSpec[], state: Clust
     .flatMap(({ network }) => network?.attachments ?? [])
     .flatMap(({ isExternal, name, key }) => (isExternal ? (name ?? key) : []));
   if (external.length === 0) return [];
-  const submitted = new Set(specs.map(keyOf));
+  const submitted = new Set(specs.map(serviceKeyOf));
   const inUse = new Set(
     describeServices(state)
       .filter(({ key, isRemoved }) => !submitted.has(key) && !isRemoved)

@@ -20,14 +20,14 @@ import {
   type ClusterState,
   type Command,
   compareText,
-  homesOfVolume,
+  computeNamespaceUsage,
+  expandVolumeName,
   nodeName,
   type Quota,
   servicesIn,
   statusOf,
   tasksOf,
-  usageOf,
-  volumeName,
+  volumeLocationNodes,
 } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
@@ -146,7 +146,11 @@ function namespaceViews(state: ClusterState): NamespaceView[] {
 
 function namespaceView(state: ClusterState, namespace: string): NamespaceView {
   const quota: Quota = state.quotas.get(namespace) ?? {};
-  return { namespace, ...usageOf(state.services, namespace, state.nodes.size), quota };
+  return {
+    namespace,
+    ...computeNamespaceUsage(state.services, namespace, state.nodes.size),
+    quota,
+  };
 }
 
 /** Lists the services' named volumes, and the nodes that hold or may hold their data. */
@@ -163,15 +167,15 @@ function listKeptVolumes(state: ClusterState, keys: readonly ServiceKey[]): Kept
     const tasks = tasksOf(state, key);
     for (const { kind, source } of mountsOf(spec.template)) {
       if (kind !== "volume" || source === undefined) continue;
-      if (tasks.length === 0) nodesOf(volumeName(source, spec, { slot: 1 }));
+      if (tasks.length === 0) nodesOf(expandVolumeName(source, spec, { slot: 1 }));
       for (const { id, slot, nodeId } of tasks) {
         const where = { slot, taskId: id, node: state.nodes.get(nodeId) };
-        nodesOf(volumeName(source, spec, where)).add(nodeName(state, nodeId));
+        nodesOf(expandVolumeName(source, spec, where)).add(nodeName(state, nodeId));
       }
     }
   }
   for (const [volume, names] of nodes) {
-    for (const nodeId of homesOfVolume(state, volume)) names.add(nodeName(state, nodeId));
+    for (const nodeId of volumeLocationNodes(state, volume)) names.add(nodeName(state, nodeId));
   }
   return [...nodes]
     .sort(([a], [b]) => compareText(a, b))

@@ -3,18 +3,18 @@
 import { ApiError } from "../../api/contract/problem.ts";
 import type { ClusterFacts } from "../../api/views/views-of-state.ts";
 import {
-  covers,
+  coversPort,
+  formatPortSpec,
   type PortSpec,
-  portFault,
-  portText,
   type ServiceSpec,
+  validatePort,
 } from "../../model/spec/index.ts";
 import {
+  allocatePorts,
+  checkPortsAllocated,
   compareText,
-  keyOf,
-  noFreePort,
+  serviceKeyOf,
   splitAddress,
-  withChosenPorts,
 } from "../../model/state/index.ts";
 
 /** Whether a process on this host is using the port. */
@@ -39,22 +39,22 @@ export async function withAssignedPorts(
   for (const spec of submitted) checkPorts(spec, reserved);
   const avoided = new Set(reserved.map(({ number }) => number));
   const currentPorts = [...submitted, ...removed].flatMap(
-    (spec) => facts.state.services.get(keyOf(spec))?.spec.ports ?? [],
+    (spec) => facts.state.services.get(serviceKeyOf(spec))?.spec.ports ?? [],
   );
   const services = new Map(facts.state.services);
-  for (const spec of removed) services.delete(keyOf(spec));
+  for (const spec of removed) services.delete(serviceKeyOf(spec));
   const isNew = ({ among, published }: PortSpec) =>
     among !== undefined &&
     published !== undefined &&
-    !currentPorts.some((port) => covers(port, published));
+    !currentPorts.some((port) => coversPort(port, published));
   for (let round = 0; ; round += 1) {
-    const specs = withChosenPorts(submitted, { ...facts.state, services }, avoided);
+    const specs = allocatePorts(submitted, { ...facts.state, services }, avoided);
     const before = avoided.size;
     for (const port of specs.flatMap(({ ports }) => ports).filter(isNew)) {
       if (await isTaken(port)) avoided.add(port.published ?? 0);
     }
     if (avoided.size > before && round < maxRounds) continue;
-    const refusal = noFreePort(specs);
+    const refusal = checkPortsAllocated(specs);
     if (refusal !== undefined) throw new ApiError("port_taken", refusal);
     return specs;
   }
@@ -77,20 +77,23 @@ function listReservedPorts({ state, observations }: ClusterFacts): readonly Rese
 
 function checkPorts(spec: ServiceSpec, reserved: readonly ReservedPort[]): void {
   for (const port of [...spec.ports, ...spec.template.hostPorts]) {
-    const fault = portFault(port);
+    const fault = validatePort(port);
     if (fault !== undefined)
-      throw new ApiError("invalid", `Port ${portText(port)} of service ${keyOf(spec)}: ${fault}.`);
+      throw new ApiError(
+        "invalid",
+        `Port ${formatPortSpec(port)} of service ${serviceKeyOf(spec)}: ${fault}.`,
+      );
   }
   for (const port of spec.ports.filter(({ protocol, among }) => protocol === "tcp" && !among)) {
     // A service can share the HTTP port, but not as part of a range, whose traffic is not parsed.
     const conflict = reserved.find(
-      ({ number, isHttp }) => covers(port, number) && (!isHttp || port.count),
+      ({ number, isHttp }) => coversPort(port, number) && (!isHttp || port.count),
     );
     if (conflict === undefined) continue;
     const reason = conflict.isHttp
       ? `${conflict.node} serves HTTP ingress there. Publish it separately from its range.`
       : `it is the cluster port of ${conflict.node}. Publish another port.`;
-    const summary = `Service ${keyOf(spec)} cannot be published on port ${conflict.number}`;
+    const summary = `Service ${serviceKeyOf(spec)} cannot be published on port ${conflict.number}`;
     throw new ApiError("port_taken", `${summary}: ${reason}`);
   }
 }

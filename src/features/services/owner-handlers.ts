@@ -9,8 +9,8 @@ import { filterServiceKeys } from "../../api/server/rbac/filters.ts";
 import { parsePort } from "../../model/state/admission/overlap.ts";
 import { ownersOf, usersOf } from "../../model/state/admission/owners.ts";
 import type { Resource } from "../../model/state/admission/resource.ts";
-import { normalize } from "../../model/state/admission/resource-uses.ts";
-import { compareText, keyOf } from "../../model/state/index.ts";
+import { normalizeResource } from "../../model/state/admission/resource-uses.ts";
+import { compareText, serviceKeyOf } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 
 export const ownerHandlers: Handlers<"owners", Pick<NodeContext, "state" | "submit">> = {
@@ -29,7 +29,7 @@ export const ownerHandlers: Handlers<"owners", Pick<NodeContext, "state" | "subm
         .sort(([a], [b]) => compareText(a, b))
         .map(([key, record]) => ({
           ...record,
-          usedBy: usersOf(state.get()).get(key)?.map(keyOf) ?? [],
+          usedBy: usersOf(state.get()).get(key)?.map(serviceKeyOf) ?? [],
         })),
   },
   setOwners: {
@@ -63,7 +63,7 @@ function parseResource<Named extends Resource>(resource: Named): Named {
       `The DNS name "${name}" needs its network. Write NETWORK/${name}.`,
     );
   }
-  if (kind !== "port") return normalize(resource);
+  if (kind !== "port") return normalizeResource(resource);
   const port = [name, `${name}/tcp`].find(parsePort);
   if (port !== undefined) return { ...resource, name: port };
   throw new ApiError("invalid", `"${name}" is not a port. Write 8080, 53/udp or 9000-9099/tcp.`);

@@ -9,7 +9,12 @@ import { ForbiddenError, type Scope } from "../../api/server/rbac/scope.ts";
 import { diffReplicas, diffService, findOrphanedServices } from "../../api/views/changes.ts";
 import { redactPendingView } from "../../api/views/redact.ts";
 import { serviceKey } from "../../lib/index.ts";
-import { apply, type Command, keyOf, supposedValues } from "../../model/state/index.ts";
+import {
+  apply,
+  type Command,
+  placeholderValueCommands,
+  serviceKeyOf,
+} from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import { whatIfView } from "../diagnostics/planning.ts";
 import { toEligibilityCommands } from "../nodes/node-handlers.ts";
@@ -63,7 +68,7 @@ export const planHandlers: Handlers<"plan", Deps> = {
         [];
       const commands: Command[] = [
         ...adoptions,
-        ...supposedValues(deps.facts().state, specs),
+        ...placeholderValueCommands(deps.facts().state, specs),
         ...(specs.length === 0 ? [] : [{ kind: "put_services", specs, nowMs } as const]),
         ...scaled.map(
           ({ service, replicas }) => ({ kind: "scale_service", service, replicas, nowMs }) as const,
@@ -72,7 +77,7 @@ export const planHandlers: Handlers<"plan", Deps> = {
       ];
       const before = deps.facts().state.services;
       const changes = [
-        ...specs.map((spec) => diffService(before.get(keyOf(spec)), spec, options)),
+        ...specs.map((spec) => diffService(before.get(serviceKeyOf(spec)), spec, options)),
         ...scaled.map((each) => diffReplicas(each.before, each.replicas)),
       ];
       const { kill, addNodes } = body;

@@ -4,16 +4,16 @@ import { rejectionError } from "../../api/contract/problem.ts";
 import type { SubmitOrQueue } from "../../api/server/commit.ts";
 import type { CallerContext, RouteRequest } from "../../api/server/handler.ts";
 import { serviceKey } from "../../lib/index.ts";
-import { covers, ingressValuesOf, type ServiceSpec } from "../../model/spec/index.ts";
-import { emptied } from "../../model/state/admission/admit.ts";
+import { coversPort, ingressSecretsOf, type ServiceSpec } from "../../model/spec/index.ts";
+import { toRetiredSpec } from "../../model/state/admission/admit.ts";
 import {
   apply,
   type ClusterState,
   type Command,
-  findValue,
-  keyOf,
-  rulesOf,
-  storageRules,
+  clusterVersionOf,
+  findStoredValue,
+  serviceKeyOf,
+  storageMinVersion,
 } from "../../model/state/index.ts";
 
 type Put = Extract<Command, { readonly kind: "put_services" }>;
@@ -24,7 +24,7 @@ export function findServicesToRemove(
   state: ClusterState,
 ): readonly ServiceSpec[] {
   const keys = new Set(remove.map(({ namespace, name }) => serviceKey(namespace, name)));
-  return [...keys.difference(new Set(services.map(keyOf)))].flatMap(
+  return [...keys.difference(new Set(services.map(serviceKeyOf)))].flatMap(
     (key) => state.services.get(key)?.spec ?? [],
   );
 }
@@ -38,8 +38,8 @@ export function planReplacement(
   put: Put,
   removed: readonly ServiceSpec[],
 ): readonly Command[] {
-  if (rulesOf(state) < storageRules) return separateSteps(state, put, removed);
-  const { steps, refusal } = simulate(state, [{ ...put, remove: removed.map(keyOf) }]);
+  if (clusterVersionOf(state) < storageMinVersion) return separateSteps(state, put, removed);
+  const { steps, refusal } = simulate(state, [{ ...put, remove: removed.map(serviceKeyOf) }]);
   if (refusal !== undefined) throw refusal;
   return steps;
 }
@@ -53,7 +53,7 @@ function separateSteps(
   put: Put,
   removed: readonly ServiceSpec[],
 ): readonly Command[] {
-  const remove: Command = { kind: "remove_services", services: removed.map(keyOf) };
+  const remove: Command = { kind: "remove_services", services: removed.map(serviceKeyOf) };
   const guardedRemove: Command = { ...remove, ...(put.expected && { expected: put.expected }) };
   const putFirst = simulate(state, [put, guardedRemove]);
   if (putFirst.refusal?.code === "conflict" && put.expected) throw putFirst.refusal;
@@ -61,11 +61,11 @@ function separateSteps(
   const held = removed.flatMap(({ ports }) => ports);
   const inherits = put.specs
     .flatMap(({ ports }) => ports)
-    .some(({ published = 0 }) => held.some((port) => covers(port, published)));
+    .some(({ published = 0 }) => held.some((port) => coversPort(port, published)));
   if (putFirst.refusal === undefined && !inherits) return putFirst.steps;
   // The old services conflict, so empty them in the same entry that creates their successors.
   const emptyFirst = simulate(state, [
-    { ...put, specs: [...put.specs, ...removed.map(emptied)] },
+    { ...put, specs: [...put.specs, ...removed.map(toRetiredSpec)] },
     remove,
   ]);
   if (emptyFirst.refusal === undefined) return emptyFirst.steps;
@@ -74,8 +74,8 @@ function separateSteps(
   const removeFirst = simulate(state, [guardedRemove, put]);
   if (removeFirst.refusal?.code === "quota_exceeded") throw removeFirst.refusal;
   const losesCertificate = put.specs
-    .flatMap(ingressValuesOf)
-    .some((value) => findValue(state, value) && !findValue(removeFirst.state, value));
+    .flatMap(ingressSecretsOf)
+    .some((value) => findStoredValue(state, value) && !findStoredValue(removeFirst.state, value));
   if (removeFirst.refusal !== undefined || losesCertificate) throw emptyFirst.refusal;
   return removeFirst.steps;
 }

@@ -1,6 +1,6 @@
 import { withSecretsRestored } from "../../api/views/hidden-values.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
-import { withValueVersions } from "../../model/state/index.ts";
+import { pinValueVersions } from "../../model/state/index.ts";
 import type { FactsSource } from "../../node/facts.ts";
 import { type PinImage, type SharedPinOptions, withPinnedImages } from "../images/pin-images.ts";
 import { type IsPortTaken, withAssignedPorts } from "./own-ports.ts";
@@ -20,5 +20,5 @@ export async function resolveSpecs(
   const restored = withSecretsRestored(submitted, facts().state);
   const specs = await withAssignedPorts(restored, facts(), isPortTaken, removed);
   const withImages = await withPinnedImages(specs, facts().state, { pin, ...pinOptions });
-  return withImages.map((spec) => withValueVersions(facts().state, spec));
+  return withImages.map((spec) => pinValueVersions(facts().state, spec));
 }

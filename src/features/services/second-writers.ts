@@ -1,9 +1,9 @@
 // Detects a new service that would write to the same storage as an existing one.
 
 import { isJobMode, repositoryOf, type ServiceSpec } from "../../model/spec/index.ts";
-import { keyOf } from "../../model/state/cluster-state.ts";
+import { serviceKeyOf } from "../../model/state/cluster-state.ts";
 import { sameValue } from "../../model/state/same-value.ts";
-import { mostReplicas } from "../../model/state/scaling.ts";
+import { maxReplicasOf } from "../../model/state/scaling.ts";
 import { declaredStorage, type StorageMount } from "../../model/state/volumes/storage-mounts.ts";
 import { describeMount } from "./describe-mount.ts";
 
@@ -41,7 +41,7 @@ export function findSecondWriters(
 }
 
 function writtenMounts(spec: ServiceSpec): readonly StorageMount[] {
-  const isOff = spec.isStopped || (spec.mode.kind === "replicated" && mostReplicas(spec) === 0);
+  const isOff = spec.isStopped || (spec.mode.kind === "replicated" && maxReplicasOf(spec) === 0);
   return isOff ? [] : declaredStorage(spec, spec.template, 1).filter(({ isWritten }) => isWritten);
 }
 
@@ -66,6 +66,6 @@ function describeOverlap(spec: ServiceSpec, old: ServiceSpec, mount: StorageMoun
   const toReplace =
     old.namespace === spec.namespace
       ? "If it was renamed, deploy with --remove-orphans."
-      : `If the project was renamed, first run: skein rm ${keyOf(old)}`;
-  return `${keyOf(spec)} would write to ${describeMount(mount)} beside ${keyOf(old)}, which is not in the file. If this is intended, ${toShare}. ${toReplace}`;
+      : `If the project was renamed, first run: skein rm ${serviceKeyOf(old)}`;
+  return `${serviceKeyOf(spec)} would write to ${describeMount(mount)} beside ${serviceKeyOf(old)}, which is not in the file. If this is intended, ${toShare}. ${toReplace}`;
 }

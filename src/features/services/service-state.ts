@@ -10,8 +10,8 @@ import {
   apply,
   type ClusterState,
   type Command,
+  placeholderValueCommands,
   type Service,
-  supposedValues,
 } from "../../model/state/index.ts";
 
 /** @throws ApiError `not_found` */
@@ -34,7 +34,8 @@ export function withRevisions(
 
 /** Adds the secrets and configs that a dry run of `command` has not stored. */
 export function withPlaceholderSecrets(current: ClusterState, command: Command): ClusterState {
-  const values = command.kind === "put_services" ? supposedValues(current, command.specs) : [];
+  const values =
+    command.kind === "put_services" ? placeholderValueCommands(current, command.specs) : [];
   return values.reduce((state, value) => apply(state, state.index + 1, value).state, current);
 }
 

@@ -11,15 +11,15 @@ import {
   type ClusterState,
   declaredStorage,
   findLocation,
-  keyOf,
+  findUnmetConstraint,
   nodeName,
   type Observations,
   reportedProbe,
   type StorageMount,
+  serviceKeyOf,
   slotCount,
   storageOf,
   tasksOf,
-  unmetConstraint,
 } from "../../model/state/index.ts";
 import { describeMount } from "./describe-mount.ts";
 
@@ -93,7 +93,7 @@ function splitByReplicas(facts: Facts, { spec, label, mount }: Use): string | un
   );
   if (isPinned && !runsPerNode(spec.mode)) return undefined;
   const alternative = mount.isRoaming ? "add `:ro` if it is only read" : "use shared storage";
-  return `${label} is split: replicas of ${keyOf(spec)} on different nodes do not see the same files. If they have to, keep them on one node with \`x-machines\`, or ${alternative}.`;
+  return `${label} is split: replicas of ${serviceKeyOf(spec)} on different nodes do not see the same files. If they have to, keep them on one node with \`x-machines\`, or ${alternative}.`;
 }
 
 function splitByPlacement(facts: Facts, use: Use, sharers: readonly Use[]): string | undefined {
@@ -107,7 +107,7 @@ function splitByPlacement(facts: Facts, use: Use, sharers: readonly Use[]): stri
     const [here, there] = [expectedNodes(facts, use), expectedNodes(facts, other)];
     if (here.size === 0 || there.size === 0 || !here.isDisjointFrom(there)) continue;
     const describe = ({ spec }: Use, nodes: ReadonlySet<NodeId>) =>
-      `${keyOf(spec)} (${[...nodes]
+      `${serviceKeyOf(spec)} (${[...nodes]
         .map((id) => nodeName(facts.state, id))
         .sort()
         .join(", ")})`;
@@ -121,7 +121,9 @@ function splitByPlacement(facts: Facts, use: Use, sharers: readonly Use[]): stri
 /** Where a service runs, else where its data binds it, else where it may run. */
 function expectedNodes(facts: Facts, { spec }: Use): ReadonlySet<NodeId> {
   const eligible = eligibleNodes(facts, spec);
-  const running = tasksOf(facts.state, keyOf(spec)).filter(({ desired }) => desired === "running");
+  const running = tasksOf(facts.state, serviceKeyOf(spec)).filter(
+    ({ desired }) => desired === "running",
+  );
   if (runsPerNode(spec.mode) || (hasReplicas(spec) && running.length < slotCount(spec)))
     return eligible;
   const locations = declaredStorage(spec, spec.template, 1).flatMap(
@@ -138,7 +140,8 @@ function eligibleNodes({ state, observations }: Facts, spec: ServiceSpec): Reado
     .values()
     .filter(
       (node) =>
-        unmetConstraint(spec, { node, report: observations.reports.get(node.id) }) === undefined,
+        findUnmetConstraint(spec, { node, report: observations.reports.get(node.id) }) ===
+        undefined,
     );
   return new Set(nodes.map(({ id }) => id));
 }

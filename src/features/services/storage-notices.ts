@@ -2,7 +2,7 @@
 
 import type { ClusterFacts } from "../../api/views/views-of-state.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
-import { keyOf } from "../../model/state/index.ts";
+import { serviceKeyOf } from "../../model/state/index.ts";
 import {
   noticeAbandonedData,
   noticeDetachedData,
@@ -26,7 +26,7 @@ export function noticeStorage(
   specs: readonly ServiceSpec[],
   { removed = [], within, isPartial }: Options,
 ): string[] {
-  const changed = new Set([...specs, ...removed].map(keyOf));
+  const changed = new Set([...specs, ...removed].map(serviceKeyOf));
   const others = [...facts.state.services]
     .filter(([key, { spec }]) => !changed.has(key) && (within?.includes(spec.namespace) ?? true))
     .map(([, { spec }]) => spec);

@@ -1,6 +1,6 @@
 import { ApiError } from "../../api/contract/index.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
-import { type ClusterState, declaredStorage, keyOf } from "../../model/state/index.ts";
+import { type ClusterState, declaredStorage, serviceKeyOf } from "../../model/state/index.ts";
 import { pathAliases } from "../../model/state/volumes/path-aliases.ts";
 import { isWithin } from "../file-sync/paths.ts";
 
@@ -13,13 +13,13 @@ export function refuseSharedDirectory(
   const mounts = (spec: ServiceSpec | undefined, source: string) =>
     spec !== undefined &&
     declaredStorage(spec, spec.template, 1).some(({ name }) => isWithin(source, name));
-  const before = state.services.get(keyOf(promoted))?.spec;
+  const before = state.services.get(serviceKeyOf(promoted))?.spec;
   const shared = pathAliases(state, from).find(
     ({ source }) => mounts(promoted, source) && !mounts(before, source),
   );
   if (shared === undefined) return;
   throw new ApiError(
     "conflict",
-    `${keyOf(promoted)} would use ${shared.source}, which is ${shared.path} of ${from}. Deploy it to ${promoted.namespace} from its file, and promote only the image.`,
+    `${serviceKeyOf(promoted)} would use ${shared.source}, which is ${shared.path} of ${from}. Deploy it to ${promoted.namespace} from its file, and promote only the image.`,
   );
 }

@@ -5,13 +5,13 @@ import {
   declaredStorage,
   describeData,
   engineVolumesOf,
+  findUnmetConstraint,
   isExternalVolume,
-  keyOf,
   locationNodeName,
+  serviceKeyOf,
   sourcesOf,
   storageMounts,
   storageOf,
-  unmetConstraint,
 } from "../../model/state/index.ts";
 import { findComposeContainers, findStorage, type Host, type Project } from "./project.ts";
 
@@ -33,7 +33,8 @@ export function planAdoptions(project: Project): { adoptions: Adoption[]; warnin
       storageMounts(spec, spec.template, 1).some(({ kind }) => kind === "image") &&
       new Set(imageVolumes.map(({ container, target }) => container + target)).size ===
         imageVolumes.length;
-    if (imageVolumes.length > 0 && isSingle) found.push({ name: keyOf(spec), node, imageVolumes });
+    if (imageVolumes.length > 0 && isSingle)
+      found.push({ name: serviceKeyOf(spec), node, imageVolumes });
     else if (imageVolumes.length > 0) {
       warnings.push(
         `${spec.name} starts with empty anonymous volumes, because it is not a service with one replica. Those of Compose stay on ${node}: ${formatList(imageVolumes.map(({ name }) => name))}`,
@@ -94,7 +95,7 @@ function compareWithRecord(
   const [first] = locations;
   if (first === undefined) {
     if (hasOutdatedCopies && !isRunning) return {};
-    if (origin.node.eligibility === "active" && !unmetConstraint(spec, origin))
+    if (origin.node.eligibility === "active" && !findUnmetConstraint(spec, origin))
       return { adopts: true };
     throw new ApiError(
       "conflict",
@@ -109,8 +110,8 @@ function compareWithRecord(
   const holder = hosts.find((each) => each.node.id === first.nodeId);
   // Unrelated services use the same path on different nodes.
   const isUnrelated =
-    kind === "path" && !locations.some(({ users }) => users.includes(keyOf(spec)));
-  if (isSame || (isUnrelated && holder && unmetConstraint(spec, holder))) return {};
+    kind === "path" && !locations.some(({ users }) => users.includes(serviceKeyOf(spec)));
+  if (isSame || (isUnrelated && holder && findUnmetConstraint(spec, holder))) return {};
   const where = locationNodeName(state, first);
   const both = `has ${describeData(name)} on ${where}, and Compose has another copy on ${node}`;
   if (!isRunning && !isUnrelated) return { warning: `the cluster ${both}, which is not used` };

@@ -15,11 +15,11 @@ import {
 import {
   declaredStorage,
   findLocation,
+  findUnmetConstraint,
   locationNodeName,
   slotCount,
   storageMounts,
   storageOf,
-  unmetConstraint,
 } from "../../model/state/index.ts";
 import { pathAliases } from "../../model/state/volumes/path-aliases.ts";
 import { ancestorsOf, isWithin, joinPath, relativeWithin } from "../file-sync/paths.ts";
@@ -252,7 +252,7 @@ function findObstacle(
   const global = users.find(({ mode }) => runsPerNode(mode));
   if (global !== undefined) return `${global.name} runs on every node`;
   for (const spec of withSharers(project, users)) {
-    if (unmetConstraint(spec, host))
+    if (findUnmetConstraint(spec, host))
       return `the placement constraints of ${spec.name} exclude ${node.name}`;
     for (const mount of storageMounts(spec, spec.template, 1).filter(({ isShared }) => !isShared)) {
       const location = findLocation(state, mount);

@@ -1,7 +1,12 @@
 import type { TakeoverPlan, TakeoverSteps } from "../../api/contract/storage/takeover.ts";
 import { isTakenOver } from "../../model/spec/compose-origin.ts";
 import { runsPerNode, type ServiceSpec } from "../../model/spec/index.ts";
-import { declaredStorage, findLocation, keyOf, unmetConstraint } from "../../model/state/index.ts";
+import {
+  declaredStorage,
+  findLocation,
+  findUnmetConstraint,
+  serviceKeyOf,
+} from "../../model/state/index.ts";
 import { planAdoptions } from "./plan-adoptions.ts";
 import { planDirectories } from "./plan-directories.ts";
 import {
@@ -32,7 +37,7 @@ export function planTakeover(survey: Survey): TakeoverPlan {
   ];
   // A deployed service keeps its restart policy, whatever Compose has left on a node.
   const takenOver = services.filter((spec) => {
-    const deployed = state.services.get(keyOf(spec))?.spec;
+    const deployed = state.services.get(serviceKeyOf(spec))?.spec;
     return deployed === undefined ? isFromCompose : isTakenOver(deployed);
   });
   return {
@@ -81,7 +86,7 @@ function findOtherWriters(
   const accepted = new Set(deployed.flatMap(writtenBy).map(({ name }) => name));
   const sourcesOn = (host: Host) =>
     chosen
-      .filter((spec) => !unmetConstraint(spec, host))
+      .filter((spec) => !findUnmetConstraint(spec, host))
       .flatMap((spec) =>
         writtenBy(withDirectories(spec, directories)).filter((mount) => {
           const node =

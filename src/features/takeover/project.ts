@@ -7,8 +7,8 @@ import { containersOf, type ServiceSpec } from "../../model/spec/index.ts";
 import {
   type ClusterNode,
   type ClusterState,
-  keyOf,
   type NodeReport,
+  serviceKeyOf,
   storageOf,
 } from "../../model/state/index.ts";
 import type { Inventory } from "./inventory.ts";
@@ -45,7 +45,7 @@ export type Project = Survey & {
 export function identifyProject(survey: Survey): Project {
   const { state, namespace, services, only, hosts } = survey;
   const chosen = services.filter(({ name }) => only?.includes(name) ?? true);
-  const added = chosen.filter((spec) => !state.services.has(keyOf(spec)));
+  const added = chosen.filter((spec) => !state.services.has(serviceKeyOf(spec)));
   const deployed = [...state.services.values()]
     .map(({ spec }) => spec)
     .filter((spec) => spec.namespace === namespace);

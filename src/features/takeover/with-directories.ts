@@ -1,6 +1,6 @@
 import type { TakeoverPlan } from "../../api/contract/storage/takeover.ts";
 import { type MountSpec, mountsOf, type ServiceSpec } from "../../model/spec/index.ts";
-import { withMounts } from "../../model/spec/pod.ts";
+import { mapMounts } from "../../model/spec/pod.ts";
 
 /** Replaces relative mount sources by the host paths that they stand for. */
 export function withDirectories(
@@ -9,7 +9,7 @@ export function withDirectories(
 ): ServiceSpec {
   const sourceOf = ({ kind, source }: MountSpec) =>
     directories.find(({ path }) => kind === "bind" && path === source)?.source;
-  const mapped = withMounts(spec, (mounts) =>
+  const mapped = mapMounts(spec, (mounts) =>
     mounts.map((mount) => {
       const source = sourceOf(mount);
       return source === undefined ? mount : { ...mount, source };

@@ -1,18 +1,18 @@
 // Determines whether services will use a volume that was imported on a node.
 
 import type { NodeId } from "../../lib/index.ts";
-import { tiesToMachine } from "../../model/spec/index.ts";
+import { pinsToNode } from "../../model/spec/index.ts";
 import {
   type ClusterNode,
   type ClusterState,
-  describeUnmet,
+  describeUnmetConstraint,
+  findUnmetConstraint,
   locationNodeName,
   locationsOfVolume,
   memberStatus,
   type Observations,
   perNodeSlot,
   recordNameOf,
-  unmetConstraint,
   usesOfVolume,
 } from "../../model/state/index.ts";
 
@@ -47,13 +47,13 @@ export function whyImportUnused(
   const node = target.name;
   const uses = usesOfVolume(state, volume);
   const locations = locationsOfVolume(state, volume).filter(({ slot }) => slot !== perNodeSlot);
-  if (locations.length === 0 || uses.some(({ mount }) => !tiesToMachine(mount))) return undefined;
+  if (locations.length === 0 || uses.some(({ mount }) => !pinsToNode(mount))) return undefined;
   if (locations.some(({ nodeId }) => nodeId === target.id)) {
     const known = { node: target, report: observations.reports.get(target.id) };
     for (const { spec } of uses) {
-      const unmet = unmetConstraint(spec, known);
+      const unmet = findUnmetConstraint(spec, known);
       if (unmet)
-        return `a service that uses ${volume} may not run on ${node}: ${describeUnmet(unmet, known)}. Change that, or copy the volume to another node`;
+        return `a service that uses ${volume} may not run on ${node}: ${describeUnmetConstraint(unmet, known)}. Change that, or copy the volume to another node`;
     }
     return target.eligibility === "active"
       ? undefined

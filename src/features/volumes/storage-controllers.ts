@@ -11,7 +11,12 @@ import {
   startController,
   type Watchable,
 } from "../../lib/index.ts";
-import { maxProbes, probedStorage, type StorageProbe, sameValue } from "../../model/state/index.ts";
+import {
+  listStorageToProbe,
+  maxProbes,
+  type StorageProbe,
+  sameValue,
+} from "../../model/state/index.ts";
 import { StorageGuard, type StorageGuardOptions } from "./storage-guard.ts";
 
 /** A volume or directory that was created or deleted manually is noticed within this time. */
@@ -39,7 +44,7 @@ export function startStorageControllers(options: Options) {
   const records = onChange(state, () => [state.get().storage, state.get().volumeLocks]);
   // A new version of a service may follow a `mkdir`, so it refreshes the probes.
   const probeRequests = onChange(state, () => [
-    ...probedStorage(state.get()),
+    ...listStorageToProbe(state.get()),
     ...state
       .get()
       .services.values()
@@ -96,7 +101,7 @@ function onChange(source: Watchable, select: () => readonly unknown[]): () => Wa
 
 async function probeAll(options: Options, { signal }: Abortable): Promise<StorageProbe[]> {
   const { state, store, isIncomplete, offeredPaths, clock } = options;
-  const names = [...probedStorage(state.get())];
+  const names = [...listStorageToProbe(state.get())];
   const isPath = (name: string) => name.startsWith("/");
   const volumes = names.every(isPath) ? [] : ((await store?.list({ signal })) ?? []);
   const probes = new Map<string, StorageProbe>();

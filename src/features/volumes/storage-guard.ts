@@ -11,10 +11,11 @@ import type { Abortable, NodeId, ReadableCell } from "../../lib/index.ts";
 import { networkShareId, storageKind } from "../../model/spec/index.ts";
 import {
   allStorageMounts,
+  applyClaim,
   type ClusterState,
   type Command,
-  claimedRecord,
   describeLoss,
+  expandVolumeName,
   findLocation,
   type ImageVolume,
   locationProblem,
@@ -33,7 +34,6 @@ import {
   type Task,
   tasksOf,
   templateOf,
-  volumeName,
 } from "../../model/state/index.ts";
 
 export type StorageGuardOptions = {
@@ -225,7 +225,7 @@ export class StorageGuard {
     const claims = all
       .filter((each) => each.mount.kind === "image" || this.#findProblem(each) === undefined)
       .filter(({ mount, claim }) => {
-        const record = claimedRecord(state.get(), task, mount, claim);
+        const record = applyClaim(state.get(), task, mount, claim);
         return !sameValue(record, state.get().storage?.get(claim.name));
       })
       .map(({ claim }) => claim);
@@ -317,7 +317,9 @@ export class StorageGuard {
   #sourceOf({ service, slot, nodeId }: Task, { name }: StorageMount): string {
     const { services, nodes } = this.#options.state.get();
     const spec = services.get(service)?.spec;
-    return spec === undefined ? name : volumeName(name, spec, { slot, node: nodes.get(nodeId) });
+    return spec === undefined
+      ? name
+      : expandVolumeName(name, spec, { slot, node: nodes.get(nodeId) });
   }
 }
 

@@ -8,11 +8,16 @@ import {
 } from "../../agent/runtime/index.ts";
 import type { VolumeView } from "../../api/contract/index.ts";
 import type { NodeId } from "../../lib/index.ts";
-import { runsPerNode, shownOptions, storageKind, tiesToMachine } from "../../model/spec/index.ts";
+import {
+  pinsToNode,
+  redactDriverOptions,
+  runsPerNode,
+  storageKind,
+} from "../../model/spec/index.ts";
 import {
   type ClusterState,
   describeLoss,
-  isHomeOfReplica,
+  holdsReplicaData,
   locationNodeName,
   locationsOfVolume,
   nodeName,
@@ -70,7 +75,7 @@ export function volumeView(state: ClusterState, node: NodeId, local: LocalVolume
     ...(storageOf(state).get(name)?.kind === "synced" && { isSynced: true }),
     kind: storageKind({ name: driver, options }),
     driver,
-    options: shownOptions(options),
+    options: redactDriverOptions(options),
     labels,
     // File sync creates and removes its read-only volumes automatically.
     isOwn: isOwn && !(containerLabels.fileSync in labels),
@@ -131,7 +136,7 @@ function classifyUsage(
 ): "used" | "kept" | "left" {
   const storage = recordNameOf(state, volume);
   const isNeededAnywhere = usesOfVolume(state, volume).some(
-    ({ spec, mount }) => !tiesToMachine(mount) || runsPerNode(spec.mode),
+    ({ spec, mount }) => !pinsToNode(mount) || runsPerNode(spec.mode),
   );
   const hasTask = tasksWithVolumes(state, { volumes: [volume], nodes: [node] }).some(
     ({ desired, result }) => desired === "running" && result === undefined,
@@ -139,7 +144,7 @@ function classifyUsage(
   if (isNeededAnywhere || hasTask) return "used";
   if (isOutdated(state, node, volume)) return "left";
   const isRecorded = locationsOfVolume(state, volume).length > 0;
-  return isRecorded && storage === volume && !isHomeOfReplica(state, volume, node)
+  return isRecorded && storage === volume && !holdsReplicaData(state, volume, node)
     ? "kept"
     : "used";
 }

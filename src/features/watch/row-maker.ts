@@ -11,7 +11,7 @@ import { quorumView } from "../../api/views/status-view.ts";
 import { type ClusterFacts, serviceView, taskView } from "../../api/views/views-of-state.ts";
 import type { ServiceKey } from "../../lib/index.ts";
 import { formatIsoTime } from "../../lib/time-text.ts";
-import { earlierRevisions, nodeName, type Service } from "../../model/state/index.ts";
+import { nodeName, rollbackTargets, type Service } from "../../model/state/index.ts";
 import type { AlertEvaluation, Alert as Concern, TaskObservation } from "../alerts/index.ts";
 import type { TableContents } from "./tables.ts";
 
@@ -111,7 +111,7 @@ function serviceRow(
     ...pick(view, ["revision", "version", "rollout", "pauseCause"]),
     ...(view.isAsleep && { isAsleep: true }),
     ...{ isStopped, unplaced, nextDueAt },
-    canRollBack: earlierRevisions(service).length > 0,
+    canRollBack: rollbackTargets(service).length > 0,
   };
 }
 

@@ -20,10 +20,10 @@ export function reportedFailure(
 }
 
 /** Limits every text of a failure, pending reason or warning to `maxLength` characters. */
-export function truncateTexts<Some extends { readonly details?: object | undefined }>(
-  item: Some,
+export function truncateTexts<Item extends { readonly details?: object | undefined }>(
+  item: Item,
   maxLength: number,
-): Some {
+): Item {
   const truncate = <Fields extends object>(fields: Fields) =>
     Object.fromEntries(
       Object.entries(fields).map(([key, value]) => [

@@ -1,13 +1,13 @@
 import { z } from "zod";
 import {
-  leastAutoscaleMs,
-  maxAutoscaled,
+  maxAutoscaleReplicas,
   maxCpuPercent,
   maxHoldMs,
   maxWindowMs,
+  minAutoscaleMs,
 } from "./limits.ts";
 
-const time = z.int().min(leastAutoscaleMs);
+const time = z.int().min(minAutoscaleMs);
 
 /**
  * Schema of `x-autoscale`. The resulting replica count is not part of the spec: see
@@ -16,7 +16,7 @@ const time = z.int().min(leastAutoscaleMs);
 export const autoscaleSpec = z
   .strictObject({
     min: z.int().nonnegative(),
-    max: z.int().min(1).max(maxAutoscaled),
+    max: z.int().min(1).max(maxAutoscaleReplicas),
     /** Target CPU usage, relative to a replica's reservation, else its limit, else one CPU. */
     cpuPercent: z.int().min(1).max(maxCpuPercent).optional(),
     /** Target number of concurrent requests and connections per replica. */

@@ -18,18 +18,18 @@ import { resolveName, sampleName } from "./templates/resolve-name.ts";
  */
 
 /** The engine's default capabilities. Manifests often add some back after `cap_drop: [ALL]`. */
-const usualCapabilities = new Set([
+const defaultCapabilities = new Set([
   ...["AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "MKNOD"],
   ...["NET_BIND_SERVICE", "NET_RAW", "SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT"],
 ]);
 /** Host paths that any service may mount read-only. */
 const publicPaths = new Set(["/etc/localtime", "/etc/timezone"]);
 /** Other log drivers make the engine connect to host addresses and sockets, or read host files. */
-const plainLogDrivers = new Set(["json-file", "local", "none"]);
+const safeLogDrivers = new Set(["json-file", "local", "none"]);
 /** Prefix of the file sync volumes, which all services that mount the same files share. */
-const copiesPrefix = "skein-files-";
+const syncVolumePrefix = "skein-files-";
 /** Other options name a file or an address, for Podman or for the engine's default driver. */
-const plainLogOption =
+const safeLogOption =
   /^(?:max-(?:size|file|buffer-size)|compress|mode|tag|(?:labels|env)(?:-regex)?)$/;
 /** Labels that record a volume's owner. */
 const reservedLabel = /^(?:skein\.|com\.docker\.(?:compose\.project|stack\.namespace)$)/;
@@ -38,11 +38,11 @@ const withinPod = (value: string) => value.startsWith("service:");
 const blockRate = allow("path", "rate");
 
 const engineRules: FieldRules<EngineOptions> = {
-  privileged: (is) => is && "`privileged`",
-  devices: (some) => some.length > 0 && "`devices`",
-  deviceRules: (some) => some.length > 0 && "`device_cgroup_rules`",
-  securityOptions: (some) =>
-    some.some((option) => !/^no-new-privileges(?:[:=]true)?$/.test(option)) && "`security_opt`",
+  privileged: (isSet) => isSet && "`privileged`",
+  devices: (items) => items.length > 0 && "`devices`",
+  deviceRules: (items) => items.length > 0 && "`device_cgroup_rules`",
+  securityOptions: (items) =>
+    items.some((option) => !/^no-new-privileges(?:[:=]true)?$/.test(option)) && "`security_opt`",
   ipc: (mode) => !withinPod(mode) && !["private", "shareable", "none"].includes(mode) && "`ipc`",
   pid: (mode) => !withinPod(mode) && "`pid`",
   uts: () => "`uts`",
@@ -52,13 +52,13 @@ const engineRules: FieldRules<EngineOptions> = {
   ociRuntime: () => "`runtime`",
   cpuRealtimePeriodMicros: () => "`cpu_rt_period`",
   cpuRealtimeRuntimeMicros: () => "`cpu_rt_runtime`",
-  oomKillDisable: (is) => is && "`oom_kill_disable`",
+  oomKillDisable: (isSet) => isSet && "`oom_kill_disable`",
   oomScoreAdjustment: (score) => score < 0 && "`oom_score_adj`",
   logging: {
-    driver: (driver) => !plainLogDrivers.has(driver) && "`logging.driver`",
+    driver: (driver) => !safeLogDrivers.has(driver) && "`logging.driver`",
     options: (options) =>
       Object.keys(options).flatMap((name) =>
-        plainLogOption.test(name) ? [] : `\`logging.options.${name}\``,
+        safeLogOption.test(name) ? [] : `\`logging.options.${name}\``,
       ),
   },
   // The engine accepts only sysctls of the container's own namespaces.
@@ -77,7 +77,7 @@ const engineRules: FieldRules<EngineOptions> = {
 };
 
 const mountRules: FieldRules<MountSpec> = {
-  kind: (_, mount) => reachOfMount(mount),
+  kind: (_, mount) => findMountPrivileges(mount),
   source: "owned",
   readOnly: "checked",
   driver: { name: "checked", options: "checked" },
@@ -117,8 +117,8 @@ const containerRules: FieldRules<Pick<TaskTemplate, keyof TaskTemplate & keyof P
   hostPorts: portRules,
   values: { name: "owned", ...allow("kind", "version", "target", "mode", "uid", "gid") },
   capAdd: (names) =>
-    names.flatMap((name) => (usualCapabilities.has(name) ? [] : `\`cap_add: ${name}\``)),
-  deviceRequests: (some) => some.length > 0 && "`gpus`",
+    names.flatMap((name) => (defaultCapabilities.has(name) ? [] : `\`cap_add: ${name}\``)),
+  deviceRequests: (items) => items.length > 0 && "`gpus`",
   postStart: { ...processRules, privileged: () => "`post_start.privileged`" },
   preStop: { ...processRules, privileged: () => "`pre_stop.privileged`" },
   ...processRules,
@@ -231,7 +231,10 @@ export const specRules: FieldRules<ServiceSpec> = {
 };
 
 /** Lists the settings through which a service can escape its containers, in manifest terms. */
-export function reachOf(spec: ServiceSpec, template = spec.template): readonly string[] {
+export function findPrivilegedSettings(
+  spec: ServiceSpec,
+  template = spec.template,
+): readonly string[] {
   const volumes = mountsOf(template).flatMap(({ kind, source }) =>
     kind === "volume" && source !== undefined && !isPlainVolume(resolveName(source, spec))
       ? `the volume ${source}`
@@ -244,11 +247,19 @@ export function reachOf(spec: ServiceSpec, template = spec.template): readonly s
 function isPlainVolume(resolved: string): boolean {
   const [start = "", ...placeholders] = resolved.split("{{");
   const mayBeCopy =
-    start.startsWith(copiesPrefix) || (placeholders.length > 0 && copiesPrefix.startsWith(start));
+    start.startsWith(syncVolumePrefix) ||
+    (placeholders.length > 0 && syncVolumePrefix.startsWith(start));
   return !mayBeCopy && /^\w[\w.-]*$/.test(sampleName(resolved));
 }
 
-function reachOfMount({ kind, source, target, readOnly, delivery, driver }: MountSpec): string[] {
+function findMountPrivileges({
+  kind,
+  source,
+  target,
+  readOnly,
+  delivery,
+  driver,
+}: MountSpec): string[] {
   if (driver !== undefined && (driver.options["device"] ?? "").startsWith("/"))
     return [`the host path ${driver.options["device"]}`];
   if (driver !== undefined && !isConfinedDriver(driver))

@@ -10,7 +10,7 @@ const maxDays = 366 * 9;
 /** Whether this host knows the time zone. */
 export function isTimeZone(name: string): boolean {
   try {
-    formatterOf(name);
+    getFormatter(name);
     return /^[A-Za-z][\w+/-]{0,63}$/.test(name);
   } catch {
     return false;
@@ -27,7 +27,7 @@ export function nextDueMs(cron: Cron, timeZone: string, afterMs: number): number
   const firstDay = Math.floor(localMs / dayMs) - 1;
   for (let day = firstDay; day < firstDay + maxDays; day += 1) {
     if (!isDueDay(cron, day)) continue;
-    const due = firstDueOf(cron, timeZone, { day, afterMs });
+    const due = findFirstDueOnDay(cron, timeZone, { day, afterMs });
     if (due !== undefined) return due;
   }
   return undefined;
@@ -53,7 +53,7 @@ export function lastDueMs(
 }
 
 function isDueDay(cron: Cron, day: number): boolean {
-  const { month, dayOfMonth } = civilDate(day);
+  const { month, dayOfMonth } = civilFromDays(day);
   if (!cron.months.has(month)) return false;
   // The 1st of January 1970 was a Thursday.
   const isWeekday = cron.daysOfWeek.has((((day + 4) % 7) + 7) % 7);
@@ -62,7 +62,7 @@ function isDueDay(cron: Cron, day: number): boolean {
   return isWeekday || isMonthday;
 }
 
-function firstDueOf(
+function findFirstDueOnDay(
   cron: Cron,
   timeZone: string,
   { day, afterMs }: { readonly day: number; readonly afterMs: number },
@@ -77,7 +77,8 @@ function firstDueOf(
     if (before === after && hourMs + 60 * minuteMs - before <= afterMs) continue;
     for (const minute of cron.minutes) {
       const wallMs = hourMs + minute * minuteMs;
-      if (before !== after) times.push(...instantsOf(cron, timeZone, wallMs, { before, after }));
+      if (before !== after)
+        times.push(...resolveWallTime(cron, timeZone, wallMs, { before, after }));
       else if (wallMs - before > afterMs) return wallMs - before;
     }
   }
@@ -85,7 +86,7 @@ function firstDueOf(
 }
 
 /** Converts a wall-clock time to its instants on a day that may have a DST transition. */
-function instantsOf(
+function resolveWallTime(
   { isEveryHour }: Cron,
   timeZone: string,
   wallMs: number,
@@ -100,9 +101,9 @@ function instantsOf(
 
 const formatters = new Map<string, Intl.DateTimeFormat>();
 
-function formatterOf(timeZone: string): Intl.DateTimeFormat {
-  const known = formatters.get(timeZone);
-  if (known !== undefined) return known;
+function getFormatter(timeZone: string): Intl.DateTimeFormat {
+  const cached = formatters.get(timeZone);
+  if (cached !== undefined) return cached;
   const formatter = new Intl.DateTimeFormat("en-US", {
     timeZone,
     hourCycle: "h23",
@@ -117,17 +118,17 @@ function formatterOf(timeZone: string): Intl.DateTimeFormat {
 function offsetMs(timeZone: string, timeMs: number): number {
   if (timeZone === "UTC") return 0;
   const numbers = new Map<string, number>();
-  for (const { type, value } of formatterOf(timeZone).formatToParts(timeMs)) {
+  for (const { type, value } of getFormatter(timeZone).formatToParts(timeMs)) {
     numbers.set(type, Number(value));
   }
-  const of = (type: string) => numbers.get(type) ?? 0;
-  const seconds = of("hour") * 3_600 + of("minute") * 60 + of("second");
-  const localMs = daysFromCivil(of("year"), of("month"), of("day")) * dayMs + seconds * 1_000;
+  const part = (type: string) => numbers.get(type) ?? 0;
+  const seconds = part("hour") * 3_600 + part("minute") * 60 + part("second");
+  const localMs = daysFromCivil(part("year"), part("month"), part("day")) * dayMs + seconds * 1_000;
   return localMs - Math.floor(timeMs / 1_000) * 1_000;
 }
 
 /** Converts days since 1970 to a Gregorian date (Hinnant's `civil_from_days`). */
-function civilDate(days: number): { readonly month: number; readonly dayOfMonth: number } {
+function civilFromDays(days: number): { readonly month: number; readonly dayOfMonth: number } {
   const shifted = days + 719_468;
   const dayOfEra = shifted - Math.floor(shifted / 146_097) * 146_097;
   const yearOfEra = Math.floor(

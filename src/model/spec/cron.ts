@@ -23,21 +23,21 @@ type Field = {
   readonly name: string;
   readonly first: number;
   readonly last: number;
-  readonly words: readonly string[];
+  readonly names: readonly string[];
 };
 
 const months = "jan feb mar apr may jun jul aug sep oct nov dec".split(" ");
 const weekdays = "sun mon tue wed thu fri sat".split(" ");
 
 const fields: readonly Field[] = [
-  { name: "minute", first: 0, last: 59, words: [] },
-  { name: "hour", first: 0, last: 23, words: [] },
-  { name: "day of the month", first: 1, last: 31, words: [] },
-  { name: "month", first: 1, last: 12, words: months },
-  { name: "day of the week", first: 0, last: 7, words: weekdays },
+  { name: "minute", first: 0, last: 59, names: [] },
+  { name: "hour", first: 0, last: 23, names: [] },
+  { name: "day of the month", first: 1, last: 31, names: [] },
+  { name: "month", first: 1, last: 12, names: months },
+  { name: "day of the week", first: 0, last: 7, names: weekdays },
 ];
 
-const nicknames: Readonly<Record<string, string>> = {
+const macros: Readonly<Record<string, string>> = {
   "@yearly": "0 0 1 1 *",
   "@annually": "0 0 1 1 *",
   "@monthly": "0 0 1 * *",
@@ -62,7 +62,7 @@ export function parseCron(text: string): ParsedCron {
       kind: "invalid",
       message: `a schedule must be at most ${maxTextLength} characters long`,
     };
-  const parts = (nicknames[text.trim().toLowerCase()] ?? text).trim().split(/\s+/);
+  const parts = (macros[text.trim().toLowerCase()] ?? text).trim().split(/\s+/);
   if (parts.length !== fields.length) {
     const message = `a schedule needs five fields (minute, hour, day of the month, month, day of the week), not ${parts.length}`;
     return { kind: "invalid", message };
@@ -103,7 +103,7 @@ function readField(text: string, field: Field): readonly number[] | undefined {
   const values: number[] = [];
   for (const item of text.split(",")) {
     const [range = "", step, ...rest] = item.split("/");
-    const stride = step === undefined ? 1 : readNumber(step, { ...field, first: 1, words: [] });
+    const stride = step === undefined ? 1 : readNumber(step, { ...field, first: 1, names: [] });
     const bounds = readBounds(range, field, step !== undefined);
     if (bounds === undefined || stride === undefined || rest.length > 0) return undefined;
     for (let value = bounds.first; value <= bounds.last; value += stride) values.push(value);
@@ -127,8 +127,8 @@ function readBounds(
   return { first, last };
 }
 
-function readNumber(text: string, { first, last, words }: Field): number | undefined {
-  const word = words.indexOf(text);
+function readNumber(text: string, { first, last, names }: Field): number | undefined {
+  const word = names.indexOf(text);
   if (word >= 0) return word + first;
   if (!/^\d{1,2}$/.test(text)) return undefined;
   const value = Number(text);

@@ -1,12 +1,12 @@
 // Chooses between stop-first and start-first for a service that sets no update order.
 
-import { genericResourcesOf } from "./equipment.ts";
+import { requiredGenericResources } from "./equipment.ts";
 import { mountsOf, volumeSourcesOf } from "./pod.ts";
 import type { FailoverSpec, TaskTemplate } from "./service-spec.ts";
 import { dataPaths } from "./storage/data-paths.ts";
 import { mountsAsWritten } from "./storage/local-mounts.ts";
 
-type Holding = Pick<
+type ResourceFields = Pick<
   TaskTemplate,
   "mounts" | "hostPorts" | "pod" | "networkMode" | "genericResources" | "volumeSources"
 >;
@@ -14,11 +14,11 @@ type Holding = Pick<
 /**
  * Whether a task holds something exclusively: a named volume, a host port or a generic resource.
  */
-function isExclusive(template: Holding): boolean {
+function isExclusive(template: ResourceFields): boolean {
   const { hostPorts, networkMode } = template;
   return (
     networkMode === "host" ||
-    genericResourcesOf(template).length > 0 ||
+    requiredGenericResources(template).length > 0 ||
     mountsAsWritten(mountsOf(template)).some(
       (mount) => mount.kind === "volume" && mount.source !== undefined,
     ) ||
@@ -28,8 +28,8 @@ function isExclusive(template: Holding): boolean {
 }
 
 /** Whether the default update order of a service is stop-first. */
-export function stopsFirst(
-  template: Holding,
+export function defaultsToStopFirst(
+  template: ResourceFields,
   failover: FailoverSpec | undefined,
   strategy?: string,
 ): boolean {

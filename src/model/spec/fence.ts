@@ -18,7 +18,7 @@ export const fenceMarginMs = 3_000;
 const fenceSlackMs = 12_000;
 
 /** The minimum of `x-failover.after`, excluding the container's stop time. */
-export const leastFenceAfterMs = fenceNoticeMs + fenceMarginMs + fenceSlackMs;
+export const minFenceAfterMs = fenceNoticeMs + fenceMarginMs + fenceSlackMs;
 
 /** The lease duration, or undefined for a service without fencing. */
 export function leaseMs({ failover }: Pick<ServiceSpec, "failover">): number | undefined {

@@ -2,7 +2,7 @@
 
 import { containersOf } from "./pod.ts";
 import type { ServiceSpec } from "./service-spec.ts";
-import { holdsSwarmTemplate } from "./templates/swarm-templates.ts";
+import { hasSwarmTemplate } from "./templates/swarm-templates.ts";
 
 /**
  * The fields that 0.1 accepts. It rejects any other field or enum value, so this outline is frozen,
@@ -12,8 +12,8 @@ import { holdsSwarmTemplate } from "./templates/swarm-templates.ts";
 type Outline = true | string[] | { readonly [field: string]: Outline };
 
 function fields(plain: string, others: Readonly<Record<string, Outline>> = {}) {
-  const whole = plain.split(/\s+/).map((name) => [name, true] as const);
-  return { ...Object.fromEntries(whole), ...others };
+  const full = plain.split(/\s+/).map((name) => [name, true] as const);
+  return { ...Object.fromEntries(full), ...others };
 }
 
 const amounts = fields("cpuMillis memoryBytes");
@@ -77,7 +77,7 @@ const service = fields(
  * Strips a spec to what 0.1 can read, and lists the dropped paths, such as
  * `template.mounts.subpath`.
  */
-export function asFirstSpec(whole: ServiceSpec): {
+export function toLegacySpec(full: ServiceSpec): {
   readonly spec: ServiceSpec;
   readonly newer: readonly string[];
 } {
@@ -86,35 +86,36 @@ export function asFirstSpec(whole: ServiceSpec): {
    * Returns undefined for a dropped value. An object with an unknown enum value is dropped
    * entirely.
    */
-  function cut(value: unknown, outline: Outline | undefined, path: readonly string[]): unknown {
+  function strip(value: unknown, outline: Outline | undefined, path: readonly string[]): unknown {
     if (outline === true || value === undefined) return value;
     if (outline === undefined || Array.isArray(outline)) {
       if (outline?.includes(String(value))) return value;
       newer.add(path.join("."));
       return undefined;
     }
-    if (Array.isArray(value)) return value.flatMap((item) => cut(item, outline, path) ?? []);
+    if (Array.isArray(value)) return value.flatMap((item) => strip(item, outline, path) ?? []);
     const entries = Object.entries(Object(value)).map(
-      ([name, item]) => [name, cut(item, outline[name], [...path, name])] as const,
+      ([name, item]) => [name, strip(item, outline[name], [...path, name])] as const,
     );
     const isUnknown = entries.some(([name, item]) => Array.isArray(outline[name]) && !item);
     return isUnknown
       ? undefined
       : Object.fromEntries(entries.filter(([, item]) => item !== undefined));
   }
-  return { spec: cut(whole, service, []) as ServiceSpec, newer: [...newer] };
+  return { spec: strip(full, service, []) as ServiceSpec, newer: [...newer] };
 }
 
 /**
  * Names the first setting that 0.1 does not support and that is not ignored, as the subject of a
  * sentence.
  */
-export function newerSetting(
+export function findNewerSetting(
   specs: readonly ServiceSpec[],
-  isPassedOver: (path: string) => boolean = () => false,
+  isIgnored: (path: string) => boolean = () => false,
 ): string | undefined {
   for (const spec of specs) {
-    const path = asFirstSpec(spec).newer.find((each) => !isPassedOver(each)) ?? misread(spec);
+    const path =
+      toLegacySpec(spec).newer.find((each) => !isIgnored(each)) ?? findMisinterpretedField(spec);
     if (path !== undefined)
       return `The setting \`${path.replace(/^template\./, "")}\` of ${spec.name}`;
   }
@@ -122,11 +123,11 @@ export function newerSetting(
 }
 
 /** Finds a field that 0.1 accepts, but whose value it would pass to the engine uninterpreted. */
-function misread(spec: ServiceSpec): string | undefined {
+function findMisinterpretedField(spec: ServiceSpec): string | undefined {
   for (const { template } of containersOf(spec.template)) {
-    if (holdsSwarmTemplate(template.hostname ?? "")) return "hostname";
+    if (hasSwarmTemplate(template.hostname ?? "")) return "hostname";
     const volumes = template.mounts.filter(({ kind }) => kind === "volume");
-    if (volumes.some(({ source = "" }) => holdsSwarmTemplate(source))) return "volumes";
+    if (volumes.some(({ source = "" }) => hasSwarmTemplate(source))) return "volumes";
     const shared = (["pid", "ipc"] as const).find((key) =>
       template.engine?.[key]?.startsWith("service:"),
     );
@@ -141,5 +142,5 @@ function misread(spec: ServiceSpec): string | undefined {
  */
 export function withoutStorageHints(spec: ServiceSpec): ServiceSpec {
   const { volumes = {}, requiredPaths: _paths, ...plain } = spec;
-  return Object.values(volumes).some((care) => care.export !== undefined) ? spec : plain;
+  return Object.values(volumes).some((options) => options.export !== undefined) ? spec : plain;
 }

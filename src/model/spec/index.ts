@@ -5,61 +5,71 @@
  */
 
 export type { AutoscaleSpec } from "./autoscale-spec.ts";
-export { reachOf } from "./confinement.ts";
+export { findPrivilegedSettings } from "./confinement.ts";
 export { parseCron } from "./cron.ts";
 export { lastDueMs, nextDueMs } from "./cron-time.ts";
 export {
   compareSpecs,
-  type DifferenceOptions,
-  describeDifference,
+  formatSpecDiff,
+  type SpecDiffOptions,
   sameTemplate,
   specRevisionFingerprint,
 } from "./diff/compare.ts";
-export { routeKeys } from "./diff/route-keys.ts";
-export { countOfKind, type Equipment, genericResourcesOf, sumResources } from "./equipment.ts";
+export { renderRouteKeys } from "./diff/route-keys.ts";
+export {
+  countResources,
+  type NodeDevices,
+  requiredGenericResources,
+  sumResources,
+} from "./equipment.ts";
 export { fenceMarginMs, fenceNoticeMs, leaseMs } from "./fence.ts";
-export { asFirstSpec, newerSetting, withoutStorageHints } from "./first-spec.ts";
+export { findNewerSetting, toLegacySpec, withoutStorageHints } from "./first-spec.ts";
 export {
   type BuildSpec,
   builtImageName,
   isLocalContext,
-  serviceOfContext,
+  parseServiceContext,
 } from "./images/build-spec.ts";
 export { isImageName } from "./images/image-name.ts";
 export {
-  engineTagOf,
-  fingerprintIn,
   isPinned,
   isPinTag,
-  pinnedByContent,
+  parseImageFingerprint,
+  pinByContent,
   repositoryOf,
+  toEngineTag,
   withoutPin,
 } from "./images/image-reference.ts";
 export { neverPulls, refreshAfterMs } from "./images/pull-policy.ts";
-export { cpuLimitOn } from "./limits.ts";
+export { clampCpuLimit } from "./limits.ts";
 export {
+  addressRangeSyntax,
   isAddressRange,
-  rangeShapes,
 } from "./network/address-ranges.ts";
-export { networkName, usualAttachment } from "./network/network-names.ts";
+export { defaultAttachment, networkName } from "./network/network-names.ts";
 export type { NetworkSpec } from "./network/network-spec.ts";
-export { atAddress, endpointText, isLoopback, portsText } from "./network/port-address.ts";
 export {
-  askedText,
-  claimText,
-  covers,
+  formatBindAddress,
+  formatPortMapping,
+  formatPortRange,
+  isLoopback,
+} from "./network/port-address.ts";
+export {
+  coversPort,
+  formatPortClaim,
+  formatPortSpec,
+  formatRequestedPorts,
   isHttpPort,
   PortClaims,
-  portFault,
-  portText,
+  validatePort,
 } from "./network/port-claims.ts";
 export { replaceAddresses, soleSubnet } from "./network/replace-addresses.ts";
-export { needsNames, withoutNames } from "./network/without-names.ts";
-export { oneOffOf, originOf } from "./one-off.ts";
+export { needsDiscovery, withoutDiscovery } from "./network/without-names.ts";
+export { buildOneOffSpec, oneOffOrigin } from "./one-off.ts";
 export {
+  containerImages,
   containersOf,
   drainTimeMs,
-  imagesOfContainer,
   mountsOf,
   reservationOf,
   stopTimeMs,
@@ -67,18 +77,17 @@ export {
   volumeSourcesOf,
 } from "./pod.ts";
 export {
+  defaultRollback,
+  findProxyBypass,
+  formatTmpfsOptions,
+  forwardsToReplicas,
   isJobMode,
   isSwitchedOff,
   mayShareRoute,
   type RouteClaim,
-  reachesReplicas,
   runsPerNode,
-  tmpfsOptionsOf,
-  usualRollback,
-  wayPastProxy,
 } from "./service-queries.ts";
 export type {
-  Amounts,
   DependencySpec,
   DeviceRequest,
   EngineOptions,
@@ -96,35 +105,36 @@ export type {
   PodContainer,
   PortSpec,
   Position,
+  ResourceAmounts,
   RolloutSpec,
   ScheduleSpec,
   ServiceSpec,
   StrategySpec,
   TaskTemplate,
-  VolumeCare,
+  VolumeSettings,
 } from "./service-spec.ts";
 export { dataPaths, hostPathOf, networkShareId, rendezvousPaths } from "./storage/data-paths.ts";
 export { isLocalMount } from "./storage/local-mounts.ts";
-export { localPath } from "./storage/posix-paths.ts";
+export { normalizeLocalPath } from "./storage/posix-paths.ts";
 export {
   certificateSecretsOf,
-  ingressValuesOf,
-  mapValueUses,
-  valuePath,
-  valueUsesOf,
+  ingressSecretsOf,
+  mapValueMounts,
+  resolveValueTarget,
+  valueMountsOf,
 } from "./storage/value-uses.ts";
 export {
-  driverText,
+  bindSourceOf,
+  formatVolumeDriver,
   isSharedVolume,
   keepsAnonymousVolumes,
-  machinePathOf,
-  shownOption,
-  shownOptions,
+  pinsToNode,
+  redactDriverOption,
+  redactDriverOptions,
+  redactMountPasswords,
   storageKind,
-  tiesToMachine,
-  withoutPasswords,
 } from "./storage/volume-drivers.ts";
-export { fillTemplate, type TemplateFacts } from "./templates/fill-template.ts";
-export { filledIn, filledText, holdsSwarmTemplate } from "./templates/swarm-templates.ts";
-export { templateFacts } from "./templates/template-facts.ts";
-export { splitWords } from "./values.ts";
+export { expandTemplate, type TemplateContext } from "./templates/fill-template.ts";
+export { expandOrKeep, expandTaskTemplate, hasSwarmTemplate } from "./templates/swarm-templates.ts";
+export { buildTemplateContext } from "./templates/template-facts.ts";
+export { splitShellWords } from "./values.ts";

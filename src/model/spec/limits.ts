@@ -7,20 +7,20 @@ export const maxPodContainers = 20;
 export const maxPriority = 1_000;
 
 /** Upper bound of `x-autoscale.max`. */
-export const maxAutoscaled = 10_000;
+export const maxAutoscaleReplicas = 10_000;
 export const maxCpuPercent = 1_000;
-export const leastAutoscaleMs = 1_000;
+export const minAutoscaleMs = 1_000;
 /** Bounded because the leader keeps metrics for a whole window. */
 export const maxWindowMs = 3_600_000;
 /** Stays below the proxy's one-minute idle timeout for clients. */
 export const maxHoldMs = 55_000;
 
 /** The kernel's minimum CFS quota is one hundredth of its period. */
-const leastCpuLimitMillis = 10;
+const minCpuLimitMillis = 10;
 
 /** Clamps a CPU limit to the range that the node's engine accepts. */
-export function cpuLimitOn(capacityMillis: number, wantedMillis: number): number {
-  return Math.max(leastCpuLimitMillis, Math.min(wantedMillis, capacityMillis));
+export function clampCpuLimit(capacityMillis: number, requestedMillis: number): number {
+  return Math.max(minCpuLimitMillis, Math.min(requestedMillis, capacityMillis));
 }
 
 export const balanceStrategies = ["least-loaded", "round-robin"] as const;

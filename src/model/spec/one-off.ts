@@ -2,13 +2,13 @@
 
 import { containersOf, type TaskContainer } from "./pod.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "./service-spec.ts";
-import { filledText } from "./templates/swarm-templates.ts";
-import { templateFacts } from "./templates/template-facts.ts";
+import { expandOrKeep } from "./templates/swarm-templates.ts";
+import { buildTemplateContext } from "./templates/template-facts.ts";
 
 /** Names the service, in the same namespace, that a one-off job was derived from. */
 const originLabel = "skein.one-off-of";
 
-export function originOf({ labels }: ServiceSpec): string | undefined {
+export function oneOffOrigin({ labels }: ServiceSpec): string | undefined {
   return labels[originLabel];
 }
 
@@ -16,44 +16,51 @@ export function originOf({ labels }: ServiceSpec): string | undefined {
  * Builds a job that runs one container of a service once, with the same mounts and network access.
  * It gets none of the service's traffic: no ports, ingress rules or aliases.
  */
-export function oneOffOf(
+export function buildOneOffSpec(
   service: ServiceSpec,
   { name, container }: { readonly name: string; readonly container: TaskContainer },
 ): ServiceSpec {
   const { namespace, labels, update, placement, network, volumes, requiredPaths } = service;
   const { attachments, links, externals, allow } = network ?? {};
   // `{{.Service.Name}}` and `{{.Task.Slot}}` in a source mean the service's first replica.
-  const sourceOf = (text: string) => filledText(text, () => templateFacts(service, { slot: 1 }));
-  const mounts = mountsWithShared(service.template, container).map((mount) =>
-    mount.source === undefined ? mount : { ...mount, source: sourceOf(mount.source) },
+  const resolveSource = (text: string) =>
+    expandOrKeep(text, () => buildTemplateContext(service, { slot: 1 }));
+  const mounts = collectMounts(service.template, container).map((mount) =>
+    mount.source === undefined ? mount : { ...mount, source: resolveSource(mount.source) },
   );
   const external = Object.entries(volumes ?? {}).flatMap(([source, { isExternal }]) =>
-    isExternal ? [[sourceOf(source), { isExternal }] as const] : [],
+    isExternal ? [[resolveSource(source), { isExternal }] as const] : [],
   );
-  const { strategy: _strategy, ...batchwise } = update;
+  const { strategy: _strategy, ...rollingUpdate } = update;
   const { networkMode } = service.template;
   return {
     namespace,
     name,
     labels: { ...labels, [originLabel]: service.name },
     mode: { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 },
-    template: { ...aloneAndOnce(container.template), mounts, ...(networkMode && { networkMode }) },
+    template: {
+      ...toOneOffTemplate(container.template),
+      mounts,
+      ...(networkMode && { networkMode }),
+    },
     ports: [],
     ingress: [],
     ...((attachments ?? links ?? externals ?? allow) && {
       network: {
         ...(attachments && {
-          attachments: attachments.map(({ aliases: _names, address: _address, ...on }) => on),
+          attachments: attachments.map(
+            ({ aliases: _names, address: _address, ...attachment }) => attachment,
+          ),
         }),
         ...(links && { links }),
         ...(externals && { externals }),
         ...(allow && { allow }),
       },
     }),
-    update: batchwise,
+    update: rollingUpdate,
     placement,
     ...(external.length > 0 && { volumes: Object.fromEntries(external) }),
-    ...(requiredPaths && { requiredPaths: requiredPaths.map(sourceOf) }),
+    ...(requiredPaths && { requiredPaths: requiredPaths.map(resolveSource) }),
   };
 }
 
@@ -61,7 +68,7 @@ export function oneOffOf(
  * Drops the pod, ports and restarts. Health checks and hooks go too, since a one-off usually runs
  * another program.
  */
-function aloneAndOnce({
+function toOneOffTemplate({
   pod: _pod,
   volumesFrom: _volumesFrom,
   hostname: _hostname,
@@ -81,11 +88,11 @@ function aloneAndOnce({
 }
 
 /** A container's own mounts, plus those inherited within its pod through `volumes_from`. */
-function mountsWithShared(pod: TaskTemplate, { template }: TaskContainer): readonly MountSpec[] {
+function collectMounts(pod: TaskTemplate, { template }: TaskContainer): readonly MountSpec[] {
   const shared = (template.volumesFrom ?? []).flatMap(({ container, readOnly }) =>
     containersOf(pod)
       .filter(({ name }) => name === container)
-      .flatMap((each) => mountsWithShared(pod, each))
+      .flatMap((each) => collectMounts(pod, each))
       .map((mount) => ({ ...mount, readOnly: readOnly || mount.readOnly })),
   );
   const byTarget = new Map([...shared, ...template.mounts].map((mount) => [mount.target, mount]));

@@ -1,8 +1,8 @@
 // Queries over all containers of a task: start order, reservations, stop times, mounts and images.
 
 import type {
-  Amounts,
   MountSpec,
+  ResourceAmounts,
   ServiceSpec,
   TaskTemplate,
   VolumeSource,
@@ -40,17 +40,17 @@ export function containersOf(template: TaskTemplate): readonly TaskContainer[] {
  * Returns a task's reservation: the sum over its main container and sidecars, or that of its
  * largest init container if that is higher.
  */
-export function reservationOf(template: TaskTemplate): Amounts {
+export function reservationOf(template: TaskTemplate): ResourceAmounts {
   if (template.pod === undefined) return template.reservations;
   const { pod } = template;
-  const together = pod.others.filter(({ role }) => role === "companion");
-  const alone = pod.others.filter(({ role }) => role === "init");
-  const amountOf = (key: keyof Amounts) =>
+  const sidecars = pod.others.filter(({ role }) => role === "companion");
+  const initContainers = pod.others.filter(({ role }) => role === "init");
+  const peak = (key: keyof ResourceAmounts) =>
     Math.max(
-      [template, ...together].reduce((sum, { reservations }) => sum + (reservations[key] ?? 0), 0),
-      ...alone.map(({ reservations }) => reservations[key] ?? 0),
+      [template, ...sidecars].reduce((sum, { reservations }) => sum + (reservations[key] ?? 0), 0),
+      ...initContainers.map(({ reservations }) => reservations[key] ?? 0),
     );
-  const [cpuMillis, memoryBytes] = [amountOf("cpuMillis"), amountOf("memoryBytes")];
+  const [cpuMillis, memoryBytes] = [peak("cpuMillis"), peak("memoryBytes")];
   return {
     ...(cpuMillis > 0 && { cpuMillis }),
     ...(memoryBytes > 0 && { memoryBytes }),
@@ -61,11 +61,14 @@ export function reservationOf(template: TaskTemplate): Amounts {
  * The longest time a task may take to stop. The main container owns the network, so it stops last.
  */
 export function stopTimeMs(template: TaskTemplate): number {
-  return ownStopTimeMs(template) + Math.max(0, ...(template.pod?.others ?? []).map(ownStopTimeMs));
+  return (
+    containerStopTimeMs(template) +
+    Math.max(0, ...(template.pod?.others ?? []).map(containerStopTimeMs))
+  );
 }
 
 /** `pre_stop` hooks get a separate grace period. */
-function ownStopTimeMs({
+function containerStopTimeMs({
   stopGracePeriodMs,
   preStop,
 }: Pick<TaskTemplate, "stopGracePeriodMs" | "preStop">): number {
@@ -73,15 +76,15 @@ function ownStopTimeMs({
 }
 
 /** Minimum time for in-flight requests to finish, however short the grace period is. */
-const leastDrainMs = 10_000;
+const minDrainMs = 10_000;
 
 /**
  * How long in-flight requests may continue once a task should stop. It follows the stop grace
  * period, which states how long the containers need to finish their work.
  */
 export function drainTimeMs(template: TaskTemplate): number {
-  const graces = containersOf(template).map((each) => each.template.stopGracePeriodMs);
-  return Math.max(leastDrainMs, ...graces);
+  const gracePeriods = containersOf(template).map((each) => each.template.stopGracePeriodMs);
+  return Math.max(minDrainMs, ...gracePeriods);
 }
 
 /** The mounts of all containers of a task. */
@@ -100,7 +103,7 @@ export function volumeSourcesOf(
 }
 
 /** The image that a container runs, and the images that it mounts. */
-export function imagesOfContainer({
+export function containerImages({
   image,
   mounts,
 }: Pick<TaskTemplate, "image" | "mounts">): readonly string[] {
@@ -120,7 +123,7 @@ export function mountSourcesOf({
 }
 
 /** Returns the spec with `change` applied to each container's mounts. */
-export function withMounts(
+export function mapMounts(
   spec: ServiceSpec,
   change: (mounts: readonly MountSpec[], container: string) => MountSpec[],
 ): ServiceSpec {

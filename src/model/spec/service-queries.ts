@@ -27,7 +27,7 @@ export function runsPerNode({ kind }: ServiceSpec["mode"]): boolean {
  * The default `deploy.rollback_config`: the update settings, except that a rollback is never rolled
  * back.
  */
-export function usualRollback({ strategy: _strategy, ...update }: RolloutSpec): RolloutSpec {
+export function defaultRollback({ strategy: _strategy, ...update }: RolloutSpec): RolloutSpec {
   return {
     ...update,
     failureAction: update.failureAction === "continue" ? "continue" : "pause",
@@ -55,18 +55,18 @@ export function mayShareRoute(one: RouteClaim, other: RouteClaim): boolean {
  * Whether a rule forwards requests to replicas. A redirect does not, so the container sees neither
  * its port nor its host.
  */
-export function reachesReplicas({ options }: IngressRule): boolean {
+export function forwardsToReplicas({ options }: IngressRule): boolean {
   return options?.redirect === undefined;
 }
 
 /** Returns the setting by which a service bypasses the proxy, if any. */
-export function wayPastProxy({ networkMode, hostPorts }: TaskTemplate): string | undefined {
+export function findProxyBypass({ networkMode, hostPorts }: TaskTemplate): string | undefined {
   if (networkMode !== undefined) return `\`network_mode: ${networkMode}\``;
   return hostPorts.length > 0 ? "a port in mode `host`" : undefined;
 }
 
 /** Formats tmpfs options for `mount -o`. */
-export function tmpfsOptionsOf({
+export function formatTmpfsOptions({
   readOnly,
   sizeBytes,
   mode,

@@ -5,7 +5,7 @@ import { maxPodContainers, maxPriority } from "./limits.ts";
 import { balanceSpec } from "./network/balance-spec.ts";
 import { ingressRuleSpec } from "./network/ingress-spec.ts";
 import { networkSpec } from "./network/network-spec.ts";
-import { maxOwnerId, type ValueUse } from "./storage/value-spec.ts";
+import { maxOwnerId, type ValueMount } from "./storage/value-spec.ts";
 
 /**
  * The schema of a service spec, the canonical form of a service. Compose files, the API and the CLI
@@ -94,7 +94,7 @@ const portSpec = z.strictObject({
 });
 
 /** File sync: the content of a local path at deploy time. Stored as a mount's `delivery`. */
-const deliverySpec = z.strictObject({
+const fileSyncSpec = z.strictObject({
   /** The path as written in the manifest: `./conf`. */
   path: text,
   /**
@@ -113,7 +113,7 @@ const deliverySpec = z.strictObject({
 });
 
 /** Settings of a named volume that do not affect the container. */
-const volumeCare = z.strictObject({
+const volumeSettings = z.strictObject({
   isExternal: optionalTrue,
   export: z
     .strictObject({
@@ -131,7 +131,7 @@ const mountSpec = z.strictObject({
   source: optionalText,
   target: text,
   readOnly: flag,
-  delivery: deliverySpec.optional(),
+  delivery: fileSyncSpec.optional(),
   /** Bind mounts only. */
   propagation: z.enum(["rprivate", "private", "rshared", "shared", "rslave", "slave"]).optional(),
   /** How a bind mount treats submounts. Defaults to the engine's behavior. */
@@ -168,7 +168,7 @@ const volumeSourceSpec = z.strictObject({
 
 const ownerId = natural.max(maxOwnerId).optional();
 
-const valueUseSpec = z.strictObject({
+const valueMountSpec = z.strictObject({
   kind: z.enum(["config", "secret"]),
   name: text,
   version: optionalPositive,
@@ -176,7 +176,7 @@ const valueUseSpec = z.strictObject({
   mode: natural.max(0o777).optional(),
   uid: ownerId,
   gid: ownerId,
-}) satisfies z.ZodType<ValueUse>;
+}) satisfies z.ZodType<ValueMount>;
 
 const blockRate = z.strictObject({ path: text, rate: positive });
 
@@ -267,7 +267,7 @@ const containerFields = {
   hostPorts: z.array(portSpec),
   mounts: z.array(mountSpec),
   /** The container's configs and secrets. */
-  values: z.array(valueUseSpec).optional(),
+  values: z.array(valueMountSpec).optional(),
   init: flag,
   readOnlyRoot: flag,
   capAdd: texts,
@@ -469,7 +469,7 @@ export const serviceSpecSchema = z.strictObject({
   failover: failoverSpec.optional(),
   balance: balanceSpec.optional(),
   /** Volume settings by mount source. Changing them restarts nothing. */
-  volumes: z.record(text, volumeCare).optional(),
+  volumes: z.record(text, volumeSettings).optional(),
   /** Bind mount sources that must exist and are never created. */
   requiredPaths: optionalTexts,
   /** Checked only while a revision has no tasks. Changing them restarts nothing. */
@@ -488,7 +488,7 @@ export const serviceSpecSchema = z.strictObject({
  * versions lacked go here and not in {@link serviceSpecSchema}.
  */
 export const submittedServiceSchema = serviceSpecSchema.superRefine((spec, context) => {
-  for (const path of textsWithNul(spec, [])) {
+  for (const path of findNulPaths(spec, [])) {
     const message = "contains a NUL byte, which cannot be passed to a process. Remove it";
     context.addIssue({ code: "custom", path: [...path], message });
   }
@@ -498,24 +498,24 @@ export const submittedServiceSchema = serviceSpecSchema.superRefine((spec, conte
  * Returns the paths of strings and keys that contain NUL. Extensions never reach a container and
  * are exempt.
  */
-function textsWithNul(value: unknown, path: readonly string[]): readonly (readonly string[])[] {
+function findNulPaths(value: unknown, path: readonly string[]): readonly (readonly string[])[] {
   if (typeof value === "string") return value.includes("\0") ? [path] : [];
   if (typeof value !== "object" || value === null) return [];
   return Object.entries(value).flatMap(([key, item]) => {
     if (path.length === 0 && /^(?:extensions|containerExtensions)$/.test(key)) return [];
     // Escape the byte, which a terminal would not show.
     const at = [...path, key.replaceAll("\0", "\\0")];
-    return key.includes("\0") ? [at] : textsWithNul(item, at);
+    return key.includes("\0") ? [at] : findNulPaths(item, at);
   });
 }
 
-export type Amounts = z.infer<typeof amounts>;
+export type ResourceAmounts = z.infer<typeof amounts>;
 export type HookSpec = z.infer<typeof hookSpec>;
 export type DeviceRequest = z.infer<typeof deviceRequest>;
 export type GenericResource = z.infer<typeof genericResource>;
 export type HealthCheckSpec = z.infer<typeof healthCheckSpec>;
 export type PortSpec = z.infer<typeof portSpec>;
-export type VolumeCare = z.infer<typeof volumeCare>;
+export type VolumeSettings = z.infer<typeof volumeSettings>;
 export type VolumeSource = z.infer<typeof volumeSourceSpec>;
 export type MountSpec = z.infer<typeof mountSpec>;
 export type TaskTemplate = z.infer<typeof taskTemplateSchema>;

@@ -68,7 +68,7 @@ export function readPortRange(
  * Splits a command line into words like a shell, interpreting only quotes and backslashes. Returns
  * `undefined` for an unclosed quote.
  */
-export function splitWords(line: string): readonly string[] | undefined {
+export function splitShellWords(line: string): readonly string[] | undefined {
   const words: string[] = [];
   let word: string | undefined;
   let quote = "";

@@ -5,7 +5,7 @@ import { sameValue } from "./same-value.ts";
  * Whether the tasks of two revisions are interchangeable: the templates are equal, and no restart
  * was requested between them.
  */
-export function isAlike(service: Service, left: number, right: number): boolean {
+export function areRevisionsEquivalent(service: Service, left: number, right: number): boolean {
   if (left === right) return true;
   const { templates, restartedAtRevision = 0 } = service;
   if (left < restartedAtRevision !== right < restartedAtRevision) return false;

@@ -4,11 +4,11 @@ import type { Command, Outcome, RejectionCode } from "./fsm/command.ts";
 import type { Task } from "./task.ts";
 
 /** The result of applying one command: the next state and the outcome. */
-export type Applied = { readonly state: ClusterState; readonly outcome: Outcome };
+export type ApplyResult = { readonly state: ClusterState; readonly outcome: Outcome };
 
 export type CommandOf<Kind extends Command["kind"]> = Extract<Command, { kind: Kind }>;
 
-export function accepted(state: ClusterState): Applied {
+export function accepted(state: ClusterState): ApplyResult {
   return { state, outcome: { kind: "accepted", index: state.index } };
 }
 
@@ -17,7 +17,7 @@ export function rejected(
   code: RejectionCode,
   message: string,
   fields: ErrorFields = {},
-): Applied {
+): ApplyResult {
   return { state, outcome: { kind: "rejected", code, message, ...fields } };
 }
 
@@ -30,7 +30,7 @@ export function withEntry<Key, Value>(
 }
 
 /** Sets a task's desired state to stopped. An already stopped task keeps its index and reason. */
-export function stopped(task: Task, index: number, stopReason: string): Task {
+export function markStopped(task: Task, index: number, stopReason: string): Task {
   if (task.desired === "stopped") return task;
   return { ...task, desired: "stopped", stoppedAtIndex: index, stopReason };
 }

@@ -2,7 +2,7 @@
 
 import type { NodeId } from "../../lib/index.ts";
 import type { ClusterState, Token } from "./cluster-state.ts";
-import type { Asker } from "./deed.ts";
+import type { Actor } from "./deed.ts";
 import { nodeName } from "./task-name.ts";
 
 /** The token that authorizes a command. Requests over the local socket have none. */
@@ -31,17 +31,17 @@ const tokenAuthor = "token ";
  * Formats the author of a request: the token id, which is public, or `local` for the anonymous
  * local socket.
  */
-export function authorOf(tokenId: string | undefined): string {
+export function formatAuthor(tokenId: string | undefined): string {
   return tokenId === undefined ? "local" : `${tokenAuthor}${tokenId}`;
 }
 
 /** The inverse of {@link formatAuthor}. */
-export function tokenIdOf(author: string): string | undefined {
+export function parseAuthorToken(author: string): string | undefined {
   return author.startsWith(tokenAuthor) ? author.slice(tokenAuthor.length) : undefined;
 }
 
 /** The origin of a request, as known to the node that received it. */
-export type Asked = {
+export type RequestOrigin = {
   /** See {@link formatAuthor}. */
   readonly author: string;
   /** The client's IP address, if the request came over the network. */
@@ -54,9 +54,12 @@ export type Asked = {
  * Builds the actor for an audit record. It copies the current names, since the record outlives the
  * token and the node.
  */
-export function askerOf(state: ClusterState, asked: Asked & { readonly self: NodeId }): Asker {
-  const { self, author, from, queuedAtMs } = asked;
-  const tokenId = tokenIdOf(author);
+export function resolveActor(
+  state: ClusterState,
+  origin: RequestOrigin & { readonly self: NodeId },
+): Actor {
+  const { self, author, from, queuedAtMs } = origin;
+  const tokenId = parseAuthorToken(author);
   const tokenName = state.tokens.get(tokenId ?? "")?.name;
   return {
     node: nodeName(state, self),
@@ -77,7 +80,10 @@ export type TokenRefusal = {
 /**
  * Returns why a previously valid client token is now refused, or undefined if it is still valid.
  */
-export function endOfAccess(token: Token | undefined, nowMs: number): TokenRefusal | undefined {
+export function checkTokenValidity(
+  token: Token | undefined,
+  nowMs: number,
+): TokenRefusal | undefined {
   if (token === undefined) return { summary: "The token was revoked.", mayBeAdmin: true };
   if (token.role === "node")
     return { summary: "This is a join token. It does not grant API access.", mayBeAdmin: true };

@@ -3,16 +3,16 @@
 
 import { type NodeId, type ServiceKey, serviceKey, type TaskId } from "../../lib/index.ts";
 import {
+  defaultRollback,
   type RolloutSpec,
   type ServiceSpec,
   type TaskTemplate,
-  usualRollback,
 } from "../spec/index.ts";
 import type { Owners } from "./admission/resource.ts";
-import type { Https } from "./https.ts";
+import type { HttpsState } from "./https.ts";
 import type { JobRun } from "./job-run.ts";
-import type { AddressBook } from "./network/address-book.ts";
-import type { Values } from "./secrets/values.ts";
+import type { AddressTable } from "./network/address-book.ts";
+import type { StoredValues } from "./secrets/values.ts";
 import type { Task } from "./task.ts";
 import type { StorageRecords, VolumeLock } from "./volumes/storage-record.ts";
 
@@ -76,7 +76,7 @@ export type Traffic = {
 export type ListeningPorts = { readonly tcp: readonly number[]; readonly udp: readonly number[] };
 
 /** The last autoscaling decision for a service. */
-export type Scaling = {
+export type ScalingDecision = {
   readonly replicas: number;
   /** Raft log index. */
   readonly index: number;
@@ -117,7 +117,7 @@ export type Service = {
   /**
    * Kept outside the spec, so that the spec matches the manifest. Absent before the first decision.
    */
-  readonly scaling?: Scaling;
+  readonly scaling?: ScalingDecision;
   /** A job's active and most recently finished runs, ordered by number. */
   readonly runs?: readonly JobRun[];
   /** The wall-clock time up to which the schedule's due times have been handled. */
@@ -183,11 +183,11 @@ export type ClusterState = {
   /** The cluster version: see `clusterVersionOf`. Absent means 1. */
   readonly rules?: number;
   /** Absent in cluster versions without service discovery. */
-  readonly addresses?: AddressBook;
+  readonly addresses?: AddressTable;
   /** Configs, secrets and registry credentials. Absent while there are none. */
-  readonly values?: Values;
+  readonly values?: StoredValues;
   /** TLS state for ingress hosts. Absent until a host is served over TLS. */
-  readonly https?: Https;
+  readonly https?: HttpsState;
   /** Read through `ownersOf`. Absent below cluster version 7. */
   readonly owners?: Owners;
 };
@@ -211,7 +211,7 @@ export const maxRemovedNodes = 1_000;
 
 export const maxTokens = 1_000;
 /** How long an expired token is kept, so that its holder gets an "expired" error. */
-export const tokenMemoryMs = 7 * 86_400_000;
+export const expiredTokenRetentionMs = 7 * 86_400_000;
 /** Sanity limit on the labels of a node. */
 export const maxNodeLabels = 128;
 
@@ -231,16 +231,16 @@ export function effectiveLabels(
 /**
  * Returns the settings for rolling out the newest revision: those for an update or for a rollback.
  */
-export function rolloutOf({ spec, rollout, revisions }: Service): RolloutSpec {
+export function activeRolloutSpec({ spec, rollout, revisions }: Service): RolloutSpec {
   const cause = revisions?.at(-1)?.cause ?? (rollout === "rolled_back" ? "failed" : "submitted");
   if (cause === "submitted" || cause === "restart") return spec.update;
-  const back = spec.rollback ?? usualRollback(spec.update);
+  const rollback = spec.rollback ?? defaultRollback(spec.update);
   const { strategy } = spec.update;
   // A blue-green update also rolls back in one switch. A previous revision needs no canary.
-  return strategy?.kind === "blue-green" ? { ...back, strategy } : back;
+  return strategy?.kind === "blue-green" ? { ...rollback, strategy } : rollback;
 }
 
-export function keyOf(spec: ServiceSpec): ServiceKey {
+export function serviceKeyOf(spec: ServiceSpec): ServiceKey {
   return serviceKey(spec.namespace, spec.name);
 }
 

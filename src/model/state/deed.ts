@@ -4,14 +4,14 @@ import { z } from "zod";
 
 const name = z.string().max(300);
 
-export const maxDetails = 100;
-export const maxDetailLength = 300;
+export const maxAuditDetails = 100;
+export const maxAuditDetailLength = 300;
 
 /**
  * The actor of a request, as known to the node that received it. It is never used for
  * authorization.
  */
-export const askerSchema = z.object({
+export const actorSchema = z.object({
   /** The name of the receiving node. */
   node: name,
   /** Absent for a request over the local socket. */
@@ -23,10 +23,13 @@ export const askerSchema = z.object({
   queuedAtMs: z.number().min(0).max(8_640_000_000_000_000).optional(),
 });
 
-export const detailsSchema = z.array(z.string().max(maxDetailLength)).max(maxDetails).readonly();
+export const auditDetailsSchema = z
+  .array(z.string().max(maxAuditDetailLength))
+  .max(maxAuditDetails)
+  .readonly();
 
 /** Describes an action for the audit log. It never contains secret values. */
-export const deedSchema = z.object({
+export const auditRecordSchema = z.object({
   /** For example `scale`, `exec` or `token-create`. */
   action: z.string().min(1).max(64),
   object: z.object({
@@ -36,21 +39,21 @@ export const deedSchema = z.object({
     service: name.optional(),
     id: name.optional(),
   }),
-  details: detailsSchema,
+  details: auditDetailsSchema,
 });
 
 /**
  * Replicates the audit record (`deed`) of an action that has no Raft log entry of its own. It
  * changes no state.
  */
-export const deedCommandSchema = z.object({
+export const auditCommandSchema = z.object({
   kind: z.literal("note_deed"),
   id: z.string().min(1).max(64),
-  deed: deedSchema,
-  by: askerSchema,
+  deed: auditRecordSchema,
+  by: actorSchema,
   nowMs: z.number().min(0).max(8_640_000_000_000_000),
 });
 
-export type Asker = Readonly<z.infer<typeof askerSchema>>;
-export type Deed = Readonly<z.infer<typeof deedSchema>>;
-export type DeedCommand = Readonly<z.infer<typeof deedCommandSchema>>;
+export type Actor = Readonly<z.infer<typeof actorSchema>>;
+export type AuditRecord = Readonly<z.infer<typeof auditRecordSchema>>;
+export type AuditCommand = Readonly<z.infer<typeof auditCommandSchema>>;

@@ -82,10 +82,10 @@ export type HostRecord = Readonly<z.infer<typeof hostRecord>>;
 /** `version` is the log index of the record's last change, or 0 if there is no record. */
 export type StoredHost = { readonly version: number; readonly record: HostRecord };
 
-export type Https = Readonly<z.infer<typeof shared>> & {
+export type HttpsState = Readonly<z.infer<typeof shared>> & {
   readonly hosts: ReadonlyMap<string, StoredHost>;
 };
 
-export function storedHost(state: { readonly https?: Https }, host: string): StoredHost {
+export function getStoredHost(state: { readonly https?: HttpsState }, host: string): StoredHost {
   return state.https?.hosts.get(host) ?? { version: 0, record: {} };
 }

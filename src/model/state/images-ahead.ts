@@ -1,16 +1,16 @@
 import type { NodeId } from "../../lib/index.ts";
 import { containersOf, isJobMode, type TaskTemplate } from "../spec/index.ts";
-import { isAlike } from "./alike.ts";
-import { type ClusterState, rolloutOf, templateOf } from "./cluster-state.ts";
+import { areRevisionsEquivalent } from "./alike.ts";
+import { activeRolloutSpec, type ClusterState, templateOf } from "./cluster-state.ts";
 import { staticHostPorts } from "./held.ts";
 import type { Task, TaskStatus } from "./task.ts";
-import { writesDeliveries } from "./volumes/delivered-volumes.ts";
+import { writesSyncedFiles } from "./volumes/delivered-volumes.ts";
 
 /**
  * Returns the images that a node must prefetch before a task is stopped for its replacement. In a
  * stop-first update, nothing would serve during the pull. The task's current images are excluded.
  */
-export function imagesAhead(
+export function imagesToPrefetch(
   state: ClusterState,
   task: Task,
   /** The status reported by the task's node. */
@@ -22,17 +22,17 @@ export function imagesAhead(
   const { mode, template } = service.spec;
   if (isJobMode(mode) || service.rollout === "paused") return [];
   const stopsFirst =
-    rolloutOf(service).order === "stop-first" ||
+    activeRolloutSpec(service).order === "stop-first" ||
     status?.holdsVolumes === true ||
-    writesDeliveries(state, task) ||
+    writesSyncedFiles(state, task) ||
     staticHostPorts(template).length > 0;
-  if (!stopsFirst || isAlike(service, task.revision, service.revision)) return [];
+  if (!stopsFirst || areRevisionsEquivalent(service, task.revision, service.revision)) return [];
   const known = imagesOf(before);
   return [...imagesOf(template).difference(known)];
 }
 
 /** Returns the images to prefetch for all tasks of a node. */
-export function imagesAheadOn(
+export function imagesToPrefetchOnNode(
   state: ClusterState,
   node: NodeId,
   statuses: readonly TaskStatus[],
@@ -41,7 +41,7 @@ export function imagesAheadOn(
   const known = new Map(statuses.map((status) => [status.taskId, status]));
   for (const task of state.tasks.values()) {
     if (task.nodeId !== node) continue;
-    for (const image of imagesAhead(state, task, known.get(task.id))) images.add(image);
+    for (const image of imagesToPrefetch(state, task, known.get(task.id))) images.add(image);
   }
   return images;
 }

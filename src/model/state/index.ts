@@ -1,56 +1,56 @@
 /** The replicated state, the commands that change it, and the observed state that nodes report. */
 
-export { isAlike } from "./alike.ts";
+export { areRevisionsEquivalent } from "./alike.ts";
 export {
-  type Asked,
-  askerOf,
-  authorOf,
-  endOfAccess,
+  checkTokenValidity,
+  formatAuthor,
   type Grant,
   grantOf,
+  parseAuthorToken,
+  type RequestOrigin,
+  resolveActor,
   roles,
   type TokenRefusal,
-  tokenIdOf,
 } from "./authority.ts";
 export {
+  activeRolloutSpec,
   type ClusterNode,
   type ClusterState,
   compareText,
   defaultMaxVoters,
   effectiveLabels,
   emptyClusterState,
-  keyOf,
   type ListeningPorts,
   type PauseCause,
   type Quota,
   type RevisionRecord,
   type RolloutState,
-  rolloutOf,
   type Service,
+  serviceKeyOf,
   type Token,
   type Traffic,
   tasksOf,
   templateOf,
 } from "./cluster-state.ts";
 export {
-  type Asker,
-  askerSchema,
-  type Deed,
-  type DeedCommand,
-  deedCommandSchema,
-  detailsSchema,
-  maxDetailLength,
-  maxDetails,
+  type Actor,
+  type AuditCommand,
+  type AuditRecord,
+  actorSchema,
+  auditCommandSchema,
+  auditDetailsSchema,
+  maxAuditDetailLength,
+  maxAuditDetails,
 } from "./deed.ts";
 export { apply } from "./fsm/apply.ts";
 export { servicesIn } from "./fsm/apply-namespaces.ts";
-export { refusalOf } from "./fsm/apply-nodes.ts";
-export { earlierRevisions } from "./fsm/apply-rollback.ts";
-export { claimedRecord } from "./fsm/apply-storage.ts";
+export { checkJoinToken } from "./fsm/apply-nodes.ts";
+export { rollbackTargets } from "./fsm/apply-rollback.ts";
+export { applyClaim } from "./fsm/apply-storage.ts";
 export {
   type AppliedEntry,
   ClusterStore,
-  type StoreWitness,
+  type StoreObserver,
   unknownOutcome,
 } from "./fsm/cluster-store.ts";
 export type {
@@ -59,32 +59,32 @@ export type {
   Outcome,
   RejectionCode,
   RolloutChange,
-  TrafficMove,
+  TrafficSwitch,
 } from "./fsm/command.ts";
 export { decodeCommand, encodeCommand } from "./fsm/command-codec.ts";
 export {
-  httpsRules,
-  imageRules,
-  knownRules,
-  membersWithout,
-  namesRules,
-  rolesRules,
-  rulesOf,
-  storageRules,
-  upgradeNeeded,
+  checkVersionGates,
+  clusterVersionOf,
+  contentImagesMinVersion,
+  discoveryMinVersion,
+  httpsMinVersion,
+  maxClusterVersion,
+  membersBelowVersion,
+  rolesMinVersion,
+  storageMinVersion,
   upgradeRemedy,
 } from "./fsm/rules.ts";
 export type { StateDigest } from "./fsm/state-digest.ts";
-export { heldBy, heldOf, holdersOf, staticHostPorts } from "./held.ts";
+export { findPortHolders, staticHostPorts, taskResources, templateResources } from "./held.ts";
 export {
+  getStoredHost,
   type HostCertificate,
   type HostProblem,
   type HostRecord,
   type HttpsCommand,
   type StoredHost,
-  storedHost,
 } from "./https.ts";
-export { imagesAhead, imagesAheadOn, imagesOf } from "./images-ahead.ts";
+export { imagesOf, imagesToPrefetch, imagesToPrefetchOnNode } from "./images-ahead.ts";
 export {
   countResults,
   type JobRun,
@@ -93,22 +93,22 @@ export {
   type TaskResult,
 } from "./job-run.ts";
 export {
-  placeOf,
+  addressSlotKey,
   type ServiceAddresses,
   serviceAddress,
   taskAddress,
 } from "./network/address-book.ts";
 export {
   type AddressRange,
-  addressNumber,
-  addressText,
   defaultAddressRange,
+  ipv4ToNumber,
   isInRange,
-  rangeOf,
-  rangeProblem,
+  numberToIpv4,
+  parseCidr,
   reservedAddresses,
+  validateAddressRange,
 } from "./network/address-range.ts";
-export { noFreePort, withChosenPorts } from "./network/chosen-ports.ts";
+export { allocatePorts, checkPortsAllocated } from "./network/chosen-ports.ts";
 export type {
   CommandLog,
   LogStatus,
@@ -116,18 +116,28 @@ export type {
   StateMachine,
   SubmitOptions,
 } from "./network/ports.ts";
-export { withRealAddresses } from "./network/real-addresses.ts";
-export { getsTraffic, hadTraffic, hasMoved } from "./network/traffic.ts";
-export { attributeOf, describeUnmet, unmetConstraint } from "./node-attributes.ts";
-export { type Standing, splitAddress, standingOf, standings, wayToNode } from "./node-ways.ts";
+export { substituteClusterAddresses } from "./network/real-addresses.ts";
+export { getsTraffic, hadTraffic, hasSwitchedTraffic } from "./network/traffic.ts";
 export {
-  type ImageAhead,
-  isWithinReach,
-  type MachineUsage,
+  describeUnmetConstraint,
+  findUnmetConstraint,
+  getNodeAttribute,
+} from "./node-attributes.ts";
+export {
+  availabilityOf,
+  type NodeAvailability,
+  nodeAvailabilities,
+  routeToNode,
+  splitAddress,
+} from "./node-ways.ts";
+export {
+  type HostUsage,
+  hasCurrentReport,
+  type ImagePrefetch,
   type Member,
   type MemberStatus,
   maxAwaitedTasks,
-  maxImagesAhead,
+  maxImagePrefetches,
   maxPendingReasons,
   maxPendingServices,
   maxPortProblems,
@@ -144,48 +154,48 @@ export {
   unknownAfterMs,
 } from "./observations.ts";
 export {
+  computeOnsets,
+  countCrashes,
   fullDiskPercent,
   onsetKeys,
-  onsetsOf,
-  ownEnds,
-  taskOnsetMemoryMs,
+  taskRecoveryMs,
 } from "./onsets.ts";
-export { type NamespaceUsage, usageOf } from "./quota.ts";
+export { computeNamespaceUsage, type NamespaceUsage } from "./quota.ts";
 export { decodeReport, encodeReport } from "./report-codec.ts";
 export { sameValue } from "./same-value.ts";
 export {
   autoscaleOf,
-  awakeWithin,
-  isAsleep,
+  clampActiveReplicas,
+  desiredReplicas,
   isMetered,
-  mostReplicas,
-  replicasOf,
+  isScaledToZero,
+  maxReplicasOf,
   scalingVersion,
 } from "./scaling.ts";
 export {
-  loginsOf,
-  referencesOf,
-  supposedValues,
-  valueUsers,
-  withValueVersions,
+  credentialNamesForImage,
+  pinValueVersions,
+  placeholderValueCommands,
+  storedValueUsers,
+  templateValueReferences,
 } from "./secrets/value-uses.ts";
 export {
+  describeMissingValue,
   type Envelope,
-  findValue,
-  findVersion,
+  findStoredValue,
+  findValueVersion,
   lastVersion,
-  missingValueText,
   type StoredValue,
+  type StoredValueName,
+  storedValueKey,
   type ValueBody,
-  type ValueName,
   type ValueReference,
   type ValueVersion,
-  valueKey,
 } from "./secrets/values.ts";
 export {
   type BoundHostPort,
   type ContainerStatus,
-  type Held,
+  type HeldResources,
   isFinal,
   isServing,
   maxListeningPorts,
@@ -197,23 +207,22 @@ export {
   type TaskPhase,
   type TaskStatus,
 } from "./task.ts";
-export { factsOfTask } from "./task-facts.ts";
+export { taskTemplateContext } from "./task-facts.ts";
 export { containerNames, fullTaskName, nodeName, taskName } from "./task-name.ts";
-export { isRoaming, writesDeliveries } from "./volumes/delivered-volumes.ts";
+export { isUnboundVolume, writesSyncedFiles } from "./volumes/delivered-volumes.ts";
 export { engineVolumesOf, locationsOfVolume, recordNameOf } from "./volumes/engine-volumes.ts";
 export { type NeededVolume, neededVolumesOn, storageLeftOn } from "./volumes/needed-volumes.ts";
 export {
   canBeProbed,
   hostPathsOf,
+  listStorageToProbe,
   maxProbeNameLength,
   maxProbes,
-  probedStorage,
 } from "./volumes/probed-storage.ts";
 export {
   describeData,
   describeLoss,
   findLocation,
-  homesOfVolume,
   isSharedWith,
   locationNodeName,
   locationProblem,
@@ -222,20 +231,21 @@ export {
   requiredLocations,
   sourcesOf,
   storageOf,
+  volumeLocationNodes,
 } from "./volumes/storage.ts";
 export {
   allStorageMounts,
   declaredStorage,
+  expandVolumeName,
   isExternalVolume,
   isLocalVolume,
-  mayName,
+  mayMatchVolume,
   perNodeSlot,
   type StorageMount,
   slotCount,
   slotsWithData,
   storageMounts,
   storageOfTask,
-  volumeName,
   writtenStorage,
 } from "./volumes/storage-mounts.ts";
 export type {
@@ -247,7 +257,7 @@ export type {
 } from "./volumes/storage-record.ts";
 export { volumeSourceTasks } from "./volumes/volume-sources.ts";
 export {
-  isHomeOfReplica,
+  holdsReplicaData,
   tasksWithVolumes,
   usesOfVolume,
   volumesOfTask,

@@ -67,7 +67,7 @@ export function countResults(
 export const maxEndedRuns = 20;
 
 /** Applies a change to a job's runs. Returns undefined if the change is stale. */
-export function withRunChange(
+export function applyRunChange(
   runs: readonly JobRun[],
   change: RunChange,
 ): readonly JobRun[] | undefined {

@@ -13,29 +13,32 @@ type KnownNode = { readonly node: ClusterNode; readonly report: NodeReport | und
  * Returns the first placement constraint that a node does not meet, if any. Platform constraints
  * pass until the node has reported.
  */
-export function unmetConstraint(spec: ServiceSpec, node: KnownNode): Constraint | undefined {
+export function findUnmetConstraint(spec: ServiceSpec, node: KnownNode): Constraint | undefined {
   return spec.placement.constraints.find(({ key, operator, value }) => {
     if (key.startsWith("node.platform.") && node.report === undefined) return false;
-    const actual = attributeOf(node, key);
-    if (operator === "in") return !value.split(",").some((each) => isSameWord(each, actual));
-    return isSameWord(value, actual) !== (operator === "==");
+    const actual = getNodeAttribute(node, key);
+    if (operator === "in") return !value.split(",").some((each) => equalsIgnoreCase(each, actual));
+    return equalsIgnoreCase(value, actual) !== (operator === "==");
   });
 }
 
 /** Constraint values are case-insensitive, as in Swarm. */
-function isSameWord(wanted: string, actual: string | undefined): boolean {
-  return wanted.toLowerCase() === actual?.toLowerCase();
+function equalsIgnoreCase(expected: string, actual: string | undefined): boolean {
+  return expected.toLowerCase() === actual?.toLowerCase();
 }
 
 /** Formats `constraint node.labels.disk == ssd is not met (it is hdd)`. */
-export function describeUnmet({ key, operator, value }: Constraint, node: KnownNode): string {
-  const actual = attributeOf(node, key);
-  const is = actual === undefined ? "it is not set" : `it is ${actual}`;
-  return `constraint ${key} ${operator} ${value} is not met (${is})`;
+export function describeUnmetConstraint(
+  { key, operator, value }: Constraint,
+  node: KnownNode,
+): string {
+  const actual = getNodeAttribute(node, key);
+  const detail = actual === undefined ? "it is not set" : `it is ${actual}`;
+  return `constraint ${key} ${operator} ${value} is not met (${detail})`;
 }
 
 /** Returns a node's value for the key of a constraint or spread preference. */
-export function attributeOf({ node, report }: KnownNode, key: string): string | undefined {
+export function getNodeAttribute({ node, report }: KnownNode, key: string): string | undefined {
   if (key.startsWith("node.labels.")) {
     const name = key.slice("node.labels.".length);
     return Object.hasOwn(node.labels, name) ? node.labels[name] : undefined;

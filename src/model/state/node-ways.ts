@@ -9,11 +9,11 @@ import type { Member, Observations } from "./observations.ts";
  * during an upgrade, while its containers and proxy keep running. The same may hold for a node not
  * seen since this daemon started.
  */
-export const standings = ["alive", "suspect", "ended"] as const;
-export type Standing = (typeof standings)[number];
+export const nodeAvailabilities = ["alive", "suspect", "ended"] as const;
+export type NodeAvailability = (typeof nodeAvailabilities)[number];
 
 /** Returns undefined for a failed or unknown node. */
-export function standingOf(member: Member | undefined): Standing | undefined {
+export function availabilityOf(member: Member | undefined): NodeAvailability | undefined {
   if (member === undefined) return undefined;
   const { status, isGone = false } = member;
   if (status === "alive" || status === "suspect") return status;
@@ -24,7 +24,7 @@ export function standingOf(member: Member | undefined): Standing | undefined {
  * Returns the route to a node's cluster port. `isDetour` selects the relay, for a node that only
  * dials out.
  */
-export function wayToNode(
+export function routeToNode(
   { state, observations }: { readonly state: ClusterState; readonly observations: Observations },
   nodeId: NodeId,
 ) {

@@ -4,7 +4,7 @@ import { elapsedMs, type NodeId, type ServiceKey, type TaskId } from "../../lib/
 import type { FailureFields } from "../reasons/failure.ts";
 import type { NodeWarning, PendingReason } from "../reasons/schemas.ts";
 import type { WarningFields } from "../reasons/warning.ts";
-import type { Equipment } from "../spec/index.ts";
+import type { NodeDevices } from "../spec/index.ts";
 import type { StateDigest } from "./fsm/state-digest.ts";
 import type { TaskStatus } from "./task.ts";
 import type { StorageProbe } from "./volumes/storage-record.ts";
@@ -27,9 +27,9 @@ export type NodeReport = {
   /** The node's total resources. */
   readonly capacity: { readonly cpuMillis: number; readonly memoryBytes: number };
   /** Devices and generic resources. Absent if the engine has none. */
-  readonly equipment?: Equipment;
+  readonly equipment?: NodeDevices;
   /** Usage by all processes on the host. Absent until measured, and in reports of older daemons. */
-  readonly usage?: MachineUsage;
+  readonly usage?: HostUsage;
   readonly httpPort: number;
   /** Absent if the node does not serve HTTPS. */
   readonly httpsPort?: number | undefined;
@@ -56,7 +56,7 @@ export type NodeReport = {
   /** The latest digest of this node's replicated state, if any. */
   readonly digest?: StateDigest;
   /** Images being prefetched for stop-first updates. The list is capped. */
-  readonly images?: readonly ImageAhead[];
+  readonly images?: readonly ImagePrefetch[];
   /** Results for `listStorageToProbe`, and for paths that another node has just found missing. */
   readonly volumes?: readonly StorageProbe[];
   readonly tasks: readonly TaskStatus[];
@@ -83,7 +83,7 @@ export type Onset = {
   readonly endsBefore?: number;
 };
 
-export type ImageAhead = FailureFields & {
+export type ImagePrefetch = FailureFields & {
   readonly image: string;
   readonly isThere: boolean;
   /** The number of failed pulls. `message` holds the last error. */
@@ -92,10 +92,10 @@ export type ImageAhead = FailureFields & {
 };
 
 /** Maximum number of prefetched images in a report. */
-export const maxImagesAhead = 100;
+export const maxImagePrefetches = 100;
 
 /** Host-wide resource usage at about the time of the report. */
-export type MachineUsage = {
+export type HostUsage = {
   readonly cpuMillis: number;
   readonly memoryBytes: number;
   /** The file system that holds the daemon's data. */
@@ -171,7 +171,7 @@ export const unknownAfterMs = 15_000;
  * Whether a node's last report can be treated as current. It cannot while the node's engine is
  * unresponsive.
  */
-export function isWithinReach(observations: Observations, id: NodeId, nowMs: number): boolean {
+export function hasCurrentReport(observations: Observations, id: NodeId, nowMs: number): boolean {
   if (observations.reports.get(id)?.isEngineSilent === true) return false;
   const member = observations.members.get(id);
   if (member?.status === "suspect") return elapsedMs(member.sinceMs, nowMs) <= unknownAfterMs;

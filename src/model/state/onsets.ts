@@ -10,10 +10,10 @@ export const maxOnsets = 200;
 export const maxOnsetKeyLength = 300;
 
 /** A task that has served for this long has recovered from its crashes. */
-export const taskOnsetMemoryMs = 600_000;
+export const taskRecoveryMs = 600_000;
 
 /** The used fraction at which a disk is reported as full. */
-const fullDiskShare = 0.9;
+const fullDiskThreshold = 0.9;
 
 /** The keys that identify the onsets in a report. */
 export const onsetKeys = {
@@ -31,16 +31,16 @@ export const onsetKeys = {
 export function fullDiskPercent({ usage }: Pick<NodeReport, "usage">): number | undefined {
   if (usage === undefined || usage.diskCapacityBytes === 0) return undefined;
   const share = usage.diskBytes / usage.diskCapacityBytes;
-  return share < fullDiskShare ? undefined : Math.floor(share * 100);
+  return share < fullDiskThreshold ? undefined : Math.floor(share * 100);
 }
 
 /** Counts a task's restarts, excluding those caused by its engine or host. */
-export function ownEnds({ restarts, interruptions = 0 }: TaskStatus): number {
+export function countCrashes({ restarts, interruptions = 0 }: TaskStatus): number {
   return restarts - interruptions;
 }
 
 /** Computes the onset of each problem in a report, carrying times over from the previous report. */
-export function onsetsOf(
+export function computeOnsets(
   report: NodeReport,
   before: NodeReport | undefined,
   { nowMs, isDraining }: { readonly nowMs: number; readonly isDraining: boolean },
@@ -59,19 +59,21 @@ export function onsetsOf(
     const key = onsetKeys.task(status.taskId);
     const onset = known.get(key);
     if (onset !== undefined) {
-      if (!isOver(status, onset, nowMs)) onsets.push(onset);
+      if (!hasRecovered(status, onset, nowMs)) onsets.push(onset);
     } else if (status.message !== "") {
-      const was = before?.tasks.find(({ taskId }) => taskId === status.taskId);
-      const endsBefore = was === undefined ? 0 : ownEnds(was);
+      const previous = before?.tasks.find(({ taskId }) => taskId === status.taskId);
+      const endsBefore = previous === undefined ? 0 : countCrashes(previous);
       const hasBegun =
-        ownEnds(status) > endsBefore || status.health === "unhealthy" || status.isPaused === true;
+        countCrashes(status) > endsBefore ||
+        status.health === "unhealthy" ||
+        status.isPaused === true;
       if (hasBegun) onsets.push({ key, sinceMs: nowMs, endsBefore });
     }
   }
   return onsets.slice(0, maxOnsets);
 }
 
-function isOver(status: TaskStatus, { endsBefore = 0 }: Onset, nowMs: number): boolean {
+function hasRecovered(status: TaskStatus, { endsBefore = 0 }: Onset, nowMs: number): boolean {
   if (!isServing(status)) return false;
-  return ownEnds(status) === endsBefore || elapsedMs(status.sinceMs, nowMs) >= taskOnsetMemoryMs;
+  return countCrashes(status) === endsBefore || elapsedMs(status.sinceMs, nowMs) >= taskRecoveryMs;
 }

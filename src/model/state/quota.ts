@@ -2,11 +2,11 @@
 
 import { pluralize, type ServiceKey } from "../../lib/index.ts";
 import { reservationOf, type TaskTemplate } from "../spec/index.ts";
-import { type Applied, accepted, type CommandOf, rejected } from "./applied.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "./applied.ts";
 import type { ClusterState, Quota, Service } from "./cluster-state.ts";
-import { rulesOf } from "./fsm/rules.ts";
+import { clusterVersionOf } from "./fsm/rules.ts";
 import { sameValue } from "./same-value.ts";
-import { mostReplicas } from "./scaling.ts";
+import { maxReplicasOf } from "./scaling.ts";
 
 /** The total that a namespace's services count against its quota. */
 export type NamespaceUsage = Required<Quota>;
@@ -20,7 +20,7 @@ type Amount = (typeof amounts)[number];
 export function setQuota(
   state: ClusterState,
   { namespace, quota }: CommandOf<"set_quota">,
-): Applied {
+): ApplyResult {
   const quotas = new Map(state.quotas);
   quotas.delete(namespace);
   if (Object.keys(quota).length > 0) quotas.set(namespace, quota);
@@ -38,7 +38,7 @@ export function setQuota(
  * Sums each task's reservation, or its limit if it has none. A global service counts once per node.
  * Surge tasks during an update are not counted.
  */
-export function usageOf(
+export function computeNamespaceUsage(
   services: ReadonlyMap<ServiceKey, Service>,
   namespace: string,
   nodes: number,
@@ -46,17 +46,17 @@ export function usageOf(
   const usage = { services: 0, tasks: 0, cpuMillis: 0, memoryBytes: 0 };
   for (const { spec } of services.values()) {
     if (spec.namespace !== namespace) continue;
-    const tasks = tasksOf(spec, nodes);
+    const tasks = maxTaskCount(spec, nodes);
     usage.services += 1;
     usage.tasks += tasks;
-    usage.cpuMillis += tasks * (countedOf(spec.template, "cpuMillis") ?? 0);
-    usage.memoryBytes += tasks * (countedOf(spec.template, "memoryBytes") ?? 0);
+    usage.cpuMillis += tasks * (chargedAmount(spec.template, "cpuMillis") ?? 0);
+    usage.memoryBytes += tasks * (chargedAmount(spec.template, "memoryBytes") ?? 0);
   }
   return usage;
 }
 
 /** Returns an error message if changing the services to `next` would violate a quota. */
-export function quotaRefusal(
+export function checkQuotas(
   state: ClusterState,
   next: ReadonlyMap<ServiceKey, Service>,
 ): string | undefined {
@@ -68,32 +68,33 @@ export function quotaRefusal(
   for (const namespace of changed) {
     const quota = state.quotas.get(namespace);
     if (quota === undefined) continue;
-    const refusal = unmeasured(state, next, namespace) ?? excess(state, next, namespace, quota);
+    const refusal =
+      checkReservations(state, next, namespace) ?? checkLimits(state, next, namespace, quota);
     if (refusal !== undefined) return refusal;
   }
   return undefined;
 }
 
 /** Usage that already exceeds the quota may stay or shrink, but not grow. */
-function excess(
+function checkLimits(
   { services, nodes }: ClusterState,
   next: ReadonlyMap<ServiceKey, Service>,
   namespace: string,
   quota: Quota,
 ): string | undefined {
-  const before = usageOf(services, namespace, nodes.size);
-  const after = usageOf(next, namespace, nodes.size);
+  const before = computeNamespaceUsage(services, namespace, nodes.size);
+  const after = computeNamespaceUsage(next, namespace, nodes.size);
   for (const amount of amounts) {
-    const most = quota[amount];
-    if (most === undefined || after[amount] <= most || after[amount] <= before[amount]) continue;
-    const shown = (count: number) => amountText(amount, count);
-    return `Quota exceeded in namespace ${namespace}: the limit is ${shown(most)}, and usage would grow from ${shown(before[amount])} to ${shown(after[amount])}. See: skein ns ls`;
+    const limit = quota[amount];
+    if (limit === undefined || after[amount] <= limit || after[amount] <= before[amount]) continue;
+    const format = (count: number) => formatAmount(amount, count);
+    return `Quota exceeded in namespace ${namespace}: the limit is ${format(limit)}, and usage would grow from ${format(before[amount])} to ${format(after[amount])}. See: skein ns ls`;
   }
   return undefined;
 }
 
 /** Under a CPU or memory quota, every new or changed service must declare its needs. */
-function unmeasured(
+function checkReservations(
   state: ClusterState,
   next: ReadonlyMap<ServiceKey, Service>,
   namespace: string,
@@ -103,33 +104,35 @@ function unmeasured(
   for (const [key, service] of next) {
     const { spec } = service;
     if (spec.namespace !== namespace || services.get(key) === service) continue;
-    if (rulesOf(state) >= 2 && isShrunk(services.get(key), service, state.nodes.size)) continue;
+    if (clusterVersionOf(state) >= 2 && isScaleDown(services.get(key), service, state.nodes.size))
+      continue;
     for (const amount of ["cpuMillis", "memoryBytes"] as const) {
-      if (quota?.[amount] === undefined || countedOf(spec.template, amount) !== undefined) continue;
-      const word = amount === "cpuMillis" ? "cpus" : "memory";
-      return `Namespace ${namespace} has a quota of ${amountText(amount, quota[amount])}, so ${key} must declare a reservation: add \`deploy.resources.reservations.${word}\`.`;
+      if (quota?.[amount] === undefined || chargedAmount(spec.template, amount) !== undefined)
+        continue;
+      const composeKey = amount === "cpuMillis" ? "cpus" : "memory";
+      return `Namespace ${namespace} has a quota of ${formatAmount(amount, quota[amount])}, so ${key} must declare a reservation: add \`deploy.resources.reservations.${composeKey}\`.`;
     }
   }
   return undefined;
 }
 
-function isShrunk(before: Service | undefined, { spec }: Service, nodes: number): boolean {
+function isScaleDown(before: Service | undefined, { spec }: Service, nodes: number): boolean {
   if (before === undefined || !sameValue(before.spec.template, spec.template)) return false;
-  return tasksOf(spec, nodes) < tasksOf(before.spec, nodes);
+  return maxTaskCount(spec, nodes) < maxTaskCount(before.spec, nodes);
 }
 
-function countedOf(
+function chargedAmount(
   template: TaskTemplate,
   amount: "cpuMillis" | "memoryBytes",
 ): number | undefined {
   return reservationOf(template)[amount] ?? template.limits[amount];
 }
 
-function tasksOf(spec: Service["spec"], nodes: number): number {
+function maxTaskCount(spec: Service["spec"], nodes: number): number {
   const { mode } = spec;
   switch (mode.kind) {
     case "replicated":
-      return mostReplicas(spec);
+      return maxReplicasOf(spec);
     case "replicated-job":
       return mode.parallelism;
     default:
@@ -137,7 +140,7 @@ function tasksOf(spec: Service["spec"], nodes: number): number {
   }
 }
 
-function amountText(amount: Amount, count: number): string {
+function formatAmount(amount: Amount, count: number): string {
   if (amount === "cpuMillis") return pluralize(count / 1_000, "CPU");
   if (amount === "memoryBytes") return `${Math.round(count / 2 ** 20)} MiB of memory`;
   return pluralize(count, amount === "tasks" ? "task" : "service");

@@ -11,7 +11,7 @@ import { parseLegacyWarning, upgradePortProblem } from "../reasons/legacy/warnin
 import { failureSchema, nodeWarningSchema, pendingReasonSchema } from "../reasons/schemas.ts";
 import {
   maxAwaitedTasks,
-  maxImagesAhead,
+  maxImagePrefetches,
   maxPendingReasons,
   maxPendingServices,
   maxPortProblems,
@@ -101,7 +101,7 @@ const statusSchema = z.object({
 
 const amount = z.number().nonnegative();
 
-const equipmentSchema = z.object({
+const devicesSchema = z.object({
   drivers: z.array(z.string()),
   devices: z.array(z.string()).optional(),
   resources: z.array(z.object({ kind: z.string(), count: z.number() })),
@@ -120,7 +120,7 @@ const reportSchema = z.object({
   runtimeVersion: z.string().max(64),
   platform: z.object({ os: z.string().max(32), arch: z.string().max(32) }),
   capacity: z.object({ cpuMillis: z.number(), memoryBytes: z.number() }),
-  equipment: equipmentSchema.optional(),
+  equipment: devicesSchema.optional(),
   usage: z
     .object({
       cpuMillis: amount,
@@ -151,7 +151,7 @@ const reportSchema = z.object({
         ...failureFields,
       }),
     )
-    .max(maxImagesAhead)
+    .max(maxImagePrefetches)
     .optional(),
   volumes: z
     .array(
@@ -293,8 +293,8 @@ export function decodeReport(
     return undefined;
   }
   if (typeof value !== "object" || value === null || !("tasks" in value)) return undefined;
-  const known = before && sameValue(value.tasks, before.tasks) ? before.tasks : undefined;
-  const parsed = reportSchema.safeParse(known ? { ...value, tasks: [] } : value);
+  const unchanged = before && sameValue(value.tasks, before.tasks) ? before.tasks : undefined;
+  const parsed = reportSchema.safeParse(unchanged ? { ...value, tasks: [] } : value);
   if (!parsed.success || parsed.data.nodeId !== owner) return undefined;
-  return { ...fromWire(parsed.data), ...(known && { tasks: known }) } as NodeReport;
+  return { ...fromWire(parsed.data), ...(unchanged && { tasks: unchanged }) } as NodeReport;
 }

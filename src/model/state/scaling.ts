@@ -1,22 +1,22 @@
 // Derives a service's replica count from its spec and its last autoscaling decision.
 
 import type { AutoscaleSpec, ServiceSpec } from "../spec/index.ts";
-import type { Scaling, Service } from "./cluster-state.ts";
+import type { ScalingDecision, Service } from "./cluster-state.ts";
 
 /** The desired replica count of a replicated service, ignoring `isStopped`. 0 for other modes. */
-export function replicasOf({ spec: { mode, autoscale }, scaling }: Service): number {
+export function desiredReplicas({ spec: { mode, autoscale }, scaling }: Service): number {
   if (mode.kind !== "replicated") return 0;
   if (autoscale === undefined) return mode.replicas;
-  return scaling?.replicas ?? awakeWithin(autoscale, mode.replicas);
+  return scaling?.replicas ?? clampActiveReplicas(autoscale, mode.replicas);
 }
 
 /** The highest replica count that a service can reach without a user's change. */
-export function mostReplicas({ mode, autoscale }: ServiceSpec): number {
+export function maxReplicasOf({ mode, autoscale }: ServiceSpec): number {
   return mode.kind === "replicated" ? (autoscale?.max ?? mode.replicas) : 0;
 }
 
 /** Clamps a replica count to the autoscaling bounds, with a minimum of 1. */
-export function awakeWithin({ min, max }: AutoscaleSpec, replicas: number): number {
+export function clampActiveReplicas({ min, max }: AutoscaleSpec, replicas: number): number {
   return Math.min(Math.max(replicas, min, 1), max);
 }
 
@@ -25,7 +25,7 @@ export function autoscaleOf({ spec }: Service): AutoscaleSpec | undefined {
   return spec.mode.kind === "replicated" && spec.isStopped !== true ? spec.autoscale : undefined;
 }
 
-export function isAsleep(service: Service): boolean {
+export function isScaledToZero(service: Service): boolean {
   return service.scaling?.replicas === 0 && autoscaleOf(service) !== undefined;
 }
 
@@ -40,21 +40,25 @@ export function scalingVersion({ version, scaling }: Service): number {
   return Math.max(version, scaling?.index ?? 0);
 }
 
-export function withStep(service: Service, step: Scaling): Service {
-  return { ...service, scaling: { ...service.scaling, ...step } };
+export function withScalingDecision(service: Service, decision: ScalingDecision): Service {
+  return { ...service, scaling: { ...service.scaling, ...decision } };
 }
 
 /**
  * Carries the current replica count over to a changed service, within its new bounds. A service
  * scaled to zero is woken, so that a bad change fails now and not at the next request.
  */
-export function withReplicasKept(before: Service, next: Service): Service {
+export function carryOverReplicas(before: Service, next: Service): Service {
   const { mode, autoscale } = next.spec;
   if (autoscale === undefined || mode.kind !== "replicated") {
     const { scaling, ...fixed } = next;
     return scaling === undefined ? next : fixed;
   }
-  const replicas = awakeWithin(autoscale, replicasOf(before));
-  if (replicas === replicasOf(next)) return next;
-  return withStep(next, { replicas, index: next.version, reason: "The service was changed." });
+  const replicas = clampActiveReplicas(autoscale, desiredReplicas(before));
+  if (replicas === desiredReplicas(next)) return next;
+  return withScalingDecision(next, {
+    replicas,
+    index: next.version,
+    reason: "The service was changed.",
+  });
 }

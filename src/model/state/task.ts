@@ -6,7 +6,7 @@ import type { GenericResource } from "../spec/index.ts";
 import type { TaskResult } from "./job-run.ts";
 
 /** The resources that a task holds on its node. */
-export type Held = {
+export type HeldResources = {
   readonly cpuMillis?: number | undefined;
   readonly memoryBytes?: number | undefined;
   readonly resources?: readonly GenericResource[];
@@ -49,7 +49,7 @@ export type Task = {
    */
   readonly result?: TaskResult;
   /** Set when its service and template are removed: the resources that it holds until it exits. */
-  readonly held?: Held;
+  readonly held?: HeldResources;
 };
 
 /** `preparing` covers pulling the image; `failed` is final: the leader replaces the task. */

@@ -1,7 +1,11 @@
 // Raises the cluster version once all nodes have been upgraded.
 
 import { type Abortable, startController } from "../../lib/index.ts";
-import { knownRules, membersWithout, rulesOf } from "../../model/state/index.ts";
+import {
+  clusterVersionOf,
+  maxClusterVersion,
+  membersBelowVersion,
+} from "../../model/state/index.ts";
 import type { NodeContext } from "../context.ts";
 
 type ClusterVersionLoopOptions = Pick<
@@ -21,16 +25,19 @@ const pollMs = 2_000;
  */
 export function startClusterVersionLoop(options: ClusterVersionLoopOptions): AsyncDisposable {
   const { isLeader, state, observations, submit, addressRange, clock, logger } = options;
-  const isOutdated = () => rulesOf(state.get()) < knownRules;
+  const isOutdated = () => clusterVersionOf(state.get()) < maxClusterVersion;
 
   async function reconcile({ signal }: Abortable): Promise<void> {
     if (!isOutdated()) return;
     controller.wakeAfter(pollMs);
     const facts = { state: state.get(), observations: observations.get() };
-    if (!isLeader.get() || membersWithout(knownRules, facts).length > 0) return;
+    if (!isLeader.get() || membersBelowVersion(maxClusterVersion, facts).length > 0) return;
     const range = addressRange === undefined ? {} : { addressRange };
-    const outcome = await submit({ kind: "raise_rules", rules: knownRules, ...range }, { signal });
-    logger.info({ rules: knownRules, outcome: outcome.kind }, "all nodes are upgraded");
+    const outcome = await submit(
+      { kind: "raise_rules", rules: maxClusterVersion, ...range },
+      { signal },
+    );
+    logger.info({ rules: maxClusterVersion, outcome: outcome.kind }, "all nodes are upgraded");
   }
 
   const controller = startController({

@@ -1,6 +1,11 @@
 import { admitToken } from "../../model/state/admission/admit.ts";
-import { rulesOf, storageRules } from "../../model/state/fsm/rules.ts";
-import { askerOf, type CommandLog, tokenIdOf, upgradeNeeded } from "../../model/state/index.ts";
+import { clusterVersionOf, storageMinVersion } from "../../model/state/fsm/rules.ts";
+import {
+  type CommandLog,
+  checkVersionGates,
+  parseAuthorToken,
+  resolveActor,
+} from "../../model/state/index.ts";
 import type { NodeContext, Submit } from "../context.ts";
 
 /**
@@ -19,16 +24,16 @@ export function createSubmit(
   const { self, store, log, observations, now, tokenNow } = options;
   return async (command, { author = "", from, queuedAtMs, ...submitOptions }) => {
     const facts = { state: store.state.get(), observations: observations.get() };
-    const message = upgradeNeeded(command, facts);
+    const message = checkVersionGates(command, facts);
     if (message !== undefined) return { kind: "rejected", code: "conflict", message };
-    const tokenId = tokenIdOf(author);
+    const tokenId = parseAuthorToken(author);
     // A queued change may be in the log already. Only the state machine can tell, so it decides.
-    const isReplay = queuedAtMs !== undefined && rulesOf(facts.state) >= storageRules;
+    const isReplay = queuedAtMs !== undefined && clusterVersionOf(facts.state) >= storageMinVersion;
     const denial = isReplay ? undefined : admitToken(tokenId, command, facts);
     if (denial !== undefined) return { kind: "rejected", ...denial };
     const authority = tokenId === undefined ? undefined : { tokenId, nowMs: tokenNow(tokenId) };
     const origin = { self, author, from, queuedAtMs };
-    const actor = author === "" ? undefined : askerOf(facts.state, origin);
+    const actor = author === "" ? undefined : resolveActor(facts.state, origin);
     return await store.submit(log, command, {
       ...submitOptions,
       atMs: now(),

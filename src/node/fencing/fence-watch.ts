@@ -13,7 +13,7 @@ import {
   whenCell,
 } from "../../lib/index.ts";
 import { fenceMarginMs, leaseMs, stopTimeMs } from "../../model/spec/index.ts";
-import { rulesOf, storageRules } from "../../model/state/fsm/rules.ts";
+import { clusterVersionOf, storageMinVersion } from "../../model/state/fsm/rules.ts";
 import type { ClusterState, Task } from "../../model/state/index.ts";
 import { templateOf } from "../../model/state/index.ts";
 import { settleTimeoutMs as settlingMs } from "../consensus/settled.ts";
@@ -69,7 +69,7 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
   let hasRenewed = false;
   // Below this cluster version, the node may roll back to a daemon that does not renew the
   // deadlines.
-  const usesWatchdog = () => rulesOf(state.get()) >= storageRules;
+  const usesWatchdog = () => clusterVersionOf(state.get()) >= storageMinVersion;
 
   /** When the task must have stopped. Undefined if this daemon has not obtained a lease for it. */
   function killAtMs(task: Task): number | undefined {

@@ -14,7 +14,7 @@ import {
   type Command,
   defaultMaxVoters,
   effectiveLabels,
-  knownRules,
+  maxClusterVersion,
   sameValue,
 } from "../../model/state/index.ts";
 import type { NodeContext } from "../context.ts";
@@ -101,7 +101,7 @@ export async function announceSelf(options: AnnounceOptions): Promise<void> {
       clusterId: membership.credentials.clusterId,
       node: await buildNodeRecord(options, undefined),
       ...(maxVoters === undefined ? {} : { maxVoters }),
-      rules: knownRules,
+      rules: maxClusterVersion,
       ...(addressRange === undefined ? {} : { addressRange }),
     }));
     await printJoinCommand(options);

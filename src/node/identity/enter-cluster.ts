@@ -15,7 +15,7 @@ import {
 } from "../../lib/index.ts";
 import { readFileBounded } from "../../lib/io/bounded-file.ts";
 import { isInstalled } from "../../lib/io/service-unit.ts";
-import { type ClusterState, knownRules } from "../../model/state/index.ts";
+import { type ClusterState, maxClusterVersion } from "../../model/state/index.ts";
 import { stopProxyAt } from "../../proxy/io/control/proxy-client.ts";
 import { decodeToken } from "../../transport/index.ts";
 import { joinCluster } from "../../transport/io/join/join.ts";
@@ -182,7 +182,7 @@ async function join({ settings, identity, signal }: EnterOptions): Promise<Clust
     advertise: configuredAddress(settings),
     port: settings.listen.port,
     labels: settings.labels,
-    rules: knownRules,
+    rules: maxClusterVersion,
     signal,
   });
   return { kind: "joined", isFounder: false, credentials, clusterKey: undefined, address };

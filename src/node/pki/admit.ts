@@ -1,5 +1,5 @@
 import { type Abortable, CodedError, type NodeId } from "../../lib/index.ts";
-import { rulesOf } from "../../model/state/index.ts";
+import { clusterVersionOf } from "../../model/state/index.ts";
 import type { Admission } from "../../transport/io/join/join-messages.ts";
 import type { NodeContext } from "../context.ts";
 import { hashSecret, joinRefusal } from "./tokens.ts";
@@ -22,7 +22,8 @@ export function createNodeAdmitter(
 ): (admission: Admission, options: Abortable) => Promise<readonly Member[]> {
   const { state, submit, now } = options;
   return async ({ nodeId, name, address, labels, tokenId, secret, ...rest }, { signal }) => {
-    if (rulesOf(rest) < rulesOf(state.get())) throw new CodedError("invalid", tooOldMessage);
+    if (clusterVersionOf(rest) < clusterVersionOf(state.get()))
+      throw new CodedError("invalid", tooOldMessage);
     const nowMs = now(tokenId);
     const secretHash = hashSecret(secret);
     const refusal = joinRefusal(state.get(), { nodeId, tokenId, secretHash }, nowMs);

@@ -2,7 +2,7 @@ import type { CreatedToken } from "../../api/contract/cluster/tokens.ts";
 import { rejectionError } from "../../api/contract/problem.ts";
 import { tokenView } from "../../api/views/token-view.ts";
 import type { Abortable } from "../../lib/index.ts";
-import { type Asked, rulesOf, type Token } from "../../model/state/index.ts";
+import { clusterVersionOf, type RequestOrigin, type Token } from "../../model/state/index.ts";
 import { caFingerprint } from "../../transport/io/pki/credentials.ts";
 import { encodeToken } from "../../transport/token.ts";
 import type { NodeContext } from "../context.ts";
@@ -23,12 +23,12 @@ export async function issueToken(
     submit,
   }: Pick<NodeContext, "self" | "state" | "credentials" | "tokenClock" | "submit">,
   { ttlMs, uses, ...spec }: TokenSpec,
-  options: Partial<Asked> & Abortable,
+  options: Partial<RequestOrigin> & Abortable,
 ): Promise<CreatedToken> {
   const role = spec.role === "node" ? "node" : "admin";
   // Only API tokens are signing keys. A joining node sends its secret to a voter, which needs all
   // of it.
-  const isKey = role === "admin" && rulesOf(state.get()) >= 2;
+  const isKey = role === "admin" && clusterVersionOf(state.get()) >= 2;
   const { secret, stored } = generateTokenSecret({ isKey });
   const nowMs = tokenClock.now();
   const expiresAtMs = nowMs + ttlMs;

@@ -1,7 +1,12 @@
 // Authenticates API tokens, and ends open requests when their token expires or is revoked.
 
 import type { ApiAccess, TokenUse } from "../../api/server/access.ts";
-import { endOfAccess, type Grant, grantOf, type TokenRefusal } from "../../model/state/index.ts";
+import {
+  checkTokenValidity,
+  type Grant,
+  grantOf,
+  type TokenRefusal,
+} from "../../model/state/index.ts";
 import type { NodeContext } from "../context.ts";
 import { checkApiToken } from "./tokens.ts";
 
@@ -34,7 +39,7 @@ export class TokenAccess implements ApiAccess {
     const { state, now } = this.#options;
     const controller = new AbortController();
     const check = () => {
-      const reason = endOfAccess(state.get().tokens.get(tokenId), now(tokenId));
+      const reason = checkTokenValidity(state.get().tokens.get(tokenId), now(tokenId));
       if (reason === undefined || controller.signal.aborted) return;
       controller.abort();
       onEnd(reason);

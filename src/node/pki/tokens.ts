@@ -10,8 +10,8 @@ import type { TokenUse } from "../../api/server/access.ts";
 import type { NodeId } from "../../lib/index.ts";
 import {
   type ClusterState,
-  endOfAccess,
-  refusalOf,
+  checkJoinToken,
+  checkTokenValidity,
   type Token,
   type TokenRefusal,
 } from "../../model/state/index.ts";
@@ -59,7 +59,7 @@ export function joinRefusal(
   nowMs: number,
 ): string | undefined {
   const token = state.tokens.get(tokenId);
-  const refusal = refusalOf(token, nowMs, { isRepeated: state.nodes.has(nodeId) });
+  const refusal = checkJoinToken(token, nowMs, { isRepeated: state.nodes.has(nodeId) });
   if (refusal !== undefined || token === undefined) return refusal;
   if (matchesSecret(token, secretHash)) return undefined;
   return "The join token's secret is invalid. Create a new token with: skein token create";
@@ -92,5 +92,5 @@ export function checkApiToken(
   if (token === undefined || !isHolder(token)) {
     return { summary: "The token is not known to this cluster, or was revoked.", mayBeAdmin: true };
   }
-  return endOfAccess(token, nowMs);
+  return checkTokenValidity(token, nowMs);
 }

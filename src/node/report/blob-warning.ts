@@ -1,7 +1,7 @@
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
 import { mountsOf } from "../../model/spec/index.ts";
-import { type ClusterState, findVersion, valueKey } from "../../model/state/index.ts";
+import { type ClusterState, findValueVersion, storedValueKey } from "../../model/state/index.ts";
 
 /**
  * Warns about the configs and synced files whose blobs are lost. Omits past revisions, which have
@@ -13,8 +13,10 @@ export function blobWarnings(
 ): readonly NodeWarning[] {
   if (lost.size === 0) return [];
   const configs = [...(state.values?.values() ?? [])].flatMap(({ kind, name }) => {
-    const body = findVersion(state, { kind, name })?.body;
-    return body?.kind === "piece" && lost.has(body.digest) ? `the ${valueKey({ kind, name })}` : [];
+    const body = findValueVersion(state, { kind, name })?.body;
+    return body?.kind === "piece" && lost.has(body.digest)
+      ? `the ${storedValueKey({ kind, name })}`
+      : [];
   });
   const folders = [...state.services].flatMap(([key, { spec }]) =>
     mountsOf(spec.template)

@@ -4,7 +4,7 @@ import type { StatsFs } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { cpus, freemem, totalmem } from "node:os";
 import { Cell, type Clock, type Logger, messageOf, type ReadableCell } from "../../lib/index.ts";
-import { fullDiskPercent, type MachineUsage } from "../../model/state/index.ts";
+import { fullDiskPercent, type HostUsage } from "../../model/state/index.ts";
 
 /** Measure early, so that a newly started node already shows its usage. */
 const initialDelayMs = 1_000;
@@ -12,7 +12,7 @@ const intervalMs = 5_000;
 /** The smallest changes worth gossiping, as fractions of capacity. */
 const changeThresholds = { cpu: 0.05, memory: 0.02, disk: 0.01 };
 
-export type HostMeter = { read(): Promise<MachineUsage> };
+export type HostMeter = { read(): Promise<HostUsage> };
 
 /** Measures CPU usage since the previous read, memory, and the disk that holds `directory`. */
 export function createHostMeter(directory: string): HostMeter {
@@ -65,9 +65,9 @@ export function watchUsage(options: {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly signal: AbortSignal;
-}): ReadableCell<MachineUsage | undefined> {
+}): ReadableCell<HostUsage | undefined> {
   const { meter, capacity, clock, logger, signal } = options;
-  const usage = new Cell<MachineUsage | undefined>(undefined);
+  const usage = new Cell<HostUsage | undefined>(undefined);
 
   async function measure(): Promise<void> {
     try {
@@ -91,8 +91,8 @@ export function watchUsage(options: {
 }
 
 function hasChanged(
-  before: MachineUsage | undefined,
-  next: MachineUsage,
+  before: HostUsage | undefined,
+  next: HostUsage,
   { cpuMillis, memoryBytes }: { readonly cpuMillis: number; readonly memoryBytes: number },
 ): boolean {
   if (before === undefined) return true;

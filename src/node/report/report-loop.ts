@@ -6,16 +6,16 @@ import type { NodeId, ReadableCell, ServiceKey, TaskId } from "../../lib/index.t
 import { truncateTexts } from "../../model/reasons/failure.ts";
 import type { NodeWarning, PendingReason } from "../../model/reasons/schemas.ts";
 import {
+  computeOnsets,
   encodeReport,
-  type ImageAhead,
-  maxImagesAhead,
+  type ImagePrefetch,
+  maxImagePrefetches,
   maxPendingReasons,
   maxPendingServices,
   maxPortProblems,
   maxReasonLength,
   maxWarnings,
   type NodeReport,
-  onsetsOf,
   type PendingService,
   type PortProblem,
   type TaskStatus,
@@ -68,7 +68,7 @@ type ReportOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
   /** Whether the container engine has been unreachable for a long time. */
   readonly isEngineSilent: ReadableCell<boolean>;
   /** The prefetch status of the images that updates wait for. */
-  readonly images: ReadableCell<readonly ImageAhead[]>;
+  readonly images: ReadableCell<readonly ImagePrefetch[]>;
   /** The results of this node's storage probes. */
   readonly volumes?: ReadableCell<NonNullable<NodeReport["volumes"]>>;
   readonly upgrade?: ReadableCell<UpgradeReportFields>;
@@ -122,7 +122,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
   function buildReport(): NodeReport {
     const report = collectFields();
     const isDraining = state.get().nodes.get(self)?.eligibility === "drain";
-    const onsets = onsetsOf(report, lastBuilt, { nowMs: clock.now(), isDraining });
+    const onsets = computeOnsets(report, lastBuilt, { nowMs: clock.now(), isDraining });
     lastBuilt = { ...report, ...omitIfEmpty("onsets", onsets) };
     return lastBuilt;
   }
@@ -148,7 +148,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
       ...omitIfEmpty("portProblems", portProblems.get().slice(0, maxPortProblems).map(truncate)),
       ...(addresses && { portAddresses: addresses }),
       ...omitIfEmpty("warnings", listWarnings()),
-      ...omitIfEmpty("images", images.get().slice(0, maxImagesAhead).map(truncateImage)),
+      ...omitIfEmpty("images", images.get().slice(0, maxImagePrefetches).map(truncateImage)),
       ...omitIfEmpty("volumes", options.volumes?.get() ?? []),
       tasks: statuses.get(),
       eventsHead: eventsHead.get(),
@@ -245,7 +245,7 @@ function truncate<Some extends { readonly details?: object | undefined }>(item: 
 }
 
 /** Keeps the full image name, which the scheduler looks up. */
-function truncateImage({ image, ...rest }: ImageAhead): ImageAhead {
+function truncateImage({ image, ...rest }: ImagePrefetch): ImagePrefetch {
   return { image, ...truncate(rest) };
 }
 

@@ -4,7 +4,7 @@ import { type Agent, startImagePrefetch } from "../../agent/index.ts";
 import type { ContainerRuntime, RuntimeInfo } from "../../agent/runtime/index.ts";
 import { abortOnDispose, type ReadableCell } from "../../lib/index.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
-import { knownRules, type StorageProbe } from "../../model/state/index.ts";
+import { maxClusterVersion, type StorageProbe } from "../../model/state/index.ts";
 import { watchPortAddresses } from "../../proxy/controller/io/machine-ports.ts";
 import type { RouteLoop } from "../../proxy/controller/route-loop.ts";
 import { raftTimings } from "../../raft/index.ts";
@@ -98,7 +98,7 @@ function fixedFields(
   return {
     skeinVersion: verification ? `${version},trial` : version,
     // The cluster version must not be raised while this node may still roll back.
-    rules: Math.min(knownRules, verification?.rules ?? knownRules),
+    rules: Math.min(maxClusterVersion, verification?.rules ?? maxClusterVersion),
     runtime: runtimeKind,
     runtimeVersion: info.version,
     platform: { os: info.os, arch: info.arch },

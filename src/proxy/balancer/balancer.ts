@@ -1,6 +1,6 @@
 // The load balancer of one backend: affinity, canary split, outlier ejection and retry budget.
 
-import { usualBalance } from "../../model/spec/network/balance-spec.ts";
+import { defaultBalance } from "../../model/spec/network/balance-spec.ts";
 import type { Backend, Balancing } from "../route-table.ts";
 import { closestTo, hashOf, StickyCookie, tokenOf } from "./affinity.ts";
 import { EvenDraws } from "./even-draws.ts";
@@ -125,7 +125,7 @@ export class Balancer<E extends Replica> {
       health.answeredWell(nowMs);
       return;
     }
-    const { maxFails = usualBalance.maxFails } = this.#balancing;
+    const { maxFails = defaultBalance.maxFails } = this.#balancing;
     if (maxFails === 0 || health.answeredBadly() < maxFails) return;
     const out = this.#endpoints.filter((each) => each.health.isEjected(nowMs)).length;
     if (out + 1 <= this.size / 2) health.setAside(nowMs);
@@ -133,7 +133,7 @@ export class Balancer<E extends Replica> {
 
   /** Takes one retry from the budget. Returns false if it is exhausted. */
   spendRetry(): boolean {
-    const price = 1 / (this.#balancing.retryBudget ?? usualBalance.retryBudget);
+    const price = 1 / (this.#balancing.retryBudget ?? defaultBalance.retryBudget);
     if (this.#savedRequests < price) return false;
     this.#savedRequests -= price;
     return true;

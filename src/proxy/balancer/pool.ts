@@ -1,7 +1,7 @@
 // Picks among equivalent replicas by load, locality and slow start.
 
 import { type Random, randomBelow, seededRandom } from "../../lib/index.ts";
-import { type BalanceSpec, usualBalance } from "../../model/spec/network/balance-spec.ts";
+import { type BalanceSpec, defaultBalance } from "../../model/spec/network/balance-spec.ts";
 import type { EndpointHealth } from "./endpoint-health.ts";
 
 /** The properties of an endpoint that load balancing uses. */
@@ -37,7 +37,7 @@ export class Pool<E extends Replica> {
   }
 
   get slowStartMs(): number {
-    return this.#spec.slowStartMs ?? usualBalance.slowStartMs;
+    return this.#spec.slowStartMs ?? defaultBalance.slowStartMs;
   }
 
   replace(replicas: readonly E[], spec: BalanceSpec): void {
@@ -97,7 +97,7 @@ export class Pool<E extends Replica> {
   }
 
   #cost(replica: E, nowMs: number): number {
-    const distance = replica.isLocal ? 0 : (this.#spec.preferLocal ?? usualBalance.preferLocal);
+    const distance = replica.isLocal ? 0 : (this.#spec.preferLocal ?? defaultBalance.preferLocal);
     return (replica.load * (1 + distance)) / this.#warmth(replica, nowMs);
   }
 

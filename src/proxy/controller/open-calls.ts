@@ -1,14 +1,14 @@
 // Decides whether a draining task still has requests or service connections to wait for.
 
 import {
+  areRevisionsEquivalent,
   autoscaleOf,
+  availabilityOf,
   type ClusterState,
-  isAlike,
   isInRange,
   isServing,
   type Observations,
-  rangeOf,
-  standingOf,
+  parseCidr,
   statusOf,
   type Task,
 } from "../../model/state/index.ts";
@@ -45,7 +45,7 @@ export async function isStillUsed(
   const { pid, sockets } = network;
   const callers = pid === undefined ? undefined : await readCallers(pid).catch(() => undefined);
   if (callers === undefined) return proxied > 0 || waitedMs < shortWaitMs;
-  const range = rangeOf(book.range);
+  const range = parseCidr(book.range);
   const calls = callers.filter(
     ({ peer, port }) =>
       isInRange(range, peer) && (sockets?.some((own) => own.port === port) ?? true),
@@ -65,7 +65,7 @@ function hasFallenAsleep(task: Task, { state }: Facts): boolean {
   return (
     service !== undefined &&
     autoscaleOf(service)?.min === 0 &&
-    isAlike(service, task.revision, service.revision)
+    areRevisionsEquivalent(service, task.revision, service.revision)
   );
 }
 
@@ -73,7 +73,7 @@ function isServedByOthers({ service }: Task, facts: Facts): boolean {
   return facts.state.tasks.values().some((other) => {
     if (other.service !== service || other.desired !== "running") return false;
     const status = statusOf(facts.observations, other);
-    const isThere = standingOf(facts.observations.members.get(other.nodeId)) !== undefined;
+    const isThere = availabilityOf(facts.observations.members.get(other.nodeId)) !== undefined;
     return isThere && status !== undefined && isServing(status);
   });
 }

@@ -2,7 +2,7 @@
 // address.
 
 import { type NodeId, splitServiceKey, type TaskId } from "../../lib/index.ts";
-import { type AddressRange, rangeOf } from "../../model/state/index.ts";
+import { type AddressRange, parseCidr } from "../../model/state/index.ts";
 import {
   type NamedService,
   type NamedTask,
@@ -45,7 +45,7 @@ export class Directory {
 
   constructor(table: NameTable) {
     this.table = table;
-    this.range = rangeOf(table.range);
+    this.range = parseCidr(table.range);
     this.nodes = new Map(table.nodes.map((node) => [node.nodeId, node]));
     for (const service of table.services) {
       this.#enterAddresses(service);

@@ -1,7 +1,7 @@
 // Resolves cluster DNS names, including their Compose and Swarm forms, for a given client.
 
 import { splitServiceKey, taskId } from "../../lib/index.ts";
-import { addressNumber, isInRange } from "../../model/state/index.ts";
+import { ipv4ToNumber, isInRange } from "../../model/state/index.ts";
 import { best, type Directory, type Party } from "./directory.ts";
 import { type NamedService, type NamedTask, ranks } from "./name-table.ts";
 import { plainName } from "./named-services.ts";
@@ -148,7 +148,7 @@ class Search {
     const target =
       ownValue(asker?.externals, name) ?? this.#directory.externals.get(`${namespace}/${name}`);
     if (target === undefined) return undefined;
-    if (!Number.isNaN(addressNumber(target))) return addressesOf([{ address: target }]);
+    if (!Number.isNaN(ipv4ToNumber(target))) return addressesOf([{ address: target }]);
     return {
       kind: "alias",
       name: target,

@@ -1,6 +1,6 @@
 // Finds container bridges and address conflicts in the host's routing table.
 
-import { type AddressRange, addressText, isInRange } from "../../model/state/index.ts";
+import { type AddressRange, isInRange, numberToIpv4 } from "../../model/state/index.ts";
 
 /** A network that the host has a route to. */
 export type MachineRoute = AddressRange & { readonly device: string; readonly isDirect: boolean };
@@ -56,7 +56,7 @@ export function subnetsOf(
 }
 
 function textOf({ first, size }: AddressRange): string {
-  return `${addressText(first)}/${32 - Math.log2(size)}`;
+  return `${numberToIpv4(first)}/${32 - Math.log2(size)}`;
 }
 
 /** Wider routes act as default routes, such as the two /1 routes of a VPN. */

@@ -2,14 +2,14 @@
 
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../lib/index.ts";
 import {
-  holdsSwarmTemplate,
+  defaultAttachment,
+  hasSwarmTemplate,
   type NetworkSpec,
   networkName,
-  originOf,
+  oneOffOrigin,
   type ServiceSpec,
-  usualAttachment,
 } from "../../model/spec/index.ts";
-import { type ClusterState, withRealAddresses } from "../../model/state/index.ts";
+import { type ClusterState, substituteClusterAddresses } from "../../model/state/index.ts";
 import type { NamedService } from "./name-table.ts";
 import { planOpenings } from "./openings.ts";
 
@@ -28,7 +28,7 @@ export function describeServices(state: ClusterState): readonly Described[] {
     all.flatMap(({ attachments }) => attachments.flatMap((on) => (on.isInternal ? on.name : []))),
   );
   const oneOffs = Map.groupBy(all, ({ key, spec }) => {
-    const origin = spec && originOf(spec);
+    const origin = spec && oneOffOrigin(spec);
     return origin && serviceKey(splitServiceKey(key).namespace, origin);
   });
   /** A one-off task may reach whatever its origin service may, including that service. */
@@ -70,7 +70,7 @@ function plainNames(names: Readonly<Record<string, string>>): Record<string, str
 function attachmentsOf(key: ServiceKey, network: NetworkSpec, spec: ServiceSpec | undefined) {
   if (spec?.template.networkMode === "none") return [];
   const { namespace } = splitServiceKey(key);
-  return (network.attachments ?? [usualAttachment]).map((attachment) => ({
+  return (network.attachments ?? [defaultAttachment]).map((attachment) => ({
     ...attachment,
     name: networkName(namespace, attachment),
   }));
@@ -83,7 +83,7 @@ function namesOfContainers(spec: ServiceSpec | undefined): readonly string[] {
   const companions = pod?.others.filter(({ role }) => role === "companion") ?? [];
   const full = hostname && engine?.domainName && `${hostname}.${engine.domainName}`;
   return [hostname, full, pod?.main, ...companions.map(({ name }) => name)].flatMap((name) =>
-    name && !holdsSwarmTemplate(name) ? name : [],
+    name && !hasSwarmTemplate(name) ? name : [],
   );
 }
 
@@ -99,7 +99,7 @@ function ofSpec(
   spec: ServiceSpec,
 ): Pick<Described, "dnsServers" | "published" | "openings"> {
   const { template, ports } = spec;
-  const told = template.engine?.dnsServers && withRealAddresses(state, spec, template);
+  const told = template.engine?.dnsServers && substituteClusterAddresses(state, spec, template);
   // Loopback means the container or the engine's resolver, but the proxy would query the host.
   const dnsServers = told?.engine?.dnsServers?.filter((server) => !server.startsWith("127.")) ?? [];
   return {

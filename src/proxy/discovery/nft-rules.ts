@@ -1,11 +1,11 @@
 // Compiles a NAT plan into nftables tables. Object names are fixed by earlier releases: `doors` are
 // the proxy's listeners, `calls` are service connections, and `fixed` addresses are virtual IPs.
 
-import { addressText, defaultAddressRange, rangeOf } from "../../model/state/index.ts";
+import { defaultAddressRange, numberToIpv4, parseCidr } from "../../model/state/index.ts";
 import type { NftChain, NftSet, NftTable } from "./nft-script.ts";
 import { type Circle, type Shortcut, sealedSubnets, type Wiring } from "./wiring.ts";
 
-const usualResolver = addressText(rangeOf(defaultAddressRange).first + 1);
+const usualResolver = numberToIpv4(parseCidr(defaultAddressRange).first + 1);
 
 /** Returns a resolver's table name. Each daemon on a host has its own resolver and table. */
 export function tableNameOf(resolver: string): string {

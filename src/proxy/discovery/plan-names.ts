@@ -1,26 +1,26 @@
 // Computes a node's service discovery table from desired and observed state.
 
 import { type NodeId, nodeId, type TaskId } from "../../lib/index.ts";
-import { filledText, holdsSwarmTemplate } from "../../model/spec/index.ts";
+import { expandOrKeep, hasSwarmTemplate } from "../../model/spec/index.ts";
 import {
-  addressNumber,
-  addressText,
+  addressSlotKey,
+  availabilityOf,
   type ClusterState,
   compareText,
-  factsOfTask,
+  desiredReplicas,
   getsTraffic,
-  isAsleep,
+  ipv4ToNumber,
+  isScaledToZero,
   nodeName,
+  numberToIpv4,
   type Observations,
-  placeOf,
-  rangeOf,
-  replicasOf,
+  parseCidr,
+  routeToNode,
   type Service,
   type ServiceAddresses,
-  standingOf,
   type Task,
   type TaskStatus,
-  wayToNode,
+  taskTemplateContext,
 } from "../../model/state/index.ts";
 import { type NamedTask, type NameTable, ranks } from "./name-table.ts";
 import { describeServices, plainName } from "./named-services.ts";
@@ -44,7 +44,7 @@ export function planNames(facts: NamingFacts): NameTable | undefined {
   const { state, self } = facts;
   const book = state.addresses;
   if (book === undefined) return undefined;
-  const { first } = rangeOf(book.range);
+  const { first } = parseCidr(book.range);
   const unended = state.tasks.values().filter(({ result }) => result === undefined);
   const tasksOf = Map.groupBy(unended, ({ service }) => service);
   const name = taskNamer(facts);
@@ -55,18 +55,18 @@ export function planNames(facts: NamingFacts): NameTable | undefined {
     const service = state.services.get(described.key);
     const places = placesInUse(entry, tasks, service);
     const addresses = new Map(
-      places.map(([place, offset]) => [place, addressText(first + offset)]),
+      places.map(([place, offset]) => [place, numberToIpv4(first + offset)]),
     );
     return {
       ...described,
       ...(service && planWaking(service)),
-      address: addressText(first + entry.own),
+      address: numberToIpv4(first + entry.own),
       places: [...addresses].map(([place, address]) => ({
         name: nodeName(state, nodeId(place)),
         address,
       })),
       tasks: tasks.flatMap((task) => {
-        const address = addresses.get(placeOf(entry, task));
+        const address = addresses.get(addressSlotKey(entry, task));
         return address === undefined
           ? []
           : { ...name(task, address), ...filledHostname(task, facts) };
@@ -82,16 +82,20 @@ export function planNames(facts: NamingFacts): NameTable | undefined {
     self,
     ...(dnsServers.length > 0 && { dnsServers }),
     services: services.sort((a, b) => compareText(a.key, b.key)),
-    nodes: [...others].sort(compareText).flatMap((node) => wayToNode(facts, node) ?? []),
+    nodes: [...others].sort(compareText).flatMap((node) => routeToNode(facts, node) ?? []),
   };
 }
 
 /** Expands a host name template for one task. */
 function filledHostname(task: Task, { state, observations }: NamingFacts) {
   const written = state.services.get(task.service)?.templates.get(task.revision)?.hostname;
-  if (written === undefined || !holdsSwarmTemplate(written)) return undefined;
-  const facts = factsOfTask(state, task.id, observations.reports.get(task.nodeId)?.platform);
-  return facts && { hostname: plainName(filledText(written, () => facts)) };
+  if (written === undefined || !hasSwarmTemplate(written)) return undefined;
+  const facts = taskTemplateContext(
+    state,
+    task.id,
+    observations.reports.get(task.nodeId)?.platform,
+  );
+  return facts && { hostname: plainName(expandOrKeep(written, () => facts)) };
 }
 
 /** Lists the slots in use. After a scale-down, a slot keeps its address but does not resolve. */
@@ -101,8 +105,9 @@ function placesInUse(
   service: Service | undefined,
 ) {
   // Connecting to the first slot also wakes the service.
-  const replicas = service === undefined ? 0 : isAsleep(service) ? 1 : replicasOf(service);
-  const taken = new Set(tasks.map((task) => placeOf(entry, task)));
+  const replicas =
+    service === undefined ? 0 : isScaledToZero(service) ? 1 : desiredReplicas(service);
+  const taken = new Set(tasks.map((task) => addressSlotKey(entry, task)));
   return Object.entries(entry.places).filter(
     ([place]) => Number(place) <= replicas || taken.has(place),
   );
@@ -124,7 +129,7 @@ function taskNamer(facts: NamingFacts): (task: Task, address: string) => NamedTa
     const status = reported.get(task.id);
     if (status?.network === undefined) return bare;
     const { tcp, udp, address: real, pid, sockets, hostname } = status.network;
-    const isOwn = real !== undefined && !Number.isNaN(addressNumber(real));
+    const isOwn = real !== undefined && !Number.isNaN(ipv4ToNumber(real));
     const here = {
       ...(isOwn && { address: real }),
       ...(pid && { pid }),
@@ -159,7 +164,7 @@ function rankOf(
   const service = state.services.get(task.service);
   // A partitioned node still serves its own replicas.
   const standing =
-    task.nodeId === self ? "alive" : standingOf(observations.members.get(task.nodeId));
+    task.nodeId === self ? "alive" : availabilityOf(observations.members.get(task.nodeId));
   if (service === undefined || standing === undefined || task.desired !== "running")
     return undefined;
   // A pod's main container already runs while the task is starting.

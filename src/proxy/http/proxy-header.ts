@@ -1,4 +1,4 @@
-import { readAddress } from "../../model/spec/network/port-address.ts";
+import { parseBindAddress } from "../../model/spec/network/port-address.ts";
 import { parseIp } from "../ip-address.ts";
 
 /**
@@ -65,7 +65,7 @@ function headerOf(length: number, source?: End, destination?: End): ProxyHeader 
 }
 
 function endOf(text: string, port: number): End | undefined {
-  const address = readAddress(text);
+  const address = parseBindAddress(text);
   return address !== undefined && port <= 65_535 ? { address: address || text, port } : undefined;
 }
 

@@ -1,6 +1,6 @@
 // Determines the original client behind trusted proxies, and writes the X-Forwarded headers.
 
-import { readAddress } from "../../model/spec/network/port-address.ts";
+import { parseBindAddress } from "../../model/spec/network/port-address.ts";
 import { fieldReader } from "./field-lines.ts";
 
 /** The client and its request, as the first trusted proxy saw them. */
@@ -92,5 +92,5 @@ function standardHop(element: string): Hop {
 
 /** Strips brackets and port. Returns undefined for `unknown` and other non-addresses. */
 function addressOf(node: string): string | undefined {
-  return readAddress(node.replace(/^(\[.*\]|[\d.]+):\w+$/, "$1")) || undefined;
+  return parseBindAddress(node.replace(/^(\[.*\]|[\d.]+):\w+$/, "$1")) || undefined;
 }

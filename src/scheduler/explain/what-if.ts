@@ -5,11 +5,11 @@ import {
   apply,
   type ClusterState,
   type Command,
-  imagesAhead,
+  imagesToPrefetch,
+  listStorageToProbe,
   type NodeReport,
   type Observations,
   type Outcome,
-  probedStorage,
   type Task,
   type TaskStatus,
 } from "../../model/state/index.ts";
@@ -169,11 +169,11 @@ function supposed(
     const tasks = own
       .filter(({ desired }) => desired === "running")
       .map((task) => statusOf(task, statuses.get(task.id), now));
-    const images = [...new Set(own.flatMap((task) => imagesAhead(state, task, undefined)))].map(
-      (image) => ({ image, isThere: true, failures: 0 }),
-    );
+    const images = [
+      ...new Set(own.flatMap((task) => imagesToPrefetch(state, task, undefined))),
+    ].map((image) => ({ image, isThere: true, failures: 0 }));
     // Nodes have not probed the storage of a hypothetical service.
-    const volumes = [...probedStorage(state)].map(
+    const volumes = [...listStorageToProbe(state)].map(
       (name) => report.volumes?.find((probe) => probe.name === name) ?? { name, isThere: false },
     );
     nextReports.set(id, { ...report, appliedIndex: state.index, tasks, images, volumes });

@@ -5,11 +5,11 @@ import { encodeRunFailure } from "../../model/reasons/legacy/state.ts";
 import type { ServiceSpec, TaskTemplate } from "../../model/spec/index.ts";
 import {
   countResults,
+  findUnmetConstraint,
   isFinal,
   type JobRun,
   type Service,
   type Task,
-  unmetConstraint,
 } from "../../model/state/index.ts";
 import { countByNode, type Draft } from "../draft.ts";
 import { explainBackOff, explainUnplaceable } from "../explain/explain.ts";
@@ -178,7 +178,7 @@ function placesOf(draft: Draft, { key, service, mode, run }: RunInput): readonly
     .filter(({ lostAtMs = Infinity }) => lostAtMs > now)
     .filter(({ node, status }) => status === "alive" || atWork.has(node.id))
     .filter(({ node }) => node.eligibility === "active")
-    .filter((node) => unmetConstraint(service.spec, node) === undefined)
+    .filter((node) => findUnmetConstraint(service.spec, node) === undefined)
     .map(({ node }) => ({ slot: 1, only: node.id, nodeName: node.name }));
 }
 

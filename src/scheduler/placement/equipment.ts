@@ -1,11 +1,11 @@
 import { pluralize } from "../../lib/index.ts";
 import {
   containersOf,
-  countOfKind,
+  countResources,
   type DeviceRequest,
-  type Equipment,
   type GenericResource,
-  genericResourcesOf,
+  type NodeDevices,
+  requiredGenericResources,
   type TaskTemplate,
 } from "../../model/spec/index.ts";
 
@@ -14,13 +14,13 @@ export type EquipmentNeeds = {
   readonly resources: readonly GenericResource[];
 };
 
-const bare: Equipment = { drivers: [], resources: [] };
+const bare: NodeDevices = { drivers: [], resources: [] };
 const gpuDrivers = ["nvidia", "amd"];
 
 export function equipmentNeedsOf(template: TaskTemplate): EquipmentNeeds {
   return {
     devices: containersOf(template).flatMap((each) => each.template.deviceRequests ?? []),
-    resources: genericResourcesOf(template),
+    resources: requiredGenericResources(template),
   };
 }
 
@@ -30,7 +30,7 @@ export function equipmentNeedsOf(template: TaskTemplate): EquipmentNeeds {
  */
 export function missingEquipment(
   needs: EquipmentNeeds,
-  equipment: Equipment = bare,
+  equipment: NodeDevices = bare,
   taken: readonly GenericResource[] = [],
 ): string | undefined {
   for (const request of needs.devices) {
@@ -41,9 +41,9 @@ export function missingEquipment(
     if (missing !== undefined) return missing;
   }
   for (const { kind, count } of needs.resources) {
-    const all = countOfKind(equipment.resources, kind);
+    const all = countResources(equipment.resources, kind);
     if (all === 0) return `its engine has no ${kind} among its node-generic-resources`;
-    const free = Math.max(0, all - countOfKind(taken, kind));
+    const free = Math.max(0, all - countResources(taken, kind));
     if (count > free) return `${count} ${kind} needed, ${free} of ${all} free`;
   }
   return undefined;
@@ -51,7 +51,7 @@ export function missingEquipment(
 
 function missingByName(
   { ids = [] }: DeviceRequest,
-  { drivers, devices }: Equipment,
+  { drivers, devices }: NodeDevices,
 ): string | undefined {
   if (!drivers.includes("cdi"))
     return "its engine does not support CDI, which needs Docker 25 or newer with the cdi feature enabled";
@@ -61,7 +61,7 @@ function missingByName(
 
 function missingGpus(
   { driver, count = 1, ids = [] }: DeviceRequest,
-  { drivers, devices = [] }: Equipment,
+  { drivers, devices = [] }: NodeDevices,
 ): string | undefined {
   const chosen = (driver === undefined ? gpuDrivers : [driver]).find((each) =>
     drivers.includes(each),

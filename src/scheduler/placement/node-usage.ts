@@ -5,13 +5,13 @@ import {
   type ClusterState,
   declaredStorage,
   findLocation,
-  type Held,
-  heldOf,
+  type HeldResources,
   isLocalVolume,
   locationSlot,
   type StorageMount,
   storageOfTask,
   type Task,
+  taskResources,
   writtenStorage,
 } from "../../model/state/index.ts";
 import type { Facts } from "../facts.ts";
@@ -50,7 +50,7 @@ export class NodeUsages {
     this.#facts = facts;
     this.#state = facts.state;
     for (const task of facts.state.tasks.values()) {
-      if (occupies(task, facts)) this.add(task, heldOf(facts.state, task));
+      if (occupies(task, facts)) this.add(task, taskResources(facts.state, task));
     }
   }
 
@@ -126,7 +126,7 @@ export class NodeUsages {
 
   add(
     task: Task,
-    { cpuMillis = 0, memoryBytes = 0, hostPorts: ports = [], resources }: Held,
+    { cpuMillis = 0, memoryBytes = 0, hostPorts: ports = [], resources }: HeldResources,
   ): void {
     if (this.#counted.has(task.id)) return;
     this.#counted.add(task.id);

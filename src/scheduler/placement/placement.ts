@@ -2,8 +2,8 @@
 
 import { type NodeId, pluralize } from "../../lib/index.ts";
 import { formatBytes, formatCpus, formatCpusCompact } from "../../lib/units.ts";
-import { containersOf, cpuLimitOn } from "../../model/spec/index.ts";
-import { attributeOf } from "../../model/state/index.ts";
+import { clampCpuLimit, containersOf } from "../../model/spec/index.ts";
+import { getNodeAttribute } from "../../model/state/index.ts";
 import type { Refusal } from "../explain/explain.ts";
 import type { Facts, NodeFacts } from "../facts.ts";
 import type { NodeUsages } from "./node-usage.ts";
@@ -84,7 +84,7 @@ function changedLimits(template: PlacementRequest["template"], capacityMillis: n
   return containersOf(template)
     .flatMap((each) => each.template.limits.cpuMillis ?? [])
     .map((wanted) => {
-      const given = cpuLimitOn(capacityMillis, wanted);
+      const given = clampCpuLimit(capacityMillis, wanted);
       return given === wanted
         ? ""
         : `, and sets a limit of ${formatCpus(given)} instead of ${formatCpusCompact(wanted)}`;
@@ -155,7 +155,7 @@ function ranking(
       ];
     }
     const preferred = preferences.map(
-      ({ spread }, i) => crowds[i]?.get(attributeOf(candidate, spread)) ?? 0,
+      ({ spread }, i) => crowds[i]?.get(getNodeAttribute(candidate, spread)) ?? 0,
     );
     const load =
       strategy === "pack"
@@ -184,7 +184,7 @@ function crowdsBy(
   for (const [id, count] of siblings) {
     const node = facts.nodes.get(id);
     if (node === undefined) continue;
-    const value = attributeOf(node, key);
+    const value = getNodeAttribute(node, key);
     crowds.set(value, (crowds.get(value) ?? 0) + count);
   }
   return crowds;

@@ -1,12 +1,12 @@
 import { type NodeId, taskId } from "../../lib/index.ts";
 import { reservationOf } from "../../model/spec/index.ts";
 import {
+  findPortHolders,
   fullTaskName,
-  heldBy,
-  heldOf,
-  holdersOf,
-  keyOf,
+  serviceKeyOf,
   staticHostPorts,
+  taskResources,
+  templateResources,
 } from "../../model/state/index.ts";
 import type { Draft } from "../draft.ts";
 import { explainMakingRoom, type Refusal } from "../explain/explain.ts";
@@ -39,7 +39,7 @@ export function makeRoom(
     if (best?.victims.length === 0) break;
   }
   if (best === undefined) return false;
-  const place = { service: keyOf(service.spec), slot };
+  const place = { service: serviceKeyOf(service.spec), slot };
   const { id, name: nodeName } = best.node.node;
   const { state } = draft.facts;
   const coming = fullTaskName(state, { ...place, nodeId: id });
@@ -57,7 +57,7 @@ export function makeRoom(
       reason: "",
       createdAtMs: draft.facts.now,
     },
-    heldBy(template),
+    templateResources(template),
   );
   const victims = best.victims.map(
     ({ task, priority: lower }) => `${fullTaskName(state, task)} (priority ${lower})`,
@@ -80,12 +80,14 @@ function roomOn(draft: Draft, request: PlacementRequest, nodeId: NodeId): Room |
   if (node?.report === undefined) return undefined;
   const { capacity } = node.report;
   const ports = staticHostPorts(request.template);
-  if (request.template.hostPorts.some((port) => facts.publishedPorts.rivalsOf(port).length > 0))
+  if (
+    request.template.hostPorts.some((port) => facts.publishedPorts.findConflicts(port).length > 0)
+  )
     return undefined;
   const usage = usages.of(nodeId);
   const holders = new Set<string>();
   for (const port of ports) {
-    for (const holder of holdersOf(usage.hostPorts, port)) holders.add(holder.id);
+    for (const holder of findPortHolders(usage.hostPorts, port)) holders.add(holder.id);
   }
   const candidates: Candidate[] = [];
   let stoppingCpu = 0;
@@ -93,7 +95,7 @@ function roomOn(draft: Draft, request: PlacementRequest, nodeId: NodeId): Room |
   const priority = priorityOf(request.service);
   for (const task of draft.onNode(nodeId)) {
     if (!occupies(task, facts)) continue;
-    const { cpuMillis = 0, memoryBytes = 0 } = heldOf(facts.state, task);
+    const { cpuMillis = 0, memoryBytes = 0 } = taskResources(facts.state, task);
     const isNeeded = holders.has(task.id);
     const itsPriority = priorityOf(facts.state.services.get(task.service));
     if (task.desired === "stopped") {

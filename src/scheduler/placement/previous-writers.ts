@@ -2,11 +2,11 @@
 
 import { leaseMs, type TaskTemplate } from "../../model/spec/index.ts";
 import {
+  activeRolloutSpec,
   declaredStorage,
   fullTaskName,
-  keyOf,
-  rolloutOf,
   type Service,
+  serviceKeyOf,
   storageMounts,
   storageOf,
   type Task,
@@ -20,7 +20,7 @@ import type { StorageNeed } from "./storage-search.ts";
 export function exclusiveStorage(service: Service, template: TaskTemplate, slot: number) {
   // Start-first is the default with synced folders, so there it does not imply consent to an
   // overlap.
-  const mayOverlap = rolloutOf(service).order === "start-first";
+  const mayOverlap = activeRolloutSpec(service).order === "start-first";
   return declaredStorage(service.spec, template, slot).filter(
     ({ isWritten, kind }) => isWritten && (!mayOverlap || kind === "synced"),
   );
@@ -56,7 +56,7 @@ export function previousWriters(
 function isSucceeded({ state }: Facts, task: Task, name: string, request: PlacementRequest) {
   const spec = state.services.get(task.service)?.spec;
   if (spec === undefined || task.held !== undefined) return true;
-  const key = keyOf(request.service.spec);
+  const key = serviceKeyOf(request.service.spec);
   if (task.service === key) {
     const isSameReplica =
       task.slot === request.slot && task.nodeId === (request.only ?? task.nodeId);

@@ -1,13 +1,13 @@
 import { type NodeId, pluralize } from "../../lib/index.ts";
 import { formatBytes, formatCpus, formatCpusCompact } from "../../lib/units.ts";
-import { claimText, isLoopback, reservationOf } from "../../model/spec/index.ts";
+import { formatPortClaim, isLoopback, reservationOf } from "../../model/spec/index.ts";
 import {
-  describeUnmet,
+  describeUnmetConstraint,
+  findPortHolders,
+  findUnmetConstraint,
   fullTaskName,
-  holdersOf,
   type NodeReport,
   staticHostPorts,
-  unmetConstraint,
 } from "../../model/state/index.ts";
 import type { Refusal, RefusalCode } from "../explain/explain.ts";
 import type { Facts, NodeFacts } from "../facts.ts";
@@ -44,8 +44,8 @@ export function refusalOf(
   }
   if (status !== "alive") return refuse("not_alive", notAliveMessage(facts, candidate));
   if (node.eligibility !== "active") return refuse("draining", "the node is draining");
-  const unmet = unmetConstraint(request.service.spec, candidate);
-  if (unmet !== undefined) return refuse("constraint", describeUnmet(unmet, candidate));
+  const unmet = findUnmetConstraint(request.service.spec, candidate);
+  if (unmet !== undefined) return refuse("constraint", describeUnmetConstraint(unmet, candidate));
   if (report === undefined)
     return refuse("no_report", "the node has not reported its capacity yet");
   if (report.isEngineSilent === true)
@@ -91,7 +91,7 @@ export function fitsWhenEmpty(
   return nodesInOrder.some((candidate) => {
     const { node, report } = candidate;
     if (only !== undefined && node.id !== only) return false;
-    if (unmetConstraint(service.spec, candidate) !== undefined) return false;
+    if (findUnmetConstraint(service.spec, candidate) !== undefined) return false;
     if (report === undefined) return true;
     if (missingEquipment(equipment, report.equipment) !== undefined) return false;
     return report.capacity.cpuMillis >= cpuMillis && report.capacity.memoryBytes >= memoryBytes;
@@ -112,7 +112,7 @@ export function storageRefusals(
     request.only === undefined ? locateMounts(facts, usages, { ...request, spec }) : [];
   const hasAll = (candidate: NodeFacts) =>
     volumes.every(({ nodes }) => nodes.includes(candidate.node.id)) &&
-    unmetConstraint(spec, candidate) === undefined;
+    findUnmetConstraint(spec, candidate) === undefined;
   if (facts.nodesInOrder.some(hasAll)) return [];
   const needs = { ...needsOf(facts, usages, request), volumes };
   return facts.nodesInOrder.flatMap((node) => refusalOf(facts, usages, request, node, needs) ?? []);
@@ -199,15 +199,17 @@ function takenPort(
   nodeId: NodeId,
 ): string | undefined {
   for (const key of ports) {
-    const holder = holdersOf(usages.of(nodeId).hostPorts, key).find(({ id }) => !leaving.has(id));
+    const holder = findPortHolders(usages.of(nodeId).hostPorts, key).find(
+      ({ id }) => !leaving.has(id),
+    );
     if (holder !== undefined) {
       return `host port ${key} is in use by ${fullTaskName(facts.state, holder)}`;
     }
   }
   for (const port of template.hostPorts) {
-    const [publisher] = facts.publishedPorts.rivalsOf(port);
+    const [publisher] = facts.publishedPorts.findConflicts(port);
     if (publisher !== undefined)
-      return `port ${claimText(port)} is published on every node by ${publisher}`;
+      return `port ${formatPortClaim(port)} is published on every node by ${publisher}`;
   }
   return undefined;
 }

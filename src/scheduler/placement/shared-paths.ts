@@ -8,9 +8,9 @@ import {
 import {
   type ClusterState,
   declaredStorage,
-  keyOf,
-  unmetConstraint,
-  volumeName,
+  expandVolumeName,
+  findUnmetConstraint,
+  serviceKeyOf,
 } from "../../model/state/index.ts";
 import type { Facts, NodeFacts } from "../facts.ts";
 import type { NodeUsages } from "./node-usage.ts";
@@ -38,14 +38,14 @@ export function pullOfPaths(
   const members = group.filter(({ mode }) => slot <= ("replicas" in mode ? mode.replicas : 1));
   const byNode = Map.groupBy(members, (spec) => {
     const [volume] = tyingVolumes(spec, slot);
-    return (volume && usages.homeOf(volume)) ?? usages.lastNodeOf(keyOf(spec), slot);
+    return (volume && usages.homeOf(volume)) ?? usages.lastNodeOf(serviceKeyOf(spec), slot);
   });
   const unplaced = byNode.get(undefined) ?? [];
   return (candidate) => {
     const { id } = candidate.node;
     // Replicas still spread.
     if (siblings.get(id)) return 0;
-    const mayFollow = unplaced.filter((spec) => unmetConstraint(spec, candidate) === undefined);
+    const mayFollow = unplaced.filter((spec) => findUnmetConstraint(spec, candidate) === undefined);
     return (byNode.get(id)?.length ?? 0) + mayFollow.length;
   };
 }
@@ -97,7 +97,7 @@ function pathUses(spec: ServiceSpec) {
   return [...dataPaths(mountsOf(spec.template)), ...rendezvousPaths(spec.template)].map(
     ({ path, isWritten }) => ({
       spec,
-      path: spec.namespace + volumeName(path, spec, { slot: 1 }),
+      path: spec.namespace + expandVolumeName(path, spec, { slot: 1 }),
       isWritten,
     }),
   );

@@ -3,7 +3,7 @@ import {
   type ClusterState,
   declaredStorage,
   isLocalVolume,
-  mostReplicas,
+  maxReplicasOf,
 } from "../../model/state/index.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 
@@ -24,7 +24,7 @@ export function sharersOf(
     }
   }
   group.delete(service.spec);
-  return [...group].filter((each) => slot <= ("replicas" in each.mode ? mostReplicas(each) : 1));
+  return [...group].filter((each) => slot <= ("replicas" in each.mode ? maxReplicasOf(each) : 1));
 }
 
 export function tyingVolumes(spec: ServiceSpec, slot: number) {

@@ -1,7 +1,7 @@
 // Storage-related penalties for ranking nodes.
 
 import type { NodeId } from "../../lib/index.ts";
-import { hostPathsOf, slotCount, unmetConstraint } from "../../model/state/index.ts";
+import { findUnmetConstraint, hostPathsOf, slotCount } from "../../model/state/index.ts";
 import type { Facts, NodeFacts } from "../facts.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
@@ -25,7 +25,7 @@ export function objectionsOfSharers(
   const needs = needsOfSharers(facts, usages, request);
   return (candidate) =>
     needs.filter(({ nodes }) => !nodes.includes(candidate.node.id)).length +
-    others.filter((spec) => unmetConstraint(spec, candidate) !== undefined).length;
+    others.filter((spec) => findUnmetConstraint(spec, candidate) !== undefined).length;
 }
 
 /** Counts the task's host paths that a node does not report. It matters for those not probed. */

@@ -2,16 +2,16 @@ import type { NodeId } from "../../lib/index.ts";
 import { mountsOf, type ServiceSpec, type TaskTemplate } from "../../model/spec/index.ts";
 import {
   describeLoss,
+  expandVolumeName,
   findLocation,
   hostPathsOf,
   isSharedWith,
-  keyOf,
-  mayName,
+  mayMatchVolume,
   requiredLocations,
   type StorageLocation,
   type StorageMount,
+  serviceKeyOf,
   storageMounts,
-  volumeName,
 } from "../../model/state/index.ts";
 import type { Facts } from "../facts.ts";
 import type { NodeUsages } from "./node-usage.ts";
@@ -100,10 +100,12 @@ function recordedNeed(
 function locks({ state }: Facts, { service, template, slot }: PlacementRequest): StorageNeed[] {
   return (state.volumeLocks ?? []).flatMap(({ volumes, nodes, purpose }) => {
     const sources = mountsOf(template).flatMap(({ kind, source = "" }) =>
-      kind === "volume" ? [volumeName(source, service.spec, { slot })] : [],
+      kind === "volume" ? [expandVolumeName(source, service.spec, { slot })] : [],
     );
     const volume = volumes.find(
-      (name) => name === keyOf(service.spec) || sources.some((source) => mayName(source, name)),
+      (name) =>
+        name === serviceKeyOf(service.spec) ||
+        sources.some((source) => mayMatchVolume(source, name)),
     );
     if (volume === undefined) return [];
     // A volume that has no location yet may get it from this lock, so no node may start it empty.

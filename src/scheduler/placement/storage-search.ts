@@ -5,12 +5,12 @@ import { type MountSpec, type ServiceSpec, storageKind } from "../../model/spec/
 import {
   canBeProbed,
   describeData,
+  findUnmetConstraint,
   isExternalVolume,
-  probedStorage,
+  listStorageToProbe,
   type StorageMount,
   slotCount,
   storageOf,
-  unmetConstraint,
   usesOfVolume,
 } from "../../model/state/index.ts";
 import type { Refusal } from "../explain/explain.ts";
@@ -34,7 +34,7 @@ export function findVolume(facts: Facts, replica: Replica, mount: StorageMount):
   const { name } = mount;
   const isExternal = isExternalVolume(replica.spec, name);
   const needsLocation = state.storage !== undefined && !mount.isShared;
-  if (!(needsLocation ? canBeProbed(name) : isExternal && probedStorage(state).has(name)))
+  if (!(needsLocation ? canBeProbed(name) : isExternal && listStorageToProbe(state).has(name)))
     return [];
   const record = state.storage?.get(name);
   const fitting = nodesInOrder.filter((node) => fits(replica, node));
@@ -81,7 +81,7 @@ export function findPath(facts: Facts, replica: Replica, path: HostPath): Storag
   const { name, mount, data } = path;
   const needsLocation = data?.isWritten === true && !data.isShared;
   if (state.storage === undefined) return [];
-  if (!(needsLocation ? canBeProbed(name) : probedStorage(state).has(name))) return [];
+  if (!(needsLocation ? canBeProbed(name) : listStorageToProbe(state).has(name))) return [];
   // Only data is worth waiting for, and only until the operator resets it.
   const waitsForNode = data?.isShared === false;
   if (waitsForNode && state.storage.get(name)?.hasOutdatedCopies) return [];
@@ -139,7 +139,7 @@ function awaitProbes(
 }
 
 function fits({ spec }: Replica, node: NodeFacts): boolean {
-  return unmetConstraint(spec, node) === undefined;
+  return findUnmetConstraint(spec, node) === undefined;
 }
 
 function idsOf(nodes: readonly NodeFacts[]): NodeId[] {

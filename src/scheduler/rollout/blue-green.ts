@@ -2,11 +2,11 @@
 
 import type { ServiceKey } from "../../lib/index.ts";
 import {
+  activeRolloutSpec,
+  desiredReplicas,
   getsTraffic,
   hadTraffic,
-  hasMoved,
-  replicasOf,
-  rolloutOf,
+  hasSwitchedTraffic,
   type Service,
   type Task,
 } from "../../model/state/index.ts";
@@ -31,7 +31,7 @@ export function planBlueGreen(
 ): void {
   const isNew = (task: Task) => isUpToDate(service, task.revision);
   draft.within(isNew, () => settle(service));
-  if (hasMoved(service)) {
+  if (hasSwitchedTraffic(service)) {
     dismissOld(draft, key, service, keepMs);
     return;
   }
@@ -82,7 +82,7 @@ function dismissOld(draft: Draft, key: ServiceKey, service: Service, keepMs: num
 
 /** Whether every slot has an established new task. Global slots on dead nodes are ignored. */
 function isComplete(draft: Draft, key: ServiceKey, service: Service): boolean {
-  const { monitorMs } = rolloutOf(service);
+  const { monitorMs } = activeRolloutSpec(service);
   let isComplete = true;
   let served = 0;
   draft.within(
@@ -98,5 +98,5 @@ function isComplete(draft: Draft, key: ServiceKey, service: Service): boolean {
       }
     },
   );
-  return isComplete && served >= replicasOf(service);
+  return isComplete && served >= desiredReplicas(service);
 }

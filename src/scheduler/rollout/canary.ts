@@ -2,7 +2,7 @@
 
 import type { ServiceKey } from "../../lib/index.ts";
 import type { StrategySpec, TaskTemplate } from "../../model/spec/index.ts";
-import { rolloutOf, type Service } from "../../model/state/index.ts";
+import { activeRolloutSpec, type Service } from "../../model/state/index.ts";
 import type { Draft } from "../draft.ts";
 import { isUpToDate } from "../facts.ts";
 import { countPlaces } from "../places.ts";
@@ -40,7 +40,7 @@ export function judgeCanary(draft: Draft, key: ServiceKey, service: Service): vo
   const quota = canaryQuota(draft, key, service);
   if (canary === undefined || quota === undefined || service.rollout === "paused") return;
   const { facts } = draft;
-  const bakeMs = Math.max(canary.bakeMs, rolloutOf(service).monitorMs);
+  const bakeMs = Math.max(canary.bakeMs, activeRolloutSpec(service).monitorMs);
   let healthy = 0;
   for (const task of draft.runningOf(key)) {
     if (!isUpToDate(service, task.revision)) continue;
@@ -77,7 +77,7 @@ export function vacancyOf(
 }
 
 function canaryOf(service: Service): Canary | undefined {
-  const { strategy } = rolloutOf(service);
+  const { strategy } = activeRolloutSpec(service);
   return strategy?.kind === "canary" ? strategy : undefined;
 }
 

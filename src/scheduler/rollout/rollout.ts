@@ -2,12 +2,12 @@
 
 import type { ServiceKey } from "../../lib/index.ts";
 import {
-  keyOf,
-  rolloutOf,
+  activeRolloutSpec,
+  findUnmetConstraint,
   type Service,
+  serviceKeyOf,
   type Task,
   templateOf,
-  unmetConstraint,
 } from "../../model/state/index.ts";
 import type { Draft } from "../draft.ts";
 import { isUpToDate } from "../facts.ts";
@@ -41,7 +41,7 @@ const maxPassedOver = 20;
  * `prune-tasks.ts` keeps one until the new tasks have served for `monitorMs`.
  */
 export function judgeRollout(draft: Draft, key: ServiceKey, service: Service): boolean {
-  const { failureAction, maxFailureRatio } = rolloutOf(service);
+  const { failureAction, maxFailureRatio } = activeRolloutSpec(service);
   if (service.rollout === "paused" || failureAction === "continue") return false;
   const tasks = draft.tasksOf(key);
   const areAllNew = tasks.every((task) => isUpToDate(service, task.revision));
@@ -140,7 +140,7 @@ export function wasStoppedForUpdate({ facts }: Draft, service: Service, task: Ta
   if (!wasStoppedFirst(task) || node === undefined || facts.isLost(task)) return false;
   if (service.spec.mode.kind !== "global") return true;
   // A global task is not replaced if its node is down, draining or no longer meets the constraints.
-  const isFit = unmetConstraint(service.spec, node) === undefined;
+  const isFit = findUnmetConstraint(service.spec, node) === undefined;
   return isFit && node.status === "alive" && node.node.eligibility === "active";
 }
 
@@ -185,7 +185,7 @@ function dropSuperfluous(
 /** Whether a task has been serving for the monitor period. */
 export function hasProven({ facts }: Draft, service: Service, task: Task): boolean {
   const sinceMs = facts.settledSinceMs(task);
-  return sinceMs !== undefined && facts.now - sinceMs >= rolloutOf(service).monitorMs;
+  return sinceMs !== undefined && facts.now - sinceMs >= activeRolloutSpec(service).monitorMs;
 }
 
 /**
@@ -253,7 +253,7 @@ function rollForward(
       leaving.every(({ cause }) => cause !== "lost" && cause !== "drain"),
   );
   if (due.length === 0) return;
-  const { parallelism, delayMs } = rolloutOf(service);
+  const { parallelism, delayMs } = activeRolloutSpec(service);
   const [{ service: key } = { service: undefined }] = positions;
   const quota = key === undefined ? undefined : canaryQuota(draft, key, service);
   const forCanary = quota === undefined ? positions.length : quota - updatedPlaces(positions);
@@ -286,7 +286,7 @@ function isTooSoon(
     .map((task) => draft.facts.settledSinceMs(task) ?? 0);
   const nextMs = Math.max(0, ...since) + delayMs;
   if (nextMs <= draft.facts.now) return false;
-  draft.delayUpdate(keyOf(service.spec), nextMs);
+  draft.delayUpdate(serviceKeyOf(service.spec), nextMs);
   return true;
 }
 

@@ -1,15 +1,20 @@
 import { hasLeftVolumes } from "../../model/reasons/legacy/state.ts";
-import { rolloutOf, type Service, type Task, writesDeliveries } from "../../model/state/index.ts";
+import {
+  activeRolloutSpec,
+  type Service,
+  type Task,
+  writesSyncedFiles,
+} from "../../model/state/index.ts";
 import type { Draft } from "../draft.ts";
 import type { Position } from "../positions.ts";
 
 /** Whether a slot's old tasks must exit before the new one starts. */
 export function stopsFirst(draft: Draft, service: Service, leaving: Position["leaving"]): boolean {
   return (
-    rolloutOf(service).order === "stop-first" ||
+    activeRolloutSpec(service).order === "stop-first" ||
     // The manifest cannot declare these volumes, so its update order does not account for them.
     leaving.some(
-      ({ task }) => holdsVolumes(draft, task) || writesDeliveries(draft.facts.state, task),
+      ({ task }) => holdsVolumes(draft, task) || writesSyncedFiles(draft.facts.state, task),
     )
   );
 }

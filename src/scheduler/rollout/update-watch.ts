@@ -1,6 +1,6 @@
 // Decides when a new task has served long enough for a rollout to rely on it.
 
-import { rolloutOf, type Service, type Task } from "../../model/state/index.ts";
+import { activeRolloutSpec, type Service, type Task } from "../../model/state/index.ts";
 import type { Draft } from "../draft.ts";
 import { isUpToDate } from "../facts.ts";
 import { isFailing, isPassedOver } from "../failures.ts";
@@ -23,7 +23,7 @@ export function watchUpdate(
   service: Service,
   positions: readonly Position[],
 ): UpdateWatch {
-  const { monitorMs } = rolloutOf(service);
+  const { monitorMs } = activeRolloutSpec(service);
   let hasShown: boolean | undefined;
   return (task) => {
     hasShown ??= hasFirstShown(draft, service, positions);
@@ -38,7 +38,7 @@ export function wasStartedAgain({ facts }: Draft, service: Service, task: Task):
 
 /** Whether one full batch has served for the monitor period. */
 function hasFirstShown(draft: Draft, service: Service, positions: readonly Position[]): boolean {
-  const { parallelism, monitorMs } = rolloutOf(service);
+  const { parallelism, monitorMs } = activeRolloutSpec(service);
   let missing = parallelism === 0 ? positions.length : Math.min(parallelism, positions.length);
   for (const { staying } of positions) {
     if (missing === 0) break;

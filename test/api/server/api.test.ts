@@ -41,8 +41,8 @@ import {
   apply,
   type ClusterState,
   type Command,
-  knownRules,
   type LogStatus,
+  maxClusterVersion,
   type NodeReport,
   noObservations,
 } from "../../../src/model/state/index.ts";
@@ -457,7 +457,7 @@ t.test("publishing the cluster port or another service's port is rejected", asyn
 /** `web` has a port and a host name in `shop`, and port 9090 belongs to another namespace. */
 async function shopToRename(t: Test) {
   const { client, state } = await startApi(t);
-  state.set({ ...state.get(), rules: knownRules });
+  state.set({ ...state.get(), rules: maxClusterVersion });
   const workingDirectory = t.testdir();
   const deploy = (name: string, services: object, flags: object = {}) => {
     writeFileSync(join(workingDirectory, "compose.yaml"), JSON.stringify({ name, services }));

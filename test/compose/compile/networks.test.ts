@@ -1,7 +1,7 @@
 import { deepStrictEqual } from "node:assert";
 import t from "tap";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
-import { containersOf, describeDifference } from "../../../src/model/spec/index.ts";
+import { containersOf, formatSpecDiff } from "../../../src/model/spec/index.ts";
 import { valid, web, webFile } from "../parse.ts";
 
 /** Compiles a file, checks that it round-trips, and returns its services by name. */
@@ -181,7 +181,7 @@ t.test("A network change is described with the manifest's names", async (t) => {
     "networks: {back: {aliases: [a]}}\ncontainer_name: b\nexternal_links: ['c:d']\nx-network: {allow: []}",
     "networks: {back: {internal: true, labels: {key: secret}}}\nx-external: {old: 10.0.0.5}",
   );
-  t.strictSame(describeDifference(webWith(""), after), [
+  t.strictSame(formatSpecDiff(webWith(""), after), [
     "network default removed (was shop_default)",
     "network back added: shop_back (internal)",
     "network back aliases added: a",

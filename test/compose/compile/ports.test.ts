@@ -1,6 +1,6 @@
 import t from "tap";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
-import { portText } from "../../../src/model/spec/index.ts";
+import { formatPortSpec } from "../../../src/model/spec/index.ts";
 import { problemsOf, valid, web, webFile } from "../parse.ts";
 
 t.test("ports are parsed as in Compose, and round-trip through rendering", async (t) => {
@@ -19,7 +19,7 @@ t.test("ports are parsed as in Compose, and round-trip through rendering", async
   };
   for (const [written, expected] of Object.entries(cases)) {
     const spec = web(`ports: [${written}]`);
-    t.equal([...spec.ports, ...spec.template.hostPorts].map(portText).join(" "), expected);
+    t.equal([...spec.ports, ...spec.template.hostPorts].map(formatPortSpec).join(" "), expected);
     t.strictSame(
       valid(renderManifestText({ namespace: spec.namespace, services: [spec] })).services,
       [spec],

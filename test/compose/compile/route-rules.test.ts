@@ -1,6 +1,6 @@
 import t from "tap";
 import { withSecretsHidden, withSecretsRestored } from "../../../src/api/views/hidden-values.ts";
-import { describeDifference, sameTemplate } from "../../../src/model/spec/index.ts";
+import { formatSpecDiff, sameTemplate } from "../../../src/model/spec/index.ts";
 import { routeOptionsSpec } from "../../../src/model/spec/network/ingress-spec.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { put, stateAfter } from "../../model/state/states.ts";
@@ -88,7 +88,7 @@ t.test("views and plans show neither hashes nor tokens", async (t) => {
   const shown = withSecretsHidden(spec);
   t.notMatch(JSON.stringify(shown), /J\+T7|hunter2/);
   t.strictSame(withSecretsRestored([shown], stateAfter(put(spec))), [spec]);
-  t.strictSame(describeDifference(web(route("")), spec), [
+  t.strictSame(formatSpecDiff(web(route("")), spec), [
     "ingress a.test/ request_headers added",
     "ingress a.test/ basic_auth added",
   ]);

@@ -1,6 +1,10 @@
 import t from "tap";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
-import { filledIn, fillTemplate, templateFacts } from "../../../src/model/spec/index.ts";
+import {
+  buildTemplateContext,
+  expandTaskTemplate,
+  expandTemplate,
+} from "../../../src/model/spec/index.ts";
 import { declaredStorage } from "../../../src/model/state/index.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { problemsOf, valid, web, webFile } from "../parse.ts";
@@ -11,7 +15,7 @@ const where = {
   node: { id: `12D3KooW${"x".repeat(43)}z`, name: "n3" },
   platform: { os: "linux", arch: "arm64" },
 };
-const facts = templateFacts(web("deploy: {labels: {tier: front, a.b: c}}"), where);
+const facts = buildTemplateContext(web("deploy: {labels: {tier: front, a.b: c}}"), where);
 const nodeId = `${"x".repeat(24)}z`;
 
 t.test("templates are expanded as in Go", async (t) => {
@@ -34,9 +38,9 @@ t.test("templates are expanded as in Go", async (t) => {
     '{{.Task.Slot | printf "%q%03s%%" "a" | urlquery}}': "%22a%22002%25",
     '{{or "" "a" .Missing}}{{and 0 .Missing}}{{not ""}}{{slice .Task.ID 1 3}}': "a0truebc",
   };
-  for (const [text, filled] of Object.entries(cases)) t.equal(fillTemplate(text, facts), filled);
+  for (const [text, filled] of Object.entries(cases)) t.equal(expandTemplate(text, facts), filled);
   const env = (name: string) => (name === "A" ? "{{.Task.Slot}}" : "");
-  t.equal(fillTemplate('{{env "A"}}{{or ("B" | env) 5}}', facts, { env }), "{{.Task.Slot}}5");
+  t.equal(expandTemplate('{{env "A"}}{{or ("B" | env) 5}}', facts, { env }), "{{.Task.Slot}}5");
 });
 
 t.test("an invalid template reports its line and cause, and expansion is bounded", async (t) => {
@@ -54,7 +58,7 @@ t.test("an invalid template reports its line and cause, and expansion is bounded
     [`{{$a := "a"}}${"{{$a = print $a $a}}".repeat(40)}`]: /16 MiB/,
     ["{{range $.Service.Labels}}".repeat(30) + "{{end}}".repeat(30)]: /steps/,
   };
-  for (const [text, why] of Object.entries(cases)) t.throws(() => fillTemplate(text, facts), why);
+  for (const [text, why] of Object.entries(cases)) t.throws(() => expandTemplate(text, facts), why);
 });
 
 t.test("templates are expanded only in the environment, host name and mounts", async (t) => {
@@ -62,16 +66,20 @@ t.test("templates are expanded only in the environment, host name and mounts", a
   const lines = `hostname: 'h${slot}'\nenvironment: ['A=${slot}']\ncommand: ['${slot}']
 labels: {a: '${slot}'}\nvolumes: ['/srv/${slot}:/a/${slot}', 'data:/b']`;
   const manifest = valid(`${webFile(lines)}volumes: {data: {name: 'd-${slot}'}}`);
-  matchWhole(t, manifest.services.map(({ template }) => filledIn(template, () => facts))[0], {
-    hostname: "h2",
-    environment: { A: "2" },
-    mounts: [{ source: "/srv/2", target: "/a/2" }, { source: "d-2" }],
-    command: [slot],
-    labels: { a: slot },
-  });
+  matchWhole(
+    t,
+    manifest.services.map(({ template }) => expandTaskTemplate(template, () => facts))[0],
+    {
+      hostname: "h2",
+      environment: { A: "2" },
+      mounts: [{ source: "/srv/2", target: "/a/2" }, { source: "d-2" }],
+      command: [slot],
+      labels: { a: slot },
+    },
+  );
   t.strictSame(manifest.notices, []);
   t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
-  t.equal(templateFacts(web("deploy: {mode: global}"), where).Task.Slot, nodeId);
+  t.equal(buildTemplateContext(web("deploy: {mode: global}"), where).Task.Slot, nodeId);
 });
 
 t.test("templates of other programs are left unchanged", async (t) => {
@@ -82,7 +90,7 @@ t.test("templates of other programs are left unchanged", async (t) => {
     TAG: "{{.Name}}/{{.Service}}",
   };
   const lines = `environment: ${JSON.stringify(environment)}`;
-  t.strictSame(filledIn(web(lines).template, () => facts).environment, environment);
+  t.strictSame(expandTaskTemplate(web(lines).template, () => facts).environment, environment);
   t.match(
     valid(webFile(lines)).notices.join("\n"),
     /^.*`MIXED` is passed to the container unchanged.*no field `Status`.*$/,

@@ -1,6 +1,6 @@
 import t from "tap";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
-import { mapValueUses, valueUsesOf } from "../../../src/model/spec/index.ts";
+import { mapValueMounts, valueMountsOf } from "../../../src/model/spec/index.ts";
 import { problemsOf, valid, webFile } from "../parse.ts";
 
 const declared = `name: shop
@@ -70,10 +70,10 @@ t.test("Configs and secrets round-trip, in a pod and without their sources", asy
   t.strictSame(again.configs, manifest.configs.toReversed());
   t.strictSame(again.secrets, manifest.secrets.slice(0, 2));
   const services = manifest.services.map((spec) =>
-    mapValueUses(spec, (use) => ({ ...use, version: 3 })),
+    mapValueMounts(spec, (use) => ({ ...use, version: 3 })),
   );
   t.strictSame(
-    services.flatMap(({ template }) => valueUsesOf(template)).map(({ version }) => version),
+    services.flatMap(({ template }) => valueMountsOf(template)).map(({ version }) => version),
     [3, 3, 3, 3],
   );
   t.strictSame(

@@ -2,9 +2,9 @@ import t from "tap";
 import { withSecretsHidden } from "../../../src/api/views/hidden-values.ts";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
 import {
-  describeDifference,
-  newerSetting,
-  shownOptions,
+  findNewerSetting,
+  formatSpecDiff,
+  redactDriverOptions,
   withoutStorageHints,
 } from "../../../src/model/spec/index.ts";
 import { matchWhole } from "../../match-whole.ts";
@@ -53,8 +53,8 @@ t.test(
   async (t) => {
     const exported = serviceOf("{external: true, x-export: '@daily'}");
     t.strictSame(exported.template, serviceOf("{name: data, driver: local}").template);
-    t.ok(newerSetting([withoutStorageHints(exported)]));
-    t.notOk(newerSetting([withoutStorageHints(serviceOf("{external: true}"))]));
+    t.ok(findNewerSetting([withoutStorageHints(exported)]));
+    t.notOk(findNewerSetting([withoutStorageHints(serviceOf("{external: true}"))]));
   },
 );
 
@@ -101,9 +101,12 @@ t.test("a password in driver options is hidden in views and plans", async (t) =>
     { url: "https://u:sesame@files.test/" },
   ]) {
     const service = serviceOf(JSON.stringify({ driver: "far", driver_opts: options }));
-    const plan = describeDifference(serviceOf("{driver: far}"), service, { hasValues: true });
+    const plan = formatSpecDiff(serviceOf("{driver: far}"), service, { hasValues: true });
     t.equal(plan.length, 1);
-    t.notMatch(JSON.stringify([shownOptions(options), withSecretsHidden(service), plan]), "sesame");
+    t.notMatch(
+      JSON.stringify([redactDriverOptions(options), withSecretsHidden(service), plan]),
+      "sesame",
+    );
   }
 });
 

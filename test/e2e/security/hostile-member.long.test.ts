@@ -12,7 +12,7 @@ import { decodeSync, encodeGossip } from "../../../src/gossip/message.ts";
 import { recordSigningBytes } from "../../../src/gossip/record-table.ts";
 import { Cell, type NodeId, nodeId, silentLogger } from "../../../src/lib/index.ts";
 import { systemClock, systemRandom } from "../../../src/lib/io/system.ts";
-import { encodeReport, knownRules } from "../../../src/model/state/index.ts";
+import { encodeReport, maxClusterVersion } from "../../../src/model/state/index.ts";
 import { joinCluster } from "../../../src/transport/io/join/join.ts";
 import {
   type Libp2pNetwork,
@@ -92,7 +92,7 @@ t.test("a member that forges another's records", { timeout: 390_000 }, async (t)
       advertise,
       port,
       labels: {},
-      rules: knownRules,
+      rules: maxClusterVersion,
       signal,
     };
     const { credentials } = await joinCluster({ identity, ...wanted });

@@ -6,7 +6,7 @@ import {
 import { type NodeId, nodeId } from "../../../src/lib/index.ts";
 import { upgradeStatus } from "../../../src/model/reasons/legacy/failures.ts";
 import type { LogStatus, NodeReport, Observations } from "../../../src/model/state/index.ts";
-import { onsetsOf } from "../../../src/model/state/index.ts";
+import { computeOnsets } from "../../../src/model/state/index.ts";
 import type { World } from "../../scheduler/world.ts";
 
 export const leading: LogStatus = {
@@ -80,7 +80,7 @@ export class Looking {
       };
       const report = { ...plain, ...coded, ...(id === "n1" && { pending }), ...this.said.get(id) };
       const isDraining = state.nodes.get(id)?.eligibility === "drain";
-      const onsets = onsetsOf(report, this.#reports.get(id), { nowMs, isDraining });
+      const onsets = computeOnsets(report, this.#reports.get(id), { nowMs, isDraining });
       this.#reports.set(id, { ...report, onsets });
     }
     return { members: observations.members, reports: new Map(this.#reports) };

@@ -18,7 +18,7 @@ function recordsAfter(commands: readonly Command[], by: typeof asker | null = as
   const store = new ClusterStore();
   const entries: AppliedEntry[] = [];
   const nothing = () => undefined;
-  store.tell({
+  store.setObservers({
     applied: (entry) => entries.push(entry),
     restored: nothing,
     snapshotTaken: nothing,

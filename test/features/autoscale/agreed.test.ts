@@ -6,9 +6,9 @@ import {
   apply,
   type ClusterState,
   type Command,
+  desiredReplicas,
   type Member,
   noObservations,
-  replicasOf,
   type TaskStatus,
 } from "../../../src/model/state/index.ts";
 import { planRoutes } from "../../../src/proxy/index.ts";
@@ -19,7 +19,7 @@ import { reportOf, taskStatus } from "../../model/state/reports.ts";
 import { clusterWith, scaledTo, stepTo, up, web, webIn } from "./services.ts";
 
 const after = (state: ClusterState, ...commands: Command[]) =>
-  replicasOf(webIn(applyAll(commands, state)));
+  desiredReplicas(webIn(applyAll(commands, state)));
 const outcome = (state: ClusterState, command: Command) =>
   apply(state, state.index + 1, command).outcome;
 const scale = (replicas: number): Command => ({

@@ -3,7 +3,7 @@ import type { AutoscaleSpec, ServiceSpec } from "../../../src/model/spec/index.t
 import {
   type ClusterState,
   type Command,
-  namesRules,
+  discoveryMinVersion,
   type Service,
   scalingVersion,
 } from "../../../src/model/state/index.ts";
@@ -25,7 +25,10 @@ export function up(
 }
 
 export function clusterWith(...commands: readonly Command[]): ClusterState {
-  return applyAll([{ kind: "raise_rules", rules: namesRules }, ...commands], clusterOf("n1", "n2"));
+  return applyAll(
+    [{ kind: "raise_rules", rules: discoveryMinVersion }, ...commands],
+    clusterOf("n1", "n2"),
+  );
 }
 
 export function webIn(state: ClusterState): Service {

@@ -14,8 +14,8 @@ import {
 import {
   type ClusterState,
   type Command,
+  desiredReplicas,
   type Observations,
-  replicasOf,
 } from "../../../src/model/state/index.ts";
 import { applyAll, task } from "../../builders.ts";
 import { reportOf, taskStatus } from "../../model/state/reports.ts";
@@ -90,7 +90,7 @@ export class World {
   }
 
   get #replicas(): number {
-    return replicasOf(webIn(this.#state.get()));
+    return desiredReplicas(webIn(this.#state.get()));
   }
 
   #startLoop(isLeader: Cell<boolean>): ScalingLoop {

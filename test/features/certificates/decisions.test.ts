@@ -5,22 +5,22 @@ import { keysNeededOn } from "../../../src/features/secrets/index.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import { CertificateError } from "../../../src/model/state/certificates/errors.ts";
 import {
-  chosenIssuer,
+  chooseIssuer,
   issuerWarnings,
 } from "../../../src/model/state/certificates/issuer-choice.ts";
 import {
-  afterFailure,
+  checkOrderRateLimit,
   dayMs,
   dueAtMs,
-  keptUntilMs,
-  requireRoomForOrder,
+  recordCertificateFailure,
+  retainUntilMs,
 } from "../../../src/model/state/certificates/schedule.ts";
 import {
   certificateViews,
   certificateWarnings,
   redirectsToHttps,
 } from "../../../src/model/state/certificates/views.ts";
-import { wantedHosts } from "../../../src/model/state/certificates/wanted.ts";
+import { desiredCertificates } from "../../../src/model/state/certificates/wanted.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import type {
   ClusterState,
@@ -49,20 +49,21 @@ t.test(
   "one node's issuer setting applies to the cluster, even while that node is down",
   async (t) => {
     const [fresh, agreed] = [stateAfter(), routing([])];
-    t.equal(chosenIssuer(facts(fresh, {}, { issuer: "local" })), "local");
-    t.equal(chosenIssuer(facts(agreed, {})), issuer);
-    t.match(chosenIssuer(facts(agreed, {}, {})), /letsencrypt/);
+    t.equal(chooseIssuer(facts(fresh, {}, { issuer: "local" })), "local");
+    t.equal(chooseIssuer(facts(agreed, {})), issuer);
+    t.match(chooseIssuer(facts(agreed, {}, {})), /letsencrypt/);
     const split = facts(agreed, { issuer: "local" }, { issuer });
-    t.equal(chosenIssuer(split), issuer);
+    t.equal(chooseIssuer(split), issuer);
     matchWhole(t, issuerWarnings(split), [{ message: /not that of n1\./ }]);
-    t.equal(chosenIssuer(facts(agreed, { httpsPort: undefined }, { httpsPort: undefined })), "off");
+    t.equal(chooseIssuer(facts(agreed, { httpsPort: undefined }, { httpsPort: undefined })), "off");
   },
 );
 
 t.test("reserved names never go to the default issuer, and localhost to none", async (t) => {
-  const usual = chosenIssuer(facts(stateAfter(), {}, {}));
+  const usual = chooseIssuer(facts(stateAfter(), {}, {}));
   const sourceAt = (issuer: string, name: string) =>
-    wantedHosts(routing([rule(name)], { kind: "put_https", shared: { issuer } })).get(name)?.source;
+    desiredCertificates(routing([rule(name)], { kind: "put_https", shared: { issuer } })).get(name)
+      ?.source;
   for (const name of ["localhost", "a.localhost", "10.0.0.1"])
     t.equal(sourceAt(issuer, name), "local");
   for (const name of "a.test *.a.example example.com a.example.org a.internal a.local nas".split(
@@ -84,7 +85,7 @@ t.test(
     const ahead = { ...certificate("local", 99 * dayMs), sinceMs: 9 * dayMs };
     t.equal(dueAtMs(local, { certificate: ahead }, 1), 0, "signed by a clock that was ahead");
     t.equal(
-      keptUntilMs({ certificate: ahead, orderedAtMs: [0] }),
+      retainUntilMs({ certificate: ahead, orderedAtMs: [0] }),
       99 * dayMs,
       "kept without a route",
     );
@@ -100,7 +101,7 @@ function tries(withinMs: number, ...codes: readonly CertificateError["code"][]):
       cause: "",
       remedy: "",
     });
-    record = afterFailure(record, error, { source: issuer, nowMs });
+    record = recordCertificateFailure(record, error, { source: issuer, nowMs });
     times.push(nowMs);
   }
   return times;
@@ -112,11 +113,11 @@ t.test("failures are backed off within the issuer's limits", async (t) => {
   t.equal(tries(dayMs, "away").length, 56);
   t.equal(tries(dayMs, "limit").length, 24);
   const error = new CertificateError("away", { cause: "", remedy: "" });
-  const ahead = afterFailure({}, error, { source: issuer, nowMs: 365 * dayMs });
+  const ahead = recordCertificateFailure({}, error, { source: issuer, nowMs: 365 * dayMs });
   t.equal(dueAtMs(wish, ahead, 1), 0, "a wait by a clock that was a year ahead");
   const busy = routing([], putHost(host, { orderedAtMs: Array(280).fill(0) }));
-  t.throws(() => requireRoomForOrder(busy, hourMs), { code: "limit", waitMs: 2 * hourMs });
-  t.doesNotThrow(() => requireRoomForOrder(busy, 3 * hourMs));
+  t.throws(() => checkOrderRateLimit(busy, hourMs), { code: "limit", waitMs: 2 * hourMs });
+  t.doesNotThrow(() => checkOrderRateLimit(busy, 3 * hourMs));
 });
 
 t.test(
@@ -204,7 +205,7 @@ t.test(
     });
     t.match(verdict(stored, { kind: "remove_value", value }), /used by shop\/web/);
     t.equal(applyAll([put()], stored).values, undefined, "the secret is removed with the rule");
-    const own = certificate(wantedHosts(stored).get(host)?.source, 40 * dayMs);
+    const own = certificate(desiredCertificates(stored).get(host)?.source, 40 * dayMs);
     const state = applyAll([putHost(host, { certificate: own })], stored);
     t.strictSame(certificateWarnings(state, 9 * dayMs), []);
     matchWhole(t, certificateWarnings(state, 11 * dayMs), [

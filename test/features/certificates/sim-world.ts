@@ -10,7 +10,7 @@ import {
 } from "../../../src/lib/index.ts";
 import { dayMs } from "../../../src/model/state/certificates/schedule.ts";
 import { putHosts, putHttps } from "../../../src/model/state/fsm/apply-https.ts";
-import { type ClusterState, storedHost } from "../../../src/model/state/index.ts";
+import { type ClusterState, getStoredHost } from "../../../src/model/state/index.ts";
 import { SimIssuer } from "./sim-issuer.ts";
 import { issuer, routing, rule } from "./states.ts";
 
@@ -71,7 +71,7 @@ export async function runOrders(seed: number): Promise<void> {
     await time.passUntil(clock.monotonic() + randomBelow(random, befalls(0.5) ? 10_000 : 500));
   }
   hasFaults = false;
-  const isDone = () => hosts.every((host) => storedHost(agreed, host).record.certificate);
+  const isDone = () => hosts.every((host) => getStoredHost(agreed, host).record.certificate);
   if ((await time.until(dayMs, isDone, 120_000)) === undefined) throw new Error("no certificate");
 }
 

@@ -1,8 +1,8 @@
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import {
-  knownRules,
   type MemberStatus,
+  maxClusterVersion,
   type NodeReport,
   type TaskStatus,
 } from "../../../src/model/state/index.ts";
@@ -28,7 +28,7 @@ export function namedCluster(
   const running = all.filter(({ status }) => status !== null);
   const agreed = applyAll(
     [{ kind: "put_services", specs: all.map(({ spec }) => spec), nowMs: 0 }],
-    { ...clusterOf("n1", "n2"), rules: knownRules },
+    { ...clusterOf("n1", "n2"), rules: maxClusterVersion },
   );
   const reports = [...agreed.nodes.keys()].map(
     (id): NodeReport => ({

@@ -46,7 +46,7 @@ async function live(t: Test, directory: string, clock = new VirtualClock()) {
     state: store.state,
     clock,
   });
-  store.tell(recorder);
+  store.setObservers(recorder);
   const kept = async () => {
     const events = await Array.fromAsync(journal.read(0, { signal }));
     return events.map(({ reason }) => reason);

@@ -14,7 +14,7 @@ import { startImages } from "../../../src/features/images/io/start-images.ts";
 import type { PinOptions } from "../../../src/features/images/pin-images.ts";
 import { Cell, silentLogger as logger, serviceKey } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
-import { engineTagOf } from "../../../src/model/spec/index.ts";
+import { toEngineTag } from "../../../src/model/spec/index.ts";
 import { noObservations } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, template } from "../../builders.ts";
 import { virtualCluster } from "../../daemon/nodes.ts";
@@ -212,10 +212,10 @@ t.test(
   async (t) => {
     const { a, b, run, clock } = await twoEngines(t);
     for (const { names } of [a, b])
-      for (const id of ["1", "2"]) names.set(engineTagOf(built(id)), id);
+      for (const id of ["1", "2"]) names.set(toEngineTag(built(id)), id);
     await run("web", built("1"));
     await run("bystander", built("2"));
-    const tag = engineTagOf(built("1"));
+    const tag = toEngineTag(built("1"));
     const warningsSoon = async () => {
       await clock.advance(60_000);
       return [...a.warnings(), ...b.warnings()];

@@ -3,7 +3,7 @@ import type { PullOptions } from "../../../src/agent/runtime/container-runtime.t
 import { imageNotFoundError } from "../../../src/agent/runtime/io/docker/images/docker-images.ts";
 import { RegistryAccess } from "../../../src/features/images/io/registry-access.ts";
 import { Cell, nodeId } from "../../../src/lib/index.ts";
-import { type StoredValue, valueKey } from "../../../src/model/state/index.ts";
+import { type StoredValue, storedValueKey } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template } from "../../builders.ts";
 
 const image = "a.test/web:1";
@@ -27,7 +27,7 @@ function accessWhere(accepted: string, refusal = "denied") {
     state: new Cell({
       ...applyAll([{ kind: "put_services", specs, nowMs: 0 }], clusterOf("n1")),
       tasks: new Map([[task().id, task()]]),
-      values: new Map(logins.map((each) => [valueKey(each), each])),
+      values: new Map(logins.map((each) => [storedValueKey(each), each])),
     }),
     open: async ({ name }) => Buffer.from(JSON.stringify({ identitytoken: name })),
     runtime: {

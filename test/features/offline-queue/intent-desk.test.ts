@@ -2,7 +2,7 @@ import t from "tap";
 import type { QueueableCommand } from "../../../src/features/offline-queue/index.ts";
 import { serviceKey } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
-import { authorOf } from "../../../src/model/state/index.ts";
+import { formatAuthor } from "../../../src/model/state/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { soon } from "../../raft/runners.ts";
@@ -23,7 +23,7 @@ async function ask(
   { desk }: RingNode,
   command: QueueableCommand,
   mayQueue = true,
-  author = authorOf(undefined),
+  author = formatAuthor(undefined),
 ) {
   return await desk.submit(command, { author, mayQueue, ...soon() });
 }
@@ -139,7 +139,7 @@ t.test("a queued change is applied only while its author's token is valid", asyn
   for (const id of ["kept", "revoked"]) await put(id, 3_600_000);
   await put("short", 3_000);
   const by = (id: string) =>
-    ask(node, up(`by:${id}`, { name: id, namespace: id }), true, authorOf(id));
+    ask(node, up(`by:${id}`, { name: id, namespace: id }), true, formatAuthor(id));
   t.match(await by("short"), { kind: "accepted" });
   await ring.isolate(node);
   for (const id of ["kept", "revoked", "short"]) t.match(await by(id), { kind: "queued" });
@@ -156,7 +156,7 @@ t.test("a queued change is applied only while its author's token is valid", asyn
     "a new change is rejected too",
   );
 
-  t.equal(await node.desk.retry(2, { author: authorOf("kept") }), undefined);
+  t.equal(await node.desk.retry(2, { author: formatAuthor("kept") }), undefined);
   t.equal(images(node)["revoked/revoked"], "by:revoked", "an authorized user can retry it");
 });
 

@@ -3,7 +3,7 @@ import t from "tap";
 import { renderSecretFiles, withRewrittenPaths } from "../../../src/features/secrets/index.ts";
 import { isInMemory, MemoryFiles } from "../../../src/features/secrets/io/memory-files.ts";
 import { taskId } from "../../../src/lib/index.ts";
-import { templateFacts } from "../../../src/model/spec/index.ts";
+import { buildTemplateContext } from "../../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
 
 function filled(kind: "config" | "secret", text: string | Uint8Array): string {
@@ -11,7 +11,11 @@ function filled(kind: "config" | "secret", text: string | Uint8Array): string {
     { kind, name: "a", target: "/a", bytes: Buffer.from(text), isTemplate: true },
     { kind: "config", name: "b", target: "/b", bytes: Buffer.from("{{b}}"), isTemplate: false },
   ] as const;
-  const [file] = renderSecretFiles(uses, template(), templateFacts(serviceSpec(), { slot: 2 }));
+  const [file] = renderSecretFiles(
+    uses,
+    template(),
+    buildTemplateContext(serviceSpec(), { slot: 2 }),
+  );
   return new TextDecoder().decode(file?.bytes);
 }
 

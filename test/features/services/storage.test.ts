@@ -19,7 +19,7 @@ import {
 import { assert, Cell, nodeId, serviceKey } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
-import { type Command, keyOf } from "../../../src/model/state/index.ts";
+import { type Command, serviceKeyOf } from "../../../src/model/state/index.ts";
 import { serviceView } from "../../cli/views.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { matchWhole } from "../../match-whole.ts";
@@ -133,7 +133,7 @@ function setUp(t: Test, nodes = ["a", "b", "c"]) {
         imageVolumes: [{ name: "f00", container: "", target: "/data", ...more }],
       }),
     up: (services: object) => put(compile(services).specs),
-    down: () => world.submit({ kind: "remove_services", services: specs().map(keyOf) }),
+    down: () => world.submit({ kind: "remove_services", services: specs().map(serviceKeyOf) }),
     notices: (services: object) => noticeStorage(world, compile(services).specs, {}),
   };
 }

@@ -10,7 +10,7 @@ import {
   type VersionChange,
 } from "../../../src/features/upgrade/index.ts";
 import { readPackageVersion } from "../../../src/features/upgrade/io/versions.ts";
-import { knownRules } from "../../../src/model/state/index.ts";
+import { maxClusterVersion } from "../../../src/model/state/index.ts";
 
 const version = (name: string, rules = 3) => ({ name, rules });
 const told = (moves: readonly VersionChange<UpgradeCandidate>[]) =>
@@ -22,7 +22,7 @@ function machine(name: string, more: Partial<UpgradeStatus> = {}): UpgradeCandid
 }
 
 t.test("package.json declares the highest supported cluster version", async (t) => {
-  t.equal(readPackageVersion(root).rules, knownRules);
+  t.equal(readPackageVersion(root).rules, maxClusterVersion);
 });
 
 t.test(

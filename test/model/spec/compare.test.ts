@@ -1,6 +1,6 @@
 import t from "tap";
 import {
-  describeDifference,
+  formatSpecDiff,
   sameTemplate,
   specRevisionFingerprint,
 } from "../../../src/model/spec/index.ts";
@@ -114,7 +114,7 @@ t.test("the spec diff lists changes to", async (t) => {
   for (const { name, before, after, lines, isSame } of cases) {
     t.test(name, async (t) => {
       const [left, right] = [web(before), web(after)];
-      t.strictSame(describeDifference(left, right), lines);
+      t.strictSame(formatSpecDiff(left, right), lines);
       t.equal(sameTemplate(left.template, right.template), isSame);
       const prints = [left, right].map(({ template }) => specRevisionFingerprint(template));
       t.equal(prints[0] === prints[1], isSame);
@@ -124,14 +124,14 @@ t.test("the spec diff lists changes to", async (t) => {
   t.test("the image", async (t) => {
     const before = web("user: a");
     const after = { ...before, template: { ...before.template, image: "web:2" } };
-    t.strictSame(describeDifference(before, after), ["image web:1 -> web:2"]);
+    t.strictSame(formatSpecDiff(before, after), ["image web:1 -> web:2"]);
     t.notOk(sameTemplate(before.template, after.template));
   });
 
   t.test("long values show where they differ", async (t) => {
     const change = (left: string, right: string) => {
       const [before, after] = [left, right].map((text) => web(`environment: [${text}]`));
-      return describeDifference(before, after, { hasValues: true });
+      return formatSpecDiff(before, after, { hasValues: true });
     };
     const long = "abcdefghij".repeat(10);
     const around = "…abcdefghijabcdefghij";
@@ -154,9 +154,9 @@ t.test("the spec diff lists changes to", async (t) => {
   });
 
   t.test("added and removed services", async (t) => {
-    t.strictSame(describeDifference(undefined, web("user: a")), ["new service web"]);
-    t.strictSame(describeDifference(web("user: a"), undefined), ["remove service web"]);
-    t.strictSame(describeDifference(undefined, undefined), []);
+    t.strictSame(formatSpecDiff(undefined, web("user: a")), ["new service web"]);
+    t.strictSame(formatSpecDiff(web("user: a"), undefined), ["remove service web"]);
+    t.strictSame(formatSpecDiff(undefined, undefined), []);
   });
 });
 
@@ -175,9 +175,9 @@ t.test("the spec diff hides possibly secret values, whatever their keys", async 
     ].join("\n");
   const [before, after, without] = [web(lines("hunter1")), web(lines("hunter2")), web("user: a")];
   const differences = [
-    ...describeDifference(before, after),
-    ...describeDifference(without, after),
-    ...describeDifference(before, without),
+    ...formatSpecDiff(before, after),
+    ...formatSpecDiff(without, after),
+    ...formatSpecDiff(before, without),
   ];
   t.notMatch(differences.join("\n"), /hunter/);
   for (const fact of [
@@ -190,7 +190,7 @@ t.test("the spec diff hides possibly secret values, whatever their keys", async 
     t.ok(differences.includes(`${fact} added`), fact);
     t.ok(differences.includes(`${fact} removed`), fact);
   }
-  const asked = describeDifference(before, after, { hasValues: true });
+  const asked = formatSpecDiff(before, after, { hasValues: true });
   t.ok(asked.includes("environment MYSQL_PWD hunter1 -> hunter2"));
   t.equal(asked.filter((line) => line.includes("hunter2")).length, asked.length);
 });
@@ -202,7 +202,7 @@ services:
   web: {image: "web:1", depends_on: [db]}
   tool: {image: "${image}", network_mode: "service:web", environment: {PASSWORD: "${password}"}}
   db: {image: "db:1"}`).services.find(({ name }) => name === "web");
-  t.strictSame(describeDifference(pod("tool:1", "a"), pod("tool:2", "b")), [
+  t.strictSame(formatSpecDiff(pod("tool:1", "a"), pod("tool:2", "b")), [
     "container tool image tool:1 -> tool:2",
     "container tool environment PASSWORD changed",
   ]);
@@ -211,8 +211,8 @@ services:
 t.test("the spec diff shortens image digests unless that hides the difference", async (t) => {
   const of = (digits: string) =>
     serviceSpec({ template: template({ image: `web:1@content:${digits.padStart(64, "a")}` }) });
-  t.strictSame(describeDifference(of(""), of("b".repeat(64))), [
+  t.strictSame(formatSpecDiff(of(""), of("b".repeat(64))), [
     "image web:1@content:aaaaaaaaaaaa -> web:1@content:bbbbbbbbbbbb",
   ]);
-  t.match(describeDifference(of("1"), of("2"))[0], /a1 -> .*a2$/);
+  t.match(formatSpecDiff(of("1"), of("2"))[0], /a1 -> .*a2$/);
 });

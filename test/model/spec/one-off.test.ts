@@ -1,6 +1,6 @@
 import t from "tap";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
-import { containersOf, oneOffOf, originOf } from "../../../src/model/spec/index.ts";
+import { buildOneOffSpec, containersOf, oneOffOrigin } from "../../../src/model/spec/index.ts";
 import { submittedServiceSchema } from "../../../src/model/spec/service-spec.ts";
 import { matchWhole } from "../../match-whole.ts";
 
@@ -30,7 +30,7 @@ function oneOff(name: string) {
   const [web] = parsed.kind === "valid" ? parsed.manifest.services : [];
   const container = web && containersOf(web.template).find((each) => each.name === name);
   if (web === undefined || container === undefined) throw new Error(JSON.stringify(parsed));
-  return submittedServiceSchema.parse(oneOffOf(web, { name: "once", container }));
+  return submittedServiceSchema.parse(buildOneOffSpec(web, { name: "once", container }));
 }
 
 t.test("a one-off has the networks and data of its service, and none of its traffic", async (t) => {
@@ -41,7 +41,7 @@ t.test("a one-off has the networks and data of its service, and none of its traf
   t.strictSame(spec.network, { attachments: [{ key: "back" }] });
   matchWhole(t, spec.placement.constraints, [{ value: "ssd" }]);
   matchWhole(t, mounts, [{ source: "shop_web-1", target: "/data", readOnly: false }]);
-  t.equal(originOf(spec), "web");
+  t.equal(oneOffOrigin(spec), "web");
 });
 
 t.test("a one-off of a sidecar inherits its volumes_from mounts", async (t) => {

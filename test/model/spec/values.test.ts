@@ -7,7 +7,7 @@ import {
   readInteger,
   readNumber,
   readPortRange,
-  splitWords,
+  splitShellWords,
 } from "../../../src/model/spec/values.ts";
 
 function table<Value>(
@@ -96,7 +96,7 @@ table("port ranges", readPortRange, [
   ["-80", undefined],
 ]);
 
-table("words of a command line", splitWords, [
+table("words of a command line", splitShellWords, [
   ["", []],
   ["  a  b\tc\n", ["a", "b", "c"]],
   ["a 'b c' \"d e\"", ["a", "b c", "d e"]],

@@ -2,16 +2,16 @@ import t from "tap";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import {
-  addressNumber,
   apply,
   type ClusterState,
   type Command,
   emptyClusterState,
+  ipv4ToNumber,
   isInRange,
-  rangeOf,
-  rangeProblem,
+  parseCidr,
   serviceAddress,
   taskAddress,
+  validateAddressRange,
 } from "../../../src/model/state/index.ts";
 import { applyAll, clusterNode, task, updateTasks } from "../../builders.ts";
 import { put, putImage, stateAfter, verdict, web } from "./states.ts";
@@ -150,7 +150,7 @@ t.test("an upgrade that exhausts the range succeeds and blocks no other service"
 
 t.test("an invalid range is rejected with a correction", async (t) => {
   for (const good of ["198.18.0.0/15", "10.0.0.0/8", "223.0.4.0/22"])
-    t.equal(rangeProblem(good), undefined);
+    t.equal(validateAddressRange(good), undefined);
   for (const bad of [
     "",
     "10.0.0.0",
@@ -160,15 +160,15 @@ t.test("an invalid range is rejected with a correction", async (t) => {
     "010.0.0.0/16",
     "fd00::/16",
   ]) {
-    t.match(rangeProblem(bad), /is not a valid address range.*from \/8 to \/22/, bad);
+    t.match(validateAddressRange(bad), /is not a valid address range.*from \/8 to \/22/, bad);
   }
   for (const bad of ["0.1.0.0/16", "127.1.0.0/16", "224.0.0.0/16"])
-    t.match(rangeProblem(bad), /cannot connect to/);
-  t.match(rangeProblem("198.19.3.0/15"), /Use 198.18.0.0\/15$/);
-  t.equal(addressNumber("255.0.1.2"), 0xff_00_01_02);
+    t.match(validateAddressRange(bad), /cannot connect to/);
+  t.match(validateAddressRange("198.19.3.0/15"), /Use 198.18.0.0\/15$/);
+  t.equal(ipv4ToNumber("255.0.1.2"), 0xff_00_01_02);
   const edges = ["10.8.255.255", "10.9.0.0", "10.9.3.255", "10.9.4.0", "db"];
   t.strictSame(
-    edges.map((each) => isInRange(rangeOf("10.9.0.0/22"), each)),
+    edges.map((each) => isInRange(parseCidr("10.9.0.0/22"), each)),
     [false, true, true, false, false],
   );
 });

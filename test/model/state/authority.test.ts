@@ -1,11 +1,11 @@
 import t from "tap";
 import {
-  authorOf,
   ClusterStore,
+  checkJoinToken,
+  checkTokenValidity,
   encodeCommand,
-  endOfAccess,
-  refusalOf,
-  tokenIdOf,
+  formatAuthor,
+  parseAuthorToken,
 } from "../../../src/model/state/index.ts";
 import { stateAfter } from "./states.ts";
 
@@ -40,11 +40,14 @@ t.test("a token is valid only for its own role and until it expires", async (t) 
   const admin = { ...token, expiresAtMs: 10 };
   const node = { ...admin, role: "node" } as const;
   const first = { isRepeated: false };
-  t.strictSame([endOfAccess(admin, 9), refusalOf(node, 9, first)], [undefined, undefined]);
-  t.match(endOfAccess(admin, 10)?.summary, /has expired/);
-  t.match(refusalOf(node, 10, first), /has expired/);
-  t.match(endOfAccess(node, 9)?.summary, /is a join token/);
-  t.match(refusalOf(admin, 9, first), /is an API token/);
+  t.strictSame(
+    [checkTokenValidity(admin, 9), checkJoinToken(node, 9, first)],
+    [undefined, undefined],
+  );
+  t.match(checkTokenValidity(admin, 10)?.summary, /has expired/);
+  t.match(checkJoinToken(node, 10, first), /has expired/);
+  t.match(checkTokenValidity(node, 9)?.summary, /is a join token/);
+  t.match(checkJoinToken(admin, 9, first), /is an API token/);
 });
 
 t.test("a token is kept for a week after it expires", async (t) => {
@@ -61,6 +64,6 @@ t.test("a token is kept for a week after it expires", async (t) => {
 });
 
 t.test("formatAuthor and parseAuthorToken round-trip a token id", async (t) => {
-  t.strictSame(["a1", undefined].map(authorOf), ["token a1", "local"]);
-  t.strictSame(["token a1", "local"].map(tokenIdOf), ["a1", undefined]);
+  t.strictSame(["a1", undefined].map(formatAuthor), ["token a1", "local"]);
+  t.strictSame(["token a1", "local"].map(parseAuthorToken), ["a1", undefined]);
 });

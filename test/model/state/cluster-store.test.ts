@@ -7,7 +7,7 @@ import {
   type Command,
   emptyClusterState,
   encodeCommand,
-  knownRules,
+  maxClusterVersion,
 } from "../../../src/model/state/index.ts";
 import { put, stateAfter } from "./states.ts";
 
@@ -16,7 +16,7 @@ const refused: Command = { kind: "revoke_token", tokenId: "none" };
 t.test("an observer is notified of accepted entries and snapshots", async (t) => {
   const store = new ClusterStore();
   const told: unknown[] = [];
-  store.tell({
+  store.setObservers({
     applied: ({ before, after, command, atMs }) =>
       told.push([command.kind, before.index, after.index, atMs]),
     restored: (before, after) => told.push(["restored", before.index, after.index]),
@@ -54,7 +54,7 @@ t.test("check validates a snapshot without restoring it", async (t) => {
   const store = new ClusterStore();
   store.check(encodeState(stateAfter(put())));
   t.equal(store.state.get(), emptyClusterState);
-  t.throws(() => store.check(encodeState({ ...emptyClusterState, rules: knownRules + 1 })), {
+  t.throws(() => store.check(encodeState({ ...emptyClusterState, rules: maxClusterVersion + 1 })), {
     message: /Upgrade it/,
   });
 });

@@ -6,8 +6,8 @@ import {
   apply,
   type ClusterState,
   ClusterStore,
-  findValue,
-  knownRules,
+  findStoredValue,
+  maxClusterVersion,
 } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, task, updateTasks } from "../../builders.ts";
 import { everyCommand, specsIn } from "./every-command.ts";
@@ -30,7 +30,7 @@ t.test("no command touches a bystander whose names begin like those of its targe
   const running = task({ service: serviceKey(namespace, "db") });
   let state = applyAll(
     [
-      { kind: "raise_rules", rules: knownRules },
+      { kind: "raise_rules", rules: maxClusterVersion },
       { kind: "put_services", specs: specsIn(namespace), nowMs: 0 },
       { kind: "set_quota", namespace, quota: { tasks: 9 } },
       {
@@ -63,7 +63,7 @@ t.test("no command touches a bystander whose names begin like those of its targe
     from.quotas?.get(namespace),
     from.https?.hosts.get("all.test.test"),
     from.tokens.get("all2"),
-    findValue(from, value),
+    findStoredValue(from, value),
   ];
   const before = partsOf(state);
   t.notOk(before.includes(undefined));

@@ -4,7 +4,7 @@ import type { CommandOf } from "../../../src/model/state/applied.ts";
 import {
   type ClusterState,
   type Command,
-  knownRules,
+  maxClusterVersion,
   scalingVersion,
 } from "../../../src/model/state/index.ts";
 import { clusterNode, serviceSpec, task, template } from "../../builders.ts";
@@ -59,7 +59,7 @@ type Script = {
  */
 const script: Script = {
   bootstrap: () => [{ clusterId: "c1", node: clusterNode("n1") }],
-  raise_rules: () => [{ rules: knownRules }],
+  raise_rules: () => [{ rules: maxClusterVersion }],
   set_max_voters: () => [{ maxVoters: 3 }],
   name_cluster: () => [{ name: "staging" }],
   put_token: () => [

@@ -1,6 +1,10 @@
 import t from "tap";
 import { nodeId } from "../../../src/lib/index.ts";
-import { type Command, imagesAhead, imagesAheadOn } from "../../../src/model/state/index.ts";
+import {
+  type Command,
+  imagesToPrefetch,
+  imagesToPrefetchOnNode,
+} from "../../../src/model/state/index.ts";
 import { serviceSpec, task, template, updateTasks } from "../../builders.ts";
 import { taskStatus } from "./reports.ts";
 import { put, stateAfter, web } from "./states.ts";
@@ -10,7 +14,7 @@ const next = template({ image: "web:2" });
 const stopsFirst = put({ update, template: next });
 
 function ahead(...commands: readonly Command[]): readonly string[] {
-  return imagesAhead(stateAfter(put(), ...commands), task(), undefined);
+  return imagesToPrefetch(stateAfter(put(), ...commands), task(), undefined);
 }
 
 t.test("an image is prefetched if the old task must stop first", async (t) => {
@@ -44,7 +48,7 @@ t.test("nothing is prefetched for a task that is not about to be replaced", asyn
   t.strictSame(ahead({ kind: "remove_services", services: [web] }), [], "removed");
   for (const other of [{ desired: "stopped" }, { revision: 2 }, { revision: 9 }] as const) {
     t.strictSame(
-      imagesAhead(stateAfter(put(), stopsFirst), task(other), undefined),
+      imagesToPrefetch(stateAfter(put(), stopsFirst), task(other), undefined),
       [],
       JSON.stringify(other),
     );
@@ -54,7 +58,7 @@ t.test("nothing is prefetched for a task that is not about to be replaced", asyn
 t.test("a node prefetches for its own tasks, including those with anonymous volumes", async (t) => {
   const state = stateAfter(put(), updateTasks({ create: [task()] }), put({ template: next }));
   const holding = [taskStatus({ holdsVolumes: true })];
-  t.strictSame([...imagesAheadOn(state, nodeId("n1"), holding)], ["web:2"]);
-  t.strictSame([...imagesAheadOn(state, nodeId("n1"), [taskStatus()])], []);
-  t.strictSame([...imagesAheadOn(state, nodeId("n2"), holding)], []);
+  t.strictSame([...imagesToPrefetchOnNode(state, nodeId("n1"), holding)], ["web:2"]);
+  t.strictSame([...imagesToPrefetchOnNode(state, nodeId("n1"), [taskStatus()])], []);
+  t.strictSame([...imagesToPrefetchOnNode(state, nodeId("n2"), holding)], []);
 });

@@ -6,7 +6,7 @@ import {
   type JobRun,
   type RunChange,
 } from "../../../src/model/state/index.ts";
-import { withRunChange } from "../../../src/model/state/job-run.ts";
+import { applyRunChange } from "../../../src/model/state/job-run.ts";
 import { template, updateTasks } from "../../builders.ts";
 import { put, stateAfter, verdict, web, webAfter } from "./states.ts";
 
@@ -133,8 +133,8 @@ t.test("a run number or due time starts at most one run, whichever leader plans 
     [stale, stale, "accepted", stale, "accepted"],
   );
   const runs = [run(1, { dueAtMs: 60 })];
-  t.equal(withRunChange(runs, start(2, { dueAtMs: 60 })), undefined);
-  t.equal(withRunChange(runs, start(2, { dueAtMs: 61 }))?.length, 2);
+  t.equal(applyRunChange(runs, start(2, { dueAtMs: 60 })), undefined);
+  t.equal(applyRunChange(runs, start(2, { dueAtMs: 61 }))?.length, 2);
 });
 
 t.test("a run change for a removed job is ignored", async (t) => {

@@ -1,6 +1,6 @@
 import t from "tap";
 import { encodeState } from "../../../src/model/state/fsm/snapshot.ts";
-import { apply, ClusterStore, type Command, keyOf } from "../../../src/model/state/index.ts";
+import { apply, ClusterStore, type Command, serviceKeyOf } from "../../../src/model/state/index.ts";
 import { clusterOf, serviceSpec, template } from "../../builders.ts";
 
 const { signal } = new AbortController();
@@ -90,7 +90,12 @@ t.test("without a trace of its entry, a command is accepted if the state matches
   for (const [name, command, entries, kind] of [
     ["both services exist", both, [both], "accepted"],
     ["one of two exists", both, [both, remove], "rejected"],
-    ["one of two is gone", { ...remove, services: specs.map(keyOf) }, [both, remove], "rejected"],
+    [
+      "one of two is gone",
+      { ...remove, services: specs.map(serviceKeyOf) },
+      [both, remove],
+      "rejected",
+    ],
     ["the namespace is empty", clear, [], "accepted"],
     ["the namespace is not empty", clear, [both], "rejected"],
     ["the replicas are stopped", scale(3), [both, stop], "rejected"],

@@ -5,7 +5,7 @@ import {
   type Command,
   encodeCommand,
 } from "../../../src/model/state/index.ts";
-import { namespaceProblem, serviceNameProblem } from "../../../src/model/state/names.ts";
+import { validateNamespaceName, validateServiceName } from "../../../src/model/state/names.ts";
 import { clusterOf, serviceSpec } from "../../builders.ts";
 
 const { signal } = new AbortController();
@@ -61,7 +61,7 @@ t.test(
 );
 
 t.test("names are limited to 63 characters, and an error quotes at most 80", async (t) => {
-  for (const problemOf of [namespaceProblem, serviceNameProblem]) {
+  for (const problemOf of [validateNamespaceName, validateServiceName]) {
     const good = ["a", "0_a-b", "a".repeat(63)];
     t.strictSame(
       [...good, "-a", "a!", "a".repeat(64)].filter((name) => problemOf(name) === undefined),

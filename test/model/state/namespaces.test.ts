@@ -5,9 +5,9 @@ import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.
 import {
   apply,
   type Command,
+  computeNamespaceUsage,
   type Quota,
   servicesIn,
-  usageOf,
 } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template } from "../../builders.ts";
 import { verdict } from "./states.ts";
@@ -149,7 +149,7 @@ t.test("usage counts replicas, a job's parallelism, and nodes for a global servi
   const { services } = applyAll([
     put(web, job, { name: "agent", mode: { kind: "global" } }, { ...web, namespace: "other" }),
   ]);
-  t.strictSame(usageOf(services, "shop", 4), {
+  t.strictSame(computeNamespaceUsage(services, "shop", 4), {
     services: 3,
     tasks: 9,
     cpuMillis: 3_020,

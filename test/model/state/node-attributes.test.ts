@@ -1,5 +1,9 @@
 import t from "tap";
-import { attributeOf, describeUnmet, unmetConstraint } from "../../../src/model/state/index.ts";
+import {
+  describeUnmetConstraint,
+  findUnmetConstraint,
+  getNodeAttribute,
+} from "../../../src/model/state/index.ts";
 import { clusterNode, serviceSpec } from "../../builders.ts";
 import { reportOf } from "./reports.ts";
 
@@ -7,7 +11,7 @@ t.test("constraint values are case-insensitive, as in Swarm", async (t) => {
   const node = clusterNode("N1", { labels: { disk: "SSD" } });
   const isMet = (key: string, operator: "==" | "!=" | "in", value: string) => {
     const spec = serviceSpec({ placement: { constraints: [{ key, operator, value }] } });
-    return unmetConstraint(spec, { node, report: undefined }) === undefined;
+    return findUnmetConstraint(spec, { node, report: undefined }) === undefined;
   };
   t.ok(isMet("node.labels.disk", "==", "ssd"));
   t.notOk(isMet("node.labels.disk", "!=", "ssd"), "exclusions are case-insensitive too");
@@ -27,11 +31,11 @@ const unheard = { ...known, report: undefined };
 t.test("a node's attributes are its id, name, labels and reported platform", async (t) => {
   const keys = ["id", "hostname", "labels.disk", "platform.os", "platform.arch", "role"];
   t.strictSame(
-    keys.map((key) => attributeOf(known, `node.${key}`)),
+    keys.map((key) => getNodeAttribute(known, `node.${key}`)),
     ["n1", "alpha", "hdd", "linux", "amd64", undefined],
   );
   t.strictSame(
-    keys.map((key) => attributeOf(unheard, `node.${key}`)),
+    keys.map((key) => getNodeAttribute(unheard, `node.${key}`)),
     ["n1", "alpha", "hdd", undefined, undefined, undefined],
   );
 });
@@ -41,14 +45,14 @@ t.test("the first unmet constraint is returned, and an unreported platform passe
   const os = { key: "node.platform.os", operator: "==", value: "windows" } as const;
   const zone = { key: "node.labels.zone", operator: "in", value: "a,b" } as const;
   const spec = serviceSpec({ placement: { constraints: [met, os, zone] } });
-  t.equal(unmetConstraint(spec, known), os);
-  t.equal(unmetConstraint(spec, unheard), zone);
+  t.equal(findUnmetConstraint(spec, known), os);
+  t.equal(findUnmetConstraint(spec, unheard), zone);
   t.equal(
-    describeUnmet(os, known),
+    describeUnmetConstraint(os, known),
     "constraint node.platform.os == windows is not met (it is linux)",
   );
   t.equal(
-    describeUnmet(zone, known),
+    describeUnmetConstraint(zone, known),
     "constraint node.labels.zone in a,b is not met (it is not set)",
   );
 });

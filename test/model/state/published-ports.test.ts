@@ -1,5 +1,5 @@
 import t from "tap";
-import { type Command, holdersOf } from "../../../src/model/state/index.ts";
+import { type Command, findPortHolders } from "../../../src/model/state/index.ts";
 import { serviceSpec } from "../../builders.ts";
 import { web } from "../../compose/parse.ts";
 import { stateAfter, verdict } from "./states.ts";
@@ -52,7 +52,7 @@ t.test("host ports conflict on the same address or with a wildcard", async (t) =
   const held = new Map(
     Object.entries({ "[::1]:81/tcp": "a", "10.0.0.1:81/tcp": "b", "1/tcp": "c" }),
   );
-  t.strictSame(holdersOf(held, "81/tcp"), ["a", "b"]);
-  t.strictSame(holdersOf(held, "[::1]:1/tcp"), ["c"]);
-  t.strictSame(holdersOf(held, "10.0.0.2:81/tcp"), []);
+  t.strictSame(findPortHolders(held, "81/tcp"), ["a", "b"]);
+  t.strictSame(findPortHolders(held, "[::1]:1/tcp"), ["c"]);
+  t.strictSame(findPortHolders(held, "10.0.0.2:81/tcp"), []);
 });

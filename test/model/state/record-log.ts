@@ -9,7 +9,7 @@ import {
   ClusterStore,
   type Command,
   emptyClusterState,
-  knownRules,
+  maxClusterVersion,
 } from "../../../src/model/state/index.ts";
 import { clusterNode, serviceSpec, template } from "../../builders.ts";
 import { World } from "../../scheduler/world.ts";
@@ -58,7 +58,7 @@ submit({
   clusterId: "c1",
   node: clusterNode("n1"),
   maxVoters: 3,
-  rules: knownRules,
+  rules: maxClusterVersion,
 });
 submit({ kind: "put_token", token: token("t1", 2) }, { kind: "put_token", token: token("t2") });
 for (const name of ["n2", "n3", "n4"]) {

@@ -2,13 +2,13 @@ import t from "tap";
 import { taskId } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import {
+  activeRolloutSpec,
+  areRevisionsEquivalent,
   type Command,
   getsTraffic,
   hadTraffic,
-  hasMoved,
-  isAlike,
+  hasSwitchedTraffic,
   type RolloutChange,
-  rolloutOf,
 } from "../../../src/model/state/index.ts";
 import { applyAll, serviceSpec, task, updateTasks } from "../../builders.ts";
 import { put, putImage, stateAfter, verdict, web, webAfter } from "./states.ts";
@@ -106,19 +106,22 @@ t.test("a service that predates the history can be rolled back", async (t) => {
   t.strictSame(state.services.get(web)?.revisions, [
     { revision: 3, index: 2, cause: "failed", source: 1 },
   ]);
-  t.equal(rolloutOf(old).failureAction, "rollback");
-  t.equal(rolloutOf({ ...old, rollout: "rolled_back" }).failureAction, "pause");
+  t.equal(activeRolloutSpec(old).failureAction, "rollback");
+  t.equal(activeRolloutSpec({ ...old, rollout: "rolled_back" }).failureAction, "pause");
 });
 
 t.test("a rollback uses its own settings, skips the canary and keeps blue-green", async (t) => {
   const { update } = serviceSpec();
   const rollback = { ...update, parallelism: 7 };
   const updated = [putImage("web:0"), put({ rollback })];
-  t.strictSame(rolloutOf(webAfter(...updated)), update);
-  t.strictSame(rolloutOf(webAfter(...updated, restart)), update);
-  t.strictSame(rolloutOf(webAfter(...updated, back)), rollback);
-  t.strictSame(rolloutOf(webAfter(...halfway({ strategy: canary }), back)), update);
-  t.strictSame(rolloutOf(webAfter(blue("a"), blue("b"), back)), { ...update, strategy: blueGreen });
+  t.strictSame(activeRolloutSpec(webAfter(...updated)), update);
+  t.strictSame(activeRolloutSpec(webAfter(...updated, restart)), update);
+  t.strictSame(activeRolloutSpec(webAfter(...updated, back)), rollback);
+  t.strictSame(activeRolloutSpec(webAfter(...halfway({ strategy: canary }), back)), update);
+  t.strictSame(activeRolloutSpec(webAfter(blue("a"), blue("b"), back)), {
+    ...update,
+    strategy: blueGreen,
+  });
 });
 
 t.test(
@@ -127,7 +130,9 @@ t.test(
     const service = webAfter(putImage("a"), putImage("b"), putImage("a"), restart);
     const revisions = [1, 2, 3, 4, 8, 9];
     t.strictSame(
-      revisions.map((left) => revisions.filter((right) => isAlike(service, left, right))),
+      revisions.map((left) =>
+        revisions.filter((right) => areRevisionsEquivalent(service, left, right)),
+      ),
       [[1, 3], [2], [1, 3], [4], [8], [9]],
     );
   },
@@ -149,7 +154,7 @@ t.test("blue-green traffic stays on the old revisions until a plan switches it",
     const service = webAfter(...commands);
     const those = (has: typeof getsTraffic) => [1, 2, 3].filter((each) => has(service, each));
     t.strictSame(
-      [those(getsTraffic), those(hadTraffic), hasMoved(service)],
+      [those(getsTraffic), those(hadTraffic), hasSwitchedTraffic(service)],
       [gets, had, isThere],
       name,
     );

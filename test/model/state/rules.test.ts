@@ -6,13 +6,13 @@ import {
   type ClusterState,
   ClusterStore,
   type Command,
+  checkVersionGates,
+  clusterVersionOf,
   emptyClusterState,
   encodeCommand,
-  knownRules,
+  maxClusterVersion,
   noObservations,
   type Observations,
-  rulesOf,
-  upgradeNeeded,
 } from "../../../src/model/state/index.ts";
 import { applyAll, clusterNode, clusterOf, serviceSpec, template } from "../../builders.ts";
 import { reportOf } from "./reports.ts";
@@ -21,24 +21,28 @@ const bootstrap: Command = { kind: "bootstrap", clusterId: "c1", node: clusterNo
 
 t.test("the cluster version starts at 1 and can only be raised", (t) => {
   const first = applyAll([bootstrap]);
-  t.equal(rulesOf(first), 1, "the start of every 0.1 log");
+  t.equal(clusterVersionOf(first), 1, "the start of every 0.1 log");
   const raised = applyAll([{ kind: "raise_rules", rules: 2 }], first);
-  t.equal(rulesOf(raised), 2);
+  t.equal(clusterVersionOf(raised), 2);
   for (const rules of [1, 2]) {
     const { state, outcome } = apply(raised, raised.index + 1, { kind: "raise_rules", rules });
     t.match(outcome, { kind: "rejected", code: "conflict" });
-    t.equal(rulesOf(state), 2);
+    t.equal(clusterVersionOf(state), 2);
   }
-  t.equal(rulesOf(applyAll([{ ...bootstrap, rules: 2 }])), 2, "bootstrap can set the version");
+  t.equal(
+    clusterVersionOf(applyAll([{ ...bootstrap, rules: 2 }])),
+    2,
+    "bootstrap can set the version",
+  );
   t.end();
 });
 
 t.test("a snapshot keeps the cluster version, and an older daemon refuses it", (t) => {
   const state: ClusterState = { ...emptyClusterState, index: 7, clusterId: "c1" };
   t.same(decodeState(encodeState(state)).state, state, "version 1, as 0.1 wrote it");
-  const raised = { ...state, rules: knownRules };
+  const raised = { ...state, rules: maxClusterVersion };
   t.same(decodeState(encodeState(raised)).state, raised);
-  const newer = encodeState({ ...state, rules: knownRules + 1 });
+  const newer = encodeState({ ...state, rules: maxClusterVersion + 1 });
   t.throws(() => decodeState(newer), {
     message: /format 8, but this daemon reads only up to 7\. Upgrade it/,
   });
@@ -47,8 +51,8 @@ t.test("a snapshot keeps the cluster version, and an older daemon refuses it", (
 
 t.test("a daemon stops before applying an unsupported cluster version", (t) => {
   const store = new ClusterStore();
-  store.apply({ index: 1, data: encodeCommand({ ...bootstrap, rules: knownRules }) });
-  const data = encodeCommand({ kind: "raise_rules", rules: knownRules + 1 });
+  store.apply({ index: 1, data: encodeCommand({ ...bootstrap, rules: maxClusterVersion }) });
+  const data = encodeCommand({ kind: "raise_rules", rules: maxClusterVersion + 1 });
   t.throws(() => store.apply({ index: 2, data }), { message: /cluster version 8.*Upgrade it/ });
   t.equal(store.state.get().index, 1);
   t.end();
@@ -69,13 +73,17 @@ t.test("a gated feature is refused with the names of the nodes to upgrade", (t) 
     });
     return { kind: "put_services", specs: [serviceSpec({ template: checked })], nowMs: 1 };
   };
-  t.equal(upgradeNeeded(put(), { state, observations }), undefined, "an ungated command passes");
   t.equal(
-    upgradeNeeded(put("shop.example.com"), { state, observations }),
+    checkVersionGates(put(), { state, observations }),
+    undefined,
+    "an ungated command passes",
+  );
+  t.equal(
+    checkVersionGates(put("shop.example.com"), { state, observations }),
     "The host name of an HTTP health check requires a newer version of Skein on every node. Upgrade first: n2 (0.1.0), n3 (version unknown).",
   );
   t.equal(
-    upgradeNeeded(put("shop.example.com"), { state: { ...state, rules: 2 }, observations }),
+    checkVersionGates(put("shop.example.com"), { state: { ...state, rules: 2 }, observations }),
     undefined,
     "once the version is raised, reports no longer matter",
   );
@@ -94,9 +102,9 @@ t.test(
       createdAtMs: 0,
       expiresAtMs: 1,
     } as const;
-    t.equal(upgradeNeeded({ kind: "put_token", token }, facts), undefined);
+    t.equal(checkVersionGates({ kind: "put_token", token }, facts), undefined);
     t.match(
-      upgradeNeeded({ kind: "put_token", token: { ...token, publicKey: "k" } }, facts),
+      checkVersionGates({ kind: "put_token", token: { ...token, publicKey: "k" } }, facts),
       /^A public-key token .* All nodes have just been upgraded: try again\.$/,
     );
   },
@@ -110,7 +118,7 @@ t.test("a gated feature is detected in any container of a pod", async (t) => {
   ];
   const specs = [serviceSpec({ template: template({ pod: { main: "web", others } }) })];
   const facts = { state: clusterOf("n1"), observations: noObservations };
-  t.match(upgradeNeeded({ kind: "put_services", specs, nowMs: 1 }, facts), /^The host name/);
+  t.match(checkVersionGates({ kind: "put_services", specs, nowMs: 1 }, facts), /^The host name/);
 });
 
 t.test("a snapshot omits unset keys, since older members hash these bytes", async (t) => {
@@ -130,7 +138,10 @@ t.test("a snapshot omits unset keys, since older members hash these bytes", asyn
 t.test(
   "a token that an older daemon would over-privilege requires cluster version 4",
   async (t) => {
-    const reports = new Map([reportOf("n1", { rules: knownRules }), reportOf("n2", { rules: 3 })]);
+    const reports = new Map([
+      reportOf("n1", { rules: maxClusterVersion }),
+      reportOf("n2", { rules: 3 }),
+    ]);
     const state = { ...clusterOf("n1", "n2"), rules: 3 };
     const observations = { ...noObservations, reports };
     const token = {
@@ -148,10 +159,16 @@ t.test(
       { kind: "name_cluster", name: "prod" },
     ];
     for (const command of commands) {
-      t.match(upgradeNeeded(command, { state, observations }), /Upgrade first: n2 \(0\.2\.0\)\.$/);
-      t.equal(upgradeNeeded(command, { state: { ...state, rules: 4 }, observations }), undefined);
+      t.match(
+        checkVersionGates(command, { state, observations }),
+        /Upgrade first: n2 \(0\.2\.0\)\.$/,
+      );
+      t.equal(
+        checkVersionGates(command, { state: { ...state, rules: 4 }, observations }),
+        undefined,
+      );
     }
-    t.equal(upgradeNeeded({ kind: "put_token", token }, { state, observations }), undefined);
+    t.equal(checkVersionGates({ kind: "put_token", token }, { state, observations }), undefined);
     const named = { ...state, rules: 4, name: "prod" };
     t.equal(decodeState(encodeState(named)).state.name, "prod", "a snapshot keeps the name");
   },

@@ -1,6 +1,6 @@
 import t from "tap";
 import { encodeCommand } from "../../../src/model/state/fsm/command-codec.ts";
-import { DigestTrail } from "../../../src/model/state/fsm/state-digest.ts";
+import { DigestChain } from "../../../src/model/state/fsm/state-digest.ts";
 import { ClusterStore, type Command } from "../../../src/model/state/index.ts";
 import { clusterNode, serviceSpec, task } from "../../builders.ts";
 
@@ -87,9 +87,9 @@ t.test("digestAt returns recent digests, and nothing for other indexes", async (
 });
 
 /** A chain after entries of these sizes, starting at index 1, over a constant state. */
-function trailAfter(sizes: readonly number[], state = Buffer.from("skein")): DigestTrail {
-  const trail = new DigestTrail();
-  for (const [i, bytes] of sizes.entries()) trail.applied({ index: i + 1, bytes }, () => state);
+function trailAfter(sizes: readonly number[], state = Buffer.from("skein")): DigestChain {
+  const trail = new DigestChain();
+  for (const [i, bytes] of sizes.entries()) trail.recordEntry({ index: i + 1, bytes }, () => state);
   return trail;
 }
 

@@ -4,9 +4,9 @@ import {
   type Command,
   compareText,
   fullTaskName,
-  heldOf,
   type Task,
   taskName,
+  taskResources,
   tasksOf,
 } from "../../../src/model/state/index.ts";
 import { applyAll, clusterNode, task, template, updateTasks } from "../../builders.ts";
@@ -111,7 +111,7 @@ t.test("from cluster version 2, a removed service's task records its resources",
   const remove: Command = { kind: "remove_services", services: [web] };
   const heldAfter = (...commands: readonly Command[]) => {
     const state = stateAfter(...commands);
-    return [...state.tasks.values()].map((each) => heldOf(state, each));
+    return [...state.tasks.values()].map((each) => taskResources(state, each));
   };
   const held = { cpuMillis: 500, hostPorts: ["53/udp"] };
   t.strictSame(heldAfter(large, create({})), [held]);

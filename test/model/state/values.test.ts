@@ -1,20 +1,20 @@
 import t from "tap";
 import { buildPromotedSpec } from "../../../src/api/views/promotion.ts";
 import { randomBelow, seededRandom } from "../../../src/lib/index.ts";
-import { valueUsesOf } from "../../../src/model/spec/index.ts";
+import { valueMountsOf } from "../../../src/model/spec/index.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import {
   apply,
   type ClusterState,
   type Command,
+  checkVersionGates,
   decodeCommand,
   encodeCommand,
-  findValue,
-  findVersion,
+  findStoredValue,
+  findValueVersion,
   lastVersion,
   noObservations,
-  supposedValues,
-  upgradeNeeded,
+  placeholderValueCommands,
 } from "../../../src/model/state/index.ts";
 import { applyAll, serviceSpec, template } from "../../builders.ts";
 import { put, stateAfter, verdict, web, webAfter } from "./states.ts";
@@ -44,7 +44,7 @@ const use = (version: number, name?: string) => put(userOf(version, name));
 const used = ({ services }: ClusterState) =>
   [...services.values()].map(({ spec }) => spec.template.values?.[0]?.version);
 const kept = (state: ClusterState) =>
-  findValue(state, db)?.versions.flatMap(({ version, body }) => (body ? version : []));
+  findStoredValue(state, db)?.versions.flatMap(({ version, body }) => (body ? version : []));
 
 t.test("a new secret version gives exactly its users a new revision, in one entry", async (t) => {
   const state = stateAfter(set(1), use(1), use(1, "api"), put({ name: "other" }), set(2));
@@ -59,7 +59,7 @@ t.test("a new secret version gives exactly its users a new revision, in one entr
 
 t.test("a staged version changes nothing until a service refers to it", async (t) => {
   const staged = stateAfter(set(1), use(1), use(1, "api"), set(2, declared));
-  t.strictSame([used(staged), findValue(staged, db)?.current], [[1, 1], 1]);
+  t.strictSame([used(staged), findStoredValue(staged, db)?.current], [[1, 1], 1]);
   t.strictSame(used(applyAll([use(2)], staged)), [2, 2]);
 });
 
@@ -70,7 +70,7 @@ t.test("no service can refer to a missing secret or version", async (t) => {
   t.match(verdict(stateAfter(set(1), use(1)), remove), "is in use by shop/web");
   t.match(verdict(stateAfter(set(1), use(1), put(), remove), back), /^not_found/);
   const specs = [userOf(1), userOf(3, "api")];
-  const supposed = stateAfter(...supposedValues(stateAfter(), specs));
+  const supposed = stateAfter(...placeholderValueCommands(stateAfter(), specs));
   t.equal(
     verdict(supposed, { kind: "put_services", specs, nowMs: 1 }),
     "accepted",
@@ -93,7 +93,7 @@ t.test("after random commands, exactly the needed versions are kept", async (t) 
   let state = stateAfter(set(1));
   const wrong: number[] = [];
   for (let step = 0; step < 1_000; step += 1) {
-    const last = lastVersion(findValue(state, db));
+    const last = lastVersion(findStoredValue(state, db));
     const choices = [
       set(last + 1),
       set(last + 1, declared),
@@ -104,12 +104,12 @@ t.test("after random commands, exactly the needed versions are kept", async (t) 
     ];
     ({ state } = apply(state, state.index + 1, choices[randomBelow(random, 8)] ?? tidy));
     const templates = [...state.services.values()].flatMap((each) => [...each.templates.values()]);
-    const needed = new Set(templates.flatMap(valueUsesOf).map(({ version }) => version));
-    needed.add(findVersion(state, db)?.version).add(lastVersion(findValue(state, db)));
+    const needed = new Set(templates.flatMap(valueMountsOf).map(({ version }) => version));
+    needed.add(findValueVersion(state, db)?.version).add(lastVersion(findStoredValue(state, db)));
     if (needed.symmetricDifference(new Set(kept(state))).size > 0) wrong.push(step);
   }
   t.strictSame(wrong, []);
-  t.ok((findValue(state, db)?.versions.length ?? 0) < 40);
+  t.ok((findStoredValue(state, db)?.versions.length ?? 0) < 40);
   t.strictSame(decodeState(encodeState(state)).state.values, state.values);
 });
 
@@ -123,7 +123,7 @@ t.test("stored value commands round-trip and require cluster version 3", async (
   const facts = { state: { ...stateAfter(), rules: 2 }, observations: noObservations };
   for (const command of [set(1, { ...declared, isTemplate: true, labels: { a: "b" } }), remove]) {
     t.strictSame(decodeCommand(encodeCommand(command)), command);
-    t.match(upgradeNeeded(command, facts), "Upgrade first");
+    t.match(checkVersionGates(command, facts), "Upgrade first");
   }
 });
 

@@ -3,10 +3,10 @@ import { Cell, silentLogger } from "../../../src/lib/index.ts";
 import {
   apply,
   type Command,
-  knownRules,
+  clusterVersionOf,
+  maxClusterVersion,
   noObservations,
   type Observations,
-  rulesOf,
 } from "../../../src/model/state/index.ts";
 import { startClusterVersionLoop } from "../../../src/node/consensus/rules-loop.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
@@ -33,7 +33,7 @@ t.test("the leader raises the cluster version once every member supports it", as
     logger: silentLogger,
   });
   t.teardown(() => loop[Symbol.asyncDispose]());
-  const known = { rules: knownRules };
+  const known = { rules: maxClusterVersion };
 
   const two = [reportOf("n1", known), reportOf("n2", known)];
   observations.set({ ...noObservations, reports: new Map(two) });
@@ -48,6 +48,6 @@ t.test("the leader raises the cluster version once every member supports it", as
   t.same(asked, [], "only the leader proposes it");
   isLeader.set(true);
   await clock.advance(10_000);
-  t.same(asked, [{ kind: "raise_rules", rules: knownRules }], "once");
-  t.equal(rulesOf(state.get()), knownRules);
+  t.same(asked, [{ kind: "raise_rules", rules: maxClusterVersion }], "once");
+  t.equal(clusterVersionOf(state.get()), maxClusterVersion);
 });

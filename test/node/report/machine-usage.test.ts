@@ -1,6 +1,6 @@
 import t from "tap";
 import { silentLogger } from "../../../src/lib/index.ts";
-import type { MachineUsage } from "../../../src/model/state/index.ts";
+import type { HostUsage } from "../../../src/model/state/index.ts";
 import {
   computeDiskSpace,
   createHostMeter,
@@ -9,7 +9,7 @@ import {
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 
 const capacity = { cpuMillis: 4_000, memoryBytes: 1_000 };
-const quiet: MachineUsage = {
+const quiet: HostUsage = {
   cpuMillis: 100,
   memoryBytes: 500,
   diskBytes: 100,

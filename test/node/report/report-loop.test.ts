@@ -3,7 +3,7 @@ import { Cell, nodeId, taskId } from "../../../src/lib/index.ts";
 import {
   decodeReport,
   emptyClusterState,
-  type MachineUsage,
+  type HostUsage,
   type PortProblem,
   type TaskStatus,
 } from "../../../src/model/state/index.ts";
@@ -29,7 +29,7 @@ const status: TaskStatus = {
  * Starts a report loop whose agent has not listed its containers yet, and records what it
  * publishes.
  */
-function startDaemon(usage = new Cell<MachineUsage | undefined>(undefined)) {
+function startDaemon(usage = new Cell<HostUsage | undefined>(undefined)) {
   const clock = new VirtualClock();
   const state = new Cell({ ...emptyClusterState, index: 7 });
   const statuses = new Cell<readonly TaskStatus[]>([]);
@@ -181,7 +181,7 @@ for (const [tasks, reports] of [
   t.test(
     `with ${tasks} tasks, usage changes alone are published ${reports} times in 2 minutes`,
     async (t) => {
-      const usage = new Cell<MachineUsage | undefined>(undefined);
+      const usage = new Cell<HostUsage | undefined>(undefined);
       const { clock, statuses, hasLooked, alarms, published, last, loop } = startDaemon(usage);
       using _ = loop;
       const use = async (cpuMillis: number) => {
@@ -211,7 +211,7 @@ for (const [tasks, reports] of [
 
 t.test("warnings and disk alerts are published within a second", async (t) => {
   const disk = { cpuMillis: 1, memoryBytes: 1, diskBytes: 1, diskCapacityBytes: 100 };
-  const usage = new Cell<MachineUsage | undefined>(disk);
+  const usage = new Cell<HostUsage | undefined>(disk);
   const { clock, hasLooked, alarms, published, last, loop } = startDaemon(usage);
   using _ = loop;
   hasLooked.set(true);

@@ -1,6 +1,6 @@
 import t from "tap";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
-import { withRealAddresses } from "../../../src/model/state/index.ts";
+import { substituteClusterAddresses } from "../../../src/model/state/index.ts";
 import { problemsOf, valid } from "../../compose/parse.ts";
 import { known, Town } from "./town.ts";
 
@@ -26,10 +26,13 @@ t.test("static Compose addresses in settings are replaced by cluster addresses",
     .add("filter", ["n1"], filter)
     .add("resolver", ["n2"], resolver);
   const { address } = town.entry("resolver.1");
-  t.strictSame(withRealAddresses(town.state, known(filter), known(filter).template).environment, {
-    UP: `${address}#53;10.5.0.20;110.5.0.2`,
-    TRUSTED: town.state.addresses?.range,
-  });
+  t.strictSame(
+    substituteClusterAddresses(town.state, known(filter), known(filter).template).environment,
+    {
+      UP: `${address}#53;10.5.0.20;110.5.0.2`,
+      TRUSTED: town.state.addresses?.range,
+    },
+  );
   t.strictSame(town.entry("filter").service.dnsServers, [address]);
   t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
 });

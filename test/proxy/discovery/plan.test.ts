@@ -1,6 +1,6 @@
 import t from "tap";
 import { seededRandom, serviceKey, taskId } from "../../../src/lib/index.ts";
-import { rangeOf } from "../../../src/model/state/index.ts";
+import { parseCidr } from "../../../src/model/state/index.ts";
 import {
   Directory,
   expectationOf,
@@ -276,6 +276,6 @@ t.test("the host's routes reveal its bridges and range conflicts", async (t) => 
     "containers on the default bridge do not rule out the chosen network",
   );
   for (const free of ["198.18.0.0/15", "10.9.0.0/22", "10.9.8.0/22"])
-    t.equal(clashWith(routes, rangeOf(free)), undefined);
-  t.equal(clashWith(routes, rangeOf("10.9.0.0/16")), "10.9.4.0/22 on br-lan");
+    t.equal(clashWith(routes, parseCidr(free)), undefined);
+  t.equal(clashWith(routes, parseCidr("10.9.0.0/16")), "10.9.4.0/22 on br-lan");
 });

@@ -2,8 +2,8 @@ import { nodeId, taskId } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import {
   type Command,
-  keyOf,
   type Member,
+  serviceKeyOf,
   type TaskNetwork,
   type TaskStatus,
 } from "../../../src/model/state/index.ts";
@@ -48,7 +48,7 @@ export class Town {
     const create = where.map((node, i) =>
       task({
         id: taskId(`${path.replace("/", "")}${i + 1}`),
-        service: keyOf(spec),
+        service: serviceKeyOf(spec),
         slot: i + 1,
         nodeId: nodeId(node),
       }),

@@ -1,5 +1,5 @@
 import t from "tap";
-import { storageRules } from "../../../src/model/state/fsm/rules.ts";
+import { storageMinVersion } from "../../../src/model/state/fsm/rules.ts";
 import { WallTimes } from "../../../src/scheduler/jobs/wall-times.ts";
 import { template } from "../../builders.ts";
 import { World, web } from "../world.ts";
@@ -59,7 +59,7 @@ t.test("a schedule continues after a node with a wrong clock resumed it", async 
 
 t.test("before cluster version 7, a due time far in the future is not rewound", async (t) => {
   const { world, countRuns } = scheduled();
-  world.state = { ...world.state, rules: storageRules - 1 };
+  world.state = { ...world.state, rules: storageMinVersion - 1 };
   countRuns(6_000, yearMs);
   t.equal(countRuns(2 * minuteMs), 0);
 });

@@ -1,6 +1,6 @@
 import t from "tap";
 import { randomBelow, seededRandom, taskId } from "../../../src/lib/index.ts";
-import { describeDifference, type ScheduleSpec } from "../../../src/model/spec/index.ts";
+import { formatSpecDiff, type ScheduleSpec } from "../../../src/model/spec/index.ts";
 import type { ClusterState, JobRun } from "../../../src/model/state/index.ts";
 import { apply } from "../../../src/model/state/index.ts";
 import { plan } from "../../../src/scheduler/plan.ts";
@@ -186,7 +186,7 @@ t.test("redeploying resumes a manually suspended schedule", async (t) => {
   const suspended = world.state.services.get(web)?.spec;
   world.put(scheduled());
   const resumed = world.state.services.get(web)?.spec;
-  t.strictSame(describeDifference(suspended, resumed), ["schedule is suspended true -> false"]);
+  t.strictSame(formatSpecDiff(suspended, resumed), ["schedule is suspended true -> false"]);
   world.run(minuteMs);
   t.strictSame(dueTimes(world), ["10:03"]);
 });

@@ -1,7 +1,7 @@
 import t from "tap";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
-import { apply, homesOfVolume, storageOf } from "../../../src/model/state/index.ts";
+import { apply, storageOf, volumeLocationNodes } from "../../../src/model/state/index.ts";
 import { plan } from "../../../src/scheduler/plan.ts";
 import { valid } from "../../compose/parse.ts";
 import { World } from "../world.ts";
@@ -217,9 +217,9 @@ t.test("the limit on records evicts unused ones of the largest namespace", async
   };
   flood("other");
   t.equal(storageOf(world.state).size, 20_000);
-  t.strictSame([...homesOfVolume(world.state, "shop_b")], ["n1"]);
+  t.strictSame([...volumeLocationNodes(world.state, "shop_b")], ["n1"]);
   flood("shop");
-  t.strictSame([...homesOfVolume(world.state, "shop_a")], ["n1"]);
+  t.strictSame([...volumeLocationNodes(world.state, "shop_a")], ["n1"]);
 });
 
 t.test("legacy volume locations become records when the cluster version is raised", async (t) => {

@@ -1,6 +1,6 @@
 import t from "tap";
 import { nodeId, type Random, randomBelow, seededRandom } from "../../../src/lib/index.ts";
-import { getsTraffic, rolloutOf } from "../../../src/model/state/index.ts";
+import { activeRolloutSpec, getsTraffic } from "../../../src/model/state/index.ts";
 import { template } from "../../builders.ts";
 import { perTier } from "../../tier.ts";
 import { ways } from "../update-ways.ts";
@@ -71,7 +71,7 @@ for (const [way, how] of Object.entries(ways)) {
         });
       put("web:1");
       world.run(10_000);
-      const isMixing = rolloutOf(serviceOf(world)).strategy?.kind !== "blue-green";
+      const isMixing = activeRolloutSpec(serviceOf(world)).strategy?.kind !== "blue-green";
       for (let round = 0; round < 25; round += 1) {
         disturb(world, random, put);
         world.run(randomBelow(random, 12_000), () => {

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { contextName, contextNameRule } from "../../../model/spec/service-name.ts";
+import { contextNamePattern, contextNameRule } from "../../../model/spec/service-name.ts";
 import { voterCounts } from "../../../model/state/voter-counts.ts";
 import { committedSchema } from "../common/changes.ts";
 import { alertSchema } from "../observability/alerts.ts";
@@ -102,7 +102,9 @@ export const routes = {
     method: "POST",
     path: "/v1/name",
     summary: "Set the cluster name, which x-context in a manifest refers to",
-    body: z.strictObject({ name: z.string().regex(contextName, `must be ${contextNameRule}`) }),
+    body: z.strictObject({
+      name: z.string().regex(contextNamePattern, `must be ${contextNameRule}`),
+    }),
     response: committedSchema,
   },
 } as const satisfies RouteContracts;

@@ -1,11 +1,13 @@
 import { z } from "zod";
-import { namespaceProblem, serviceNameProblem } from "../../../model/state/names.ts";
+import { validateNamespaceName, validateServiceName } from "../../../model/state/names.ts";
 import { quotesInput } from "../validation-text.ts";
 
 /** Schemas for namespace and service names, shared by all routes. */
 
-export const namespaceName: z.ZodString = z.string().superRefine(toRefinement(namespaceProblem));
-export const serviceName: z.ZodString = z.string().superRefine(toRefinement(serviceNameProblem));
+export const namespaceName: z.ZodString = z
+  .string()
+  .superRefine(toRefinement(validateNamespaceName));
+export const serviceName: z.ZodString = z.string().superRefine(toRefinement(validateServiceName));
 
 /** Also accepts names that earlier versions allowed, so that those namespaces can be removed. */
 export const anyNamespace: z.ZodString = z.string().min(1).max(128);

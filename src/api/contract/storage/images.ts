@@ -3,8 +3,8 @@
 import { z } from "zod";
 import { blobRefSchema } from "../../../lib/piece.ts";
 import { isImageName } from "../../../model/spec/images/image-name.ts";
-import { fingerprintIn } from "../../../model/spec/images/image-reference.ts";
-import { parcelSchema } from "../../../model/spec/parcel.ts";
+import { parseImageFingerprint } from "../../../model/spec/images/image-reference.ts";
+import { imageManifestSchema } from "../../../model/spec/parcel.ts";
 import { namespaceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
@@ -65,7 +65,7 @@ const image = z
   .string()
   .refine(isImageName, "must be the name of an image, such as example/web:1.2");
 const contentAddressedImage = image.refine(
-  (text) => fingerprintIn(text) !== undefined,
+  (text) => parseImageFingerprint(text) !== undefined,
   "must end in @content: and a fingerprint",
 );
 
@@ -105,7 +105,7 @@ export const routes = {
     method: "POST",
     path: "/v1/images/load",
     summary: "Load an image from uploaded blobs, or list the missing blobs",
-    body: z.strictObject({ image: contentAddressedImage, parcel: parcelSchema }),
+    body: z.strictObject({ image: contentAddressedImage, parcel: imageManifestSchema }),
     response: loadedImageSchema,
   },
   pushImage: {

@@ -2,13 +2,13 @@
 // `values` for all three.
 
 import { z } from "zod";
-import { valueKinds } from "../../../model/spec/storage/value-spec.ts";
+import { storedValueKinds } from "../../../model/spec/storage/value-spec.ts";
 import { appliedSchema, committedSchema } from "../common/changes.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
 /** The metadata of a secret, config or registry credential. */
 export const storedValueViewSchema = z.object({
-  kind: z.enum(valueKinds),
+  kind: z.enum(storedValueKinds),
   name: z.string(),
   labels: z.record(z.string(), z.string()),
   /** The current version. 0 while all versions are staged. */
@@ -42,7 +42,7 @@ export const envelopeSchema = z.object({ key: z.string(), box: z.string() });
 
 export type StoredValueView = z.infer<typeof storedValueViewSchema>;
 
-const kind = z.enum(valueKinds);
+const kind = z.enum(storedValueKinds);
 const valueParams = z.object({ kind, name: z.string().min(1).max(400) });
 const flag = z.boolean().optional();
 const maxLabelsLength = 8_192;

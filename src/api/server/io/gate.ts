@@ -1,6 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
-import { type Asked, authorOf, type Grant } from "../../../model/state/index.ts";
+import { formatAuthor, type Grant, type RequestOrigin } from "../../../model/state/index.ts";
 import { roleHeader } from "../../contract/http.ts";
 import { ApiError } from "../../contract/problem.ts";
 import type { ClusterFacts } from "../../views/views-of-state.ts";
@@ -44,9 +44,9 @@ export class Authenticator {
     return /^Bearer ([^.\s]{1,64})\./.exec(headers.authorization ?? "")?.[1];
   }
 
-  identifyCaller(request: IncomingMessage): Asked {
+  identifyCaller(request: IncomingMessage): RequestOrigin {
     const from = this.#addresses.get(request.socket);
-    return { author: authorOf(this.tokenIdOf(request)), ...(from !== undefined && { from }) };
+    return { author: formatAuthor(this.tokenIdOf(request)), ...(from !== undefined && { from }) };
   }
 
   /**

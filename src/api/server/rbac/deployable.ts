@@ -1,8 +1,8 @@
 import { serviceKey, type TaskId } from "../../../lib/index.ts";
-import { reachOf, type ServiceSpec } from "../../../model/spec/index.ts";
-import type { ValueName } from "../../../model/spec/storage/value-spec.ts";
+import { findPrivilegedSettings, type ServiceSpec } from "../../../model/spec/index.ts";
+import type { StoredValueName } from "../../../model/spec/storage/value-spec.ts";
 import { admit, checkOwner, checkValueChange } from "../../../model/state/admission/admit.ts";
-import { checkReach, type Denial } from "../../../model/state/admission/policies.ts";
+import { checkPrivileges, type Denial } from "../../../model/state/admission/policies.ts";
 import type { Ownable } from "../../../model/state/admission/tenant.ts";
 import type { Command } from "../../../model/state/index.ts";
 import { rejectionError } from "../../contract/problem.ts";
@@ -57,10 +57,12 @@ export function checkExecAccess(scope: Scope, taskId: TaskId): void {
       `Cannot exec into a task of ${task.service}: the service was removed, so this requires the admin role.`,
     );
   }
-  enforce(checkReach(`exec into ${task.service}`, reachOf(service.spec, template)));
+  enforce(
+    checkPrivileges(`exec into ${task.service}`, findPrivilegedSettings(service.spec, template)),
+  );
 }
 
-export function checkStoredValue(scope: Scope, value: ValueName): void {
+export function checkStoredValue(scope: Scope, value: StoredValueName): void {
   enforce(checkValueChange(scope, value));
 }
 

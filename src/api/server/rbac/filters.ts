@@ -1,4 +1,4 @@
-import { valueKinds } from "../../../model/spec/storage/value-spec.ts";
+import { storedValueKinds } from "../../../model/spec/storage/value-spec.ts";
 import type { AuditRecordView } from "../../contract/observability/audit.ts";
 import type { Scope } from "./scope.ts";
 
@@ -35,6 +35,6 @@ export function isOwnHost(host: string, scope: Scope): boolean {
 export function isOwnRecord({ namespace, object }: AuditRecordView, scope: Scope): boolean {
   if (namespace !== null || scope.isWholeCluster) return scope.has(namespace ?? "");
   const [, prefix, name = ""] = /^(\w+)\/(.*)/.exec(object) ?? [];
-  const kind = ([...valueKinds, "volume"] as const).find((each) => each === prefix);
+  const kind = ([...storedValueKinds, "volume"] as const).find((each) => each === prefix);
   return kind !== undefined && scope.owns({ kind, name });
 }

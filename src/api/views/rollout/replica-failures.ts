@@ -6,19 +6,19 @@ import { decodeStoredFailure, wasStoppedAsFailed } from "../../../model/reasons/
 import type { FailureCode, PendingReason, TaskFailure } from "../../../model/reasons/schemas.ts";
 import { runsPerNode } from "../../../model/spec/index.ts";
 import {
+  areRevisionsEquivalent,
   type ClusterState,
+  countCrashes,
   fullTaskName,
-  isAlike,
   isServing,
   type LogStatus,
   type Observations,
   type Onset,
   onsetKeys,
-  ownEnds,
   type Service,
   type Task,
   type TaskStatus,
-  taskOnsetMemoryMs,
+  taskRecoveryMs,
   templateOf,
 } from "../../../model/state/index.ts";
 
@@ -125,7 +125,7 @@ export function findReplicaFailures(
 export function hasCurrentProblem(status: TaskStatus, nowMs: number): boolean {
   const { phase, health, sinceMs, message } = status;
   if (message === "" || phase === "completed") return false;
-  const isLooping = ownEnds(status) > 1 && nowMs - sinceMs < stableMs;
+  const isLooping = countCrashes(status) > 1 && nowMs - sinceMs < stableMs;
   return phase !== "running" || health === "unhealthy" || isLooping;
 }
 
@@ -149,7 +149,8 @@ function diagnoseSlot(
   service: Service,
   slot: readonly ObservedTask[],
 ): ReplicaFailure | undefined {
-  const isCurrent = ({ revision }: Task) => isAlike(service, revision, service.revision);
+  const isCurrent = ({ revision }: Task) =>
+    areRevisionsEquivalent(service, revision, service.revision);
   const failed = slot.filter(
     ({ task }) =>
       task.desired === "stopped" &&
@@ -251,7 +252,7 @@ function diagnoseStatus(
       return isLooping || !isServing(status) ? diagnosis : undefined;
     case "out_of_memory":
       if (isLooping) return diagnosis;
-      return hasRunFor(taskOnsetMemoryMs)
+      return hasRunFor(taskRecoveryMs)
         ? undefined
         : { ...diagnosis, isRepeated: false, isMild: true };
     case "crash_loop":
@@ -274,7 +275,7 @@ function repeatsFinishedWork(cluster: ClusterSnapshot, task: Task, status: TaskS
   const policy = templateOf(cluster.state, task)?.restart;
   if (runMs === undefined || policy?.delayMs !== 0 || policy.maxAttempts !== undefined)
     return false;
-  return ageMs(cluster, task, status) < Math.max(taskOnsetMemoryMs, 2 * runMs);
+  return ageMs(cluster, task, status) < Math.max(taskRecoveryMs, 2 * runMs);
 }
 
 function diagnoseSlowStart(
@@ -318,7 +319,7 @@ function ageMs({ nowMs }: ClusterSnapshot, task: Task, status: TaskStatus): numb
 
 /** The exits since the onset, and the mean time between them (0 if unknown). */
 function countExits(status: TaskStatus, onset: Onset | undefined) {
-  const exits = ownEnds(status) - (onset?.endsBefore ?? 0);
+  const exits = countCrashes(status) - (onset?.endsBefore ?? 0);
   const intervalMs =
     onset === undefined || exits < 2 ? 0 : (status.sinceMs - onset.sinceMs) / (exits - 1);
   return { exits, intervalMs };

@@ -6,12 +6,12 @@ import { reportedFailure } from "../../../model/reasons/failure.ts";
 import { stopCodeOf } from "../../../model/reasons/legacy/state.ts";
 import type { PendingReason } from "../../../model/reasons/schemas.ts";
 import {
-  isAlike,
+  areRevisionsEquivalent,
+  countCrashes,
+  hasCurrentReport,
   isServing,
-  isWithinReach,
   memberStatus,
   nodeName,
-  ownEnds,
   type Service,
   statusOf,
   type Task,
@@ -53,7 +53,7 @@ export function serviceStatus(
   const tasks = all.map((task) => ({
     task,
     status: statusOf(observations, task),
-    isHeard: isWithinReach(observations, task.nodeId, nowMs),
+    isHeard: hasCurrentReport(observations, task.nodeId, nowMs),
   }));
   const desired = tasks.filter(({ task }) => shouldRun(task));
   const failures = findReplicaFailures(cluster, {
@@ -133,7 +133,7 @@ function listProblems(
     if (status === undefined || !hasCurrentProblem(status, nowMs)) continue;
     const { message } = status;
     const isCurrent =
-      isAlike(service, task.revision, service.revision) &&
+      areRevisionsEquivalent(service, task.revision, service.revision) &&
       memberStatus(observations, task.nodeId) === "alive";
     if (!isCurrent || problems.some((each) => each.message === message)) continue;
     problems.push({
@@ -152,7 +152,7 @@ function keepsExitingCleanly({ spec }: Service, status: TaskStatus): boolean {
   return (
     spec.template.restart.condition === "any" &&
     status.exitCode === 0 &&
-    ownEnds(status) > 1 &&
+    countCrashes(status) > 1 &&
     !status.startFailures &&
     status.health !== "unhealthy"
   );

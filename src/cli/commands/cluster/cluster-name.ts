@@ -1,4 +1,4 @@
-import { contextName, contextNameRule } from "../../../model/spec/service-name.ts";
+import { contextNamePattern, contextNameRule } from "../../../model/spec/service-name.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
 import { rethrowAsOldDaemon } from "../../session/too-old.ts";
@@ -7,7 +7,7 @@ import { rethrowAsOldDaemon } from "../../session/too-old.ts";
 export async function clusterName(session: Session, name: string | undefined): Promise<void> {
   const { client, signal } = session;
   if (name !== undefined) {
-    if (!contextName.test(name)) {
+    if (!contextNamePattern.test(name)) {
       throw new CliError("usage", `Invalid cluster name "${name}": use ${contextNameRule}.`);
     }
     await client.call("nameCluster", { body: { name }, signal }).catch(rethrowAsOldDaemon);

@@ -1,6 +1,6 @@
 // Implements `skein ctx`, which manages the saved cluster connections without calling a daemon.
 
-import { contextName, contextNameRule } from "../../../model/spec/service-name.ts";
+import { contextNamePattern, contextNameRule } from "../../../model/spec/service-name.ts";
 import { decodeToken } from "../../../transport/token.ts";
 import { formatTable, formatTimeLeft } from "../../output/table.ts";
 import type { GlobalOptions } from "../../project/process-session.ts";
@@ -85,7 +85,7 @@ export function addContext(
   given: readonly string[],
   options: GlobalOptions & { readonly replace?: boolean },
 ): void {
-  if (!contextName.test(name) || name === localContext) {
+  if (!contextNamePattern.test(name) || name === localContext) {
     const rule = `${contextNameRule}, and not ${localContext}`;
     throw new CliError("usage", `Invalid context name "${name}": use ${rule}.`);
   }

@@ -2,7 +2,7 @@
 
 import type { RemovalResult, ServiceView, VolumeView } from "../../../api/contract/index.ts";
 import { findOrphans, isManifestService } from "../../../features/services/io/deploy/orphans.ts";
-import { originOf, type ServiceSpec } from "../../../model/spec/index.ts";
+import { oneOffOrigin, type ServiceSpec } from "../../../model/spec/index.ts";
 import { selectServices } from "../../project/chosen-services.ts";
 import { warnOfOrphans } from "../../project/left-over.ts";
 import {
@@ -136,7 +136,7 @@ async function findFileTargets(
   const { otherFolder } = await announceDeployTarget(session, files, manifest);
   const query = { namespace: manifest.namespace };
   const all = await session.client.call("listServices", { query, signal: session.signal });
-  const oneOffs = all.filter(({ spec }) => specs.some(({ name }) => name === originOf(spec)));
+  const oneOffs = all.filter(({ spec }) => specs.some(({ name }) => name === oneOffOrigin(spec)));
   const orphans = [...oneOffs, ...(options.removeOrphans ? findOrphans(all, files) : [])];
   if (names.length === 0 && !options.removeOrphans) {
     const others = all

@@ -2,7 +2,7 @@
 
 import type { Change, ServiceView } from "../../../api/contract/index.ts";
 import { codeOf } from "../../../lib/index.ts";
-import { originOf } from "../../../model/spec/index.ts";
+import { oneOffOrigin } from "../../../model/spec/index.ts";
 import { listProjectServices } from "../../project/whole-project.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -61,7 +61,7 @@ async function followScheduled(
 
 async function listDeployed(session: Session): Promise<readonly ServiceView[]> {
   const { namespace, all } = await listProjectServices(session, "follow");
-  const services = all.filter(({ spec }) => originOf(spec) === undefined);
+  const services = all.filter(({ spec }) => oneOffOrigin(spec) === undefined);
   if (services.length > 0) return services;
   throw new CliError(
     "not_found",

@@ -1,5 +1,5 @@
 import { ImageBuilder } from "../../../features/images/io/deploy/builder.ts";
-import { type BuildSpec, pinnedByContent, serviceOfContext } from "../../../model/spec/index.ts";
+import { type BuildSpec, parseServiceContext, pinByContent } from "../../../model/spec/index.ts";
 import { shortImage } from "../../output/table.ts";
 import {
   loadManifestFiles,
@@ -43,7 +43,7 @@ export async function build(
       { service, image, keys },
       { isQuiet: flags.quiet ?? false },
     );
-    built.push({ service, image: pinnedByContent(image, fingerprint) });
+    built.push({ service, image: pinByContent(image, fingerprint) });
   }
   show(session, built, (all) =>
     all.map(({ service, image }) => `${service}: ${shortImage(image)}\n`).join(""),
@@ -67,7 +67,7 @@ function selectBuilds(
       );
     }
     for (const context of Object.values(found.keys.additional_contexts))
-      selected.add(serviceOfContext(context) ?? name);
+      selected.add(parseServiceContext(context) ?? name);
   }
   return builds.filter(({ service }) => selected.has(service));
 }

@@ -3,7 +3,7 @@
 import { uploadImage } from "../../../features/images/io/deploy/deliver-image.ts";
 import { findLocalImage } from "../../../features/images/io/deploy/docker-command.ts";
 import { formatBytes, formatBytesCompact } from "../../../lib/units.ts";
-import { isImageName, isPinned, pinnedByContent, withoutPin } from "../../../model/spec/index.ts";
+import { isImageName, isPinned, pinByContent, withoutPin } from "../../../model/spec/index.ts";
 import { formatTable, shortImage } from "../../output/table.ts";
 import { watchTransfers } from "../../output/transfer-watch.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -50,7 +50,7 @@ export async function pushImage(
     session.note(`${shortImage(name)}: looking for it on the cluster's nodes\n`);
   const notices = local ? await uploadImage(session, name, { ...local, isBuilt: false }) : [];
   for (const notice of notices) session.note(`warning: ${notice}\n`);
-  const image = local ? pinnedByContent(name, local.fingerprint) : name;
+  const image = local ? pinByContent(name, local.fingerprint) : name;
   using _progress = watchTransfers(session, { image });
   const pushed = await client.call("pushImage", { body: { image, nodes: [...to] }, signal });
   show(session, pushed, ({ nodes }) =>

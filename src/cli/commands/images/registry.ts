@@ -6,8 +6,8 @@ import { storeLogin } from "../../../features/images/io/deploy/store-login.ts";
 import { readSecretFile } from "../../../features/secrets/io/deploy/value-bytes.ts";
 import {
   loginName,
+  normalizeRegistry,
   type RegistryLogin,
-  registryAt,
   registryOf,
 } from "../../../model/spec/images/registry-login.ts";
 import { maxValueBytes } from "../../../model/spec/storage/value-spec.ts";
@@ -24,7 +24,7 @@ export async function logIn(
   options: LoginOptions,
 ): Promise<void> {
   const { client, namespace, signal } = session;
-  const registry = registryAt(address);
+  const registry = normalizeRegistry(address);
   if (!/^[\w.:[\]-]+$/.test(registry) || registryOf(`${registry}/image`) !== registry) {
     // Do not echo the address: it may be `USER:PASSWORD@HOST`.
     throw new CliError(
@@ -109,7 +109,7 @@ export async function listLogins(session: Session): Promise<void> {
 /** `skein registry logout` */
 export async function logOut(session: Session, address: string): Promise<void> {
   const { client, namespace, signal } = session;
-  const registry = registryAt(address);
+  const registry = normalizeRegistry(address);
   const logins = await fetchLogins(session);
   for (const other of logins) {
     if (other.registry !== registry || other.namespace === null || other.namespace === namespace)

@@ -1,7 +1,7 @@
 // Implements `skein firewall`, which manages the host firewall of one node.
 
 import type { FirewallView } from "../../../api/contract/index.ts";
-import { atAddress, portsText } from "../../../model/spec/network/port-address.ts";
+import { formatBindAddress, formatPortRange } from "../../../model/spec/network/port-address.ts";
 import { formatTable } from "../../output/table.ts";
 import { type Session, show } from "../../session/session.ts";
 
@@ -31,7 +31,7 @@ function showFirewall(session: Session, view: FirewallView): void {
   }[state];
   const rows = [
     ...ports.map(({ address, first, last, protocol, purpose }) => [
-      `${atAddress(address, portsText(first, last - first + 1))}/${protocol}`,
+      `${formatBindAddress(address, formatPortRange(first, last - first + 1))}/${protocol}`,
       purpose,
     ]),
     ...trusted.map((source) => ["all", `traffic from ${source}`]),

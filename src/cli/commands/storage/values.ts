@@ -6,8 +6,8 @@ import type { StoredValueView } from "../../../api/contract/index.ts";
 import { refuseBlankSecrets } from "../../../features/secrets/io/deploy/blank-values.ts";
 import { readSecretFile } from "../../../features/secrets/io/deploy/value-bytes.ts";
 import { formatBytes } from "../../../lib/units.ts";
-import { maxValueBytes, type ValueKind } from "../../../model/spec/storage/value-spec.ts";
-import type { ValueName } from "../../../model/state/index.ts";
+import { maxValueBytes, type StoredValueKind } from "../../../model/spec/storage/value-spec.ts";
+import type { StoredValueName } from "../../../model/state/index.ts";
 import { describeChanges } from "../../output/changes-text.ts";
 import { formatAge, formatTable } from "../../output/table.ts";
 import { followNamespaces } from "../../rollout/follow-namespaces.ts";
@@ -30,7 +30,7 @@ type SetOptions = {
 /** `skein secret|config-file set`. The content is never an argument, where `ps` would show it. */
 export async function setStoredValue(
   session: Session,
-  { kind, name }: ValueName,
+  { kind, name }: StoredValueName,
   options: SetOptions,
 ): Promise<void> {
   const { file = "-", label, templateDriver, dryRun = false, detach } = options;
@@ -112,7 +112,7 @@ function parseTemplateDriver(driver: string): boolean {
   throw new CliError("usage", `--template-driver takes golang or none, not "${driver}"`);
 }
 
-export async function listStoredValues(session: Session, kind: ValueKind): Promise<void> {
+export async function listStoredValues(session: Session, kind: StoredValueKind): Promise<void> {
   const { namespace } = session;
   const all = await fetchValues(session, kind);
   const isInNamespace = ({ name, usedBy }: StoredValueView) =>
@@ -132,7 +132,7 @@ export async function listStoredValues(session: Session, kind: ValueKind): Promi
 
 export async function inspectStoredValue(
   session: Session,
-  value: ValueName,
+  value: StoredValueName,
   { content }: { readonly content?: boolean },
 ): Promise<void> {
   const { client, signal } = session;
@@ -160,7 +160,10 @@ export async function inspectStoredValue(
   show(session, view, () => formatTable([view.kind, view.name], rows));
 }
 
-export async function showStoredValueHistory(session: Session, value: ValueName): Promise<void> {
+export async function showStoredValueHistory(
+  session: Session,
+  value: StoredValueName,
+): Promise<void> {
   const { versions } = await findValue(session, value);
   const rows = versions.map(({ version, createdAt, state, usedBy }) => [
     String(version),
@@ -173,7 +176,7 @@ export async function showStoredValueHistory(session: Session, value: ValueName)
 
 export async function removeStoredValues(
   session: Session,
-  kind: ValueKind,
+  kind: StoredValueKind,
   texts: readonly string[],
   flags: YesFlag = {},
 ): Promise<void> {
@@ -194,14 +197,14 @@ export async function removeStoredValues(
 
 async function fetchValues(
   { client, signal }: Session,
-  kind: ValueName["kind"],
+  kind: StoredValueName["kind"],
 ): Promise<readonly StoredValueView[]> {
   return await client.call("listValues", { query: { kind }, signal });
 }
 
 async function findValue(
   session: Session,
-  { kind, name: text }: ValueName,
+  { kind, name: text }: StoredValueName,
 ): Promise<StoredValueView> {
   const name = await qualifyResourceName(session, text, await fetchValues(session, kind));
   return await session.client.call("getValue", { params: { kind, name }, signal: session.signal });

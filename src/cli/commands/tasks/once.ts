@@ -7,15 +7,15 @@ import type { ServiceView } from "../../../api/contract/index.ts";
 import type { ParseManifestOptions } from "../../../compose/parse-manifest.ts";
 import { prepareServices } from "../../../features/services/io/deploy/prepare.ts";
 import {
+  buildOneOffSpec,
   containersOf,
   type Manifest,
-  oneOffOf,
   runsPerNode,
   type ServiceSpec,
-  splitWords,
+  splitShellWords,
   type TaskTemplate,
 } from "../../../model/spec/index.ts";
-import { serviceNameProblem } from "../../../model/state/names.ts";
+import { validateServiceName } from "../../../model/state/names.ts";
 import { declareNamedVolumes, generateManifestFile } from "../../deploy/one-off.ts";
 import { checkOutdated } from "../../deploy/outdated.ts";
 import { warnOfPrefixedVolumes } from "../../deploy/prefixed-volumes.ts";
@@ -64,7 +64,7 @@ export async function once(
 ): Promise<void> {
   const { client, signal } = session;
   const { detach = false, rm = !detach } = options;
-  const problem = options.name === undefined ? undefined : serviceNameProblem(options.name);
+  const problem = options.name === undefined ? undefined : validateServiceName(options.name);
   if (problem !== undefined) throw new CliError("usage", `--name ${problem}.`);
   const streams = resolveStreams(options);
   const changes = parseOverrides(
@@ -96,7 +96,10 @@ export async function once(
       { files, manifest, target, needs },
       options,
     );
-    const job = oneOffOf(service, { name, container: selectContainer(session, service, text) });
+    const job = buildOneOffSpec(service, {
+      name,
+      container: selectContainer(session, service, text),
+    });
     const running = deployed.find((each) => each.name === target.name);
     const placement = await resolvePlacement(session, job, running);
     const spec = applyRunSettings({ ...job, placement }, needs, {
@@ -284,7 +287,7 @@ function parseOverrides(
   command: readonly string[],
   { env = [], workdir, user, entrypoint }: OnceOptions,
 ): Partial<TaskTemplate> {
-  const program = entrypoint === undefined ? undefined : splitWords(entrypoint);
+  const program = entrypoint === undefined ? undefined : splitShellWords(entrypoint);
   if (entrypoint !== undefined && program === undefined) {
     throw new CliError("usage", `--entrypoint has an unclosed quote: ${entrypoint}`);
   }

@@ -1,6 +1,6 @@
 // Compiles the `build` key of services.
 
-import { type BuildSpec, serviceOfContext } from "../../../model/spec/images/build-spec.ts";
+import { type BuildSpec, parseServiceContext } from "../../../model/spec/images/build-spec.ts";
 import { isImageName } from "../../../model/spec/images/image-name.ts";
 import { isPinned } from "../../../model/spec/images/image-reference.ts";
 import { expandBuild } from "../../load/build-tree.ts";
@@ -28,7 +28,7 @@ export function compileBuilds(services: readonly Service[], top: Section): reado
   }
   const listBases = (name: string) =>
     Object.values(builds.get(name)?.keys.additional_contexts ?? {}).flatMap(
-      (each) => serviceOfContext(each) ?? [],
+      (each) => parseServiceContext(each) ?? [],
     );
   const order = sortByDependencies([...builds.keys()], listBases);
   for (const { name, section } of services) {

@@ -1,4 +1,4 @@
-import { splitWords } from "../../../model/spec/values.ts";
+import { splitShellWords } from "../../../model/spec/values.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
 
@@ -11,7 +11,7 @@ export function compileArgv(
   const tree = section.tree(key);
   if (tree === undefined || (tree.kind === "scalar" && tree.type === "null")) return undefined;
   if (tree.kind !== "scalar") return section.texts(key).map((word) => word.text);
-  const split = splitWords(tree.text);
+  const split = splitShellWords(tree.text);
   if (split === undefined) {
     diagnostics.problem(tree.position, `\`${key}\` has an unclosed quote`);
   }

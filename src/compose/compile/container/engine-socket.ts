@@ -3,7 +3,7 @@
 import { isSwitchedOff } from "../../../model/spec/service-queries.ts";
 import type { MountSpec } from "../../../model/spec/service-spec.ts";
 import { joinPath } from "../../../model/spec/storage/posix-paths.ts";
-import { machinePathOf } from "../../../model/spec/storage/volume-drivers.ts";
+import { bindSourceOf } from "../../../model/spec/storage/volume-drivers.ts";
 import type { CompiledService } from "../compile-service.ts";
 
 const socketName = /(?:docker|podman)(?:\.raw)?\.sock(?:\.raw)?$/;
@@ -29,7 +29,7 @@ export function reportEngineSocket({ spec, section }: CompiledService): void {
   const { mounts, image } = spec.template;
   const mount = mounts.find(exposesSocket);
   if (mount === undefined || isSwitchedOff(spec)) return;
-  const path = machinePathOf(mount) ?? mount.source ?? "";
+  const path = bindSourceOf(mount) ?? mount.source ?? "";
   const socket = path.endsWith("docker.sock") ? `\`${path}\`` : `docker.sock at \`${path}\``;
   section.diagnostics.remark(
     section.positionOf("volumes"),
@@ -39,7 +39,7 @@ export function reportEngineSocket({ spec, section }: CompiledService): void {
 }
 
 function exposesSocket(mount: MountSpec): boolean {
-  const source = mount.kind === "bind" ? mount.source : machinePathOf(mount);
+  const source = mount.kind === "bind" ? mount.source : bindSourceOf(mount);
   if (source === undefined) return false;
   const path = source.startsWith("/") ? joinPath("/", `.${source}`) : source;
   return socketName.test(path) || socketName.test(mount.target) || socketDirectory.test(path);

@@ -2,7 +2,7 @@
 
 import type { MountSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import { joinPath } from "../../../model/spec/storage/posix-paths.ts";
-import { machinePathOf } from "../../../model/spec/storage/volume-drivers.ts";
+import { bindSourceOf } from "../../../model/spec/storage/volume-drivers.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { CompiledService } from "../compile-service.ts";
 
@@ -99,7 +99,7 @@ function findPrivileges({
 
 /** A volume's driver options can make it a bind mount of a host directory. */
 function asBind(mount: MountSpec): MountSpec {
-  const source = machinePathOf(mount);
+  const source = bindSourceOf(mount);
   return source === undefined ? mount : { ...mount, kind: "bind", source };
 }
 

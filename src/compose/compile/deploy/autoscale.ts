@@ -2,14 +2,14 @@
 
 import { durationLiteral } from "../../../lib/units.ts";
 import type { AutoscaleSpec } from "../../../model/spec/autoscale-spec.ts";
-import { present, unless } from "../../../model/spec/diff/render-values.ts";
+import { omitDefault, omitEmpty } from "../../../model/spec/diff/render-values.ts";
 import {
-  leastAutoscaleMs,
   maxCpuPercent,
   maxHoldMs,
   maxWindowMs,
+  minAutoscaleMs,
 } from "../../../model/spec/limits.ts";
-import { wayPastProxy } from "../../../model/spec/service-queries.ts";
+import { findProxyBypass } from "../../../model/spec/service-queries.ts";
 import type { Json, ServiceSpec } from "../../../model/spec/service-spec.ts";
 import type { Section } from "../../load/section.ts";
 
@@ -51,12 +51,12 @@ function readPercent(section: Section): number | undefined {
 
 function readDuration(section: Section, key: string, maxMs: number): number | undefined {
   const ms = section.durationMs(key);
-  if (ms === undefined || (ms >= leastAutoscaleMs && ms <= maxMs)) return ms;
+  if (ms === undefined || (ms >= minAutoscaleMs && ms <= maxMs)) return ms;
   section.reject(
     key,
     ms > maxMs
       ? `at most ${durationLiteral(maxMs)}`
-      : `at least ${durationLiteral(leastAutoscaleMs)}`,
+      : `at least ${durationLiteral(minAutoscaleMs)}`,
   );
   return undefined;
 }
@@ -97,7 +97,7 @@ function checkService(
     const message = `a service in mode \`${mode.kind}\` cannot be scaled`;
     diagnostics.problem(section.position, message, "remove `x-autoscale`");
   }
-  const bypass = wayPastProxy(template);
+  const bypass = findProxyBypass(template);
   if (bypass === undefined) return;
   if (min === 0) {
     const message = `with ${bypass}, requests bypass the proxy, so they cannot wake the service`;
@@ -112,14 +112,14 @@ function checkService(
 export function renderAutoscale({ autoscale }: ServiceSpec): Readonly<Record<string, Json>> {
   if (autoscale === undefined) return {};
   const { min, max, cpuPercent, concurrency, windowMs, cooldownMs, idleMs, holdMs } = autoscale;
-  return present({
+  return omitEmpty({
     min,
     max,
     cpu: cpuPercent && `${cpuPercent}%`,
     concurrency,
-    window: unless(windowMs, defaults.windowMs, durationLiteral),
-    cooldown: unless(cooldownMs, defaultCooldownMs(windowMs), durationLiteral),
-    idle: unless(idleMs, defaults.idleMs, durationLiteral),
-    hold: unless(holdMs, defaults.holdMs, durationLiteral),
+    window: omitDefault(windowMs, defaults.windowMs, durationLiteral),
+    cooldown: omitDefault(cooldownMs, defaultCooldownMs(windowMs), durationLiteral),
+    idle: omitDefault(idleMs, defaults.idleMs, durationLiteral),
+    hold: omitDefault(holdMs, defaults.holdMs, durationLiteral),
   });
 }

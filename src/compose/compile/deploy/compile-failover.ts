@@ -1,4 +1,4 @@
-import { leastFenceAfterMs } from "../../../model/spec/fence.ts";
+import { minFenceAfterMs } from "../../../model/spec/fence.ts";
 import { stopTimeMs } from "../../../model/spec/pod.ts";
 import type { FailoverSpec, ServiceSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
@@ -60,7 +60,7 @@ function checkFence(
     readonly diagnostics: Diagnostics;
   },
 ): void {
-  const minMs = stopTimeMs(template) + leastFenceAfterMs;
+  const minMs = stopTimeMs(template) + minFenceAfterMs;
   if (afterMs !== undefined && afterMs >= minMs) return;
   const seconds = Math.ceil(minMs / 1_000);
   diagnostics.problem(

@@ -1,4 +1,4 @@
-import type { Amounts, TaskTemplate } from "../../../model/spec/service-spec.ts";
+import type { ResourceAmounts, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
 import { compileDeviceRequests } from "./compile-equipment.ts";
@@ -64,7 +64,7 @@ function checkReservations(resources: Resources, at: Section, diagnostics: Diagn
   }
 }
 
-function amounts(cpuMillis: number | undefined, memoryBytes: number | undefined): Amounts {
+function amounts(cpuMillis: number | undefined, memoryBytes: number | undefined): ResourceAmounts {
   return {
     ...(cpuMillis !== undefined && { cpuMillis }),
     ...(memoryBytes !== undefined && { memoryBytes }),

@@ -1,4 +1,4 @@
-import { stopsFirst } from "../../../model/spec/exclusive.ts";
+import { defaultsToStopFirst } from "../../../model/spec/exclusive.ts";
 import type { Position, ServiceSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
@@ -30,7 +30,7 @@ export function compileReplacement(
   const declared = section.child("x-update")?.tree("strategy");
   const strategyName = declared?.kind === "scalar" ? declared.text : undefined;
   const rolling = compileUpdate(deploy, {
-    stopsFirst: stopsFirst(template, failover, strategyName),
+    stopsFirst: defaultsToStopFirst(template, failover, strategyName),
   });
   if (failover?.isFenced === true && rolling.order === "start-first") {
     const message = "a fenced service cannot run two tasks in one slot, even during an update";

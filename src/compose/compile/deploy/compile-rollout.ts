@@ -1,6 +1,6 @@
 // Compiles `deploy.rollback_config` and the rollout strategy in `x-update`.
 
-import { usualRollback } from "../../../model/spec/service-queries.ts";
+import { defaultRollback } from "../../../model/spec/service-queries.ts";
 import type { RolloutSpec, ServiceSpec, StrategySpec } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
@@ -14,7 +14,7 @@ export function compileRollback(
 ): RolloutSpec | undefined {
   const section = deploy?.child("rollback_config");
   if (section === undefined) return undefined;
-  const defaults = usualRollback(update);
+  const defaults = defaultRollback(update);
   const declared: RolloutSpec = {
     parallelism: section.integer("parallelism") ?? defaults.parallelism,
     delayMs: section.durationMs("delay") ?? defaults.delayMs,

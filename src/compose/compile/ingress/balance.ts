@@ -1,4 +1,4 @@
-import { present } from "../../../model/spec/diff/render-values.ts";
+import { omitEmpty } from "../../../model/spec/diff/render-values.ts";
 import { balanceStrategies } from "../../../model/spec/limits.ts";
 import type { ServiceSpec } from "../../../model/spec/service-spec.ts";
 import type { Section } from "../../load/section.ts";
@@ -7,7 +7,7 @@ import type { Section } from "../../load/section.ts";
 export function compileBalance(service: Section): Pick<ServiceSpec, "balance"> {
   const section = service.child("x-balance");
   if (section === undefined) return {};
-  const balance = present({
+  const balance = omitEmpty({
     strategy: section.choice("strategy", balanceStrategies),
     preferLocal: section.number("prefer_local"),
     slowStartMs: section.durationMs("slow_start"),

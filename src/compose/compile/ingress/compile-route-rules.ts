@@ -1,14 +1,14 @@
 // Reads the middleware options of an `x-ingress` entry: rewrites, redirects, headers, rate limits
 // and basic auth.
 
-import { isAddressRange, rangeShapes } from "../../../model/spec/network/address-ranges.ts";
+import { addressRangeSyntax, isAddressRange } from "../../../model/spec/network/address-ranges.ts";
 import type { RouteOptions } from "../../../model/spec/network/ingress-spec.ts";
 import {
-  fieldName,
-  fieldValue,
-  framingField,
-  kindOfHash,
-  maxPageLength,
+  detectHashKind,
+  framingHeaderPattern,
+  headerNamePattern,
+  headerValuePattern,
+  maxMaintenancePageLength,
   plainPath,
   redirectTarget,
 } from "../../../model/spec/network/route-texts.ts";
@@ -63,10 +63,12 @@ export function readHeaders(entry: Section, key: string): RouteOptions["requestH
 }
 
 function validateHeader(name: string, value: string): string | undefined {
-  if (!fieldName.test(name)) return "is not a valid header name";
-  if (framingField.test(name)) return "is managed by the proxy and cannot be set";
+  if (!headerNamePattern.test(name)) return "is not a valid header name";
+  if (framingHeaderPattern.test(name)) return "is managed by the proxy and cannot be set";
   if (value === "" && name.toLowerCase() === "host") return "can be set, but not removed";
-  return fieldValue.test(value) ? undefined : "must be one line of at most 8192 ASCII characters";
+  return headerValuePattern.test(value)
+    ? undefined
+    : "must be one line of at most 8192 ASCII characters";
 }
 
 export function readRateLimit(entry: Section, key: string): RouteOptions["rateLimit"] {
@@ -105,7 +107,7 @@ export function readUsers(entry: Section, key: string): RouteOptions["users"] {
     const [, name = "", written = ""] = /^([^:\p{Cc}]{1,255}):(.+)$/u.exec(text) ?? [];
     // Caddy used to print bcrypt in Base64.
     const hash = /^JDJ[+/A-Za-z\d]{77}$/.test(written) ? atob(written) : written;
-    if (kindOfHash(hash) === undefined) {
+    if (detectHashKind(hash) === undefined) {
       const message = `an entry of \`${key}\` is not \`NAME:HASH\` with a hash of bcrypt, Argon2id, MD5 or SHA-1`;
       diagnostics.problem(position, message, hint);
     } else if (users.has(name)) {
@@ -118,8 +120,8 @@ export function readUsers(entry: Section, key: string): RouteOptions["users"] {
 
 export function readMaintenancePage(entry: Section, key: string): string | undefined {
   const page = entry.text(key);
-  if (page === undefined || page.length <= maxPageLength) return page;
-  const message = `\`${key}\` has ${page.length} characters; at most ${maxPageLength} are allowed`;
+  if (page === undefined || page.length <= maxMaintenancePageLength) return page;
+  const message = `\`${key}\` has ${page.length} characters; at most ${maxMaintenancePageLength} are allowed`;
   entry.diagnostics.problem(entry.positionOf(key), message, "load images from another host");
   return undefined;
 }
@@ -142,7 +144,10 @@ export function readHsts(entry: Section, key: string): RouteOptions["hsts"] {
 export function readRanges(entry: Section, key: string): string[] | undefined {
   const ranges = entry.texts(key);
   for (const { text, position } of ranges.filter(({ text }) => !isAddressRange(text))) {
-    entry.diagnostics.problem(position, `\`${excerpt(text)}\` in \`${key}\` is not ${rangeShapes}`);
+    entry.diagnostics.problem(
+      position,
+      `\`${excerpt(text)}\` in \`${key}\` is not ${addressRangeSyntax}`,
+    );
   }
   return ranges.length === 0 ? undefined : ranges.map(({ text }) => text);
 }

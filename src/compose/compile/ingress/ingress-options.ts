@@ -1,6 +1,6 @@
 // Reads the route options of an `x-ingress` entry, with one reader per option.
 
-import { fields, table } from "../../../model/spec/diff/route-keys.ts";
+import { routeOptionFields, routeOptionTable } from "../../../model/spec/diff/route-keys.ts";
 import type { RouteOptions } from "../../../model/spec/network/ingress-spec.ts";
 import type { Section } from "../../load/section.ts";
 import { h2cProtocols } from "../../schema/ingress-keys.ts";
@@ -45,8 +45,8 @@ const readers: {
 
 /** Undefined when the entry sets none. */
 export function readRouteOptions(entry: Section): RouteOptions | undefined {
-  const set = fields
-    .map((field) => [field, readers[field](entry, table[field].key)] as const)
+  const set = routeOptionFields
+    .map((field) => [field, readers[field](entry, routeOptionTable[field].key)] as const)
     .filter(([, value]) => value !== undefined);
   return set.length === 0 ? undefined : Object.fromEntries(set);
 }

@@ -1,5 +1,5 @@
-import { usualAttachment } from "../../../model/spec/network/network-names.ts";
-import type { Attachment } from "../../../model/spec/network/network-spec.ts";
+import { defaultAttachment } from "../../../model/spec/network/network-names.ts";
+import type { NetworkAttachment } from "../../../model/spec/network/network-spec.ts";
 import { replaceAddresses } from "../../../model/spec/network/replace-addresses.ts";
 import type { Tree } from "../../schema/tree.ts";
 import type { CompiledService } from "../compile-service.ts";
@@ -25,9 +25,9 @@ export function withStaticAddresses(
   // The containers of a pod share their membership.
   for (const [membership, pod] of Map.groupBy(services, ({ spec }) => memberships.get(spec.name))) {
     if (membership === undefined || membership.mode !== undefined) continue;
-    const before = membership.attachments.length > 0 ? membership.attachments : [usualAttachment];
+    const before = membership.attachments.length > 0 ? membership.attachments : [defaultAttachment];
     const referenced = findReferencedAddresses(pod);
-    const attachments = before.map((attachment): Attachment => {
+    const attachments = before.map((attachment): NetworkAttachment => {
       const subnet = findIpv4Subnet(findIpam(attachment.key));
       if (subnet === undefined) return attachment;
       const address = findStaticAddress(attachment.key, pod);

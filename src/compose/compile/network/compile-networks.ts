@@ -1,8 +1,8 @@
 // Compiles the top-level `networks` and each service's network membership.
 
 import { didYouMean } from "../../../lib/nearest.ts";
-import { networkName, usualAttachment } from "../../../model/spec/network/network-names.ts";
-import type { Attachment } from "../../../model/spec/network/network-spec.ts";
+import { defaultAttachment, networkName } from "../../../model/spec/network/network-names.ts";
+import type { NetworkAttachment } from "../../../model/spec/network/network-spec.ts";
 import type { TaskTemplate } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
@@ -17,13 +17,13 @@ type Mode = TaskTemplate["networkMode"];
 /** The top-level `networks`, by key. */
 export type Networks = ReadonlyMap<
   string,
-  { readonly network: Attachment; readonly section: Section }
+  { readonly network: NetworkAttachment; readonly section: Section }
 >;
 
 /** A service's networks. Without attachments or a `mode`, it is on the default network. */
 export type NetworkMembership = {
   readonly mode: Mode;
-  readonly attachments: readonly Attachment[];
+  readonly attachments: readonly NetworkAttachment[];
 };
 
 /** An unused network must be well-formed, but may have unsupported settings. */
@@ -36,7 +36,7 @@ export function compileNetworks(
     services.flatMap(({ section, relations }) => {
       const keys = section.references("networks").map(({ name }) => name);
       const isElsewhere = (relations.networkMode ?? relations.networkOwner) !== undefined;
-      return keys.length > 0 || isElsewhere ? keys : usualAttachment.key;
+      return keys.length > 0 || isElsewhere ? keys : defaultAttachment.key;
     }),
   );
   const declared = top.named(
@@ -48,7 +48,7 @@ export function compileNetworks(
     declared.map(({ name: key, section }) => {
       const { isExternal, name = isExternal ? key : undefined } = readExternal(section);
       const labels = compileLabels(section, section.diagnostics);
-      const network: Attachment = {
+      const network: NetworkAttachment = {
         key,
         ...(name !== undefined && name !== networkName(namespace, { key }) && { name }),
         ...(section.boolean("internal") && { isInternal: true }),
@@ -77,7 +77,7 @@ export function compileMemberships(
 }
 
 function compileMembership(containers: readonly Member[], networks: Networks): NetworkMembership {
-  const defaultNetwork = networks.get(usualAttachment.key)?.network ?? usualAttachment;
+  const defaultNetwork = networks.get(defaultAttachment.key)?.network ?? defaultAttachment;
   const declared = containers.flatMap((member) => {
     const attachments = compileAttachments(member, networks);
     const { networkOwner } = member.relations;
@@ -115,7 +115,7 @@ function compileMembership(containers: readonly Member[], networks: Networks): N
 function compileAttachments(
   { section, relations, diagnostics }: Member,
   networks: Networks,
-): Attachment[] {
+): NetworkAttachment[] {
   if (relations.network !== undefined) {
     if (section.has("networks")) section.reject("network_mode", "omitted when `networks` is set");
     const key = relations.network;
@@ -124,7 +124,7 @@ function compileAttachments(
     return [{ key, name: key, isExternal: true }];
   }
   return section.references("networks").map(({ name: key, position, section: entry }) => {
-    if (key !== usualAttachment.key && !networks.has(key)) {
+    if (key !== defaultAttachment.key && !networks.has(key)) {
       const hint = () =>
         didYouMean(key, networks.keys()) ??
         `add \`${excerpt(key)}:\` under the top-level \`networks:\``;
@@ -137,8 +137,8 @@ function compileAttachments(
 
 function resolveMode(
   member: Member,
-  attachments: readonly Attachment[],
-  defaultNetwork: Attachment,
+  attachments: readonly NetworkAttachment[],
+  defaultNetwork: NetworkAttachment,
 ): Mode {
   const { section, relations, diagnostics } = member;
   const { networkMode } = relations;
@@ -168,13 +168,13 @@ function resolveMode(
 }
 
 /** Swarm has no `network_mode`. Its files use the engine's built-in `host` and `none` networks. */
-function impliedMode({ name, isExternal }: Attachment): Mode {
+function impliedMode({ name, isExternal }: NetworkAttachment): Mode {
   return isExternal && (name === "host" || name === "none") ? name : undefined;
 }
 
 /** Deduplicates and sorts, so that the order does not change the spec. */
-function mergeAttachments(attachments: readonly Attachment[]): readonly Attachment[] {
-  const byKey = new Map<string, Attachment>();
+function mergeAttachments(attachments: readonly NetworkAttachment[]): readonly NetworkAttachment[] {
+  const byKey = new Map<string, NetworkAttachment>();
   for (const { aliases: own = [], ...network } of attachments) {
     const aliases = [...new Set([...own, ...(byKey.get(network.key)?.aliases ?? [])])].sort();
     byKey.set(network.key, { ...network, ...(aliases.length > 0 && { aliases }) });
@@ -182,6 +182,6 @@ function mergeAttachments(attachments: readonly Attachment[]): readonly Attachme
   return [...byKey.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
 }
 
-function isDefault({ key, ...rest }: Attachment): boolean {
-  return key === usualAttachment.key && Object.keys(rest).length === 0;
+function isDefault({ key, ...rest }: NetworkAttachment): boolean {
+  return key === defaultAttachment.key && Object.keys(rest).length === 0;
 }

@@ -1,7 +1,7 @@
 // Compiles `ports` and `expose`.
 
-import { anyAddress, readAddress } from "../../../model/spec/network/port-address.ts";
-import { portText } from "../../../model/spec/network/port-claims.ts";
+import { anyAddress, parseBindAddress } from "../../../model/spec/network/port-address.ts";
+import { formatPortSpec } from "../../../model/spec/network/port-claims.ts";
 import type { PortSpec, Position } from "../../../model/spec/service-spec.ts";
 import { readPort, readPortRange } from "../../../model/spec/values.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
@@ -54,7 +54,7 @@ export function compilePorts(
     ({ port: left }, { port: right }) =>
       left.target - right.target ||
       (left.published ?? 0) - (right.published ?? 0) ||
-      (portText(left) < portText(right) ? -1 : 1),
+      (formatPortSpec(left) < formatPortSpec(right) ? -1 : 1),
   );
 }
 
@@ -80,7 +80,7 @@ function readPorts(service: Section, diagnostics: Diagnostics): readonly Positio
 }
 
 function portKey(port: PortSpec): string {
-  return `${portText(port)} ${port.mode}`;
+  return `${formatPortSpec(port)} ${port.mode}`;
 }
 
 /**
@@ -130,7 +130,7 @@ function parseShortPort(
     return [];
   }
   const [prefix = "", ...found] = leadingAddress.exec(addresses) ?? [];
-  const address = readAddress(found.find((text) => text !== undefined) ?? "");
+  const address = parseBindAddress(found.find((text) => text !== undefined) ?? "");
   if (address === undefined || /^[a-z[].*:.*:/i.test(addresses.slice(prefix.length))) {
     diagnostics.problem(
       position,
@@ -171,7 +171,7 @@ function parseLongPort(item: Section, diagnostics: Diagnostics): readonly PortSp
   if (!item.has("target")) {
     diagnostics.problem(item.position, "the port has no `target`", "name the container's port");
   }
-  const address = readAddress(item.text("host_ip") ?? "");
+  const address = parseBindAddress(item.text("host_ip") ?? "");
   if (address === undefined) item.reject("host_ip", "an IP address", addressHint);
   if (target === undefined || address === undefined) return [];
   const isDynamic = publishedText === undefined || publishedText === "0";

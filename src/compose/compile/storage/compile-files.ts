@@ -1,13 +1,13 @@
 // Compiles the top-level `configs` and `secrets`.
 
 import type { FileSpec } from "../../../model/spec/service-spec.ts";
-import type { ValueUse } from "../../../model/spec/storage/value-spec.ts";
+import type { ValueMount } from "../../../model/spec/storage/value-spec.ts";
 import type { LoadedManifest } from "../../load/load-manifest.ts";
 import type { Section } from "../../load/section.ts";
 import { compileLabels } from "../container/compile-environment.ts";
 import { readExternal } from "../external.ts";
 
-type Kind = ValueUse["kind"];
+type Kind = ValueMount["kind"];
 type Variables = Readonly<Record<string, string>>;
 
 export type DeclaredFiles = Readonly<Record<`${Kind}s`, readonly FileSpec[]>>;

@@ -1,5 +1,5 @@
 import type { MountSpec } from "../../../model/spec/service-spec.ts";
-import { localPath } from "../../../model/spec/storage/posix-paths.ts";
+import { normalizeLocalPath } from "../../../model/spec/storage/posix-paths.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { PositionedText } from "../../load/section.ts";
 import { excerpt } from "../../schema/tree.ts";
@@ -23,5 +23,5 @@ export function compileLocalMount(
   if (propagation?.endsWith("shared")) {
     return refuse("is synced as a copy, so it cannot propagate mounts", hostPathHint);
   }
-  return { ...mount, source: localPath("", text) };
+  return { ...mount, source: normalizeLocalPath("", text) };
 }

@@ -1,19 +1,19 @@
 import { findClosestMatch } from "../../../lib/nearest.ts";
 import type { FileSpec, MountSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import {
-  isValueName,
-  usualValueMode,
-  type ValueUse,
+  defaultValueMode,
+  isStoredValueName,
+  type ValueMount,
   valueNameRule,
 } from "../../../model/spec/storage/value-spec.ts";
-import { valuePath } from "../../../model/spec/storage/value-uses.ts";
+import { resolveValueTarget } from "../../../model/spec/storage/value-uses.ts";
 import { isDefaultValue } from "../../load/check-key.ts";
 import { type PositionedText, Section } from "../../load/section.ts";
 import { excerpt } from "../../schema/tree.ts";
 import type { DeclaredFiles } from "./compile-files.ts";
 
 type Context = {
-  readonly kind: ValueUse["kind"];
+  readonly kind: ValueMount["kind"];
   readonly declared: readonly FileSpec[];
   readonly diagnostics: Section["diagnostics"];
 };
@@ -25,7 +25,7 @@ export function compileFileReferences(
   mounts: readonly MountSpec[],
 ): Pick<TaskTemplate, "values"> {
   const { diagnostics } = service;
-  const uses = new Map<string, ValueUse>();
+  const uses = new Map<string, ValueMount>();
   for (const kind of ["config", "secret"] as const) {
     const tree = service.tree(`${kind}s`);
     if (tree === undefined || isDefaultValue(tree, [])) continue;
@@ -45,11 +45,16 @@ export function compileFileReferences(
   return values.length === 0 ? {} : { values };
 }
 
-function compileReference(item: PositionedText | Section, context: Context): ValueUse | undefined {
+function compileReference(
+  item: PositionedText | Section,
+  context: Context,
+): ValueMount | undefined {
   const { kind } = context;
   if (!(item instanceof Section)) {
     const name = resolveDeclaredName(item, context);
-    return name === undefined ? undefined : { kind, name, target: valuePath(kind, item.text) };
+    return name === undefined
+      ? undefined
+      : { kind, name, target: resolveValueTarget(kind, item.text) };
   }
   if (!item.has("source")) item.reject("source", `a key of the top-level \`${kind}s\``);
   const [text, target] = [item.text("source"), item.text("target")];
@@ -59,8 +64,8 @@ function compileReference(item: PositionedText | Section, context: Context): Val
   return (
     use && {
       ...use,
-      ...(target !== undefined && { target: valuePath(kind, target) }),
-      ...(mode !== usualValueMode && { mode }),
+      ...(target !== undefined && { target: resolveValueTarget(kind, target) }),
+      ...(mode !== defaultValueMode && { mode }),
       ...(uid !== undefined && { uid }),
       ...(gid !== undefined && { gid }),
     }
@@ -91,7 +96,7 @@ export function resolveDeclaredName(
   if (conflicting !== undefined) {
     const message = `${subject} has the same name as \`${excerpt(conflicting.key)}\`, but a different source`;
     diagnostics.problem(position, message, "give one of them another `name`");
-  } else if (!isValueName(kind, name)) {
+  } else if (!isStoredValueName(kind, name)) {
     const message = `${subject} cannot be named \`${excerpt(name)}\``;
     diagnostics.problem(position, message, `give it a \`name\` of ${valueNameRule}`);
   }
@@ -102,7 +107,7 @@ export function resolveDeclaredName(
 function compileMode(use: Section): number {
   const text = use.text("mode");
   const tree = use.tree("mode");
-  if (text === undefined || tree?.kind !== "scalar") return usualValueMode;
+  if (text === undefined || tree?.kind !== "scalar") return defaultValueMode;
   if (tree.type === "number" && /^[1-9]\d*$/.test(text) && Number(text) <= 0o777) {
     if (/^(?:400|440|444|500)$/.test(text)) {
       const message = `\`mode: ${text}\` is decimal, and means 0${Number(text).toString(8)}`;
@@ -112,5 +117,5 @@ function compileMode(use: Section): number {
   }
   const digits = /^(?:0o)?0*([0-7]{1,3})$/.exec(text)?.[1];
   if (digits === undefined) use.reject("mode", "permissions such as `0440`");
-  return digits === undefined ? usualValueMode : Number.parseInt(digits, 8);
+  return digits === undefined ? defaultValueMode : Number.parseInt(digits, 8);
 }

@@ -1,6 +1,6 @@
 // Compiles the top-level `volumes`, and the storage settings of the services that mount them.
 
-import type { MountSpec, ServiceSpec, VolumeCare } from "../../../model/spec/service-spec.ts";
+import type { MountSpec, ServiceSpec, VolumeSettings } from "../../../model/spec/service-spec.ts";
 import { Section } from "../../load/section.ts";
 import { excerpt } from "../../schema/tree.ts";
 import { defaultKeptExports } from "../../schema/volume-keys.ts";
@@ -12,7 +12,7 @@ type DeclaredVolume = {
   readonly name: string;
   /** The fields that every mount of the volume gets. */
   readonly mount: Pick<MountSpec, "driver" | "volumeLabels" | "isShared">;
-  readonly policy: VolumeCare;
+  readonly policy: VolumeSettings;
 };
 
 /** The declared volumes, by their keys under the top-level `volumes`. */
@@ -89,7 +89,7 @@ function compileDriver(volume: Section): MountSpec["driver"] {
   return { name, options };
 }
 
-function compileExport(volume: Section): VolumeCare["export"] {
+function compileExport(volume: Section): VolumeSettings["export"] {
   const schedule = compileCron(volume, "x-export");
   if (schedule === undefined) return undefined;
   const { cron, timezone, section } = schedule;

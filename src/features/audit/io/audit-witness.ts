@@ -1,10 +1,10 @@
 import type { Clock } from "../../../lib/index.ts";
-import type { AppliedEntry, ClusterState, StoreWitness } from "../../../model/state/index.ts";
+import type { AppliedEntry, ClusterState, StoreObserver } from "../../../model/state/index.ts";
 import type { EventJournal } from "../../events/io/event-journal.ts";
 import { auditLimits, deriveAuditEvents } from "../index.ts";
 
 /** Writes user commands to the audit journal as this node applies them. */
-export class AuditRecorder implements StoreWitness {
+export class AuditRecorder implements StoreObserver {
   readonly journal: EventJournal;
   readonly #clock: Clock;
   /** Called when there is a new gap. */

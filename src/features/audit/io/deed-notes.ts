@@ -14,12 +14,12 @@ import {
 } from "../../../lib/index.ts";
 import { removeFileSync, writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import {
-  type Asker,
-  type Deed,
-  type DeedCommand,
-  deedCommandSchema,
-  rolesRules,
-  rulesOf,
+  type Actor,
+  type AuditCommand,
+  type AuditRecord,
+  auditCommandSchema,
+  clusterVersionOf,
+  rolesMinVersion,
 } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { EventJournal } from "../../events/io/event-journal.ts";
@@ -33,7 +33,7 @@ const idLength = 24;
 const resyncMs = 3_600_000;
 const retryMaxMs = 5_000;
 
-const fileSchema = z.object({ version: z.literal(1), notes: z.array(deedCommandSchema) });
+const fileSchema = z.object({ version: z.literal(1), notes: z.array(auditCommandSchema) });
 
 export type AuditOutboxOptions = Pick<
   NodeContext,
@@ -52,7 +52,7 @@ export type AuditOutboxOptions = Pick<
 export class AuditOutbox implements AsyncDisposable {
   readonly #options: AuditOutboxOptions;
   readonly #controller: Controller;
-  #pending: readonly DeedCommand[];
+  #pending: readonly AuditCommand[];
   #recentForwards: readonly { readonly key: string; readonly untilMs: number }[] = [];
 
   constructor(options: AuditOutboxOptions) {
@@ -71,11 +71,11 @@ export class AuditOutbox implements AsyncDisposable {
     });
   }
 
-  add(record: Deed, by: Asker): void {
+  add(record: AuditRecord, by: Actor): void {
     const { self, journal, state, clock, random } = this.#options;
     if (record.action === "port-forward" && this.#isRepeated(JSON.stringify([record, by]))) return;
     const id = randomName(random, idLength);
-    const note: DeedCommand = {
+    const note: AuditCommand = {
       kind: "note_deed",
       id,
       deed: truncateAuditRecord(record),
@@ -103,8 +103,8 @@ export class AuditOutbox implements AsyncDisposable {
 
   async #propose({ signal }: Abortable): Promise<void> {
     const { state, log, submit } = this.#options;
-    if (!log.get().hasQuorum || rulesOf(state.get()) < rolesRules) return;
-    const done = new Set<DeedCommand>();
+    if (!log.get().hasQuorum || clusterVersionOf(state.get()) < rolesMinVersion) return;
+    const done = new Set<AuditCommand>();
     try {
       for (const note of this.#pending) {
         // Submitted without a token: the record must be committed even if the token was revoked
@@ -118,7 +118,7 @@ export class AuditOutbox implements AsyncDisposable {
   }
 
   /** If the write fails, the records are kept in memory until the daemon exits. */
-  #persist(notes: readonly DeedCommand[]): void {
+  #persist(notes: readonly AuditCommand[]): void {
     const { file, logger } = this.#options;
     this.#pending = notes;
     try {
@@ -129,7 +129,7 @@ export class AuditOutbox implements AsyncDisposable {
     }
   }
 
-  #load(): readonly DeedCommand[] {
+  #load(): readonly AuditCommand[] {
     const { file, logger } = this.#options;
     try {
       return fileSchema.parse(JSON.parse(readFileSync(file, "utf8"))).notes;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { AuditRecorder } from "../../../api/server/audit.ts";
 import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
 import { filterChanges, startController } from "../../../lib/index.ts";
-import { askerOf } from "../../../model/state/index.ts";
+import { resolveActor } from "../../../model/state/index.ts";
 import type { LocalContext, NodeContext } from "../../../node/context.ts";
 import { openEventJournal } from "../../events/io/event-journal.ts";
 import { auditLimits } from "../index.ts";
@@ -54,7 +54,7 @@ export function startAudit(
   );
   const backfill = startBackfill({ ...context, logger }, audit);
   return {
-    note: (record, caller) => outbox.add(record, askerOf(state.get(), { ...caller, self })),
+    note: (record, caller) => outbox.add(record, resolveActor(state.get(), { ...caller, self })),
     handlers: bindHandlers(auditHandlers, { journal, backfill, clock }),
   };
 }

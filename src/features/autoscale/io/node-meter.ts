@@ -4,7 +4,7 @@ import {
   isInRange,
   isMetered,
   isServing,
-  rangeOf,
+  parseCidr,
   type Service,
   type TaskStatus,
   taskAddress,
@@ -83,7 +83,7 @@ async function hasOpenConnections(
 ): Promise<boolean> {
   const state = sources.state.get();
   if (state.addresses === undefined) return false;
-  const range = rangeOf(state.addresses.range);
+  const range = parseCidr(state.addresses.range);
   const isClient = ({ peer }: { readonly peer: string }) =>
     isInRange(range, peer) &&
     !tasksOf(state, key).some((task) => taskAddress(state, task) === peer);

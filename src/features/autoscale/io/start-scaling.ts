@@ -9,7 +9,12 @@ import {
   splitServiceKey,
 } from "../../../lib/index.ts";
 import type { TaskMeter } from "../../../lib/stats/index.ts";
-import { autoscaleOf, isAsleep, replicasOf, type TaskStatus } from "../../../model/state/index.ts";
+import {
+  autoscaleOf,
+  desiredReplicas,
+  isScaledToZero,
+  type TaskStatus,
+} from "../../../model/state/index.ts";
 import type { NodeContext, Submit } from "../../../node/context.ts";
 import { serveUnary, unaryProtocol } from "../../../transport/index.ts";
 import { serviceObject } from "../../events/index.ts";
@@ -102,10 +107,10 @@ export function startScaling(context: NodeContext, deps: ScalingDeps): ExplainSc
     if (service === undefined || autoscale === undefined) return {};
     return {
       scaling: {
-        replicas: replicasOf(service),
+        replicas: desiredReplicas(service),
         rule: formatScalingPolicy(resolveScalingPolicy(autoscale, service.spec.template)),
         because: service.scaling?.reason ?? "Initial replica count.",
-        now: isAsleep(service)
+        now: isScaledToZero(service)
           ? "Scaled to zero: the next request or connection wakes it."
           : await explainDecision(key, options),
       },

@@ -7,7 +7,7 @@ import {
 } from "../../../lib/index.ts";
 import {
   type ClusterState,
-  isAsleep,
+  isScaledToZero,
   nodeName,
   scalingVersion,
 } from "../../../model/state/index.ts";
@@ -29,7 +29,7 @@ export function startWakeLoop(options: WakeLoopOptions): AsyncDisposable {
   /** If several nodes wake a service at once, all but one are rejected as stale. */
   async function wake(key: ServiceKey, signal: AbortSignal): Promise<void> {
     const service = state.get().services.get(key);
-    if (service === undefined || !isAsleep(service)) return;
+    if (service === undefined || !isScaledToZero(service)) return;
     const reason = `Woken by a request on ${nodeName(state.get(), self)}.`;
     const basedOn = scalingVersion(service);
     const outcome = await submit(
@@ -71,6 +71,6 @@ export function startWakeLoop(options: WakeLoopOptions): AsyncDisposable {
 
 function listSleepingServices({ services }: ClusterState): readonly ServiceKey[] {
   const keys: ServiceKey[] = [];
-  for (const [key, service] of services) if (isAsleep(service)) keys.push(key);
+  for (const [key, service] of services) if (isScaledToZero(service)) keys.push(key);
   return keys;
 }

@@ -2,7 +2,12 @@ import type { RouteInput } from "../../../api/contract/routes.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
 import { isAcme } from "../../../model/state/certificates/wanted.ts";
-import { type Envelope, httpsRules, rulesOf, storedHost } from "../../../model/state/index.ts";
+import {
+  clusterVersionOf,
+  type Envelope,
+  getStoredHost,
+  httpsMinVersion,
+} from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { accountKey, authorityKey, certificateKey, type SealedName } from "../../secrets/index.ts";
 import type { KeyService } from "../../secrets/io/key-desk.ts";
@@ -27,7 +32,7 @@ export const certificateBackupHandlers: Handlers<"certificateBackup", Deps> = {
       body.publicKey !== undefined &&
       auditEntry("export", { kind: "certificate", name: "*" }, "keys"),
     handle: async ({ body: { publicKey } }, { state, keyService }) => {
-      if (rulesOf(state.get()) < httpsRules) return {};
+      if (clusterVersionOf(state.get()) < httpsMinVersion) return {};
       const { authority, account, plainHosts = [], hosts = [] } = state.get().https ?? {};
       if (publicKey === undefined) {
         return { https: { plainHosts }, isLeftOut: (authority ?? account) !== undefined };
@@ -57,7 +62,7 @@ export const certificateBackupHandlers: Handlers<"certificateBackup", Deps> = {
       const commit = createHttpsSubmitter(request, submit);
       // At an older cluster version this is unnecessary: raising the version marks all hosts as
       // plain HTTP.
-      const hasPlain = plainHosts.length > 0 && rulesOf(state.get()) >= httpsRules;
+      const hasPlain = plainHosts.length > 0 && clusterVersionOf(state.get()) >= httpsMinVersion;
       const shared = {
         ...(hasPlain && { plainHosts }),
         ...(authority && {
@@ -80,7 +85,7 @@ function planHostRestore(
   certificates: RestoreBody["certificates"] = [],
 ) {
   return certificates.flatMap(({ host, source, sinceMs, ...saved }) => {
-    const { version: seen, record } = storedHost(state.get(), host);
+    const { version: seen, record } = getStoredHost(state.get(), host);
     const pair = crypto.read(`${saved.chainPem}\n${saved.key}`, host, clock.now());
     if (typeof pair === "string" || record.certificate !== undefined) return [];
     const { chainPem, untilMs, keyPem } = pair;

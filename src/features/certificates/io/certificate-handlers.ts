@@ -8,14 +8,14 @@ import { anyDeployer, anyRequest, unfiltered } from "../../../api/server/rbac/ch
 import { isOwnHost } from "../../../api/server/rbac/filters.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import { formatIsoTime } from "../../../lib/time-text.ts";
-import { toStore } from "../../../model/state/certificates/own-secrets.ts";
+import { formatCertificateHint } from "../../../model/state/certificates/own-secrets.ts";
 import { certificateViews } from "../../../model/state/certificates/views.ts";
-import { wantedHosts } from "../../../model/state/certificates/wanted.ts";
+import { desiredCertificates } from "../../../model/state/certificates/wanted.ts";
 import {
-  type Asked,
   type ClusterState,
+  getStoredHost,
   type HttpsCommand,
-  storedHost,
+  type RequestOrigin,
 } from "../../../model/state/index.ts";
 import type { NodeContext, Submit } from "../../../node/context.ts";
 import { ensureAuthority, type IssuingDeps } from "../index.ts";
@@ -66,7 +66,10 @@ export const certificateHandlers: Handlers<"certificates", Deps> = {
  * Returns a function that submits on behalf of the API caller and throws a rejection as an API
  * error.
  */
-export function createHttpsSubmitter({ author, from, signal }: Abortable & Asked, submit: Submit) {
+export function createHttpsSubmitter(
+  { author, from, signal }: Abortable & RequestOrigin,
+  submit: Submit,
+) {
   return async (command: HttpsCommand) => {
     const outcome = await submit(command, { author, from, signal });
     if (outcome.kind === "rejected") throw rejectionError(outcome);
@@ -75,15 +78,15 @@ export function createHttpsSubmitter({ author, from, signal }: Abortable & Asked
 }
 
 function buildRenewalCommand(state: ClusterState, host: string, nowMs: number): HttpsCommand {
-  const desired = wantedHosts(state).get(host);
+  const desired = desiredCertificates(state).get(host);
   if (desired === undefined) {
     throw new ApiError("not_found", `${host} is not served over HTTPS. See: skein certificate ls`);
   }
   if (desired.secrets.length > 0) {
-    const remedy = `To replace it, store ${toStore(desired.secrets)}`;
+    const remedy = `To replace it, store ${formatCertificateHint(desired.secrets)}`;
     throw new ApiError("invalid", `Cannot renew ${host}: it uses a custom certificate. ${remedy}`);
   }
-  const { version: seen, record } = storedHost(state, host);
+  const { version: seen, record } = getStoredHost(state, host);
   const { problem, ...rest } = record;
   const { kind, source, cause, retryAtMs = 0 } = problem ?? {};
   if (kind === "limit" && source === desired.source && retryAtMs > nowMs) {

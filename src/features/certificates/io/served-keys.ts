@@ -10,8 +10,8 @@ import {
   startController,
   whenCell,
 } from "../../../lib/index.ts";
-import { httpsChanges, wantedHosts } from "../../../model/state/certificates/wanted.ts";
-import { type ClusterState, type Envelope, storedHost } from "../../../model/state/index.ts";
+import { desiredCertificates, httpsChanges } from "../../../model/state/certificates/wanted.ts";
+import { type ClusterState, type Envelope, getStoredHost } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { ServingKeys } from "../../../proxy/index.ts";
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
@@ -120,8 +120,8 @@ export class ProxyKeySync implements AsyncDisposable {
 }
 
 function neededKeys(state: ClusterState): readonly SealedKey[] {
-  const certificates = [...wantedHosts(state).keys()].flatMap((host) => {
-    const { certificate } = storedHost(state, host).record;
+  const certificates = [...desiredCertificates(state).keys()].flatMap((host) => {
+    const { certificate } = getStoredHost(state, host).record;
     return certificate === undefined ? [] : { ...certificate, name: certificateKey(host) };
   });
   const { tickets } = state.https ?? {};

@@ -1,8 +1,8 @@
 import { bindHandlers } from "../../../api/server/handler.ts";
 import { Cell } from "../../../lib/index.ts";
-import { chosenIssuer, issuerWarnings } from "../../../model/state/certificates/issuer-choice.ts";
+import { chooseIssuer, issuerWarnings } from "../../../model/state/certificates/issuer-choice.ts";
 import { certificateWarnings } from "../../../model/state/certificates/views.ts";
-import { httpsRules, rulesOf } from "../../../model/state/index.ts";
+import { clusterVersionOf, httpsMinVersion } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { KeyService } from "../../secrets/io/key-desk.ts";
 import { type IssuingDeps, startIssuing } from "../index.ts";
@@ -67,8 +67,8 @@ function watchIssuer({ store, observations, isLeader, resources }: NodeContext) 
   const issuer = new Cell("off");
   const update = () => {
     const state = store.state.get();
-    if (!isLeader.get() || rulesOf(state) < httpsRules) return;
-    issuer.set(chosenIssuer({ state, observations: observations.get() }));
+    if (!isLeader.get() || clusterVersionOf(state) < httpsMinVersion) return;
+    issuer.set(chooseIssuer({ state, observations: observations.get() }));
   };
   for (const cell of [store.state, observations, isLeader]) resources.defer(cell.subscribe(update));
   update();

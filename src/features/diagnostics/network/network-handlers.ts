@@ -18,7 +18,7 @@ import {
   serviceKey,
   splitServiceKey,
 } from "../../../lib/index.ts";
-import { membersWithout, namesRules } from "../../../model/state/index.ts";
+import { discoveryMinVersion, membersBelowVersion } from "../../../model/state/index.ts";
 import type { FactsSource } from "../../../node/facts.ts";
 import {
   barrierBetween,
@@ -89,7 +89,7 @@ export function findInDirectory(
   }
   const table = planNames(facts);
   if (table === undefined) {
-    const old = membersWithout(namesRules, facts).map(({ name }) => name);
+    const old = membersBelowVersion(discoveryMinVersion, facts).map(({ name }) => name);
     const remedy =
       old.length === 0
         ? "The last upgrade has just finished: try again."

@@ -10,7 +10,7 @@ import {
 import type { ServiceKey } from "../../../lib/index.ts";
 import { findClosestMatch } from "../../../lib/nearest.ts";
 import { formatIsoTime } from "../../../lib/time-text.ts";
-import type { Asker, ClusterState } from "../../../model/state/index.ts";
+import type { Actor, ClusterState } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { EventsBackend } from "../event-handlers.ts";
 import {
@@ -237,7 +237,7 @@ function eventView(event: ClusterEvent): EventView {
   };
 }
 
-export function toActorView({ tokenId, tokenName, from, node }: Asker): ActorView {
+export function toActorView({ tokenId, tokenName, from, node }: Actor): ActorView {
   return {
     tokenId: tokenId ?? null,
     tokenName: tokenName ?? null,

@@ -1,5 +1,5 @@
 import type { Agent, TaskIncident } from "../../../agent/index.ts";
-import type { StoreWitness } from "../../../model/state/index.ts";
+import type { StoreObserver } from "../../../model/state/index.ts";
 import type { LocalContext, NodeContext } from "../../../node/context.ts";
 import type { Scheduling } from "../../../node/start-scheduler.ts";
 import { taskEventFields } from "../index.ts";
@@ -12,7 +12,7 @@ import { EventRecorder } from "./event-recorder.ts";
  */
 export async function startEvents(
   { self, settings, version, paths, store, clock, logger, resources }: LocalContext,
-  audit: StoreWitness,
+  audit: StoreObserver,
 ): Promise<EventRecorder> {
   const journal = resources.use(
     await openEventJournal({
@@ -30,7 +30,7 @@ export async function startEvents(
     state: store.state,
     clock,
   });
-  store.tell(recorder, audit);
+  store.setObservers(recorder, audit);
   // Raft has stopped by then, so every applied entry is recorded.
   resources.defer(() => journal.mark(store.state.get().index));
   return recorder;

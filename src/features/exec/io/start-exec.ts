@@ -2,7 +2,7 @@ import type { ExecSessionRequest } from "../../../api/contract/console/request.t
 import { type AuditRecorder, auditEntry } from "../../../api/server/audit.ts";
 import type { OpenExecSession } from "../../../api/server/io/console-upgrade.ts";
 import { splitServiceKey } from "../../../lib/index.ts";
-import { type ClusterState, type Deed, taskName } from "../../../model/state/index.ts";
+import { type AuditRecord, type ClusterState, taskName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { ExecRouter } from "./consoles.ts";
 
@@ -23,7 +23,7 @@ export function startExec(context: NodeContext, recordAudit: AuditRecorder): Ope
 export function toExecAuditRecord(
   state: ClusterState,
   request: ExecSessionRequest,
-): Deed | undefined {
+): AuditRecord | undefined {
   const task = state.tasks.get(request.taskId);
   if (task === undefined) return undefined;
   const { namespace, name: service } = splitServiceKey(task.service);

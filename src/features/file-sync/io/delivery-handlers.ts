@@ -9,11 +9,11 @@ import { messageOf, type NodeId } from "../../../lib/index.ts";
 import { mountsOf } from "../../../model/spec/index.ts";
 import {
   type ClusterState,
-  homesOfVolume,
   locationNodeName,
   perNodeSlot,
   storageOf,
   templateOf,
+  volumeLocationNodes,
 } from "../../../model/state/index.ts";
 import { pathAliases } from "../../../model/state/volumes/path-aliases.ts";
 import type { NodeContext } from "../../../node/context.ts";
@@ -85,7 +85,7 @@ function buildFileSyncView(state: ClusterState, namespace: string): FileSyncView
 
 /** Returns the nodes that hold the volume, excluding any that it was copied away from. */
 function findVolumeNodes(state: ClusterState, volume: string): ReadonlySet<NodeId> {
-  const holders = new Set(homesOfVolume(state, volume));
+  const holders = new Set(volumeLocationNodes(state, volume));
   for (const task of state.tasks.values()) {
     const template = task.desired === "running" ? templateOf(state, task) : undefined;
     if (template && mountsOf(template).some(({ source }) => source === volume))

@@ -4,11 +4,11 @@ import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import { mountsOf } from "../../../model/spec/index.ts";
 import {
-  homesOfVolume,
-  isRoaming,
+  isUnboundVolume,
   type Task,
   templateOf,
   usesOfVolume,
+  volumeLocationNodes,
 } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { SyncedVolumeStore } from "./depot.ts";
@@ -47,7 +47,7 @@ export class SyncReconciler implements Disposable {
     for (const key of new Set([...usesByTarget.keys(), ...this.#watches.keys()])) {
       const uses = usesByTarget.get(key) ?? [];
       const unpinned = uses.filter(
-        (use) => !use.readOnly && isRoaming(state.get(), use.task, use.volume),
+        (use) => !use.readOnly && isUnboundVolume(state.get(), use.task, use.volume),
       );
       await this.#catchUp(uses, options).catch((error: unknown) => failures.push(error));
       await this.#watch(key, unpinned, options).catch((error: unknown) => failures.push(error));
@@ -74,7 +74,7 @@ export class SyncReconciler implements Disposable {
     const state = this.#options.state.get();
     if (isReadOnlyCopy(volume)) return this.#uses().some((use) => use.volume === volume);
     return (
-      homesOfVolume(state, volume).size > 0 ||
+      volumeLocationNodes(state, volume).size > 0 ||
       usesOfVolume(state, volume).length > 0 ||
       (state.volumeLocks ?? []).some(({ volumes }) => volumes.includes(volume))
     );

@@ -8,7 +8,11 @@ import { z } from "zod";
 import { parseImageIdentity } from "../../../agent/runtime/io/inspection.ts";
 import { type Abortable, CodedError } from "../../../lib/index.ts";
 import type { BlobRef, Bytes } from "../../../lib/piece.ts";
-import { maxDescriptionBytes, type Parcel, piecesOf } from "../../../model/spec/parcel.ts";
+import {
+  type ImageManifest,
+  listImageBlobs,
+  maxImageMetadataBytes,
+} from "../../../model/spec/parcel.ts";
 
 type BlobAccess = {
   put(bytes: Bytes, options: Abortable): Promise<BlobRef>;
@@ -31,7 +35,7 @@ export async function readImageArchive(
   archive: AsyncIterable<Uint8Array>,
   blobs: BlobAccess,
   options: Abortable,
-): Promise<Parcel> {
+): Promise<ImageManifest> {
   const files = new Map<string, BlobRef>();
   const links = new Map<string, string>();
   const entries = extract();
@@ -81,16 +85,16 @@ export async function readJsonBlob(
   { digest, size }: BlobRef,
   blobs: Pick<BlobAccess, "read">,
 ): Promise<unknown> {
-  if (size <= maxDescriptionBytes) return await json(blobs.read(digest));
+  if (size <= maxImageMetadataBytes) return await json(blobs.read(digest));
   throw new CodedError(
     "too_large",
-    `The image metadata is too large: ${size} bytes, and the limit is ${maxDescriptionBytes}.`,
+    `The image metadata is too large: ${size} bytes, and the limit is ${maxImageMetadataBytes}.`,
   );
 }
 
 /** Builds a `docker load` archive. The first `reused` layers are listed but not included. */
 export function writeImageArchive(
-  { config, layers }: Parcel,
+  { config, layers }: ImageManifest,
   blobs: Pick<BlobAccess, "read">,
   { tag, reused }: { readonly tag: string; readonly reused: number },
 ): AsyncIterable<Uint8Array> {
@@ -99,7 +103,7 @@ export function writeImageArchive(
   const fill = async () => {
     const manifest = [{ Config: nameOf(config), RepoTags: [tag], Layers: layers.map(nameOf) }];
     archive.entry({ name: manifestName }, JSON.stringify(manifest)).on("error", () => undefined);
-    for (const blob of piecesOf({ config, layers: layers.slice(reused) })) {
+    for (const blob of listImageBlobs({ config, layers: layers.slice(reused) })) {
       await pipeline(
         blobs.read(blob.digest),
         archive.entry({ name: nameOf(blob), size: blob.size }),

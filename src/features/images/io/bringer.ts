@@ -5,9 +5,9 @@ import type { ImageTransfer } from "../../../api/contract/index.ts";
 import { type Abortable, codeOf, messageOf } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { FailureDetails } from "../../../model/reasons/schemas.ts";
-import { runsOn } from "../../../model/spec/images/platform.ts";
-import { fingerprintIn, withoutPin } from "../../../model/spec/index.ts";
-import { piecesOf } from "../../../model/spec/parcel.ts";
+import { isPlatformCompatible } from "../../../model/spec/images/platform.ts";
+import { parseImageFingerprint, withoutPin } from "../../../model/spec/index.ts";
+import { listImageBlobs } from "../../../model/spec/parcel.ts";
 import { isNeverPulled } from "../image-uses.ts";
 import { type ImageDeps, localNodeName } from "./image-parts.ts";
 import type { ImageHolder, ImagePeer } from "./image-peers.ts";
@@ -44,16 +44,16 @@ export class ImageFetcher {
 
   async #ensure(image: string, options: Abortable): Promise<FetchedImage> {
     const { localImages, peers, state } = this.#deps;
-    const isByContent = fingerprintIn(image) !== undefined;
+    const isByContent = parseImageFingerprint(image) !== undefined;
     const present = await localImages.keep(image, options);
     const platform = await this.#deps.platform(options);
     if (present !== undefined) {
-      if (!isByContent || runsOn(present.platform, platform))
+      if (!isByContent || isPlatformCompatible(present.platform, platform))
         return { name: present.name, bytes: 0 };
       throw platformMismatchError(image, present.platform, platform);
     }
     const { holders, errorText } = await peers.holders(image, options);
-    const sources = holders.filter((holder) => runsOn(holder.platform, platform));
+    const sources = holders.filter((holder) => isPlatformCompatible(holder.platform, platform));
     const isPullable = !isByContent && !isNeverPulled(state.get(), image);
     if (isPullable && (sources.length === 0 || (await this.#isInRegistry(image, options)))) {
       try {
@@ -121,7 +121,7 @@ export class ImageFetcher {
     const transfer = this.#startTransfer(image, source.name, "packing");
     const manifest = await peers.request(source, { kind: "pack", image }, { signal });
     using held = new DisposableStack();
-    held.use(content.hold(piecesOf(manifest).map(({ digest }) => digest)));
+    held.use(content.hold(listImageBlobs(manifest).map(({ digest }) => digest)));
     const plan = await localImages.planLoad(manifest, { signal });
     held.use(content.hold(plan.manifest.layers.map(({ digest }) => digest)));
     transfer.step = "fetching";

@@ -9,9 +9,9 @@ import { checkOwnership } from "../../../api/server/rbac/deployable.ts";
 import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
 import type { Scope } from "../../../api/server/rbac/scope.ts";
 import { type Abortable, codeOf } from "../../../lib/index.ts";
-import { runsOn } from "../../../model/spec/images/platform.ts";
-import { isPinned, pinnedByContent, withoutPin } from "../../../model/spec/index.ts";
-import { normalize } from "../../../model/state/admission/resource-uses.ts";
+import { isPlatformCompatible } from "../../../model/spec/images/platform.ts";
+import { isPinned, pinByContent, withoutPin } from "../../../model/spec/index.ts";
+import { normalizeResource } from "../../../model/state/admission/resource-uses.ts";
 import { imagesOf } from "../../../model/state/index.ts";
 import { imageUses } from "../image-uses.ts";
 import type { ImageDeps } from "./image-parts.ts";
@@ -118,7 +118,7 @@ export const imageHandlers: Handlers<"images", ImageDeps> = {
 };
 
 function checkOwnImage({ body }: { readonly body: { readonly image: string } }, scope: Scope) {
-  const image = normalize({ kind: "image", name: body.image });
+  const image = normalizeResource({ kind: "image", name: body.image });
   if (!scope.mayUse(image)) checkOwnership(scope, image);
 }
 
@@ -153,7 +153,7 @@ function checkPlatform(
   available: readonly ImagePeer[],
   { image, platform }: { readonly image: string; readonly platform: string },
 ): string[] {
-  const incompatible = available.filter((peer) => !runsOn(platform, peer.platform));
+  const incompatible = available.filter((peer) => !isPlatformCompatible(platform, peer.platform));
   const [first] = incompatible;
   if (first === undefined) return [];
   const subject = `The image ${withoutPin(image)} is for ${platform}`;
@@ -220,7 +220,7 @@ async function push(
   }
   const image = isPinned(request.image)
     ? request.image
-    : pinnedByContent(request.image, copy.fingerprint);
+    : pinByContent(request.image, copy.fingerprint);
   checkPlatform(available, { image, platform: copy.platform });
   const pushTo = async (peer: ImagePeer, options: Abortable) => {
     for (let tries = 0; ; tries += 1) {
@@ -238,7 +238,9 @@ async function push(
     }
   };
   const targets =
-    named.length > 0 ? named : available.filter(({ platform }) => runsOn(copy.platform, platform));
+    named.length > 0
+      ? named
+      : available.filter(({ platform }) => isPlatformCompatible(copy.platform, platform));
   const { results, failures } = await peers.fanOut(targets, pushTo, {
     signal,
     timeoutMs: pushTimeoutMs,

@@ -4,8 +4,8 @@ import { z } from "zod";
 import { imageCopySchema, imageTransferSchema } from "../../../api/contract/storage/images.ts";
 import type { Abortable } from "../../../lib/async.ts";
 import { CodedError, messageOf, type NodeId } from "../../../lib/index.ts";
-import { fingerprintIn } from "../../../model/spec/index.ts";
-import { parcelSchema } from "../../../model/spec/parcel.ts";
+import { parseImageFingerprint } from "../../../model/spec/index.ts";
+import { imageManifestSchema } from "../../../model/spec/parcel.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import {
   describeFailure,
@@ -43,7 +43,7 @@ const copySchema = z.object({
 const responseSchemas = {
   find: copySchema.nullable(),
   keep: z.boolean(),
-  pack: parcelSchema,
+  pack: imageManifestSchema,
   /** Fetches an image, and returns the number of bytes transferred. */
   take: z.number(),
   list: z.array(imageCopySchema),
@@ -189,7 +189,7 @@ export class ImagePeers {
     };
     const { results, failures } = await this.fanOut(others, find, {
       signal: AbortSignal.any([options.signal, stopSearch.signal]),
-      timeoutMs: fingerprintIn(image) === undefined ? searchTimeoutMs : longSearchTimeoutMs,
+      timeoutMs: parseImageFingerprint(image) === undefined ? searchTimeoutMs : longSearchTimeoutMs,
     });
     clearTimeout(timer);
     options.signal.throwIfAborted();

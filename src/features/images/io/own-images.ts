@@ -4,8 +4,13 @@ import type { ImageStore, LocalImageInfo } from "../../../agent/runtime/image-st
 import { parseImageIdentity } from "../../../agent/runtime/io/inspection.ts";
 import { type Abortable, CodedError } from "../../../lib/index.ts";
 import type { BlobRef } from "../../../lib/piece.ts";
-import { engineTagOf, fingerprintIn, isPinned, withoutPin } from "../../../model/spec/index.ts";
-import { type Layer, type Parcel, piecesOf } from "../../../model/spec/parcel.ts";
+import {
+  isPinned,
+  parseImageFingerprint,
+  toEngineTag,
+  withoutPin,
+} from "../../../model/spec/index.ts";
+import { type ImageLayer, type ImageManifest, listImageBlobs } from "../../../model/spec/parcel.ts";
 import type { Content } from "../../../transport/blobs/index.ts";
 import { type ImageRecord, planLayers } from "../index.ts";
 import { readImageArchive, readJsonBlob, writeImageArchive } from "./archive.ts";
@@ -19,7 +24,7 @@ export type LocalImage = LocalImageInfo & { readonly name: string };
 
 /** An image manifest adapted to this node's layers, and the blobs that are still missing. */
 type LoadPlan = {
-  readonly manifest: Parcel;
+  readonly manifest: ImageManifest;
   readonly reused: number;
   readonly missing: readonly BlobRef[];
 };
@@ -36,8 +41,8 @@ type Options = Abortable & {
  */
 export class LocalImages {
   readonly #options: Options;
-  readonly #manifests = new Map<string, Parcel>();
-  readonly #packing: SingleFlight<Parcel>;
+  readonly #manifests = new Map<string, ImageManifest>();
+  readonly #packing: SingleFlight<ImageManifest>;
 
   constructor(options: Options) {
     this.#options = options;
@@ -53,8 +58,8 @@ export class LocalImages {
   }
 
   async find(image: string, options: Abortable): Promise<LocalImage | undefined> {
-    const fingerprint = fingerprintIn(image);
-    const tag = isPinned(image) ? [engineTagOf(image)] : [];
+    const fingerprint = parseImageFingerprint(image);
+    const tag = isPinned(image) ? [toEngineTag(image)] : [];
     for (const name of fingerprint === undefined ? [image, ...tag] : [...tag, withoutPin(image)]) {
       const info = await this.#options.store?.find(name, options);
       if (info && (fingerprint ?? info.fingerprint) === info.fingerprint) return { ...info, name };
@@ -70,7 +75,7 @@ export class LocalImages {
     const { ledger } = this.#options;
     const found = await this.find(image, options);
     if (found === undefined) return undefined;
-    const name = fingerprintIn(image) === undefined ? found.name : engineTagOf(image);
+    const name = parseImageFingerprint(image) === undefined ? found.name : toEngineTag(image);
     const record = ledger.get(name);
     if (name !== found.name) {
       await this.store.tag(found.id, name, options);
@@ -84,7 +89,7 @@ export class LocalImages {
   /** Tags a local image with its unpinned name, as `docker load` would. */
   async name(image: string, options: Abortable): Promise<void> {
     const found = await this.#require(image, options);
-    const name = engineTagOf(withoutPin(image));
+    const name = toEngineTag(withoutPin(image));
     if ((await this.store.find(name, options))?.fingerprint === found.fingerprint) return;
     await this.store.tag(found.id, name, options);
     this.record(image, { ...found, name }, this.#options.ledger.get(found.name)?.origin ?? "found");
@@ -95,11 +100,11 @@ export class LocalImages {
   }
 
   /** Exports an image to the blob store, from which other nodes can fetch it. */
-  async pack(image: string, options: Abortable): Promise<Parcel> {
+  async pack(image: string, options: Abortable): Promise<ImageManifest> {
     const { content } = this.#options;
     const { id } = await this.#require(image, options);
     const known = this.#manifests.get(id);
-    if (known && piecesOf(known).every(({ digest }) => content.has(digest))) return known;
+    if (known && listImageBlobs(known).every(({ digest }) => content.has(digest))) return known;
     const save = async (shared: Abortable) => {
       const manifest = await readImageArchive(await this.store.save(id, shared), content, shared);
       if (this.#manifests.size >= maxCachedManifests) this.#manifests.clear();
@@ -110,21 +115,24 @@ export class LocalImages {
   }
 
   /** Substitutes local layers for those in another node's image manifest. */
-  async planLoad({ config, layers: offered }: Parcel, options: Abortable): Promise<LoadPlan> {
+  async planLoad(
+    { config, layers: offered }: ImageManifest,
+    options: Abortable,
+  ): Promise<LoadPlan> {
     const { content } = this.#options;
     const { reused, donors } = planLayers(offered, {
       images: await this.store.listRecent(options),
       reusesLayers: await this.store.reusesLayers(options),
       hasBlob: (digest) => content.has(digest),
     });
-    const localLayers = new Map<string, Layer>();
+    const localLayers = new Map<string, ImageLayer>();
     for (const id of donors) {
       // Layers that a donor fails to provide are fetched instead.
       const donor = await this.pack(id, options).catch(() => undefined);
       for (const layer of donor?.layers ?? []) localLayers.set(layer.diffId, layer);
     }
     const layers = offered.map((layer) => localLayers.get(layer.diffId) ?? layer);
-    const needed = piecesOf({ config, layers: layers.slice(reused) });
+    const needed = listImageBlobs({ config, layers: layers.slice(reused) });
     return {
       manifest: { config, layers },
       reused,
@@ -142,13 +150,13 @@ export class LocalImages {
   ): Promise<LocalImage> {
     const { content } = this.#options;
     const { fingerprint } = parseImageIdentity(await readJsonBlob(manifest.config, content));
-    if ((fingerprintIn(image) ?? fingerprint) !== fingerprint) {
+    if ((parseImageFingerprint(image) ?? fingerprint) !== fingerprint) {
       throw new CodedError(
         "invalid",
         `The image received as ${image} has a different fingerprint: ${fingerprint}.`,
       );
     }
-    const tag = engineTagOf(image);
+    const tag = toEngineTag(image);
     await this.store.load(writeImageArchive(manifest, content, { tag, reused }), options);
     const loaded = await this.#require(image, options);
     this.record(image, loaded, "received");

@@ -1,12 +1,12 @@
 import { CodedError, messageOf } from "../../../lib/index.ts";
 import {
-  engineTagOf,
-  fingerprintIn,
   neverPulls,
-  pinnedByContent,
+  parseImageFingerprint,
+  pinByContent,
   refreshAfterMs,
+  toEngineTag,
 } from "../../../model/spec/index.ts";
-import { imageRules, rulesOf } from "../../../model/state/index.ts";
+import { clusterVersionOf, contentImagesMinVersion } from "../../../model/state/index.ts";
 import type { PinOptions } from "../pin-images.ts";
 import type { ImageDeps } from "./image-parts.ts";
 import type { LocalImage } from "./own-images.ts";
@@ -24,11 +24,13 @@ export async function pinImage(
   const fresh = await refreshPin(deps, image, options);
   if (fresh !== undefined) return fresh;
   const mayPull = !neverPulls(policy);
-  const built = running !== undefined && fingerprintIn(running) !== undefined ? running : undefined;
+  const built =
+    running !== undefined && parseImageFingerprint(running) !== undefined ? running : undefined;
   if (running !== undefined && built === undefined && mayPull) return running;
   const registryDigest = async () =>
     mayPull ? await deps.registries.pin(image, options) : undefined;
-  if (rulesOf(deps.state.get()) < imageRules) return running ?? (await registryDigest());
+  if (clusterVersionOf(deps.state.get()) < contentImagesMinVersion)
+    return running ?? (await registryDigest());
   // An engine failure here must not prevent the service from running elsewhere.
   const own = await deps.localImages.find(image, { signal }).catch((error: unknown) => {
     if (built === undefined) return undefined;
@@ -39,7 +41,7 @@ export async function pinImage(
   });
   if (own === undefined)
     return built ?? (await pinFromPeers(deps, image, { ...options, registryDigest }));
-  const pinned = pinnedByContent(image, own.fingerprint);
+  const pinned = pinByContent(image, own.fingerprint);
   if (pinned === built) return built;
   if (built !== undefined && (await isSuperseded(deps, own, { built, signal }))) return built;
   const digest = own.digests.length === 0 ? undefined : await registryDigest();
@@ -73,7 +75,7 @@ async function isSuperseded(
   copy: LocalImage,
   { built, signal }: { readonly built: string; readonly signal: AbortSignal },
 ): Promise<boolean> {
-  if (ledger.get(engineTagOf(copy.name))?.id !== copy.id) return false;
+  if (ledger.get(toEngineTag(copy.name))?.id !== copy.id) return false;
   const running =
     (await localImages.find(built, { signal })) ??
     (await peers.holders(built, { signal })).holders[0];
@@ -103,7 +105,7 @@ async function pinFromPeers(
       `No node has the image ${image}, and the pull policy is \`${policy}\`.${errorText} On a host that has it, run: skein image push ${image}`,
     );
   }
-  const pinned = pinnedByContent(image, newest.fingerprint);
+  const pinned = pinByContent(image, newest.fingerprint);
   if (!isDryRun) await peers.request(newest.node, { kind: "keep", image: pinned }, { signal });
   return pinned;
 }

@@ -3,14 +3,19 @@ import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
 import { type Abortable, CodedError, codeOf, messageOf } from "../../../lib/index.ts";
 import { loginSchema } from "../../../model/spec/images/login-schema.ts";
 import type { RegistryLogin } from "../../../model/spec/images/registry-login.ts";
-import { containersOf, imagesOfContainer } from "../../../model/spec/index.ts";
-import { findValue, loginsOf, templateOf, type ValueName } from "../../../model/state/index.ts";
+import { containerImages, containersOf } from "../../../model/spec/index.ts";
+import {
+  credentialNamesForImage,
+  findStoredValue,
+  type StoredValueName,
+  templateOf,
+} from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { Registries } from "./image-parts.ts";
 
 export type RegistryAccessOptions = Pick<NodeContext, "self" | "state"> & {
   readonly runtime: Pick<ContainerRuntime, "ensureImage" | "pinImage">;
-  readonly open: (value: ValueName, options: Abortable) => Promise<Uint8Array>;
+  readonly open: (value: StoredValueName, options: Abortable) => Promise<Uint8Array>;
 };
 
 /**
@@ -63,7 +68,9 @@ export class RegistryAccess implements Registries {
     const state = this.#options.state.get();
     if (state.values === undefined) return [];
     const namespaces = namespace === undefined ? this.#namespacesUsing(image) : [namespace];
-    return loginsOf(namespaces, image).filter((name) => findValue(state, { kind: "login", name }));
+    return credentialNamesForImage(namespaces, image).filter((name) =>
+      findStoredValue(state, { kind: "login", name }),
+    );
   }
 
   /** Includes the next revision, whose image is pulled before it has a task. */
@@ -76,7 +83,7 @@ export class RegistryAccess implements Registries {
       const containers = [spec.template, templateOf(state, task) ?? spec.template].flatMap(
         containersOf,
       );
-      if (containers.some(({ template }) => imagesOfContainer(template).includes(image)))
+      if (containers.some(({ template }) => containerImages(template).includes(image)))
         namespaces.add(spec.namespace);
     }
     return [...namespaces];

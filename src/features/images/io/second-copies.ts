@@ -2,8 +2,8 @@
 
 import { type Abortable, selectChanges, startController } from "../../../lib/index.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
-import { runsOn } from "../../../model/spec/images/platform.ts";
-import { fingerprintIn, withoutPin } from "../../../model/spec/index.ts";
+import { isPlatformCompatible } from "../../../model/spec/images/platform.ts";
+import { parseImageFingerprint, withoutPin } from "../../../model/spec/index.ts";
 import type { Warnings } from "../../../node/feature.ts";
 import { imageUses } from "../image-uses.ts";
 import type { ImageFetcher } from "./bringer.ts";
@@ -59,7 +59,7 @@ async function findUnderReplicatedImages(deps: ImageDeps, options: Abortable) {
   const { self, state, peers, localImages } = deps;
   const found: { toCopy: string[]; lost: string[] } = { toCopy: [], lost: [] };
   const withoutRegistry = [...imageUses(state.get())].filter(
-    ([image, { services }]) => services.length > 0 && fingerprintIn(image) !== undefined,
+    ([image, { services }]) => services.length > 0 && parseImageFingerprint(image) !== undefined,
   );
   if (withoutRegistry.length === 0) return found;
   const platform = await deps.platform(options);
@@ -74,7 +74,8 @@ async function findUnderReplicatedImages(deps: ImageDeps, options: Abortable) {
     const [only, other] = holders;
     if (only === undefined && errorText === "")
       found.lost.push(`${withoutPin(image)} of ${services.join(", ")}`);
-    if (only === undefined || other !== undefined || !runsOn(only.platform, platform)) continue;
+    if (only === undefined || other !== undefined || !isPlatformCompatible(only.platform, platform))
+      continue;
     if (replicaNodes.find(({ id }) => id !== only.node.id)?.id === self) found.toCopy.push(image);
   }
   return found;

@@ -1,5 +1,5 @@
 import type { ImageCopy } from "../../../api/contract/index.ts";
-import { fingerprintIn } from "../../../model/spec/index.ts";
+import { parseImageFingerprint } from "../../../model/spec/index.ts";
 import type { ImageFetcher } from "./bringer.ts";
 import { listLocalImageCopies, pruneLocalImages } from "./cleaner.ts";
 import type { ImageDeps } from "./image-parts.ts";
@@ -15,7 +15,7 @@ export function serveImages(deps: ImageDeps, fetcher: ImageFetcher): void {
     pack: (image, options) => localImages.pack(image, options),
     take: async (image, options) => {
       const { bytes } = await fetcher.ensure(image, options);
-      if (fingerprintIn(image) !== undefined) await localImages.name(image, options);
+      if (parseImageFingerprint(image) !== undefined) await localImages.name(image, options);
       return bytes;
     },
     list: (_, options) => listLocalImageCopies(deps, options),

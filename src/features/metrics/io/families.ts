@@ -10,7 +10,7 @@ import {
   type Traffic,
   trafficOffsets,
 } from "../../../lib/stats/index.ts";
-import { type MachineUsage, memberStatus } from "../../../model/state/index.ts";
+import { type HostUsage, memberStatus } from "../../../model/state/index.ts";
 
 export type MetricLabels = Readonly<Record<string, string>>;
 
@@ -18,7 +18,7 @@ export type MetricLabels = Readonly<Record<string, string>>;
 export type Scrape = {
   readonly facts: ClusterFacts;
   readonly node: NodeView;
-  readonly host: MachineUsage | undefined;
+  readonly host: HostUsage | undefined;
   readonly transferred: NetworkBytes | undefined;
   readonly isProxyUp: boolean;
   readonly process: {

@@ -23,7 +23,7 @@ import {
   type Usage,
   usageBetween,
 } from "../../../lib/stats/index.ts";
-import { type ClusterState, type MachineUsage, taskName } from "../../../model/state/index.ts";
+import { type ClusterState, type HostUsage, taskName } from "../../../model/state/index.ts";
 import type { TrafficAccumulator } from "./traffic-ledger.ts";
 
 /** The first sample is taken early, as a baseline for the second. */
@@ -68,7 +68,7 @@ export class MetricsRecorder {
   readonly #options: RecorderOptions;
   #reading: Reading | undefined;
   #last: CurrentSample = { node: toUsageRow({}), tasks: new Map(), routes: [] };
-  #hostUsage: MachineUsage | undefined;
+  #hostUsage: HostUsage | undefined;
   /** CPU readings since the last sample. There are two per step. */
   #busyMillis: number[] = [];
 
@@ -77,11 +77,11 @@ export class MetricsRecorder {
   }
 
   /** The latest reading. */
-  get machine(): MachineUsage | undefined {
+  get machine(): HostUsage | undefined {
     return this.#hostUsage;
   }
 
-  recordHostUsage(usage: MachineUsage): void {
+  recordHostUsage(usage: HostUsage): void {
     this.#hostUsage = usage;
     this.#busyMillis.push(usage.cpuMillis);
   }

@@ -12,7 +12,7 @@ import {
   type Traffic,
 } from "../../../lib/stats/index.ts";
 import { kernelCounters } from "../../../lib/stats/io/control-groups.ts";
-import type { MachineUsage } from "../../../model/state/index.ts";
+import type { HostUsage } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { createHostMeter, type HostMeter } from "../../../node/report/machine-usage.ts";
 import { countedRoutesOf } from "../../../proxy/index.ts";
@@ -24,7 +24,7 @@ import { usageProtocol } from "./usage-protocol.ts";
 
 /** The current counter values. */
 export type Readings = {
-  readonly host: MachineUsage | undefined;
+  readonly host: HostUsage | undefined;
   readonly transferred: NetworkBytes | undefined;
   readonly totals: ReadonlyMap<TaskId, TaskTotals>;
   readonly routes: readonly Entry<Traffic>[];

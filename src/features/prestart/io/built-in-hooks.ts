@@ -1,6 +1,6 @@
 import type { RuntimeInfo } from "../../../agent/runtime/index.ts";
-import { filledIn } from "../../../model/spec/index.ts";
-import { factsOfTask, withRealAddresses } from "../../../model/state/index.ts";
+import { expandTaskTemplate } from "../../../model/spec/index.ts";
+import { substituteClusterAddresses, taskTemplateContext } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
 import { withoutHttpPort } from "../../../proxy/controller/io/machine-ports.ts";
@@ -18,11 +18,11 @@ export function createTemplatePrestart(
     const state = context.state.get();
     const task = state.tasks.get(request.taskId);
     const spec = task && state.services.get(task.service)?.spec;
-    const facts = factsOfTask(state, request.taskId, platform);
+    const facts = taskTemplateContext(state, request.taskId, platform);
     if (spec === undefined || facts === undefined)
       throw new Error("The task's service was removed.");
-    const filled = filledIn(request.template, () => facts);
-    return { ...request, template: withRealAddresses(state, spec, filled) };
+    const filled = expandTaskTemplate(request.template, () => facts);
+    return { ...request, template: substituteClusterAddresses(state, spec, filled) };
   };
 }
 

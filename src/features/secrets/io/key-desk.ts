@@ -4,7 +4,7 @@ import { hash, timingSafeEqual } from "node:crypto";
 import { z } from "zod";
 import type { Abortable } from "../../../lib/async.ts";
 import { messageOf, type NodeId, whenCell } from "../../../lib/index.ts";
-import { type Envelope, nodeName, valueKey } from "../../../model/state/index.ts";
+import { type Envelope, nodeName, storedValueKey } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { serveUnary, type UnaryClient, unaryProtocol } from "../../../transport/index.ts";
 import {
@@ -143,7 +143,7 @@ export class KeyService {
     if (envelope === undefined) {
       throw new SecretsError(
         "not_found",
-        `That version of ${valueKey(value)} is no longer stored.`,
+        `That version of ${storedValueKey(value)} is no longer stored.`,
       );
     }
     if (other !== undefined) {
@@ -177,7 +177,7 @@ export class KeyService {
       );
     const response = await Promise.any(responses).catch(() => signal.throwIfAborted());
     if (response !== undefined) return response;
-    const summary = `Cannot decrypt ${valueKey(request.value)} on this node: no voter returned its key.`;
+    const summary = `Cannot decrypt ${storedValueKey(request.value)} on this node: no voter returned its key.`;
     throw new SecretsError(
       "no_quorum",
       [summary, ...failures.sort(), "See: skein status"].join(" "),

@@ -8,11 +8,11 @@ import { bindHandlers } from "../../../api/server/handler.ts";
 import { coalesceChanges } from "../../../lib/coalesce.ts";
 import { type Abortable, assert, messageOf } from "../../../lib/index.ts";
 import {
-  factsOfTask,
-  findVersion,
-  missingValueText,
+  describeMissingValue,
+  findValueVersion,
+  storedValueKey,
+  taskTemplateContext,
   type ValueReference,
-  valueKey,
 } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
@@ -50,12 +50,12 @@ export function startSecrets(context: NodeContext) {
 
   /** Returns the plaintext of a secret, config or credential that a task on this node needs. */
   async function open(reference: ValueReference, options: Abortable): Promise<Uint8Array> {
-    const body = findVersion(state.get(), reference)?.body;
-    if (body === undefined) throw new SecretsError("not_found", missingValueText(reference));
+    const body = findValueVersion(state.get(), reference)?.body;
+    if (body === undefined) throw new SecretsError("not_found", describeMissingValue(reference));
     if (body.kind === "sealed") return await keyService.open(reference, body, options);
     await content.fetch(body, options).catch((cause: unknown) => {
       options.signal.throwIfAborted();
-      const message = `Cannot fetch ${valueKey(reference)}. ${messageOf(cause)}`;
+      const message = `Cannot fetch ${storedValueKey(reference)}. ${messageOf(cause)}`;
       throw new SecretsError("not_found", message, { cause });
     });
     return await buffer(content.read(body.digest));
@@ -67,10 +67,10 @@ export function startSecrets(context: NodeContext) {
     const engine = await runtime.info(options);
     const uses = [];
     for (const use of template.values) {
-      const isTemplate = findVersion(state.get(), use)?.isTemplate ?? false;
+      const isTemplate = findValueVersion(state.get(), use)?.isTemplate ?? false;
       uses.push({ ...use, isTemplate, bytes: await open(use, options) });
     }
-    const facts = factsOfTask(state.get(), taskId, engine);
+    const facts = taskTemplateContext(state.get(), taskId, engine);
     // Files written for a stopped task would never be cleaned up.
     if (facts === undefined || !mayStartContainers(state.get().tasks.get(taskId))) {
       throw new SecretsError("not_found", "The task was stopped while it was starting.");

@@ -6,7 +6,7 @@ import type { RouteRequest } from "../../../api/server/handler.ts";
 import { diffService, withRevision } from "../../../api/views/changes.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import {
-  isValueName,
+  isStoredValueName,
   maxValueBytes,
   valueCommands,
   valueNameRule,
@@ -15,13 +15,13 @@ import {
   apply,
   type ClusterState,
   type Command,
-  findValue,
-  findVersion,
+  findStoredValue,
+  findValueVersion,
   lastVersion,
+  type StoredValueName,
   sameValue,
+  storedValueKey,
   type ValueBody,
-  type ValueName,
-  valueKey,
 } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { Content } from "../../../transport/blobs/index.ts";
@@ -46,14 +46,15 @@ export async function putStoredValue(
 ): Promise<RouteResponse<"putValue">> {
   const { params: value, body: input, author, from, signal } = request;
   const plain = validateAndDecode(request);
-  const isTemplate = input.isTemplate ?? findVersion(deps.state.get(), value)?.isTemplate ?? false;
+  const isTemplate =
+    input.isTemplate ?? findValueVersion(deps.state.get(), value)?.isTemplate ?? false;
   const same = await findEqualVersion(deps, request, { plain, isTemplate });
   // Stored even if the version exists, which repairs a lost blob.
   const isBlob = value.kind === "config" && !input.dryRun;
   const blob = isBlob ? await deps.content.put([plain], { signal }) : undefined;
   const before = deps.state.get();
   const isNew = same === undefined;
-  const version = same ?? input.version ?? lastVersion(findValue(before, value)) + 1;
+  const version = same ?? input.version ?? lastVersion(findStoredValue(before, value)) + 1;
   const result = { index: before.index, version, isNew, changes: [] };
   if (input.version !== undefined) {
     if (!isNew) return result;
@@ -68,7 +69,10 @@ export async function putStoredValue(
   const simulated = apply(before, before.index + 1, command);
   if (simulated.outcome.kind === "rejected") throw rejectionError(simulated.outcome);
   const changes = changesBetween(before, simulated.state);
-  const isUnchanged = sameValue(findValue(before, value), findValue(simulated.state, value));
+  const isUnchanged = sameValue(
+    findStoredValue(before, value),
+    findStoredValue(simulated.state, value),
+  );
   if (input.dryRun || (isUnchanged && changes.length === 0)) return { ...result, changes };
   if (blob !== undefined) await deps.content.spread([blob], { signal });
   const outcome = await deps.submit(command, { author, from, signal });
@@ -95,7 +99,7 @@ function buildCommand(
 }
 
 function validateAndDecode({ params: { kind, name }, body }: Request): Uint8Array {
-  if (!isValueName(kind, name)) {
+  if (!isStoredValueName(kind, name)) {
     throw new ApiError("invalid", `Invalid ${kind} name "${name}": use ${valueNameRule}.`);
   }
   const bytes = Buffer.from(body.data, "base64");
@@ -110,7 +114,7 @@ async function findEqualVersion(
   { params, body: input, signal }: Request,
   { plain, isTemplate }: Draft,
 ): Promise<number | undefined> {
-  const value = findValue(state.get(), params);
+  const value = findStoredValue(state.get(), params);
   const numbers =
     input.version === undefined ? [value?.current, lastVersion(value)] : [input.version];
   for (const { version, body, isTemplate: wasTemplate = false } of value?.versions ?? []) {
@@ -127,7 +131,9 @@ async function findEqualVersion(
 /** A restore may only create a missing object, or add a missing earlier version to one. */
 function checkRestoreConflict(state: ClusterState, { params, body }: Request): void {
   const { isStaged, version } = body;
-  const existing = isStaged ? findVersion(state, { ...params, version }) : findValue(state, params);
+  const existing = isStaged
+    ? findValueVersion(state, { ...params, version })
+    : findStoredValue(state, params);
   if (existing === undefined) return;
   const remove =
     params.kind === "login"
@@ -135,11 +141,15 @@ function checkRestoreConflict(state: ClusterState, { params, body }: Request): v
       : `skein ${valueCommands[params.kind]} rm ${params.name}`;
   throw new ApiError(
     "conflict",
-    `The ${valueKey(params)} already exists with different content. Restore the backup into a new cluster, or remove it first: ${remove}`,
+    `The ${storedValueKey(params)} already exists with different content. Restore the backup into a new cluster, or remove it first: ${remove}`,
   );
 }
 
-function encodeBody({ keyService }: SecretsDeps, value: ValueName, plain: Uint8Array): ValueBody {
+function encodeBody(
+  { keyService }: SecretsDeps,
+  value: StoredValueName,
+  plain: Uint8Array,
+): ValueBody {
   return value.kind === "config"
     ? { kind: "piece", digest: digestOf(plain), size: plain.length }
     : { kind: "sealed", ...keyService.seal(value, plain) };

@@ -12,13 +12,13 @@ import { maskValues } from "../../../api/server/rbac/without-values.ts";
 import { formatIsoTime } from "../../../lib/time-text.ts";
 import {
   compareText,
-  findValue,
-  findVersion,
-  missingValueText,
+  describeMissingValue,
+  findStoredValue,
+  findValueVersion,
   type StoredValue,
+  storedValueKey,
+  storedValueUsers,
   type ValueVersion,
-  valueKey,
-  valueUsers,
 } from "../../../model/state/index.ts";
 import { putStoredValue, type SecretsDeps } from "./store-value.ts";
 
@@ -26,10 +26,10 @@ export const secretHandlers: Handlers<"secrets", SecretsDeps> = {
   listValues: {
     permission: { role: "viewer", authorize: anyRequest, filter: filterValues },
     handle: async ({ query }, { state }) => {
-      const users = valueUsers(state.get());
+      const users = storedValueUsers(state.get());
       return [...(state.get().values?.values() ?? [])]
         .filter(({ kind }) => kind === (query.kind ?? kind))
-        .sort((a, b) => compareText(valueKey(a), valueKey(b)))
+        .sort((a, b) => compareText(storedValueKey(a), storedValueKey(b)))
         .map((value) => valueView(value, users));
     },
   },
@@ -42,9 +42,9 @@ export const secretHandlers: Handlers<"secrets", SecretsDeps> = {
       filter: filterValue,
     },
     handle: async ({ params }, { state }) => {
-      const value = findValue(state.get(), params);
-      if (value === undefined) throw new ApiError("not_found", missingValueText(params));
-      return valueView(value, valueUsers(state.get()));
+      const value = findStoredValue(state.get(), params);
+      if (value === undefined) throw new ApiError("not_found", describeMissingValue(params));
+      return valueView(value, storedValueUsers(state.get()));
     },
   },
   putValue: {
@@ -55,8 +55,8 @@ export const secretHandlers: Handlers<"secrets", SecretsDeps> = {
     },
     audit: "raft-log",
     handle: async (request, deps) => {
-      const known = findValue(deps.state.get(), request.params);
-      const before = known && valueView(known, valueUsers(deps.state.get()));
+      const known = findStoredValue(deps.state.get(), request.params);
+      const before = known && valueView(known, storedValueUsers(deps.state.get()));
       return { ...(await putStoredValue(deps, request)), ...(before && { before }) };
     },
   },
@@ -75,11 +75,11 @@ export const secretHandlers: Handlers<"secrets", SecretsDeps> = {
     permission: { role: "admin" },
     audit: ({ params, body }) => auditEntry("export", params, `version ${body.version}`),
     handle: async ({ params, body: { version, publicKey } }, { state, keyService }) => {
-      const body = findVersion(state.get(), { ...params, version })?.body;
+      const body = findValueVersion(state.get(), { ...params, version })?.body;
       if (body?.kind !== "sealed") {
         throw new ApiError(
           "not_found",
-          `The ${valueKey(params)} has no sealed version ${version}.`,
+          `The ${storedValueKey(params)} has no sealed version ${version}.`,
         );
       }
       return keyService.sealFor(Buffer.from(publicKey, "base64url"), params, body);
@@ -105,9 +105,9 @@ function filterValues(views: readonly StoredValueView[], scope: Scope): StoredVa
   return views.filter((view) => scope.mayUse(view)).map((view) => filterValue(view, scope));
 }
 
-function valueView(value: StoredValue, all: ReturnType<typeof valueUsers>): StoredValueView {
+function valueView(value: StoredValue, all: ReturnType<typeof storedValueUsers>): StoredValueView {
   const { kind, name, labels, current, goesWithUsers = false } = value;
-  const users = all.get(valueKey(value)) ?? [];
+  const users = all.get(storedValueKey(value)) ?? [];
   const namesOf = (some: typeof users) => [...new Set(some.map(({ service }) => service))];
   const versions = value.versions.map((each) => {
     const { version, atMs, isTemplate = false, body } = each;

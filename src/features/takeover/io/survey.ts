@@ -8,9 +8,9 @@ import {
   type ClusterNode,
   type ClusterState,
   declaredStorage,
-  keyOf,
-  storageRules,
-  tokenIdOf,
+  parseAuthorToken,
+  serviceKeyOf,
+  storageMinVersion,
   upgradeRemedy,
 } from "../../../model/state/index.ts";
 import { pathAliases } from "../../../model/state/volumes/path-aliases.ts";
@@ -39,7 +39,7 @@ export async function surveyAndPlan(
   deps: SurveyDeps,
 ): Promise<TakeoverPlan> {
   const state = deps.state.get();
-  const tokenId = tokenIdOf(author);
+  const tokenId = parseAuthorToken(author);
   const isAdmin = tokenId === undefined || state.tokens.get(tokenId)?.role === "admin";
   const directory = tokenId === undefined ? body.directory : undefined;
   const services = body.services.map((spec) => ({ ...spec, namespace }));
@@ -48,7 +48,7 @@ export async function surveyAndPlan(
     ...mounts.map(({ name }) => name).filter((name) => !name.includes("{{")),
     ...pathAliases(state, namespace).map(({ source }) => source),
   ]);
-  const isUpdate = services.every((spec) => state.services.has(keyOf(spec)));
+  const isUpdate = services.every((spec) => state.services.has(serviceKeyOf(spec)));
   const local =
     directory && body.paths.length > 0
       ? [directory.path, ...body.paths.map(({ source }) => source)]
@@ -88,7 +88,10 @@ export async function surveyAndPlan(
     throw new ApiError("forbidden", `Only an admin may deploy ${namespace}: ${cause}.`);
   }
   if (state.storage === undefined && adoptions.length > 0) {
-    const remedy = upgradeRemedy(storageRules, { state, observations: deps.observations.get() });
+    const remedy = upgradeRemedy(storageMinVersion, {
+      state,
+      observations: deps.observations.get(),
+    });
     throw new ApiError(
       "conflict",
       `Not all nodes can use the existing data of ${namespace} in place. ${remedy}`,

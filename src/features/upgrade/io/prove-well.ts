@@ -2,7 +2,7 @@
 
 import type { UpgradeVerification } from "../../../api/contract/cluster/upgrade.ts";
 import { type Cell, messageOf, type ReadableCell, whenCell } from "../../../lib/index.ts";
-import { rulesOf } from "../../../model/state/index.ts";
+import { clusterVersionOf } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { UpgradeReportFields } from "../../../node/report/report-loop.ts";
 import { upgradeProxy } from "./renew-proxy.ts";
@@ -46,7 +46,7 @@ export async function runUpgradeSelfCheck(
     throw new Error(`its proxy exited (see ${paths.proxyLog})`);
   const problem = (await proxy.problems({ signal })).find(({ port }) => !closed.has(port));
   if (problem !== undefined) throw new Error(`its proxy does not serve port ${problem.port}`);
-  verification.report({ kind: "well", rulesInForce: rulesOf(state.get()) });
+  verification.report({ kind: "well", rulesInForce: clusterVersionOf(state.get()) });
 }
 
 /**

@@ -16,7 +16,7 @@ import {
   type ReadableCell,
   whenCell,
 } from "../../../lib/index.ts";
-import { nodeName, rulesOf } from "../../../model/state/index.ts";
+import { clusterVersionOf, nodeName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { UpgradeReportFields } from "../../../node/report/report-loop.ts";
 import {
@@ -76,7 +76,7 @@ export function startUpgrades(
   let requester = context.self;
   const upgrader = new NodeUpgrader({
     versions,
-    clusterVersion: () => rulesOf(store.state.get()),
+    clusterVersion: () => clusterVersionOf(store.state.get()),
     read: async function* (blob) {
       await content.fetch(blob, { from: [requester], signal });
       yield* content.read(blob.digest);

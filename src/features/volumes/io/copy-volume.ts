@@ -4,9 +4,9 @@ import type { Abortable } from "../../../lib/index.ts";
 import { networkShareId, runsPerNode } from "../../../model/spec/index.ts";
 import {
   type ClusterNode,
-  describeUnmet,
+  describeUnmetConstraint,
   engineVolumesOf,
-  heldOf,
+  findUnmetConstraint,
   hostPathsOf,
   isSharedWith,
   locationNodeName,
@@ -15,7 +15,7 @@ import {
   sourcesOf,
   statusOf,
   type Task,
-  unmetConstraint,
+  taskResources,
   usesOfVolume,
 } from "../../../model/state/index.ts";
 import { isLeftoverCopy } from "../deletion.ts";
@@ -218,10 +218,10 @@ function checkMovable(
         `${service} has a separate volume ${name} on each node. See: skein volume export VOLUME FILE`,
       );
     }
-    const unmet = unmetConstraint(spec, known);
+    const unmet = findUnmetConstraint(spec, known);
     if (unmet === undefined) continue;
     throw conflict(
-      `${service} may not run on ${to.name}: ${describeUnmet(unmet, known)}. Change that first.`,
+      `${service} may not run on ${to.name}: ${describeUnmetConstraint(unmet, known)}. Change that first.`,
     );
   }
 }
@@ -276,7 +276,7 @@ function checkCapacity(context: VolumeContext, to: ClusterNode, incoming: readon
   const existing = state.tasks
     .values()
     .filter(({ nodeId, desired, result }) => nodeId === to.id && desired === "running" && !result);
-  const reserved = [...existing, ...incoming].map((task) => heldOf(state, task));
+  const reserved = [...existing, ...incoming].map((task) => taskResources(state, task));
   for (const [amount, label] of [
     ["cpuMillis", "CPU"],
     ["memoryBytes", "memory"],

@@ -14,10 +14,10 @@ import {
   writeFileInPlaceSync,
 } from "../../../lib/io/atomic-file.ts";
 import {
-  homesOfVolume,
   locationsOfVolume,
   maxProbeNameLength,
   nodeName,
+  volumeLocationNodes,
 } from "../../../model/state/index.ts";
 import { removalRefusal } from "../deletion.ts";
 import { volumeView } from "../volume-views.ts";
@@ -79,7 +79,7 @@ export class LocalVolumes {
     await this.erase(name, options);
     await this.markComplete(name);
     recordEvent("VolumeRemoved", name, `${subject} was removed.`);
-    if (state.get().storage !== undefined || homesOfVolume(state.get(), name).has(self)) {
+    if (state.get().storage !== undefined || volumeLocationNodes(state.get(), name).has(self)) {
       await submit({ kind: "forget_volume", volume: name, nodeId: self }, options);
     }
   }

@@ -4,19 +4,19 @@ import { type Abortable, CodedError, messageOf } from "../../../lib/index.ts";
 import type { FailureDetails } from "../../../model/reasons/schemas.ts";
 import {
   dataPaths,
-  driverText,
+  formatVolumeDriver,
   hostPathOf,
   type MountSpec,
   runsPerNode,
   type ServiceSpec,
 } from "../../../model/spec/index.ts";
 import {
+  clusterVersionOf,
+  discoveryMinVersion,
+  findUnmetConstraint,
   isExternalVolume,
-  mayName,
-  namesRules,
-  rulesOf,
+  mayMatchVolume,
   sameValue,
-  unmetConstraint,
 } from "../../../model/state/index.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
 import { imageVolumesOf, recordedContainer, type StorageGuard } from "../storage-guard.ts";
@@ -139,8 +139,9 @@ async function prepareVolume(
   const areOptionsUnknown =
     driver.name !== "local" && (isExternal || sameValue(volume.options, {}));
   if (isSameDriver && (areOptionsUnknown || sameValue(volume.options, driver.options))) return;
-  const actual = driverText({ name: volume.driver, options: volume.options });
-  const expected = driverText(driver) === actual ? "another password" : driverText(driver);
+  const actual = formatVolumeDriver({ name: volume.driver, options: volume.options });
+  const expected =
+    formatVolumeDriver(driver) === actual ? "another password" : formatVolumeDriver(driver);
   const difference = `It is ${actual}, but ${spec.name} requires ${expected}.`;
   if (mount.driver !== undefined || (local.isOwn(volume) && !isExternal)) {
     const summary = `The volume ${name} on ${local.node} was created with other options, which cannot be changed`;
@@ -167,7 +168,7 @@ async function mustCreatePath(
   options: Abortable,
 ): Promise<boolean> {
   // Older cluster versions do not store `requiredPaths`.
-  if (rulesOf(context.state.get()) < namesRules) return false;
+  if (clusterVersionOf(context.state.get()) < discoveryMinVersion) return false;
   if ((await local.store.probe(path, options)) !== undefined) return false;
   const { storage } = context.state.get();
   // There is nothing to wait for if it holds no data, or if the operator has reset it.
@@ -182,7 +183,9 @@ async function mustCreatePath(
       throw refusal(`${summary} ${remedy}`, { summary, remedy });
     }
   }
-  const isRequired = spec.requiredPaths?.some((source) => mayName(source, mount.source ?? path));
+  const isRequired = spec.requiredPaths?.some((source) =>
+    mayMatchVolume(source, mount.source ?? path),
+  );
   if (mount.kind === "bind" && !isRequired) return true;
   const summary = `The path ${path} does not exist on ${local.node}`;
   const remedy = "Create it, or correct the mount";
@@ -196,7 +199,8 @@ async function findPathElsewhere(
 ): Promise<string | undefined> {
   const { reports } = observations.get();
   const others = [...state.get().nodes.values()].filter(
-    (node) => node.id !== self && !unmetConstraint(spec, { node, report: reports.get(node.id) }),
+    (node) =>
+      node.id !== self && !findUnmetConstraint(spec, { node, report: reports.get(node.id) }),
   );
   const responses = others.map(({ id, name }) =>
     Array.fromAsync(peers.hasPath(id, { name: path }, options)).then(

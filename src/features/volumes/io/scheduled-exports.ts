@@ -13,14 +13,14 @@ import {
 import { createAtomic, createDirectorySync } from "../../../lib/io/atomic-file.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
-import { nextDueMs, parseCron, type VolumeCare } from "../../../model/spec/index.ts";
+import { nextDueMs, parseCron, type VolumeSettings } from "../../../model/spec/index.ts";
 import {
   allStorageMounts,
-  homesOfVolume,
   isLocalVolume,
-  mayName,
+  mayMatchVolume,
   nodeName,
   tasksOf,
+  volumeLocationNodes,
   volumesOfTask,
 } from "../../../model/state/index.ts";
 import { isLeftoverCopy } from "../deletion.ts";
@@ -31,7 +31,7 @@ import type { LocalVolumes } from "./own-volumes.ts";
 import { activeTasks, jobRefusal, nodesSharing } from "./volume-locks.ts";
 import { isNodeDown } from "./volume-rpc.ts";
 
-type Plan = NonNullable<VolumeCare["export"]> & {
+type Plan = NonNullable<VolumeSettings["export"]> & {
   readonly volume: string;
   readonly node: NodeId;
   /** When its service was created; wall clock, ms. */
@@ -115,9 +115,9 @@ export class ScheduledExports {
         if (schedule === undefined) return [];
         const pinned = allStorageMounts(state)
           .filter((mount) => mount.service === key && isLocalVolume(mount))
-          .filter(({ name }) => mayName(source, name) && !name.includes("{{"))
+          .filter(({ name }) => mayMatchVolume(source, name) && !name.includes("{{"))
           .flatMap(({ name: volume }) =>
-            [...homesOfVolume(state, volume)].map((node) => ({ volume, node })),
+            [...volumeLocationNodes(state, volume)].map((node) => ({ volume, node })),
           );
         const mounted = tasksOf(state, key)
           .filter(({ desired }) => desired === "running")

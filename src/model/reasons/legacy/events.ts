@@ -10,7 +10,7 @@ type Causes = {
 type Event = Causes & { readonly reason: string; readonly message: string };
 
 /** Adds `failure` or `pending` to an event that was written without them. */
-export function upgradeEvent<Some extends Event>(event: Some): Some {
+export function upgradeEvent<Item extends Event>(event: Item): Item {
   const { reason, message } = event;
   if (event.failure !== undefined || event.pending !== undefined) return event;
   if (reason === "Pending" || reason === "BackingOff") {

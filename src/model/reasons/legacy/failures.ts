@@ -17,16 +17,19 @@ const exitCodePart = "(?: \\(exit code (?<code>-?\\d+)\\))";
 const outputSuffix = '.*?(?: It printed last: "(?<output>.*?)(?:"\\.)?)?$';
 
 const rules: readonly Rule[] = [
-  containerEnd(
+  containerExitRule(
     "oom_killed",
     `was killed because it used more memory than its limit${exitCodePart}?${outputSuffix}`,
   ),
-  containerEnd("exited", `exited${exitCodePart}${outputSuffix}`),
-  containerEnd("killed", `was (?:killed|removed) from outside${exitCodePart}?`),
-  containerEnd("interrupted", `ended with the container engine or the machine${exitCodePart}?`),
+  containerExitRule("exited", `exited${exitCodePart}${outputSuffix}`),
+  containerExitRule("killed", `was (?:killed|removed) from outside${exitCodePart}?`),
+  containerExitRule(
+    "interrupted",
+    `ended with the container engine or the machine${exitCodePart}?`,
+  ),
   [
     new RegExp(`${containerPrefix} (?:is unhealthy|was stopped): (?<rest>.*)`, "s"),
-    stoppedAsUnhealthy,
+    parseUnhealthyStop,
   ],
   [/^Stopped here: /, () => ({ reason: "fenced", details: {} })],
   [
@@ -35,7 +38,7 @@ const rules: readonly Rule[] = [
   ],
   [
     /^(?:Its|The) (?<hook>post_start|pre_stop) hook (?<number>\d+) \((?<program>.*?)\) (?:runs\.|failed(?:, and the stop goes on)?: (?<summary>.*))/s,
-    hookState,
+    parseHookState,
   ],
   [
     /^The (?:command|(?:health )?check of the image) ended with exit code (?<code>-?\d+)\. ?(?<output>.*)/s,
@@ -53,16 +56,16 @@ const rules: readonly Rule[] = [
     /^It does not listen yet on port (?<ports>[\d, ]+), or.*?(?:on port (?<others>[\d, ]+):|$)/,
     ({ ports, others }) => ({
       reason: "not_listening",
-      details: { ports: numbers(ports), ...(others && { otherPorts: numbers(others) }) },
+      details: { ports: parseNumbers(ports), ...(others && { otherPorts: parseNumbers(others) }) },
     }),
   ],
   [
     /^It does not listen yet on port (?<ports>[\d or]+), as the task before/,
-    ({ ports }) => ({ reason: "awaiting_ports", details: { ports: numbers(ports) } }),
+    ({ ports }) => ({ reason: "awaiting_ports", details: { ports: parseNumbers(ports) } }),
   ],
   [
     /^The image \S+ |^No machine that answers has this build|^The process runtime has no container images/,
-    missingImage,
+    parseMissingImage,
   ],
   [
     /(?:^|cannot be started: (?:.*?: )??)(?<summary>(?:exec: "|The command (?!\S+ is missing)).*?)(?:: unknown\.?)?$/s,
@@ -76,7 +79,7 @@ export function parseLegacyFailure(message: string): TaskFailure {
     const match = pattern.exec(message);
     if (match !== null) return markNodeSpecific({ ...parse(match.groups ?? {}, message), message });
   }
-  return markNodeSpecific({ ...failedStart(message), message });
+  return markNodeSpecific({ ...parseStartFailure(message), message });
 }
 
 const startFailures: readonly FailureCode[] = [
@@ -103,13 +106,13 @@ export function parseLegacyHealth(message: string): TaskFailure {
 type Status = FailureFields & { readonly message?: string | undefined; readonly health?: string };
 
 /** Adds the reason fields to a status that was reported without them. */
-export function upgradeStatus<Some extends Status>(status: Some): Some {
+export function upgradeStatus<Item extends Status>(status: Item): Item {
   if (status.reason !== undefined || !status.message) return status;
   const parse = status.health === "unhealthy" ? parseLegacyHealth : parseLegacyFailure;
   return { ...status, ...parse(status.message) };
 }
 
-function containerEnd(reason: FailureCode, pattern: string): Rule {
+function containerExitRule(reason: FailureCode, pattern: string): Rule {
   return [
     new RegExp(`${containerPrefix} ${pattern}`, "s"),
     ({ container, code, output }) => ({
@@ -120,7 +123,7 @@ function containerEnd(reason: FailureCode, pattern: string): Rule {
   ];
 }
 
-function stoppedAsUnhealthy({ container, rest = "" }: Groups): Parsed {
+function parseUnhealthyStop({ container, rest = "" }: Groups): Parsed {
   const failure = parseLegacyHealth(rest);
   return {
     ...failure,
@@ -129,7 +132,7 @@ function stoppedAsUnhealthy({ container, rest = "" }: Groups): Parsed {
   };
 }
 
-function hookState({ hook, number, program, summary }: Groups): Parsed {
+function parseHookState({ hook, number, program, summary }: Groups): Parsed {
   const details = { hook, hookNumber: Number(number), program };
   if (summary === undefined) return { reason: "hook_running", details };
   const [, code, output] =
@@ -141,7 +144,7 @@ function hookState({ hook, number, program, summary }: Groups): Parsed {
   };
 }
 
-function missingImage(_: Groups, message: string): Parsed {
+function parseMissingImage(_: Groups, message: string): Parsed {
   const [first = "", ...others] = splitSentences(message);
   const [cause = "", remedy = others.at(-1)] = first.split(/: (?=give )/);
   const summary = cause
@@ -167,7 +170,7 @@ const imageProblems = [
   [/dial tcp/, "unreachable"],
 ] as const;
 
-function failedStart(message: string): Parsed {
+function parseStartFailure(message: string): Parsed {
   const text = message.replace(/^The container(?: \S+)? cannot be started: /, "");
   const [first = "", ...others] = text.includes('"') ? [text] : splitSentences(text);
   // The remedy is in the last sentence, or follows a colon.
@@ -179,11 +182,11 @@ function failedStart(message: string): Parsed {
   const details = { ...(summary !== message && { summary }), ...(remedy && { remedy }) };
   const taken = /^The port (?:(\d+)(?:\/\w+)?|.*?) of this machine is taken/.exec(text);
   if (taken !== null)
-    return { reason: "port_in_use", details: { ...details, ports: numbers(taken[1]) } };
+    return { reason: "port_in_use", details: { ...details, ports: parseNumbers(taken[1]) } };
   if (/no space left on device/i.test(text)) return { reason: "no_space", details };
   return { reason: text === message ? "unknown" : "start_failed", details };
 }
 
-function numbers(text = ""): number[] {
+function parseNumbers(text = ""): number[] {
   return text.match(/\d+/g)?.map(Number) ?? [];
 }

@@ -35,9 +35,9 @@ export function parseLegacyWarning(message: string): NodeWarning {
 }
 
 /** Adds the reason fields to a port problem that a proxy or node reported without them. */
-export function upgradePortProblem<Some extends WarningFields & { readonly message: string }>(
-  problem: Some,
-): Some {
+export function upgradePortProblem<Item extends WarningFields & { readonly message: string }>(
+  problem: Item,
+): Item {
   if (problem.reason !== undefined) return problem;
   const [cause = "", ...advice] = splitSentences(problem.message);
   const isKnown = /^Port \S+.* (?:wanted by|is closed:) |^Host names get no HTTPS here: /.test(

@@ -2,11 +2,11 @@
 
 import { durationLiteral } from "../../../lib/units.ts";
 import { type FieldChange, formatFieldChange } from "../../reasons/field-change.ts";
-import { networkName, usualAttachment } from "../network/network-names.ts";
-import { portText } from "../network/port-claims.ts";
+import { defaultAttachment, networkName } from "../network/network-names.ts";
+import { formatPortSpec } from "../network/port-claims.ts";
 import { mountSourcesOf } from "../pod.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "../service-spec.ts";
-import { shownOption } from "../storage/volume-drivers.ts";
+import { redactDriverOption } from "../storage/volume-drivers.ts";
 import { compareField } from "./change-line.ts";
 import { renderStrategy } from "./render-rollout.ts";
 import { renderHttps, renderRouteOptions } from "./route-keys.ts";
@@ -15,15 +15,15 @@ import { renderHttps, renderRouteOptions } from "./route-keys.ts";
  * Serializes a template canonically: equal templates give the same text, whatever their key order.
  */
 export function specRevisionFingerprint(template: TaskTemplate): string {
-  return canonical(template);
+  return toCanonicalJson(template);
 }
 
 /** Whether two templates produce the same containers, so that no new revision is needed. */
 export function sameTemplate(left: TaskTemplate, right: TaskTemplate): boolean {
-  return canonical(left) === canonical(right);
+  return toCanonicalJson(left) === toCanonicalJson(right);
 }
 
-function canonical(value: unknown): string {
+function toCanonicalJson(value: unknown): string {
   return JSON.stringify(value, (_key, inner: unknown) => {
     if (typeof inner !== "object" || inner === null || Array.isArray(inner)) return inner;
     return Object.fromEntries(
@@ -36,20 +36,20 @@ function canonical(value: unknown): string {
  * Fields whose values may be secret, whatever their keys are. They are hidden because plans and
  * histories end up in logs and on screens.
  */
-const privateFacts =
+const privateFields =
   /^(?:service label|ingress \S+ (?:basic_auth|request_headers)|network \S+ label|extension|(?:container \S+ )?(?:environment|label|command|entrypoint|post start|pre stop|health check test|volume (?:options|labels) at|engine logging options|engine storage options))(?: |$)/;
 
 /** `hasValues` also shows values that may be secret, such as variables and commands. */
-export type DifferenceOptions = { readonly hasValues?: boolean };
+export type SpecDiffOptions = { readonly hasValues?: boolean };
 
 /**
  * Formats a spec diff, one line per field: `image web:1 -> web:2`. An `undefined` spec means that
  * the service does not exist. Returns no lines if nothing changed.
  */
-export function describeDifference(
+export function formatSpecDiff(
   before: ServiceSpec | undefined,
   after: ServiceSpec | undefined,
-  options: DifferenceOptions = {},
+  options: SpecDiffOptions = {},
 ): readonly string[] {
   if (before === undefined) return after === undefined ? [] : [`new service ${after.name}`];
   if (after === undefined) return [`remove service ${before.name}`];
@@ -59,15 +59,15 @@ export function describeDifference(
 export function compareSpecs(
   before: ServiceSpec,
   after: ServiceSpec,
-  { hasValues = false }: DifferenceOptions = {},
+  { hasValues = false }: SpecDiffOptions = {},
 ): FieldChange[] {
   const old = flattenSpec(before);
   const changes: FieldChange[] = [];
   const current = flattenSpec(after);
   for (const name of new Set([...old.keys(), ...current.keys()])) {
     const isPrivate = hasValues
-      ? [old, current].some((side) => holdsPassword(name, side.get(name)))
-      : privateFacts.test(name);
+      ? [old, current].some((side) => containsPassword(name, side.get(name)))
+      : privateFields.test(name);
     const change = compareField(name, {
       isPrivate,
       before: old.get(name),
@@ -82,16 +82,16 @@ export function compareSpecs(
  * Whether a volume option contains a password. It is always hidden, since it cannot be moved to
  * `secrets`.
  */
-function holdsPassword(fact: string, value = ""): boolean {
-  const option = /^(?:container \S+ )?volume options at .* (\S+)$/s.exec(fact)?.[1];
-  return option !== undefined && shownOption(option, value, "") !== value;
+function containsPassword(field: string, value = ""): boolean {
+  const option = /^(?:container \S+ )?volume options at .* (\S+)$/s.exec(field)?.[1];
+  return option !== undefined && redactDriverOption(option, value, "") !== value;
 }
 
 /** Flattens a spec into display values, keyed by field names that users recognize. */
 function flattenSpec(spec: ServiceSpec): ReadonlyMap<string, string> {
   const { template, mode, placement } = spec;
-  const facts = new Map<string, string>();
-  const set = (name: string, value: unknown) => flatten(facts, name, value);
+  const fields = new Map<string, string>();
+  const set = (name: string, value: unknown) => flatten(fields, name, value);
   const { pod, ...main } = template;
   set("image", template.image);
   set("mode", mode.kind);
@@ -100,34 +100,36 @@ function flattenSpec(spec: ServiceSpec): ReadonlyMap<string, string> {
   set("autoscale", spec.autoscale);
   set("stopped", spec.isStopped);
   set("schedule", spec.schedule);
-  each(facts, "service label", Object.entries(spec.labels));
+  each(fields, "service label", Object.entries(spec.labels));
   each(
-    facts,
+    fields,
     "port",
     [...spec.ports, ...template.hostPorts].map((port) => [
-      portText(port),
+      formatPortSpec(port),
       `${port.mode} ${port.isH2c ? "h2c" : port.appProtocol}${port.isSticky ? " sticky" : ""}`,
     ]),
   );
-  for (const port of spec.ports) set(`port ${portText(port)} proxy protocol`, port.proxyProtocol);
+  for (const port of spec.ports)
+    set(`port ${formatPortSpec(port)} proxy protocol`, port.proxyProtocol);
   set("exposed ports", template.exposedPorts);
-  containerFacts(facts, "", main);
+  addContainerFields(fields, "", main);
   set("main container", pod?.main);
   set("other containers", pod?.others.map(({ name }) => name).join(", "));
   for (const { name, ...other } of pod?.others ?? []) {
     set(`container ${name} image`, other.image);
-    containerFacts(facts, `container ${name} `, other);
+    addContainerFields(fields, `container ${name} `, other);
   }
-  ingressFacts(facts, spec);
-  networkFacts(facts, spec);
+  addIngressFields(fields, spec);
+  addNetworkFields(fields, spec);
   set("update", { ...spec.update, strategy: undefined, ...renderStrategy(spec) });
   set("rollback", spec.rollback);
   set("balance", spec.balance);
   set("failover", spec.failover);
-  for (const [name, care] of Object.entries(spec.volumes ?? {})) set(`volume ${name}`, care);
+  for (const [name, settings] of Object.entries(spec.volumes ?? {}))
+    set(`volume ${name}`, settings);
   set("paths that must exist", spec.requiredPaths);
   each(
-    facts,
+    fields,
     "depends on",
     (spec.dependsOn ?? []).map(({ service, condition, isRequired, restart }) => [
       service,
@@ -137,7 +139,7 @@ function flattenSpec(spec: ServiceSpec): ReadonlyMap<string, string> {
     ]),
   );
   each(
-    facts,
+    fields,
     "constraint",
     placement.constraints.map(({ key, operator, value }) => [`${key} ${operator} ${value}`, "set"]),
   );
@@ -146,47 +148,50 @@ function flattenSpec(spec: ServiceSpec): ReadonlyMap<string, string> {
   set("placement strategy", placement.strategy);
   set("priority", placement.priority);
   each(
-    facts,
+    fields,
     "extension",
     Object.entries(spec.extensions ?? {}).map(([key, value]) => [key, JSON.stringify(value)]),
   );
-  return facts;
+  return fields;
 }
 
-function ingressFacts(facts: Map<string, string>, { ingress }: ServiceSpec): void {
+function addIngressFields(fields: Map<string, string>, { ingress }: ServiceSpec): void {
   for (const { host, path, port, options, https } of ingress) {
-    flatten(facts, `ingress ${host}${path}`, port);
+    flatten(fields, `ingress ${host}${path}`, port);
     const keys = Object.entries({ ...renderHttps(https), ...renderRouteOptions(options) });
     each(
-      facts,
+      fields,
       `ingress ${host}${path}`,
       keys.map(([key, value]) => [key, typeof value === "string" ? value : JSON.stringify(value)]),
     );
   }
 }
 
-function networkFacts(facts: Map<string, string>, { namespace, network = {} }: ServiceSpec): void {
-  const { attachments = [usualAttachment], aliases, allow, links = {}, externals = {} } = network;
-  for (const on of attachments) {
-    const name = `network ${on.key}`;
-    const kinds = `${on.isExternal ? " (external)" : ""}${on.isInternal ? " (internal)" : ""}`;
-    facts.set(name, networkName(namespace, on) + kinds);
-    flatten(facts, `${name} aliases`, on.aliases?.join(", "));
-    each(facts, `${name} label`, Object.entries(on.labels ?? {}));
+function addNetworkFields(
+  fields: Map<string, string>,
+  { namespace, network = {} }: ServiceSpec,
+): void {
+  const { attachments = [defaultAttachment], aliases, allow, links = {}, externals = {} } = network;
+  for (const attachment of attachments) {
+    const name = `network ${attachment.key}`;
+    const kinds = `${attachment.isExternal ? " (external)" : ""}${attachment.isInternal ? " (internal)" : ""}`;
+    fields.set(name, networkName(namespace, attachment) + kinds);
+    flatten(fields, `${name} aliases`, attachment.aliases?.join(", "));
+    each(fields, `${name} label`, Object.entries(attachment.labels ?? {}));
   }
-  flatten(facts, "other names", aliases?.join(", "));
-  flatten(facts, "allowed callers", allow && (allow.join(", ") || "(none)"));
-  each(facts, "link", Object.entries(links));
-  each(facts, "external name", Object.entries(externals));
+  flatten(fields, "other names", aliases?.join(", "));
+  flatten(fields, "allowed callers", allow && (allow.join(", ") || "(none)"));
+  each(fields, "link", Object.entries(links));
+  each(fields, "external name", Object.entries(externals));
 }
 
 /** Adds a container's fields, except its image and ports. */
-function containerFacts(
-  facts: Map<string, string>,
+function addContainerFields(
+  fields: Map<string, string>,
   prefix: string,
   container: Omit<TaskTemplate, "pod">,
 ): void {
-  const { image: _image, exposedPorts: _exposed, hostPorts: _ports, ...said } = container;
+  const { image: _image, exposedPorts: _exposed, hostPorts: _ports, ...settings } = container;
   const {
     mounts,
     environment,
@@ -195,11 +200,11 @@ function containerFacts(
     volumeSources = [],
     values = [],
     ...rest
-  } = said;
-  each(facts, `${prefix}environment`, Object.entries(environment));
-  each(facts, `${prefix}label`, Object.entries(labels));
+  } = settings;
+  each(fields, `${prefix}environment`, Object.entries(environment));
+  each(fields, `${prefix}label`, Object.entries(labels));
   each(
-    facts,
+    fields,
     `${prefix}mount`,
     mounts.map((mount) => [
       mount.target,
@@ -209,15 +214,15 @@ function containerFacts(
     ]),
   );
   for (const { target, driver, volumeLabels = {} } of mounts) {
-    each(facts, `${prefix}volume options at ${target}`, Object.entries(driver?.options ?? {}));
-    each(facts, `${prefix}volume labels at ${target}`, Object.entries(volumeLabels));
+    each(fields, `${prefix}volume options at ${target}`, Object.entries(driver?.options ?? {}));
+    each(fields, `${prefix}volume labels at ${target}`, Object.entries(volumeLabels));
   }
   for (const { delivery } of mounts) {
     const digest = delivery?.pieces[0]?.digest.slice("sha256:".length).slice(0, 12);
-    if (delivery !== undefined) facts.set(`${prefix}files ${delivery.path}`, digest ?? "(none)");
+    if (delivery !== undefined) fields.set(`${prefix}files ${delivery.path}`, digest ?? "(none)");
   }
   each(
-    facts,
+    fields,
     `${prefix}mounts of`,
     mountSourcesOf({ volumesFrom, volumeSources }).map((each) => [
       each.container,
@@ -226,16 +231,16 @@ function containerFacts(
   );
   for (const { kind, name, version, target, mode, ...owner } of values) {
     const file = `${prefix}${kind} ${target}`;
-    facts.set(file, version === undefined ? name : `${name} v${version}`);
-    flatten(facts, file, { ...owner, mode: mode?.toString(8).padStart(4, "0") });
+    fields.set(file, version === undefined ? name : `${name} v${version}`);
+    flatten(fields, file, { ...owner, mode: mode?.toString(8).padStart(4, "0") });
   }
   const { test, ...timing } = rest.healthCheck ?? {};
-  if (test !== undefined) facts.set(`${prefix}health check test`, testText(test));
-  flatten(facts, prefix.trimEnd(), { ...rest, healthCheck: timing });
+  if (test !== undefined) fields.set(`${prefix}health check test`, formatHealthTest(test));
+  flatten(fields, prefix.trimEnd(), { ...rest, healthCheck: timing });
 }
 
-function testText(test: NonNullable<TaskTemplate["healthCheck"]>["test"]): string {
-  return test.kind === "command" ? JSON.stringify(test.argv) : canonical(test);
+function formatHealthTest(test: NonNullable<TaskTemplate["healthCheck"]>["test"]): string {
+  return test.kind === "command" ? JSON.stringify(test.argv) : toCanonicalJson(test);
 }
 
 function mountOptions({
@@ -264,32 +269,32 @@ function mountOptions({
 }
 
 function each(
-  facts: Map<string, string>,
+  fields: Map<string, string>,
   name: string,
   entries: readonly (readonly [string, string])[],
 ): void {
-  for (const [key, value] of entries) facts.set(`${name} ${key}`, value);
+  for (const [key, value] of entries) fields.set(`${name} ${key}`, value);
 }
 
 /**
  * Adds nested fields under space-separated names: `{limits: {cpuMillis: 1}}` becomes `limits cpu
  * millis`.
  */
-function flatten(facts: Map<string, string>, name: string, value: unknown): void {
+function flatten(fields: Map<string, string>, name: string, value: unknown): void {
   if (value === undefined) return;
   if (typeof value !== "object" || value === null) {
-    facts.set(name.replace(/ (?:ms|bytes)$/, ""), withUnit(name, value));
+    fields.set(name.replace(/ (?:ms|bytes)$/, ""), formatWithUnit(name, value));
   } else if (Array.isArray(value)) {
-    facts.set(name, JSON.stringify(value));
+    fields.set(name, JSON.stringify(value));
   } else {
     for (const [key, inner] of Object.entries(value)) {
       const word = key.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
-      flatten(facts, name === "" ? word : `${name} ${word}`, inner);
+      flatten(fields, name === "" ? word : `${name} ${word}`, inner);
     }
   }
 }
 
-function withUnit(name: string, value: unknown): string {
+function formatWithUnit(name: string, value: unknown): string {
   if (typeof value === "number" && name.endsWith(" ms")) {
     return durationLiteral(value);
   }

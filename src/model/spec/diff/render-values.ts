@@ -3,19 +3,19 @@
 import type { Json } from "../service-spec.ts";
 
 /** Renders a value, or returns undefined if it equals the default. */
-export function unless<Value extends Json>(
+export function omitDefault<Value extends Json>(
   value: Value,
-  usual: Value,
-  show: (value: Value) => Json = (each) => each,
+  defaultValue: Value,
+  render: (value: Value) => Json = (each) => each,
 ): Json | undefined {
-  return value === usual ? undefined : show(value);
+  return value === defaultValue ? undefined : render(value);
 }
 
 /**
  * Drops unset keys and empty lists and maps. An empty `command` or `entrypoint` is meaningful and
  * stays.
  */
-export function present(keys: Readonly<Record<string, unknown>>): Record<string, Json> {
+export function omitEmpty(keys: Readonly<Record<string, unknown>>): Record<string, Json> {
   const kept = Object.entries(keys).filter(([key, value]) => {
     if (value === undefined) return false;
     if (key === "command" || key === "entrypoint") return true;

@@ -1,14 +1,14 @@
 import { bytesLiteral, durationLiteral } from "../../../lib/units.ts";
 import type { RouteOptions } from "../network/ingress-spec.ts";
 import type { FileSpec, IngressRule, Json, ServiceSpec } from "../service-spec.ts";
-import { present } from "./render-values.ts";
+import { omitEmpty } from "./render-values.ts";
 
 /** Renders all manifest keys that affect the requests of one ingress rule. */
-export function routeKeys(
+export function renderRouteKeys(
   spec: ServiceSpec,
   { https, options }: IngressRule,
 ): Record<string, Json> {
-  return present({
+  return omitEmpty({
     ...renderHttps(https),
     ...renderRouteOptions(options),
     "x-balance": renderBalance(spec),
@@ -22,13 +22,13 @@ export function renderHttps(
   const keyOf = (name?: string) => secrets.find((each) => each.name === name)?.key ?? name;
   const { mode, redirects, certificate, key } = https ?? {};
   return {
-    ...present({ tls: mode, certificate: keyOf(certificate), key: keyOf(key) }),
+    ...omitEmpty({ tls: mode, certificate: keyOf(certificate), key: keyOf(key) }),
     ...(redirects !== undefined && { https_redirect: redirects }),
   };
 }
 
 export function renderBalance({ balance = {} }: ServiceSpec): Readonly<Record<string, Json>> {
-  return present({
+  return omitEmpty({
     strategy: balance.strategy,
     prefer_local: balance.preferLocal,
     slow_start:
@@ -56,7 +56,7 @@ const headers: Omit<Option<NonNullable<RouteOptions["requestHeaders"]>>, "key"> 
   render: (rules) => Object.fromEntries(rules.map(({ name, value }) => [name, value])),
 };
 
-export const table: { readonly [F in Field]: Option<NonNullable<RouteOptions[F]>> } = {
+export const routeOptionTable: { readonly [F in Field]: Option<NonNullable<RouteOptions[F]>> } = {
   isSticky: { key: "sticky" },
   weight: { key: "weight" },
   isH2c: {
@@ -68,7 +68,7 @@ export const table: { readonly [F in Field]: Option<NonNullable<RouteOptions[F]>
   redirect: {
     key: "redirect",
     render: ({ to, isPermanent, dropsPath }) =>
-      present({ to, permanent: isPermanent, keep_path: dropsPath && false }),
+      omitEmpty({ to, permanent: isPermanent, keep_path: dropsPath && false }),
   },
   requestHeaders: { key: "request_headers", ...headers },
   responseHeaders: { key: "response_headers", ...headers },
@@ -89,7 +89,7 @@ export const table: { readonly [F in Field]: Option<NonNullable<RouteOptions[F]>
   hsts: {
     key: "hsts",
     render: ({ maxAgeMs, includesSubdomains, isPreloaded }) =>
-      present({
+      omitEmpty({
         max_age: durationLiteral(maxAgeMs),
         include_subdomains: includesSubdomains,
         preload: isPreloaded,
@@ -98,14 +98,19 @@ export const table: { readonly [F in Field]: Option<NonNullable<RouteOptions[F]>
   trustedProxies: { key: "trusted_proxies" },
 };
 
-export const fields = Object.keys(table) as readonly Field[];
+export const routeOptionFields = Object.keys(routeOptionTable) as readonly Field[];
 
 /** Renders route options as manifest keys. */
 export function renderRouteOptions(options: RouteOptions = {}): Record<string, Json> {
-  return Object.fromEntries(fields.flatMap((field) => rendered(field, options[field])));
+  return Object.fromEntries(
+    routeOptionFields.flatMap((field) => renderOption(field, options[field])),
+  );
 }
 
-function rendered<F extends Field>(field: F, value: RouteOptions[F]): readonly [string, Json][] {
-  const { key, render } = table[field];
+function renderOption<F extends Field>(
+  field: F,
+  value: RouteOptions[F],
+): readonly [string, Json][] {
+  const { key, render } = routeOptionTable[field];
   return value === undefined ? [] : [[key, render === undefined ? (value as Json) : render(value)]];
 }

@@ -40,7 +40,7 @@ export function isLocalContext(context: string): boolean {
 }
 
 /** Returns the service that a `service:NAME` build context refers to. */
-export function serviceOfContext(context: string): string | undefined {
+export function parseServiceContext(context: string): string | undefined {
   return /^service:(.*)$/s.exec(context)?.[1];
 }
 

@@ -19,12 +19,12 @@ export function repositoryOf(image: string): string {
   return withoutPin(image).replace(/:\w[\w.-]*$/, "");
 }
 
-export function pinnedByContent(image: string, fingerprint: string): string {
+export function pinByContent(image: string, fingerprint: string): string {
   return `${withoutPin(image)}@content:${fingerprint}`;
 }
 
 /** Returns the fingerprint, or undefined unless the image is pinned by content. */
-export function fingerprintIn(image: string): string | undefined {
+export function parseImageFingerprint(image: string): string | undefined {
   return /@content:([a-f0-9]{64})$/.exec(image)?.[1];
 }
 
@@ -32,7 +32,7 @@ export function fingerprintIn(image: string): string | undefined {
  * Returns the tag under which an engine stores an image that it did not pull. Engines do not
  * support fingerprints, and accept digests only from a registry.
  */
-export function engineTagOf(image: string): string {
+export function toEngineTag(image: string): string {
   const repository = repositoryOf(image);
   const pin = /@\w+:([a-f0-9]{32})/.exec(image)?.[1];
   if (pin !== undefined) return `${repository}:skein-${pin}`;

@@ -3,31 +3,31 @@ export type RegistryLogin =
   | { readonly username: string; readonly password: string }
   | { readonly identitytoken: string };
 
-const hub = "docker.io";
+const dockerHub = "docker.io";
 
 /**
  * Returns an image's registry as `HOST[:PORT]`. It follows the engine's rule, so that a credential
  * goes only to the registry being pulled from.
  */
 export function registryOf(image: string): string {
-  return registryAt(/^([^/]*[.:A-Z][^/]*|localhost)\//.exec(image)?.[1] ?? hub);
+  return normalizeRegistry(/^([^/]*[.:A-Z][^/]*|localhost)\//.exec(image)?.[1] ?? dockerHub);
 }
 
 /**
  * Normalizes an address from a user or Docker's config, such as `https://HOST/v1/`, to
  * `HOST[:PORT]`.
  */
-export function registryAt(address: string): string {
+export function normalizeRegistry(address: string): string {
   const host = address
     .toLowerCase()
     .replace(/^https?:\/\//, "")
     .replace(/\/.*/s, "");
-  return host === `index.${hub}` ? hub : host;
+  return host === `index.${dockerHub}` ? dockerHub : host;
 }
 
 /** Returns a registry's address as engines and credential helpers expect it. */
-export function serverAddressOf(registry: string): string {
-  return registry === hub ? `https://index.${hub}/v1/` : registry;
+export function toServerAddress(registry: string): string {
+  return registry === dockerHub ? `https://index.${dockerHub}/v1/` : registry;
 }
 
 /** The name under which a credential is stored. Without a namespace it is cluster-wide. */

@@ -1,6 +1,6 @@
 // Parses address ranges: an IP address, a CIDR network, or the keyword `private`.
 
-import { readAddress } from "./port-address.ts";
+import { parseBindAddress } from "./port-address.ts";
 
 /** The ranges that `private` expands to. */
 const privateRanges = [
@@ -12,7 +12,7 @@ const privateRanges = [
   "::1",
 ];
 
-export const rangeShapes = "an address, a network such as `10.0.0.0/8`, or `private`";
+export const addressRangeSyntax = "an address, a network such as `10.0.0.0/8`, or `private`";
 
 type Range = { readonly address: string; readonly hostBits: number };
 
@@ -26,6 +26,6 @@ export function parseAddressRanges(text: string): readonly Range[] {
   const [, address = "", length] = /^([^/]+)(?:\/(\d{1,3}))?$/.exec(text) ?? [];
   const width = address.includes(":") ? 128 : 32;
   const hostBits = width - Number(length ?? width);
-  const isValid = address !== "" && readAddress(address) !== undefined && hostBits >= 0;
+  const isValid = address !== "" && parseBindAddress(address) !== undefined && hostBits >= 0;
   return isValid ? [{ address, hostBits }] : [];
 }

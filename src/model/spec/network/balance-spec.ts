@@ -17,7 +17,7 @@ export const balanceSpec = z.strictObject({
 
 export type BalanceSpec = z.infer<typeof balanceSpec>;
 
-export const usualBalance = {
+export const defaultBalance = {
   preferLocal: 0.25,
   slowStartMs: 10_000,
   maxFails: 5,

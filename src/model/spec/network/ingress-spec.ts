@@ -2,10 +2,10 @@
 
 import { z } from "zod";
 import {
-  fieldName,
-  fieldValue,
-  framingField,
-  maxPageLength,
+  framingHeaderPattern,
+  headerNamePattern,
+  headerValuePattern,
+  maxMaintenancePageLength,
   plainPath,
   redirectTarget,
 } from "./route-texts.ts";
@@ -20,9 +20,9 @@ const headerRules = z
   .array(
     z.strictObject({
       name: text
-        .regex(fieldName)
-        .refine((name) => !framingField.test(name), "can only be set by the proxy"),
-      value: text.regex(fieldValue),
+        .regex(headerNamePattern)
+        .refine((name) => !framingHeaderPattern.test(name), "can only be set by the proxy"),
+      value: text.regex(headerValuePattern),
     }),
   )
   .optional();
@@ -62,7 +62,7 @@ export const routeOptionsSpec = z.strictObject({
   users: z.array(z.strictObject({ name: text, hash: text })).optional(),
   compresses: optionalTrue,
   isInMaintenance: optionalTrue,
-  maintenancePage: text.max(maxPageLength).optional(),
+  maintenancePage: text.max(maxMaintenancePageLength).optional(),
   hsts: z
     .strictObject({
       maxAgeMs: z.int().nonnegative(),

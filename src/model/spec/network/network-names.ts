@@ -1,12 +1,12 @@
 // Resolves the cluster-wide names of a service's networks.
 
-import type { Attachment, NetworkSpec } from "./network-spec.ts";
+import type { NetworkAttachment, NetworkSpec } from "./network-spec.ts";
 
 /** The network of a service that lists none. */
-export const usualAttachment: Attachment = { key: "default" };
+export const defaultAttachment: NetworkAttachment = { key: "default" };
 
 /** The cluster-wide name of a network. */
-export function networkName(namespace: string, { key, name }: Attachment): string {
+export function networkName(namespace: string, { key, name }: NetworkAttachment): string {
   return name ?? `${namespace}_${key}`;
 }
 
@@ -15,6 +15,8 @@ type Attached = { readonly namespace: string; readonly network?: NetworkSpec | u
 /** The names of the networks that a service is on. */
 export function networksOf({ namespace, network }: Attached): ReadonlySet<string> {
   return new Set(
-    (network?.attachments ?? [usualAttachment]).map((on) => networkName(namespace, on)),
+    (network?.attachments ?? [defaultAttachment]).map((attachment) =>
+      networkName(namespace, attachment),
+    ),
   );
 }

@@ -43,4 +43,4 @@ export const networkSpec = z.strictObject({
 });
 
 export type NetworkSpec = z.infer<typeof networkSpec>;
-export type Attachment = z.infer<typeof attachmentSpec>;
+export type NetworkAttachment = z.infer<typeof attachmentSpec>;

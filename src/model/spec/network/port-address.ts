@@ -5,24 +5,24 @@ import type { PortSpec } from "../service-spec.ts";
 /** The normalized wildcard address (`0.0.0.0` or `::`). */
 export const anyAddress = "";
 
-const octet = "(?:25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)";
-const ipv4 = new RegExp(`^${octet}(?:\\.${octet}){3}$`);
+const byte = "(?:25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)";
+const ipv4 = new RegExp(`^${byte}(?:\\.${byte}){3}$`);
 
 /**
  * Parses a bind address into its canonical form, or returns undefined if it is invalid. An empty
  * string, which comes from an unset variable, is the wildcard.
  */
-export function readAddress(text: string): string | undefined {
+export function parseBindAddress(text: string): string | undefined {
   if (text === "" || text === "0.0.0.0") return anyAddress;
   if (ipv4.test(text)) return text;
   const bare = text.replace(/^\[(.*)\]$/, "$1");
   if (!/^[\da-f:.]+$/i.test(bare)) return undefined;
-  if (ipv4.test(bare)) return readAddress(bare);
+  if (ipv4.test(bare)) return parseBindAddress(bare);
   const short = URL.parse(`http://[${bare}]`)?.hostname.slice(1, -1);
   const [, ...halves] = /^::ffff:(\w+):(\w+)$/.exec(short ?? "") ?? [];
   if (halves.length === 0) return short === "::" ? anyAddress : short;
   const numbers = halves.map((half) => Number.parseInt(half, 16));
-  return readAddress(numbers.flatMap((half) => [half >> 8, half & 0xff]).join("."));
+  return parseBindAddress(numbers.flatMap((half) => [half >> 8, half & 0xff]).join("."));
 }
 
 export function isLoopback(address: string | undefined): boolean {
@@ -30,19 +30,19 @@ export function isLoopback(address: string | undefined): boolean {
 }
 
 /** Formats `8080` or `8080-8089`. */
-export function portsText(first: number, count = 1): string {
+export function formatPortRange(first: number, count = 1): string {
   return count === 1 ? `${first}` : `${first}-${first + count - 1}`;
 }
 
 /** Formats `:8080->80/tcp` or `127.0.0.1:8000-8009->80-89/udp`. */
-export function endpointText(port: PortSpec): string {
+export function formatPortMapping(port: PortSpec): string {
   const { address = anyAddress, published, target, count, protocol } = port;
-  const outside = published === undefined ? "?" : portsText(published, count);
-  return `${atAddress(address, outside)}->${portsText(target, count)}/${protocol}`;
+  const outside = published === undefined ? "?" : formatPortRange(published, count);
+  return `${formatBindAddress(address, outside)}->${formatPortRange(target, count)}/${protocol}`;
 }
 
 /** Formats `127.0.0.1:80` or `[::1]:80`, or only the ports if there is no address. */
-export function atAddress(address: string | undefined, ports: string | number): string {
+export function formatBindAddress(address: string | undefined, ports: string | number): string {
   if (address === undefined) return `${ports}`;
   return address.includes(":") ? `[${address}]:${ports}` : `${address}:${ports}`;
 }

@@ -1,29 +1,29 @@
 // Detects conflicts between published ports, and formats and validates port specs.
 
 import type { PortSpec } from "../service-spec.ts";
-import { atAddress, portsText, readAddress } from "./port-address.ts";
+import { formatBindAddress, formatPortRange, parseBindAddress } from "./port-address.ts";
 
 type Claimed = Pick<PortSpec, "published" | "protocol" | "address" | "count">;
 type Claim<Owner> = { readonly port: Claimed; readonly owner: Owner };
 
 /** Formats the ports claimed on a node: `8080/tcp`, `127.0.0.1:8080/tcp`, `10000-20000/udp`. */
-export function claimText({ published = 0, count, address, protocol }: Claimed): string {
-  return `${atAddress(address, portsText(published, count))}/${protocol}`;
+export function formatPortClaim({ published = 0, count, address, protocol }: Claimed): string {
+  return `${formatBindAddress(address, formatPortRange(published, count))}/${protocol}`;
 }
 
 /** Formats the requested left side of `PUBLISHED:TARGET`. Undefined means any free port. */
-export function askedText({ published, among, count }: PortSpec): string | undefined {
+export function formatRequestedPorts({ published, among, count }: PortSpec): string | undefined {
   if (among !== undefined) return `${among.first}-${among.last}`;
-  return published === undefined ? undefined : portsText(published, count);
+  return published === undefined ? undefined : formatPortRange(published, count);
 }
 
 /** Formats a port in Compose's short syntax. */
-export function portText(port: PortSpec): string {
+export function formatPortSpec(port: PortSpec): string {
   const { address, target, count, protocol } = port;
-  return `${atAddress(address, askedText(port) ?? "")}:${portsText(target, count)}/${protocol}`;
+  return `${formatBindAddress(address, formatRequestedPorts(port) ?? "")}:${formatPortRange(target, count)}/${protocol}`;
 }
 
-export function covers({ published, count = 1 }: Claimed, number: number): boolean {
+export function coversPort({ published, count = 1 }: Claimed, number: number): boolean {
   return published !== undefined && published <= number && number < published + count;
 }
 
@@ -49,17 +49,17 @@ export class PortClaims<Owner> {
   }
 
   /** Returns the owners of the claims that conflict with a port. */
-  rivalsOf(wanted: Claimed): readonly Owner[] {
-    const { published, count, protocol, address } = wanted;
+  findConflicts(requested: Claimed): readonly Owner[] {
+    const { published, count, protocol, address } = requested;
     if (published === undefined) return [];
-    const near =
+    const candidates =
       count === undefined ? this.#single.get(published) : [...this.#single.values()].flat();
-    return [...(near ?? []), ...this.#ranges]
+    return [...(candidates ?? []), ...this.#ranges]
       .filter(
         ({ port }) =>
           port.protocol === protocol &&
           (port.address === undefined || address === undefined || port.address === address) &&
-          (covers(port, published) || covers(wanted, port.published ?? 0)),
+          (coversPort(port, published) || coversPort(requested, port.published ?? 0)),
       )
       .map(({ owner }) => owner);
   }
@@ -69,9 +69,9 @@ export class PortClaims<Owner> {
  * Returns the error in a port spec, if any. The Compose compiler never produces these, but API
  * clients can.
  */
-export function portFault(port: PortSpec): string | undefined {
+export function validatePort(port: PortSpec): string | undefined {
   const { published = 0, target, count, among, address, mode } = port;
-  if (address !== undefined && readAddress(address) !== address)
+  if (address !== undefined && parseBindAddress(address) !== address)
     return "write the address in its shortest form, or omit it to listen on all addresses";
   if (among !== undefined && among.first > among.last) return "its range ends before it starts";
   if (count === undefined) return undefined;

@@ -1,6 +1,6 @@
 import type { TaskTemplate } from "../service-spec.ts";
-import { fillTexts } from "../templates/swarm-templates.ts";
-import type { Attachment } from "./network-spec.ts";
+import { mapStrings } from "../templates/swarm-templates.ts";
+import type { NetworkAttachment } from "./network-spec.ts";
 
 /**
  * A manifest may set static addresses (`ipv4_address`, `ipam`) and pass them to its programs. The
@@ -15,16 +15,16 @@ export function replaceAddresses(
   replace: (written: string) => string | undefined,
 ): TaskTemplate {
   const { environment, command, entrypoint, engine } = template;
-  const told = fillTexts({ environment, command, entrypoint, engine }, (text) =>
+  const replaced = mapStrings({ environment, command, entrypoint, engine }, (text) =>
     text.replace(addressOrSubnet, (written) => replace(written) ?? written),
   );
-  return { ...template, ...told };
+  return { ...template, ...replaced };
 }
 
 /**
  * Returns the subnet to replace with the cluster's range. A subnet usually defines trusted clients,
  * so the substitution is safe only if the service is on no other network.
  */
-export function soleSubnet(attachments: readonly Attachment[] = []): string | undefined {
+export function soleSubnet(attachments: readonly NetworkAttachment[] = []): string | undefined {
   return attachments.length === 1 ? attachments[0]?.subnet : undefined;
 }

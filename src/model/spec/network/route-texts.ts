@@ -3,31 +3,31 @@
  * headers.
  */
 
-export const fieldName = /^[\w!#$%&'*+.^`|~-]{1,128}$/;
-export const fieldValue = /^[\t -~]{0,8192}$/;
+export const headerNamePattern = /^[\w!#$%&'*+.^`|~-]{1,128}$/;
+export const headerValuePattern = /^[\t -~]{0,8192}$/;
 /** Headers that control message framing and the connection. Only the proxy may set them. */
-export const framingField =
+export const framingHeaderPattern =
   /^(?:connection|content-length|expect|keep-alive|te|trailer|transfer-encoding|upgrade)$/i;
 
 /** Visible ASCII without `?` and `#`. */
 export const plainPath = /^\/[!"$->@-~]{0,1023}$/;
 export const redirectTarget = /^(?:https?:\/\/[\w[]|\/)[!-~]{0,2048}$/;
 
-export const maxPageLength = 32_768;
+export const maxMaintenancePageLength = 32_768;
 
 /**
  * Supported password hashes, with costs that the proxy can afford: bcrypt up to 17, Argon2 below 1
  * GB.
  */
-const hashShapes = {
+const hashPatterns = {
   bcrypt: /^\$2[aby]\$(?:0[4-9]|1[0-7])\$[./A-Za-z\d]{53}$/,
   md5: /^\$(?:apr)?1\$[^$\s]{1,8}\$[./A-Za-z\d]{22}$/,
   sha1: /^\{SHA\}[+/A-Za-z\d]{27}=$/,
   argon2id: /^\$argon2id\$v=19\$m=\d{2,6},t=[1-9]\d?,p=[1-9]\d?(?:\$[+/A-Za-z\d]{11,128}){2}$/,
 } as const;
 
-type HashKind = keyof typeof hashShapes;
+type HashKind = keyof typeof hashPatterns;
 
-export function kindOfHash(hash: string): HashKind | undefined {
-  return (Object.keys(hashShapes) as HashKind[]).find((kind) => hashShapes[kind].test(hash));
+export function detectHashKind(hash: string): HashKind | undefined {
+  return (Object.keys(hashPatterns) as HashKind[]).find((kind) => hashPatterns[kind].test(hash));
 }

@@ -4,7 +4,7 @@
 import { mountsOf } from "../pod.ts";
 import type { MountSpec, TaskTemplate } from "../service-spec.ts";
 import { joinPath } from "./posix-paths.ts";
-import { machinePathOf } from "./volume-drivers.ts";
+import { bindSourceOf } from "./volume-drivers.ts";
 
 /**
  * System paths that every host has. Manifests often mount them without `:ro` although they only
@@ -31,7 +31,7 @@ export function dataPaths(
 
 /** The absolute host path of a mount, normalized. */
 export function hostPathOf(mount: MountSpec): string | undefined {
-  const source = machinePathOf(mount);
+  const source = bindSourceOf(mount);
   return source?.startsWith("/") ? joinPath("/", `.${source}`) : undefined;
 }
 

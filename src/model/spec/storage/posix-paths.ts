@@ -19,7 +19,7 @@ export function joinPath(directory: string, path: string): string {
 }
 
 /** Normalizes a relative mount source to `.`, `./a`, `../a` or `~/a`. */
-export function localPath(directory: string, path: string): string {
+export function normalizeLocalPath(directory: string, path: string): string {
   if (path.startsWith("~")) return `~/${joinPath(".", `.${path.slice(1)}`)}`.replace(/\/$/, "");
   const joined = joinPath(directory || ".", path);
   return /^(?:\/|\.\.(?:\/|$))/.test(joined) ? joined : `./${joined}`.replace(/\/$/, "");

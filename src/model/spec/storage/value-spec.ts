@@ -2,26 +2,29 @@
  * The kinds of stored value: configs, secrets and registry credentials (`login`). Each has a name
  * and versions. Credentials are never mounted in a container.
  */
-export const valueKinds = ["config", "secret", "login"] as const;
-export type ValueKind = (typeof valueKinds)[number];
+export const storedValueKinds = ["config", "secret", "login"] as const;
+export type StoredValueKind = (typeof storedValueKinds)[number];
 
 /** Identifies a stored value. Names are cluster-wide. */
-export type ValueName = { readonly kind: ValueKind; readonly name: string };
+export type StoredValueName = { readonly kind: StoredValueKind; readonly name: string };
 
 /** The map key and display name of a stored value: `secret shop_db`. */
-export function valueKey({ kind, name }: Readonly<Record<keyof ValueName, string>>): string {
+export function storedValueKey({
+  kind,
+  name,
+}: Readonly<Record<keyof StoredValueName, string>>): string {
   return `${kind} ${name}`;
 }
 
 /** Size limits. A sealed value must fit in one Raft log entry, and a config in one request. */
-export const maxValueBytes: Readonly<Record<ValueKind, number>> = {
+export const maxValueBytes: Readonly<Record<StoredValueKind, number>> = {
   config: 2_048 * 1024,
   secret: 500 * 1024,
   login: 64 * 1024,
 };
 
 /** The CLI command that manages each kind. */
-export const valueCommands: Readonly<Record<ValueKind, string>> = {
+export const valueCommands: Readonly<Record<StoredValueKind, string>> = {
   config: "config-file",
   secret: "secret",
   login: "registry",
@@ -29,15 +32,15 @@ export const valueCommands: Readonly<Record<ValueKind, string>> = {
 
 export const valueNameRule = "at most 200 letters, digits, `_`, `.` and `-`, and not only dots";
 
-export function isValueName(kind: ValueKind, name: string): boolean {
+export function isStoredValueName(kind: StoredValueKind, name: string): boolean {
   return (kind === "login" ? /^[!-~]{1,400}$/ : /^(?!\.+$)[\w.-]{1,200}$/).test(name);
 }
 
-export const usualValueMode = 0o444;
+export const defaultValueMode = 0o444;
 export const maxOwnerId = 2 ** 32 - 2;
 
 /** A config or secret mounted as a file in a container. */
-export type ValueUse = {
+export type ValueMount = {
   readonly kind: "config" | "secret";
   readonly name: string;
   /** Absent only in a submitted spec, where it means the current version. */

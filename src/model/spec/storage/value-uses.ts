@@ -1,28 +1,31 @@
 import type { IngressRule, ServiceSpec, TaskTemplate } from "../service-spec.ts";
 import { joinPath } from "./posix-paths.ts";
-import type { ValueName, ValueUse } from "./value-spec.ts";
+import type { StoredValueName, ValueMount } from "./value-spec.ts";
 
 /** The configs and secrets that the containers of a task mount. */
-export function valueUsesOf({ values = [], pod }: TaskTemplate): readonly ValueUse[] {
+export function valueMountsOf({ values = [], pod }: TaskTemplate): readonly ValueMount[] {
   return [...values, ...(pod?.others.flatMap((each) => each.values ?? []) ?? [])];
 }
 
 /** Returns the spec with `change` applied to each config and secret mount. */
-export function mapValueUses(spec: ServiceSpec, change: (use: ValueUse) => ValueUse): ServiceSpec {
-  if (valueUsesOf(spec.template).length === 0) return spec;
-  const changed = <Container extends Pick<TaskTemplate, "values">>(container: Container) => ({
+export function mapValueMounts(
+  spec: ServiceSpec,
+  change: (use: ValueMount) => ValueMount,
+): ServiceSpec {
+  if (valueMountsOf(spec.template).length === 0) return spec;
+  const mapContainer = <Container extends Pick<TaskTemplate, "values">>(container: Container) => ({
     ...container,
     ...(container.values && { values: container.values.map(change) }),
   });
   const { pod } = spec.template;
-  const others = pod && { pod: { ...pod, others: pod.others.map(changed) } };
-  return { ...spec, template: { ...changed(spec.template), ...others } };
+  const others = pod && { pod: { ...pod, others: pod.others.map(mapContainer) } };
+  return { ...spec, template: { ...mapContainer(spec.template), ...others } };
 }
 
 /** Resolves the target of a config or secret to an absolute container path. */
-export function valuePath(kind: ValueUse["kind"], target: string): string {
-  const isBeside = kind === "secret" && !target.startsWith("/");
-  return joinPath(isBeside ? "/run/secrets" : "/", `./${target}`);
+export function resolveValueTarget(kind: ValueMount["kind"], target: string): string {
+  const isRelativeSecret = kind === "secret" && !target.startsWith("/");
+  return joinPath(isRelativeSecret ? "/run/secrets" : "/", `./${target}`);
 }
 
 /** The names of the secrets that hold an ingress rule's custom certificate and key. */
@@ -34,6 +37,6 @@ export function certificateSecretsOf({ https }: IngressRule): readonly string[] 
  * The certificate secrets of all ingress rules of a service. No container gets them, and the
  * current version always applies.
  */
-export function ingressValuesOf({ ingress }: ServiceSpec): readonly ValueName[] {
+export function ingressSecretsOf({ ingress }: ServiceSpec): readonly StoredValueName[] {
   return ingress.flatMap(certificateSecretsOf).map((name) => ({ kind: "secret", name }));
 }

@@ -27,7 +27,7 @@ export function storageKind(
 }
 
 /** The host path behind a bind mount, or behind a volume with bind options. */
-export function machinePathOf({ kind, source, driver }: MountSpec): string | undefined {
+export function bindSourceOf({ kind, source, driver }: MountSpec): string | undefined {
   if (kind === "bind") return source;
   return storageKind(driver) === "directory" ? driver?.options["device"] : undefined;
 }
@@ -41,7 +41,7 @@ export function isSharedVolume({
 }
 
 /** Whether a task must stay on the node where it first used this volume. */
-export function tiesToMachine(mount: MountSpec): boolean {
+export function pinsToNode(mount: MountSpec): boolean {
   return !isSharedVolume(mount) && storageKind(mount.driver) !== "directory";
 }
 
@@ -54,25 +54,25 @@ export function keepsAnonymousVolumes({ mode, autoscale, update }: ServiceSpec):
   return (autoscale?.max ?? mode.replicas) <= 1;
 }
 
-export function shownOption(name: string, value: string, mask: string): string {
+export function redactDriverOption(name: string, value: string, mask: string): string {
   return secretName.test(name) ? mask : value.replace(secretPart, mask);
 }
 
 /** Returns driver options with their passwords hidden. */
-export function shownOptions(options: Options): Record<string, string> {
+export function redactDriverOptions(options: Options): Record<string, string> {
   return Object.fromEntries(
-    Object.entries(options).map(([name, value]) => [name, shownOption(name, value, hidden)]),
+    Object.entries(options).map(([name, value]) => [name, redactDriverOption(name, value, hidden)]),
   );
 }
 
 /** Formats a driver as `local (type=nfs o=addr=files)`, without passwords. */
-export function driverText({ name, options }: NonNullable<MountSpec["driver"]>): string {
-  const words = Object.entries(shownOptions(options)).map((pair) => pair.join("="));
+export function formatVolumeDriver({ name, options }: NonNullable<MountSpec["driver"]>): string {
+  const words = Object.entries(redactDriverOptions(options)).map((pair) => pair.join("="));
   return `${name} (${words.join(" ") || "no options"})`;
 }
 
 /** Hides passwords in an engine or plugin error, which repeats the options of a failed mount. */
-export function withoutPasswords(text: string, options: Options): string {
+export function redactMountPasswords(text: string, options: Options): string {
   return (
     Object.entries(options)
       .flatMap(([name, value]) =>

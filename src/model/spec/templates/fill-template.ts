@@ -3,23 +3,23 @@
 import { formatBytes } from "../../../lib/units.ts";
 import {
   builtInFunctions,
-  cannotFill,
-  isTrue,
-  printed,
+  failTemplate,
+  formatGoValue,
+  isTruthy,
   sortedEntries,
-  type Value,
+  type TemplateValue,
 } from "./template-functions.ts";
 import {
-  type Action,
-  type Block,
-  type Part,
   parseTemplate,
+  type TemplateAction,
+  type TemplateBlock,
   TemplateError,
-  type Term,
+  type TemplateNode,
+  type TemplateTerm,
 } from "./template-syntax.ts";
 
 /** The data available to a template, under Swarm's field names. */
-export type TemplateFacts = {
+export type TemplateContext = {
   readonly Service: {
     readonly ID: string;
     readonly Name: string;
@@ -36,25 +36,31 @@ export type TemplateFacts = {
 /** Additional single-argument functions, such as `env`. Their errors propagate. */
 type Functions = Readonly<Record<string, (argument: string) => string>>;
 
-type Scope = { readonly values: Map<string, Value>; readonly outer?: Scope };
+type Scope = { readonly values: Map<string, TemplateValue>; readonly outer?: Scope };
 
 /** Limits on evaluated terms and their characters, so that one template cannot stall the daemon. */
 const maxSteps = 100_000;
 const maxCharacters = 16 * 2 ** 20;
 
 /** Expands a template, or throws a {@link TemplateError} with the line number. */
-export function fillTemplate(text: string, facts: TemplateFacts, more: Functions = {}): string {
+export function expandTemplate(
+  text: string,
+  context: TemplateContext,
+  functions: Functions = {},
+): string {
   const parts = parseTemplate(text);
-  const filler = new Filler(more);
+  const evaluator = new Evaluator(functions);
   try {
-    return filler.fill(parts, { values: new Map(Object.entries({ ".": facts, $: facts })) });
+    return evaluator.expand(parts, {
+      values: new Map(Object.entries({ ".": context, $: context })),
+    });
   } catch (error) {
     if (!(error instanceof TemplateError)) throw error;
-    throw new TemplateError(error.message, filler.line);
+    throw new TemplateError(error.message, evaluator.line);
   }
 }
 
-class Filler {
+class Evaluator {
   line = 1;
   readonly #functions: Functions;
   #steps = 0;
@@ -64,94 +70,103 @@ class Filler {
     this.#functions = functions;
   }
 
-  fill(parts: readonly Part[], scope: Scope): string {
+  expand(parts: readonly TemplateNode[], scope: Scope): string {
     return parts.map((part) => this.#part(part, scope)).join("");
   }
 
-  #part(part: Part, scope: Scope): string {
-    if (typeof part === "string") return this.#counted(part);
+  #part(part: TemplateNode, scope: Scope): string {
+    if (typeof part === "string") return this.#charge(part);
     this.line = part.line;
     const value = this.#value(part.term, scope);
     if (part.kind !== "value") return this.#block(part, value, scope);
     assign(part, [value], scope);
-    return part.variables.length > 0 ? "" : printed(value);
+    return part.variables.length > 0 ? "" : formatGoValue(value);
   }
 
-  #block(block: Block, value: Value, outer: Scope): string {
-    const run = (parts: readonly Part[], values: readonly Value[], dot?: Value) => {
+  #block(block: TemplateBlock, value: TemplateValue, outer: Scope): string {
+    const run = (
+      parts: readonly TemplateNode[],
+      values: readonly TemplateValue[],
+      dot?: TemplateValue,
+    ) => {
       const scope = { outer, values: new Map(dot === undefined ? [] : [[".", dot]]) };
       assign(block, values, scope);
-      return this.fill(parts, scope);
+      return this.expand(parts, scope);
     };
-    if (!isTrue(value)) return run(block.otherwise, [value]);
+    if (!isTruthy(value)) return run(block.otherwise, [value]);
     if (block.kind === "if") return run(block.body, [value]);
     if (block.kind === "with") return run(block.body, [value], value);
-    if (!(value instanceof Map)) cannotFill("`range` only works on labels");
+    if (!(value instanceof Map)) failTemplate("`range` only works on labels");
     return sortedEntries(value)
       .map((pair) => run(block.body, pair, pair[1]))
       .join("");
   }
 
-  #value(term: Term, scope: Scope): Value {
-    if (term.kind === "constant") return this.#counted(term.value);
-    if (term.kind === "call") return this.#counted(this.#call(term.name, term.operands, scope));
-    const start = holderOf(term.variable, scope).get(term.variable) ?? "";
-    return this.#counted(term.fields.reduce(fieldOf, start));
+  #value(term: TemplateTerm, scope: Scope): TemplateValue {
+    if (term.kind === "constant") return this.#charge(term.value);
+    if (term.kind === "call") return this.#charge(this.#call(term.name, term.operands, scope));
+    const start = findScope(term.variable, scope).get(term.variable) ?? "";
+    return this.#charge(term.fields.reduce(readField, start));
   }
 
-  #call(name: string, operands: readonly Term[], scope: Scope): Value {
+  #call(name: string, operands: readonly TemplateTerm[], scope: Scope): TemplateValue {
     if (name === "and" || name === "or") {
-      let last: Value = false;
+      let last: TemplateValue = false;
       for (const operand of operands) {
         last = this.#value(operand, scope);
-        if (isTrue(last) === (name === "or")) break;
+        if (isTruthy(last) === (name === "or")) break;
       }
       return last;
     }
     const values = operands.map((each) => this.#value(each, scope));
     // Only `join` can produce far more text than its arguments.
-    if (name === "join") for (const _ of values) this.#counted(values[0] ?? "");
+    if (name === "join") for (const _ of values) this.#charge(values[0] ?? "");
     return (
-      own(this.#functions, name)?.(printed(values[0])) ??
-      own(builtInFunctions, name)?.(values) ??
-      unknown(`function \`${name}\``)
+      getOwn(this.#functions, name)?.(formatGoValue(values[0])) ??
+      getOwn(builtInFunctions, name)?.(values) ??
+      failUnknown(`function \`${name}\``)
     );
   }
 
-  #counted<Counted extends Value>(value: Counted): Counted {
-    this.#characters += printed(value).length;
+  #charge<Result extends TemplateValue>(value: Result): Result {
+    this.#characters += formatGoValue(value).length;
     if (++this.#steps <= maxSteps && this.#characters <= maxCharacters) return value;
-    return cannotFill(`evaluation exceeds ${maxSteps} steps or ${formatBytes(maxCharacters)}`);
+    return failTemplate(`evaluation exceeds ${maxSteps} steps or ${formatBytes(maxCharacters)}`);
   }
 }
 
 /** Binds variables. In `range`, one variable takes the value, and two take key and value. */
-function assign({ variables, isDeclaration }: Action, values: readonly Value[], scope: Scope) {
+function assign(
+  { variables, isDeclaration }: TemplateAction,
+  values: readonly TemplateValue[],
+  scope: Scope,
+) {
   for (const [i, name] of variables.entries()) {
-    const holder = isDeclaration ? scope.values : holderOf(name, scope);
+    const holder = isDeclaration ? scope.values : findScope(name, scope);
     holder.set(name, values.at(i - variables.length) ?? "");
   }
 }
 
-function holderOf(variable: string, { values, outer }: Scope): Map<string, Value> {
+function findScope(variable: string, { values, outer }: Scope): Map<string, TemplateValue> {
   if (values.has(variable)) return values;
-  return outer ? holderOf(variable, outer) : unknown(`variable \`${variable}\``);
+  return outer ? findScope(variable, outer) : failUnknown(`variable \`${variable}\``);
 }
 
-function fieldOf(value: Value, name: string): Value {
+function readField(value: TemplateValue, name: string): TemplateValue {
   if (value instanceof Map) {
-    return value.get(name) ?? cannotFill(`\`deploy.labels\` has no \`${name}\``);
+    return value.get(name) ?? failTemplate(`\`deploy.labels\` has no \`${name}\``);
   }
-  if (typeof value !== "object") return unknown(`field \`${name}\``);
+  if (typeof value !== "object") return failUnknown(`field \`${name}\``);
   return (
-    own(value, name) ?? unknown(`field \`${name}\` (available: ${Object.keys(value).join(", ")})`)
+    getOwn(value, name) ??
+    failUnknown(`field \`${name}\` (available: ${Object.keys(value).join(", ")})`)
   );
 }
 
-function own<Item>(record: Readonly<Record<string, Item>>, key: string): Item | undefined {
+function getOwn<Item>(record: Readonly<Record<string, Item>>, key: string): Item | undefined {
   return Object.hasOwn(record, key) ? record[key] : undefined;
 }
 
-function unknown(what: string): never {
+function failUnknown(what: string): never {
   throw new TemplateError(`unknown ${what}`);
 }

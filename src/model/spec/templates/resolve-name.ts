@@ -1,7 +1,7 @@
 import type { ServiceSpec } from "../service-spec.ts";
-import { filledText, holdsSwarmTemplate } from "./swarm-templates.ts";
-import { templateFacts } from "./template-facts.ts";
-import { type Part, parseTemplate, type Term } from "./template-syntax.ts";
+import { expandOrKeep, hasSwarmTemplate } from "./swarm-templates.ts";
+import { buildTemplateContext } from "./template-facts.ts";
+import { parseTemplate, type TemplateNode, type TemplateTerm } from "./template-syntax.ts";
 
 const placeholder = /\{\{\.(?:Task|Node)\.[\w.]+\}\}/g;
 
@@ -11,12 +11,12 @@ const placeholder = /\{\{\.(?:Task|Node)\.[\w.]+\}\}/g;
  * computes with such values can produce any name, and is returned unchanged.
  */
 export function resolveName(text: string, spec: ServiceSpec): string {
-  if (!holdsSwarmTemplate(text)) return text;
-  const facts = templateFacts(spec, { slot: 1 });
+  if (!hasSwarmTemplate(text)) return text;
+  const context = buildTemplateContext(spec, { slot: 1 });
   const [ID, Slot] = ["{{.Task.ID}}", "{{.Task.Slot}}"];
-  const Task = { ID, Slot, Name: `${facts.Service.Name}.${Slot}.${ID}` };
-  const filled = filledText(text, () => ({ ...facts, Task }));
-  return filled !== text && parseTemplate(text).every(isSubstitution) ? filled : text;
+  const Task = { ID, Slot, Name: `${context.Service.Name}.${Slot}.${ID}` };
+  const expanded = expandOrKeep(text, () => ({ ...context, Task }));
+  return expanded !== text && parseTemplate(text).every(isSubstitution) ? expanded : text;
 }
 
 /** A resolved name with a sample value for each placeholder. */
@@ -24,13 +24,13 @@ export function sampleName(resolved: string): string {
   return resolved.replace(placeholder, "1");
 }
 
-function isSubstitution(part: Part): boolean {
+function isSubstitution(part: TemplateNode): boolean {
   if (typeof part === "string") return true;
   if (part.kind !== "value" || part.variables.length > 0) return false;
   return part.term.kind === "path" || isSameForAllTasks(part.term);
 }
 
-function isSameForAllTasks(term: Term): boolean {
+function isSameForAllTasks(term: TemplateTerm): boolean {
   if (term.kind === "call") return term.operands.every(isSameForAllTasks);
   return term.kind === "constant" || term.fields[0] === "Service";
 }

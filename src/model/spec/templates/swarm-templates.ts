@@ -1,5 +1,5 @@
 import type { TaskTemplate } from "../service-spec.ts";
-import { fillTemplate, type TemplateFacts } from "./fill-template.ts";
+import { expandTemplate, type TemplateContext } from "./fill-template.ts";
 import { TemplateError } from "./template-syntax.ts";
 
 /**
@@ -8,21 +8,21 @@ import { TemplateError } from "./template-syntax.ts";
  * only if it refers to a node, service or task, and to nothing that Swarm does not know.
  */
 
-const namesFacts = /\{\{(?:[^{}]{0,200}[\s($-])?\.(?:Node|Service|Task)\.\w/;
+const contextReference = /\{\{(?:[^{}]{0,200}[\s($-])?\.(?:Node|Service|Task)\.\w/;
 /** Matches the escape that passes literal braces to a program: `{{"{{"}}`. */
-const quotesBraces = /\{\{-?\s*["`][^"`{]*\{\{/;
+const escapedBraces = /\{\{-?\s*["`][^"`{]*\{\{/;
 
 /**
  * Whether a string looks like a Swarm template: `{{.Task.Slot}}`, `{{index .Service.Labels "a"}}`.
  */
-export function holdsSwarmTemplate(text: string): boolean {
-  return namesFacts.test(text) || quotesBraces.test(text);
+export function hasSwarmTemplate(text: string): boolean {
+  return contextReference.test(text) || escapedBraces.test(text);
 }
 
 /** Returns the expanded string, or the error. */
-export function tryToFill(text: string, factsOf: () => TemplateFacts): string | TemplateError {
+export function tryExpand(text: string, getContext: () => TemplateContext): string | TemplateError {
   try {
-    return holdsSwarmTemplate(text) ? fillTemplate(text, factsOf()) : text;
+    return hasSwarmTemplate(text) ? expandTemplate(text, getContext()) : text;
   } catch (error) {
     if (error instanceof TemplateError) return error;
     throw error;
@@ -30,27 +30,30 @@ export function tryToFill(text: string, factsOf: () => TemplateFacts): string | 
 }
 
 /** Returns the expanded string, or the original if expansion fails. */
-export function filledText(text: string, factsOf: () => TemplateFacts): string {
-  const filled = tryToFill(text, factsOf);
-  return typeof filled === "string" ? filled : text;
+export function expandOrKeep(text: string, getContext: () => TemplateContext): string {
+  const expanded = tryExpand(text, getContext);
+  return typeof expanded === "string" ? expanded : text;
 }
 
 /**
  * Expands a container's templates for one task. An invalid host name or mount throws, so that the
  * wrong path is never mounted.
  */
-export function filledIn(template: TaskTemplate, factsOf: () => TemplateFacts): TaskTemplate {
+export function expandTaskTemplate(
+  template: TaskTemplate,
+  getContext: () => TemplateContext,
+): TaskTemplate {
   const { environment, hostname, mounts } = template;
-  const mustFill = (key: string, text: string) => {
-    const filled = tryToFill(text, factsOf);
-    if (typeof filled === "string") return filled;
-    throw new TemplateError(`Cannot expand \`${key}\`: ${filled.message}`);
+  const mustExpand = (key: string, text: string) => {
+    const expanded = tryExpand(text, getContext);
+    if (typeof expanded === "string") return expanded;
+    throw new TemplateError(`Cannot expand \`${key}\`: ${expanded.message}`);
   };
   return {
     ...template,
-    environment: fillTexts(environment, (text) => filledText(text, factsOf)),
-    ...(hostname !== undefined && { hostname: mustFill("hostname", hostname) }),
-    mounts: fillTexts(mounts, (text) => mustFill("volumes", text)),
+    environment: mapStrings(environment, (text) => expandOrKeep(text, getContext)),
+    ...(hostname !== undefined && { hostname: mustExpand("hostname", hostname) }),
+    mounts: mapStrings(mounts, (text) => mustExpand("volumes", text)),
   };
 }
 
@@ -58,8 +61,11 @@ export function filledIn(template: TaskTemplate, factsOf: () => TemplateFacts): 
  * Applies `transform` to every string value in JSON data, such as a mount's source, target, labels
  * and driver options.
  */
-export function fillTexts<Data extends object>(data: Data, fill: (text: string) => string): Data {
+export function mapStrings<Data extends object>(
+  data: Data,
+  transform: (text: string) => string,
+): Data {
   return JSON.parse(JSON.stringify(data), (_key, value: unknown) =>
-    typeof value === "string" ? fill(value) : value,
+    typeof value === "string" ? transform(value) : value,
   );
 }

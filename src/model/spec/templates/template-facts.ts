@@ -2,10 +2,10 @@
 
 import { runsPerNode } from "../service-queries.ts";
 import type { ServiceSpec } from "../service-spec.ts";
-import type { TemplateFacts } from "./fill-template.ts";
+import type { TemplateContext } from "./fill-template.ts";
 
 /** Identifies a task. Fields that are not known yet stay placeholders, to be expanded later. */
-type Whereabouts = {
+type TaskIdentity = {
   readonly slot: number;
   readonly taskId?: string | undefined;
   readonly node?: { readonly id: string; readonly name: string } | undefined;
@@ -16,18 +16,18 @@ type Whereabouts = {
 const idLength = 25;
 
 /** Swarm reports the kernel's architecture names. */
-const kernelWords: Readonly<Record<string, string>> = {
+const kernelArchNames: Readonly<Record<string, string>> = {
   amd64: "x86_64",
   arm64: "aarch64",
   arm: "armv7l",
 };
 
 /** Builds the context that Swarm would pass to a template of this task. */
-export function templateFacts(spec: ServiceSpec, where: Whereabouts): TemplateFacts {
-  const { taskId = "{{.Task.ID}}", node, platform } = where;
+export function buildTemplateContext(spec: ServiceSpec, task: TaskIdentity): TemplateContext {
+  const { taskId = "{{.Task.ID}}", node, platform } = task;
   const name = `${spec.namespace}_${spec.name}`;
   const nodeId = node?.id.slice(-idLength) ?? "{{.Node.ID}}";
-  const slot = runsPerNode(spec.mode) ? nodeId : String(where.slot);
+  const slot = runsPerNode(spec.mode) ? nodeId : String(task.slot);
   const arch = platform?.arch ?? "{{.Node.Platform.Architecture}}";
   const labels = {
     ...spec.labels,
@@ -41,7 +41,7 @@ export function templateFacts(spec: ServiceSpec, where: Whereabouts): TemplateFa
       ID: nodeId,
       Hostname: node?.name ?? "{{.Node.Hostname}}",
       Platform: {
-        Architecture: kernelWords[arch] ?? arch,
+        Architecture: kernelArchNames[arch] ?? arch,
         OS: platform?.os ?? "{{.Node.Platform.OS}}",
       },
     },

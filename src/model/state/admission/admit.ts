@@ -2,21 +2,21 @@
 // policies.
 
 import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
-import { reachOf, type ServiceSpec } from "../../spec/index.ts";
+import { findPrivilegedSettings, type ServiceSpec } from "../../spec/index.ts";
 import { resolveName } from "../../spec/templates/resolve-name.ts";
-import { fillTexts } from "../../spec/templates/swarm-templates.ts";
+import { mapStrings } from "../../spec/templates/swarm-templates.ts";
 import { grantOf } from "../authority.ts";
-import { type ClusterState, keyOf } from "../cluster-state.ts";
+import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
 import { rollBackService } from "../fsm/apply-rollback.ts";
 import { withoutServices } from "../fsm/apply-services.ts";
 import type { Command } from "../fsm/command.ts";
-import { withChosenPorts } from "../network/chosen-ports.ts";
+import { allocatePorts } from "../network/chosen-ports.ts";
 import type { Observations } from "../observations.ts";
 import { sameValue } from "../same-value.ts";
-import { valueUsers } from "../secrets/value-uses.ts";
-import { type ValueName, valueKey } from "../secrets/values.ts";
+import { storedValueUsers } from "../secrets/value-uses.ts";
+import { type StoredValueName, storedValueKey } from "../secrets/values.ts";
 import { newClaims } from "./owners.ts";
-import { checkNamespace, checkReach, type Denial, forbidden, policies } from "./policies.ts";
+import { checkNamespace, checkPrivileges, type Denial, forbidden, policies } from "./policies.ts";
 import { type Ownable, Tenant } from "./tenant.ts";
 
 /** Keeps one token from filling the cluster's table of owners. */
@@ -40,16 +40,19 @@ export function admit(
       return (
         firstDenial(command.remove ?? [], (key) => checkService(tenant, key)) ??
         firstDenial(
-          withChosenPorts(
+          allocatePorts(
             command.specs,
             command.remove ? withoutServices(state, command.remove) : state,
           ),
           (spec) =>
             isRetirement(tenant, spec)
               ? undefined
-              : (review(spec, `submit ${keyOf(spec)}`) ??
+              : (review(spec, `submit ${serviceKeyOf(spec)}`) ??
                 firstDenial(alteredRevisions(state, spec), (old) =>
-                  review(old, `change the labels that an earlier revision of ${keyOf(spec)} reads`),
+                  review(
+                    old,
+                    `change the labels that an earlier revision of ${serviceKeyOf(spec)} reads`,
+                  ),
                 )),
         ) ??
         checkOwnedCount(tenant, command.specs)
@@ -121,15 +124,17 @@ function ingressPortsOf(observations: Observations | undefined): readonly number
 
 /** A token may remove any service of its own, so it may also take the step before that. */
 function isRetirement(tenant: Tenant, spec: ServiceSpec): boolean {
-  const before = tenant.state.services.get(keyOf(spec))?.spec;
-  return before !== undefined && tenant.has(spec.namespace) && sameValue(emptied(before), spec);
+  const before = tenant.state.services.get(serviceKeyOf(spec))?.spec;
+  return (
+    before !== undefined && tenant.has(spec.namespace) && sameValue(toRetiredSpec(before), spec)
+  );
 }
 
 /**
  * Returns a spec without tasks, ports and ingress rules, for a service that is about to be
  * replaced.
  */
-export function emptied({
+export function toRetiredSpec({
   autoscale: _scaling,
   schedule: _times,
   ...spec
@@ -142,17 +147,17 @@ export function emptied({
  * without another request when a container restarts or the update fails.
  */
 function alteredRevisions({ services }: ClusterState, spec: ServiceSpec): readonly ServiceSpec[] {
-  const service = services.get(keyOf(spec));
+  const service = services.get(serviceKeyOf(spec));
   if (service === undefined) return [];
   return [...service.templates.values()].flatMap((template) => {
     const { mounts, hostname, environment, pod } = template;
-    const fill = (labelled: ServiceSpec) =>
-      fillTexts({ mounts, hostname, environment, pod }, (text) => resolveName(text, labelled));
-    const filled = fill(spec);
+    const expand = (labelled: ServiceSpec) =>
+      mapStrings({ mounts, hostname, environment, pod }, (text) => resolveName(text, labelled));
+    const expanded = expand(spec);
     // `resolveName` leaves a template that it cannot predict as it is.
     const isUnpredictable =
-      JSON.stringify(filled).includes(".Labels") && !sameValue(service.spec.labels, spec.labels);
-    if (!isUnpredictable && sameValue(fill(service.spec), filled)) return [];
+      JSON.stringify(expanded).includes(".Labels") && !sameValue(service.spec.labels, spec.labels);
+    if (!isUnpredictable && sameValue(expand(service.spec), expanded)) return [];
     return { ...spec, template };
   });
 }
@@ -175,17 +180,19 @@ function checkStorage(tenant: Tenant, name: string) {
 }
 
 /** A new version rolls every service that uses the value, and is read by what they run. */
-export function checkValueChange(tenant: Tenant, value: ValueName): Denial | undefined {
+export function checkValueChange(tenant: Tenant, value: StoredValueName): Denial | undefined {
   const { state } = tenant;
   return (
     checkOwner(tenant, value) ??
-    firstDenial(valueUsers(state).get(valueKey(value)) ?? [], ({ service }) => {
+    firstDenial(storedValueUsers(state).get(storedValueKey(value)) ?? [], ({ service }) => {
       if (!tenant.hasKey(service))
         return forbidden(
-          tenant.describeLimit(`and a service in another namespace uses the ${valueKey(value)}`),
+          tenant.describeLimit(
+            `and a service in another namespace uses the ${storedValueKey(value)}`,
+          ),
         );
       const spec = value.kind === "login" ? undefined : state.services.get(service)?.spec;
-      return spec && checkReach(`change what ${service} reads`, reachOf(spec));
+      return spec && checkPrivileges(`change what ${service} reads`, findPrivilegedSettings(spec));
     })
   );
 }

@@ -1,14 +1,14 @@
-import { covers } from "../../spec/index.ts";
+import { coversPort } from "../../spec/index.ts";
 import type { Resource } from "./resource.ts";
 
 /** Whether using one resource would take data or traffic from the other. */
-export function overlaps(wanted: Resource, held: Resource): boolean {
-  if (wanted.kind !== held.kind) return false;
-  const [a, b] = [wanted.name, held.name];
+export function overlaps(requested: Resource, held: Resource): boolean {
+  if (requested.kind !== held.kind) return false;
+  const [a, b] = [requested.name, held.name];
   if (a === b) return true;
-  switch (wanted.kind) {
+  switch (requested.kind) {
     case "host":
-      return a === wildcardOver(b) || b === wildcardOver(a);
+      return a === toWildcard(b) || b === toWildcard(a);
     case "dns":
       // `db-1` is the first replica of `db`.
       return a.replace(/-\d+$/, "") === b;
@@ -39,7 +39,7 @@ export function parsePort(name: string) {
   } as const;
 }
 
-function wildcardOver(host: string): string {
+function toWildcard(host: string): string {
   return host.replace(/^[^.]*/, "*");
 }
 
@@ -48,5 +48,5 @@ function portsOverlap(left: string, right: string): boolean {
   if (a === undefined || b === undefined || a.protocol !== b.protocol) return false;
   const shareAddress =
     a.address === undefined || b.address === undefined || a.address === b.address;
-  return shareAddress && (covers(a, b.published) || covers(b, a.published));
+  return shareAddress && (coversPort(a, b.published) || coversPort(b, a.published));
 }

@@ -1,10 +1,15 @@
 // Determines which namespace owns each volume, secret, network, port and other named resource.
 
 import { splitServiceKey } from "../../../lib/index.ts";
-import { containersOf, fingerprintIn, originOf, type ServiceSpec } from "../../spec/index.ts";
+import {
+  containersOf,
+  oneOffOrigin,
+  parseImageFingerprint,
+  type ServiceSpec,
+} from "../../spec/index.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import {
-  findNamesake,
+  findNamespaceByPrefix,
   isAddress,
   isNamedAfter,
   type Owners,
@@ -12,7 +17,12 @@ import {
   type Resource,
   resourceKey,
 } from "./resource.ts";
-import { hostVolumesOf, normalize, type ResourceUse, resourceUses } from "./resource-uses.ts";
+import {
+  hostVolumesOf,
+  normalizeResource,
+  type ResourceUse,
+  resourceUses,
+} from "./resource-uses.ts";
 
 const ownersCache = new WeakMap<ClusterState, Owners>();
 const usersCache = new WeakMap<
@@ -103,7 +113,7 @@ type User = { readonly spec: ServiceSpec; readonly use: ResourceUse };
 function isClaimed({ spec, use }: User): boolean {
   if (use.name.includes("{{")) return false;
   // One-offs have random names.
-  if (use.kind === "dns") return !spec.removedAtEnd && originOf(spec) === undefined;
+  if (use.kind === "dns") return !spec.removedAtEnd && oneOffOrigin(spec) === undefined;
   return use.kind !== "image" || isBuiltFor(spec, use);
 }
 
@@ -113,8 +123,8 @@ function isBuiltFor({ namespace, template }: ServiceSpec, resource: Resource): b
     isNamedAfter(resource, namespace) &&
     containersOf(template).some(
       ({ template: { image } }) =>
-        fingerprintIn(image) !== undefined &&
-        normalize({ kind: "image", name: image }).name === resource.name,
+        parseImageFingerprint(image) !== undefined &&
+        normalizeResource({ kind: "image", name: image }).name === resource.name,
     )
   );
 }
@@ -130,7 +140,9 @@ function chooseOwner(users: readonly User[], known: ReadonlySet<string>): Owners
   // A spec does not say whether a secret or config is external.
   const isValue = resource.kind === "secret" || resource.kind === "config";
   const namespace =
-    findNamesake(resource, candidates) ?? findNamesake(resource, isValue ? known : []) ?? null;
+    findNamespaceByPrefix(resource, candidates) ??
+    findNamespaceByPrefix(resource, isValue ? known : []) ??
+    null;
   // A proxy may join the network of a project that is deployed later.
   if (namespace === null && isBorrowed && resource.kind === "network") return undefined;
   return { ...resource, namespace };

@@ -1,18 +1,18 @@
 // The admission policies that a service spec from a non-admin token must pass.
 
 import {
+  containerImages,
   containersOf,
-  covers,
-  imagesOfContainer,
-  reachOf,
+  coversPort,
+  findPrivilegedSettings,
   type ServiceSpec,
   withoutPin,
 } from "../../spec/index.ts";
 import { networksOf } from "../../spec/network/network-names.ts";
-import { readAddress } from "../../spec/network/port-address.ts";
+import { parseBindAddress } from "../../spec/network/port-address.ts";
 import { resolveName, sampleName } from "../../spec/templates/resolve-name.ts";
-import { keyOf } from "../cluster-state.ts";
-import { isInRange, rangeOf } from "../network/address-range.ts";
+import { serviceKeyOf } from "../cluster-state.ts";
+import { isInRange, parseCidr } from "../network/address-range.ts";
 import { overlaps } from "./overlap.ts";
 import { specsOf } from "./owners.ts";
 import { boundPorts, hostVolumesOf, type ResourceUse, resourceUses } from "./resource-uses.ts";
@@ -56,35 +56,35 @@ export function checkNamespace(tenant: Tenant, namespace: string): Denial | unde
     : forbidden(tenant.describeLimit(`not for "${namespace}"`));
 }
 
-export function checkReach(action: string, reach: readonly string[]): Denial | undefined {
-  if (reach.length === 0) return undefined;
+export function checkPrivileges(action: string, privileges: readonly string[]): Denial | undefined {
+  if (privileges.length === 0) return undefined;
   return forbidden(
-    `Only an admin may ${action}: it gains access outside its containers through ${reach.join(", ")}.`,
+    `Only an admin may ${action}: it gains access outside its containers through ${privileges.join(", ")}.`,
   );
 }
 
 function checkConfinement(review: Review) {
-  return checkReach(review.action, [
-    ...reachOf(review.spec),
-    ...reachOfPorts(review),
-    ...reachOfVolumes(review),
+  return checkPrivileges(review.action, [
+    ...findPrivilegedSettings(review.spec),
+    ...findPortPrivileges(review),
+    ...findVolumePrivileges(review),
   ]);
 }
 
-function reachOfPorts({ tenant: { state }, spec, ingressPorts }: Review): readonly string[] {
+function findPortPrivileges({ tenant: { state }, spec, ingressPorts }: Review): readonly string[] {
   const ports = boundPorts(spec);
   // The proxy shares its ports with a service only where it reads the connections.
   const unread = ports.filter(
     ({ protocol, mode, count }) => protocol === "tcp" && (mode === "host" || count !== undefined),
   );
   const isServiceAddress = (address: string) =>
-    state.addresses !== undefined && isInRange(rangeOf(state.addresses.range), address);
+    state.addresses !== undefined && isInRange(parseCidr(state.addresses.range), address);
   return [
     ...ingressPorts
-      .filter((number) => unread.some((port) => covers(port, number)))
+      .filter((number) => unread.some((port) => coversPort(port, number)))
       .map((number) => `exclusive use of port ${number}, which serves all ingress hosts`),
     ...ports.flatMap(({ address }) =>
-      address !== undefined && (readAddress(address) !== address || isServiceAddress(address))
+      address !== undefined && (parseBindAddress(address) !== address || isServiceAddress(address))
         ? `a port on the address ${address}`
         : [],
     ),
@@ -92,42 +92,42 @@ function reachOfPorts({ tenant: { state }, spec, ingressPorts }: Review): readon
 }
 
 /** An engine mounts whatever has the name, such as a volume that an admin defined as a host path. */
-function reachOfVolumes({ tenant, spec }: Review): readonly string[] {
-  const lent = tenant.ownSpecs
+function findVolumePrivileges({ tenant, spec }: Review): readonly string[] {
+  const borrowed = tenant.ownSpecs
     .filter((each) => hostVolumesOf(each).length === 0)
     .flatMap(resourceUses);
   const onHost = specsOf(tenant.state).flatMap(hostVolumesOf);
   const names = resourceUses(spec)
     .filter((use) => onHost.some((name) => overlaps(use, { kind: "volume", name })))
-    .filter((use) => !lent.some((each) => overlaps(use, each) && each.access === use.access))
+    .filter((use) => !borrowed.some((each) => overlaps(use, each) && each.access === use.access))
     .map(({ name }) => `the volume ${name}, which is a directory of the host`);
   return [...new Set(names)];
 }
 
 function checkOwnership({ tenant, spec }: Review): Denial | undefined {
   const use = resourceUses(spec).find(
-    (each) => !tenant.uses(each) && (!tenant.owns(each) || isLentPath(tenant, each)),
+    (each) => !tenant.uses(each) && (!tenant.owns(each) || shadowsBorrowedPath(tenant, each)),
   );
   if (use === undefined) return undefined;
   const { kind, name, access } = use;
-  const limited = (rest: string) => forbidden(tenant.describeLimit(rest));
+  const deny = (rest: string) => forbidden(tenant.describeLimit(rest));
   if (kind === "port") {
-    const message = `Service ${keyOf(spec)} cannot have the published port ${name}: another namespace has it. Publish another port, or ask an admin to release it.`;
+    const message = `Service ${serviceKeyOf(spec)} cannot have the published port ${name}: another namespace has it. Publish another port, or ask an admin to release it.`;
     return { code: "port_taken", message };
   }
   if (kind === "host")
-    return limited(`and another namespace owns the host name ${name}. An admin can share it`);
+    return deny(`and another namespace owns the host name ${name}. An admin can share it`);
   if (kind === "dns")
-    return limited(
-      `and another namespace owns the DNS name ${name}. Rename it in ${keyOf(spec)}, or ask an admin to deploy the service`,
+    return deny(
+      `and another namespace owns the DNS name ${name}. Rename it in ${serviceKeyOf(spec)}, or ask an admin to deploy the service`,
     );
-  if (access === "write") return limited(`and may only read the volume ${name}`);
-  if (access === "export") return limited(`and may not schedule exports of the volume ${name}`);
-  return forbidden(tenant.describeForeign(use, ` that ${keyOf(spec)} uses`));
+  if (access === "write") return deny(`and may only read the volume ${name}`);
+  if (access === "export") return deny(`and may not schedule exports of the volume ${name}`);
+  return forbidden(tenant.describeForeign(use, ` that ${serviceKeyOf(spec)} uses`));
 }
 
 /** A longer path would capture the requests of a namespace that an admin has granted a path. */
-function isLentPath(tenant: Tenant, { kind, name, access = "" }: ResourceUse): boolean {
+function shadowsBorrowedPath(tenant: Tenant, { kind, name, access = "" }: ResourceUse): boolean {
   return (
     kind === "host" &&
     tenant.othersSpecs
@@ -144,7 +144,7 @@ function isLentPath(tenant: Tenant, { kind, name, access = "" }: ResourceUse): b
  */
 function checkImageNames({ tenant, spec }: Review) {
   const image = containersOf(spec.template)
-    .flatMap(({ template }) => imagesOfContainer(template))
+    .flatMap(({ template }) => containerImages(template))
     .map((each) => withoutPin(resolveName(each, spec)))
     .find(
       (name) => /^(?:sha256:)?[0-9a-f]+$|\{\{/.test(name) && !tenant.uses({ kind: "image", name }),
@@ -152,7 +152,7 @@ function checkImageNames({ tenant, spec }: Review) {
   if (image === undefined) return undefined;
   return forbidden(
     tenant.describeLimit(
-      `and the image ${image} of ${keyOf(spec)} could match any image. Write it as NAME:TAG`,
+      `and the image ${image} of ${serviceKeyOf(spec)} could match any image. Write it as NAME:TAG`,
     ),
   );
 }
@@ -173,7 +173,7 @@ function checkDnsNames({ tenant, spec }: Review) {
     if (!isShared || name === undefined) continue;
     return forbidden(
       tenant.describeLimit(
-        `and ${keyOf(spec)} would have the DNS name ${name} on the shared network ${network}. Use a name without dots, or ask an admin to deploy it`,
+        `and ${serviceKeyOf(spec)} would have the DNS name ${name} on the shared network ${network}. Use a name without dots, or ask an admin to deploy it`,
       ),
     );
   }
@@ -183,6 +183,8 @@ function checkDnsNames({ tenant, spec }: Review) {
 function checkPriority({ tenant, spec }: Review) {
   if ((spec.placement.priority ?? 0) <= 0) return undefined;
   return forbidden(
-    tenant.describeLimit(`and a priority above 0 would let ${keyOf(spec)} preempt other services`),
+    tenant.describeLimit(
+      `and a priority above 0 would let ${serviceKeyOf(spec)} preempt other services`,
+    ),
   );
 }

@@ -2,17 +2,17 @@
 
 import { repositoryOf } from "../../spec/images/image-reference.ts";
 import {
-  claimText,
+  bindSourceOf,
+  containerImages,
   containersOf,
-  imagesOfContainer,
-  ingressValuesOf,
-  machinePathOf,
+  defaultAttachment,
+  formatPortClaim,
+  ingressSecretsOf,
   mountsOf,
   networkName,
   type PortSpec,
   type ServiceSpec,
-  usualAttachment,
-  valueUsesOf,
+  valueMountsOf,
 } from "../../spec/index.ts";
 import { resolveName } from "../../spec/templates/resolve-name.ts";
 import type { Resource } from "./resource.ts";
@@ -32,22 +32,22 @@ const cache = new WeakMap<ServiceSpec, readonly ResourceUse[]>();
 export function resourceUses(spec: ServiceSpec): readonly ResourceUse[] {
   return cache.getOrInsertComputed(spec, () => {
     const { template, ingress } = spec;
-    const images = containersOf(template).flatMap((each) => imagesOfContainer(each.template));
+    const images = containersOf(template).flatMap((each) => containerImages(each.template));
     const uses: ResourceUse[] = [
       ...volumeUses(spec),
-      ...valueUsesOf(template).map(({ kind, name }) => ({ kind, name })),
-      ...ingressValuesOf(spec).map(({ name }) => ({ kind: "secret", name }) as const),
+      ...valueMountsOf(template).map(({ kind, name }) => ({ kind, name })),
+      ...ingressSecretsOf(spec).map(({ name }) => ({ kind: "secret", name }) as const),
       ...networkUses(spec),
       ...images.map((image) => ({ kind: "image", name: resolveName(image, spec) }) as const),
-      ...boundPorts(spec).map((port) => ({ kind: "port", name: claimText(port) }) as const),
+      ...boundPorts(spec).map((port) => ({ kind: "port", name: formatPortClaim(port) }) as const),
       ...ingress.map(({ host, path }) => ({ kind: "host", name: host, access: path }) as const),
     ];
-    return uses.map(normalize);
+    return uses.map(normalizeResource);
   });
 }
 
 /** Returns the resource with its name in canonical form. */
-export function normalize<Named extends Resource>(resource: Named): Named {
+export function normalizeResource<Named extends Resource>(resource: Named): Named {
   const { kind, name } = resource;
   if (name.includes("{{")) return resource;
   if (kind === "host" || kind === "dns")
@@ -73,7 +73,7 @@ export function boundPorts({ ports, template }: ServiceSpec): readonly PortSpec[
 /** The volumes that a service defines as directories of the host. */
 export function hostVolumesOf(spec: ServiceSpec): readonly string[] {
   return mountsOf(spec.template).flatMap((mount) =>
-    mount.kind === "volume" && machinePathOf(mount) !== undefined
+    mount.kind === "volume" && bindSourceOf(mount) !== undefined
       ? resolveName(mount.source ?? "", spec)
       : [],
   );
@@ -91,24 +91,24 @@ function volumeUses(spec: ServiceSpec): readonly ResourceUse[] {
         ? uses(source, (!readOnly || delivery !== undefined) && "write")
         : [],
     ),
-    ...Object.entries(spec.volumes ?? {}).flatMap(([source, care]) =>
-      uses(source, care.export !== undefined && "export"),
+    ...Object.entries(spec.volumes ?? {}).flatMap(([source, settings]) =>
+      uses(source, settings.export !== undefined && "export"),
     ),
   ];
 }
 
 function networkUses(spec: ServiceSpec): readonly ResourceUse[] {
-  const { attachments = [usualAttachment], aliases = [] } = spec.network ?? {};
+  const { attachments = [defaultAttachment], aliases = [] } = spec.network ?? {};
   const { hostname, engine, pod } = spec.template;
   const host = hostname && resolveName(hostname, spec);
-  const companions = pod?.others.filter(({ role }) => role === "companion") ?? [];
+  const sidecars = pod?.others.filter(({ role }) => role === "companion") ?? [];
   const names = [
     spec.name,
     ...aliases,
     host,
     host && engine?.domainName && `${host}.${engine.domainName}`,
     pod?.main,
-    ...companions.map(({ name }) => name),
+    ...sidecars.map(({ name }) => name),
   ];
   return attachments.flatMap((attachment): ResourceUse[] => {
     const network = networkName(spec.namespace, attachment);

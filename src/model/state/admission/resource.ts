@@ -37,7 +37,10 @@ export function isNamedAfter({ kind, name }: Resource, namespace: string): boole
 }
 
 /** The namespace with the longest name that the resource is named after. */
-export function findNamesake(resource: Resource, namespaces: Iterable<string>): string | undefined {
+export function findNamespaceByPrefix(
+  resource: Resource,
+  namespaces: Iterable<string>,
+): string | undefined {
   return [...namespaces]
     .filter((each) => isNamedAfter(resource, each))
     .sort((a, b) => b.length - a.length)[0];

@@ -1,13 +1,13 @@
 // Decides which resources a namespace-scoped token owns or may use.
 
 import type { ServiceSpec } from "../../spec/index.ts";
-import type { ValueName } from "../../spec/storage/value-spec.ts";
+import type { StoredValueName } from "../../spec/storage/value-spec.ts";
 import type { Grant } from "../authority.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { literalPrefix, overlaps } from "./overlap.ts";
 import { namespacesOf, ownersOf, specsOf } from "./owners.ts";
 import {
-  findNamesake,
+  findNamespaceByPrefix,
   isAddress,
   type Owners,
   type Ownership,
@@ -17,7 +17,7 @@ import {
 import { type ResourceUse, resourceUses } from "./resource-uses.ts";
 
 /** A registry credential needs no ownership record: its name contains its namespace. */
-export type Ownable = Resource | ValueName;
+export type Ownable = Resource | StoredValueName;
 
 /** The resources that one token's namespaces own or borrow, in one cluster state. */
 export class Tenant {
@@ -93,10 +93,11 @@ export class Tenant {
   /**
    * Whether one of its services already has this access. That is how an admin shares a resource.
    */
-  uses(wanted: ResourceUse): boolean {
+  uses(requested: ResourceUse): boolean {
     this.#uses ??= Map.groupBy(this.ownSpecs.flatMap(resourceUses), resourceKey);
     return (
-      this.#uses.get(resourceKey(wanted))?.some(({ access }) => access === wanted.access) ?? false
+      this.#uses.get(resourceKey(requested))?.some(({ access }) => access === requested.access) ??
+      false
     );
   }
 
@@ -125,15 +126,15 @@ export class Tenant {
 
   #mayClaim(resource: Resource): boolean {
     const isPattern = resource.name.includes("{{");
-    const isRival = (held: Ownership) => !this.has(held.namespace) && overlaps(resource, held);
-    if ((isAddress(resource) || isPattern) && this.owners.values().some(isRival)) return false;
+    const conflicts = (held: Ownership) => !this.has(held.namespace) && overlaps(resource, held);
+    if ((isAddress(resource) || isPattern) && this.owners.values().some(conflicts)) return false;
     if (isAddress(resource) || resource.kind === "image") return true;
     // `shop_{{.Node.Hostname}}` may turn into a name of `shop_eu`.
     const known = [...this.knownNamespaces];
     const possible = isPattern
       ? known.filter((each) => each.startsWith(literalPrefix(resource.name)))
       : [];
-    const isOwn = [findNamesake(resource, known) ?? null, ...possible].every((each) =>
+    const isOwn = [findNamespaceByPrefix(resource, known) ?? null, ...possible].every((each) =>
       this.has(each),
     );
     const mayExist = resource.kind === "volume" || this.state.values?.has(resourceKey(resource));

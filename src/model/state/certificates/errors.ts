@@ -14,11 +14,15 @@ export class CertificateError extends CodedError<HostProblem["kind"]> {
 
   constructor(
     code: HostProblem["kind"],
-    told: { readonly cause: string; readonly remedy: string; readonly waitMs?: number | undefined },
+    details: {
+      readonly cause: string;
+      readonly remedy: string;
+      readonly waitMs?: number | undefined;
+    },
   ) {
-    const line = told.cause.slice(0, maxCauseLength).replaceAll(/\s+/g, " ").trim();
+    const line = details.cause.slice(0, maxCauseLength).replaceAll(/\s+/g, " ").trim();
     super(code, line.replace(/\.?$/, "."));
-    this.remedy = told.remedy;
-    this.waitMs = told.waitMs;
+    this.remedy = details.remedy;
+    this.waitMs = details.waitMs;
   }
 }

@@ -3,7 +3,7 @@
 import { backoffMs } from "../../../lib/index.ts";
 import type { ClusterState, HostCertificate, HostRecord } from "../index.ts";
 import { CertificateError } from "./errors.ts";
-import type { Wish } from "./wanted.ts";
+import type { DesiredCertificate } from "./wanted.ts";
 
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
@@ -20,7 +20,11 @@ export function renewalAtMs({ sinceMs, untilMs }: HostCertificate): number {
 }
 
 /** Returns when a host's certificate next needs work. */
-export function dueAtMs({ source, secrets }: Wish, record: HostRecord, nowMs: number): number {
+export function dueAtMs(
+  { source, secrets }: DesiredCertificate,
+  record: HostRecord,
+  nowMs: number,
+): number {
   const { certificate, problem, order, isRenewalAsked } = record;
   const retryAtMs = problem?.source === source ? (problem.retryAtMs ?? 0) : 0;
   // No backoff is that long, so it was set by a clock that was ahead.
@@ -36,7 +40,7 @@ export function dueAtMs({ source, secrets }: Wish, record: HostRecord, nowMs: nu
  * Returns how long to keep the record of a host without a route, so that `down` and `up` neither
  * order again nor shorten a backoff.
  */
-export function keptUntilMs({ certificate, problem, orderedAtMs = [] }: HostRecord): number {
+export function retainUntilMs({ certificate, problem, orderedAtMs = [] }: HostRecord): number {
   const lastOrderMs = orderedAtMs.at(-1);
   if (lastOrderMs === undefined) return 0;
   return Math.max(certificate?.untilMs ?? 0, problem?.retryAtMs ?? 0, lastOrderMs + dayMs);
@@ -47,7 +51,7 @@ export function recentOrders({ orderedAtMs = [] }: HostRecord, nowMs: number): r
 }
 
 /** @throws CertificateError if another order would exceed the rate limit. */
-export function requireRoomForOrder({ https }: ClusterState, nowMs: number): void {
+export function checkOrderRateLimit({ https }: ClusterState, nowMs: number): void {
   const times = [...(https?.hosts.values() ?? [])].flatMap(({ record }) =>
     recentOrders(record, nowMs),
   );
@@ -60,7 +64,7 @@ export function requireRoomForOrder({ https }: ClusterState, nowMs: number): voi
 }
 
 /** Returns the record updated with a failure and the time of the next attempt. */
-export function afterFailure(
+export function recordCertificateFailure(
   record: HostRecord,
   error: CertificateError,
   { source, nowMs }: { readonly source: string; readonly nowMs: number },
@@ -69,14 +73,14 @@ export function afterFailure(
   const problem = { source, kind, cause, remedy };
   if (kind === "setup") return { ...record, problem };
   const { failures = { away: 0, refused: 0 } } = record;
-  const ownMs = {
+  const delayMs = {
     away: backoffMs(failures.away, { initialMs: 5_000, maxMs: 30 * minuteMs }),
     // Four attempts in the first hour. Let's Encrypt allows five.
     refused: backoffMs(failures.refused, { initialMs: minuteMs, maxMs: 12 * hourMs, factor: 4 }),
     limit: waitMs === undefined ? hourMs : minuteMs,
   }[kind];
-  const retryAtMs = nowMs + Math.max(ownMs, Math.min(waitMs ?? 0, maxWaitMs));
-  const { order: _dead, ...withoutOrder } = record;
+  const retryAtMs = nowMs + Math.max(delayMs, Math.min(waitMs ?? 0, maxWaitMs));
+  const { order: _order, ...withoutOrder } = record;
   return {
     ...(kind === "refused" ? withoutOrder : record),
     problem: { ...problem, retryAtMs },

@@ -4,10 +4,10 @@ import { pluralize } from "../../../lib/index.ts";
 import type { NodeWarning } from "../../reasons/schemas.ts";
 import { nodeWarning } from "../../reasons/warning.ts";
 import type { IngressRule } from "../../spec/index.ts";
-import { type ClusterState, compareText, storedHost } from "../index.ts";
-import { toStore } from "./own-secrets.ts";
+import { type ClusterState, compareText, getStoredHost } from "../index.ts";
+import { formatCertificateHint } from "./own-secrets.ts";
 import { dayMs, renewalAtMs } from "./schedule.ts";
-import { ingressRules, type Wish, wantedHosts } from "./wanted.ts";
+import { type DesiredCertificate, desiredCertificates, ingressRules } from "./wanted.ts";
 
 type CertificateView = {
   readonly host: string;
@@ -27,41 +27,52 @@ export function certificateViews(
   state: ClusterState,
   nowMs: number,
 ): ReadonlyMap<string, CertificateView> {
-  const wishes = wantedHosts(state);
+  const desiredByHost = desiredCertificates(state);
   const hosts = [...new Set(ingressRules(state).map(({ host }) => host))].sort(compareText);
   return new Map(
     hosts.map((host) => {
-      const wish = wishes.get(host);
-      return [host, wish ? viewOf(state, wish, nowMs) : { host, state: "off", issuer: "off" }];
+      const desired = desiredByHost.get(host);
+      return [
+        host,
+        desired ? buildView(state, desired, nowMs) : { host, state: "off", issuer: "off" },
+      ];
     }),
   );
 }
 
-function viewOf(state: ClusterState, wish: Wish, nowMs: number): CertificateView {
-  const { certificate } = storedHost(state, wish.host).record;
-  const problem = problemOf(state, wish, nowMs);
-  const [issuer = ""] = (certificate ?? wish).source.split(" ");
-  const view = { host: wish.host, issuer, ...(problem && { problem }) };
+function buildView(
+  state: ClusterState,
+  desired: DesiredCertificate,
+  nowMs: number,
+): CertificateView {
+  const { certificate } = getStoredHost(state, desired.host).record;
+  const problem = findProblem(state, desired, nowMs);
+  const [issuer = ""] = (certificate ?? desired).source.split(" ");
+  const view = { host: desired.host, issuer, ...(problem && { problem }) };
   if (certificate === undefined) return { ...view, state: problem ? "failing" : "pending" };
   return {
     ...view,
     state: certificate.untilMs > nowMs ? "valid" : "expired",
-    endsAt: timeText(certificate.untilMs),
-    ...(issuer !== "own" && { renewsAt: timeText(renewalAtMs(certificate)) }),
+    endsAt: formatTime(certificate.untilMs),
+    ...(issuer !== "own" && { renewsAt: formatTime(renewalAtMs(certificate)) }),
   };
 }
 
-function problemOf(state: ClusterState, wish: Wish, nowMs: number): CertificateView["problem"] {
-  const { certificate, problem } = storedHost(state, wish.host).record;
-  if (problem?.source === wish.source) {
+function findProblem(
+  state: ClusterState,
+  desired: DesiredCertificate,
+  nowMs: number,
+): CertificateView["problem"] {
+  const { certificate, problem } = getStoredHost(state, desired.host).record;
+  if (problem?.source === desired.source) {
     const { cause, remedy, retryAtMs } = problem;
-    return { cause, remedy, ...(retryAtMs !== undefined && { retryAt: timeText(retryAtMs) }) };
+    return { cause, remedy, ...(retryAtMs !== undefined && { retryAt: formatTime(retryAtMs) }) };
   }
-  if (wish.secrets.length === 0 || certificate?.source !== wish.source) return undefined;
+  if (desired.secrets.length === 0 || certificate?.source !== desired.source) return undefined;
   if (certificate.untilMs - nowMs > 30 * dayMs) return undefined;
   return {
     cause: "The cluster does not renew custom certificates.",
-    remedy: `Obtain a new one and store ${toStore(wish.secrets)}`,
+    remedy: `Obtain a new one and store ${formatCertificateHint(desired.secrets)}`,
   };
 }
 
@@ -69,13 +80,13 @@ function problemOf(state: ClusterState, wish: Wish, nowMs: number): CertificateV
 export function certificateWarnings(state: ClusterState, nowMs: number): readonly NodeWarning[] {
   const all = [...certificateViews(state, nowMs).values()].flatMap((view) => {
     const { host, endsAt, problem } = view;
-    const isOver = view.state === "expired";
-    if (problem === undefined && !isOver) return [];
-    const what =
+    const isExpired = view.state === "expired";
+    if (problem === undefined && !isExpired) return [];
+    const summary =
       endsAt === undefined
         ? `${host} has no certificate.`
-        : `The certificate of ${host} ${isOver ? "expired" : "expires"} on ${endsAt.slice(0, 10)}.`;
-    return problem ? `${what} ${problem.cause} ${problem.remedy}` : what;
+        : `The certificate of ${host} ${isExpired ? "expired" : "expires"} on ${endsAt.slice(0, 10)}.`;
+    return problem ? `${summary} ${problem.cause} ${problem.remedy}` : summary;
   });
   const warning = (message: string) => nodeWarning("certificate_failed", message);
   if (all.length <= maxWarnings) return all.map(warning);
@@ -91,7 +102,7 @@ export function servesHttps(
   { host, https }: IngressRule,
   nowMs: number,
 ): boolean {
-  const { certificate } = storedHost(state, host).record;
+  const { certificate } = getStoredHost(state, host).record;
   if (certificate === undefined || certificate.untilMs <= nowMs) return false;
   return https?.mode !== "off" && state.https?.issuer !== "off";
 }
@@ -103,12 +114,12 @@ export function servesHttps(
 export function redirectsToHttps(state: ClusterState, rule: IngressRule, nowMs: number): boolean {
   if (!servesHttps(state, rule, nowMs)) return false;
   const { host, https } = rule;
-  const { certificate } = storedHost(state, host).record;
+  const { certificate } = getStoredHost(state, host).record;
   const { plainHosts = [] } = state.https ?? {};
   return https?.redirects ?? (certificate?.source !== "local" && !plainHosts.includes(host));
 }
 
-function timeText(ms: number): string {
+function formatTime(ms: number): string {
   // biome-ignore lint/style/noRestrictedGlobals: formats the given time
   return new Date(ms).toISOString();
 }

@@ -1,9 +1,9 @@
 import { type ReadableCell, selectChanges, type Watchable } from "../../../lib/index.ts";
 import { certificateSecretsOf, type IngressRule } from "../../spec/index.ts";
-import { type ClusterState, findVersion } from "../index.ts";
+import { type ClusterState, findValueVersion } from "../index.ts";
 
 /** The certificate that an ingress host should have. A change of `source` requires a new one. */
-export type Wish = {
+export type DesiredCertificate = {
   readonly host: string;
   readonly source: string;
   /** For a custom certificate, the secrets that hold its chain and key. */
@@ -28,19 +28,20 @@ export function isAcme(source: string): boolean {
  * Returns the hosts served over TLS. If a host's rules differ, the precedence is custom, local,
  * automatic.
  */
-export function wantedHosts(state: ClusterState): ReadonlyMap<string, Wish> {
+export function desiredCertificates(state: ClusterState): ReadonlyMap<string, DesiredCertificate> {
   const { issuer = "off" } = state.https ?? {};
   if (issuer === "off") return new Map();
   const rules = ingressRules(state).filter(({ https }) => https?.mode !== "off");
-  const wishes = new Map<string, Wish>();
-  for (const [host, own] of Map.groupBy(rules, (rule) => rule.host)) {
-    const secrets = own.map(certificateSecretsOf).find(({ length }) => length > 0) ?? [];
-    const isLocal = own.some(({ https }) => https?.mode === "local") || !mayOrder(host, issuer);
+  const desired = new Map<string, DesiredCertificate>();
+  for (const [host, hostRules] of Map.groupBy(rules, (rule) => rule.host)) {
+    const secrets = hostRules.map(certificateSecretsOf).find(({ length }) => length > 0) ?? [];
+    const isLocal =
+      hostRules.some(({ https }) => https?.mode === "local") || !mayOrder(host, issuer);
     const automatic = isLocal ? "local" : issuer;
-    const source = secrets.length > 0 ? ownSource(state, secrets) : automatic;
-    wishes.set(host, { host, source, secrets });
+    const source = secrets.length > 0 ? customSource(state, secrets) : automatic;
+    desired.set(host, { host, source, secrets });
   }
-  return wishes;
+  return desired;
 }
 
 export function ingressRules({ services }: ClusterState): readonly IngressRule[] {
@@ -52,9 +53,9 @@ function mayOrder(host: string, issuer: string): boolean {
 }
 
 /** Includes the creation time, because a recreated secret starts at version 1 again. */
-function ownSource(state: ClusterState, secrets: readonly string[]): string {
+function customSource(state: ClusterState, secrets: readonly string[]): string {
   const versions = secrets.map((name) => {
-    const { version = 0, atMs = 0 } = findVersion(state, { kind: "secret", name }) ?? {};
+    const { version = 0, atMs = 0 } = findValueVersion(state, { kind: "secret", name }) ?? {};
     return `${name}:${version}:${atMs}`;
   });
   return ["own", ...versions].join(" ");

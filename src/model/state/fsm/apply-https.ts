@@ -1,11 +1,11 @@
 // Applies the commands that change certificates and shared TLS state.
 
-import { type Applied, accepted, type CommandOf, rejected } from "../applied.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "../applied.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import { type Https, storedHost } from "../https.ts";
+import { getStoredHost, type HttpsState } from "../https.ts";
 
-export function putHttps(state: ClusterState, { shared }: CommandOf<"put_https">): Applied {
-  const before: Https = state.https ?? { hosts: new Map() };
+export function putHttps(state: ClusterState, { shared }: CommandOf<"put_https">): ApplyResult {
+  const before: HttpsState = state.https ?? { hosts: new Map() };
   const { authority, account, plainHosts = [] } = before;
   const https = {
     ...before,
@@ -21,10 +21,10 @@ export function putHttps(state: ClusterState, { shared }: CommandOf<"put_https">
  * Compare-and-swap on host records, so that a deposed leader and its successor cannot both place an
  * order.
  */
-export function putHosts(state: ClusterState, { changes }: CommandOf<"put_hosts">): Applied {
+export function putHosts(state: ClusterState, { changes }: CommandOf<"put_hosts">): ApplyResult {
   const hosts = new Map(state.https?.hosts);
   for (const { host, seen, record } of changes) {
-    if (storedHost(state, host).version !== seen) {
+    if (getStoredHost(state, host).version !== seen) {
       return rejected(
         state,
         "stale",
@@ -38,7 +38,7 @@ export function putHosts(state: ClusterState, { changes }: CommandOf<"put_hosts"
 }
 
 /** Records the hosts that are routed when the cluster version enables HTTPS. */
-export function withPlainHosts(state: ClusterState): ClusterState {
+export function recordPlainHosts(state: ClusterState): ClusterState {
   const rules = [...state.services.values()].flatMap(({ spec }) => spec.ingress);
   if (rules.length === 0) return state;
   const shared = { plainHosts: rules.map(({ host }) => host) };

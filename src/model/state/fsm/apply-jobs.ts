@@ -2,16 +2,16 @@
 
 import { isFarAhead, maxClockSkewMs, type ServiceKey } from "../../../lib/index.ts";
 import { isJobMode } from "../../spec/index.ts";
-import { type Applied, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
-import { type RunChange, withRunChange } from "../job-run.ts";
-import { rulesOf, storageRules } from "./rules.ts";
+import { applyRunChange, type RunChange } from "../job-run.ts";
+import { clusterVersionOf, storageMinVersion } from "./rules.ts";
 
 /** Starts a run of a job now, regardless of its schedule. */
 export function triggerJob(
   state: ClusterState,
   { service: key, nowMs }: CommandOf<"trigger_job">,
-): Applied {
+): ApplyResult {
   const service = state.services.get(key);
   if (service === undefined)
     return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
@@ -27,7 +27,9 @@ export function triggerJob(
   const number = Math.max(0, ...runs.map((run) => run.number)) + 1;
   const { revision } = service;
   const run = { number, trigger: "manual", revision, startedAtMs: nowMs, state: "active" } as const;
-  const next = afterRunChanges(state, service, [{ kind: "start", run: { ...run, message: "" } }]);
+  const next = applyServiceRunChanges(state, service, [
+    { kind: "start", run: { ...run, message: "" } },
+  ]);
   if (next === undefined) return rejected(state, "stale", "Another run was started concurrently.");
   return accepted({ ...state, services: withEntry(state.services, key, next) });
 }
@@ -36,7 +38,7 @@ export function triggerJob(
 export function suspendSchedule(
   state: ClusterState,
   { service: key, isSuspended, nowMs }: CommandOf<"suspend_schedule">,
-): Applied {
+): ApplyResult {
   const service = state.services.get(key);
   if (service === undefined)
     return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
@@ -51,7 +53,7 @@ export function suspendSchedule(
     spec,
     version: state.index,
     updatedAtMs: nowMs,
-    dueAfterMs: afterWhatRan(service, nowMs),
+    dueAfterMs: clampToLastRun(service, nowMs),
   };
   return accepted({ ...state, services: withEntry(state.services, key, next) });
 }
@@ -60,7 +62,7 @@ export function suspendSchedule(
  * Whether the completion count of a finished job changed. That needs a new run, and so a new
  * revision. An active run just adopts the new count.
  */
-export function isOtherWork({ spec: before, runs = [] }: Service, spec: Service["spec"]): boolean {
+export function needsNewRun({ spec: before, runs = [] }: Service, spec: Service["spec"]): boolean {
   if (before.mode.kind !== "replicated-job" || spec.mode.kind !== "replicated-job") return false;
   const hasEnded = runs.length > 0 && runs.every(({ state }) => state !== "active");
   const isSame = before.mode.completions === spec.mode.completions;
@@ -80,12 +82,12 @@ export function dueAfterChange(
     known?.cron === schedule.cron &&
     known.timezone === schedule.timezone &&
     known.isSuspended === schedule.isSuspended;
-  const fromNowMs = afterWhatRan(before, nowMs);
+  const fromNowMs = clampToLastRun(before, nowMs);
   return { dueAfterMs: isSame ? (before?.dueAfterMs ?? fromNowMs) : fromNowMs };
 }
 
 /** The proposer's clock may be behind, and a due time that has run must not become due again. */
-function afterWhatRan(service: Service | undefined, nowMs: number): number {
+function clampToLastRun(service: Service | undefined, nowMs: number): number {
   return Math.max(nowMs, ...(service?.runs ?? []).map(({ dueAtMs = 0 }) => dueAtMs));
 }
 
@@ -95,7 +97,7 @@ function afterWhatRan(service: Service | undefined, nowMs: number): number {
  */
 export function handledUntilMs(state: ClusterState, service: Service, nowMs: number): number {
   const { updatedAtMs, dueAfterMs = updatedAtMs, runs = [] } = service;
-  if (rulesOf(state) < storageRules) return dueAfterMs;
+  if (clusterVersionOf(state) < storageMinVersion) return dueAfterMs;
   // A due time that has run early does not run again when its time comes.
   const ran = runs.flatMap(({ dueAtMs }) => dueAtMs ?? []).filter((atMs) => atMs <= nowMs);
   if (!isFarAhead(dueAfterMs, nowMs)) return Math.max(dueAfterMs, ...ran);
@@ -106,7 +108,7 @@ export function handledUntilMs(state: ClusterState, service: Service, nowMs: num
  * Applies run changes to a service. Returns undefined if a run was already started, by another
  * leader or for the same due time.
  */
-function afterRunChanges(
+function applyServiceRunChanges(
   state: ClusterState,
   service: Service,
   changes: readonly RunChange[],
@@ -114,13 +116,14 @@ function afterRunChanges(
   let runs = service.runs ?? [];
   let dueAfterMs = service.dueAfterMs;
   for (const change of changes) {
-    const next = withRunChange(runs, change);
+    const next = applyRunChange(runs, change);
     if (next === undefined) return undefined;
     runs = next;
     if (change.kind !== "start" || change.run.dueAtMs === undefined) continue;
     const { dueAtMs, startedAtMs } = change.run;
     if (dueAfterMs !== undefined && dueAtMs <= dueAfterMs) {
-      const mayRewind = rulesOf(state) >= storageRules && isFarAhead(dueAfterMs, startedAtMs);
+      const mayRewind =
+        clusterVersionOf(state) >= storageMinVersion && isFarAhead(dueAfterMs, startedAtMs);
       if (!mayRewind) return undefined;
     }
     dueAfterMs = dueAtMs;
@@ -129,7 +132,7 @@ function afterRunChanges(
 }
 
 /** Applies all run changes of a plan to `services`. Returns false if one is stale. */
-export function withRunChanges(
+export function applyRunChanges(
   state: ClusterState,
   services: Map<ServiceKey, Service>,
   changes: readonly { readonly service: ServiceKey; readonly change: RunChange }[],
@@ -137,7 +140,7 @@ export function withRunChanges(
   for (const [key, group] of Map.groupBy(changes, ({ service }) => service)) {
     const service = services.get(key);
     if (service === undefined) continue;
-    const next = afterRunChanges(
+    const next = applyServiceRunChanges(
       state,
       service,
       group.map(({ change }) => change),

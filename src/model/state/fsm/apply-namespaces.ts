@@ -1,14 +1,14 @@
 import type { ServiceKey } from "../../../lib/index.ts";
-import { type Applied, accepted, type CommandOf, rejected } from "../applied.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "../applied.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { withoutServices } from "./apply-services.ts";
-import { unexpectedChange } from "./expected-versions.ts";
+import { checkExpectedVersion } from "./expected-versions.ts";
 
 /** Removes a namespace's services and quota. Volume data is kept. */
 export function removeNamespace(
   state: ClusterState,
   { namespace, expected }: CommandOf<"remove_namespace">,
-): Applied {
+): ApplyResult {
   const keys = servicesIn(state, namespace);
   if (keys.length === 0 && !state.quotas.has(namespace) && expected === undefined) {
     return rejected(
@@ -18,7 +18,7 @@ export function removeNamespace(
     );
   }
   for (const key of keys) {
-    const changed = unexpectedChange(state, key, expected);
+    const changed = checkExpectedVersion(state, key, expected);
     if (changed !== undefined) return rejected(state, "conflict", changed);
   }
   const quotas = new Map(state.quotas);

@@ -1,27 +1,27 @@
 // Applies the commands for bootstrap, cluster version, node membership and tokens.
 
 import type { NodeId, TaskId } from "../../../lib/index.ts";
-import { type Applied, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
 import {
   type ClusterNode,
   type ClusterState,
   effectiveLabels,
+  expiredTokenRetentionMs,
   maxNodeLabels,
   maxRemovedNodes,
   maxTokens,
   type Token,
-  tokenMemoryMs,
 } from "../cluster-state.ts";
 import type { Task } from "../task.ts";
-import { withoutHomesOn } from "../volumes/legacy-homes.ts";
+import { removeLegacyLocations } from "../volumes/legacy-homes.ts";
 import { withoutStorageOn } from "../volumes/storage-changes.ts";
-import { withPlainHosts } from "./apply-https.ts";
-import { httpsRules, rulesOf } from "./rules.ts";
+import { recordPlainHosts } from "./apply-https.ts";
+import { clusterVersionOf, httpsMinVersion } from "./rules.ts";
 
 export function bootstrap(
   state: ClusterState,
   { clusterId, node, maxVoters, rules }: CommandOf<"bootstrap">,
-): Applied {
+): ApplyResult {
   if (state.clusterId !== "") {
     return rejected(state, "conflict", `Cluster ${state.clusterId} is already initialized.`);
   }
@@ -34,41 +34,48 @@ export function bootstrap(
   });
 }
 
-export function raiseRules(state: ClusterState, { rules }: CommandOf<"raise_rules">): Applied {
-  const bringsHttps = rulesOf(state) < httpsRules && rules >= httpsRules;
-  return rules > rulesOf(state)
-    ? accepted({ ...(bringsHttps ? withPlainHosts(state) : state), rules })
-    : rejected(state, "conflict", `The cluster is already at cluster version ${rulesOf(state)}.`);
+export function raiseClusterVersion(
+  state: ClusterState,
+  { rules }: CommandOf<"raise_rules">,
+): ApplyResult {
+  const enablesHttps = clusterVersionOf(state) < httpsMinVersion && rules >= httpsMinVersion;
+  return rules > clusterVersionOf(state)
+    ? accepted({ ...(enablesHttps ? recordPlainHosts(state) : state), rules })
+    : rejected(
+        state,
+        "conflict",
+        `The cluster is already at cluster version ${clusterVersionOf(state)}.`,
+      );
 }
 
-export function admitNode(state: ClusterState, command: CommandOf<"admit_node">): Applied {
+export function admitNode(state: ClusterState, command: CommandOf<"admit_node">): ApplyResult {
   const { node, tokenId, nowMs } = command;
-  const namesake = [...state.nodes.values()].find(
+  const sameName = [...state.nodes.values()].find(
     (other) => other.name === node.name && other.id !== node.id,
   );
-  if (namesake !== undefined) {
+  if (sameName !== undefined) {
     return rejected(
       state,
       "name_taken",
       `Another node is already named "${node.name}". If it is an earlier installation of this host, remove it on a member: skein node rm --force ${node.name}. Otherwise start this daemon with a different --name.`,
     );
   }
-  const known = state.nodes.get(node.id);
-  const merged: ClusterNode = known === undefined ? node : returned(node, known);
+  const existing = state.nodes.get(node.id);
+  const merged: ClusterNode = existing === undefined ? node : mergeRejoinedNode(node, existing);
   const nodes = withEntry(state.nodes, node.id, merged);
   if (tokenId === undefined) {
-    return known === undefined
+    return existing === undefined
       ? rejected(state, "not_found", `Node ${node.id} is not a member. It must join with a token.`)
       : accepted({ ...state, nodes });
   }
   const token = state.tokens.get(tokenId);
   // A node that retries its join after a lost response does not use up the token again.
-  const isRepeated = known !== undefined;
-  const refusal = refusalOf(token, nowMs, { isRepeated });
+  const isRepeated = existing !== undefined;
+  const refusal = checkJoinToken(token, nowMs, { isRepeated });
   if (token === undefined || refusal !== undefined) {
     return rejected(state, "token_invalid", refusal ?? "The join token is unknown.");
   }
-  const tokens = isRepeated ? state.tokens : withEntry(state.tokens, token.id, used(token));
+  const tokens = isRepeated ? state.tokens : withEntry(state.tokens, token.id, consumeUse(token));
   const removedNodes = new Set(state.removedNodes);
   removedNodes.delete(node.id);
   return accepted({ ...state, nodes, tokens, removedNodes });
@@ -77,24 +84,24 @@ export function admitNode(state: ClusterState, command: CommandOf<"admit_node">)
 /**
  * Merges a rejoining node: keeps the cluster's settings for it, and takes the rest from its daemon.
  */
-function returned(node: ClusterNode, known: ClusterNode): ClusterNode {
-  const { eligibility, admittedAtMs } = known;
+function mergeRejoinedNode(node: ClusterNode, existing: ClusterNode): ClusterNode {
+  const { eligibility, admittedAtMs } = existing;
   const merged = { ...node, eligibility, admittedAtMs };
-  if (known.assignedLabels === undefined) return merged;
+  if (existing.assignedLabels === undefined) return merged;
   // Drop the removal markers of labels that the daemon no longer sets.
-  const kept = Object.entries(known.assignedLabels).filter(
+  const kept = Object.entries(existing.assignedLabels).filter(
     ([name, value]) => value !== null || Object.hasOwn(node.labels, name),
   );
   const assignedLabels = Object.fromEntries(kept);
   return { ...merged, assignedLabels, labels: effectiveLabels(node.labels, assignedLabels) };
 }
 
-function used(token: Token): Token {
+function consumeUse(token: Token): Token {
   return token.usesLeft === undefined ? token : { ...token, usesLeft: token.usesLeft - 1 };
 }
 
 /** Returns an error message if the token does not allow a node to join. */
-export function refusalOf(
+export function checkJoinToken(
   token: Token | undefined,
   nowMs: number,
   { isRepeated }: { readonly isRepeated: boolean },
@@ -113,7 +120,7 @@ export function refusalOf(
 export function setEligibility(
   state: ClusterState,
   command: CommandOf<"set_eligibility">,
-): Applied {
+): ApplyResult {
   const node = state.nodes.get(command.nodeId);
   if (node === undefined)
     return rejected(state, "not_found", `Node ${command.nodeId} not found. See: skein node ls`);
@@ -121,7 +128,7 @@ export function setEligibility(
   return accepted({ ...state, nodes: withEntry(state.nodes, node.id, changed) });
 }
 
-export function labelNode(state: ClusterState, command: CommandOf<"label_node">): Applied {
+export function labelNode(state: ClusterState, command: CommandOf<"label_node">): ApplyResult {
   const node = state.nodes.get(command.nodeId);
   if (node === undefined)
     return rejected(state, "not_found", `Node ${command.nodeId} not found. See: skein node ls`);
@@ -139,7 +146,7 @@ export function labelNode(state: ClusterState, command: CommandOf<"label_node">)
   return accepted({ ...state, nodes: withEntry(state.nodes, node.id, changed) });
 }
 
-export function removeNode(state: ClusterState, command: CommandOf<"remove_node">): Applied {
+export function removeNode(state: ClusterState, command: CommandOf<"remove_node">): ApplyResult {
   const { nodeId, onlyIfUnused = false } = command;
   const node = state.nodes.get(nodeId);
   if (node === undefined)
@@ -158,31 +165,31 @@ export function removeNode(state: ClusterState, command: CommandOf<"remove_node"
   return accepted(withoutNodes(state, [nodeId]));
 }
 
-export function recover(state: ClusterState, { lost }: CommandOf<"recover">): Applied {
+export function recover(state: ClusterState, { lost }: CommandOf<"recover">): ApplyResult {
   return accepted(withoutNodes(state, lost));
 }
 
 /** Removes nodes, with their tasks and storage locations. */
-function withoutNodes(state: ClusterState, gone: readonly NodeId[]): ClusterState {
+function withoutNodes(state: ClusterState, nodeIds: readonly NodeId[]): ClusterState {
   const nodes = new Map<NodeId, ClusterNode>(state.nodes);
   const removed = new Set(state.removedNodes);
-  for (const node of gone) {
+  for (const node of nodeIds) {
     if (nodes.delete(node)) removed.add(node);
   }
   const tasks = new Map<TaskId, Task>(state.tasks);
   for (const task of state.tasks.values()) {
-    if (gone.includes(task.nodeId)) tasks.delete(task.id);
+    if (nodeIds.includes(task.nodeId)) tasks.delete(task.id);
   }
   const removedNodes = new Set([...removed].slice(-maxRemovedNodes));
-  const volumeHomes = withoutHomesOn(state.volumeHomes, gone);
-  return withoutStorageOn({ ...state, nodes, tasks, removedNodes, volumeHomes }, gone);
+  const volumeHomes = removeLegacyLocations(state.volumeHomes, nodeIds);
+  return withoutStorageOn({ ...state, nodes, tasks, removedNodes, volumeHomes }, nodeIds);
 }
 
 /** Stores a token, and prunes the tokens that expired before the retention period. */
-export function putToken(state: ClusterState, { token }: CommandOf<"put_token">): Applied {
-  const longAgoMs = token.createdAtMs - tokenMemoryMs;
+export function putToken(state: ClusterState, { token }: CommandOf<"put_token">): ApplyResult {
+  const cutoffMs = token.createdAtMs - expiredTokenRetentionMs;
   const tokens = new Map(
-    [...state.tokens].filter(([id, each]) => each.expiresAtMs > longAgoMs || id === token.id),
+    [...state.tokens].filter(([id, each]) => each.expiresAtMs > cutoffMs || id === token.id),
   );
   if (tokens.size >= maxTokens && !tokens.has(token.id)) {
     return rejected(
@@ -194,7 +201,10 @@ export function putToken(state: ClusterState, { token }: CommandOf<"put_token">)
   return accepted({ ...state, tokens: tokens.set(token.id, token) });
 }
 
-export function revokeToken(state: ClusterState, { tokenId }: CommandOf<"revoke_token">): Applied {
+export function revokeToken(
+  state: ClusterState,
+  { tokenId }: CommandOf<"revoke_token">,
+): ApplyResult {
   if (!state.tokens.has(tokenId)) {
     return rejected(state, "not_found", `Token ${tokenId} not found. See: skein token ls`);
   }

@@ -4,16 +4,16 @@ import type { ServiceSpec } from "../../spec/index.ts";
 import { newClaims, ownersOf, specsOf, usersOf } from "../admission/owners.ts";
 import { isAddress, type Ownership, type Resource, resourceKey } from "../admission/resource.ts";
 import { resourceUses } from "../admission/resource-uses.ts";
-import { type Applied, accepted, type CommandOf, rejected } from "../applied.ts";
-import { type ClusterState, keyOf } from "../cluster-state.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "../applied.ts";
+import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
 import { withRecords } from "../volumes/storage-changes.ts";
 import type { Command } from "./command.ts";
-import { rulesOf, storageRules } from "./rules.ts";
+import { clusterVersionOf, storageMinVersion } from "./rules.ts";
 
 /** Beyond this, the oldest records of unused resources that hold no data are dropped. */
 export const maxOwners = 50_000;
 
-export function setOwners(state: ClusterState, command: CommandOf<"set_owners">): Applied {
+export function setOwners(state: ClusterState, command: CommandOf<"set_owners">): ApplyResult {
   if (state.owners === undefined)
     return rejected(
       state,
@@ -36,7 +36,7 @@ export function setOwners(state: ClusterState, command: CommandOf<"set_owners">)
 export function releaseOwner(
   state: ClusterState,
   { resource }: CommandOf<"release_owner">,
-): Applied {
+): ApplyResult {
   const key = resourceKey(resource);
   if (state.owners === undefined || !ownersOf(state).has(key)) {
     return rejected(state, "not_found", `The ${key} has no owner. See: skein owner ls`);
@@ -46,7 +46,7 @@ export function releaseOwner(
     return rejected(
       state,
       "conflict",
-      `The ${key} is used by ${keyOf(user)}. Remove it from that service first.`,
+      `The ${key} is used by ${serviceKeyOf(user)}. Remove it from that service first.`,
     );
   }
   if (holdsData(state, resource)) {
@@ -63,13 +63,13 @@ export function releaseOwner(
 }
 
 /** Updates the owners after a command. Removing a service releases none of its addresses. */
-export function withOwnersSettled(
+export function reconcileOwners(
   before: ClusterState,
   command: Command,
-  applied: Applied,
-): Applied {
+  applied: ApplyResult,
+): ApplyResult {
   const { state, outcome } = applied;
-  if (outcome.kind === "rejected" || rulesOf(state) < storageRules) return applied;
+  if (outcome.kind === "rejected" || clusterVersionOf(state) < storageMinVersion) return applied;
   const isFirst = state.owners === undefined;
   const changed = isFirst ? specsOf(state) : changedSpecs(before, state);
   const deleted = deletedData(before, command, state);
@@ -122,7 +122,10 @@ function movedAddresses(
       .get(key)
       ?.some((spec) => spec.namespace === namespace) ?? false;
   return changed.flatMap((spec) => {
-    const [was, is] = [addressesOf(before.services.get(keyOf(spec))?.spec), addressesOf(spec)];
+    const [was, is] = [
+      addressesOf(before.services.get(serviceKeyOf(spec))?.spec),
+      addressesOf(spec),
+    ];
     return [...was.symmetricDifference(is)].filter((key) => {
       const owner = state.owners?.get(key)?.namespace;
       if (owner === undefined || isUsedBy(state, key, owner)) return false;

@@ -1,14 +1,18 @@
 import type { ServiceKey } from "../../../lib/index.ts";
-import { isAlike } from "../alike.ts";
-import { type Applied, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
-import { type ClusterState, rolloutOf, type Service, tasksOf } from "../cluster-state.ts";
-import { templatesBefore, withFailure, withRevision } from "./apply-rollback.ts";
+import { areRevisionsEquivalent } from "../alike.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
+import { activeRolloutSpec, type ClusterState, type Service, tasksOf } from "../cluster-state.ts";
+import { addRevision, setRevisionFailed, templatesBefore } from "./apply-rollback.ts";
 import type { RolloutChange } from "./command.ts";
-import { unexpectedChange } from "./expected-versions.ts";
+import { checkExpectedVersion } from "./expected-versions.ts";
 
 /** Applies the scheduler's decision to pause, roll back or continue a rollout. */
-export function withRollout(service: Service, change: RolloutChange, index: number): Service {
-  if (change.state === "rolled_back") return rolledBack(service, change, index);
+export function applyRolloutChange(
+  service: Service,
+  change: RolloutChange,
+  index: number,
+): Service {
+  if (change.state === "rolled_back") return rollBackFailedRevision(service, change, index);
   const { pauseCause: _before, ...before } = service;
   const rest =
     change.promoted === undefined ? before : { ...before, promotedRevision: change.promoted };
@@ -18,30 +22,30 @@ export function withRollout(service: Service, change: RolloutChange, index: numb
     return { ...rest, ...forgiven, rollout: "normal" };
   }
   const pauseCause = change.cause ?? "failed";
-  return { ...withFailure(rest, pauseCause === "failed"), rollout: "paused", pauseCause };
+  return { ...setRevisionFailed(rest, pauseCause === "failed"), rollout: "paused", pauseCause };
 }
 
 /** Restores the last revision that did not fail as a new revision. Pauses if there is none. */
-function rolledBack(service: Service, { atMs }: RolloutChange, index: number): Service {
-  const failed = withFailure(service, true);
+function rollBackFailedRevision(service: Service, { atMs }: RolloutChange, index: number): Service {
+  const failed = setRevisionFailed(service, true);
   const [before] = templatesBefore(failed);
   if (before === undefined) return { ...failed, rollout: "paused", pauseCause: "failed" };
   const [source, template] = before;
   const time = atMs === undefined ? {} : { atMs };
-  const next = withRevision(failed, template, { index, ...time, cause: "failed", source });
+  const next = addRevision(failed, template, { index, ...time, cause: "failed", source });
   return { ...next, rollout: "rolled_back" };
 }
 
 /** Pauses or resumes a rollout at a user's request. Resuming ignores its failures so far. */
-export function steerRollout(
+export function controlRollout(
   state: ClusterState,
   { service: key, action, nowMs, expected }: CommandOf<"steer_rollout">,
-): Applied {
+): ApplyResult {
   const service = state.services.get(key);
   if (service === undefined)
     return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
-  const unexpected = unexpectedChange(state, key, expected);
-  if (unexpected !== undefined) return rejected(state, "conflict", unexpected);
+  const conflict = checkExpectedVersion(state, key, expected);
+  if (conflict !== undefined) return rejected(state, "conflict", conflict);
   const isPaused = service.rollout === "paused";
   if (action === "pause" && isPaused) {
     return rejected(state, "conflict", `The rollout of ${key} is already paused.`);
@@ -49,8 +53,8 @@ export function steerRollout(
   if (action === "pause" && !isRollingOut(state, key, service)) {
     return rejected(state, "conflict", `No rollout of ${key} is in progress.`);
   }
-  const isHeld = service.pauseCause === "canary" || (!isPaused && hasCanary(service));
-  if (action === "resume" && !isPaused && !isHeld) {
+  const awaitsPromotion = service.pauseCause === "canary" || (!isPaused && hasCanary(service));
+  if (action === "resume" && !isPaused && !awaitsPromotion) {
     return rejected(state, "conflict", `The rollout of ${key} is not paused.`);
   }
   const { pauseCause: _cause, forgivenRestarts: _forgiven, ...rest } = service;
@@ -59,21 +63,24 @@ export function steerRollout(
     action === "pause"
       ? { ...changed, rollout: "paused", pauseCause: "asked" }
       : {
-          ...withFailure(changed, false),
+          ...setRevisionFailed(changed, false),
           rollout: "normal",
           resumedAtIndex: state.index,
-          ...(isHeld ? { promotedRevision: service.revision } : {}),
+          ...(awaitsPromotion ? { promotedRevision: service.revision } : {}),
         };
   return accepted({ ...state, services: withEntry(state.services, key, next) });
 }
 
 /** Whether an outdated task exists. One is kept until the new tasks have proven to serve. */
 function isRollingOut(state: ClusterState, key: ServiceKey, service: Service): boolean {
-  return tasksOf(state, key).some((task) => !isAlike(service, task.revision, service.revision));
+  return tasksOf(state, key).some(
+    (task) => !areRevisionsEquivalent(service, task.revision, service.revision),
+  );
 }
 
 function hasCanary(service: Service): boolean {
   return (
-    rolloutOf(service).strategy?.kind === "canary" && service.promotedRevision !== service.revision
+    activeRolloutSpec(service).strategy?.kind === "canary" &&
+    service.promotedRevision !== service.revision
   );
 }

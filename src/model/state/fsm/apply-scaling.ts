@@ -1,8 +1,13 @@
 import type { AutoscaleSpec } from "../../spec/index.ts";
-import { type Applied, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
-import { autoscaleOf, awakeWithin, scalingVersion, withStep } from "../scaling.ts";
-import { unexpectedChange } from "./expected-versions.ts";
+import {
+  autoscaleOf,
+  clampActiveReplicas,
+  scalingVersion,
+  withScalingDecision,
+} from "../scaling.ts";
+import { checkExpectedVersion } from "./expected-versions.ts";
 
 /**
  * Applies an autoscaling decision. It keeps `version`, so that it does not conflict with a user's
@@ -11,7 +16,7 @@ import { unexpectedChange } from "./expected-versions.ts";
 export function autoscaleService(
   state: ClusterState,
   { service: key, basedOn, replicas, reason, ports }: CommandOf<"autoscale_service">,
-): Applied {
+): ApplyResult {
   const service = state.services.get(key);
   if (service === undefined)
     return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
@@ -25,18 +30,23 @@ export function autoscaleService(
       `The autoscaling settings of ${key} do not allow ${replicas} replicas.`,
     );
   }
-  const asleep = ports && { slept: { revision: service.revision, ports } };
-  const next = withStep(service, { replicas, index: state.index, reason, ...asleep });
+  const lastServing = ports && { slept: { revision: service.revision, ports } };
+  const next = withScalingDecision(service, {
+    replicas,
+    index: state.index,
+    reason,
+    ...lastServing,
+  });
   return accepted({ ...state, services: withEntry(state.services, key, next) });
 }
 
 /** Manually scales an autoscaled service. The autoscaler continues from the new count. */
-export function scaleByHand(
+export function scaleManually(
   state: ClusterState,
   { service: key, replicas, nowMs, expected }: CommandOf<"scale_service">,
   { service, autoscale }: { readonly service: Service; readonly autoscale: AutoscaleSpec },
-): Applied {
-  if (replicas !== awakeWithin(autoscale, replicas)) {
+): ApplyResult {
+  if (replicas !== clampActiveReplicas(autoscale, replicas)) {
     const remedy =
       replicas === 0
         ? `To stop all replicas: skein stop ${key}`
@@ -44,11 +54,11 @@ export function scaleByHand(
     const message = `${key} autoscales between ${autoscale.min} and ${autoscale.max} replicas. ${remedy}`;
     return rejected(state, "invalid", message);
   }
-  const changed = unexpectedChange(state, key, expected);
-  if (changed !== undefined) return rejected(state, "conflict", changed);
+  const conflict = checkExpectedVersion(state, key, expected);
+  if (conflict !== undefined) return rejected(state, "conflict", conflict);
   const { index } = state;
   const { isStopped: _before, ...spec } = service.spec;
-  const next = withStep(
+  const next = withScalingDecision(
     { ...service, spec, version: index, updatedAtMs: nowMs },
     // The reason is stored in the state, so its wording is frozen.
     { replicas, index, reason: "Somebody asked for so many." },

@@ -3,36 +3,36 @@
 import type { ServiceKey, TaskId } from "../../../lib/index.ts";
 import type { ServiceSpec } from "../../spec/index.ts";
 import {
-  type Applied,
+  type ApplyResult,
   accepted,
   type CommandOf,
+  markStopped,
   rejected,
-  stopped,
   withEntry,
 } from "../applied.ts";
-import { type ClusterState, keyOf, type Service } from "../cluster-state.ts";
-import { heldOf } from "../held.ts";
-import { noFreePort, withChosenPorts } from "../network/chosen-ports.ts";
+import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
+import { taskResources } from "../held.ts";
+import { allocatePorts, checkPortsAllocated } from "../network/chosen-ports.ts";
 import { findRouteConflict } from "../network/route-conflict.ts";
-import { withTrafficHeld } from "../network/traffic.ts";
-import { quotaRefusal } from "../quota.ts";
+import { holdTraffic } from "../network/traffic.ts";
+import { checkQuotas } from "../quota.ts";
 import { sameValue } from "../same-value.ts";
-import { withReplicasKept } from "../scaling.ts";
+import { carryOverReplicas } from "../scaling.ts";
 import type { Task } from "../task.ts";
 import { writtenStorage } from "../volumes/storage-mounts.ts";
-import { dueAfterChange, isOtherWork } from "./apply-jobs.ts";
-import { withRevision, withVerdict } from "./apply-rollback.ts";
-import { scaleByHand } from "./apply-scaling.ts";
-import { unexpectedChange } from "./expected-versions.ts";
-import { rulesOf } from "./rules.ts";
+import { dueAfterChange, needsNewRun } from "./apply-jobs.ts";
+import { addRevision, markOutgoingRevision } from "./apply-rollback.ts";
+import { scaleManually } from "./apply-scaling.ts";
+import { checkExpectedVersion } from "./expected-versions.ts";
+import { clusterVersionOf } from "./rules.ts";
 
 export function putServices(
   state: ClusterState,
   { specs, nowMs, expected, onlyNew = false, remove }: CommandOf<"put_services">,
-): Applied {
-  const known = specs.map(keyOf).find((key) => state.services.has(key));
-  if (onlyNew && known !== undefined) {
-    const message = `Service ${known} already exists. Choose another name, or remove it: skein rm ${known}`;
+): ApplyResult {
+  const existing = specs.map(serviceKeyOf).find((key) => state.services.has(key));
+  if (onlyNew && existing !== undefined) {
+    const message = `Service ${existing} already exists. Choose another name, or remove it: skein rm ${existing}`;
     return rejected(state, "conflict", message);
   }
   const removal = remove
@@ -44,26 +44,26 @@ export function putServices(
     : accepted(state);
   if (removal.outcome.kind === "rejected") return removal;
   const services = new Map<ServiceKey, Service>(removal.state.services);
-  const settled = withChosenPorts(specs, removal.state);
-  for (const spec of settled) {
-    const key = keyOf(spec);
+  const allocated = allocatePorts(specs, removal.state);
+  for (const spec of allocated) {
+    const key = serviceKeyOf(spec);
     const before = services.get(key);
-    const next = nextService(before, spec, { state, nowMs });
-    const changed = next === before ? undefined : unexpectedChange(state, key, expected);
+    const next = applySpec(before, spec, { state, nowMs });
+    const changed = next === before ? undefined : checkExpectedVersion(state, key, expected);
     if (changed !== undefined) return rejected(state, "conflict", changed);
     services.set(key, next);
   }
-  const exhausted = noFreePort(settled);
+  const exhausted = checkPortsAllocated(allocated);
   if (exhausted !== undefined) return rejected(state, "port_taken", exhausted);
-  const conflict = findRouteConflict(services, new Set(specs.map(keyOf)));
+  const conflict = findRouteConflict(services, new Set(specs.map(serviceKeyOf)));
   if (conflict !== undefined) return rejected(state, "port_taken", conflict.message, conflict);
-  const refusal = quotaRefusal(state, services);
+  const refusal = checkQuotas(state, services);
   if (refusal !== undefined) return rejected(state, "quota_exceeded", refusal);
   return accepted({ ...removal.state, services });
 }
 
 /** Returns the service after `spec` is submitted, with a new revision if it needs one. */
-export function nextService(
+export function applySpec(
   before: Service | undefined,
   spec: ServiceSpec,
   { state, nowMs }: { readonly state: ClusterState; readonly nowMs: number },
@@ -84,47 +84,50 @@ export function nextService(
   }
   // Deploying the same spec again must change nothing, not even the version.
   if (sameValue(before.spec, spec)) return before;
-  const changed = withReplicasKept(before, {
+  const changed = carryOverReplicas(before, {
     ...before,
     spec,
     version: index,
     updatedAtMs: nowMs,
     ...dueAfterChange(before, spec, nowMs),
   });
-  if (sameValue(before.spec.template, spec.template) && !isOtherWork(before, spec)) {
-    return withTrafficHeld(before, changed);
+  if (sameValue(before.spec.template, spec.template) && !needsNewRun(before, spec)) {
+    return holdTraffic(before, changed);
   }
   const record = { index, atMs: nowMs, cause: "submitted" } as const;
-  const { revisions } = withVerdict(state, before);
-  const noted = { ...changed, ...(revisions && { revisions }) };
-  return { ...withRevision(noted, spec.template, record), rollout: "normal" };
+  const { revisions } = markOutgoingRevision(state, before);
+  const withHistory = { ...changed, ...(revisions && { revisions }) };
+  return { ...addRevision(withHistory, spec.template, record), rollout: "normal" };
 }
 
-export function scaleService(state: ClusterState, command: CommandOf<"scale_service">): Applied {
+export function scaleService(
+  state: ClusterState,
+  command: CommandOf<"scale_service">,
+): ApplyResult {
   const service = state.services.get(command.service);
   if (service === undefined)
     return rejected(state, "not_found", `Service ${command.service} not found. See: skein ls`);
   if (service.spec.mode.kind !== "replicated") {
-    return rejected(state, "invalid", command.service + whyNotScaled(service.spec.mode));
+    return rejected(state, "invalid", command.service + describeUnscalable(service.spec.mode));
   }
   const { autoscale } = service.spec;
-  if (autoscale !== undefined) return scaleByHand(state, command, { service, autoscale });
-  const { isStopped: _before, ...described } = service.spec;
+  if (autoscale !== undefined) return scaleManually(state, command, { service, autoscale });
+  const { isStopped: _before, ...rest } = service.spec;
   const spec: ServiceSpec = {
-    ...described,
+    ...rest,
     mode: { kind: "replicated", replicas: command.replicas },
   };
-  const next = nextService(service, spec, { state, nowMs: command.nowMs });
+  const next = applySpec(service, spec, { state, nowMs: command.nowMs });
   const changed =
-    next === service ? undefined : unexpectedChange(state, command.service, command.expected);
+    next === service ? undefined : checkExpectedVersion(state, command.service, command.expected);
   if (changed !== undefined) return rejected(state, "conflict", changed);
   const services = withEntry(state.services, command.service, next);
-  const refusal = quotaRefusal(state, services);
+  const refusal = checkQuotas(state, services);
   if (refusal !== undefined) return rejected(state, "quota_exceeded", refusal);
   return accepted({ ...state, services });
 }
 
-function whyNotScaled({ kind }: ServiceSpec["mode"]): string {
+function describeUnscalable({ kind }: ServiceSpec["mode"]): string {
   return kind === "replicated-job"
     ? " is a job and cannot be scaled. Change `deploy.replicas` in its Compose file instead."
     : ` cannot be scaled: it runs one task on every node (mode ${kind}).`;
@@ -133,7 +136,7 @@ function whyNotScaled({ kind }: ServiceSpec["mode"]): string {
 export function removeServices(
   state: ClusterState,
   command: CommandOf<"remove_services">,
-): Applied {
+): ApplyResult {
   const missing = command.services.find((key) => !state.services.has(key));
   // A command with expected versions may arrive late. If the service is already gone, it succeeds.
   if (missing !== undefined && command.expected === undefined) {
@@ -141,7 +144,7 @@ export function removeServices(
   }
   for (const key of command.services) {
     const changed = state.services.has(key)
-      ? unexpectedChange(state, key, command.expected)
+      ? checkExpectedVersion(state, key, command.expected)
       : undefined;
     if (changed !== undefined) return rejected(state, "conflict", changed);
   }
@@ -155,10 +158,10 @@ export function withoutServices(state: ClusterState, keys: readonly ServiceKey[]
   const tasks = new Map<TaskId, Task>(state.tasks);
   for (const task of state.tasks.values()) {
     if (services.has(task.service)) continue;
-    const last = stopped(task, state.index, "the service was removed");
+    const stoppedTask = markStopped(task, state.index, "the service was removed");
     const storage = state.storage === undefined ? [] : writtenStorage(state, task);
-    const held = { ...heldOf(state, task), ...(storage.length > 0 && { storage }) };
-    tasks.set(task.id, rulesOf(state) < 2 ? last : { ...last, held });
+    const held = { ...taskResources(state, task), ...(storage.length > 0 && { storage }) };
+    tasks.set(task.id, clusterVersionOf(state) < 2 ? stoppedTask : { ...stoppedTask, held });
   }
   return { ...state, services, tasks };
 }

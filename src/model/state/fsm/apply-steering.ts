@@ -1,46 +1,50 @@
 import { isJobMode, type ServiceSpec } from "../../spec/index.ts";
-import { type Applied, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
-import { withRevision, withVerdict } from "./apply-rollback.ts";
-import { unexpectedChange } from "./expected-versions.ts";
+import { addRevision, markOutgoingRevision } from "./apply-rollback.ts";
+import { checkExpectedVersion } from "./expected-versions.ts";
 
 /** Restarts, stops or starts a service without changing its template. */
-export function steerService(
+export function controlService(
   state: ClusterState,
   { service: key, action, nowMs, expected }: CommandOf<"steer_service">,
-): Applied {
+): ApplyResult {
   const service = state.services.get(key);
   if (service === undefined)
     return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
   if (isJobMode(service.spec.mode)) {
-    return rejected(state, "invalid", `${key} is a job. ${adviceOnJob(key, service, action)}`);
+    return rejected(
+      state,
+      "invalid",
+      `${key} is a job. ${suggestJobCommand(key, service, action)}`,
+    );
   }
-  const changed = unexpectedChange(state, key, expected);
-  if (changed !== undefined) return rejected(state, "conflict", changed);
+  const conflict = checkExpectedVersion(state, key, expected);
+  if (conflict !== undefined) return rejected(state, "conflict", conflict);
   const isStopped = service.spec.isStopped === true;
   if (action === "restart" && isStopped) {
     return rejected(state, "conflict", `${key} is stopped. Start it with: skein start ${key}`);
   }
   if (isStopped === (action === "stop") && action !== "restart") return accepted(state);
-  const next = steered(service, action, { state, nowMs });
+  const next = applyAction(service, action, { state, nowMs });
   return accepted({ ...state, services: withEntry(state.services, key, next) });
 }
 
-function adviceOnJob(
+function suggestJobCommand(
   key: string,
   { spec: { schedule }, runs = [] }: Service,
   action: CommandOf<"steer_service">["action"],
 ): string {
   if (action !== "stop") {
-    const isUnderWay = runs.some(({ state }) => state === "active");
-    return isUnderWay ? "It is already running." : `Run it with: skein job run ${key}`;
+    const isActive = runs.some(({ state }) => state === "active");
+    return isActive ? "It is already running." : `Run it with: skein job run ${key}`;
   }
   return schedule === undefined
     ? `It runs to completion. To cancel and remove it: skein rm ${key}`
     : `Suspend its schedule with: skein cron suspend ${key}`;
 }
 
-function steered(
+function applyAction(
   service: Service,
   action: CommandOf<"steer_service">["action"],
   { state, nowMs }: { readonly state: ClusterState; readonly nowMs: number },
@@ -48,7 +52,7 @@ function steered(
   const { index } = state;
   if (action === "restart") {
     const record = { index, atMs: nowMs, cause: "restart" } as const;
-    const next = withRevision(withVerdict(state, service), service.spec.template, record);
+    const next = addRevision(markOutgoingRevision(state, service), service.spec.template, record);
     return { ...next, updatedAtMs: nowMs, rollout: "normal" };
   }
   const { isStopped: _before, ...rest } = service.spec;

@@ -3,8 +3,8 @@
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { storageStopReason } from "../../reasons/legacy/state.ts";
 import { networkShareId } from "../../spec/index.ts";
-import { type Applied, accepted, type CommandOf, rejected, stopped } from "../applied.ts";
-import { type ClusterState, keyOf } from "../cluster-state.ts";
+import { type ApplyResult, accepted, type CommandOf, markStopped, rejected } from "../applied.ts";
+import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
 import type { Task } from "../task.ts";
 import {
   currentUsers,
@@ -15,11 +15,11 @@ import {
   storageOf,
 } from "../volumes/storage.ts";
 import {
-  movedTo,
+  migrateToStorageRecords,
   nextGeneration,
+  relocate,
   withRecords,
   withServiceStorage,
-  withStorageRecords,
 } from "../volumes/storage-changes.ts";
 import type { StorageCommand } from "../volumes/storage-commands.ts";
 import {
@@ -30,9 +30,9 @@ import {
 } from "../volumes/storage-mounts.ts";
 import type { StorageClaim, StorageLocation, StorageRecord } from "../volumes/storage-record.ts";
 import type { Command } from "./command.ts";
-import { rulesOf, storageRules } from "./rules.ts";
+import { clusterVersionOf, storageMinVersion } from "./rules.ts";
 
-export function applyStorage(state: ClusterState, command: StorageCommand): Applied {
+export function applyStorage(state: ClusterState, command: StorageCommand): ApplyResult {
   if (state.storage === undefined) {
     return rejected(
       state,
@@ -46,9 +46,9 @@ export function applyStorage(state: ClusterState, command: StorageCommand): Appl
     case "mark_storage":
       return markStorage(state, command);
     case "reset_storage":
-      return lockRejection(state, command.name) ?? resetStorage(state, command);
+      return rejectIfLocked(state, command.name) ?? resetStorage(state, command);
     case "adopt_storage":
-      return lockRejection(state, command.name) ?? adoptStorage(state, command);
+      return rejectIfLocked(state, command.name) ?? adoptStorage(state, command);
     case "alias_storage":
       return aliasStorage(state, command);
     case "restore_storage":
@@ -57,14 +57,15 @@ export function applyStorage(state: ClusterState, command: StorageCommand): Appl
 }
 
 /** After an accepted command: migrates to records once, and updates those of changed services. */
-export function withStorageSettled(command: Command, applied: Applied): Applied {
-  if (applied.outcome.kind === "rejected" || rulesOf(applied.state) < storageRules) return applied;
-  const state = applied.state.storage ? applied.state : withStorageRecords(applied.state);
+export function reconcileStorage(command: Command, applied: ApplyResult): ApplyResult {
+  if (applied.outcome.kind === "rejected" || clusterVersionOf(applied.state) < storageMinVersion)
+    return applied;
+  const state = applied.state.storage ? applied.state : migrateToStorageRecords(applied.state);
   return { ...applied, state: withServiceStorage(state, changedServices(command)) };
 }
 
 function changedServices(command: Command): readonly ServiceKey[] {
-  if (command.kind === "put_services") return command.specs.map(keyOf);
+  if (command.kind === "put_services") return command.specs.map(serviceKeyOf);
   if (command.kind === "update_tasks") return Object.keys(command.basedOn) as ServiceKey[];
   return "service" in command ? [command.service] : [];
 }
@@ -73,7 +74,7 @@ function changedServices(command: Command): readonly ServiceKey[] {
  * Applies a task's claims atomically. If two tasks claim one slot on different nodes, the first
  * wins. A rejection's message is a clause for the task's status.
  */
-function claimStorage(state: ClusterState, command: CommandOf<"claim_storage">): Applied {
+function claimStorage(state: ClusterState, command: CommandOf<"claim_storage">): ApplyResult {
   const task = state.tasks.get(command.taskId);
   if (task?.desired !== "running")
     return rejected(state, "stale", "it was stopped in the meantime");
@@ -88,13 +89,13 @@ function claimStorage(state: ClusterState, command: CommandOf<"claim_storage">):
     const problem =
       mount.kind === "image" ? undefined : locationProblem(next, mount, task.nodeId, claim.shareId);
     if (problem !== undefined) return rejected(state, "conflict", problem);
-    next = withRecords(next, [[claim.name, claimedRecord(next, task, mount, claim)]]);
+    next = withRecords(next, [[claim.name, applyClaim(next, task, mount, claim)]]);
   }
   return accepted(withServiceStorage(next, [task.service]));
 }
 
 /** The record after a valid claim. */
-export function claimedRecord(
+export function applyClaim(
   state: ClusterState,
   { nodeId, service }: Task,
   mount: StorageMount,
@@ -125,7 +126,7 @@ export function claimedRecord(
   return { ...record, locations };
 }
 
-function markStorage(state: ClusterState, command: CommandOf<"mark_storage">): Applied {
+function markStorage(state: ClusterState, command: CommandOf<"mark_storage">): ApplyResult {
   const { name, nodeId, isMissing, identities = [] } = command;
   const identityOf = (source: string) => {
     const found = identities.find((each) => each.source === source);
@@ -150,14 +151,17 @@ function markStorage(state: ClusterState, command: CommandOf<"mark_storage">): A
   return accepted(withRecords(state, [[name, { ...record, locations }]]));
 }
 
-function resetStorage(state: ClusterState, { name, nodes }: CommandOf<"reset_storage">): Applied {
+function resetStorage(
+  state: ClusterState,
+  { name, nodes }: CommandOf<"reset_storage">,
+): ApplyResult {
   const record = storageOf(state).get(name) ?? newRecord(name);
   const locations = record.locations.filter(({ nodeId }) => !nodes.includes(nodeId));
   const reset = { ...nextGeneration(record), hasOutdatedCopies: true, locations } as const;
-  return accepted(withRecords(withUsersStopped(state, name, nodes), [[name, reset]]));
+  return accepted(withRecords(stopUsers(state, name, nodes), [[name, reset]]));
 }
 
-function adoptStorage(state: ClusterState, command: CommandOf<"adopt_storage">): Applied {
+function adoptStorage(state: ClusterState, command: CommandOf<"adopt_storage">): ApplyResult {
   const { name, nodeId, from, storageKind, namespace, isSingle, imageVolumes } = command;
   const node = state.nodes.get(nodeId);
   if (node === undefined)
@@ -174,7 +178,7 @@ function adoptStorage(state: ClusterState, command: CommandOf<"adopt_storage">):
   }
   const volumes = imageVolumes && { imageVolumes };
   const locations = record.locations.map((each) =>
-    isMoved(each) ? movedTo({ ...each, ...volumes }, node) : each,
+    isMoved(each) ? relocate({ ...each, ...volumes }, node) : each,
   );
   const other = locations.find((each) => each.nodeId !== nodeId && each.slot !== perNodeSlot);
   if ((isSingle || record.isSingle) && other !== undefined) {
@@ -184,8 +188,8 @@ function adoptStorage(state: ClusterState, command: CommandOf<"adopt_storage">):
   let slot = 1;
   while (locations.some((each) => each.slot === slot)) slot += 1;
   const isNew = from === undefined && (slot === 1 || !record.locations.some(isMoved));
-  if (isNew) locations.push(movedTo({ slot, users: [], ...volumes }, node));
-  const left = from === undefined || from === nodeId ? [] : [from];
+  if (isNew) locations.push(relocate({ slot, users: [], ...volumes }, node));
+  const abandoned = from === undefined || from === nodeId ? [] : [from];
   const isConfirmation = record.locations.some(
     (each) => each.nodeId === from && each.nodeName === node.name,
   );
@@ -196,10 +200,10 @@ function adoptStorage(state: ClusterState, command: CommandOf<"adopt_storage">):
     ...(record.kind !== "path" && !isConfirmation && { hasOutdatedCopies: true }),
     locations,
   };
-  return accepted(withRecords(withUsersStopped(state, name, left), [[name, adopted]]));
+  return accepted(withRecords(stopUsers(state, name, abandoned), [[name, adopted]]));
 }
 
-function aliasStorage(state: ClusterState, command: CommandOf<"alias_storage">): Applied {
+function aliasStorage(state: ClusterState, command: CommandOf<"alias_storage">): ApplyResult {
   const { namespace, path, from, name } = command;
   const alias = { namespace, path };
   const isAlias = (each: typeof alias) => each.namespace === namespace && each.path === path;
@@ -218,7 +222,10 @@ function aliasStorage(state: ClusterState, command: CommandOf<"alias_storage">):
   return accepted(withRecords(state, changes));
 }
 
-function restoreStorage(state: ClusterState, { records }: CommandOf<"restore_storage">): Applied {
+function restoreStorage(
+  state: ClusterState,
+  { records }: CommandOf<"restore_storage">,
+): ApplyResult {
   const restored = records.flatMap(({ name, ...record }) => {
     const known = storageOf(state).get(name);
     if (known !== undefined && known.locations.length > 0) return [];
@@ -240,7 +247,7 @@ function newRecord(name: string): StorageRecord {
   };
 }
 
-function lockRejection(state: ClusterState, name: string): Applied | undefined {
+function rejectIfLocked(state: ClusterState, name: string): ApplyResult | undefined {
   const lock = state.volumeLocks?.find(({ volumes }) => volumes.includes(name));
   if (lock === undefined) return undefined;
   const message = `Volume ${name} is being ${lock.purpose}. Try again when that has finished.`;
@@ -248,12 +255,12 @@ function lockRejection(state: ClusterState, name: string): Applied | undefined {
 }
 
 /** Stops the tasks that would keep writing to an abandoned copy. */
-function withUsersStopped(state: ClusterState, name: string, nodes: readonly NodeId[]) {
+function stopUsers(state: ClusterState, name: string, nodes: readonly NodeId[]) {
   const tasks = new Map(state.tasks);
   for (const task of state.tasks.values()) {
     if (!nodes.includes(task.nodeId) || task.result !== undefined) continue;
     if (storageOfTask(state, task).some((mount) => mount.name === name)) {
-      tasks.set(task.id, stopped(task, state.index, storageStopReason));
+      tasks.set(task.id, markStopped(task, state.index, storageStopReason));
     }
   }
   return { ...state, tasks };

@@ -1,28 +1,28 @@
 import type { ServiceKey, TaskId } from "../../../lib/index.ts";
 import { runsPerNode, type TaskTemplate } from "../../spec/index.ts";
-import { type Applied, accepted, type CommandOf, rejected, stopped } from "../applied.ts";
+import { type ApplyResult, accepted, type CommandOf, markStopped, rejected } from "../applied.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import type { Task } from "../task.ts";
-import { withNewHomes } from "../volumes/legacy-homes.ts";
+import { addLegacyTaskLocations } from "../volumes/legacy-homes.ts";
 import { volumesOfTask } from "../volumes/volume-uses.ts";
-import { withRunChanges } from "./apply-jobs.ts";
-import { keptToGoBack } from "./apply-rollback.ts";
-import { withRollout } from "./apply-rollout.ts";
+import { applyRunChanges } from "./apply-jobs.ts";
+import { retainedRevisions } from "./apply-rollback.ts";
+import { applyRolloutChange } from "./apply-rollout.ts";
 import { removeServices } from "./apply-services.ts";
-import { namesRules, rulesOf, storageRules } from "./rules.ts";
+import { clusterVersionOf, discoveryMinVersion, storageMinVersion } from "./rules.ts";
 
 /** Applies a scheduler plan atomically, or rejects it as stale. */
-export function updateTasks(state: ClusterState, command: CommandOf<"update_tasks">): Applied {
+export function updateTasks(state: ClusterState, command: CommandOf<"update_tasks">): ApplyResult {
   for (const [key, version] of Object.entries(command.basedOn)) {
-    const now = state.services.get(key as ServiceKey)?.version ?? 0;
-    if (now !== version) {
+    const current = state.services.get(key as ServiceKey)?.version ?? 0;
+    if (current !== version) {
       return rejected(state, "stale", `Service ${key} has changed since the plan was made.`);
     }
   }
   const tasks = new Map<TaskId, Task>(state.tasks);
   for (const { id, reason } of command.stop) {
     const task = tasks.get(id);
-    if (task !== undefined) tasks.set(id, stopped(task, state.index, reason));
+    if (task !== undefined) tasks.set(id, markStopped(task, state.index, reason));
   }
   for (const { id, result } of command.results ?? []) {
     const task = tasks.get(id);
@@ -35,17 +35,17 @@ export function updateTasks(state: ClusterState, command: CommandOf<"update_task
   for (const task of command.create) {
     if (tasks.has(task.id)) return rejected(state, "stale", `Task ${task.id} already exists.`);
     const others = siblings.get(task.service) ?? [];
-    const problem = problemOfNew(task, state, others) ?? lockProblem(task, state);
+    const problem = checkNewTask(task, state, others) ?? checkVolumeLocks(task, state);
     if (problem !== undefined) return rejected(state, "stale", problem);
     tasks.set(task.id, { ...task, createdAtIndex: state.index });
     others.push(task);
   }
-  const volumeHomes = homesAfter(state, command.create);
+  const volumeHomes = updateLegacyLocations(state, command.create);
   const services = new Map<ServiceKey, Service>(state.services);
   for (const change of command.rollouts) {
     const service = services.get(change.service);
     if (service === undefined) continue;
-    services.set(change.service, withRollout(service, change, state.index));
+    services.set(change.service, applyRolloutChange(service, change, state.index));
   }
   for (const { service: key, revision, atMs } of command.traffic ?? []) {
     const service = services.get(key);
@@ -53,26 +53,31 @@ export function updateTasks(state: ClusterState, command: CommandOf<"update_task
     const before = service.traffic?.revisions ?? [];
     services.set(key, { ...service, traffic: { revisions: [revision], before, sinceMs: atMs } });
   }
-  if (!withRunChanges(state, services, command.runs ?? [])) {
+  if (!applyRunChanges(state, services, command.runs ?? [])) {
     return rejected(state, "stale", "The job run has already been started.");
   }
-  const kept = withoutUnusedTemplates(services, tasks);
+  const kept = pruneTemplates(services, tasks);
   const after = { ...state, tasks, services: kept, volumeHomes };
   const ended = (command.remove ?? []).filter((key) => kept.has(key));
   if (ended.length === 0) return accepted(after);
   return removeServices(after, { kind: "remove_services", services: ended });
 }
 
-function homesAfter(state: ClusterState, created: readonly Task[]): ClusterState["volumeHomes"] {
-  if (rulesOf(state) >= storageRules) return state.volumeHomes;
-  return withNewHomes(state, created, { fillsNames: rulesOf(state) >= namesRules });
+function updateLegacyLocations(
+  state: ClusterState,
+  created: readonly Task[],
+): ClusterState["volumeHomes"] {
+  if (clusterVersionOf(state) >= storageMinVersion) return state.volumeHomes;
+  return addLegacyTaskLocations(state, created, {
+    expandsNames: clusterVersionOf(state) >= discoveryMinVersion,
+  });
 }
 
 function tasksByService(
   tasks: ReadonlyMap<TaskId, Task>,
-  wanted: ReadonlySet<ServiceKey>,
+  keys: ReadonlySet<ServiceKey>,
 ): Map<ServiceKey, Task[]> {
-  const groups = new Map([...wanted].map((key): [ServiceKey, Task[]] => [key, []]));
+  const groups = new Map([...keys].map((key): [ServiceKey, Task[]] => [key, []]));
   for (const task of tasks.values()) groups.get(task.service)?.push(task);
   return groups;
 }
@@ -82,7 +87,7 @@ function tasksByService(
  * two leaders may briefly both plan the same replica. The task being replaced does not conflict,
  * because it runs until its successor serves. Neither does a task on a draining node.
  */
-function problemOfNew(
+function checkNewTask(
   task: Task,
   state: ClusterState,
   siblings: readonly Task[],
@@ -93,19 +98,19 @@ function problemOfNew(
   if (!service.templates.has(task.revision)) return `Revision ${task.revision} does not exist.`;
   const isGlobal = runsPerNode(service.spec.mode);
   for (const other of siblings) {
-    const isSamePlace = isGlobal ? other.nodeId === task.nodeId : other.slot === task.slot;
-    if (!isSamePlace || other.run !== task.run) continue;
+    const isSameSlot = isGlobal ? other.nodeId === task.nodeId : other.slot === task.slot;
+    if (!isSameSlot || other.run !== task.run) continue;
     // A stopped task belongs to a removed service of the same name, or to an old run.
     if (other.desired === "running" && other.result?.outcome === "succeeded") {
       return `Slot ${task.slot} of ${task.service} has already completed.`;
     }
-    const isRival =
+    const isDuplicate =
       other.desired === "running" &&
       other.result === undefined &&
       other.revision === task.revision &&
       other.id !== task.replaces &&
       state.nodes.get(other.nodeId)?.eligibility !== "drain";
-    if (isRival) return `Slot ${task.slot} of ${task.service} already has a task.`;
+    if (isDuplicate) return `Slot ${task.slot} of ${task.service} already has a task.`;
   }
   return undefined;
 }
@@ -114,8 +119,8 @@ function problemOfNew(
  * Rejects a task whose volume was locked after planning: the lock holder may already be using the
  * files.
  */
-function lockProblem(task: Task, state: ClusterState): string | undefined {
-  if (rulesOf(state) < storageRules) return undefined;
+function checkVolumeLocks(task: Task, state: ClusterState): string | undefined {
+  if (clusterVersionOf(state) < storageMinVersion) return undefined;
   const lock = state.volumeLocks?.find(
     ({ nodes, volumes }) =>
       nodes.includes(task.nodeId) &&
@@ -126,7 +131,7 @@ function lockProblem(task: Task, state: ClusterState): string | undefined {
 }
 
 /** Keeps only the templates of rollback targets, existing tasks and active runs. */
-function withoutUnusedTemplates(
+function pruneTemplates(
   services: ReadonlyMap<ServiceKey, Service>,
   tasks: ReadonlyMap<TaskId, Task>,
 ): ReadonlyMap<ServiceKey, Service> {
@@ -140,9 +145,9 @@ function withoutUnusedTemplates(
     const running = (service.runs ?? []).flatMap(({ state: run, revision }) =>
       run === "active" ? [revision] : [],
     );
-    const kept = new Set([...keptToGoBack(service), ...running, ...(used.get(key) ?? [])]);
-    const isTidy = [...service.templates.keys()].every((revision) => kept.has(revision));
-    if (isTidy) {
+    const kept = new Set([...retainedRevisions(service), ...running, ...(used.get(key) ?? [])]);
+    const keepsAll = [...service.templates.keys()].every((revision) => kept.has(revision));
+    if (keepsAll) {
       result.set(key, service);
       continue;
     }

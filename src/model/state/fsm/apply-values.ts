@@ -1,34 +1,34 @@
 // Applies the commands that store and remove secrets, configs and registry credentials.
 
-import { mapValueUses, valueUsesOf } from "../../spec/index.ts";
-import { type Applied, accepted, type CommandOf, rejected } from "../applied.ts";
-import { type ClusterState, keyOf } from "../cluster-state.ts";
-import { withoutUnneededValues, withValues } from "../secrets/kept-values.ts";
-import { valueUsers } from "../secrets/value-uses.ts";
+import { mapValueMounts, valueMountsOf } from "../../spec/index.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "../applied.ts";
+import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
+import { pruneStoredValues, withStoredValues } from "../secrets/kept-values.ts";
+import { storedValueUsers } from "../secrets/value-uses.ts";
 import {
-  findValue,
-  findVersion,
-  missingValueText,
+  describeMissingValue,
+  findStoredValue,
+  findValueVersion,
   type StoredValue,
-  type ValueName,
-  valueKey,
+  type StoredValueName,
+  storedValueKey,
 } from "../secrets/values.ts";
-import { nextService } from "./apply-services.ts";
+import { applySpec } from "./apply-services.ts";
 import type { Command } from "./command.ts";
 
 /** Every node holds all stored values in memory and writes them to each snapshot. */
 const maxValues = 10_000;
 const maxSealedBytes = 16 * 2 ** 20;
 
-export function putValue(state: ClusterState, command: CommandOf<"put_value">): Applied {
+export function putValue(state: ClusterState, command: CommandOf<"put_value">): ApplyResult {
   const { value: name, version, body, isTemplate, isStaged, goesWithUsers, nowMs } = command;
-  const before = findValue(state, name);
+  const before = findStoredValue(state, name);
   const { labels = {}, current = 0, versions = [] } = before ?? {};
-  if (!isAsSeen(state, command)) {
+  if (!isValidVersion(state, command)) {
     return rejected(
       state,
       "conflict",
-      `The ${valueKey(name)} was changed concurrently. Try again.`,
+      `The ${storedValueKey(name)} was changed concurrently. Try again.`,
     );
   }
   const added = body && { version, atMs: nowMs, ...(isTemplate && { isTemplate }), body };
@@ -40,23 +40,25 @@ export function putValue(state: ClusterState, command: CommandOf<"put_value">): 
       added === undefined ? versions : [...versions, added].sort((a, b) => a.version - b.version),
     ...(goesWithUsers && (before ?? command).goesWithUsers && { goesWithUsers }),
   });
-  const excess = added && excessOf(stored);
+  const excess = added && findExceededLimit(stored);
   if (excess !== undefined) {
-    const message = `Cannot store ${valueKey(name)}: the cluster would hold more than ${excess}. Remove unused ones: skein secret ls, skein config-file ls`;
+    const message = `Cannot store ${storedValueKey(name)}: the cluster would hold more than ${excess}. Remove unused ones: skein secret ls, skein config-file ls`;
     return rejected(state, "invalid", message);
   }
-  return accepted(isStaged ? stored : withCurrent(stored, { ...name, version }, { nowMs }));
+  return accepted(isStaged ? stored : setCurrentVersion(stored, { ...name, version }, { nowMs }));
 }
 
 /** Checks that no version number is reused and that the current version never decreases. */
-function isAsSeen(state: ClusterState, command: CommandOf<"put_value">): boolean {
+function isValidVersion(state: ClusterState, command: CommandOf<"put_value">): boolean {
   const { value, version, body, isStaged } = command;
-  if (!isStaged && version < (findValue(state, value)?.current ?? 0)) return false;
-  const known = findVersion(state, { ...value, version });
+  if (!isStaged && version < (findStoredValue(state, value)?.current ?? 0)) return false;
+  const known = findValueVersion(state, { ...value, version });
   return body === undefined ? known?.body !== undefined : known === undefined;
 }
 
-function excessOf({ values = new Map<string, StoredValue>() }: ClusterState): string | undefined {
+function findExceededLimit({
+  values = new Map<string, StoredValue>(),
+}: ClusterState): string | undefined {
   if (values.size > maxValues) return `${maxValues} configs, secrets and registry credentials`;
   const bytes = [...values.values()]
     .flatMap(({ versions }) => versions)
@@ -66,13 +68,16 @@ function excessOf({ values = new Map<string, StoredValue>() }: ClusterState): st
     : undefined;
 }
 
-export function removeValue(state: ClusterState, { value }: CommandOf<"remove_value">): Applied {
-  const key = valueKey(value);
+export function removeValue(
+  state: ClusterState,
+  { value }: CommandOf<"remove_value">,
+): ApplyResult {
+  const key = storedValueKey(value);
   const values = new Map(state.values);
   if (!values.delete(key)) return rejected(state, "not_found", `The ${key} does not exist.`);
   // A credential can always be removed: the image may be cached or public.
-  const users = value.kind === "login" ? [] : (valueUsers(state).get(key) ?? []);
-  if (users.length === 0) return accepted(withValues(state, values));
+  const users = value.kind === "login" ? [] : (storedValueUsers(state).get(key) ?? []);
+  if (users.length === 0) return accepted(withStoredValues(state, values));
   const names = [...new Set(users.map(({ service }) => service))].join(", ");
   const message = `The ${key} is in use by ${names}. Update or remove those services first.`;
   return rejected(state, "conflict", message);
@@ -82,63 +87,63 @@ export function removeValue(state: ClusterState, { value }: CommandOf<"remove_va
  * Keeps stored values consistent after any command: rejects references to missing versions, makes a
  * staged version current with its first user, and prunes unneeded versions.
  */
-export function withValuesSettled(
+export function reconcileStoredValues(
   before: ClusterState,
   command: Command,
-  applied: Applied,
-): Applied {
+  applied: ApplyResult,
+): ApplyResult {
   if (applied.outcome.kind === "rejected") return applied;
-  const settled =
+  const result =
     command.kind === "put_services" || command.kind === "roll_back_service"
-      ? takeUp(before, command, applied.state)
+      ? activateReferencedVersions(before, command, applied.state)
       : applied;
-  return { ...settled, state: withoutUnneededValues(before, settled.state) };
+  return { ...result, state: pruneStoredValues(before, result.state) };
 }
 
-function takeUp(
+function activateReferencedVersions(
   before: ClusterState,
   command: CommandOf<"put_services" | "roll_back_service">,
   after: ClusterState,
-): Applied {
+): ApplyResult {
   const keys = new Set(
-    command.kind === "put_services" ? command.specs.map(keyOf) : [command.service],
+    command.kind === "put_services" ? command.specs.map(serviceKeyOf) : [command.service],
   );
   const specs = [...keys].flatMap((key) => after.services.get(key)?.spec ?? []);
   let state = after;
   for (const spec of specs) {
-    for (const use of valueUsesOf(spec.template)) {
+    for (const use of valueMountsOf(spec.template)) {
       const { version } = use;
-      if (version === undefined || findVersion(state, use)?.body === undefined) {
-        const message = `${keyOf(spec)} cannot mount ${use.target}. ${missingValueText(use)}`;
+      if (version === undefined || findValueVersion(state, use)?.body === undefined) {
+        const message = `${serviceKeyOf(spec)} cannot mount ${use.target}. ${describeMissingValue(use)}`;
         return rejected({ ...before, index: after.index }, "not_found", message);
       }
-      if (version <= (findValue(state, use)?.current ?? 0)) continue;
-      state = withCurrent(state, { ...use, version }, { nowMs: command.nowMs, except: keys });
+      if (version <= (findStoredValue(state, use)?.current ?? 0)) continue;
+      state = setCurrentVersion(state, { ...use, version }, { nowMs: command.nowMs, except: keys });
     }
   }
   return accepted(state);
 }
 
 /** Makes a version current, and creates a new revision of each service that uses another one. */
-function withCurrent(
+function setCurrentVersion(
   state: ClusterState,
-  wanted: ValueName & { readonly version: number },
+  target: StoredValueName & { readonly version: number },
   { nowMs, except }: { readonly nowMs: number; readonly except?: ReadonlySet<string> },
 ): ClusterState {
-  const { version } = wanted;
-  const value = findValue(state, wanted);
+  const { version } = target;
+  const value = findStoredValue(state, target);
   if (value === undefined) return state;
   const services = new Map(state.services);
   for (const [key, service] of state.services) {
     if (except?.has(key)) continue;
-    const spec = mapValueUses(service.spec, (use) =>
-      valueKey(use) === valueKey(wanted) ? { ...use, version } : use,
+    const spec = mapValueMounts(service.spec, (use) =>
+      storedValueKey(use) === storedValueKey(target) ? { ...use, version } : use,
     );
-    services.set(key, nextService(service, spec, { state, nowMs }));
+    services.set(key, applySpec(service, spec, { state, nowMs }));
   }
   return withValue({ ...state, services }, { ...value, current: version });
 }
 
 function withValue(state: ClusterState, value: StoredValue): ClusterState {
-  return withValues(state, new Map(state.values).set(valueKey(value), value));
+  return withStoredValues(state, new Map(state.values).set(storedValueKey(value), value));
 }

@@ -1,20 +1,20 @@
 // Applies the commands that lock volumes for a copy or import, and record where the data ends up.
 
 import type { NodeId } from "../../../lib/index.ts";
-import { tiesToMachine } from "../../spec/index.ts";
-import { type Applied, accepted, type CommandOf, rejected } from "../applied.ts";
+import { pinsToNode } from "../../spec/index.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "../applied.ts";
 import type { ClusterNode, ClusterState } from "../cluster-state.ts";
 import { sameValue } from "../same-value.ts";
 import { engineVolumesOf, recordNameOf } from "../volumes/engine-volumes.ts";
-import { withHomesMoved, withoutHomesOn } from "../volumes/legacy-homes.ts";
-import { movedTo, nextGeneration, withRecords } from "../volumes/storage-changes.ts";
+import { moveLegacyLocations, removeLegacyLocations } from "../volumes/legacy-homes.ts";
+import { nextGeneration, relocate, withRecords } from "../volumes/storage-changes.ts";
 import { perNodeSlot } from "../volumes/storage-mounts.ts";
 import type { StorageLocation, StorageRecord, VolumeLock } from "../volumes/storage-record.ts";
 import { usesOfVolume } from "../volumes/volume-uses.ts";
 
 const maxVolumeLocks = 100;
 
-export function lockVolumes(state: ClusterState, { lock }: CommandOf<"lock_volumes">): Applied {
+export function lockVolumes(state: ClusterState, { lock }: CommandOf<"lock_volumes">): ApplyResult {
   const others = (state.volumeLocks ?? []).filter(({ id }) => id !== lock.id);
   for (const { volumes, nodes, purpose } of others) {
     const volume = volumes.find((each) => lock.volumes.includes(each));
@@ -40,7 +40,7 @@ export function lockVolumes(state: ClusterState, { lock }: CommandOf<"lock_volum
 export function unlockVolumes(
   state: ClusterState,
   { id, home, standsInFor }: CommandOf<"unlock_volumes">,
-): Applied {
+): ApplyResult {
   const { volumeLocks = [] } = state;
   const lock = volumeLocks.find((each) => each.id === id);
   if (lock === undefined || (home !== undefined && !state.nodes.has(home))) {
@@ -57,11 +57,14 @@ export function unlockVolumes(
   const node = home && state.nodes.get(home);
   if (node === undefined) return accepted(unlocked);
   if (state.storage === undefined) {
-    return accepted({ ...unlocked, volumeHomes: withHomesMoved(state.volumeHomes, lock, node.id) });
+    return accepted({
+      ...unlocked,
+      volumeHomes: moveLegacyLocations(state.volumeHomes, lock, node.id),
+    });
   }
-  const filled = lock.volumes
+  const changes = lock.volumes
     .filter((name) => recordNameOf(state, name) === name)
-    .filter((name) => usesOfVolume(state, name).every(({ mount }) => tiesToMachine(mount)))
+    .filter((name) => usesOfVolume(state, name).every(({ mount }) => pinsToNode(mount)))
     .map((name) => {
       const record = state.storage?.get(name) ?? { kind: "volume", locations: [] };
       // A service whose anonymous volumes were not copied along starts with new ones.
@@ -75,26 +78,29 @@ export function unlockVolumes(
         name,
         isLeftBehind
           ? { ...nextGeneration(record), locations }
-          : filledOn(record, { node, lock, standsInFor }),
+          : recordTransfer(record, { node, lock, standsInFor }),
       ] as const;
     });
-  return accepted(withRecords(unlocked, filled));
+  return accepted(withRecords(unlocked, changes));
 }
 
-type Filling = {
+type Transfer = {
   readonly node: ClusterNode;
   readonly lock: VolumeLock;
   readonly standsInFor: NodeId | undefined;
 };
 
 /** The record after a copy or an import has put the data on a node. */
-function filledOn(record: StorageRecord, { node, lock, standsInFor }: Filling): StorageRecord {
+function recordTransfer(
+  record: StorageRecord,
+  { node, lock, standsInFor }: Transfer,
+): StorageRecord {
   const isCopy = lock.nodes.length > 1;
   if (record.locations.length === 0) {
     return {
       ...record,
       ...(isCopy && { hasOutdatedCopies: true }),
-      locations: [movedTo({ slot: 1, users: [] }, node)],
+      locations: [relocate({ slot: 1, users: [] }, node)],
     };
   }
   const movable = record.locations.filter(
@@ -106,7 +112,7 @@ function filledOn(record: StorageRecord, { node, lock, standsInFor }: Filling): 
   const lost = losses.find(({ nodeName }) => nodeName === node.name) ?? losses[0];
   const moved = locked.length > 0 ? locked : losses.filter(({ nodeId }) => nodeId === lost?.nodeId);
   const locations = record.locations.map((each) => {
-    if (moved.includes(each)) return movedTo(each, node);
+    if (moved.includes(each)) return relocate(each, node);
     return moved.length === 0 && each.nodeId === standsInFor
       ? { ...each, replacement: node.id }
       : each;
@@ -123,9 +129,12 @@ function filledOn(record: StorageRecord, { node, lock, standsInFor }: Filling): 
 export function forgetVolume(
   state: ClusterState,
   { volume, nodeId }: CommandOf<"forget_volume">,
-): Applied {
+): ApplyResult {
   if (state.storage === undefined) {
-    return accepted({ ...state, volumeHomes: withoutHomesOn(state.volumeHomes, [nodeId], volume) });
+    return accepted({
+      ...state,
+      volumeHomes: removeLegacyLocations(state.volumeHomes, [nodeId], volume),
+    });
   }
   const changes = [...state.storage].flatMap(([name, record]) => {
     const locations = record.locations.flatMap((each) =>

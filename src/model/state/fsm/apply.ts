@@ -1,12 +1,12 @@
 import { assertNever } from "../../../lib/index.ts";
 import { legacyAdminRemedy } from "../../reasons/legacy/errors.ts";
 import { admitToken } from "../admission/admit.ts";
-import { type Applied, accepted, rejected } from "../applied.ts";
-import { type Authority, endOfAccess } from "../authority.ts";
+import { type ApplyResult, accepted, rejected } from "../applied.ts";
+import { type Authority, checkTokenValidity } from "../authority.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { setQuota } from "../quota.ts";
 import { bindVolume } from "../volumes/delivered-volumes.ts";
-import { withAddresses } from "./apply-addresses.ts";
+import { reconcileAddresses } from "./apply-addresses.ts";
 import { putHosts, putHttps } from "./apply-https.ts";
 import { suspendSchedule, triggerJob } from "./apply-jobs.ts";
 import { removeNamespace } from "./apply-namespaces.ts";
@@ -15,24 +15,24 @@ import {
   bootstrap,
   labelNode,
   putToken,
-  raiseRules,
+  raiseClusterVersion,
   recover,
   removeNode,
   revokeToken,
   setEligibility,
 } from "./apply-nodes.ts";
-import { releaseOwner, setOwners, withOwnersSettled } from "./apply-owners.ts";
+import { reconcileOwners, releaseOwner, setOwners } from "./apply-owners.ts";
 import { rollBackService } from "./apply-rollback.ts";
-import { steerRollout } from "./apply-rollout.ts";
+import { controlRollout } from "./apply-rollout.ts";
 import { autoscaleService } from "./apply-scaling.ts";
 import { putServices, removeServices, scaleService } from "./apply-services.ts";
-import { steerService } from "./apply-steering.ts";
-import { applyStorage, withStorageSettled } from "./apply-storage.ts";
+import { controlService } from "./apply-steering.ts";
+import { applyStorage, reconcileStorage } from "./apply-storage.ts";
 import { updateTasks } from "./apply-tasks.ts";
-import { putValue, removeValue, withValuesSettled } from "./apply-values.ts";
+import { putValue, reconcileStoredValues, removeValue } from "./apply-values.ts";
 import { forgetVolume, lockVolumes, unlockVolumes } from "./apply-volumes.ts";
 import type { Command } from "./command.ts";
-import { rulesOf, storageRules } from "./rules.ts";
+import { clusterVersionOf, storageMinVersion } from "./rules.ts";
 
 /**
  * The Raft state machine: applies one command at one log index. Every node must reach the same
@@ -40,18 +40,22 @@ import { rulesOf, storageRules } from "./rules.ts";
  * command changes only the index. Rejection messages are not part of the state, and may differ
  * between releases.
  */
-export function apply(before: ClusterState, index: number, command: Command): Applied {
-  const applied = withValuesSettled(before, command, applyCommand({ ...before, index }, command));
-  const settled = withStorageSettled(command, withAddresses(before, command, applied));
-  return withOwnersSettled(before, command, settled);
+export function apply(before: ClusterState, index: number, command: Command): ApplyResult {
+  const applied = reconcileStoredValues(
+    before,
+    command,
+    applyCommand({ ...before, index }, command),
+  );
+  const reconciled = reconcileStorage(command, reconcileAddresses(before, command, applied));
+  return reconcileOwners(before, command, reconciled);
 }
 
-function applyCommand(state: ClusterState, command: Command): Applied {
+function applyCommand(state: ClusterState, command: Command): ApplyResult {
   switch (command.kind) {
     case "bootstrap":
       return bootstrap(state, command);
     case "raise_rules":
-      return raiseRules(state, command);
+      return raiseClusterVersion(state, command);
     case "set_max_voters":
       return accepted({ ...state, maxVoters: command.maxVoters });
     case "name_cluster":
@@ -116,9 +120,9 @@ function applyCommand(state: ClusterState, command: Command): Applied {
     case "roll_back_service":
       return rollBackService(state, command);
     case "steer_service":
-      return steerService(state, command);
+      return controlService(state, command);
     case "steer_rollout":
-      return steerRollout(state, command);
+      return controlRollout(state, command);
     case "trigger_job":
       return triggerJob(state, command);
     case "suspend_schedule":
@@ -132,19 +136,20 @@ function applyCommand(state: ClusterState, command: Command): Applied {
  * Like {@link apply}, but first checks the command's token and admission as of its position in the
  * log, however long it was in flight.
  */
-export function applyFor(
+export function applyAuthorized(
   authority: Authority | undefined,
   before: ClusterState,
   index: number,
   command: Command,
-): Applied {
+): ApplyResult {
   const refusal =
-    authority === undefined || rulesOf(before) < 2
+    authority === undefined || clusterVersionOf(before) < 2
       ? undefined
-      : endOfAccess(before.tokens.get(authority.tokenId), authority.nowMs);
+      : checkTokenValidity(before.tokens.get(authority.tokenId), authority.nowMs);
   if (refusal === undefined) {
     const denial =
-      rulesOf(before) >= storageRules && admitToken(authority?.tokenId, command, { state: before });
+      clusterVersionOf(before) >= storageMinVersion &&
+      admitToken(authority?.tokenId, command, { state: before });
     return denial
       ? rejected({ ...before, index }, denial.code, denial.message)
       : apply(before, index, command);
@@ -155,6 +160,6 @@ export function applyFor(
 }
 
 /** Rejects an entry that cannot be decoded, identically on every node. */
-export function applyUnreadable(before: ClusterState, index: number): Applied {
+export function applyUnreadable(before: ClusterState, index: number): ApplyResult {
   return rejected({ ...before, index }, "invalid", "The Raft log entry contains no valid command.");
 }

@@ -3,23 +3,28 @@
 import { assert, Cell, type ReadableCell } from "../../../lib/index.ts";
 import { type ClusterState, emptyClusterState } from "../cluster-state.ts";
 import type { CommandLog, StateMachine, SubmitOptions } from "../network/ports.ts";
-import { applyFor, applyUnreadable } from "./apply.ts";
+import { applyAuthorized, applyUnreadable } from "./apply.ts";
 import type { Command, Outcome } from "./command.ts";
-import { decodeEntry, type EntryFacts, encodeCommand, proposalProblem } from "./command-codec.ts";
-import { laterOutcome } from "./later-outcome.ts";
-import { knownRules, rulesOf } from "./rules.ts";
+import {
+  decodeEntry,
+  type EntryMetadata,
+  encodeCommand,
+  validateProposal,
+} from "./command-codec.ts";
+import { inferOutcome } from "./later-outcome.ts";
+import { clusterVersionOf, maxClusterVersion } from "./rules.ts";
 import { decodeState, encodeState } from "./snapshot.ts";
-import { DigestTrail, type StateDigest } from "./state-digest.ts";
+import { DigestChain, type StateDigest } from "./state-digest.ts";
 
 /** An accepted entry, with the state before and after it. */
-export type AppliedEntry = EntryFacts & {
+export type AppliedEntry = EntryMetadata & {
   readonly before: ClusterState;
   readonly after: ClusterState;
   readonly command: Command;
 };
 
 /** Receives state changes synchronously and in log order. Must not throw. */
-export type StoreWitness = {
+export type StoreObserver = {
   applied(entry: AppliedEntry): void;
   /** A snapshot replaced the state. The entries in between are unknown. */
   restored(before: ClusterState, after: ClusterState): void;
@@ -28,7 +33,7 @@ export type StoreWitness = {
 };
 
 /** Outcomes are read right after they are applied, so a few thousand are enough. */
-const maxRememberedOutcomes = 4_096;
+const maxCachedOutcomes = 4_096;
 
 /** The rejection message for a committed command that may or may not have taken effect. */
 export const unknownOutcome =
@@ -41,8 +46,8 @@ export const unknownOutcome =
 export class ClusterStore implements StateMachine {
   readonly #state = new Cell<ClusterState>(emptyClusterState);
   readonly #outcomes = new Map<number, Outcome>();
-  readonly #digests = new DigestTrail();
-  #witnesses: readonly StoreWitness[] = [];
+  readonly #digests = new DigestChain();
+  #observers: readonly StoreObserver[] = [];
   #proposedAtMs: number | undefined;
 
   get state(): ReadableCell<ClusterState> {
@@ -67,8 +72,8 @@ export class ClusterStore implements StateMachine {
   }
 
   /** Replaces the observers. */
-  tell(...witnesses: readonly StoreWitness[]): void {
-    this.#witnesses = witnesses;
+  setObservers(...observers: readonly StoreObserver[]): void {
+    this.#observers = observers;
   }
 
   apply({ index, data }: { readonly index: number; readonly data: Uint8Array }): void {
@@ -78,27 +83,27 @@ export class ClusterStore implements StateMachine {
     const { state, outcome } =
       entry === undefined
         ? applyUnreadable(before, index)
-        : applyFor(entry.authority, before, index, entry.command);
-    if (rulesOf(state) > knownRules) {
+        : applyAuthorized(entry.authority, before, index, entry.command);
+    if (clusterVersionOf(state) > maxClusterVersion) {
       throw new Error(
-        `The cluster is now at cluster version ${rulesOf(state)}, but this daemon supports only up to ${knownRules}. Upgrade it.`,
+        `The cluster is now at cluster version ${clusterVersionOf(state)}, but this daemon supports only up to ${maxClusterVersion}. Upgrade it.`,
       );
     }
     this.#outcomes.set(index, outcome);
-    if (this.#outcomes.size > maxRememberedOutcomes) {
+    if (this.#outcomes.size > maxCachedOutcomes) {
       const oldest = this.#outcomes.keys().next();
       if (!oldest.done) this.#outcomes.delete(oldest.value);
     }
-    this.#digests.applied({ index, bytes: data.byteLength }, () => encodeState(state));
+    this.#digests.recordEntry({ index, bytes: data.byteLength }, () => encodeState(state));
     this.#proposedAtMs = entry?.atMs;
     this.#state.set(state);
     if (entry !== undefined && outcome.kind === "accepted") {
-      for (const each of this.#witnesses) each.applied({ before, after: state, ...entry });
+      for (const each of this.#observers) each.applied({ before, after: state, ...entry });
     }
   }
 
   snapshot(): Uint8Array {
-    for (const each of this.#witnesses) each.snapshotTaken(this.#state.get().index);
+    for (const each of this.#observers) each.snapshotTaken(this.#state.get().index);
     return encodeState(this.#state.get(), this.#digests.store());
   }
 
@@ -113,7 +118,7 @@ export class ClusterStore implements StateMachine {
     this.#proposedAtMs = undefined;
     const before = this.#state.get();
     this.#state.set({ ...state, index });
-    for (const each of this.#witnesses) each.restored(before, this.#state.get());
+    for (const each of this.#observers) each.restored(before, this.#state.get());
   }
 
   /**
@@ -124,16 +129,16 @@ export class ClusterStore implements StateMachine {
   async submit(
     log: CommandLog,
     command: Command,
-    { atMs, authority, asker, ...options }: SubmitOptions & EntryFacts,
+    { atMs, authority, asker, ...options }: SubmitOptions & EntryMetadata,
   ): Promise<Outcome> {
-    const problem = proposalProblem(command);
+    const problem = validateProposal(command);
     if (problem !== undefined) return { kind: "rejected", code: "invalid", message: `${problem}.` };
     const index = await log.propose(encodeCommand(command, atMs, authority, asker), options);
     const outcome = this.#outcomes.get(index);
     // If a snapshot covered the entry, it was committed but its outcome was never computed here.
     return (
       outcome ??
-      laterOutcome(this.#state.get(), { command, index }) ?? {
+      inferOutcome(this.#state.get(), { command, index }) ?? {
         kind: "rejected",
         code: "conflict",
         message: unknownOutcome,

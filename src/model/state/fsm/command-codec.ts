@@ -5,10 +5,10 @@ import { z } from "zod";
 import { serviceSpecSchema } from "../../spec/service-spec.ts";
 import { ownerCommandSchemas } from "../admission/owner-commands.ts";
 import type { Authority } from "../authority.ts";
-import { type Asker, askerSchema, deedCommandSchema } from "../deed.ts";
+import { type Actor, actorSchema, auditCommandSchema } from "../deed.ts";
 import { httpsCommandSchemas } from "../https.ts";
-import { namespaceProblem, serviceNameProblem } from "../names.ts";
-import { rangeProblem } from "../network/address-range.ts";
+import { validateNamespaceName, validateServiceName } from "../names.ts";
+import { validateAddressRange } from "../network/address-range.ts";
 import { maxListeningPorts } from "../task.ts";
 import { storageCommandSchemas } from "../volumes/storage-codec.ts";
 import { voterCounts } from "../voter-counts.ts";
@@ -96,8 +96,8 @@ const runChangeSchema = z.discriminatedUnion("kind", [
 const namespaceSchema = z.string().min(1).max(128);
 const expectedSchema = z.record(z.string().max(256), z.array(z.number()).max(1_000)).optional();
 
-const rulesSchema = z.int().positive();
-const rangeSchema = z.string().refine((text) => rangeProblem(text) === undefined);
+const clusterVersionSchema = z.int().positive();
+const rangeSchema = z.string().refine((text) => validateAddressRange(text) === undefined);
 
 /** Unknown fields are dropped, not rejected, because nodes are upgraded one at a time. */
 const commandSchema = z.discriminatedUnion("kind", [
@@ -106,12 +106,12 @@ const commandSchema = z.discriminatedUnion("kind", [
     clusterId: z.string(),
     node: nodeSchema,
     maxVoters: z.literal(voterCounts).optional(),
-    rules: rulesSchema.optional(),
+    rules: clusterVersionSchema.optional(),
     addressRange: rangeSchema.optional(),
   }),
   z.object({
     kind: z.literal("raise_rules"),
-    rules: rulesSchema,
+    rules: clusterVersionSchema,
     addressRange: rangeSchema.optional(),
   }),
   z.object({ kind: z.literal("set_max_voters"), maxVoters: z.literal(voterCounts) }),
@@ -257,7 +257,7 @@ const commandSchema = z.discriminatedUnion("kind", [
   ...httpsCommandSchemas,
   ...ownerCommandSchemas,
   ...storageCommandSchemas,
-  deedCommandSchema,
+  auditCommandSchema,
   z.object({ kind: z.literal("trigger_job"), service: serviceKeySchema, nowMs: z.number() }),
   z.object({
     kind: z.literal("suspend_schedule"),
@@ -272,40 +272,40 @@ const commandSchema = z.discriminatedUnion("kind", [
  * later commands about it unreadable. The schemas cannot check this: they also decode existing
  * logs, and all versions must agree on those.
  */
-export function proposalProblem(command: Command): string | undefined {
+export function validateProposal(command: Command): string | undefined {
   switch (command.kind) {
     case "put_services":
       return command.specs
-        .map(({ namespace, name }) => namespaceProblem(namespace) ?? serviceNameProblem(name))
+        .map(({ namespace, name }) => validateNamespaceName(namespace) ?? validateServiceName(name))
         .find((problem) => problem !== undefined);
     case "set_quota":
-      return namespaceProblem(command.namespace);
+      return validateNamespaceName(command.namespace);
     default:
       return undefined;
   }
 }
 
 /** The metadata stored with a command in the log. */
-export type EntryFacts = {
+export type EntryMetadata = {
   /** The proposer's wall-clock time, for display only. */
   readonly atMs?: number | undefined;
   /** Absent for internal commands and requests over the local socket. */
   readonly authority?: Authority | undefined;
   /** The actor, for the audit log and events. Absent if a daemon proposed the command itself. */
-  readonly asker?: Asker | undefined;
+  readonly asker?: Actor | undefined;
 };
 
 export function encodeCommand(
   command: Command,
   atMs?: number,
   authority?: Authority,
-  asker?: Asker,
+  actor?: Actor,
 ): Uint8Array {
   return packr.pack({
     ...command,
     ...(atMs === undefined ? {} : { atMs }),
     ...(authority === undefined ? {} : { authority }),
-    ...(asker === undefined ? {} : { asker }),
+    ...(actor === undefined ? {} : { asker: actor }),
   });
 }
 
@@ -314,16 +314,16 @@ export function decodeCommand(bytes: Uint8Array): Command | undefined {
   return decodeEntry(bytes)?.command;
 }
 
-const factsSchema = z.object({
+const metadataSchema = z.object({
   atMs: z.number().nonnegative().optional().catch(undefined),
   authority: z.object({ tokenId: z.string().max(64), nowMs: z.number() }).optional(),
-  asker: askerSchema.optional().catch(undefined),
+  asker: actorSchema.optional().catch(undefined),
 });
 
 /** Decodes a command and its metadata. */
 export function decodeEntry(
   bytes: Uint8Array,
-): ({ readonly command: Command } & EntryFacts) | undefined {
+): ({ readonly command: Command } & EntryMetadata) | undefined {
   let value: unknown;
   try {
     value = packr.unpack(bytes);
@@ -333,8 +333,8 @@ export function decodeEntry(
   const parsed = commandSchema.safeParse(value);
   if (!parsed.success) return undefined;
   const command = withoutUndefined(parsed.data) as Command;
-  const facts = factsSchema.safeParse(value);
-  return facts.success ? { command, ...facts.data } : { command };
+  const metadata = metadataSchema.safeParse(value);
+  return metadata.success ? { command, ...metadata.data } : { command };
 }
 
 /** zod keeps optional keys that are `undefined`, but the model requires them to be absent. */

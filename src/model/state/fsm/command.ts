@@ -10,10 +10,10 @@ import type {
   RolloutState,
   Token,
 } from "../cluster-state.ts";
-import type { DeedCommand } from "../deed.ts";
+import type { AuditCommand } from "../deed.ts";
 import type { HttpsCommand } from "../https.ts";
 import type { RunChange, TaskResult } from "../job-run.ts";
-import type { ValueBody, ValueName } from "../secrets/values.ts";
+import type { StoredValueName, ValueBody } from "../secrets/values.ts";
 import type { Task } from "../task.ts";
 import type { StorageCommand } from "../volumes/storage-commands.ts";
 import type { VolumeLock } from "../volumes/storage-record.ts";
@@ -131,7 +131,7 @@ export type Command =
    */
   | {
       readonly kind: "put_value";
-      readonly value: ValueName;
+      readonly value: StoredValueName;
       readonly version: number;
       /** Absent if the version is already stored. */
       readonly body?: ValueBody;
@@ -147,9 +147,9 @@ export type Command =
       readonly goesWithUsers?: true;
       readonly nowMs: number;
     }
-  | { readonly kind: "remove_value"; readonly value: ValueName }
+  | { readonly kind: "remove_value"; readonly value: StoredValueName }
   | HttpsCommand
-  | DeedCommand
+  | AuditCommand
   | OwnerCommand
   | StorageCommand
   /** A node reports that its task wrote to a synced volume, which pins the volume to that node. */
@@ -165,7 +165,7 @@ export type Command =
       readonly forget: readonly TaskId[];
       readonly rollouts: readonly RolloutChange[];
       /** Switches all traffic of a service to one revision. */
-      readonly traffic?: readonly TrafficMove[];
+      readonly traffic?: readonly TrafficSwitch[];
       /** Job runs that start or end. */
       readonly runs?: readonly { readonly service: ServiceKey; readonly change: RunChange }[];
       /** Finished jobs with `removedAtEnd`. */
@@ -205,7 +205,7 @@ export type Command =
       readonly nowMs: number;
     };
 
-export type TrafficMove = {
+export type TrafficSwitch = {
   readonly service: ServiceKey;
   readonly revision: number;
   /** The proposer's wall-clock time. */

@@ -1,7 +1,7 @@
 import type { ServiceKey } from "../../../lib/index.ts";
-import { type ClusterState, keyOf, type Service } from "../cluster-state.ts";
+import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { sameValue } from "../same-value.ts";
-import { replicasOf } from "../scaling.ts";
+import { desiredReplicas } from "../scaling.ts";
 import { servicesIn } from "./apply-namespaces.ts";
 import type { Command, Outcome } from "./command.ts";
 
@@ -10,21 +10,26 @@ import type { Command, Outcome } from "./command.ts";
  * was accepted if the state carries its log index or already matches it. Otherwise returns
  * `undefined`.
  */
-export function laterOutcome(
+export function inferOutcome(
   state: ClusterState,
   { command, index }: { readonly command: Command; readonly index: number },
 ): Outcome | undefined {
-  const keys = servicesOf(state, command);
+  const keys = affectedServices(state, command);
   if (keys === undefined) return undefined;
   const services = keys.map((key) => state.services.get(key));
-  const hasTrace = services.some((service) => service !== undefined && isMadeAt(service, index));
-  return hasTrace || isAsAsked(command, services) ? { kind: "accepted", index } : undefined;
+  const hasTrace = services.some(
+    (service) => service !== undefined && wasChangedAt(service, index),
+  );
+  return hasTrace || matchesCommand(command, services) ? { kind: "accepted", index } : undefined;
 }
 
-function servicesOf(state: ClusterState, command: Command): readonly ServiceKey[] | undefined {
+function affectedServices(
+  state: ClusterState,
+  command: Command,
+): readonly ServiceKey[] | undefined {
   switch (command.kind) {
     case "put_services":
-      return [...command.specs.map(keyOf), ...(command.remove ?? [])];
+      return [...command.specs.map(serviceKeyOf), ...(command.remove ?? [])];
     case "remove_services":
       return command.services;
     case "remove_namespace":
@@ -38,11 +43,11 @@ function servicesOf(state: ClusterState, command: Command): readonly ServiceKey[
   }
 }
 
-function isMadeAt({ version, revisions = [] }: Service, index: number): boolean {
+function wasChangedAt({ version, revisions = [] }: Service, index: number): boolean {
   return version === index || revisions.some((record) => record.index === index);
 }
 
-function isAsAsked(command: Command, services: readonly (Service | undefined)[]): boolean {
+function matchesCommand(command: Command, services: readonly (Service | undefined)[]): boolean {
   switch (command.kind) {
     case "put_services":
       // Removed services follow the submitted ones, and have no spec on either side.
@@ -59,5 +64,5 @@ function isAsAsked(command: Command, services: readonly (Service | undefined)[])
 
 function hasReplicas(service: Service | undefined, replicas: number): boolean {
   if (service?.spec.mode.kind !== "replicated" || service.spec.isStopped) return false;
-  return replicasOf(service) === replicas;
+  return desiredReplicas(service) === replicas;
 }

@@ -1,7 +1,7 @@
 import {
   containersOf,
-  fingerprintIn,
-  newerSetting,
+  findNewerSetting,
+  parseImageFingerprint,
   type ServiceSpec,
   volumeSourcesOf,
 } from "../../spec/index.ts";
@@ -22,129 +22,141 @@ import type { Command } from "./command.ts";
  * 6: the same if no earlier revision had run.
  * 7: storage records, recorded ownership and the new settings of release 0.3.
  */
-export const knownRules = 7;
+export const maxClusterVersion = 7;
 /** Services have addresses from this cluster version on. */
-export const namesRules = 3;
+export const discoveryMinVersion = 3;
 /** All members support images that are pinned by content. */
-export const imageRules = 3;
+export const contentImagesMinVersion = 3;
 /** Ingress hosts get certificates. */
-export const httpsRules = 3;
+export const httpsMinVersion = 3;
 /** Tokens have roles, and every member keeps an audit log. */
-export const rolesRules = 4;
+export const rolesMinVersion = 4;
 /** A revision is marked if it never ran, or if its job failed. */
-export const unrunRules = 5;
+export const neverRanMinVersion = 5;
 /** The mark also applies to a job without a run, and to a first deployment that only waited. */
-export const unrunFirstRules = 6;
+export const firstNeverRanMinVersion = 6;
 /** Storage and its owners have records (release 0.3). */
-export const storageRules = 7;
-const firstRules = 1;
+export const storageMinVersion = 7;
+const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */
-export function rulesOf({ rules = firstRules }: { readonly rules?: number | undefined }): number {
+export function clusterVersionOf({
+  rules = initialClusterVersion,
+}: {
+  readonly rules?: number | undefined;
+}): number {
   return rules;
 }
 
 /** Command features and the cluster version that each needs. Older daemons cannot decode them. */
-const novelties: readonly {
+const versionGates: readonly {
   readonly rules: number;
   readonly name: string;
-  readonly isIn: (command: Command) => boolean;
+  readonly appliesTo: (command: Command) => boolean;
 }[] = [
   {
     rules: 2,
     name: "A public-key token",
-    isIn: (command) => command.kind === "put_token" && command.token.publicKey !== undefined,
+    appliesTo: (command) => command.kind === "put_token" && command.token.publicKey !== undefined,
   },
   {
     rules: 2,
     name: "The host name of an HTTP health check",
-    isIn: inSomeService(({ template }) =>
+    appliesTo: inSomeService(({ template }) =>
       [template, ...(template.pod?.others ?? [])].some(
         ({ healthCheck: { test } = {} }) => test?.kind === "http" && test.host !== undefined,
       ),
     ),
   },
   {
-    rules: imageRules,
+    rules: contentImagesMinVersion,
     name: "Image distribution between nodes",
-    isIn: inSomeService((spec) =>
+    appliesTo: inSomeService((spec) =>
       containersOf(spec.template).some(
-        ({ template }) => fingerprintIn(template.image) !== undefined,
+        ({ template }) => parseImageFingerprint(template.image) !== undefined,
       ),
     ),
   },
   {
-    rules: namesRules,
+    rules: discoveryMinVersion,
     name: "A file sync volume",
-    isIn: ({ kind }) => kind === "bind_volume",
+    appliesTo: ({ kind }) => kind === "bind_volume",
   },
   {
-    rules: namesRules,
+    rules: discoveryMinVersion,
     name: "A `network_mode` of `host` or `none`",
-    isIn: inSomeService(({ template }) => template.networkMode !== undefined),
+    appliesTo: inSomeService(({ template }) => template.networkMode !== undefined),
   },
   {
-    rules: namesRules,
+    rules: discoveryMinVersion,
     name: "Locking or deleting a volume",
-    isIn: ({ kind }) => ["lock_volumes", "unlock_volumes", "forget_volume"].includes(kind),
+    appliesTo: ({ kind }) => ["lock_volumes", "unlock_volumes", "forget_volume"].includes(kind),
   },
   {
-    rules: namesRules,
+    rules: discoveryMinVersion,
     name: "A UDP port that is published on every node",
-    isIn: inSomeService(({ ports }) => ports.some(({ protocol }) => protocol === "udp")),
+    appliesTo: inSomeService(({ ports }) => ports.some(({ protocol }) => protocol === "udp")),
   },
   {
-    rules: namesRules,
+    rules: discoveryMinVersion,
     name: "Service discovery (`networks`, `x-network`, `x-external` and aliases)",
-    isIn: inSomeService(({ network }) => network !== undefined),
+    appliesTo: inSomeService(({ network }) => network !== undefined),
   },
-  { rules: 3, name: "Autoscaling", isIn: ({ kind }) => kind === "autoscale_service" },
+  { rules: 3, name: "Autoscaling", appliesTo: ({ kind }) => kind === "autoscale_service" },
   {
     rules: 3,
     name: "Storing configs, secrets and registry credentials",
-    isIn: ({ kind }) => kind === "put_value" || kind === "remove_value",
+    appliesTo: ({ kind }) => kind === "put_value" || kind === "remove_value",
   },
   {
-    rules: httpsRules,
+    rules: httpsMinVersion,
     name: "HTTPS",
-    isIn: ({ kind }) => kind === "put_https" || kind === "put_hosts",
+    appliesTo: ({ kind }) => kind === "put_https" || kind === "put_hosts",
   },
   {
-    rules: rolesRules,
+    rules: rolesMinVersion,
     name: "A token with a name, namespaces, or the role viewer or deploy",
-    isIn: (command) => command.kind === "put_token" && !isFirstToken(command.token),
+    appliesTo: (command) => command.kind === "put_token" && !isLegacyToken(command.token),
   },
-  { rules: storageRules, name: "A storage record", isIn: ({ kind }) => kind.endsWith("_storage") },
   {
-    rules: storageRules,
+    rules: storageMinVersion,
+    name: "A storage record",
+    appliesTo: ({ kind }) => kind.endsWith("_storage"),
+  },
+  {
+    rules: storageMinVersion,
     name: "`volumes_from` outside a pod",
-    isIn: inSomeService(({ template }) => volumeSourcesOf(template).length > 0),
+    appliesTo: inSomeService(({ template }) => volumeSourcesOf(template).length > 0),
   },
   {
-    rules: storageRules,
+    rules: storageMinVersion,
     name: "Replacing services in one step",
-    isIn: (command) => command.kind === "put_services" && command.remove !== undefined,
+    appliesTo: (command) => command.kind === "put_services" && command.remove !== undefined,
   },
   {
-    rules: storageRules,
+    rules: storageMinVersion,
     name: "A volume import that replaces a node's data",
-    isIn: (command) => command.kind === "unlock_volumes" && command.standsInFor !== undefined,
+    appliesTo: (command) => command.kind === "unlock_volumes" && command.standsInFor !== undefined,
   },
-  { rules: rolesRules, name: "The audit log", isIn: ({ kind }) => kind === "note_deed" },
-  { rules: rolesRules, name: "A cluster name", isIn: ({ kind }) => kind === "name_cluster" },
+  { rules: rolesMinVersion, name: "The audit log", appliesTo: ({ kind }) => kind === "note_deed" },
   {
-    rules: rolesRules,
+    rules: rolesMinVersion,
+    name: "A cluster name",
+    appliesTo: ({ kind }) => kind === "name_cluster",
+  },
+  {
+    rules: rolesMinVersion,
     name: "An expected version for a pause or resume",
-    isIn: (command) => command.kind === "steer_rollout" && command.expected !== undefined,
+    appliesTo: (command) => command.kind === "steer_rollout" && command.expected !== undefined,
   },
   {
-    rules: storageRules,
+    rules: storageMinVersion,
     name: "Recorded ownership",
-    isIn: ({ kind }) => kind === "set_owners" || kind === "release_owner",
+    appliesTo: ({ kind }) => kind === "set_owners" || kind === "release_owner",
   },
 ];
 
-function isFirstToken({ role, name, namespaces }: Token): boolean {
+function isLegacyToken({ role, name, namespaces }: Token): boolean {
   return (role === "node" || role === "admin") && name === undefined && namespaces === undefined;
 }
 
@@ -155,43 +167,43 @@ function inSomeService(has: (spec: ServiceSpec) => boolean): (command: Command) 
 /**
  * Catches any other spec field that older members would reject, so that none can be missed above.
  */
-function otherNovelty(command: Command, rules: number) {
-  if (rules >= namesRules || command.kind !== "put_services") return undefined;
-  const name = newerSetting(command.specs, (path) => path.endsWith("healthCheck.test.host"));
-  return name === undefined ? undefined : { rules: namesRules, name };
+function findUnlistedGate(command: Command, rules: number) {
+  if (rules >= discoveryMinVersion || command.kind !== "put_services") return undefined;
+  const name = findNewerSetting(command.specs, (path) => path.endsWith("healthCheck.test.host"));
+  return name === undefined ? undefined : { rules: discoveryMinVersion, name };
 }
 
-type Facts = { readonly state: ClusterState; readonly observations: Observations };
+type Inputs = { readonly state: ClusterState; readonly observations: Observations };
 
 /**
  * The members that do not report support for a cluster version, including those without a report.
  */
-export function membersWithout(
+export function membersBelowVersion(
   rules: number,
-  { state, observations }: Facts,
+  { state, observations }: Inputs,
 ): readonly ClusterNode[] {
   return [...state.nodes.values()].filter(
-    ({ id }) => rulesOf(observations.reports.get(id) ?? {}) < rules,
+    ({ id }) => clusterVersionOf(observations.reports.get(id) ?? {}) < rules,
   );
 }
 
 /**
  * If a command needs a higher cluster version, returns an error that names the nodes to upgrade.
  */
-export function upgradeNeeded(command: Command, facts: Facts): string | undefined {
-  const rules = rulesOf(facts.state);
-  const novelty =
-    novelties.find((each) => each.rules > rules && each.isIn(command)) ??
-    otherNovelty(command, rules);
-  if (novelty === undefined) return undefined;
-  const remedy = upgradeRemedy(novelty.rules, facts);
-  return `${novelty.name} requires a newer version of Skein on every node. ${remedy}`;
+export function checkVersionGates(command: Command, inputs: Inputs): string | undefined {
+  const rules = clusterVersionOf(inputs.state);
+  const gate =
+    versionGates.find((each) => each.rules > rules && each.appliesTo(command)) ??
+    findUnlistedGate(command, rules);
+  if (gate === undefined) return undefined;
+  const remedy = upgradeRemedy(gate.rules, inputs);
+  return `${gate.name} requires a newer version of Skein on every node. ${remedy}`;
 }
 
 /** Returns a sentence that says how to reach a cluster version. */
-export function upgradeRemedy(rules: number, facts: Facts): string {
-  const missing = membersWithout(rules, facts).map(({ id, name }) => {
-    const report = facts.observations.reports.get(id);
+export function upgradeRemedy(rules: number, inputs: Inputs): string {
+  const missing = membersBelowVersion(rules, inputs).map(({ id, name }) => {
+    const report = inputs.observations.reports.get(id);
     return `${name} (${report === undefined ? "version unknown" : report.skeinVersion})`;
   });
   return missing.length === 0

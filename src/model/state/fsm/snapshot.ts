@@ -4,11 +4,11 @@ import { Packr } from "msgpackr";
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { type Ownership, resourceKey } from "../admission/resource.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
-import type { Https } from "../https.ts";
-import type { AddressBook } from "../network/address-book.ts";
-import type { Values } from "../secrets/values.ts";
+import type { HttpsState } from "../https.ts";
+import type { AddressTable } from "../network/address-book.ts";
+import type { StoredValues } from "../secrets/values.ts";
 import type { StorageRecords } from "../volumes/storage-record.ts";
-import { knownRules, rulesOf } from "./rules.ts";
+import { clusterVersionOf, maxClusterVersion } from "./rules.ts";
 import type { StoredDigest } from "./state-digest.ts";
 
 const packr = new Packr({ useRecords: false });
@@ -21,7 +21,7 @@ type StoredService = Omit<Service, "templates"> & {
   readonly templates: Entries<Service["templates"]>;
 };
 
-type Stored = {
+type StoredState = {
   /**
    * The cluster version. A daemon that does not support it can neither read the whole state nor
    * apply later entries.
@@ -43,11 +43,11 @@ type Stored = {
   readonly volumeLocks?: ClusterState["volumeLocks"];
   /** Absent if no namespace has a quota. */
   readonly quotas?: Entries<ClusterState["quotas"]>;
-  readonly addresses?: Omit<AddressBook, "services"> & {
-    readonly services: Entries<AddressBook["services"]>;
+  readonly addresses?: Omit<AddressTable, "services"> & {
+    readonly services: Entries<AddressTable["services"]>;
   };
-  readonly values?: Entries<Values>;
-  readonly https?: Omit<Https, "hosts"> & { readonly hosts: Entries<Https["hosts"]> };
+  readonly values?: Entries<StoredValues>;
+  readonly https?: Omit<HttpsState, "hosts"> & { readonly hosts: Entries<HttpsState["hosts"]> };
   readonly owners?: readonly Ownership[];
   /** Absent in the encoding that is hashed, and in snapshots that predate digests. */
   readonly digest?: StoredDigest;
@@ -55,8 +55,8 @@ type Stored = {
 
 /** Serializes the whole replicated state. */
 export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Array {
-  const stored: Stored = {
-    formatVersion: rulesOf(state),
+  const stored: StoredState = {
+    formatVersion: clusterVersionOf(state),
     index: state.index,
     clusterId: state.clusterId,
     ...(state.name !== undefined && { name: state.name }),
@@ -93,11 +93,11 @@ export function decodeState(bytes: Uint8Array): {
   readonly state: ClusterState;
   readonly digest: StoredDigest | undefined;
 } {
-  const stored = packr.unpack(bytes) as Stored;
+  const stored = packr.unpack(bytes) as StoredState;
   const rules = stored.formatVersion;
-  if (rules > knownRules) {
+  if (rules > maxClusterVersion) {
     throw new Error(
-      `The snapshot has format ${rules}, but this daemon reads only up to ${knownRules}. Upgrade it.`,
+      `The snapshot has format ${rules}, but this daemon reads only up to ${maxClusterVersion}. Upgrade it.`,
     );
   }
   const state = {
@@ -119,7 +119,7 @@ export function decodeState(bytes: Uint8Array): {
     ...(stored.storage && { storage: new Map(stored.storage) }),
     ...(stored.volumeLocks && { volumeLocks: stored.volumeLocks }),
     quotas: new Map(stored.quotas ?? []),
-    ...(rules === rulesOf({}) ? {} : { rules }),
+    ...(rules === clusterVersionOf({}) ? {} : { rules }),
     ...(stored.owners && {
       owners: new Map(stored.owners.map((each) => [resourceKey(each), each])),
     }),

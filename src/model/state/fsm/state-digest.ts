@@ -14,33 +14,33 @@ export type StoredDigest = {
 /** Keeps a small state from being hashed after every entry. */
 const minBytesBetween = 4 * 2 ** 10;
 /** Number of recent digests kept for comparison with those of peers, which arrive late. */
-const maxRemembered = 64;
+const maxRecentDigests = 64;
 
 /**
  * A hash chain over the state. A digest is taken whenever the applied entries add up to the size of
  * the state. That amortizes its cost, and gives the same indexes on every node.
  */
-export class DigestTrail {
+export class DigestChain {
   #bytesSince = 0;
   #stateBytes = 0;
-  #remembered: readonly StateDigest[] = [];
+  #recent: readonly StateDigest[] = [];
 
   get last(): StateDigest | undefined {
-    return this.#remembered.at(-1);
+    return this.#recent.at(-1);
   }
 
   /** The digest taken at an index, if it is still kept. */
   at(index: number): number | undefined {
-    return this.#remembered.find((digest) => digest.index === index)?.value;
+    return this.#recent.find((digest) => digest.index === index)?.value;
   }
 
   /** Call after each applied entry; encodes the state only when a digest is due. */
-  applied(entry: { readonly index: number; readonly bytes: number }, encode: () => Uint8Array) {
+  recordEntry(entry: { readonly index: number; readonly bytes: number }, encode: () => Uint8Array) {
     this.#bytesSince += entry.bytes;
     if (this.#bytesSince < Math.max(minBytesBetween, this.#stateBytes)) return;
     const state = encode();
-    const value = hashOf(state, this.last?.value ?? 0);
-    this.#remembered = [...this.#remembered, { index: entry.index, value }].slice(-maxRemembered);
+    const value = hash53(state, this.last?.value ?? 0);
+    this.#recent = [...this.#recent, { index: entry.index, value }].slice(-maxRecentDigests);
     this.#bytesSince = 0;
     this.#stateBytes = state.byteLength;
   }
@@ -53,12 +53,12 @@ export class DigestTrail {
   restore(stored: StoredDigest | undefined): void {
     this.#bytesSince = stored?.bytesSince ?? 0;
     this.#stateBytes = stored?.stateBytes ?? 0;
-    this.#remembered = stored?.last === undefined ? [] : [stored.last];
+    this.#recent = stored?.last === undefined ? [] : [stored.last];
   }
 }
 
 /** A 53-bit non-cryptographic hash: two multiplicative hashes, mixed at the end. */
-function hashOf(bytes: Uint8Array, seed: number): number {
+function hash53(bytes: Uint8Array, seed: number): number {
   let left = 0xdeadbeef ^ (seed >>> 0);
   let right = 0x41c6ce57 ^ Math.floor(seed / 2 ** 32);
   for (const byte of bytes) {

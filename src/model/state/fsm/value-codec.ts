@@ -1,7 +1,7 @@
 import { z } from "zod";
-import { valueKinds } from "../../spec/storage/value-spec.ts";
+import { storedValueKinds } from "../../spec/storage/value-spec.ts";
 
-const value = z.object({ kind: z.enum(valueKinds), name: z.string().min(1).max(400) });
+const value = z.object({ kind: z.enum(storedValueKinds), name: z.string().min(1).max(400) });
 const optionalTrue = z.literal(true).optional();
 
 /**

@@ -1,7 +1,7 @@
 import type { ServiceKey } from "../../../lib/index.ts";
 import type { NetworkSpec } from "../../spec/index.ts";
 import type { Task } from "../task.ts";
-import { addressText, rangeOf } from "./address-range.ts";
+import { numberToIpv4, parseCidr } from "./address-range.ts";
 
 /** The virtual IP addresses of a service and its slots, as offsets into the cluster's range. */
 export type ServiceAddresses = {
@@ -13,34 +13,43 @@ export type ServiceAddresses = {
 };
 
 /** The stable addresses of all services and their slots. */
-export type AddressBook = {
+export type AddressTable = {
   readonly range: string;
   /** Where the next allocation starts searching, so that released addresses are reused last. */
   readonly next: number;
   readonly services: ReadonlyMap<ServiceKey, ServiceAddresses>;
 };
 
-type Booked = { readonly addresses?: AddressBook | undefined };
+type WithAddresses = { readonly addresses?: AddressTable | undefined };
 
 /** A service's virtual IP. Undefined until all nodes support service discovery. */
-export function serviceAddress({ addresses }: Booked, service: ServiceKey): string | undefined {
-  return textOf(addresses, addresses?.services.get(service)?.own);
+export function serviceAddress(
+  { addresses }: WithAddresses,
+  service: ServiceKey,
+): string | undefined {
+  return formatOffset(addresses, addresses?.services.get(service)?.own);
 }
 
 /** The address of a task's slot, which its predecessors and successors share. */
-export function taskAddress({ addresses }: Booked, task: Placed): string | undefined {
+export function taskAddress({ addresses }: WithAddresses, task: TaskIdentity): string | undefined {
   const entry = addresses?.services.get(task.service);
-  return textOf(addresses, entry?.places[placeOf(entry, task)]);
+  return formatOffset(addresses, entry?.places[addressSlotKey(entry, task)]);
 }
 
-type Placed = Pick<Task, "service" | "slot" | "nodeId">;
+type TaskIdentity = Pick<Task, "service" | "slot" | "nodeId">;
 
 /** The key of a task's address in `places`. */
-export function placeOf({ places }: ServiceAddresses, { slot, nodeId }: Placed): string {
+export function addressSlotKey(
+  { places }: ServiceAddresses,
+  { slot, nodeId }: TaskIdentity,
+): string {
   return Object.hasOwn(places, nodeId) ? nodeId : `${slot}`;
 }
 
-function textOf(book: AddressBook | undefined, offset: number | undefined): string | undefined {
-  if (book === undefined || offset === undefined) return undefined;
-  return addressText(rangeOf(book.range).first + offset);
+function formatOffset(
+  table: AddressTable | undefined,
+  offset: number | undefined,
+): string | undefined {
+  if (table === undefined || offset === undefined) return undefined;
+  return numberToIpv4(parseCidr(table.range).first + offset);
 }

@@ -12,40 +12,40 @@ const prefixLengths = { min: 8, max: 22 };
 export type AddressRange = { readonly first: number; readonly size: number };
 
 /** Parses an IPv4 address into a number. Returns NaN if it is invalid. */
-export function addressNumber(address: string): number {
-  const octets = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})$/.exec(address)?.slice(1);
-  if (octets === undefined || octets.some((each) => +each > 255 || `${+each}` !== each)) {
+export function ipv4ToNumber(address: string): number {
+  const bytes = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})$/.exec(address)?.slice(1);
+  if (bytes === undefined || bytes.some((each) => +each > 255 || `${+each}` !== each)) {
     return Number.NaN;
   }
-  return octets.reduce((sum, octet) => sum * 256 + Number(octet), 0);
+  return bytes.reduce((sum, byte) => sum * 256 + Number(byte), 0);
 }
 
-export function addressText(address: number): string {
+export function numberToIpv4(address: number): string {
   return [24, 16, 8, 0].map((shift) => (address >>> shift) & 0xff).join(".");
 }
 
 /** Parses `ADDRESS/LENGTH`. */
-export function rangeOf(text: string): AddressRange {
+export function parseCidr(text: string): AddressRange {
   const [, address = "", length] = /^([^/]+)\/([1-9]?\d)$/.exec(text) ?? [];
-  return { first: addressNumber(address), size: 2 ** (32 - Number(length)) };
+  return { first: ipv4ToNumber(address), size: 2 ** (32 - Number(length)) };
 }
 
 export function isInRange({ first, size }: AddressRange, address: string): boolean {
-  const offset = addressNumber(address) - first;
+  const offset = ipv4ToNumber(address) - first;
   return offset >= 0 && offset < size;
 }
 
 /** Returns an error message if the range cannot be used for service addresses. */
-export function rangeProblem(text: string): string | undefined {
-  const { first, size } = rangeOf(text);
+export function validateAddressRange(text: string): string | undefined {
+  const { first, size } = parseCidr(text);
   const { min, max } = prefixLengths;
   if (Number.isNaN(first) || !(size <= 2 ** (32 - min) && size >= 2 ** (32 - max))) {
     return `"${text}" is not a valid address range. Use an IPv4 address and a prefix length from /${min} to /${max}, such as ${defaultAddressRange}`;
   }
-  const octet = first >>> 24;
-  if (octet === 0 || octet === 127 || octet >= 224) {
+  const byte = first >>> 24;
+  if (byte === 0 || byte === 127 || byte >= 224) {
     return `containers cannot connect to addresses in "${text}". Choose a range that nothing else uses, such as ${defaultAddressRange}`;
   }
   if (first % size === 0) return undefined;
-  return `"${text}" does not start at the first address of its range. Use ${addressText(first - (first % size))}/${32 - Math.log2(size)}`;
+  return `"${text}" does not start at the first address of its range. Use ${numberToIpv4(first - (first % size))}/${32 - Math.log2(size)}`;
 }

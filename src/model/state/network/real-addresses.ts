@@ -6,14 +6,14 @@ import {
   type TaskTemplate,
 } from "../../spec/index.ts";
 import { type ClusterState, tasksOf } from "../cluster-state.ts";
-import { mostReplicas } from "../scaling.ts";
+import { maxReplicasOf } from "../scaling.ts";
 import { serviceAddress, taskAddress } from "./address-book.ts";
 
 /**
  * Replaces a manifest's static addresses in a container's settings with those that the cluster
  * allocated.
  */
-export function withRealAddresses(
+export function substituteClusterAddresses(
   state: ClusterState,
   { namespace, network }: ServiceSpec,
   template: TaskTemplate,
@@ -23,15 +23,15 @@ export function withRealAddresses(
     for (const [key, { spec }] of state.services) {
       if (spec.namespace !== namespace) continue;
       const isOwner = spec.network?.attachments?.some(({ address }) => address === written);
-      if (isOwner) return addressOf(state, key, spec);
+      if (isOwner) return findAllocatedAddress(state, key, spec);
     }
     return undefined;
   });
 }
 
 /** For a single replica, uses the slot's address, which is also the source of its connections. */
-function addressOf(state: ClusterState, service: ServiceKey, spec: ServiceSpec) {
-  if (mostReplicas(spec) !== 1) return serviceAddress(state, service);
+function findAllocatedAddress(state: ClusterState, service: ServiceKey, spec: ServiceSpec) {
+  if (maxReplicasOf(spec) !== 1) return serviceAddress(state, service);
   const task = tasksOf(state, service).find(({ desired }) => desired === "running");
   return taskAddress(state, task ?? { service, slot: 1, nodeId: nodeId("") });
 }

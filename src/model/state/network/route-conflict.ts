@@ -1,6 +1,6 @@
 import type { ServiceKey } from "../../../lib/index.ts";
 import type { ErrorFields } from "../../reasons/codes.ts";
-import { claimText, mayShareRoute, PortClaims, type RouteClaim } from "../../spec/index.ts";
+import { formatPortClaim, mayShareRoute, PortClaims, type RouteClaim } from "../../spec/index.ts";
 import type { Service } from "../cluster-state.ts";
 import { compareText } from "../cluster-state.ts";
 
@@ -30,9 +30,9 @@ export function findRouteConflict(
       } as const;
     };
     for (const port of spec.ports) {
-      const [owner] = ports.rivalsOf(port);
+      const [owner] = ports.findConflicts(port);
       if (owner !== undefined)
-        return taken(`the published port ${claimText(port)}`, owner, "Publish another port");
+        return taken(`the published port ${formatPortClaim(port)}`, owner, "Publish another port");
       ports.add(port, key);
     }
     for (const rule of spec.ingress) {

@@ -1,6 +1,6 @@
 // Determines which revisions of a service get traffic during a blue-green update.
 
-import { isAlike } from "../alike.ts";
+import { areRevisionsEquivalent } from "../alike.ts";
 import type { Service } from "../cluster-state.ts";
 import { sameValue } from "../same-value.ts";
 
@@ -15,12 +15,12 @@ export function hadTraffic(service: Service, revision: number): boolean {
 }
 
 /** Whether the switch is complete, so that only the newest revision gets traffic. */
-export function hasMoved({ traffic, revision }: Service): boolean {
+export function hasSwitchedTraffic({ traffic, revision }: Service): boolean {
   return traffic === undefined || sameValue(traffic.revisions, [revision]);
 }
 
 /** Keeps traffic on the existing revisions until the scheduler switches it to the new one. */
-export function withTrafficHeld(before: Service, next: Service): Service {
+export function holdTraffic(before: Service, next: Service): Service {
   if (next.spec.update.strategy?.kind !== "blue-green") {
     const { traffic: _traffic, ...mixed } = next;
     return mixed;
@@ -31,5 +31,5 @@ export function withTrafficHeld(before: Service, next: Service): Service {
 }
 
 function isAmong(service: Service, revision: number, revisions: readonly number[]): boolean {
-  return revisions.some((each) => isAlike(service, revision, each));
+  return revisions.some((each) => areRevisionsEquivalent(service, revision, each));
 }

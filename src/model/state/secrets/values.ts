@@ -1,8 +1,12 @@
 // Secrets, configs and registry credentials with their versions, as held in the replicated state.
 
-import { type ValueName, valueCommands, valueKey } from "../../spec/storage/value-spec.ts";
+import {
+  type StoredValueName,
+  storedValueKey,
+  valueCommands,
+} from "../../spec/storage/value-spec.ts";
 
-export { type ValueName, valueKey };
+export { type StoredValueName, storedValueKey };
 
 /**
  * Envelope encryption: `box` is encrypted with its own data key, and `key` is that key sealed for
@@ -28,10 +32,10 @@ export type ValueVersion = {
 };
 
 /** Without a version, refers to the current one. */
-export type ValueReference = ValueName & { readonly version?: number | undefined };
+export type ValueReference = StoredValueName & { readonly version?: number | undefined };
 
 /** A config, secret or registry credential. */
-export type StoredValue = ValueName & {
+export type StoredValue = StoredValueName & {
   readonly labels: Readonly<Record<string, string>>;
   /**
    * The version that services get, or 0 for none. A later version is staged until a service refers
@@ -45,17 +49,23 @@ export type StoredValue = ValueName & {
 };
 
 /** Keyed by {@link storedValueKey}. */
-export type Values = ReadonlyMap<string, StoredValue>;
+export type StoredValues = ReadonlyMap<string, StoredValue>;
 
-type WithValues = { readonly values?: Values };
+type WithValues = { readonly values?: StoredValues };
 
-export function findValue({ values }: WithValues, name: ValueName): StoredValue | undefined {
-  return values?.get(valueKey(name));
+export function findStoredValue(
+  { values }: WithValues,
+  name: StoredValueName,
+): StoredValue | undefined {
+  return values?.get(storedValueKey(name));
 }
 
-export function findVersion(state: WithValues, wanted: ValueReference): ValueVersion | undefined {
-  const value = findValue(state, wanted);
-  return value?.versions.find(({ version }) => version === (wanted.version ?? value.current));
+export function findValueVersion(
+  state: WithValues,
+  reference: ValueReference,
+): ValueVersion | undefined {
+  const value = findStoredValue(state, reference);
+  return value?.versions.find(({ version }) => version === (reference.version ?? value.current));
 }
 
 /** The highest version assigned so far, or 0. */
@@ -64,10 +74,10 @@ export function lastVersion(value: StoredValue | undefined): number {
 }
 
 /** Formats the error for a missing value or version, with its remedy. */
-export function missingValueText(wanted: ValueReference): string {
-  const { kind, name, version } = wanted;
+export function describeMissingValue(reference: ValueReference): string {
+  const { kind, name, version } = reference;
   if (kind === "login") return `Registry credential ${name} not found. See: skein registry ls`;
   return version === undefined
-    ? `The ${valueKey(wanted)} does not exist. Create it with: skein ${valueCommands[kind]} set ${name} FILE`
-    : `Version ${version} of ${valueKey(wanted)} is no longer stored. Deploy the service again: skein up`;
+    ? `The ${storedValueKey(reference)} does not exist. Create it with: skein ${valueCommands[kind]} set ${name} FILE`
+    : `Version ${version} of ${storedValueKey(reference)} is no longer stored. Deploy the service again: skein up`;
 }

@@ -1,32 +1,34 @@
 // Pins a file sync volume to a node once a task writes to it.
 
 import { type MountSpec, mountsOf } from "../../spec/index.ts";
-import { type Applied, accepted, type CommandOf } from "../applied.ts";
+import { type ApplyResult, accepted, type CommandOf } from "../applied.ts";
 import { type ClusterState, tasksOf, templateOf } from "../cluster-state.ts";
-import { claimedRecord } from "../fsm/apply-storage.ts";
+import { applyClaim } from "../fsm/apply-storage.ts";
 import type { Task } from "../task.ts";
-import { withHomes } from "./legacy-homes.ts";
+import { addLegacyLocations } from "./legacy-homes.ts";
 import { findLocation } from "./storage.ts";
 import { withRecords } from "./storage-changes.ts";
 import { declaredStorage, isLocalVolume, type StorageMount } from "./storage-mounts.ts";
 
 /** Whether the volume is not pinned yet, but a write would pin the task's replica to its node. */
-export function isRoaming(state: ClusterState, task: Task, volume: string): boolean {
-  return unboundMount(state, task, volume) !== undefined;
+export function isUnboundVolume(state: ClusterState, task: Task, volume: string): boolean {
+  return findUnboundMount(state, task, volume) !== undefined;
 }
 
 /** Records a task's first write to synced files. From then on they are data and have a location. */
-export function bindVolume(state: ClusterState, command: CommandOf<"bind_volume">): Applied {
+export function bindVolume(state: ClusterState, command: CommandOf<"bind_volume">): ApplyResult {
   const task = state.tasks.get(command.taskId);
-  const mount = task && unboundMount(state, task, command.volume);
+  const mount = task && findUnboundMount(state, task, command.volume);
   if (task === undefined || mount === undefined) return accepted(state);
   const { name } = mount;
   if (state.storage !== undefined) {
     return accepted(
-      withRecords(state, [[name, claimedRecord(state, task, mount, { name, hasData: true })]]),
+      withRecords(state, [[name, applyClaim(state, task, mount, { name, hasData: true })]]),
     );
   }
-  const volumeHomes = withHomes(state.volumeHomes, [[`${name}#${task.slot}`, task.nodeId]]);
+  const volumeHomes = addLegacyLocations(state.volumeHomes, [
+    [`${name}#${task.slot}`, task.nodeId],
+  ]);
   return accepted({ ...state, volumeHomes });
 }
 
@@ -34,16 +36,20 @@ export function bindVolume(state: ClusterState, command: CommandOf<"bind_volume"
  * Whether a task has synced files that its successor must not use concurrently: any writable
  * directory, which it may fill only on exit, or a single file that has been written to.
  */
-export function writesDeliveries(state: ClusterState, task: Task): boolean {
+export function writesSyncedFiles(state: ClusterState, task: Task): boolean {
   const template = templateOf(state, task);
   const isWritten = ({ delivery, readOnly, source = "" }: MountSpec) =>
     delivery !== undefined &&
     !readOnly &&
-    !(delivery.isFile && delivery.isRoaming && isRoaming(state, task, source));
+    !(delivery.isFile && delivery.isRoaming && isUnboundVolume(state, task, source));
   return template !== undefined && mountsOf(template).some(isWritten);
 }
 
-function unboundMount(state: ClusterState, task: Task, volume: string): StorageMount | undefined {
+function findUnboundMount(
+  state: ClusterState,
+  task: Task,
+  volume: string,
+): StorageMount | undefined {
   const [spec, template] = [state.services.get(task.service)?.spec, templateOf(state, task)];
   if (spec === undefined || template === undefined || !state.nodes.has(task.nodeId)) return;
   const mount = declaredStorage(spec, template, task.slot)

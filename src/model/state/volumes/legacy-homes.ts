@@ -1,5 +1,5 @@
 import type { NodeId } from "../../../lib/index.ts";
-import { mountsOf, runsPerNode, storageKind, tiesToMachine } from "../../spec/index.ts";
+import { mountsOf, pinsToNode, runsPerNode, storageKind } from "../../spec/index.ts";
 import { type ClusterState, templateOf } from "../cluster-state.ts";
 import type { Task } from "../task.ts";
 import {
@@ -14,89 +14,91 @@ import type { StorageRecord, StorageRecords, VolumeLock } from "./storage-record
  * Volume locations up to cluster version 6: a map from `VOLUME#SLOT` to the node of the first task.
  * Old and new daemons must compute the same map, so the functions that change it are frozen.
  */
-type VolumeHomes = ClusterState["volumeHomes"];
+type LegacyLocations = ClusterState["volumeHomes"];
 
-const maxVolumeHomes = 20_000;
+const maxLegacyLocations = 20_000;
 
 function volumeOfKey(key: string): string {
   return key.slice(0, key.lastIndexOf("#"));
 }
 
 /** Adds the locations of newly created tasks. Release 0.1 expands no templates. */
-export function withNewHomes(
+export function addLegacyTaskLocations(
   state: ClusterState,
   created: readonly Task[],
-  { fillsNames }: { readonly fillsNames: boolean },
-): VolumeHomes {
+  { expandsNames }: { readonly expandsNames: boolean },
+): LegacyLocations {
   const found = created.flatMap((task) => {
-    const names = fillsNames
+    const names = expandsNames
       ? storageOfTask(state, task)
           .filter((mount) => isLocalVolume(mount) && !mount.isRoaming)
           .map(({ name }) => name)
-      : unfilledNames(state, task);
+      : unexpandedNames(state, task);
     return names.map((name) => [`${name}#${task.slot}`, task.nodeId] as const);
   });
-  return withHomes(state.volumeHomes, found);
+  return addLegacyLocations(state.volumeHomes, found);
 }
 
-function unfilledNames(state: ClusterState, task: Task): readonly string[] {
+function unexpandedNames(state: ClusterState, task: Task): readonly string[] {
   const [service, template] = [state.services.get(task.service), templateOf(state, task)];
   if (service === undefined || template === undefined || runsPerNode(service.spec.mode)) return [];
   return mountsOf(template)
-    .filter(
-      (mount) => mount.kind === "volume" && tiesToMachine(mount) && !mount.delivery?.isRoaming,
-    )
+    .filter((mount) => mount.kind === "volume" && pinsToNode(mount) && !mount.delivery?.isRoaming)
     .flatMap(({ source }) => source ?? []);
 }
 
 /** Adds the locations that are not recorded yet. */
-export function withHomes(
-  homes: VolumeHomes,
+export function addLegacyLocations(
+  entries: LegacyLocations,
   found: readonly (readonly [string, NodeId])[],
-): VolumeHomes {
+): LegacyLocations {
   let next: Map<string, NodeId> | undefined;
   for (const [key, node] of found) {
-    if ((next ?? homes).has(key)) continue;
-    next ??= new Map(homes);
+    if ((next ?? entries).has(key)) continue;
+    next ??= new Map(entries);
     next.set(key, node);
   }
-  if (next === undefined) return homes;
-  return next.size <= maxVolumeHomes ? next : new Map([...next].slice(-maxVolumeHomes));
+  if (next === undefined) return entries;
+  return next.size <= maxLegacyLocations ? next : new Map([...next].slice(-maxLegacyLocations));
 }
 
-export function withHomesMoved(homes: VolumeHomes, lock: VolumeLock, home: NodeId): VolumeHomes {
-  const next = new Map(homes);
-  for (const [key, node] of homes) {
-    if (lock.volumes.includes(volumeOfKey(key)) && lock.nodes.includes(node)) next.set(key, home);
+export function moveLegacyLocations(
+  entries: LegacyLocations,
+  lock: VolumeLock,
+  target: NodeId,
+): LegacyLocations {
+  const next = new Map(entries);
+  for (const [key, node] of entries) {
+    if (lock.volumes.includes(volumeOfKey(key)) && lock.nodes.includes(node)) next.set(key, target);
   }
-  const known = new Set(homes.keys().map(volumeOfKey));
-  for (const volume of lock.volumes) if (!known.has(volume)) next.set(`${volume}#1`, home);
+  const known = new Set(entries.keys().map(volumeOfKey));
+  for (const volume of lock.volumes) if (!known.has(volume)) next.set(`${volume}#1`, target);
   return next;
 }
 
 /** Removes the locations on the given nodes: all of them, or those of one volume. */
-export function withoutHomesOn(
-  homes: VolumeHomes,
+export function removeLegacyLocations(
+  entries: LegacyLocations,
   nodes: readonly NodeId[],
   volume?: string,
-): VolumeHomes {
+): LegacyLocations {
   const isGone = ([key, node]: [string, NodeId]) =>
     nodes.includes(node) && (volume === undefined || volumeOfKey(key) === volume);
-  return new Map([...homes].filter((entry) => !isGone(entry)));
+  return new Map([...entries].filter((entry) => !isGone(entry)));
 }
 
 /**
  * Converts the map to storage records. It does not say whether a volume held data or was moved, so
  * both are assumed.
  */
-export function recordsFromHomes(state: ClusterState): StorageRecords {
+export function recordsFromLegacyLocations(state: ClusterState): StorageRecords {
   const mountsByName = Map.groupBy(allStorageMounts(state), ({ name }) => name);
   const records = new Map<string, StorageRecord>();
-  for (const [name, homes] of Map.groupBy(state.volumeHomes, ([key]) => volumeOfKey(key))) {
+  for (const [name, entries] of Map.groupBy(state.volumeHomes, ([key]) => volumeOfKey(key))) {
     const mounts = mountsByName.get(name) ?? [];
     const specs = mounts.flatMap(({ service }) => state.services.get(service)?.spec ?? []);
     const owner = specs.find((spec) => !isExternalVolume(spec, name));
-    const locations = homes.map(([key, nodeId]) => {
+    const locations = entries.map(([key, nodeId]) => {
       const slot = Number(key.slice(name.length + 1));
       const users = mounts.filter((mount) => mount.slot === slot).map(({ service }) => service);
       const nodeName = state.nodes.get(nodeId)?.name ?? nodeId;

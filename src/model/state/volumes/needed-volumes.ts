@@ -52,21 +52,21 @@ export function storageLeftOn(
       );
       if (location === undefined) return [];
       const { replacement } = location;
-      const heir = replacement && !nodes.includes(replacement) && state.nodes.get(replacement);
+      const successor = replacement && !nodes.includes(replacement) && state.nodes.get(replacement);
       return {
         name,
         kind,
         services: needed.get(name) ?? [],
-        ...(heir && { replacement: heir.name }),
+        ...(successor && { replacement: successor.name }),
       };
     });
 }
 
-type Facts = { readonly state: ClusterState; readonly observations: Observations | undefined };
+type Inputs = { readonly state: ClusterState; readonly observations: Observations | undefined };
 
 /** Whether a location has data that no node but these can reach. */
 function isOnlyOn(
-  { state, observations }: Facts,
+  { state, observations }: Inputs,
   nodes: readonly NodeId[],
   name: string,
   location: StorageLocation,
@@ -80,12 +80,12 @@ function isOnlyOn(
     shareId === networkShareId
   )
     return false;
-  const seesIt = (id: NodeId) =>
+  const canReach = (id: NodeId) =>
     isSharedWith(
       state,
       name,
       location,
       observations && reportedProbe(observations, id, name)?.shareId,
     );
-  return !state.nodes.keys().some((id) => !nodes.includes(id) && seesIt(id));
+  return !state.nodes.keys().some((id) => !nodes.includes(id) && canReach(id));
 }

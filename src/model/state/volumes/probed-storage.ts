@@ -9,7 +9,12 @@ import {
 } from "../../spec/index.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { findLocation, storageOf } from "./storage.ts";
-import { allStorageMounts, isExternalVolume, isLocalVolume, volumeName } from "./storage-mounts.ts";
+import {
+  allStorageMounts,
+  expandVolumeName,
+  isExternalVolume,
+  isLocalVolume,
+} from "./storage-mounts.ts";
 
 /** Limits of the probes in one node report. */
 export const maxProbes = 200;
@@ -23,7 +28,7 @@ export function canBeProbed(name: string): boolean {
 export function hostPathsOf(spec: ServiceSpec, template: TaskTemplate, slot: number) {
   return mountsOf(template).flatMap((mount) => {
     const path = hostPathOf(mount);
-    return path === undefined ? [] : [{ name: volumeName(path, spec, { slot }), mount }];
+    return path === undefined ? [] : [{ name: expandVolumeName(path, spec, { slot }), mount }];
   });
 }
 
@@ -33,7 +38,7 @@ const probedByState = new WeakMap<ClusterState, ReadonlySet<string>>();
  * The volumes and paths that every node looks for and lists in its report. Storage that awaits its
  * first location comes first, newest service first, so a list longer than the limit still advances.
  */
-export function probedStorage(state: ClusterState): ReadonlySet<string> {
+export function listStorageToProbe(state: ClusterState): ReadonlySet<string> {
   return probedByState.getOrInsertComputed(state, () => {
     const names = state.storage === undefined ? externalVolumes(state) : namesByUrgency(state);
     return new Set([...new Set(names)].filter(canBeProbed).slice(0, maxProbes));

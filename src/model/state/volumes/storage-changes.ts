@@ -3,7 +3,7 @@
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { networkShareId } from "../../spec/index.ts";
 import { type ClusterNode, type ClusterState, tasksOf } from "../cluster-state.ts";
-import { replicasOf } from "../scaling.ts";
+import { desiredReplicas } from "../scaling.ts";
 import { currentUsers, storageOf } from "./storage.ts";
 import {
   allStorageMounts,
@@ -29,7 +29,7 @@ export function withRecords(
     else storage.set(name, record);
   }
   if (storage === undefined) return state;
-  for (const name of evicted(state, storage)) storage.delete(name);
+  for (const name of chooseEvictions(state, storage)) storage.delete(name);
   return { ...state, storage };
 }
 
@@ -37,7 +37,7 @@ export function withRecords(
  * The oldest unused records of the namespaces that have the most, so that one namespace cannot push
  * out another's. Placement still finds the data of an evicted record by probing.
  */
-function evicted(state: ClusterState, storage: StorageRecords): readonly string[] {
+function chooseEvictions(state: ClusterState, storage: StorageRecords): readonly string[] {
   if (storage.size <= maxStorageRecords) return [];
   const mounted = new Set(allStorageMounts(state).map(({ name }) => name));
   const unused = [...storage].filter(
@@ -51,7 +51,7 @@ function evicted(state: ClusterState, storage: StorageRecords): readonly string[
 }
 
 /** The location after its data was put on a node. The node fills in the details again. */
-export function movedTo(
+export function relocate(
   { slot, users, imageVolumes }: Pick<StorageLocation, "slot" | "users" | "imageVolumes">,
   { id, name }: ClusterNode,
 ): StorageLocation {
@@ -73,7 +73,7 @@ export function nextGeneration(record: StorageRecord): StorageRecord {
 }
 
 /** The migration to cluster version 7. Nodes then claim the paths and anonymous volumes in use. */
-export function withStorageRecords(state: ClusterState): ClusterState {
+export function migrateToStorageRecords(state: ClusterState): ClusterState {
   const migrated = { ...state, storage: storageOf(state), volumeHomes: new Map() };
   return withServiceStorage(migrated, [...state.services.keys()]);
 }
@@ -86,7 +86,7 @@ export function withoutStorageOn(state: ClusterState, gone: readonly NodeId[]): 
     if (!location.hasData || location.slot === perNodeSlot) return [];
     if (location.shareId === networkShareId) return [location];
     const replacement = location.replacement && state.nodes.get(location.replacement);
-    return [replacement ? movedTo(location, replacement) : { ...location, lost: "node_removed" }];
+    return [replacement ? relocate(location, replacement) : { ...location, lost: "node_removed" }];
   };
   return withRecords(
     state,
@@ -102,7 +102,10 @@ export function withoutStorageOn(state: ClusterState, gone: readonly NodeId[]): 
 
 /** Brings the records up to date with services whose spec or tasks have changed. */
 export function withServiceStorage(state: ClusterState, keys: readonly ServiceKey[]): ClusterState {
-  return keys.reduce((next, key) => withoutScaledAway(withOwnedVolumes(next, key), key), state);
+  return keys.reduce(
+    (next, key) => releaseScaledDownSlots(withOwnedVolumes(next, key), key),
+    state,
+  );
 }
 
 /** A namespace owns the volumes that it is the first to declare. */
@@ -120,7 +123,7 @@ function withOwnedVolumes(state: ClusterState, key: ServiceKey): ClusterState {
 }
 
 /** Records which slots a scale-down has left, so that a later start from zero fills the same ones. */
-function withoutScaledAway(state: ClusterState, key: ServiceKey): ClusterState {
+function releaseScaledDownSlots(state: ClusterState, key: ServiceKey): ClusterState {
   const service = state.services.get(key);
   if (service?.spec.mode.kind !== "replicated") return state;
   const records = storageMounts(service.spec, service.spec.template, 1).flatMap(({ name }) => {
@@ -130,7 +133,7 @@ function withoutScaledAway(state: ClusterState, key: ServiceKey): ClusterState {
   if (records.length === 0) return state;
   const running = tasksOf(state, key).filter(({ desired }) => desired === "running");
   const slots = new Set(running.map(({ slot }) => slot));
-  if (slots.size < Math.max(1, replicasOf(service))) return state;
+  if (slots.size < Math.max(1, desiredReplicas(service))) return state;
   const isLeft = ({ slot, users }: StorageLocation) => !slots.has(slot) && users.includes(key);
   return withRecords(
     state,

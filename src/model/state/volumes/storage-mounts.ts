@@ -2,20 +2,20 @@
 
 import type { ServiceKey } from "../../../lib/index.ts";
 import {
+  bindSourceOf,
+  buildTemplateContext,
   dataPaths,
-  filledText,
+  expandOrKeep,
   isSharedVolume,
   keepsAnonymousVolumes,
   type MountSpec,
-  machinePathOf,
   mountsOf,
   runsPerNode,
   type ServiceSpec,
   type TaskTemplate,
-  templateFacts,
 } from "../../spec/index.ts";
-import { type ClusterState, keyOf, templateOf } from "../cluster-state.ts";
-import { mostReplicas } from "../scaling.ts";
+import { type ClusterState, serviceKeyOf, templateOf } from "../cluster-state.ts";
+import { maxReplicasOf } from "../scaling.ts";
 import type { Task } from "../task.ts";
 import type { StorageKind } from "./storage-record.ts";
 
@@ -41,12 +41,12 @@ export type StorageMount = {
 };
 
 /** Expands the templates in a volume's name, as far as `task` determines them. */
-export function volumeName(
+export function expandVolumeName(
   source: string,
   spec: ServiceSpec,
-  where: Parameters<typeof templateFacts>[1],
+  task: Parameters<typeof buildTemplateContext>[1],
 ): string {
-  return filledText(source, () => templateFacts(spec, where));
+  return expandOrKeep(source, () => buildTemplateContext(spec, task));
 }
 
 /** The named volumes, synced folders and data directories that a replica mounts. */
@@ -56,17 +56,17 @@ export function declaredStorage(
   slot: number,
 ): readonly StorageMount[] {
   return mountsOf(template).flatMap((mount): StorageMount[] => {
-    const isPath = machinePathOf(mount) !== undefined;
+    const isPath = bindSourceOf(mount) !== undefined;
     const source = isPath ? dataPaths([mount])[0]?.path : mount.kind === "volume" && mount.source;
     if (!source) return [];
-    const name = volumeName(source, spec, { slot });
+    const name = expandVolumeName(source, spec, { slot });
     // Storage named after a task id is of no use to later tasks.
-    if (name !== volumeName(source, spec, { slot, taskId: "0".repeat(12) })) return [];
+    if (name !== expandVolumeName(source, spec, { slot, taskId: "0".repeat(12) })) return [];
     return [
       {
         name,
         kind: isPath ? "path" : mount.delivery === undefined ? "volume" : "synced",
-        service: keyOf(spec),
+        service: serviceKeyOf(spec),
         slot: runsPerNode(spec.mode) ? perNodeSlot : slot,
         isWritten: !mount.readOnly,
         isShared: isSharedVolume(mount),
@@ -85,7 +85,7 @@ export function storageMounts(
 ): readonly StorageMount[] {
   const declared = declaredStorage(spec, template, slot);
   if (!keepsAnonymousVolumes(spec)) return declared;
-  const service = keyOf(spec);
+  const service = serviceKeyOf(spec);
   const access = { isWritten: true, isShared: false, isRoaming: false };
   const coveredTargets = mountsOf(template)
     .filter(({ kind, source }) => kind !== "volume" || source !== undefined)
@@ -116,12 +116,12 @@ export function isLocalVolume({ kind, slot, isShared }: StorageMount): boolean {
 /** The slots that a service fills from scratch. A service without tasks still needs its first. */
 export function slotCount(spec: ServiceSpec): number {
   const { mode } = spec;
-  if (mode.kind === "replicated") return Math.max(1, mostReplicas(spec));
+  if (mode.kind === "replicated") return Math.max(1, maxReplicasOf(spec));
   return "completions" in mode ? mode.completions : 1;
 }
 
 /** Whether some expansion of a templated source could match this volume. */
-export function mayName(source: string, volume: string): boolean {
+export function mayMatchVolume(source: string, volume: string): boolean {
   const [first = "", ...others] = source.split(/\{\{.*?\}\}/);
   const last = others.pop();
   if (last === undefined) return source === volume;
@@ -133,7 +133,9 @@ export function mayName(source: string, volume: string): boolean {
 }
 
 export function isExternalVolume({ volumes = {} }: ServiceSpec, name: string): boolean {
-  return Object.entries(volumes).some(([source, care]) => care.isExternal && mayName(source, name));
+  return Object.entries(volumes).some(
+    ([source, settings]) => settings.isExternal && mayMatchVolume(source, name),
+  );
 }
 
 const mountsByState = new WeakMap<ClusterState, readonly StorageMount[]>();
@@ -159,6 +161,6 @@ export function slotsWithData({ storage }: ClusterState, spec: ServiceSpec): rea
     .flatMap(({ name }) => storage?.get(name) ?? [])
     .flatMap(({ kind, isSingle, locations }) => (isSingle && kind !== "image" ? [] : locations))
     .filter(({ slot, users }) => slot !== perNodeSlot && users.length > 0);
-  const own = used.filter(({ users }) => users.includes(keyOf(spec)));
+  const own = used.filter(({ users }) => users.includes(serviceKeyOf(spec)));
   return [...new Set((own.length > 0 ? own : used).map(({ slot }) => slot))].sort((a, b) => a - b);
 }

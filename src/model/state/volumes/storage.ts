@@ -2,9 +2,9 @@
 
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import { unmetConstraint } from "../node-attributes.ts";
+import { findUnmetConstraint } from "../node-attributes.ts";
 import type { Observations } from "../observations.ts";
-import { recordsFromHomes } from "./legacy-homes.ts";
+import { recordsFromLegacyLocations } from "./legacy-homes.ts";
 import { perNodeSlot, type StorageMount } from "./storage-mounts.ts";
 import type { StorageLocation, StorageRecord, StorageRecords } from "./storage-record.ts";
 
@@ -14,7 +14,7 @@ const noRecords: StorageRecords = new Map();
 /** The storage records. Before cluster version 7 they are derived from `volumeHomes`. */
 export function storageOf(state: ClusterState): StorageRecords {
   if (state.volumeHomes.size === 0) return state.storage ?? noRecords;
-  return derived.getOrInsertComputed(state, recordsFromHomes);
+  return derived.getOrInsertComputed(state, recordsFromLegacyLocations);
 }
 
 /** The slot under which a record keeps the location for a mount. */
@@ -59,7 +59,7 @@ function mayMountAny(
 export function requiredLocations(
   state: ClusterState,
   mount: StorageMount,
-  reportOf: (node: NodeId) => Parameters<typeof unmetConstraint>[1]["report"],
+  reportOf: (node: NodeId) => Parameters<typeof findUnmetConstraint>[1]["report"],
 ): readonly StorageLocation[] {
   const own = findLocation(state, mount);
   if (own !== undefined) return [own];
@@ -69,7 +69,7 @@ export function requiredLocations(
   const inSlot = record.locations.filter(({ slot, hasData }) => slot === mount.slot && hasData);
   const allowed = inSlot.filter(({ nodeId, nodeName }) => {
     const node = state.nodes.get(nodeId) ?? { ...removedNode, id: nodeId, name: nodeName };
-    return unmetConstraint(spec, { node, report: reportOf(nodeId) }) === undefined;
+    return findUnmetConstraint(spec, { node, report: reportOf(nodeId) }) === undefined;
   });
   const isInherited = ({ users }: StorageLocation) =>
     users.some((key) => key.startsWith(`${spec.namespace}/`)) &&
@@ -98,7 +98,7 @@ export function currentUsers(state: ClusterState, { users }: StorageLocation): S
 }
 
 /** The member nodes to which replicas are bound by a volume. */
-export function homesOfVolume(state: ClusterState, volume: string): ReadonlySet<NodeId> {
+export function volumeLocationNodes(state: ClusterState, volume: string): ReadonlySet<NodeId> {
   const locations = storageOf(state).get(volume)?.locations ?? [];
   return new Set(
     locations

@@ -4,8 +4,13 @@ import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { type MountSpec, mountsOf, type ServiceSpec } from "../../spec/index.ts";
 import { type ClusterState, templateOf } from "../cluster-state.ts";
 import type { Task } from "../task.ts";
-import { findLocation, homesOfVolume } from "./storage.ts";
-import { allStorageMounts, isLocalVolume, mayName, volumeName } from "./storage-mounts.ts";
+import { findLocation, volumeLocationNodes } from "./storage.ts";
+import {
+  allStorageMounts,
+  expandVolumeName,
+  isLocalVolume,
+  mayMatchVolume,
+} from "./storage-mounts.ts";
 
 export type VolumeUse = {
   readonly service: ServiceKey;
@@ -22,16 +27,17 @@ export function usesOfVolume({ services }: ClusterState, volume: string): readon
     const mount = [spec.template, ...templates.values()]
       .flatMap(mountsOf)
       .find(
-        ({ kind, source = "" }) => kind === "volume" && mayName(inAnySlot(source, spec), volume),
+        ({ kind, source = "" }) =>
+          kind === "volume" && mayMatchVolume(expandExceptSlot(source, spec), volume),
       );
     return mount === undefined ? [] : [{ service, spec, mount }];
   });
 }
 
 /** Expands a source for the service, leaving a placeholder for the slot. */
-function inAnySlot(source: string, spec: ServiceSpec): string {
+function expandExceptSlot(source: string, spec: ServiceSpec): string {
   const slot = Number.MAX_SAFE_INTEGER;
-  return volumeName(source, spec, { slot }).replaceAll(String(slot), "{{.Task.Slot}}");
+  return expandVolumeName(source, spec, { slot }).replaceAll(String(slot), "{{.Task.Slot}}");
 }
 
 /** A task's named volumes, each with its unexpanded source in the spec. */
@@ -42,10 +48,10 @@ export function volumesOfTask(
   const spec = state.services.get(task.service)?.spec;
   const template = templateOf(state, task);
   if (spec === undefined || template === undefined) return [];
-  const where = { slot: task.slot, taskId: task.id, node: state.nodes.get(task.nodeId) };
+  const identity = { slot: task.slot, taskId: task.id, node: state.nodes.get(task.nodeId) };
   return mountsOf(template).flatMap(({ kind, source }) =>
     kind === "volume" && source !== undefined
-      ? [{ volume: volumeName(source, spec, where), source }]
+      ? [{ volume: expandVolumeName(source, spec, identity), source }]
       : [],
   );
 }
@@ -68,17 +74,17 @@ export function tasksWithVolumes(
 }
 
 /** Whether the volume on a node belongs to a current replica, or would after a rollback. */
-export function isHomeOfReplica(state: ClusterState, volume: string, node: NodeId): boolean {
-  if (!homesOfVolume(state, volume).has(node)) return false;
+export function holdsReplicaData(state: ClusterState, volume: string, node: NodeId): boolean {
+  if (!volumeLocationNodes(state, volume).has(node)) return false;
   // A volume that only an earlier revision mounts is kept for a rollback.
   return (
     usesOfVolume(state, volume).some(
       ({ spec, mount }) => !mountsOf(spec.template).includes(mount),
-    ) || volumesAtHome(state, node).some(({ name }) => name === volume)
+    ) || volumesLocatedOn(state, node).some(({ name }) => name === volume)
   );
 }
 
-function volumesAtHome(state: ClusterState, node: NodeId) {
+function volumesLocatedOn(state: ClusterState, node: NodeId) {
   return allStorageMounts(state).filter(
     (mount) => isLocalVolume(mount) && findLocation(state, mount)?.nodeId === node,
   );

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { runTool } from "../../../lib/io/run-tool.ts";
-import { addressText, rangeOf } from "../../../model/state/index.ts";
+import { numberToIpv4, parseCidr } from "../../../model/state/index.ts";
 import { type MachineRoute, readRoutes } from "../machine-routes.ts";
 import { dnsPort } from "../plan-wiring.ts";
 
@@ -36,7 +36,7 @@ export async function unrouteRange(range: string): Promise<void> {
 
 /** Returns the source address that is reserved for probes. */
 export function knockerOf(range: string): string {
-  return addressText(rangeOf(range).first);
+  return numberToIpv4(parseCidr(range).first);
 }
 
 /**

@@ -2,7 +2,7 @@
 // proxy.
 
 import { messageOf } from "../../../lib/index.ts";
-import { isInRange, rangeOf } from "../../../model/state/index.ts";
+import { isInRange, parseCidr } from "../../../model/state/index.ts";
 import type { Directory } from "../directory.ts";
 import { bridgesOf, clashWith, type MachineRoute, subnetsOf } from "../machine-routes.ts";
 import type { NamesStatus, NameWay } from "../names-status.ts";
@@ -49,7 +49,7 @@ export class Plumbing {
   /** Rejects if no backend works. The error message is a sentence fragment. */
   static async open(options: PlumbingOptions): Promise<Plumbing> {
     const { range, way } = options;
-    const clash = clashWith(machineRoutes(), rangeOf(range));
+    const clash = clashWith(machineRoutes(), parseCidr(range));
     if (clash !== undefined) {
       throw new Error(
         `the cluster's range ${range} overlaps ${clash}; choose another with --address-range when creating a cluster`,
@@ -184,7 +184,7 @@ export class Plumbing {
     await firewall.remove(this.resolver);
     const { range } = this.#options;
     const others = await this.#sweepOthers();
-    if (others.some((other) => isInRange(rangeOf(range), other))) return;
+    if (others.some((other) => isInRange(parseCidr(range), other))) return;
     await Promise.all([this.permit([]), unrouteRange(range)]);
   }
 

@@ -2,7 +2,7 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
-import { portsText } from "../../../model/spec/network/port-address.ts";
+import { formatPortRange } from "../../../model/spec/network/port-address.ts";
 import type { PortProblem } from "../../../model/state/index.ts";
 import type { Opening } from "../name-table.ts";
 import { isAbsentAddress } from "../openings.ts";
@@ -84,7 +84,7 @@ export function problemOf(
     ...(address && { address }),
     ...nodeWarning(
       "port_closed",
-      `Port ${portsText(port, count)}/${protocol} on ${host}, wanted by service ${service}, cannot be bound: ${cause}`,
+      `Port ${formatPortRange(port, count)}/${protocol} on ${host}, wanted by service ${service}, cannot be bound: ${cause}`,
       { remedy, service },
     ),
   };

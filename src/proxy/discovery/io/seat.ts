@@ -5,9 +5,9 @@ import type { Server } from "node:net";
 import { codeOf } from "../../../lib/index.ts";
 import { writeFileAtomic } from "../../../lib/io/atomic-file.ts";
 import {
-  addressNumber,
-  addressText,
-  rangeOf,
+  ipv4ToNumber,
+  numberToIpv4,
+  parseCidr,
   reservedAddresses,
 } from "../../../model/state/index.ts";
 import { listenTcp } from "./listen.ts";
@@ -26,13 +26,13 @@ export async function takeSeat(
   range: string,
   { path, first }: { readonly path: string; readonly first: number },
 ): Promise<Seat> {
-  const base = rangeOf(range).first;
+  const base = parseCidr(range).first;
   const noted = await notedResolver(path);
-  const own = addressNumber(noted ?? "") - base;
+  const own = ipv4ToNumber(noted ?? "") - base;
   const start = own > 0 && own < reservedAddresses ? own : first;
   const seats = reservedAddresses - 1;
   for (let i = 0; i < seats; i += 1) {
-    const resolver = addressText(base + 1 + ((start - 1 + i) % seats));
+    const resolver = numberToIpv4(base + 1 + ((start - 1 + i) % seats));
     const server = await hold(resolver);
     if (server === undefined) continue;
     // If the write fails, as on a full disk, the next search most likely finds the same address.
@@ -43,7 +43,7 @@ export async function takeSeat(
 }
 
 export function notedResolver(path: string): Promise<string | undefined> {
-  const checked = (text: string) => (Number.isNaN(addressNumber(text)) ? undefined : text);
+  const checked = (text: string) => (Number.isNaN(ipv4ToNumber(text)) ? undefined : text);
   return readFile(path, "utf8").then(
     (text) => checked(text.trim()),
     () => undefined,

@@ -1,6 +1,6 @@
 // Computes the addresses and ports that a proxy binds for a configuration and route table.
 
-import { atAddress } from "../../../model/spec/network/port-address.ts";
+import { formatBindAddress } from "../../../model/spec/network/port-address.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
 import { type NarrowPort, portsOf, type RoutePlan } from "../../route-table.ts";
 import { everyAddress, type Sharing } from "../sockets/bind.ts";
@@ -11,7 +11,7 @@ export type Asked = Pick<NarrowPort, "port" | "address">;
 export type Binding = Asked & { readonly host: string; readonly sharing?: Sharing | undefined };
 
 export function keyOfPort({ address, port }: Asked): string {
-  return atAddress(address, port);
+  return formatBindAddress(address, port);
 }
 
 export function bindingOf(

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { readAddress } from "../../../model/spec/network/port-address.ts";
+import { parseBindAddress } from "../../../model/spec/network/port-address.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
 import { type Hello, hostName, wildcardOf } from "../../http/server-name.ts";
 import { portRouteName } from "../../route-names.ts";
@@ -128,7 +128,7 @@ export class Entrances {
   #endTls(socket: Socket, hello: Hello, isShared: boolean): ServedConnection | undefined {
     const proof = this.#tls.prove(socket, hello);
     // A client that connects to an IP address sends no SNI (RFC 6066 §3).
-    const serverName = hello.serverName ?? readAddress(socket.localAddress ?? "") ?? "";
+    const serverName = hello.serverName ?? parseBindAddress(socket.localAddress ?? "") ?? "";
     // A certificate may cover names that have no route.
     if (proof !== undefined || !this.endsTlsOf(serverName)) return proof;
     const origin = originOf(socket, { isTls: true });
@@ -173,7 +173,7 @@ export class Entrances {
 
   /** Finds the published port for a connection to a wildcard listener, by its local address. */
   #publishedAt(socket: Socket, port: number): LivePort | undefined {
-    const own = this.#narrow.has(port) ? readAddress(socket.localAddress ?? "") : undefined;
+    const own = this.#narrow.has(port) ? parseBindAddress(socket.localAddress ?? "") : undefined;
     return (
       this.#ports.get(keyOfPort({ port, address: own })) ?? this.#ports.get(keyOfPort({ port }))
     );

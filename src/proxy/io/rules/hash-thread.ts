@@ -4,7 +4,7 @@ import { argon2Sync, hash as digest, timingSafeEqual } from "node:crypto";
 import { parentPort, Worker, workerData } from "node:worker_threads";
 import apacheMd5 from "apache-md5";
 import { compareSync } from "bcryptjs";
-import { kindOfHash } from "../../../model/spec/network/route-texts.ts";
+import { detectHashKind } from "../../../model/spec/network/route-texts.ts";
 
 export type Attempt = { readonly password: Uint8Array; readonly hash: string };
 
@@ -28,7 +28,7 @@ if (workerData === role) {
 }
 
 function matches(password: Buffer, hash: string): boolean {
-  switch (kindOfHash(hash)) {
+  switch (detectHashKind(hash)) {
     case "bcrypt":
       return compareSync(password.toString(), hash);
     case "md5":

@@ -6,7 +6,7 @@ import t from "tap";
 import { buildDnsSettings } from "../../../../src/agent/runtime/io/docker/docker-names.ts";
 import { readEngineDns } from "../../../../src/agent/runtime/io/docker/engine-dns.ts";
 import { nodeId, taskId } from "../../../../src/lib/index.ts";
-import { knownRules, noObservations } from "../../../../src/model/state/index.ts";
+import { maxClusterVersion, noObservations } from "../../../../src/model/state/index.ts";
 import { Directory } from "../../../../src/proxy/discovery/directory.ts";
 import { lookUp } from "../../../../src/proxy/discovery/look-up.ts";
 import { planRoutes } from "../../../../src/proxy/plan-routes.ts";
@@ -73,7 +73,7 @@ t.test("external names go to the engine's servers unless the service has its own
   });
   const state = applyAll(
     [
-      { kind: "raise_rules", rules: knownRules },
+      { kind: "raise_rules", rules: maxClusterVersion },
       { kind: "put_services", specs: [own, serviceSpec()], nowMs: 0 },
     ],
     clusterOf("n1"),

@@ -2,12 +2,15 @@ import t from "tap";
 import { noticeForeignOwners } from "../../../../src/features/services/foreign-owners.ts";
 import { Cell, nodeId, serviceKey } from "../../../../src/lib/index.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "../../../../src/model/spec/index.ts";
-import { emptied, maxOwnedPerNamespace } from "../../../../src/model/state/admission/admit.ts";
+import {
+  maxOwnedPerNamespace,
+  toRetiredSpec,
+} from "../../../../src/model/state/admission/admit.ts";
 import { volumeOwnership } from "../../../../src/model/state/admission/owners.ts";
 import type { Resource } from "../../../../src/model/state/admission/resource.ts";
 import { maxOwners } from "../../../../src/model/state/fsm/apply-owners.ts";
 import { encodeState } from "../../../../src/model/state/fsm/snapshot.ts";
-import { authorOf, ClusterStore, type Command } from "../../../../src/model/state/index.ts";
+import { ClusterStore, type Command, formatAuthor } from "../../../../src/model/state/index.ts";
 import { createSubmit } from "../../../../src/node/consensus/submit.ts";
 import { applyAll, serviceSpec, template } from "../../../builders.ts";
 import { down, port, put, putSecret, Rig, volume } from "./rig.ts";
@@ -141,8 +144,8 @@ t.test(
 t.test("a token may retire an admin's privileged service, but not change it", async (t) => {
   const privileged = web({ engine: { privileged: true } });
   const rig = new Rig().admin(put(privileged));
-  t.match(rig.commit(put({ ...emptied(privileged), labels: { a: "b" } })), /^forbidden/);
-  t.equal(rig.commit(put(emptied(privileged))), "");
+  t.match(rig.commit(put({ ...toRetiredSpec(privileged), labels: { a: "b" } })), /^forbidden/);
+  t.equal(rig.commit(put(toRetiredSpec(privileged))), "");
 });
 
 t.test("a command that admission does not list is for admins", async (t) => {
@@ -163,9 +166,12 @@ t.test("below version 7 nothing is recorded, and the proposer admits", async (t)
     tokenNow: () => 1,
   });
   const command = put(site("shop", "/a"));
-  t.match(await submit(command, { author: authorOf("ci"), signal: new AbortController().signal }), {
-    code: "forbidden",
-  });
+  t.match(
+    await submit(command, { author: formatAuthor("ci"), signal: new AbortController().signal }),
+    {
+      code: "forbidden",
+    },
+  );
   t.equal(rig.commit(command), "", "the state machine agrees with version 0.2");
   t.equal(rig.state.owners, undefined);
 });

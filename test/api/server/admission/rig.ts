@@ -5,7 +5,7 @@ import type { ClusterFacts } from "../../../../src/api/views/views-of-state.ts";
 import { codeOf, messageOf, nodeId } from "../../../../src/lib/index.ts";
 import type { MountSpec, PortSpec, ServiceSpec } from "../../../../src/model/spec/index.ts";
 import { ownersOf } from "../../../../src/model/state/admission/owners.ts";
-import { applyFor } from "../../../../src/model/state/fsm/apply.ts";
+import { applyAuthorized } from "../../../../src/model/state/fsm/apply.ts";
 import { decodeState, encodeState } from "../../../../src/model/state/fsm/snapshot.ts";
 import { type Command, noObservations } from "../../../../src/model/state/index.ts";
 import { clusterOf } from "../../../builders.ts";
@@ -57,7 +57,12 @@ export class Rig {
   /** Applies commands, then restarts from a snapshot. */
   admin(...commands: Command[]): this {
     for (const command of commands) {
-      const { state, outcome } = applyFor(undefined, this.state, this.state.index + 1, command);
+      const { state, outcome } = applyAuthorized(
+        undefined,
+        this.state,
+        this.state.index + 1,
+        command,
+      );
       if (outcome.kind === "rejected") throw new Error(outcome.message);
       this.state = decodeState(encodeState(state)).state;
     }
@@ -66,7 +71,7 @@ export class Rig {
 
   /** The verdict of the state machine. */
   commit(command: Command): string {
-    const { state, outcome } = applyFor(
+    const { state, outcome } = applyAuthorized(
       { tokenId: "ci", nowMs: 1 },
       this.state,
       this.state.index + 1,

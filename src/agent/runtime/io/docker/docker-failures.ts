@@ -1,6 +1,6 @@
 // Translates Docker's errors from starting a container into coded errors with remedies.
 
-import { askedText, withoutPasswords } from "../../../../model/spec/index.ts";
+import { formatRequestedPorts, redactMountPasswords } from "../../../../model/spec/index.ts";
 import type { ContainerRequest } from "../../container-runtime.ts";
 import { RuntimeError } from "../../errors.ts";
 import { engineStatusOf, extractEngineMessage } from "./docker-engine.ts";
@@ -23,7 +23,7 @@ export function translateRunError({ template, name }: ContainerRequest, error: u
   const status = engineStatusOf(error);
   if (status === undefined) return error;
   const reason = template.mounts.reduce(
-    (text, { driver }) => withoutPasswords(text, driver?.options ?? {}),
+    (text, { driver }) => redactMountPasswords(text, driver?.options ?? {}),
     extractEngineMessage(error),
   );
   if (reason !== extractEngineMessage(error) || reason.includes("failed to mount local volume")) {
@@ -45,7 +45,7 @@ export function translateRunError({ template, name }: ContainerRequest, error: u
   if (/port is already allocated|all ports are allocated|address already in use/i.test(reason)) {
     // The first address is the host's. Docker 28 appends the container's.
     const port = /(?:\d+\.\d+\.\d+\.\d+|\]|\s(?:::)?):(\d+)\b/.exec(reason)?.[1];
-    const requested = template.hostPorts.map(askedText).join(", ");
+    const requested = template.hostPorts.map(formatRequestedPorts).join(", ");
     const summary = `The port ${port ?? requested} of this machine is taken`;
     const remedy = "free it, or publish another port";
     const ports = port === undefined ? [] : [Number(port)];

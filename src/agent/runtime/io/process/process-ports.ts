@@ -5,9 +5,9 @@ import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
 import { withRemedy } from "../../../../model/reasons/failure.ts";
 import {
-  askedText,
+  formatPortSpec,
+  formatRequestedPorts,
   type PortSpec,
-  portText,
   type TaskTemplate,
 } from "../../../../model/spec/index.ts";
 import type { Container } from "../../container-runtime.ts";
@@ -86,7 +86,7 @@ export class ProcessPortAllocator {
   async #claimHostPort(containerId: string, port: PortSpec): Promise<number> {
     const { published, among, address, protocol } = port;
     if (address !== undefined) {
-      const message = `The process runtime cannot bind ${portText(port)} to a specific address: publish it in mode \`ingress\`.`;
+      const message = `The process runtime cannot bind ${formatPortSpec(port)} to a specific address: publish it in mode \`ingress\`.`;
       throw new RuntimeError("invalid_request", message);
     }
     const first = among?.first ?? published;
@@ -98,7 +98,7 @@ export class ProcessPortAllocator {
     throw new RuntimeError(
       "port_in_use",
       ...withRemedy(
-        `The port ${askedText(port)} of this machine is taken`,
+        `The port ${formatRequestedPorts(port)} of this machine is taken`,
         "free it, or publish another port",
         "port_in_use",
         { ports: port.published === undefined ? [] : [port.published] },

@@ -6,10 +6,10 @@ import { formatListeningPorts } from "../../../../api/views/task-network.ts";
 import { type NodeId, splitServiceKey } from "../../../../lib/index.ts";
 import { findClosestMatch } from "../../../../lib/nearest.ts";
 import {
-  addressNumber,
   type ClusterState,
-  isAsleep,
+  ipv4ToNumber,
   isInRange,
+  isScaledToZero,
   memberStatus,
   nodeName,
   type Observations,
@@ -112,7 +112,7 @@ export function predictConnection(query: ConnectionQuery): ConnectionPrediction 
 }
 
 export function isAddress(host: string): boolean {
-  return !Number.isNaN(addressNumber(host));
+  return !Number.isNaN(ipv4ToNumber(host));
 }
 
 /** Finds a matching service in another namespace, which the resolver hides from the client. */
@@ -223,7 +223,7 @@ function predictWakeUp(
 ): ConnectionPrediction | undefined {
   const service = state.services.get(to.key);
   const port = to.wakesAt?.[target.protocol].find((each) => each === (target.port ?? each));
-  if (service === undefined || !isAsleep(service) || port === undefined) return undefined;
+  if (service === undefined || !isScaledToZero(service) || port === undefined) return undefined;
   const message = `${to.key} is scaled to zero; a connection to ${port}/${target.protocol} wakes it.`;
   return { port, tasks: [], cause: null, message, remedy: "" };
 }

@@ -1,7 +1,7 @@
 import { type ServiceKey, splitServiceKey } from "../../../../lib/index.ts";
 import {
+  areRevisionsEquivalent,
   compareText,
-  isAlike,
   memberStatus,
   nodeName,
   statusOf,
@@ -134,7 +134,9 @@ function findTasksWithoutDiscovery(
     const service = state.services.get(task.service);
     if (service === undefined || !clients.has(task.service) || task.run !== undefined) return false;
     const network = statusOf(observations, task)?.network;
-    const stays = task.desired === "running" && isAlike(service, task.revision, service.revision);
+    const stays =
+      task.desired === "running" &&
+      areRevisionsEquivalent(service, task.revision, service.revision);
     return (
       stays && network && !network.hasNames && memberStatus(observations, task.nodeId) === "alive"
     );

@@ -6,9 +6,9 @@ import type { ReachTarget } from "../../../../api/contract/index.ts";
 import { messageOf } from "../../../../lib/index.ts";
 import { runTool } from "../../../../lib/io/run-tool.ts";
 import {
-  addressText,
   isInRange,
-  rangeOf,
+  numberToIpv4,
+  parseCidr,
   type TaskNetwork,
   type TaskStatus,
 } from "../../../../model/state/index.ts";
@@ -162,10 +162,10 @@ async function isResolverReachable(
 function findBridge(container: string) {
   for (const [bridge, addresses = []] of Object.entries(networkInterfaces())) {
     for (const { cidr } of addresses) {
-      const { first: own, size } = rangeOf(cidr ?? "");
+      const { first: own, size } = parseCidr(cidr ?? "");
       const first = own - (own % size);
       if (!isInRange({ first, size }, container)) continue;
-      return { bridge, subnet: `${addressText(first)}/${32 - Math.log2(size)}` };
+      return { bridge, subnet: `${numberToIpv4(first)}/${32 - Math.log2(size)}` };
     }
   }
   return undefined;

@@ -4,14 +4,14 @@ import { existsSync, realpathSync, statSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { type ParseManifestOptions, parseManifest } from "../../../../compose/parse-manifest.ts";
 import {
-  localPath,
+  bindSourceOf,
   type Manifest,
   type MountSpec,
-  machinePathOf,
   mountsOf,
+  normalizeLocalPath,
   type ServiceSpec,
 } from "../../../../model/spec/index.ts";
-import { withMounts } from "../../../../model/spec/pod.ts";
+import { mapMounts } from "../../../../model/spec/pod.ts";
 import { relativeWithin } from "../../index.ts";
 
 type Options = {
@@ -52,13 +52,13 @@ export function relativizePwdMounts({ services }: Manifest, options: Options): S
       !options.inPlace?.some((path) => relativeWithin(path, source) !== undefined),
   );
   const hostPaths = [...hostMounts, ...deployed]
-    .flatMap((mount) => machinePathOf(mount) ?? [])
+    .flatMap((mount) => bindSourceOf(mount) ?? [])
     .flatMap((path) => (path.startsWith("/") ? resolve(path) : []));
   const project = resolve(workingDirectory, files.projectPath ?? ".");
   const local = new Map<string, string>();
   for (const rest of new Set(mounts.flatMap((mount) => relativeToPwd(mount) ?? []))) {
     const source = resolve(join(pwd, rest));
-    const path = localPath("", relative(project, join(workingDirectory, rest)));
+    const path = normalizeLocalPath("", relative(project, join(workingDirectory, rest)));
     const shared = hostPaths.find((each) => sharesFiles(source, each, pwd));
     if (shared === undefined && options.isUpgraded) local.set(source, path);
     else {
@@ -72,7 +72,7 @@ export function relativizePwdMounts({ services }: Manifest, options: Options): S
     const source = mount.source?.startsWith("/") ? local.get(resolve(mount.source)) : undefined;
     return source === undefined ? mount : { ...mount, source };
   };
-  return services.map((spec) => withMounts(spec, (own) => own.map(rewrite)));
+  return services.map((spec) => mapMounts(spec, (own) => own.map(rewrite)));
 }
 
 function allMounts(services: readonly ServiceSpec[]): readonly MountSpec[] {

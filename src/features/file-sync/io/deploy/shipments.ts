@@ -12,7 +12,7 @@ import {
   runsPerNode,
   type ServiceSpec,
 } from "../../../../model/spec/index.ts";
-import { withMounts } from "../../../../model/spec/pod.ts";
+import { mapMounts } from "../../../../model/spec/pod.ts";
 import {
   findSharers,
   hasOnlyPlaceholders,
@@ -108,7 +108,7 @@ export function planSyncMounts(
 
 /** Returns the spec with its local mounts replaced by synced mounts. */
 export function withSyncMounts(spec: ServiceSpec, all: readonly SyncMount[]): ServiceSpec {
-  return withMounts(spec, (mounts, name) => {
+  return mapMounts(spec, (mounts, name) => {
     const own = all.filter((each) => each.spec === spec && each.container === name);
     return [...mounts.filter((each) => !isLocalMount(each)), ...own.map(({ mount }) => mount)].sort(
       (left, right) => (left.target < right.target ? -1 : 1),

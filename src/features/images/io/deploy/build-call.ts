@@ -2,7 +2,11 @@
 
 import { isAbsolute, resolve } from "node:path";
 import { DeployError } from "../../../../api/client/deploy-context.ts";
-import { type BuildSpec, isLocalContext, serviceOfContext } from "../../../../model/spec/index.ts";
+import {
+  type BuildSpec,
+  isLocalContext,
+  parseServiceContext,
+} from "../../../../model/spec/index.ts";
 import type { DockerCommand } from "./docker-command.ts";
 
 export type BuildEnvironment = {
@@ -31,7 +35,7 @@ export function toDockerBuildCommand(
     );
   }
   const resolveContext = (text: string) => {
-    const base = serviceOfContext(text);
+    const base = parseServiceContext(text);
     if (base !== undefined) return `docker-image://${environment.imageOf(base)}`;
     return isLocalContext(text) ? resolvePath(text) : text;
   };

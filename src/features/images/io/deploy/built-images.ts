@@ -9,10 +9,10 @@ import {
   containersOf,
   type Manifest,
   neverPulls,
-  pinnedByContent,
+  parseServiceContext,
+  pinByContent,
   refreshAfterMs,
   type ServiceSpec,
-  serviceOfContext,
 } from "../../../../model/spec/index.ts";
 import { ImageBuilder } from "./builder.ts";
 import { uploadImage } from "./deliver-image.ts";
@@ -49,7 +49,7 @@ export async function withBuiltImages(
       );
     const info = needsBuild && !options.isDryRun ? await builder.build(build) : local;
     if (info === undefined) continue;
-    pins.set(image, pinnedByContent(image, info.fingerprint));
+    pins.set(image, pinByContent(image, info.fingerprint));
     if (options.isDryRun) continue;
     const notices = await uploadImage(context, image, {
       ...info,
@@ -132,7 +132,7 @@ function selectBuilds(
   );
   const needed = new Set(builds.filter(({ image }) => images.includes(image)));
   for (const { keys } of needed) {
-    const bases = Object.values(keys.additional_contexts).map(serviceOfContext);
+    const bases = Object.values(keys.additional_contexts).map(parseServiceContext);
     for (const build of builds) if (bases.includes(build.service)) needed.add(build);
   }
   return builds.filter((build) => needed.has(build));

@@ -5,7 +5,7 @@ import type { LocalImageInfo } from "../../../../agent/runtime/image-store.ts";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import { codeOf } from "../../../../lib/index.ts";
 import { formatBytes } from "../../../../lib/units.ts";
-import { pinnedByContent, withoutPin } from "../../../../model/spec/index.ts";
+import { pinByContent, withoutPin } from "../../../../model/spec/index.ts";
 import { openFileStore } from "../../../../transport/blobs/io/file-store.ts";
 import { readImageArchive } from "../archive.ts";
 import { readDocker } from "./docker-command.ts";
@@ -19,7 +19,7 @@ export async function uploadImage(
   { id, fingerprint, platform, isBuilt }: LocalImageInfo & { readonly isBuilt: boolean },
 ): Promise<readonly string[]> {
   const { client, signal } = context;
-  const image = pinnedByContent(name, fingerprint);
+  const image = pinByContent(name, fingerprint);
   const { isThere, notices } = await client
     .call("offerImage", { body: { image, platform, isBuilt }, signal })
     .catch((error: unknown) => {

@@ -5,9 +5,9 @@ import { join, resolve } from "node:path";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import { codeOf } from "../../../../lib/index.ts";
 import {
+  normalizeRegistry,
   type RegistryLogin,
-  registryAt,
-  serverAddressOf,
+  toServerAddress,
 } from "../../../../model/spec/images/registry-login.ts";
 
 type Context = Pick<DeployContext, "environment" | "workingDirectory" | "signal">;
@@ -28,11 +28,11 @@ export async function findDockerLogin(
 ): Promise<RegistryLogin | undefined> {
   const config = await readConfig(context);
   const [auths, helpers] = [asRecord(config["auths"]), asRecord(config["credHelpers"])];
-  const defaultKey = serverAddressOf(registry);
+  const defaultKey = toServerAddress(registry);
   const findKey = (map: object) =>
     Object.hasOwn(map, defaultKey)
       ? defaultKey
-      : (Object.keys(map).find((key) => registryAt(key) === registry) ?? defaultKey);
+      : (Object.keys(map).find((key) => normalizeRegistry(key) === registry) ?? defaultKey);
   const address = findKey(auths);
   const helper = helpers[findKey(helpers)] ?? config["credsStore"];
   return isNonEmptyString(helper)

@@ -2,11 +2,11 @@ import type { DeployContext } from "../../../../api/client/deploy-context.ts";
 import { messageOf } from "../../../../lib/index.ts";
 import { loginName, registryOf } from "../../../../model/spec/images/registry-login.ts";
 import {
+  containerImages,
   containersOf,
-  fingerprintIn,
-  imagesOfContainer,
   type Manifest,
   neverPulls,
+  parseImageFingerprint,
 } from "../../../../model/spec/index.ts";
 import { findDockerLogin } from "./docker-logins.ts";
 import { storeLogin } from "./store-login.ts";
@@ -21,8 +21,8 @@ export async function uploadRegistryLogins(
 ): Promise<void> {
   const pulled = services
     .flatMap(({ template }) => containersOf(template))
-    .flatMap(({ template }) => (neverPulls(template.pullPolicy) ? [] : imagesOfContainer(template)))
-    .filter((image) => !image.startsWith("/") && fingerprintIn(image) === undefined);
+    .flatMap(({ template }) => (neverPulls(template.pullPolicy) ? [] : containerImages(template)))
+    .filter((image) => !image.startsWith("/") && parseImageFingerprint(image) === undefined);
   for (const registry of new Set(pulled.map(registryOf))) {
     try {
       const login = await findDockerLogin(context, registry);

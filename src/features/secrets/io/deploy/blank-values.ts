@@ -2,13 +2,13 @@
 
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import {
-  type ValueKind,
+  type StoredValueKind,
+  storedValueKey,
   valueCommands,
-  valueKey,
 } from "../../../../model/spec/storage/value-spec.ts";
 
 type Draft = {
-  readonly kind: ValueKind;
+  readonly kind: StoredValueKind;
   readonly name: string;
   readonly bytes: Buffer;
   /** For messages: `the variable DB_PASSWORD`. */
@@ -29,9 +29,9 @@ export async function refuseBlankSecrets(
     if (/[^ \t\r\n]/.test(bytes.toString("latin1"))) continue;
     if (await replacesContent(context, draft)) {
       refusals.push(
-        `The ${valueKey(draft)} would lose its value: ${source} is blank. Provide the value; or, to empty it on purpose: skein ${valueCommands[kind]} set ${name} /dev/null`,
+        `The ${storedValueKey(draft)} would lose its value: ${source} is blank. Provide the value; or, to empty it on purpose: skein ${valueCommands[kind]} set ${name} /dev/null`,
       );
-    } else context.note(`notice: the ${valueKey(draft)} is empty: ${source} is blank\n`);
+    } else context.note(`notice: the ${storedValueKey(draft)} is empty: ${source} is blank\n`);
   }
   if (refusals.length > 0) throw new DeployError("usage", refusals.join("\n"));
 }

@@ -7,15 +7,15 @@ import type { ParseManifestOptions } from "../../../../compose/parse-manifest.ts
 import { messageOf } from "../../../../lib/index.ts";
 import {
   type FileSpec,
-  ingressValuesOf,
+  ingressSecretsOf,
   type Manifest,
-  mapValueUses,
-  valueUsesOf,
+  mapValueMounts,
+  valueMountsOf,
 } from "../../../../model/spec/index.ts";
 import {
   maxValueBytes,
-  type ValueUse,
-  valueKey,
+  storedValueKey,
+  type ValueMount,
 } from "../../../../model/spec/storage/value-spec.ts";
 import { refuseBlankSecrets } from "./blank-values.ts";
 import { readSecretFile } from "./value-bytes.ts";
@@ -27,7 +27,7 @@ export type StageSecretsOptions = {
   readonly keepsValuesInUse?: boolean | undefined;
 };
 
-type Declared = FileSpec & Pick<ValueUse, "kind">;
+type Declared = FileSpec & Pick<ValueMount, "kind">;
 
 /**
  * Stages the configs and secrets that the services use, and writes their versions into the specs.
@@ -41,13 +41,13 @@ export async function stageSecrets(
 ): Promise<Manifest> {
   const { files, isDryRun } = options;
   const used = new Set(
-    manifest.services.flatMap(({ template }) => valueUsesOf(template)).map(valueKey),
+    manifest.services.flatMap(({ template }) => valueMountsOf(template)).map(storedValueKey),
   );
   // Secrets of ingress rules are not staged, because no revision references their versions.
-  const usedByIngress = new Set(manifest.services.flatMap(ingressValuesOf).map(valueKey));
+  const usedByIngress = new Set(manifest.services.flatMap(ingressSecretsOf).map(storedValueKey));
   const declared = (["config", "secret"] as const)
     .flatMap((kind) => manifest[`${kind}s`].map((file) => ({ ...file, kind })))
-    .filter((file) => used.has(valueKey(file)) || usedByIngress.has(valueKey(file)));
+    .filter((file) => used.has(storedValueKey(file)) || usedByIngress.has(storedValueKey(file)));
   // All are read before any is stored.
   const contents = new Map<Declared, Buffer>();
   const problems: string[] = [];
@@ -71,7 +71,7 @@ export async function stageSecrets(
   const versions = new Map<string, number>();
   for (const [file, bytes] of contents) {
     const { kind, name, labels = {}, isTemplate = false } = file;
-    const isStaged = used.has(valueKey(file));
+    const isStaged = used.has(storedValueKey(file));
     const data = bytes.toString("base64");
     const put = (dryRun: boolean) =>
       context.client.call("putValue", {
@@ -81,33 +81,33 @@ export async function stageSecrets(
       });
     const preview = options.keepsValuesInUse ? await put(true) : undefined;
     if (preview?.before?.usedBy.length) {
-      versions.set(valueKey(file), preview.before.version);
+      versions.set(storedValueKey(file), preview.before.version);
       if (preview.version !== preview.before.version)
         context.note(
-          `notice: using the deployed ${valueKey(file)}, which differs from the local one\n`,
+          `notice: using the deployed ${storedValueKey(file)}, which differs from the local one\n`,
         );
       continue;
     }
     const { version, before } = await put(isDryRun);
-    versions.set(valueKey(file), version);
+    versions.set(storedValueKey(file), version);
     // No service changes, so the output would not mention it otherwise.
     if (!isStaged && before !== undefined && version !== before.version) {
-      const what = `${valueKey(file)} of a certificate ${isDryRun ? "would be" : "is"} replaced`;
+      const what = `${storedValueKey(file)} of a certificate ${isDryRun ? "would be" : "is"} replaced`;
       context.note(`notice: the ${what}; this changes no service\n`);
     }
     const others = before?.usedBy.filter((service) => !own.has(service)) ?? [];
     if (!isStaged || version === before?.version || others.length === 0) continue;
     context.note(
-      `notice: the ${valueKey(file)} changes, which also updates ${others.join(", ")}\n`,
+      `notice: the ${storedValueKey(file)} changes, which also updates ${others.join(", ")}\n`,
     );
   }
-  const withVersion = (use: ValueUse) => {
-    const version = versions.get(valueKey(use));
+  const withVersion = (use: ValueMount) => {
+    const version = versions.get(storedValueKey(use));
     return version === undefined ? use : { ...use, version };
   };
   return {
     ...manifest,
-    services: manifest.services.map((spec) => mapValueUses(spec, withVersion)),
+    services: manifest.services.map((spec) => mapValueMounts(spec, withVersion)),
   };
 }
 

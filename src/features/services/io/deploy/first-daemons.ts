@@ -1,9 +1,9 @@
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import {
-  needsNames,
-  newerSetting,
+  findNewerSetting,
+  needsDiscovery,
   type ServiceSpec,
-  withoutNames,
+  withoutDiscovery,
   withoutStorageHints,
 } from "../../../../model/spec/index.ts";
 
@@ -15,10 +15,11 @@ export async function adaptToDaemon(
   context: DeployContext,
   submitted: readonly ServiceSpec[],
 ): Promise<ServiceSpec[]> {
-  if (!submitted.some(needsNames) && newerSetting(submitted) === undefined) return [...submitted];
+  if (!submitted.some(needsDiscovery) && findNewerSetting(submitted) === undefined)
+    return [...submitted];
   const { version, node } = await context.client.call("status", { signal: context.signal });
   if (!version.startsWith("0.1.")) return [...submitted];
-  const specs = withoutNames(submitted.map(withoutStorageHints));
+  const specs = withoutDiscovery(submitted.map(withoutStorageHints));
   const daemon = `${node.name} runs Skein ${version}`;
   if (specs === undefined) {
     throw new DeployError(
@@ -26,14 +27,14 @@ export async function adaptToDaemon(
       `${daemon}, which supports neither network isolation, \`network_mode\` nor UDP ports on every node. Upgrade all nodes first.`,
     );
   }
-  const setting = newerSetting(specs);
+  const setting = findNewerSetting(specs);
   if (setting !== undefined) {
     throw new DeployError(
       "conflict",
       `${setting} is not supported: ${daemon}. Upgrade all nodes first.`,
     );
   }
-  if (!submitted.some(needsNames)) return specs;
+  if (!submitted.some(needsDiscovery)) return specs;
   context.note(
     `warning: ${daemon}, so networks and service discovery are ignored. Upgrade all nodes and deploy again.\n`,
   );

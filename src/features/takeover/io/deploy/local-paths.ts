@@ -10,9 +10,9 @@ import type { LocalPath } from "../../../../api/contract/storage/takeover.ts";
 import { codeOf, messageOf } from "../../../../lib/index.ts";
 import {
   isLocalMount,
-  localPath,
   type MountSpec,
   mountsOf,
+  normalizeLocalPath,
   type ServiceSpec,
 } from "../../../../model/spec/index.ts";
 import { isDatabaseFile, placeholderFilePattern } from "../../../file-sync/data-files.ts";
@@ -72,7 +72,7 @@ function parseChoices(
   locals: readonly Place[],
 ) {
   const parse = (choice: "in-place" | "sync") => (text: string) => {
-    const path = localPath("", isAbsolute(text) ? relative(project, text) : text);
+    const path = normalizeLocalPath("", isAbsolute(text) ? relative(project, text) : text);
     // The shell has expanded `~`.
     const covered = locals.filter((each) => isWithin(path, each.path) || isWithin(text, each.real));
     if (text !== "" && covered.length > 0) return { path, choice, covered };

@@ -3,7 +3,7 @@
 import type { ContainerCreateOptions } from "dockerode";
 import type { NodeId } from "../../../../../lib/index.ts";
 import type { TaskTemplate } from "../../../../../model/spec/index.ts";
-import { askedText } from "../../../../../model/spec/index.ts";
+import { formatRequestedPorts } from "../../../../../model/spec/index.ts";
 import { containerLabels, mergeContainerLabels } from "../../../container-labels.ts";
 import type { ContainerRequest, ContainerRuntime } from "../../../container-runtime.ts";
 import { discoveryEnvironment } from "../../../name-settings.ts";
@@ -139,7 +139,7 @@ function buildPortBindings({ hostPorts }: TaskTemplate, hostAddress: string) {
     const key = `${target}/${protocol}`;
     bindings[key] ??= [];
     // An empty port or a range lets the engine choose a free port.
-    bindings[key].push({ HostIp: address, HostPort: askedText(port) ?? "" });
+    bindings[key].push({ HostIp: address, HostPort: formatRequestedPorts(port) ?? "" });
   }
   return bindings;
 }

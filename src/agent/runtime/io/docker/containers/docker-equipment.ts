@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { z } from "zod";
 import {
-  type Equipment,
+  type NodeDevices,
   sumResources,
   type TaskTemplate,
 } from "../../../../../model/spec/index.ts";
@@ -35,7 +35,7 @@ const deviceListMinVersion = "28.2";
 export function parseEngineDevices(
   response: unknown,
   hasProgram = isOnPath,
-): Equipment | undefined {
+): NodeDevices | undefined {
   const info = infoSchema.safeParse(response).data;
   if (info === undefined) return undefined;
   const devices = (info.DiscoveredDevices ?? []).map(({ ID }) => ID);
@@ -58,7 +58,7 @@ export function parseEngineDevices(
 
 function parseGenericResources({
   GenericResources,
-}: z.infer<typeof infoSchema>): Equipment["resources"] {
+}: z.infer<typeof infoSchema>): NodeDevices["resources"] {
   const all = GenericResources ?? [];
   const discrete = all.flatMap((each) => each.DiscreteResourceSpec ?? []);
   const named = all.flatMap((each) => each.NamedResourceSpec ?? []);

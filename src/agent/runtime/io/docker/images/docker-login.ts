@@ -3,7 +3,7 @@
 import {
   type RegistryLogin,
   registryOf,
-  serverAddressOf,
+  toServerAddress,
 } from "../../../../../model/spec/images/registry-login.ts";
 import type { LoginCheck } from "../../../container-runtime.ts";
 import { type DockerEngine, extractEngineMessage } from "../docker-engine.ts";
@@ -12,7 +12,7 @@ const checkTimeoutMs = 8_000;
 
 /** Builds the credentials for one image request. The engine does not store them. */
 export function buildAuthConfig(image: string, login: RegistryLogin | undefined) {
-  return login && { authconfig: { ...login, serveraddress: serverAddressOf(registryOf(image)) } };
+  return login && { authconfig: { ...login, serveraddress: toServerAddress(registryOf(image)) } };
 }
 
 /**
@@ -33,7 +33,7 @@ export async function checkDockerLogin(
   registry: string,
   { login, signal }: { readonly login: RegistryLogin; readonly signal: AbortSignal },
 ): Promise<LoginCheck> {
-  const auth = { ...login, serveraddress: serverAddressOf(registry) };
+  const auth = { ...login, serveraddress: toServerAddress(registry) };
   try {
     await engine.call(
       `Cannot query the registry ${registry}`,

@@ -2,7 +2,7 @@
 
 import type { HostConfig, MountSettings } from "dockerode";
 import type { Abortable } from "../../../../../lib/index.ts";
-import { type MountSpec, tmpfsOptionsOf } from "../../../../../model/spec/index.ts";
+import { formatTmpfsOptions, type MountSpec } from "../../../../../model/spec/index.ts";
 import { RuntimeError } from "../../../errors.ts";
 import type { DockerEngine } from "../docker-engine.ts";
 import type { AnonymousVolume } from "./docker-volumes.ts";
@@ -84,7 +84,7 @@ export function buildMountSettings(
 export function buildTmpfsSettings(mounts: readonly MountSpec[]): Pick<HostConfig, "Tmpfs"> {
   const entries = mounts
     .filter(({ tmpfsOptions }) => tmpfsOptions !== undefined)
-    .map((mount) => [mount.target, tmpfsOptionsOf(mount)]);
+    .map((mount) => [mount.target, formatTmpfsOptions(mount)]);
   return entries.length === 0 ? {} : { Tmpfs: Object.fromEntries(entries) };
 }
 

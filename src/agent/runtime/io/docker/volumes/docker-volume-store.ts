@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { z } from "zod";
 import type { Abortable, NodeId } from "../../../../../lib/index.ts";
 import { longestTimerMs } from "../../../../../lib/io/system.ts";
-import { storageKind, withoutPasswords } from "../../../../../model/spec/index.ts";
+import { redactMountPasswords, storageKind } from "../../../../../model/spec/index.ts";
 import { containerLabels } from "../../../container-labels.ts";
 import { RuntimeError } from "../../../errors.ts";
 import type {
@@ -298,7 +298,7 @@ async function flush(mountpoint: string, { signal }: Abortable): Promise<void> {
  */
 function throwRedacted(error: unknown, options: Volume["options"]): never {
   if (!(error instanceof RuntimeError)) throw error;
-  throw new RuntimeError(error.code, withoutPasswords(error.message, options));
+  throw new RuntimeError(error.code, redactMountPasswords(error.message, options));
 }
 
 function parseVolume(response: unknown): Volume {
