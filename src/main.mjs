@@ -41,8 +41,8 @@ if (command === "proxy") {
     );
     process.exitCode = 2;
   } else if (args.includes("--stop")) {
-    const { stopCommand } = await import("./proxy/io/control/stop-command.ts");
-    process.exitCode = await stopCommand(socketPath);
+    const { runStopProxyCommand } = await import("./proxy/io/control/stop-command.ts");
+    process.exitCode = await runStopProxyCommand(socketPath);
   } else {
     // Worker threads inherit the environment, but not the arguments.
     process.env["SKEIN_PROXY_DIRECT_IO"] = args.includes("--no-direct-io") ? "off" : "on";

@@ -36,7 +36,7 @@ import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
 import { decodeObservations } from "../../src/node/report/observe.ts";
 import { startReportLoop } from "../../src/node/report/report-loop.ts";
 import { startDrainWatch } from "../../src/proxy/controller/drain-watch.ts";
-import { watchFactsKnown } from "../../src/proxy/controller/facts-known.ts";
+import { watchRoutingReadiness } from "../../src/proxy/controller/facts-known.ts";
 import { startRouteLoop } from "../../src/proxy/controller/route-loop.ts";
 import { type RaftRunner, startRaft } from "../../src/raft/index.ts";
 import { type SchedulerLoop, startSchedulerLoop } from "../../src/scheduler/index.ts";
@@ -170,8 +170,8 @@ export async function startDaemon(
   const fence = startFenceWatch({ self, state, barrier, watchdog: host.watchdog, clock, logger });
   const isSettled = watchSettled({ barrier, clock, logger, signal });
   const proxy = host.proxy.clientFor(machine);
-  const tableIndex = proxy.found?.stateIndex ?? 0;
-  const isReady = watchFactsKnown({
+  const tableIndex = proxy.previous?.stateIndex ?? 0;
+  const isReady = watchRoutingReadiness({
     self,
     state,
     observations,

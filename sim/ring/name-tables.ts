@@ -1,5 +1,5 @@
 import type { Task } from "../../src/model/state/index.ts";
-import type { NameTable } from "../../src/proxy/discovery/index.ts";
+import type { DiscoveryTable } from "../../src/proxy/discovery/index.ts";
 import { addressOf, holdersOf } from "./address-checker.ts";
 import type { Ring } from "./ring.ts";
 
@@ -27,7 +27,7 @@ export function whoMisleads(ring: Ring, isServing: (task: Task) => boolean): str
   return undefined;
 }
 
-function* wrongAddresses({ agreed }: Ring, { services }: NameTable): Iterable<string> {
+function* wrongAddresses({ agreed }: Ring, { services }: DiscoveryTable): Iterable<string> {
   const holders = holdersOf(agreed);
   const first = numberOf(agreed.addresses?.range.split("/")[0] ?? "");
   const named = new Set(services.flatMap(({ key, isRemoved }) => (isRemoved ? [] : key)));
@@ -45,7 +45,7 @@ function* wrongAddresses({ agreed }: Ring, { services }: NameTable): Iterable<st
 
 function* wrongTakers(
   { hosts }: Ring,
-  { services }: NameTable,
+  { services }: DiscoveryTable,
   serving: readonly Task[],
 ): Iterable<string> {
   const takers = services.flatMap(({ tasks }) => tasks.filter(({ rank }) => rank !== undefined));

@@ -40,7 +40,7 @@ export class SimProxy {
   /** Creates the proxy client for one daemon process. */
   clientFor({ clock }: Machine) {
     return {
-      found: this.table === emptyRouteTable ? undefined : this.table,
+      previous: this.table === emptyRouteTable ? undefined : this.table,
       setTable: async (table: RoutePlan, { signal }: { readonly signal: AbortSignal }) => {
         await clock.sleep(1 + randomBelow(this.#random, this.maxDelayMs), { signal });
         this.table = table;

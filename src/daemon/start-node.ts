@@ -15,7 +15,7 @@ import { startRuntime } from "../node/start-agent.ts";
 import { startContent } from "../node/start-content.ts";
 import { startNetwork } from "../node/start-network.ts";
 import { startProxy } from "../node/start-proxy.ts";
-import { watchFactsKnown } from "../proxy/controller/facts-known.ts";
+import { watchRoutingReadiness } from "../proxy/controller/facts-known.ts";
 import type { LogStorage } from "../raft/index.ts";
 
 /** Starts the components that make up the {@link NodeContext}, each with those started before it. */
@@ -57,8 +57,8 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
     barrier: (options) => raft.barrier(options),
     signal: AbortSignal.any([local.signal, stopped]),
   });
-  const tableIndex = proxy.found?.stateIndex ?? 0;
-  const isReady = resources.use(watchFactsKnown({ ...member, isSettled, tableIndex }));
+  const tableIndex = proxy.previous?.stateIndex ?? 0;
+  const isReady = resources.use(watchRoutingReadiness({ ...member, isSettled, tableIndex }));
   // Starts last: its garbage collection must not run before the features have claimed their blobs.
   const content = await startContent(member);
   return { ...member, trust, isLeader, isSettled, settlingSinceMs, isReady, content };

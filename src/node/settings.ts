@@ -10,7 +10,7 @@ import { invalidDuration, parseDuration } from "../lib/units.ts";
 import { addressRangeSyntax, isAddressRange } from "../model/spec/index.ts";
 import { readPort } from "../model/spec/values.ts";
 import { validateAddressRange, voterCounts } from "../model/state/index.ts";
-import { nameWays } from "../proxy/discovery/index.ts";
+import { discoveryBackends } from "../proxy/discovery/index.ts";
 import { proxyWorkersMax } from "../proxy/index.ts";
 
 /** An invalid setting. The message names it and the remedy. */
@@ -60,7 +60,7 @@ const settingsSchema = z.strictObject({
   /** Engine network that tasks attach to; the engine's default bridge when absent. */
   dockerNetwork: z.string().optional(),
   /** The preferred service discovery backend. Later backends are fallbacks. */
-  names: z.enum(nameWays),
+  names: z.enum(discoveryBackends),
   /** The range of service addresses, if the cluster has none yet. */
   addressRange: z.string().optional(),
   /** A program that is called with the ports to open. */

@@ -54,7 +54,7 @@ export async function startNodeAgent(
       state,
       observations,
       inUse: (tasks, options) => proxy.inUse(tasks, options),
-      readCallers: readInboundConnections,
+      readConnections: readInboundConnections,
       clock,
       logger,
     }),

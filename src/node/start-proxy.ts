@@ -1,6 +1,6 @@
 import { availableParallelism } from "node:os";
 import { gossipTimings } from "../gossip/index.ts";
-import { startDetours } from "../proxy/controller/io/detour.ts";
+import { startPeerRelay } from "../proxy/controller/io/detour.ts";
 import type { ProxyConfiguration } from "../proxy/index.ts";
 import { ProxyClient } from "../proxy/io/control/proxy-client.ts";
 import type { Credentials } from "../transport/io/pki/credentials.ts";
@@ -27,7 +27,7 @@ export async function startProxy(
     if (!context.hasStarted.get() && proxy.hasStarted) await proxy.stop();
   });
   resources.use(
-    await startDetours({
+    await startPeerRelay({
       network: libp2p,
       socketPath: paths.relaySocket,
       edge: localClusterAddress(settings),

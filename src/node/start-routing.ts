@@ -12,7 +12,7 @@ export function startRouting(context: NodeContext): {
   const { httpPort, httpsPort } = context.settings;
   const gate = new StartGate({
     ...context,
-    status: proxy.names,
+    status: proxy.discovery,
     signal: abortOnDispose(resources),
   });
   const routes = resources.use(

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { taskId } from "../lib/index.ts";
-import type { Call } from "./discovery/index.ts";
+import type { ServiceConnection } from "./discovery/index.ts";
 
 /**
  * Frame types of the mesh protocol, which multiplexes service connections between two proxies. Each
@@ -38,22 +38,22 @@ export type Frame = {
 export const headerBytes = 8;
 export const payloadMaxBytes = 65_536;
 export const streamIdMax = 2 ** 30 - 1;
-const callMaxBytes = 1_024;
+const openMaxBytes = 1_024;
 
 export function writeFrame(to: Uint8Array, at: number, { kind, stream, payload }: Frame): void {
-  writeNumber(to, at, (kind << 24) | payload.length);
-  writeNumber(to, at + 4, stream);
+  writeUint32(to, at, (kind << 24) | payload.length);
+  writeUint32(to, at + 4, stream);
   to.set(payload, at + headerBytes);
 }
 
 /** Splits a byte stream into mesh frames, without retaining the input buffers. */
-export class FrameReader {
+export class MeshFrameReader {
   readonly #onFrame: (frame: Frame) => boolean;
   readonly #header = new Uint8Array(headerBytes);
   /** Bytes of the current frame received so far. */
   #seen = 0;
   /** Reassembles a payload that spans several chunks. */
-  #room = new Uint8Array();
+  #buffer = new Uint8Array();
 
   /** `onFrame` returns whether the frame was valid. */
   constructor(onFrame: (frame: Frame) => boolean) {
@@ -69,26 +69,26 @@ export class FrameReader {
         header[this.#seen++] = chunk[at++] ?? 0;
       }
       const kind = header[0] ?? 0;
-      const length = readNumber(header, 0) & 0xff_ffff;
-      if (!isKindOfLength(kind, length)) return false;
-      const had = this.#seen - headerBytes;
-      const taken = Math.min(length - had, chunk.length - at);
-      const piece = pieceOf(chunk, at, at + taken);
+      const length = readUint32(header, 0) & 0xff_ffff;
+      if (!isValidHeader(kind, length)) return false;
+      const received = this.#seen - headerBytes;
+      const taken = Math.min(length - received, chunk.length - at);
+      const slice = slicePayload(chunk, at, at + taken);
       at += taken;
       this.#seen += taken;
-      if (taken < length) this.#roomFor(length).set(piece, had);
-      if (had + taken < length) return true;
+      if (taken < length) this.#reserve(length).set(slice, received);
+      if (received + taken < length) return true;
       this.#seen = 0;
-      const payload = taken === length ? piece : this.#room.subarray(0, length);
-      if (!this.#onFrame({ kind, stream: readNumber(header, 4), payload })) return false;
+      const payload = taken === length ? slice : this.#buffer.subarray(0, length);
+      if (!this.#onFrame({ kind, stream: readUint32(header, 4), payload })) return false;
     }
     return true;
   }
 
-  #roomFor(length: number): Uint8Array {
-    if (this.#room.length < length)
-      this.#room = new Uint8Array(Math.min(2 * length, payloadMaxBytes));
-    return this.#room;
+  #reserve(length: number): Uint8Array {
+    if (this.#buffer.length < length)
+      this.#buffer = new Uint8Array(Math.min(2 * length, payloadMaxBytes));
+    return this.#buffer;
   }
 }
 
@@ -99,36 +99,36 @@ export class FrameReader {
 const payloadViews = new WeakMap<Uint8Array, Uint8Array>();
 const shortChunkBytes = 2_048;
 
-function pieceOf(chunk: Uint8Array, start: number, end: number): Uint8Array {
+function slicePayload(chunk: Uint8Array, start: number, end: number): Uint8Array {
   if (start !== headerBytes || end !== chunk.length || end >= shortChunkBytes) {
     return end - start === chunk.length ? chunk : chunk.subarray(start, end);
   }
-  const known = payloadViews.get(chunk);
-  if (known !== undefined) return known;
+  const cached = payloadViews.get(chunk);
+  if (cached !== undefined) return cached;
   const view = chunk.subarray(start);
   payloadViews.set(chunk, view);
   return view;
 }
 
-function isKindOfLength(kind: number, length: number): kind is FrameKind {
+function isValidHeader(kind: number, length: number): kind is FrameKind {
   if (kind === frameKinds.data) return length <= payloadMaxBytes;
-  if (kind === frameKinds.open) return length <= callMaxBytes;
+  if (kind === frameKinds.open) return length <= openMaxBytes;
   if (kind === frameKinds.credit) return length === 4;
   return kind >= frameKinds.opened && kind <= frameKinds.pong && length === 0;
 }
 
 export function encodeCredit(credit: number): Uint8Array {
   const bytes = new Uint8Array(4);
-  writeNumber(bytes, 0, credit);
+  writeUint32(bytes, 0, credit);
   return bytes;
 }
 
 export function decodeCredit(payload: Uint8Array): number {
-  return readNumber(payload, 0);
+  return readUint32(payload, 0);
 }
 
 const task = z.string().transform(taskId);
-const callSchema = z.object({
+const connectionSchema = z.object({
   protocol: z.enum(["tcp", "udp"]),
   to: z.ipv4(),
   port: z.int().min(1).max(65_535),
@@ -139,20 +139,20 @@ const callSchema = z.object({
   ]),
 });
 
-export function parseCall(text: string): Call | undefined {
+export function parseServiceConnection(text: string): ServiceConnection | undefined {
   try {
-    return callSchema.parse(JSON.parse(text));
+    return connectionSchema.parse(JSON.parse(text));
   } catch {
     return undefined;
   }
 }
 
-export function writeNumber(to: Uint8Array, at: number, value: number): void {
-  for (let octet = 0; octet < 4; octet++) to[at + octet] = value >>> (24 - 8 * octet);
+export function writeUint32(to: Uint8Array, at: number, value: number): void {
+  for (let byte = 0; byte < 4; byte++) to[at + byte] = value >>> (24 - 8 * byte);
 }
 
-function readNumber(from: Uint8Array, at: number): number {
+function readUint32(from: Uint8Array, at: number): number {
   let value = 0;
-  for (let octet = 0; octet < 4; octet++) value = value * 256 + (from[at + octet] ?? 0);
+  for (let byte = 0; byte < 4; byte++) value = value * 256 + (from[at + byte] ?? 0);
   return value;
 }

@@ -4,17 +4,17 @@
  * application consumes data, and buffers at most one window plus one frame.
  */
 
-export const firstWindowBytes = 131_072;
+export const initialWindowBytes = 131_072;
 export const windowMaxBytes = 4 * 1_048_576;
 /**
  * A window grows if half of it arrives within this time. It therefore stays below what the link
  * carries in four such intervals, which bounds head-of-line blocking for other streams.
  */
-const briskMs = 50;
+const growthThresholdMs = 50;
 /** Approximate memory overhead of a buffered frame. */
 const frameOverheadBytes = 256;
 
-export function costOf(payloadBytes: number): number {
+export function frameCost(payloadBytes: number): number {
   return payloadBytes + frameOverheadBytes;
 }
 
@@ -23,7 +23,7 @@ export type WindowBudget = { spareBytes: number };
 
 export class ReceiveWindow {
   readonly #budget: WindowBudget;
-  #size = firstWindowBytes;
+  #size = initialWindowBytes;
   #used = 0;
   #grantedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -34,7 +34,7 @@ export class ReceiveWindow {
   /** Charges a frame to the window. Returns false if the sender had no credit for it. */
   receive(payloadBytes: number): boolean {
     if (this.#used >= this.#size) return false;
-    this.#used += costOf(payloadBytes);
+    this.#used += frameCost(payloadBytes);
     return true;
   }
 
@@ -44,9 +44,9 @@ export class ReceiveWindow {
 
   /** Returns the credit to send once all received data has been consumed. */
   grant(nowMs: number): number {
-    const isBrisk = nowMs - this.#grantedAtMs < briskMs;
-    const room = Math.min(this.#size, windowMaxBytes - this.#size, this.#budget.spareBytes);
-    const growth = isBrisk ? room : 0;
+    const isFast = nowMs - this.#grantedAtMs < growthThresholdMs;
+    const maxGrowth = Math.min(this.#size, windowMaxBytes - this.#size, this.#budget.spareBytes);
+    const growth = isFast ? maxGrowth : 0;
     const credit = this.#used + growth;
     this.#resize(this.#size + growth);
     this.#used = 0;
@@ -55,7 +55,7 @@ export class ReceiveWindow {
   }
 
   release(): void {
-    this.#resize(firstWindowBytes);
+    this.#resize(initialWindowBytes);
   }
 
   #resize(size: number): void {

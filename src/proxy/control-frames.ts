@@ -1,7 +1,7 @@
 import { Packr } from "msgpackr";
 import { z } from "zod";
 import { encodeFrame, type FrameFormat, FrameReader } from "../lib/frames.ts";
-import type { ControlAnswer, ControlRequest } from "./control-protocol.ts";
+import type { ControlRequest, ControlResponse } from "./control-protocol.ts";
 
 /**
  * Framing of the control socket: length-prefixed msgpack maps. A response echoes the request id.
@@ -22,7 +22,7 @@ const packr = new Packr({ useRecords: false });
 
 export function encodeControlFrame(frame: {
   readonly id: number;
-  readonly body: ControlRequest | ControlAnswer;
+  readonly body: ControlRequest | ControlResponse;
 }): Buffer {
   return encodeFrame(format, packr.pack(frame));
 }

@@ -3,7 +3,12 @@ import { logLevels, nodeId, serviceKey, taskId } from "../lib/index.ts";
 import { nodeWarningSchema } from "../model/reasons/schemas.ts";
 import { balanceSpec } from "../model/spec/network/balance-spec.ts";
 import { routeOptionsSpec } from "../model/spec/network/ingress-spec.ts";
-import { namesStatusSchema, nameTableSchema, nameWays, refusalsSchema } from "./discovery/index.ts";
+import {
+  discoveryBackends,
+  discoveryStatusSchema,
+  discoveryTableSchema,
+  refusalsSchema,
+} from "./discovery/index.ts";
 import type { RouteTable } from "./route-table.ts";
 import { servingKeysSchema } from "./serving-keys.ts";
 
@@ -76,7 +81,11 @@ const configurationSchema = z.object({
    * file that stores the resolver address.
    */
   names: z
-    .object({ way: z.enum(nameWays), seatPath: text, hasChosenNetwork: z.boolean().optional() })
+    .object({
+      way: z.enum(discoveryBackends),
+      seatPath: text,
+      hasChosenNetwork: z.boolean().optional(),
+    })
     .optional(),
 });
 
@@ -151,11 +160,14 @@ const tableSchema = z.object({
     .array(z.object({ service, holdMs: z.number().optional(), isAsleep: z.boolean().optional() }))
     .readonly()
     .optional(),
-  names: nameTableSchema.optional(),
+  names: discoveryTableSchema.optional(),
 }) satisfies z.ZodType<RouteTable>;
 
 /** Long-polls for the services that have held traffic. The only request answered out of order. */
-const wantedSchema = z.object({ kind: z.literal("wanted"), services: z.array(service).readonly() });
+const heldServicesSchema = z.object({
+  kind: z.literal("wanted"),
+  services: z.array(service).readonly(),
+});
 
 export const controlRequestSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("hello") }),
@@ -168,7 +180,7 @@ export const controlRequestSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("stats") }),
   /** Reads the load on metered services since the previous `demand` request. */
   z.object({ kind: z.literal("demand") }),
-  wantedSchema,
+  heldServicesSchema,
   /** Reads per-route metrics since the previous `traffic` request. */
   z.object({ kind: z.literal("traffic") }),
   /** Reads the discovery status and the connections denied since the previous `names` request. */
@@ -197,7 +209,7 @@ const problemSchema = z.object({
 /** A port that could not be bound. The proxy retries while the port is in the route table. */
 export type PortProblem = z.infer<typeof problemSchema>;
 
-const helloAnswerSchema = z.object({
+const helloResponseSchema = z.object({
   kind: z.literal("hello"),
   protocol: z.number(),
   /** Absent in the first revision. */
@@ -212,7 +224,7 @@ const helloAnswerSchema = z.object({
 const tableAckSchema = z.object({
   kind: z.literal("table"),
   version: z.number(),
-  names: namesStatusSchema.optional(),
+  names: discoveryStatusSchema.optional(),
   problems: z.array(problemSchema).readonly(),
 });
 
@@ -232,7 +244,7 @@ const statsSchema = z.object({
 
 const demandSchema = z.record(text, z.object({ concurrency: z.number(), isUsed: z.boolean() }));
 
-export type DemandFigures = z.infer<typeof demandSchema>;
+export type DemandMetrics = z.infer<typeof demandSchema>;
 
 const trafficSchema = z.object({
   kind: z.literal("traffic"),
@@ -241,10 +253,10 @@ const trafficSchema = z.object({
   routes: z.array(z.object({ service, name: z.string(), row: z.array(z.number()).readonly() })),
 });
 
-export type CountedTraffic = Omit<z.infer<typeof trafficSchema>, "kind">;
+export type TrafficCounts = Omit<z.infer<typeof trafficSchema>, "kind">;
 
-export const controlAnswerSchema = z.discriminatedUnion("kind", [
-  helloAnswerSchema,
+export const controlResponseSchema = z.discriminatedUnion("kind", [
+  helloResponseSchema,
   z.object({ kind: z.literal("configure"), problems: z.array(problemSchema).readonly() }),
   tableAckSchema,
   z.object({ kind: z.literal("keys") }),
@@ -253,10 +265,10 @@ export const controlAnswerSchema = z.discriminatedUnion("kind", [
   statsSchema,
   z.object({ kind: z.literal("demand"), services: demandSchema }),
   trafficSchema,
-  wantedSchema,
+  heldServicesSchema,
   z.object({
     kind: z.literal("names"),
-    status: namesStatusSchema.optional(),
+    status: discoveryStatusSchema.optional(),
     refusals: refusalsSchema,
   }),
   z.object({ kind: z.literal("stop") }),
@@ -265,6 +277,6 @@ export const controlAnswerSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("refused"), message: z.string() }),
 ]);
 
-export type ControlAnswer = z.infer<typeof controlAnswerSchema>;
+export type ControlResponse = z.infer<typeof controlResponseSchema>;
 export type TableAck = Omit<z.infer<typeof tableAckSchema>, "kind">;
 export type ProxyStats = Omit<z.infer<typeof statsSchema>, "kind">;

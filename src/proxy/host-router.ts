@@ -1,18 +1,18 @@
 // Matches requests to ingress routes by host name and path prefix.
 
 import type { RouteOptions } from "../model/spec/network/ingress-spec.ts";
-import { hostName, wildcardOf } from "./http/server-name.ts";
+import { normalizeHostName, toWildcardName } from "./http/server-name.ts";
 import {
-  isPlain,
-  isPrefix,
-  loosely,
-  looseReadings,
-  meaningOf,
-  pathOf,
-  resolved,
-  withoutLastSlash,
+  canonicalizeEscapes,
+  isPathPrefix,
+  isPlainPath,
+  listLenientForms,
+  normalizeLeniently,
+  removeDotSegments,
+  stripQuery,
+  stripTrailingSlash,
 } from "./http/url-path.ts";
-import { isGuarded, movesPath } from "./rules/kinds.ts";
+import { changesPath, isGuarded } from "./rules/kinds.ts";
 
 type Route<T> = {
   readonly host: string;
@@ -22,21 +22,21 @@ type Route<T> = {
 };
 
 /** The result of normalizing a request target that was not in canonical form. */
-export type Reading = {
+export type NormalizedTarget = {
   /** The normalized target to forward. It starts with the rule's path as configured. */
   readonly target?: string | undefined;
   /** Why the request must be rejected. */
   readonly refusal?: string | undefined;
 };
 
-type Match<T> = { readonly value: T; readonly reading?: Reading };
+type Match<T> = { readonly value: T; readonly normalized?: NormalizedTarget };
 
 type Rule<T> = Match<T> & {
   readonly path: string;
-  readonly meaning: string;
+  readonly decodedPath: string;
   /** For an access-controlled route: its path as lenient applications interpret it. */
   readonly guarded: string | undefined;
-  readonly mindsPath: boolean;
+  readonly dependsOnPath: boolean;
 };
 
 /**
@@ -49,72 +49,73 @@ export class HostRouter<T> {
 
   constructor(routes: readonly Route<T>[]) {
     const byHost = Map.groupBy(routes, ({ host }) => host);
-    const rulesOf = (host: string) => (byHost.get(host) ?? []).map(ruleOf).sort(byPrecedence);
+    const compileHost = (host: string) =>
+      (byHost.get(host) ?? []).map(compileRule).sort(byPrecedence);
     for (const host of byHost.keys()) {
-      this.#rules.set(host, [...new Set([host, wildcardOf(host)])].flatMap(rulesOf));
+      this.#rules.set(host, [...new Set([host, toWildcardName(host)])].flatMap(compileHost));
     }
   }
 
   /** `host` is a Host header, with or without a port. `target` is a request target. */
   match(host: string, target: string): Match<T> | undefined {
-    const rules = this.#rules.get(host) ?? this.#rulesOf(hostName(host));
+    const rules = this.#rules.get(host) ?? this.#findRules(normalizeHostName(host));
     if (rules === undefined || target === "*") return undefined;
-    if (rules[0]?.mindsPath === false) return rules[0];
-    const path = pathOf(target);
-    if (!isPlain(path)) return matchWithCare(rules, target);
+    if (rules[0]?.dependsOnPath === false) return rules[0];
+    const path = stripQuery(target);
+    if (!isPlainPath(path)) return matchNormalized(rules, target);
     for (const rule of rules) {
-      if (rule.guarded !== undefined || rule.path !== rule.meaning)
-        return matchWithCare(rules, target);
-      if (isPrefix(rule.path, path)) return rule;
+      if (rule.guarded !== undefined || rule.path !== rule.decodedPath)
+        return matchNormalized(rules, target);
+      if (isPathPrefix(rule.path, path)) return rule;
     }
     return undefined;
   }
 
-  #rulesOf(name: string): readonly Rule<T>[] | undefined {
-    return this.#rules.get(name) ?? this.#rules.get(wildcardOf(name));
+  #findRules(name: string): readonly Rule<T>[] | undefined {
+    return this.#rules.get(name) ?? this.#rules.get(toWildcardName(name));
   }
 }
 
-function ruleOf<T>({ path: written, options = {}, value }: Route<T>): Rule<T> {
-  const guarded = isGuarded(options) ? loosely(written) : undefined;
+function compileRule<T>({ path: rawPath, options = {}, value }: Route<T>): Rule<T> {
+  const guarded = isGuarded(options) ? normalizeLeniently(rawPath) : undefined;
   // Many applications treat `/admin` and `/admin/` as the same resource.
-  const path = guarded === undefined ? written : withoutLastSlash(written) || "/";
-  const mindsPath = path !== "/" || movesPath(options);
-  return { value, path, meaning: meaningOf(path), guarded, mindsPath };
+  const path = guarded === undefined ? rawPath : stripTrailingSlash(rawPath) || "/";
+  const dependsOnPath = path !== "/" || changesPath(options);
+  return { value, path, decodedPath: canonicalizeEscapes(path), guarded, dependsOnPath };
 }
 
 function byPrecedence<T>(a: Rule<T>, b: Rule<T>): number {
-  return b.meaning.length - a.meaning.length || Number(!a.guarded) - Number(!b.guarded);
+  return b.decodedPath.length - a.decodedPath.length || Number(!a.guarded) - Number(!b.guarded);
 }
 
 /**
  * Matches the normalized path. Rejects a request whose route would depend on how the replica
  * interprets the path, since that could bypass access control.
  */
-function matchWithCare<T>(rules: readonly Rule<T>[], target: string): Match<T> | undefined {
-  const written = pathOf(target);
-  const path = resolved(written);
-  const meaning = meaningOf(path);
-  const index = rules.findIndex((rule) => isPrefix(rule.meaning, meaning));
+function matchNormalized<T>(rules: readonly Rule<T>[], target: string): Match<T> | undefined {
+  const rawPath = stripQuery(target);
+  const path = removeDotSegments(rawPath);
+  const decodedPath = canonicalizeEscapes(path);
+  const index = rules.findIndex((rule) => isPathPrefix(rule.decodedPath, decodedPath));
   const rule = rules[index];
   if (rule === undefined) return undefined;
   const { value } = rule;
-  for (const loose of looseReadings(path)) {
+  for (const loose of listLenientForms(path)) {
     if (loose.includes("/../"))
-      return { value, reading: { refusal: "The path contains a disguised `..` segment." } };
-    const passed = rules
+      return { value, normalized: { refusal: "The path contains a disguised `..` segment." } };
+    const bypassed = rules
       .slice(0, index)
       .find(({ guarded }) => guarded && loose.startsWith(guarded));
-    if (passed === undefined) continue;
+    if (bypassed === undefined) continue;
     return {
       value,
-      reading: {
-        refusal: `The path is ambiguous: it may be read as ${passed.path}. Use that exact spelling.`,
+      normalized: {
+        refusal: `The path is ambiguous: it may be read as ${bypassed.path}. Use that exact spelling.`,
       },
     };
   }
-  const prefix = withoutLastSlash(rule.path).split("/");
-  const spelled = [...prefix, ...path.split("/").slice(prefix.length)].join("/");
-  if (spelled === written) return rule;
-  return { value, reading: { target: spelled + target.slice(written.length) } };
+  const prefix = stripTrailingSlash(rule.path).split("/");
+  const canonical = [...prefix, ...path.split("/").slice(prefix.length)].join("/");
+  if (canonical === rawPath) return rule;
+  return { value, normalized: { target: canonical + target.slice(rawPath.length) } };
 }

@@ -1,18 +1,18 @@
 /** Plans the route table that the proxy process serves from desired and observed state. */
 export type {
-  CountedTraffic,
   PortProblem,
   ProxyConfiguration,
   ProxyStats,
   TableAck,
+  TrafficCounts,
 } from "./control-protocol.ts";
 export { proxyRevision, proxyWorkersMax } from "./control-protocol.ts";
 export { HostRouter } from "./host-router.ts";
 export { readProxyHeader } from "./http/proxy-header.ts";
-export { type NamedCertificate, namesNode, nodeUri } from "./node-name.ts";
-export { toStopProxy } from "./older-proxy.ts";
-export { planRoutes, type RoutingFacts } from "./plan-routes.ts";
-export { countedRoutesOf } from "./route-names.ts";
+export { type CertificateIdentity, isCertificateForNode, nodeUri } from "./node-name.ts";
+export { formatStopProxyCommand } from "./older-proxy.ts";
+export { planRoutes, type RoutingInputs } from "./plan-routes.ts";
+export { listHttpRouteNames } from "./route-names.ts";
 export type {
   Backend,
   Endpoint,
@@ -21,5 +21,5 @@ export type {
   RoutePlan,
   RouteTable,
 } from "./route-table.ts";
-export { RouteRules } from "./rules/route-rules.ts";
+export { RouteMiddleware } from "./rules/route-rules.ts";
 export type { ServingKeys } from "./serving-keys.ts";

@@ -4,7 +4,7 @@ import { ipv6Network } from "./ip-address.ts";
  * Limits connections that have not completed their handshake, per source and in total, so that one
  * host cannot lock out the others.
  */
-export class Newcomers {
+export class HandshakeLimiter {
   readonly #limits: { readonly max: number; readonly maxPerSource: number };
   readonly #bySource = new Map<string, number>();
   #count = 0;
@@ -23,31 +23,31 @@ export class Newcomers {
   }
 
   /** Acquires a permit and returns its idempotent release function, or undefined at the limit. */
-  enter(address: string | undefined): (() => void) | undefined {
-    const source = sourceOf(address);
+  acquire(address: string | undefined): (() => void) | undefined {
+    const source = toSourceKey(address);
     const count = this.#bySource.get(source) ?? 0;
     const { max, maxPerSource } = this.#limits;
     if (this.#count >= max || count >= maxPerSource) return undefined;
     this.#bySource.set(source, count + 1);
     this.#count += 1;
-    let isInside = true;
+    let isHeld = true;
     return () => {
-      if (!isInside) return;
-      isInside = false;
-      this.#leave(source);
+      if (!isHeld) return;
+      isHeld = false;
+      this.#release(source);
     };
   }
 
-  #leave(source: string): void {
+  #release(source: string): void {
     this.#count -= 1;
-    const left = (this.#bySource.get(source) ?? 0) - 1;
-    if (left > 0) this.#bySource.set(source, left);
+    const remaining = (this.#bySource.get(source) ?? 0) - 1;
+    if (remaining > 0) this.#bySource.set(source, remaining);
     else this.#bySource.delete(source);
   }
 }
 
 /** Returns the key that identifies a host: its IPv4 address or its IPv6 /64 prefix. */
-export function sourceOf(address: string | undefined): string {
+export function toSourceKey(address: string | undefined): string {
   const text = (address ?? "").replace(/^::ffff:(?=\d+\.)/, "").replace(/%.*$/, "");
   return text.includes(":") ? ipv6Network(text) : text;
 }

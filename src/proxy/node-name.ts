@@ -1,7 +1,7 @@
 import { type NodeId, nodeId } from "../lib/index.ts";
 
 /** The fields of a `node:tls` peer certificate that can identify a node. */
-export type NamedCertificate = {
+export type CertificateIdentity = {
   readonly subject?: { readonly CN?: string | readonly string[] | undefined } | undefined;
   readonly subjectaltname?: string | undefined;
 };
@@ -12,7 +12,7 @@ export function nodeUri(node: NodeId): string {
 }
 
 /** Lists every node id that a certificate from the cluster CA could identify. */
-export function nodesNamed(certificate: NamedCertificate): readonly NodeId[] {
+export function listCertificateNodes(certificate: CertificateIdentity): readonly NodeId[] {
   const { subject, subjectaltname = "" } = certificate;
   const uris = [...subjectaltname.matchAll(/skein:\/\/node\/(\w+)/g)].map(([, id]) => id);
   return [subject?.CN ?? [], uris]
@@ -25,7 +25,7 @@ export function nodesNamed(certificate: NamedCertificate): readonly NodeId[] {
  * Whether the certificate's URI SAN or common name identifies `node`. The caller must have verified
  * it against the cluster CA.
  */
-export function namesNode(certificate: NamedCertificate, node: NodeId): boolean {
+export function isCertificateForNode(certificate: CertificateIdentity, node: NodeId): boolean {
   if (certificate.subject?.CN === node) return true;
   const names = certificate.subjectaltname ?? "";
   // Node.js quotes names that contain a separator, so such a list cannot be split safely.

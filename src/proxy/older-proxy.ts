@@ -3,34 +3,34 @@
 import { nodeWarning } from "../model/reasons/warning.ts";
 import { formatBindAddress, formatPortRange } from "../model/spec/index.ts";
 import type { PortProblem } from "./control-protocol.ts";
-import type { HostRoute, NarrowPort, RoutePlan } from "./route-table.ts";
-import { isGuarded, movesPath } from "./rules/kinds.ts";
+import type { HostRoute, RoutePlan, ScopedPort } from "./route-table.ts";
+import { changesPath, isGuarded } from "./rules/kinds.ts";
 
 /** The first revision with address-specific ports, large port ranges and a shared HTTP port. */
-const narrowPortsRevision = 4;
+const scopedPortsRevision = 4;
 
 /** The first revision that serves HTTPS. */
 export const httpsRevision = 4;
 
 /** The first revision with middleware and the PROXY protocol. */
-const rulesRevision = 4;
+const middlewareRevision = 4;
 
-type Process = { readonly revision: number; readonly socketPath: string };
+type ProxyInfo = { readonly revision: number; readonly socketPath: string };
 
 /** Formats the command that stops a proxy. It needs sudo, as only the daemon's user has access. */
-export function toStopProxy(socketPath: string): string {
+export function formatStopProxyCommand(socketPath: string): string {
   return `sudo skein proxy --stop --socket ${socketPath}`;
 }
 
 /**
  * Reports the ports that an older proxy silently leaves closed because it does not support them.
  */
-export function portsUnknownTo(
-  { revision, socketPath }: Process,
+export function findUnsupportedPorts(
+  { revision, socketPath }: ProxyInfo,
   plan: RoutePlan | undefined,
 ): readonly PortProblem[] {
-  if (revision >= narrowPortsRevision || plan === undefined) return [];
-  const tcp: readonly NarrowPort[] = [
+  if (revision >= scopedPortsRevision || plan === undefined) return [];
+  const tcp: readonly ScopedPort[] = [
     ...(plan.narrowPorts ?? []),
     ...plan.publishedPorts.filter((each) => each.proxyProtocol),
   ];
@@ -45,7 +45,7 @@ export function portsUnknownTo(
     ...nodeWarning(
       "port_closed",
       `Port ${formatBindAddress(address, formatPortRange(port, count))}/${protocol} is closed: the proxy process predates the upgrade`,
-      { remedy: `Restart the proxy: ${toStopProxy(socketPath)}` },
+      { remedy: `Restart the proxy: ${formatStopProxyCommand(socketPath)}` },
     ),
   }));
 }
@@ -54,20 +54,25 @@ export function portsUnknownTo(
  * Finds the hosts with middleware that an older proxy would ignore. It does not normalize paths, so
  * every path of such a host is affected.
  */
-export function hostsClosedAt(revision: number, plan: RoutePlan | undefined): ReadonlySet<string> {
-  const routes = revision >= rulesRevision ? [] : (plan?.hostRoutes ?? []);
-  const ruled = routes.filter(({ options = {} }) => isGuarded(options) || movesPath(options));
-  return new Set(ruled.map(({ host }) => host));
+export function findUnsupportedHosts(
+  revision: number,
+  plan: RoutePlan | undefined,
+): ReadonlySet<string> {
+  const routes = revision >= middlewareRevision ? [] : (plan?.hostRoutes ?? []);
+  const withMiddleware = routes.filter(
+    ({ options = {} }) => isGuarded(options) || changesPath(options),
+  );
+  return new Set(withMiddleware.map(({ host }) => host));
 }
 
 /**
  * Reduces a plan to what an older proxy can serve safely. Routes that it cannot protect get no
  * endpoints.
  */
-export function planFor(revision: number, plan: RoutePlan): RoutePlan {
-  if (revision >= rulesRevision) return plan;
-  const closed = hostsClosedAt(revision, plan);
-  const hostRoutes = heaviestOnly(plan.hostRoutes).map((route) =>
+export function downgradePlan(revision: number, plan: RoutePlan): RoutePlan {
+  if (revision >= middlewareRevision) return plan;
+  const closed = findUnsupportedHosts(revision, plan);
+  const hostRoutes = keepHighestWeight(plan.hostRoutes).map((route) =>
     closed.has(route.host)
       ? { host: route.host, path: "/", backend: { ...route.backend, endpoints: [] } }
       : route,
@@ -78,7 +83,7 @@ export function planFor(revision: number, plan: RoutePlan): RoutePlan {
 }
 
 /** An older proxy supports one service per route, and might otherwise pick the standby. */
-function heaviestOnly(routes: readonly HostRoute[]): readonly HostRoute[] {
-  const rising = routes.toSorted((a, b) => (a.options?.weight ?? 0) - (b.options?.weight ?? 0));
-  return [...new Map(rising.map((route) => [route.host + route.path, route])).values()];
+function keepHighestWeight(routes: readonly HostRoute[]): readonly HostRoute[] {
+  const byWeight = routes.toSorted((a, b) => (a.options?.weight ?? 0) - (b.options?.weight ?? 0));
+  return [...new Map(byWeight.map((route) => [route.host + route.path, route])).values()];
 }

@@ -11,7 +11,7 @@ export function withBalancing(
   state: ClusterState,
   affinity: Balancing["affinity"],
 ): Backend {
-  const canary = canaryOf(backend, state);
+  const canary = planCanary(backend, state);
   const balancing = {
     ...state.services.get(backend.service)?.spec.balance,
     ...(affinity && { affinity }),
@@ -21,7 +21,10 @@ export function withBalancing(
 }
 
 /** The share is fixed even without a weight, since least-load favours a canary that fails fast. */
-function canaryOf({ service: key, endpoints }: Backend, state: ClusterState): Balancing["canary"] {
+function planCanary(
+  { service: key, endpoints }: Backend,
+  state: ClusterState,
+): Balancing["canary"] {
   const service = state.services.get(key);
   if (service === undefined || service.promotedRevision === service.revision) return undefined;
   const { strategy } = activeRolloutSpec(service);

@@ -8,18 +8,19 @@ import { type ClusterState, templateOf } from "../model/state/index.ts";
  * Finds the service that holds a node's HTTPS port exclusively: as a `host` mode port bound by the
  * engine, or within a large range, whose connections the proxy does not inspect.
  */
-export function httpsPortHolder(
+export function findHttpsPortHolder(
   state: ClusterState,
   node: NodeId,
   httpsPort: number,
 ): ServiceKey | undefined {
-  const isIt = (port: PortSpec) => port.protocol === "tcp" && coversPort(port, httpsPort);
+  const isHttpsPort = (port: PortSpec) => port.protocol === "tcp" && coversPort(port, httpsPort);
   for (const task of state.tasks.values()) {
     if (task.nodeId !== node || task.result !== undefined) continue;
-    if (templateOf(state, task)?.hostPorts.some(isIt)) return task.service;
+    if (templateOf(state, task)?.hostPorts.some(isHttpsPort)) return task.service;
   }
   for (const [key, { spec }] of state.services) {
-    if (spec.ports.some((port) => port.mode === "ingress" && port.count && isIt(port))) return key;
+    if (spec.ports.some((port) => port.mode === "ingress" && port.count && isHttpsPort(port)))
+      return key;
   }
   return undefined;
 }
@@ -29,16 +30,18 @@ export function httpsPortHolder(
  * off`, these are hosts served by a service that publishes the HTTPS port: its own hosts, and those
  * that predate HTTPS support in the cluster.
  */
-export function withoutTls(
+export function createNoTlsPredicate(
   { services, https }: ClusterState,
   httpsPort: number | undefined,
 ): (service: ServiceKey, rule: IngressRule) => boolean {
-  const isIt = ({ protocol, published }: PortSpec) =>
+  const isHttpsPort = ({ protocol, published }: PortSpec) =>
     protocol === "tcp" && published === (httpsPort ?? 0);
-  const publishers = [...services].flatMap(([key, { spec }]) => (spec.ports.some(isIt) ? key : []));
-  const older = new Set(publishers.length > 0 ? https?.plainHosts : []);
+  const publishers = [...services].flatMap(([key, { spec }]) =>
+    spec.ports.some(isHttpsPort) ? key : [],
+  );
+  const legacyHosts = new Set(publishers.length > 0 ? https?.plainHosts : []);
   return (service, rule) =>
     rule.https === undefined
-      ? publishers.includes(service) || older.has(rule.host)
+      ? publishers.includes(service) || legacyHosts.has(rule.host)
       : rule.https.mode === "off";
 }

@@ -1,5 +1,5 @@
 import { type ServiceKey, serviceKey, type TaskId, taskId } from "../lib/index.ts";
-import { bytesOf } from "./http/octets.ts";
+import { asciiBytes } from "./http/octets.ts";
 
 /**
  * The first bytes of a tunnel between proxies, which name the requested endpoint. The remote proxy
@@ -18,21 +18,21 @@ export type Preamble = {
   readonly service?: ServiceKey | undefined;
 };
 
-const formats = { task: 1, taskOrStandIn: 2 } as const;
+const formats = { task: 1, taskOrFallback: 2 } as const;
 const taskIdMaxBytes = 64;
 const serviceMaxBytes = 255;
-const taskIdText = /^[a-z0-9][a-z0-9_-]*$/;
-const serviceText = /^([^/]+)\/([^/]+)$/;
+const taskIdPattern = /^[a-z0-9][a-z0-9_-]*$/;
+const servicePattern = /^([^/]+)\/([^/]+)$/;
 
 export const preambleMaxBytes = 4 + taskIdMaxBytes + 1 + serviceMaxBytes;
 
 export const tunnelStatus = { ok: 0, unknownEndpoint: 1, connectFailed: 2 } as const;
 
 export function encodePreamble({ taskId: task, target, service }: Preamble): Uint8Array {
-  const format = service === undefined ? formats.task : formats.taskOrStandIn;
-  const wanted = [format, task.length, ...bytesOf(task), target >> 8, target & 0xff];
-  if (service === undefined) return Uint8Array.from(wanted);
-  return Uint8Array.from([...wanted, service.length, ...bytesOf(service)]);
+  const format = service === undefined ? formats.task : formats.taskOrFallback;
+  const base = [format, task.length, ...asciiBytes(task), target >> 8, target & 0xff];
+  if (service === undefined) return Uint8Array.from(base);
+  return Uint8Array.from([...base, service.length, ...asciiBytes(service)]);
 }
 
 type DecodedPreamble =
@@ -42,7 +42,7 @@ type DecodedPreamble =
 /** Decodes a possibly incomplete preamble. Data sent before the status byte is malformed. */
 export function decodePreamble(bytes: Uint8Array): DecodedPreamble {
   const [format, taskLength] = bytes;
-  const isKnown = format === formats.task || format === formats.taskOrStandIn;
+  const isKnown = format === formats.task || format === formats.taskOrFallback;
   if (format !== undefined && !isKnown) return { kind: "malformed" };
   if (taskLength === undefined) return { kind: "incomplete" };
   if (taskLength === 0 || taskLength > taskIdMaxBytes) return { kind: "malformed" };
@@ -50,16 +50,16 @@ export function decodePreamble(bytes: Uint8Array): DecodedPreamble {
   const end = format === formats.task ? taskEnd : taskEnd + 1 + (bytes[taskEnd] ?? 0);
   if (bytes.length !== end) return { kind: bytes.length < end ? "incomplete" : "malformed" };
 
-  const task = textOf(bytes, 2, taskEnd - 2);
+  const task = decodeAscii(bytes, 2, taskEnd - 2);
   const target = (bytes[taskEnd - 2] ?? 0) * 256 + (bytes[taskEnd - 1] ?? 0);
-  if (!taskIdText.test(task) || target === 0) return { kind: "malformed" };
-  const wanted = { kind: "preamble", taskId: taskId(task), target } as const;
-  if (format === formats.task) return wanted;
-  const [, namespace, name] = serviceText.exec(textOf(bytes, taskEnd + 1, end)) ?? [];
+  if (!taskIdPattern.test(task) || target === 0) return { kind: "malformed" };
+  const base = { kind: "preamble", taskId: taskId(task), target } as const;
+  if (format === formats.task) return base;
+  const [, namespace, name] = servicePattern.exec(decodeAscii(bytes, taskEnd + 1, end)) ?? [];
   if (namespace === undefined || name === undefined) return { kind: "malformed" };
-  return { ...wanted, service: serviceKey(namespace, name) };
+  return { ...base, service: serviceKey(namespace, name) };
 }
 
-function textOf(bytes: Uint8Array, start: number, end: number): string {
+function decodeAscii(bytes: Uint8Array, start: number, end: number): string {
   return String.fromCharCode(...bytes.subarray(start, end));
 }

@@ -31,13 +31,13 @@ export function isRelayedPort({ appProtocol, address, proxyProtocol }: PortSpec)
 }
 
 /** Lists the routes of a service on which proxies parse HTTP and can therefore count requests. */
-export function countedRoutesOf({ ingress, ports }: ServiceSpec): readonly string[] {
-  const isRead = (port: PortSpec) =>
+export function listHttpRouteNames({ ingress, ports }: ServiceSpec): readonly string[] {
+  const isParsed = (port: PortSpec) =>
     port.isH2c ? !port.proxyProtocol : port.appProtocol !== "tcp" && !isRelayedPort(port);
   return [
     ...ingress.map(hostRouteName),
     ...ports
-      .filter((port) => isRoutedPort(port) && isRead(port))
+      .filter((port) => isRoutedPort(port) && isParsed(port))
       .map(({ address, published = 0 }) => portRouteName(address, published)),
   ];
 }

@@ -3,7 +3,7 @@
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import type { BalanceSpec } from "../model/spec/network/balance-spec.ts";
 import type { RouteOptions } from "../model/spec/network/ingress-spec.ts";
-import { type NameTable, withoutTasks } from "./discovery/index.ts";
+import { type DiscoveryTable, withoutTasks } from "./discovery/index.ts";
 
 /** A replica that can receive traffic. */
 export type Endpoint = {
@@ -57,7 +57,7 @@ export type PublishedPort = {
 };
 
 /** A published port that is limited to one address, or to this node's tasks. */
-export type NarrowPort = PublishedPort & { readonly address?: string | undefined };
+export type ScopedPort = PublishedPort & { readonly address?: string | undefined };
 
 export type HostRoute = {
   /** Lower-case host name, or `*.` and a suffix. */
@@ -87,7 +87,7 @@ export type RouteTable = {
   readonly stateIndex: number;
   readonly publishedPorts: readonly PublishedPort[];
   /** Scoped ports. An older proxy would ignore `address` in `publishedPorts` and bind all. */
-  readonly narrowPorts?: readonly NarrowPort[] | undefined;
+  readonly narrowPorts?: readonly ScopedPort[] | undefined;
   readonly hostRoutes: readonly HostRoute[];
   /** The service that holds this node's HTTPS port exclusively. */
   readonly httpsPortHolder?: ServiceKey | undefined;
@@ -114,7 +114,7 @@ export type RouteTable = {
     | undefined;
   readonly metered?: readonly MeteredService[] | undefined;
   /** The service discovery table. Absent until all nodes are upgraded. */
-  readonly names?: NameTable | undefined;
+  readonly names?: DiscoveryTable | undefined;
 };
 
 /** A route table before the proxy client assigns its version. */
@@ -129,7 +129,10 @@ export const emptyRouteTable: RouteTable = {
   silentNodes: [],
 };
 
-export function portsOf({ publishedPorts, narrowPorts = [] }: RoutePlan): readonly NarrowPort[] {
+export function listRoutedPorts({
+  publishedPorts,
+  narrowPorts = [],
+}: RoutePlan): readonly ScopedPort[] {
   return [...publishedPorts, ...narrowPorts];
 }
 
@@ -138,31 +141,31 @@ export function portsOf({ publishedPorts, narrowPorts = [] }: RoutePlan): readon
  * service and container port, preferably local. Returns none if this node still routes to the
  * endpoint. In that case it merely failed, and the peer can retry elsewhere.
  */
-export function standIns(
+export function findFallbackEndpoints(
   table: RouteTable,
-  wanted: Pick<Endpoint, "taskId" | "target"> & { readonly service?: ServiceKey | undefined },
+  requested: Pick<Endpoint, "taskId" | "target"> & { readonly service?: ServiceKey | undefined },
 ): readonly Endpoint[] {
-  const isWanted = ({ service, endpoints: [first] }: Backend) =>
-    service === wanted.service && first?.target === wanted.target;
-  const backends = [...portsOf(table), ...table.hostRoutes].map(({ backend }) => backend);
-  const endpoints = backends.find(isWanted)?.endpoints ?? [];
-  if (endpoints.some(({ taskId }) => taskId === wanted.taskId)) return [];
+  const matches = ({ service, endpoints: [first] }: Backend) =>
+    service === requested.service && first?.target === requested.target;
+  const backends = [...listRoutedPorts(table), ...table.hostRoutes].map(({ backend }) => backend);
+  const endpoints = backends.find(matches)?.endpoints ?? [];
+  if (endpoints.some(({ taskId }) => taskId === requested.taskId)) return [];
   const local = endpoints.filter(({ via }) => via.kind === "local");
   return local.length > 0 ? local : endpoints;
 }
 
 /** Marks `nodes` as removed and drops their endpoints from the table. */
 export function withoutNodes(table: RouteTable, nodes: readonly NodeId[]): RouteTable {
-  const isLeftOut = ({ via }: Endpoint) => via.kind === "node" && nodes.includes(via.nodeId);
-  const rid = <T extends { readonly backend: Backend }>(route: T): T => {
-    const endpoints = route.backend.endpoints.filter((endpoint) => !isLeftOut(endpoint));
+  const isExcluded = ({ via }: Endpoint) => via.kind === "node" && nodes.includes(via.nodeId);
+  const filterRoute = <T extends { readonly backend: Backend }>(route: T): T => {
+    const endpoints = route.backend.endpoints.filter((endpoint) => !isExcluded(endpoint));
     return { ...route, backend: { ...route.backend, endpoints } };
   };
   return {
     ...table,
-    publishedPorts: table.publishedPorts.map(rid),
-    ...(table.narrowPorts && { narrowPorts: table.narrowPorts.map(rid) }),
-    hostRoutes: table.hostRoutes.map(rid),
+    publishedPorts: table.publishedPorts.map(filterRoute),
+    ...(table.narrowPorts && { narrowPorts: table.narrowPorts.map(filterRoute) }),
+    hostRoutes: table.hostRoutes.map(filterRoute),
     removedNodes: [...new Set([...(table.removedNodes ?? []), ...nodes])],
     ...(table.names && {
       names: withoutTasks(table.names, ({ nodeId }) => nodes.includes(nodeId)),

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import t from "tap";
 import { discoveryMinVersion } from "../../src/model/state/index.ts";
-import { barrierBetween, describeServices } from "../../src/proxy/discovery/index.ts";
+import { describeServices, findPolicyDenial } from "../../src/proxy/discovery/index.ts";
 import { applyAll, clusterOf } from "../builders.ts";
 import { valid } from "../compose/parse.ts";
 
@@ -34,6 +34,6 @@ t.test("the network policy example allows the connections that its guide lists",
     const [from, to] = [caller, called].map((name) =>
       describeServices(state).find(({ key }) => key === `bank/${name}`),
     );
-    t.equal(from && to && barrierBetween(from, to) === undefined, answer === "yes", row);
+    t.equal(from && to && findPolicyDenial(from, to) === undefined, answer === "yes", row);
   }
 });

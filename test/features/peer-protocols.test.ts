@@ -23,7 +23,7 @@ import { valueKeyProtocol } from "../../src/features/secrets/io/key-desk.ts";
 import { upgradeProtocol } from "../../src/features/upgrade/io/start-upgrades.ts";
 import { volumeProtocols } from "../../src/features/volumes/io/volume-peers.ts";
 import { dialBackProtocol } from "../../src/node/report/reachability.ts";
-import { detourProtocol } from "../../src/proxy/controller/io/detour.ts";
+import { peerRelayProtocol } from "../../src/proxy/controller/io/detour.ts";
 import { takeProtocol } from "../../src/transport/blobs/content.ts";
 import { checkProtocol } from "../../src/transport/blobs/damage.ts";
 import { transferProtocol } from "../../src/transport/blobs/transfer.ts";
@@ -87,5 +87,5 @@ t.test("the duplex protocols keep the ids of release 0.2", async (t) => {
   const { exec, attach, stat, download, upload, connect } = execProtocols;
   for (const { id } of [exec, attach]) t.equal(id, "/skein/console/1");
   for (const { id } of [stat, download, upload, connect]) t.equal(id, "/skein/console/2");
-  t.equal(detourProtocol.id, "/skein/detour/1");
+  t.equal(peerRelayProtocol.id, "/skein/detour/1");
 });

@@ -4,10 +4,10 @@ import {
   decodeCredit,
   encodeCredit,
   type Frame,
-  FrameReader,
   frameKinds,
   headerBytes,
-  parseCall,
+  MeshFrameReader,
+  parseServiceConnection,
   payloadMaxBytes,
   writeFrame,
 } from "../../src/proxy/call-frames.ts";
@@ -36,7 +36,7 @@ t.test("the reader reassembles frames from arbitrary, reused chunks", async (t) 
       return bytesOf({ kind: frameKinds.data, stream: upTo(30), payload });
     });
     const got: Buffer[] = [];
-    const reader = new FrameReader((frame) => got.push(bytesOf(frame)) > 0);
+    const reader = new MeshFrameReader((frame) => got.push(bytesOf(frame)) > 0);
     let isInOrder = true;
     for (let rest = Buffer.concat(sent); rest.length > 0; ) {
       const chunk = rest.subarray(0, upTo(12));
@@ -49,7 +49,7 @@ t.test("the reader reassembles frames from arbitrary, reused chunks", async (t) 
 
 t.test("the reader validates a header before its payload arrives", async (t) => {
   const passes = (kind: number, length: number) =>
-    new FrameReader(() => true).read(
+    new MeshFrameReader(() => true).read(
       Uint8Array.of(kind, length >> 16, length >> 8, length, 0, 0, 0, 1),
     );
   const longest: Record<string, number> = { data: payloadMaxBytes, open: 1_024, credit: 4 };
@@ -68,21 +68,25 @@ t.test("parseServiceConnection drops unknown fields and rejects invalid input", 
     task: "a",
     caller: { kind: "machine" },
   };
-  t.strictSame(parseCall(JSON.stringify({ ...call, later: 1 })), call);
-  t.equal(parseCall("{"), undefined);
+  t.strictSame(parseServiceConnection(JSON.stringify({ ...call, later: 1 })), call);
+  t.equal(parseServiceConnection("{"), undefined);
   for (const change of [
     { port: 0 },
     { port: 65_536 },
     { to: "db" },
     { caller: { kind: "task" } },
   ]) {
-    t.equal(parseCall(JSON.stringify({ ...call, ...change })), undefined, JSON.stringify(change));
+    t.equal(
+      parseServiceConnection(JSON.stringify({ ...call, ...change })),
+      undefined,
+      JSON.stringify(change),
+    );
   }
 });
 
 t.test("the reader returns the current content of a reused chunk", async (t) => {
   const got: string[] = [];
-  const reader = new FrameReader(({ payload }) => got.push(`${Buffer.from(payload)}`) > 0);
+  const reader = new MeshFrameReader(({ payload }) => got.push(`${Buffer.from(payload)}`) > 0);
   const chunk = Buffer.alloc(headerBytes + 10);
   const rounds = [["0123456789"], ["a", "b"], ["9876543210"]];
   for (const texts of rounds) {

@@ -1,16 +1,16 @@
 import t from "tap";
 import {
-  costOf,
-  firstWindowBytes,
+  frameCost,
+  initialWindowBytes,
   ReceiveWindow,
   windowMaxBytes,
 } from "../../src/proxy/call-window.ts";
 
 /** Returns the window size after a sender has exhausted its credit ten times, `pauseMs` apart. */
 function sizeAfterUse(window: ReceiveWindow, pauseMs: number): number {
-  let credit = firstWindowBytes;
+  let credit = initialWindowBytes;
   for (let round = 0; round < 10; round++) {
-    for (; credit > 0; credit -= costOf(9_000)) {
+    for (; credit > 0; credit -= frameCost(9_000)) {
       if (!window.receive(9_000)) throw new Error(`Refused with a credit of ${credit}.`);
     }
     if (window.receive(0)) throw new Error("Accepted without credit.");
@@ -22,14 +22,14 @@ function sizeAfterUse(window: ReceiveWindow, pauseMs: number): number {
 t.test("a window grows to its maximum for a fast stream, but not for a slow one", async (t) => {
   const budget = { spareBytes: 10 * windowMaxBytes };
   t.equal(sizeAfterUse(new ReceiveWindow(budget), 49), windowMaxBytes);
-  t.equal(sizeAfterUse(new ReceiveWindow(budget), 50), firstWindowBytes);
+  t.equal(sizeAfterUse(new ReceiveWindow(budget), 50), initialWindowBytes);
 });
 
 t.test("windows share a growth budget and return it on release", async (t) => {
   const budget = { spareBytes: 100_000 };
   const first = new ReceiveWindow(budget);
-  t.equal(sizeAfterUse(first, 1), firstWindowBytes + 100_000);
-  t.equal(sizeAfterUse(new ReceiveWindow(budget), 1), firstWindowBytes);
+  t.equal(sizeAfterUse(first, 1), initialWindowBytes + 100_000);
+  t.equal(sizeAfterUse(new ReceiveWindow(budget), 1), initialWindowBytes);
   first.release();
   t.equal(budget.spareBytes, 100_000);
 });

@@ -1,6 +1,6 @@
 import t from "tap";
 import { ControlFrameReader, encodeControlFrame } from "../../src/proxy/control-frames.ts";
-import { controlAnswerSchema, controlRequestSchema } from "../../src/proxy/control-protocol.ts";
+import { controlRequestSchema, controlResponseSchema } from "../../src/proxy/control-protocol.ts";
 
 const peer = { nodeId: "n2", host: "n2.example", port: 7946 };
 const backend = {
@@ -60,7 +60,7 @@ t.test("the response schema preserves every field", async (t) => {
     { kind: "stop" },
     { kind: "refused", message: "no" },
   ]) {
-    t.strictSame(controlAnswerSchema.parse(answer), answer, answer.kind);
+    t.strictSame(controlResponseSchema.parse(answer), answer, answer.kind);
   }
 });
 

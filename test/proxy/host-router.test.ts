@@ -2,7 +2,7 @@ import { posix } from "node:path";
 import t from "tap";
 import { randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { HostRouter } from "../../src/proxy/host-router.ts";
-import { hostName } from "../../src/proxy/http/server-name.ts";
+import { normalizeHostName } from "../../src/proxy/http/server-name.ts";
 
 const router = new HostRouter(
   ["a.example/", "a.example/api", "a.example/api/v2/", "*.b.example/", "x.b.example/only"].map(
@@ -41,7 +41,7 @@ t.test(
 );
 
 t.test("normalizeHostName strips only the port from an IPv6 host", async (t) => {
-  t.strictSame(["[FD00::1]:80", "[fd00::1]"].map(hostName), ["[fd00::1]", "[fd00::1]"]);
+  t.strictSame(["[FD00::1]:80", "[fd00::1]"].map(normalizeHostName), ["[fd00::1]", "[fd00::1]"]);
 });
 
 t.test("match picks the longest path regardless of rule order", async (t) => {
@@ -65,7 +65,10 @@ const shop = new HostRouter(
 /** Returns the matched rule and the target that is sent upstream. */
 function outcome(target: string): readonly [rule: string | undefined, target: string] {
   const match = shop.match("h", target);
-  return [match?.reading?.refusal ? "refused" : match?.value, match?.reading?.target ?? target];
+  return [
+    match?.normalized?.refusal ? "refused" : match?.value,
+    match?.normalized?.target ?? target,
+  ];
 }
 
 t.test(
@@ -87,7 +90,7 @@ t.test(
       t.equal(outcome(unclear)[0], "refused", unclear);
     }
     t.equal(
-      router.match("y.b.example", "//a/..%2f")?.reading,
+      router.match("y.b.example", "//a/..%2f")?.normalized,
       undefined,
       "a host without path rules is not normalized",
     );

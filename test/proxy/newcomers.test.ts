@@ -1,20 +1,20 @@
 import t from "tap";
-import { Newcomers, sourceOf } from "../../src/proxy/newcomers.ts";
+import { HandshakeLimiter, toSourceKey } from "../../src/proxy/newcomers.ts";
 
 t.test("the limiter enforces both the per-source and the total limit", async (t) => {
-  const newcomers = new Newcomers({ max: 5, maxPerSource: 2 });
-  const leave = newcomers.enter("10.0.0.1");
-  t.ok(newcomers.enter("10.0.0.1"));
-  t.equal(newcomers.enter("10.0.0.1"), undefined, "the per-source limit applies");
-  t.ok(newcomers.enter("10.0.0.2"));
+  const newcomers = new HandshakeLimiter({ max: 5, maxPerSource: 2 });
+  const leave = newcomers.acquire("10.0.0.1");
+  t.ok(newcomers.acquire("10.0.0.1"));
+  t.equal(newcomers.acquire("10.0.0.1"), undefined, "the per-source limit applies");
+  t.ok(newcomers.acquire("10.0.0.2"));
   leave?.();
   leave?.();
   t.equal(newcomers.count, 2, "release is idempotent");
-  t.ok(newcomers.enter("10.0.0.1"));
-  t.equal(newcomers.enter("10.0.0.1"), undefined);
-  t.ok(newcomers.enter("10.0.0.2"));
-  t.ok(newcomers.enter("10.0.0.3"));
-  t.equal(newcomers.enter("10.0.0.4"), undefined, "the total limit applies");
+  t.ok(newcomers.acquire("10.0.0.1"));
+  t.equal(newcomers.acquire("10.0.0.1"), undefined);
+  t.ok(newcomers.acquire("10.0.0.2"));
+  t.ok(newcomers.acquire("10.0.0.3"));
+  t.equal(newcomers.acquire("10.0.0.4"), undefined, "the total limit applies");
 });
 
 t.test("toSourceKey returns the IPv4 address or the IPv6 /64 prefix", async (t) => {
@@ -35,12 +35,12 @@ t.test("toSourceKey returns the IPv4 address or the IPv6 /64 prefix", async (t) 
     ["::", "0:0:0:0"],
     [undefined, ""],
   ];
-  for (const [address, source] of sources) t.equal(sourceOf(address), source, String(address));
+  for (const [address, source] of sources) t.equal(toSourceKey(address), source, String(address));
 });
 
 t.test("the limiter drops a source after its last release", async (t) => {
-  const newcomers = new Newcomers({ max: 5, maxPerSource: 2 });
-  const [first, second] = [newcomers.enter("10.0.0.1"), newcomers.enter("10.0.0.1")];
+  const newcomers = new HandshakeLimiter({ max: 5, maxPerSource: 2 });
+  const [first, second] = [newcomers.acquire("10.0.0.1"), newcomers.acquire("10.0.0.1")];
   first?.();
   t.equal(newcomers.sources, 1);
   second?.();

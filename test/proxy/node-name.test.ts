@@ -1,34 +1,37 @@
 import t from "tap";
 import { nodeId } from "../../src/lib/index.ts";
-import { namesNode, nodesNamed } from "../../src/proxy/node-name.ts";
+import { isCertificateForNode, listCertificateNodes } from "../../src/proxy/node-name.ts";
 
 t.test("isCertificateForNode matches the exact common name or URI SAN", async (t) => {
   const node = nodeId("12D3KooWabc");
   const uri = "URI:skein://node/12D3KooWabc";
-  t.ok(namesNode({ subject: { CN: node } }, node));
-  t.ok(namesNode({ subjectaltname: uri }, node));
-  t.ok(namesNode({ subjectaltname: `DNS:a, ${uri}` }, node));
-  t.notOk(namesNode({ subject: { CN: "other" }, subjectaltname: `${uri}d` }, node));
+  t.ok(isCertificateForNode({ subject: { CN: node } }, node));
+  t.ok(isCertificateForNode({ subjectaltname: uri }, node));
+  t.ok(isCertificateForNode({ subjectaltname: `DNS:a, ${uri}` }, node));
+  t.notOk(isCertificateForNode({ subject: { CN: "other" }, subjectaltname: `${uri}d` }, node));
   t.notOk(
-    namesNode({ subjectaltname: `DNS:"a, ${uri}"` }, node),
+    isCertificateForNode({ subjectaltname: `DNS:"a, ${uri}"` }, node),
     "a URI embedded in another name does not match",
   );
-  t.notOk(namesNode({ subject: { CN: [node, "x"] } }, node));
-  t.notOk(namesNode({}, node));
+  t.notOk(isCertificateForNode({ subject: { CN: [node, "x"] } }, node));
+  t.notOk(isCertificateForNode({}, node));
 });
 
 t.test("isCertificateForNode ignores a URI in the middle of a quoted name", async (t) => {
-  t.equal(namesNode({ subjectaltname: 'DNS:"a, URI:skein://node/n1, b"' }, nodeId("n1")), false);
+  t.equal(
+    isCertificateForNode({ subjectaltname: 'DNS:"a, URI:skein://node/n1, b"' }, nodeId("n1")),
+    false,
+  );
 });
 
 t.test("listCertificateNodes returns every common name and node URI", async (t) => {
   const subjectaltname = "URI:skein://node/n3, DNS:n9, URI:skein://node/n4";
-  t.strictSame(nodesNamed({ subject: { CN: ["n1", "n2"] }, subjectaltname }), [
+  t.strictSame(listCertificateNodes({ subject: { CN: ["n1", "n2"] }, subjectaltname }), [
     "n1",
     "n2",
     "n3",
     "n4",
   ]);
-  t.strictSame(nodesNamed({ subject: { CN: "n1" } }), ["n1"]);
-  t.strictSame(nodesNamed({}), []);
+  t.strictSame(listCertificateNodes({ subject: { CN: "n1" } }), ["n1"]);
+  t.strictSame(listCertificateNodes({}), []);
 });

@@ -367,7 +367,7 @@ t.test("planRoutes reuses the previous plan for nodes that have not reported", a
   const { members, reports } = before.observations;
   const after = (...heard: readonly string[]) => {
     const known = new Map([...reports].filter(([node]) => heard.includes(node)));
-    return { ...before, found, observations: { members, reports: known } };
+    return { ...before, previous: found, observations: { members, reports: known } };
   };
   const ids = (plan: typeof found) =>
     plan.publishedPorts.flatMap(({ backend }) => backend.endpoints.map((each) => each.taskId));
@@ -505,7 +505,7 @@ t.test(
     };
     const observations = { ...given.observations, reports: new Map() };
     t.strictSame(
-      planRoutes({ ...given, observations, found: routesTo("a", "gone") }),
+      planRoutes({ ...given, observations, previous: routesTo("a", "gone") }),
       routesTo("a"),
     );
   },
@@ -515,7 +515,7 @@ t.test(
   "planRoutes replaces previous local endpoints once the local agent has reported",
   async (t) => {
     const found = planRoutes(facts([{ id: "a", node: "n1" }]));
-    t.strictSame(planRoutes({ ...facts([{ id: "b", node: "n1" }]), found }).local, [
+    t.strictSame(planRoutes({ ...facts([{ id: "b", node: "n1" }]), previous: found }).local, [
       { taskId: "b", target: 80, address: "172.17.0.2", port: 80 },
     ]);
   },

@@ -4,8 +4,8 @@ import {
   type Backend,
   type Endpoint,
   emptyRouteTable,
+  findFallbackEndpoints,
   type RouteTable,
-  standIns,
   withoutNodes,
 } from "../../src/proxy/route-table.ts";
 
@@ -38,8 +38,11 @@ t.test("the empty table has no routes", async (t) => {
 });
 
 t.test("findFallbackEndpoints prefers local replicas, and otherwise returns all", async (t) => {
-  t.strictSame(standIns(table([web(on("n2"), here)]), wanted), [here]);
-  t.strictSame(standIns(table([], [web(on("n2"), on("n3"))]), wanted), [on("n2"), on("n3")]);
+  t.strictSame(findFallbackEndpoints(table([web(on("n2"), here)]), wanted), [here]);
+  t.strictSame(findFallbackEndpoints(table([], [web(on("n2"), on("n3"))]), wanted), [
+    on("n2"),
+    on("n3"),
+  ]);
 });
 
 t.test("findFallbackEndpoints requires the same service and container port", async (t) => {
@@ -48,13 +51,16 @@ t.test("findFallbackEndpoints requires the same service and container port", asy
     web({ ...here, target: 81 }),
     { ...web(here), service: serviceKey("shop", "db") },
   ];
-  t.strictSame(standIns(table(others), wanted), []);
-  t.strictSame(standIns(table([...others, web(on("n2"))]), wanted), [on("n2")]);
-  t.strictSame(standIns(table([web(here)]), { ...wanted, service: undefined }), []);
+  t.strictSame(findFallbackEndpoints(table(others), wanted), []);
+  t.strictSame(findFallbackEndpoints(table([...others, web(on("n2"))]), wanted), [on("n2")]);
+  t.strictSame(findFallbackEndpoints(table([web(here)]), { ...wanted, service: undefined }), []);
 });
 
 t.test("findFallbackEndpoints returns none for a replica that is still routed", async (t) => {
-  t.strictSame(standIns(table([web(on("n2"), here)]), { ...wanted, taskId: here.taskId }), []);
+  t.strictSame(
+    findFallbackEndpoints(table([web(on("n2"), here)]), { ...wanted, taskId: here.taskId }),
+    [],
+  );
 });
 
 t.test("withoutNodes drops the nodes' endpoints and lists each node once", async (t) => {

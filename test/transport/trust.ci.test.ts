@@ -12,7 +12,7 @@ import {
   whenCell,
 } from "../../src/lib/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
-import { namesNode } from "../../src/proxy/index.ts";
+import { isCertificateForNode } from "../../src/proxy/index.ts";
 import { encodeToken, type PeerNetwork } from "../../src/transport/index.ts";
 import { answer, ask } from "../../src/transport/io/exchange.ts";
 import { createHost } from "../../src/transport/io/host.ts";
@@ -180,9 +180,9 @@ t.test(
       socket.once("secureConnect", resolve);
       socket.once("error", reject);
     });
-    t.ok(namesNode(socket.getPeerCertificate(), identity.nodeId));
-    t.notOk(namesNode(socket.getPeerCertificate(), seed.identity.nodeId));
-    t.ok(namesNode((await asked).getPeerCertificate(), seed.identity.nodeId));
+    t.ok(isCertificateForNode(socket.getPeerCertificate(), identity.nodeId));
+    t.notOk(isCertificateForNode(socket.getPeerCertificate(), seed.identity.nodeId));
+    t.ok(isCertificateForNode((await asked).getPeerCertificate(), seed.identity.nodeId));
     socket.destroy();
   },
 );

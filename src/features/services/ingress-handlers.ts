@@ -23,7 +23,7 @@ import {
   tasksOf,
 } from "../../model/state/index.ts";
 import type { FactsSource } from "../../node/facts.ts";
-import { type HostRoute, HostRouter, planRoutes, RouteRules } from "../../proxy/index.ts";
+import { type HostRoute, HostRouter, planRoutes, RouteMiddleware } from "../../proxy/index.ts";
 
 type ListedRoute = HostRoute & { readonly value: RouteView };
 type Outcome = { readonly isServed: boolean; readonly text: string };
@@ -111,7 +111,7 @@ export function explainUrl(facts: ClusterFacts, url: URL): UrlView {
     const notes = outcome === undefined ? [explainNoRoute(all, url), ...portNotes] : [outcome.text];
     return { url: url.href, isServed: outcome?.isServed ?? false, routes: [], notes };
   }
-  const { target = requested, refusal } = match.reading ?? {};
+  const { target = requested, refusal } = match.normalized ?? {};
   const matches = all
     .filter(({ host, path }) => host === match.value.host && path === match.value.path)
     .map((route) => ({
@@ -193,8 +193,8 @@ function explainRoute(
   url: URL,
 ): Outcome {
   if (options.isInMaintenance) return refused("gets 503: `maintenance` is set");
-  const middleware = new RouteRules(path, options);
-  const loop = middleware.loopAt(target, { host: url.host, isTls: url.protocol === "https:" });
+  const middleware = new RouteMiddleware(path, options);
+  const loop = middleware.detectLoop(target, { host: url.host, isTls: url.protocol === "https:" });
   if (loop !== undefined) return refused(`gets 404: ${loop}`);
   const location = middleware.locationFor(target);
   const guard = options.users === undefined ? "" : ", with a password";

@@ -76,7 +76,7 @@ export async function startReporting(
       portProblems: routes.problems,
       portAddresses: watchPortAddresses(state, { clock, logger, signal }),
       warnings,
-      warningSources: [agent.isEngineUnreachable, proxy.trouble, clockAheadMs],
+      warningSources: [agent.isEngineUnreachable, proxy.outage, clockAheadMs],
       usage: watchUsage({ meter, capacity: info, clock, logger, signal }),
       volumes: sources.volumes,
       upgrade: sources.upgrade,
@@ -116,7 +116,7 @@ function collectWarnings(
   { isDialOutOnly, clockAheadMs }: ReturnType<typeof watchReachability>,
 ): NodeWarnings {
   const componentWarnings = () => [
-    ...[proxy.trouble.get() ?? []].flat(),
+    ...[proxy.outage.get() ?? []].flat(),
     ...gossip.warnings(),
     ...trust.warnings(),
     ...proxy.warnings(),

@@ -8,7 +8,7 @@ import {
   sameValue,
   type TaskStatus,
 } from "../../model/state/index.ts";
-import { isAwaitedHere } from "../../proxy/controller/awaited-tasks.ts";
+import { hasUnacknowledgedTasks } from "../../proxy/controller/awaited-tasks.ts";
 
 /**
  * Usage changes constantly and every receiver decodes the whole report, so its delay grows with the
@@ -32,7 +32,7 @@ export function isUrgent(state: ClusterState, report: NodeReport, last: NodeRepo
     !sameValue(report.portProblems, last.portProblems) ||
     !sameValue(report.portAddresses, last.portAddresses) ||
     isDrainWaiting(state, last) ||
-    isAwaitedHere(state, last.routesIndex)
+    hasUnacknowledgedTasks(state, last.routesIndex)
   );
 }
 

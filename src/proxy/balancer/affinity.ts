@@ -4,7 +4,7 @@
  */
 
 /** Computes FNV-1a, then applies the MurmurHash3 finalizer to mix the weak low bits. */
-export function hashOf(text: string, seed = 0x811c9dc5): number {
+export function affinityHash(text: string, seed = 0x811c9dc5): number {
   let hash = seed;
   for (let i = 0; i < text.length; i += 1) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
@@ -13,7 +13,7 @@ export function hashOf(text: string, seed = 0x811c9dc5): number {
 }
 
 /** Picks a replica by rendezvous hashing: adding or removing one does not reshuffle the others. */
-export function closestTo<E extends { readonly taskId: string }>(
+export function pickByRendezvous<E extends { readonly taskId: string }>(
   client: number,
   replicas: readonly E[],
   isUsable: (replica: E) => boolean,
@@ -21,7 +21,7 @@ export function closestTo<E extends { readonly taskId: string }>(
   let best: E | undefined;
   let bestScore = -1;
   for (const replica of replicas) {
-    const score = hashOf(replica.taskId, client);
+    const score = affinityHash(replica.taskId, client);
     if (score <= bestScore || !isUsable(replica)) continue;
     best = replica;
     bestScore = score;
@@ -30,8 +30,8 @@ export function closestTo<E extends { readonly taskId: string }>(
 }
 
 /** Returns the cookie value for a task. It is not secret, since choosing a replica is harmless. */
-export function tokenOf(taskId: string): string {
-  return hex(hashOf(taskId)) + hex(hashOf(taskId, 1));
+export function affinityToken(taskId: string): string {
+  return hex(affinityHash(taskId)) + hex(affinityHash(taskId, 1));
 }
 
 /** A service's affinity cookie. Its name is per service, since services can share a host. */
@@ -40,19 +40,19 @@ export class StickyCookie {
   readonly #pattern: RegExp;
 
   constructor(service: string) {
-    this.#name = `skein_${hex(hashOf(service))}`;
+    this.#name = `skein_${hex(affinityHash(service))}`;
     this.#pattern = new RegExp(`^cookie:(?:.*[; \\t])?${this.#name}=([0-9a-f]{16})\\b`, "im");
   }
 
   /** Extracts the token from a raw request, ignoring anything after the head. */
-  tokenIn(request: string): string | undefined {
+  findToken(request: string): string | undefined {
     return this.#pattern.exec(request.slice(0, request.indexOf("\r\n\r\n")))?.[1];
   }
 
   /** Formats the header. Cross-site WebSockets need `SameSite=None`, which requires TLS. */
-  field(token: string, isTls: boolean): string {
-    const reach = isTls ? "Secure; SameSite=None" : "SameSite=Lax";
-    return `Set-Cookie: ${this.#name}=${token}; Path=/; HttpOnly; ${reach}\r\n`;
+  formatHeader(token: string, isTls: boolean): string {
+    const sameSite = isTls ? "Secure; SameSite=None" : "SameSite=Lax";
+    return `Set-Cookie: ${this.#name}=${token}; Path=/; HttpOnly; ${sameSite}\r\n`;
   }
 }
 

@@ -2,37 +2,40 @@
 
 import { defaultBalance } from "../../model/spec/network/balance-spec.ts";
 import type { Backend, Balancing } from "../route-table.ts";
-import { closestTo, hashOf, StickyCookie, tokenOf } from "./affinity.ts";
-import { EvenDraws } from "./even-draws.ts";
-import { Pool, type Replica } from "./pool.ts";
-import type { Stays } from "./stays.ts";
+import { affinityHash, affinityToken, pickByRendezvous, StickyCookie } from "./affinity.ts";
+import { GoldenRatioSequence } from "./even-draws.ts";
+import { type Replica, ReplicaPool } from "./pool.ts";
+import type { ConnectionPins } from "./stays.ts";
 
 /** The retry budget accrues for at most this many requests, and starts full. */
-const savedRequestsMax = 100;
+const retryCreditMax = 100;
 
 /** The client attributes that affinity is based on. */
-export type Asker = { readonly address: string; readonly stays?: Stays | undefined };
+export type BalancerClient = {
+  readonly address: string;
+  readonly pins?: ConnectionPins | undefined;
+};
 
 /**
  * Chooses among a backend's endpoints. In order of precedence: cookie or address affinity if
  * configured, the canary share, the replica that the connection is pinned to, and load.
  */
 export class Balancer<E extends Replica> {
-  readonly #proven: Pool<E>;
-  readonly #canary: Pool<E>;
-  readonly #draws: EvenDraws;
+  readonly #stable: ReplicaPool<E>;
+  readonly #canary: ReplicaPool<E>;
+  readonly #draws: GoldenRatioSequence;
   #endpoints: readonly E[] = [];
   #balancing: Balancing = {};
   #canaryShare = 0;
   #cookie: StickyCookie | undefined;
   #byToken: ReadonlyMap<string, E> | undefined;
-  #savedRequests = savedRequestsMax;
+  #retryCredit = retryCreditMax;
 
   /** `start` is the initial round-robin offset. It is random, so that nodes start differently. */
   constructor(endpoints: readonly E[], start: number) {
-    this.#proven = new Pool(start);
-    this.#canary = new Pool(start);
-    this.#draws = new EvenDraws(start);
+    this.#stable = new ReplicaPool(start);
+    this.#canary = new ReplicaPool(start);
+    this.#draws = new GoldenRatioSequence(start);
     this.replace(endpoints);
   }
 
@@ -45,7 +48,7 @@ export class Balancer<E extends Replica> {
     return this.#cookie;
   }
 
-  get goesByAddress(): boolean {
+  get hasAddressAffinity(): boolean {
     return this.#balancing.affinity === "address";
   }
 
@@ -57,7 +60,7 @@ export class Balancer<E extends Replica> {
     );
     this.#endpoints = endpoints;
     this.#balancing = balancing;
-    this.#proven.replace(stable, balancing);
+    this.#stable.replace(stable, balancing);
     this.#canary.replace(canaries, balancing);
     this.#canaryShare = canary?.share ?? 0;
     this.#cookie = affinity === "cookie" ? new StickyCookie(service) : undefined;
@@ -70,26 +73,26 @@ export class Balancer<E extends Replica> {
   }
 
   /** Returns the endpoint for a cookie token, unless it is unknown or down. */
-  named(token: string | undefined, nowMs: number): E | undefined {
+  findByToken(token: string | undefined, nowMs: number): E | undefined {
     if (token === undefined) return undefined;
-    this.#byToken ??= new Map(this.#endpoints.map((each) => [tokenOf(each.taskId), each]));
+    this.#byToken ??= new Map(this.#endpoints.map((each) => [affinityToken(each.taskId), each]));
     const endpoint = this.#byToken.get(token);
     return endpoint?.health.isDown(nowMs) ? undefined : endpoint;
   }
 
   /** Picks the endpoint for a request's first attempt. */
-  first(nowMs: number, asker: Asker, token?: string): E | undefined {
-    if (this.#savedRequests < savedRequestsMax) this.#savedRequests += 1;
-    const named = this.named(token, nowMs);
-    if (named !== undefined) return named;
-    const stays = this.#staysOf(asker);
-    if (stays === undefined) return this.next(nowMs, undefined, asker);
+  first(nowMs: number, client: BalancerClient, token?: string): E | undefined {
+    if (this.#retryCredit < retryCreditMax) this.#retryCredit += 1;
+    const sticky = this.findByToken(token, nowMs);
+    if (sticky !== undefined) return sticky;
+    const pins = this.#pinsOf(client);
+    if (pins === undefined) return this.next(nowMs, undefined, client);
     const pool = this.#drawPool();
-    const kept = stays.find(pool, nowMs);
-    if (kept !== undefined) return kept;
+    const pinned = pins.find(pool, nowMs);
+    if (pinned !== undefined) return pinned;
     const picked = pool.pick(nowMs);
-    if (picked === undefined) return this.#any(nowMs);
-    stays.keep(pool, picked, nowMs);
+    if (picked === undefined) return this.#pickAny(nowMs);
+    pins.pin(pool, picked, nowMs);
     return picked;
   }
 
@@ -97,69 +100,72 @@ export class Balancer<E extends Replica> {
    * Picks an endpoint that is not in `tried`. If all the rest are ejected, picks the one whose
    * backoff ends first rather than fail outright.
    */
-  next(nowMs: number, tried?: ReadonlySet<E>, asker?: Asker): E | undefined {
-    const wanted =
-      asker !== undefined && this.goesByAddress
-        ? this.#closestTo(hashOf(asker.address), nowMs, tried)
+  next(nowMs: number, tried?: ReadonlySet<E>, client?: BalancerClient): E | undefined {
+    const preferred =
+      client !== undefined && this.hasAddressAffinity
+        ? this.#pickByAddress(affinityHash(client.address), nowMs, tried)
         : this.#drawPool().pick(nowMs, tried);
-    return wanted ?? this.#any(nowMs, tried);
+    return preferred ?? this.#pickAny(nowMs, tried);
   }
 
   /** Pins the client's connection to the endpoint that a retry ended up at. */
-  moved(asker: Asker, endpoint: E, nowMs: number): void {
-    const pool = this.#canary.replicas.includes(endpoint) ? this.#canary : this.#proven;
-    this.#staysOf(asker)?.keep(pool, endpoint, nowMs);
+  repin(client: BalancerClient, endpoint: E, nowMs: number): void {
+    const pool = this.#canary.replicas.includes(endpoint) ? this.#canary : this.#stable;
+    this.#pinsOf(client)?.pin(pool, endpoint, nowMs);
   }
 
   /**
    * Records a response for outlier detection. At most half of the endpoints are ejected: wider
    * failures have a common cause, and the rest would be overloaded.
    */
-  answered({ health }: E, status: number, clock: { readonly nowMs: () => number }): void {
+  recordResponse({ health }: E, status: number, clock: { readonly nowMs: () => number }): void {
     const isError = status >= 500 && status <= 504 && status !== 501;
-    if (!isError && health.isSound) return;
+    if (!isError && health.isHealthy) return;
     const nowMs = clock.nowMs();
-    health.succeeded(nowMs);
-    if (health.isAside(nowMs)) return;
+    health.recordSuccess(nowMs);
+    if (health.isOutlier(nowMs)) return;
     if (!isError) {
-      health.answeredWell(nowMs);
+      health.recordGoodResponse(nowMs);
       return;
     }
     const { maxFails = defaultBalance.maxFails } = this.#balancing;
-    if (maxFails === 0 || health.answeredBadly() < maxFails) return;
-    const out = this.#endpoints.filter((each) => each.health.isEjected(nowMs)).length;
-    if (out + 1 <= this.size / 2) health.setAside(nowMs);
+    if (maxFails === 0 || health.recordErrorResponse() < maxFails) return;
+    const ejected = this.#endpoints.filter((each) => each.health.isEjected(nowMs)).length;
+    if (ejected + 1 <= this.size / 2) health.ejectAsOutlier(nowMs);
   }
 
   /** Takes one retry from the budget. Returns false if it is exhausted. */
   spendRetry(): boolean {
-    const price = 1 / (this.#balancing.retryBudget ?? defaultBalance.retryBudget);
-    if (this.#savedRequests < price) return false;
-    this.#savedRequests -= price;
+    const cost = 1 / (this.#balancing.retryBudget ?? defaultBalance.retryBudget);
+    if (this.#retryCredit < cost) return false;
+    this.#retryCredit -= cost;
     return true;
   }
 
-  #staysOf({ stays }: Asker): Stays | undefined {
-    return this.#balancing.isPerRequest || this.goesByAddress ? undefined : stays;
+  #pinsOf({ pins }: BalancerClient): ConnectionPins | undefined {
+    return this.#balancing.isPerRequest || this.hasAddressAffinity ? undefined : pins;
   }
 
-  #drawPool(): Pool<E> {
+  #drawPool(): ReplicaPool<E> {
     const share = this.#canaryShare;
-    return share > 0 && this.#draws.next() < share ? this.#canary : this.#proven;
+    return share > 0 && this.#draws.next() < share ? this.#canary : this.#stable;
   }
 
-  #closestTo(client: number, nowMs: number, tried: ReadonlySet<E> | undefined): E | undefined {
+  #pickByAddress(client: number, nowMs: number, tried: ReadonlySet<E> | undefined): E | undefined {
     const isUsable = (each: E) => !(tried?.has(each) || each.health.isDown(nowMs));
-    const { replicas } = client / 2 ** 32 < this.#canaryShare ? this.#canary : this.#proven;
-    return closestTo(client, replicas, isUsable) ?? closestTo(client, this.#endpoints, isUsable);
+    const { replicas } = client / 2 ** 32 < this.#canaryShare ? this.#canary : this.#stable;
+    return (
+      pickByRendezvous(client, replicas, isUsable) ??
+      pickByRendezvous(client, this.#endpoints, isUsable)
+    );
   }
 
-  #any(nowMs: number, tried?: ReadonlySet<E>): E | undefined {
+  #pickAny(nowMs: number, tried?: ReadonlySet<E>): E | undefined {
     return (
-      this.#proven.pick(nowMs, tried) ??
+      this.#stable.pick(nowMs, tried) ??
       this.#canary.pick(nowMs, tried) ??
-      this.#proven.lastChance(tried) ??
-      this.#canary.lastChance(tried)
+      this.#stable.pickEjected(tried) ??
+      this.#canary.pickEjected(tried)
     );
   }
 }

@@ -6,16 +6,16 @@ import { backoffMs } from "../../lib/index.ts";
 const ejectMinMs = 250;
 const ejectMaxMs = 5_000;
 /** Initial ejection time of an outlier. It is longer, since each failed probe fails a request. */
-const asideMinMs = 1_000;
-const asideMaxMs = 30_000;
+const outlierMinMs = 1_000;
+const outlierMaxMs = 30_000;
 
 /** The health of one endpoint, shared by all backends that contain it. */
 export class EndpointHealth {
   #failures = 0;
   #skipUntilMs = 0;
   #errors = 0;
-  #timesAside = 0;
-  #asideUntilMs = 0;
+  #outlierEjections = 0;
+  #outlierUntilMs = 0;
   #sinceMs: number;
 
   constructor(sinceMs = 0) {
@@ -32,7 +32,7 @@ export class EndpointHealth {
   }
 
   isEjected(nowMs: number): boolean {
-    return nowMs < this.#skipUntilMs || this.isAside(nowMs);
+    return nowMs < this.#skipUntilMs || this.isOutlier(nowMs);
   }
 
   /** Whether it failed repeatedly. A single dropped connection must not break session affinity. */
@@ -40,18 +40,18 @@ export class EndpointHealth {
     return this.#failures > 1 && nowMs < this.#skipUntilMs;
   }
 
-  isAside(nowMs: number): boolean {
-    return nowMs < this.#asideUntilMs;
+  isOutlier(nowMs: number): boolean {
+    return nowMs < this.#outlierUntilMs;
   }
 
-  succeeded(nowMs: number): void {
+  recordSuccess(nowMs: number): void {
     if (this.#failures > 1) this.#sinceMs = nowMs;
     this.#failures = 0;
     this.#skipUntilMs = 0;
   }
 
-  failed(nowMs: number): void {
-    this.#skipUntilMs = nowMs + pauseMs(this.#failures);
+  recordFailure(nowMs: number): void {
+    this.#skipUntilMs = nowMs + ejectionMs(this.#failures);
     this.#failures += 1;
   }
 
@@ -59,34 +59,34 @@ export class EndpointHealth {
    * Records that the endpoint was picked. The first request after an ejection is a probe: others go
    * elsewhere until it succeeds or another backoff has passed.
    */
-  chosen(nowMs: number): void {
-    if (this.#failures > 0) this.#skipUntilMs = nowMs + pauseMs(this.#failures - 1);
+  recordPick(nowMs: number): void {
+    if (this.#failures > 0) this.#skipUntilMs = nowMs + ejectionMs(this.#failures - 1);
   }
 
   /** Whether no failure is on record, so that a success changes nothing. */
-  get isSound(): boolean {
+  get isHealthy(): boolean {
     return this.#failures === 0 && this.#errors === 0;
   }
 
-  answeredWell(nowMs: number): void {
-    if (this.#timesAside > 0) this.#sinceMs = nowMs;
+  recordGoodResponse(nowMs: number): void {
+    if (this.#outlierEjections > 0) this.#sinceMs = nowMs;
     this.#errors = 0;
-    this.#timesAside = 0;
+    this.#outlierEjections = 0;
   }
 
   /** Returns the number of consecutive error responses. */
-  answeredBadly(): number {
+  recordErrorResponse(): number {
     this.#errors += 1;
     return this.#errors;
   }
 
-  setAside(nowMs: number): void {
-    this.#asideUntilMs =
-      nowMs + backoffMs(this.#timesAside, { initialMs: asideMinMs, maxMs: asideMaxMs });
-    this.#timesAside += 1;
+  ejectAsOutlier(nowMs: number): void {
+    this.#outlierUntilMs =
+      nowMs + backoffMs(this.#outlierEjections, { initialMs: outlierMinMs, maxMs: outlierMaxMs });
+    this.#outlierEjections += 1;
   }
 }
 
-function pauseMs(failures: number): number {
+function ejectionMs(failures: number): number {
   return backoffMs(failures, { initialMs: ejectMinMs, maxMs: ejectMaxMs });
 }

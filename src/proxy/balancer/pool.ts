@@ -14,13 +14,13 @@ export type Replica = {
 };
 
 /** The fraction of its share that a new replica starts with. */
-const coldest = 0.1;
+const slowStartMinWeight = 0.1;
 
 /**
  * Implements power of two choices: compares the next replica in round-robin order with a random
  * one. The former wins ties, so an idle pool is plain round robin.
  */
-export class Pool<E extends Replica> {
+export class ReplicaPool<E extends Replica> {
   readonly #random: Random;
   #replicas: readonly E[] = [];
   #members: ReadonlySet<Replica> | undefined;
@@ -56,20 +56,24 @@ export class Pool<E extends Replica> {
     const count = this.#replicas.length;
     for (let i = 0; i < count; i += 1) {
       const index = (this.#cursor + i) % count;
-      const turn = this.#usable(index, nowMs, tried);
-      if (turn === undefined) continue;
+      const candidate = this.#usable(index, nowMs, tried);
+      if (candidate === undefined) continue;
       // Advance past the candidate, so that the successor of a skipped replica is not favoured.
       this.#cursor = (index + 1) % count;
       const other = (index + 1 + randomBelow(this.#random, count - 1)) % count;
-      const chosen = this.#better(turn, this.#usable(other, nowMs, tried) ?? turn, nowMs);
-      chosen.health.chosen(nowMs);
+      const chosen = this.#pickBetter(
+        candidate,
+        this.#usable(other, nowMs, tried) ?? candidate,
+        nowMs,
+      );
+      chosen.health.recordPick(nowMs);
       return chosen;
     }
     return undefined;
   }
 
   /** Picks the untried replica whose ejection ends first. */
-  lastChance(tried?: ReadonlySet<E>): E | undefined {
+  pickEjected(tried?: ReadonlySet<E>): E | undefined {
     const count = this.#replicas.length;
     let best: E | undefined;
     for (let i = 0; i < count; i += 1) {
@@ -85,24 +89,28 @@ export class Pool<E extends Replica> {
     return replica?.health.isEjected(nowMs) === false && !tried?.has(replica) ? replica : undefined;
   }
 
-  #better(turn: E, rival: E, nowMs: number): E {
+  #pickBetter(candidate: E, alternative: E, nowMs: number): E {
     const { slowStartMs, strategy } = this.#spec;
     // Slow start affects idle replicas only if configured: users expect new ones to get traffic.
     if (slowStartMs !== undefined) {
-      const ratio = this.#warmth(turn, nowMs) / this.#warmth(rival, nowMs);
-      if (this.#random.next() >= Math.min(ratio, 1 / ratio)) return ratio < 1 ? rival : turn;
+      const ratio =
+        this.#slowStartWeight(candidate, nowMs) / this.#slowStartWeight(alternative, nowMs);
+      if (this.#random.next() >= Math.min(ratio, 1 / ratio))
+        return ratio < 1 ? alternative : candidate;
     }
-    if (turn.load === 0 || strategy === "round-robin") return turn;
-    return this.#cost(rival, nowMs) < this.#cost(turn, nowMs) ? rival : turn;
+    if (candidate.load === 0 || strategy === "round-robin") return candidate;
+    return this.#cost(alternative, nowMs) < this.#cost(candidate, nowMs) ? alternative : candidate;
   }
 
   #cost(replica: E, nowMs: number): number {
-    const distance = replica.isLocal ? 0 : (this.#spec.preferLocal ?? defaultBalance.preferLocal);
-    return (replica.load * (1 + distance)) / this.#warmth(replica, nowMs);
+    const remotePenalty = replica.isLocal
+      ? 0
+      : (this.#spec.preferLocal ?? defaultBalance.preferLocal);
+    return (replica.load * (1 + remotePenalty)) / this.#slowStartWeight(replica, nowMs);
   }
 
-  #warmth({ health }: E, nowMs: number): number {
+  #slowStartWeight({ health }: E, nowMs: number): number {
     const ageMs = nowMs - health.sinceMs;
-    return ageMs >= this.slowStartMs ? 1 : Math.max(coldest, ageMs / this.slowStartMs);
+    return ageMs >= this.slowStartMs ? 1 : Math.max(slowStartMinWeight, ageMs / this.slowStartMs);
   }
 }

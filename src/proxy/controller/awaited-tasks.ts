@@ -14,13 +14,16 @@ import {
  * Lists the new tasks of rollouts in progress that this node has not seen serving. The leader
  * relies on a new task only once no node awaits it.
  */
-export function awaitedTasks(state: ClusterState, observations: Observations): readonly TaskId[] {
+export function listAwaitedTasks(
+  state: ClusterState,
+  observations: Observations,
+): readonly TaskId[] {
   const awaited: TaskId[] = [];
-  for (const task of newestOfRolling(state)) {
+  for (const task of listNewRolloutTasks(state)) {
     const status = statusOf(observations, task);
     const member = memberStatus(observations, task.nodeId);
-    const isThere = member === "alive" || member === "suspect";
-    if (status !== undefined && isServing(status) && isThere) continue;
+    const isReachable = member === "alive" || member === "suspect";
+    if (status !== undefined && isServing(status) && isReachable) continue;
     awaited.push(task.id);
     if (awaited.length >= maxAwaitedTasks) break;
   }
@@ -28,14 +31,14 @@ export function awaitedTasks(state: ClusterState, observations: Observations): r
 }
 
 /** Whether the leader is waiting for this node to acknowledge a new task. */
-export function isAwaitedHere(state: ClusterState, routesIndex: number): boolean {
-  for (const task of newestOfRolling(state)) {
+export function hasUnacknowledgedTasks(state: ClusterState, routesIndex: number): boolean {
+  for (const task of listNewRolloutTasks(state)) {
     if ((task.createdAtIndex ?? 0) > routesIndex) return true;
   }
   return false;
 }
 
-function* newestOfRolling(state: ClusterState): Iterable<Task> {
+function* listNewRolloutTasks(state: ClusterState): Iterable<Task> {
   const rolling = new Map<Service, Task[]>();
   const outdated = new Set<Service>();
   for (const task of state.tasks.values()) {

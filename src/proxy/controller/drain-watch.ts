@@ -11,7 +11,7 @@ import {
   type TaskId,
 } from "../../lib/index.ts";
 import type { ClusterState, Observations, Task } from "../../model/state/index.ts";
-import { isStillUsed, type ReadCallers } from "./open-calls.ts";
+import { isStillUsed, type ReadInboundConnections } from "./open-calls.ts";
 
 type DrainWatchOptions = {
   readonly self: NodeId;
@@ -23,7 +23,7 @@ type DrainWatchOptions = {
     options: Abortable,
   ) => Promise<ReadonlyMap<TaskId, number>>;
   /** Absent if all traffic passes through the proxy. */
-  readonly readCallers?: ReadCallers;
+  readonly readConnections?: ReadInboundConnections;
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -42,22 +42,22 @@ const idleMs = 60_000;
  * confirmed routes without it, and its in-flight requests have finished.
  */
 export function startDrainWatch(options: DrainWatchOptions): DrainWatch {
-  const { self, state, observations, inUse, readCallers, clock, logger } = options;
+  const { self, state, observations, inUse, readConnections, clock, logger } = options;
   const drained = new Cell<ReadonlySet<TaskId>>(new Set());
   /** Monotonic time at which each task stopped receiving new traffic. */
   let sinceMs: ReadonlyMap<TaskId, number> = new Map();
 
-  async function unusedOf(tasks: readonly Task[], signal: AbortSignal): Promise<Set<TaskId>> {
+  async function findUnused(tasks: readonly Task[], signal: AbortSignal): Promise<Set<TaskId>> {
     const now = clock.monotonic();
     sinceMs = new Map(tasks.map(({ id }) => [id, sinceMs.get(id) ?? now]));
     const unused = new Set<TaskId>();
     if (tasks.length === 0) return unused;
     const counts = await inUse([...sinceMs.keys()], { signal });
-    const facts = { state: state.get(), observations: observations.get() };
+    const inputs = { state: state.get(), observations: observations.get() };
     for (const task of tasks) {
       const waitedMs = now - (sinceMs.get(task.id) ?? now);
-      const use = { proxied: counts.get(task.id) ?? 0, waitedMs, readCallers };
-      if (!(await isStillUsed(task, facts, use))) unused.add(task.id);
+      const usage = { proxied: counts.get(task.id) ?? 0, waitedMs, readConnections };
+      if (!(await isStillUsed(task, inputs, usage))) unused.add(task.id);
     }
     return unused;
   }
@@ -68,7 +68,7 @@ export function startDrainWatch(options: DrainWatchOptions): DrainWatch {
         (task) => task.nodeId === self && task.desired === "stopped",
       );
       const unreachable = draining.filter((task) => isConfirmed(task, observations.get()));
-      const next = await unusedOf(unreachable, signal);
+      const next = await findUnused(unreachable, signal);
       if (next.symmetricDifference(drained.get()).size > 0) drained.set(next);
       if (draining.length === next.size) return;
       await clock.sleep(pollMs, { signal });

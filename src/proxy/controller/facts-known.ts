@@ -4,14 +4,14 @@ import { Cell, type Clock, type NodeId, type ReadableCell } from "../../lib/inde
 import type { ClusterState, Observations } from "../../model/state/index.ts";
 
 /** An unresponsive member must not block routing on this node. */
-const atMostMs = 3_000;
+const maxWaitMs = 3_000;
 
 /**
  * Becomes true once the local agent and every other member have reported, or after {@link
  * maxWaitMs}. A proxy that outlived the previous daemon keeps its table until then, and also while
  * that table is newer than this node's committed state.
  */
-export function watchFactsKnown(options: {
+export function watchRoutingReadiness(options: {
   readonly self: NodeId;
   readonly state: ReadableCell<ClusterState>;
   readonly observations: ReadableCell<Observations>;
@@ -22,41 +22,46 @@ export function watchFactsKnown(options: {
   readonly signal: AbortSignal;
 }): ReadableCell<boolean> & Disposable {
   const { self, state, observations, isSettled, tableIndex, clock, signal } = options;
-  const known = new Cell(false);
-  let isLate = false;
-  const look = () => {
-    if (known.get()) return;
-    const isUpToDate = isSettled.get() || (isLate && state.get().index >= tableIndex);
-    if (isUpToDate && (isLate || areKnown(self, state.get(), observations.get()))) known.set(true);
+  const ready = new Cell(false);
+  let hasTimedOut = false;
+  const check = () => {
+    if (ready.get()) return;
+    const isUpToDate = isSettled.get() || (hasTimedOut && state.get().index >= tableIndex);
+    if (isUpToDate && (hasTimedOut || haveAllReported(self, state.get(), observations.get())))
+      ready.set(true);
   };
-  const stops = [state, observations, isSettled].map((cell) => cell.subscribe(look));
-  clock.sleep(atMostMs, { signal }).then(
+  const stops = [state, observations, isSettled].map((cell) => cell.subscribe(check));
+  clock.sleep(maxWaitMs, { signal }).then(
     () => {
-      isLate = true;
-      look();
+      hasTimedOut = true;
+      check();
     },
     () => undefined,
   );
-  look();
+  check();
   return {
-    get: () => known.get(),
-    subscribe: (listener) => known.subscribe(listener),
+    get: () => ready.get(),
+    subscribe: (listener) => ready.subscribe(listener),
     [Symbol.dispose]: () => {
       for (const stop of stops) stop();
     },
   };
 }
 
-function areKnown(self: NodeId, state: ClusterState, { members, reports }: Observations): boolean {
+function haveAllReported(
+  self: NodeId,
+  state: ClusterState,
+  { members, reports }: Observations,
+): boolean {
   for (const node of state.nodes.keys()) {
     const status = members.get(node)?.status;
     if (status !== "failed" && status !== "left" && !reports.has(node)) return false;
   }
   // A container with a health check counts as starting until this daemon has probed it once.
   const own = reports.get(self)?.tasks.filter(({ health }) => health !== "starting");
-  const said = new Set(own?.map(({ taskId }) => taskId));
+  const reported = new Set(own?.map(({ taskId }) => taskId));
   for (const task of state.tasks.values()) {
-    if (task.nodeId === self && task.desired === "running" && !said.has(task.id)) return false;
+    if (task.nodeId === self && task.desired === "running" && !reported.has(task.id)) return false;
   }
   return reports.has(self);
 }

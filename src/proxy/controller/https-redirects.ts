@@ -7,15 +7,15 @@ import type { RoutePlan } from "../index.ts";
 export function withRedirects(plan: RoutePlan, state: ClusterState, nowMs: number): RoutePlan {
   const rules = ingressRules(state).filter((rule) => redirectsToHttps(state, rule, nowMs));
   if (rules.length === 0) return plan;
-  const places = new Set(rules.map(({ host, path }) => host + path));
+  const locations = new Set(rules.map(({ host, path }) => host + path));
   const hostRoutes = plan.hostRoutes.map((route) =>
-    places.has(route.host + route.path) ? { ...route, redirectsToHttps: true } : route,
+    locations.has(route.host + route.path) ? { ...route, redirectsToHttps: true } : route,
   );
   return { ...plan, hostRoutes };
 }
 
 /** Returns the inputs of redirects other than services. A redirect expires with its certificate. */
-export function redirectFacts({ https }: ClusterState, nowMs: number): readonly unknown[] {
+export function listRedirectInputs({ https }: ClusterState, nowMs: number): readonly unknown[] {
   let valid = 0;
   for (const { record } of https?.hosts.values() ?? []) {
     if ((record.certificate?.untilMs ?? 0) > nowMs) valid += 1;

@@ -14,11 +14,11 @@ import {
 } from "../../model/state/index.ts";
 
 /** Lists the inbound TCP connections in the network namespace of a process. */
-export type ReadCallers = (
+export type ReadInboundConnections = (
   pid: number,
 ) => Promise<readonly { readonly peer: string; readonly port: number }[]>;
 
-type Facts = { readonly state: ClusterState; readonly observations: Observations };
+type DrainInputs = { readonly state: ClusterState; readonly observations: Observations };
 
 /** Grace period for service connections when waiting for them to close would prolong an outage. */
 const shortWaitMs = 1_000;
@@ -30,37 +30,38 @@ const shortWaitMs = 1_000;
  */
 export async function isStillUsed(
   task: Task,
-  facts: Facts,
-  use: {
+  inputs: DrainInputs,
+  usage: {
     /** The proxy's count: external requests, and service connections if the task has no address. */
     readonly proxied: number;
     readonly waitedMs: number;
-    readonly readCallers: ReadCallers | undefined;
+    readonly readConnections: ReadInboundConnections | undefined;
   },
 ): Promise<boolean> {
-  const { proxied, waitedMs, readCallers } = use;
-  const network = statusOf(facts.observations, task)?.network;
-  const book = facts.state.addresses;
-  if (!network?.tcp.length || book === undefined || readCallers === undefined) return proxied > 0;
+  const { proxied, waitedMs, readConnections } = usage;
+  const network = statusOf(inputs.observations, task)?.network;
+  const addresses = inputs.state.addresses;
+  if (!network?.tcp.length || addresses === undefined || readConnections === undefined)
+    return proxied > 0;
   const { pid, sockets } = network;
-  const callers = pid === undefined ? undefined : await readCallers(pid).catch(() => undefined);
-  if (callers === undefined) return proxied > 0 || waitedMs < shortWaitMs;
-  const range = parseCidr(book.range);
-  const calls = callers.filter(
+  const inbound = pid === undefined ? undefined : await readConnections(pid).catch(() => undefined);
+  if (inbound === undefined) return proxied > 0 || waitedMs < shortWaitMs;
+  const range = parseCidr(addresses.range);
+  const connections = inbound.filter(
     ({ peer, port }) =>
       isInRange(range, peer) && (sockets?.some((own) => own.port === port) ?? true),
   ).length;
-  const requests = network.address === undefined ? proxied - calls : proxied;
+  const requests = network.address === undefined ? proxied - connections : proxied;
   const mayWait = () =>
-    waitedMs < shortWaitMs || isServedByOthers(task, facts) || hasFallenAsleep(task, facts);
-  return requests > 0 || (calls > 0 && mayWait());
+    waitedMs < shortWaitMs || isServedByOthers(task, inputs) || isScalingToZero(task, inputs);
+  return requests > 0 || (connections > 0 && mayWait());
 }
 
 /**
  * Whether the service is scaling to zero. An open connection is then a late arrival rather than an
  * idle pool, and later ones are held instead of refused.
  */
-function hasFallenAsleep(task: Task, { state }: Facts): boolean {
+function isScalingToZero(task: Task, { state }: DrainInputs): boolean {
   const service = state.services.get(task.service);
   return (
     service !== undefined &&
@@ -69,11 +70,11 @@ function hasFallenAsleep(task: Task, { state }: Facts): boolean {
   );
 }
 
-function isServedByOthers({ service }: Task, facts: Facts): boolean {
-  return facts.state.tasks.values().some((other) => {
+function isServedByOthers({ service }: Task, inputs: DrainInputs): boolean {
+  return inputs.state.tasks.values().some((other) => {
     if (other.service !== service || other.desired !== "running") return false;
-    const status = statusOf(facts.observations, other);
-    const isThere = availabilityOf(facts.observations.members.get(other.nodeId)) !== undefined;
-    return isThere && status !== undefined && isServing(status);
+    const status = statusOf(inputs.observations, other);
+    const isReachable = availabilityOf(inputs.observations.members.get(other.nodeId)) !== undefined;
+    return isReachable && status !== undefined && isServing(status);
   });
 }

@@ -13,10 +13,10 @@ import {
 } from "../../lib/index.ts";
 import type { ClusterState, Observations, PortProblem } from "../../model/state/index.ts";
 import { sameValue } from "../../model/state/index.ts";
-import { expectationOf } from "../discovery/index.ts";
-import { planRoutes, type RoutePlan, type RoutingFacts } from "../index.ts";
-import { awaitedTasks } from "./awaited-tasks.ts";
-import { redirectFacts, withRedirects } from "./https-redirects.ts";
+import { planStartupIsolation } from "../discovery/index.ts";
+import { planRoutes, type RoutePlan, type RoutingInputs } from "../index.ts";
+import { listAwaitedTasks } from "./awaited-tasks.ts";
+import { listRedirectInputs, withRedirects } from "./https-redirects.ts";
 import type { StartGate } from "./start-gate.ts";
 
 /** The daemon's client of the proxy process. */
@@ -28,7 +28,7 @@ interface RouteSink {
   /** Returns the ports that the proxy currently cannot serve. */
   problems(options: Abortable): Promise<readonly PortProblem[]>;
   /** The plan that the proxy was serving before this daemon sent one. */
-  readonly found?: RoutePlan | undefined;
+  readonly previous?: RoutePlan | undefined;
 }
 
 type RouteLoopOptions = {
@@ -48,7 +48,7 @@ type RouteLoopOptions = {
 };
 
 /** The proxy retries a failed bind within this time, so the problem is checked again after it. */
-const problemMs = 1_500;
+const problemRecheckMs = 1_500;
 
 export type RouteLoop = AsyncDisposable & {
   /** Index of the cluster state whose routes this node's proxy has confirmed. */
@@ -71,55 +71,58 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
     if (!sameValue(found, problems.get())) problems.set(found);
   };
   /** The inputs of the confirmed table. */
-  let confirmedFrom: readonly unknown[] = [];
+  let confirmedDependencies: readonly unknown[] = [];
 
   async function reconcile({ signal }: Abortable): Promise<void> {
     // After a failure, the proxy's table is unknown.
     if (controller.failure !== undefined) confirmed = undefined;
     if (!isReady.get()) return;
-    const { found } = proxy;
-    const facts = {
+    const { previous } = proxy;
+    const inputs = {
       state: state.get(),
       observations: observations.get(),
       self,
       httpPort,
       httpsPort: options.httpsPort,
-      found,
+      previous,
       dnsServers: options.engineDns?.get().dnsServers,
     };
-    const coming = starting.get();
+    const startingTasks = starting.get();
     const nowMs = clock.now();
-    const from = [
-      coming,
-      facts.dnsServers,
-      ...routedFacts(facts),
-      ...redirectFacts(facts.state, nowMs),
+    const dependencies = [
+      startingTasks,
+      inputs.dnsServers,
+      ...listRouteInputs(inputs),
+      ...listRedirectInputs(inputs.state, nowMs),
     ];
     // Most changes affect no route. Replanning on each would dominate CPU time in a large cluster.
-    const isSame = confirmed !== undefined && areIdentical(from, confirmedFrom);
+    const isSame = confirmed !== undefined && areIdentical(dependencies, confirmedDependencies);
     if (isSame && problems.get().length === 0) {
-      routesIndex.set(facts.state.index);
+      routesIndex.set(inputs.state.index);
       return;
     }
-    const table = expecting(withRedirects(planRoutes(facts), facts.state, nowMs), coming);
+    const table = withStartupIsolation(
+      withRedirects(planRoutes(inputs), inputs.state, nowMs),
+      startingTasks,
+    );
     const { stateIndex, ...routes } = table;
     if (!sameValue(routes, confirmed)) {
-      const answer = await proxy.setTable(table, { signal });
-      if (answer.problems.length > 0 && !sameValue(answer.problems, problems.get())) {
-        logger.warn({ problems: answer.problems }, "some ports cannot be served");
+      const ack = await proxy.setTable(table, { signal });
+      if (ack.problems.length > 0 && !sameValue(ack.problems, problems.get())) {
+        logger.warn({ problems: ack.problems }, "some ports cannot be served");
       }
-      setProblems(answer.problems);
+      setProblems(ack.problems);
       confirmed = routes;
     } else if (problems.get().length > 0) {
       // The proxy retries by itself, so the port may be bound by now.
       setProblems(await proxy.problems({ signal }));
     }
-    if (problems.get().length > 0) controller.wakeAfter(problemMs);
-    const unknown = awaitedTasks(facts.state, facts.observations);
-    if (!sameValue(unknown, awaited.get())) awaited.set(unknown);
+    if (problems.get().length > 0) controller.wakeAfter(problemRecheckMs);
+    const notServing = listAwaitedTasks(inputs.state, inputs.observations);
+    if (!sameValue(notServing, awaited.get())) awaited.set(notServing);
     routesIndex.set(stateIndex);
-    gate?.confirmed.set(coming);
-    confirmedFrom = from;
+    gate?.confirmed.set(startingTasks);
+    confirmedDependencies = dependencies;
   }
 
   const controller = startController({
@@ -139,21 +142,21 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
   };
 }
 
-function expecting(plan: RoutePlan, starting: ReadonlySet<TaskId>): RoutePlan {
+function withStartupIsolation(plan: RoutePlan, starting: ReadonlySet<TaskId>): RoutePlan {
   const { names } = plan;
-  const expects = names && expectationOf(names, starting);
+  const expects = names && planStartupIsolation(names, starting);
   return expects ? { ...plan, names: { ...names, expects } } : plan;
 }
 
 /** Lists the inputs of route planning. They are immutable, so they can be compared by identity. */
-function routedFacts({
+function listRouteInputs({
   state: { services, tasks, nodes, removedNodes, addresses },
   observations: { members, reports },
-}: Pick<RoutingFacts, "state" | "observations">): readonly unknown[] {
-  const facts: unknown[] = [services, tasks, nodes, removedNodes, addresses, members];
+}: Pick<RoutingInputs, "state" | "observations">): readonly unknown[] {
+  const inputs: unknown[] = [services, tasks, nodes, removedNodes, addresses, members];
   for (const [node, report] of reports)
-    facts.push(node, report.tasks, report.isDialOutOnly, report.proxyPid);
-  return facts;
+    inputs.push(node, report.tasks, report.isDialOutOnly, report.proxyPid);
+  return inputs;
 }
 
 function areIdentical(left: readonly unknown[], right: readonly unknown[]): boolean {

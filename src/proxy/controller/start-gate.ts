@@ -15,17 +15,17 @@ import {
   statusOf,
   taskAddress,
 } from "../../model/state/index.ts";
-import { askerDomain, type NamesStatus } from "../discovery/index.ts";
+import { type DiscoveryStatus, taskSearchDomain } from "../discovery/index.ts";
 
 /** A container that reports no address within this time is assumed to have exited. */
-const reportedWithinMs = 5_000;
+const reportTimeoutMs = 5_000;
 
 type Starting = ReadonlySet<TaskId>;
 
 type StartGateOptions = {
   readonly state: ReadableCell<ClusterState>;
   readonly observations: ReadableCell<Observations>;
-  readonly status: ReadableCell<NamesStatus | undefined>;
+  readonly status: ReadableCell<DiscoveryStatus | undefined>;
   readonly clock: Clock;
   readonly signal: AbortSignal;
 };
@@ -56,9 +56,9 @@ export class StartGate {
     const task = state.get().tasks.get(request.taskId);
     if (task === undefined || state.get().addresses === undefined)
       return await runtime.run(request, { signal });
-    using leaving = new DisposableStack();
+    using cleanup = new DisposableStack();
     this.#change(() => this.#requests.add(request));
-    leaving.defer(() => this.#change(() => this.#requests.delete(request)));
+    cleanup.defer(() => this.#change(() => this.#requests.delete(request)));
     const mayStart = () => whenCell(this.confirmed, (tasks) => tasks.has(task.id), { signal });
     // If the resolver is already known, the engine creates the container while the rules change.
     if (status.get()?.resolver === undefined) await mayStart();
@@ -67,17 +67,20 @@ export class StartGate {
     if (resolver === undefined) return await runtime.run(request, { signal });
     const discovery = {
       resolver,
-      clientDomain: askerDomain(task.id),
+      clientDomain: taskSearchDomain(task.id),
       address: taskAddress(state.get(), task),
     };
-    const placeOf = (seen: Observations) => {
-      const network = statusOf(seen, task)?.network;
+    const networkKeyOf = (observed: Observations) => {
+      const network = statusOf(observed, task)?.network;
       return network && `${network.address} ${network.pid}`;
     };
-    const before = placeOf(observations.get());
+    const before = networkKeyOf(observations.get());
     const id = await runtime.run({ ...request, discovery }, { mayStart, signal });
     if (request.networkOf === undefined && request.template.networkMode === undefined) {
-      this.#leaveWhen((seen) => (placeOf(seen) ?? before) !== before, leaving.move());
+      this.#releaseWhen(
+        (observed) => (networkKeyOf(observed) ?? before) !== before,
+        cleanup.move(),
+      );
     }
     return id;
   }
@@ -88,16 +91,16 @@ export class StartGate {
   }
 
   /** Releases synchronously with the report, so that a single rule update covers both. */
-  #leaveWhen(isReported: (seen: Observations) => boolean, leaving: DisposableStack): void {
+  #releaseWhen(isReported: (observed: Observations) => boolean, cleanup: DisposableStack): void {
     const { observations, clock } = this.#options;
-    const leave = () => leaving.dispose();
-    const look = () => {
-      if (isReported(observations.get())) leave();
+    const release = () => cleanup.dispose();
+    const check = () => {
+      if (isReported(observations.get())) release();
     };
-    const over = leaving.adopt(new AbortController(), (each) => each.abort());
-    const signal = AbortSignal.any([over.signal, this.#options.signal]);
-    clock.sleep(reportedWithinMs, { signal }).then(leave, leave);
-    leaving.defer(observations.subscribe(look));
-    look();
+    const done = cleanup.adopt(new AbortController(), (each) => each.abort());
+    const signal = AbortSignal.any([done.signal, this.#options.signal]);
+    clock.sleep(reportTimeoutMs, { signal }).then(release, release);
+    cleanup.defer(observations.subscribe(check));
+    check();
   }
 }

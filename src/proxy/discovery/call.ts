@@ -2,16 +2,16 @@ import type { TaskId } from "../../lib/index.ts";
 import type { NodeRoute, Protocol } from "./name-table.ts";
 
 /** A request from one node to another to open a TCP connection or UDP flow to a task. */
-export type Call = {
+export type ServiceConnection = {
   readonly protocol: Protocol;
   /** The virtual IP and port that the client connected to, and the task chosen for it. */
   readonly to: string;
   readonly port: number;
   readonly task: TaskId;
-  readonly caller: Caller;
+  readonly caller: ConnectionSource;
 };
 
-export type Caller =
+export type ConnectionSource =
   /** A task, with its virtual IP. */
   | { readonly kind: "task"; readonly task: TaskId; readonly address: string }
   /** A process on the source node's host. */
@@ -27,11 +27,11 @@ export type Destination = {
   readonly from?: string | undefined;
 };
 
-export type Way =
+export type ConnectionRoute =
   | ({ readonly kind: "local" } & Destination)
-  | { readonly kind: "node"; readonly node: NodeRoute; readonly call: Call };
+  | { readonly kind: "node"; readonly node: NodeRoute; readonly connection: ServiceConnection };
 
-export type CallFailure =
+export type ConnectionFailure =
   /** A network policy forbids the connection. */
   | "refused"
   /** The task does not exist or does not accept connections. */

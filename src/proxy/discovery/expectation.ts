@@ -1,17 +1,17 @@
 import type { TaskId } from "../../lib/index.ts";
-import type { NameTable } from "./name-table.ts";
-import { barrierBetween } from "./reach.ts";
+import type { DiscoveryTable } from "./name-table.ts";
+import { findPolicyDenial } from "./reach.ts";
 
 /** Decides how to isolate containers with unknown addresses while the given tasks are starting. */
-export function expectationOf(
-  { services, self }: NameTable,
+export function planStartupIsolation(
+  { services, self }: DiscoveryTable,
   starting: ReadonlySet<TaskId>,
-): NameTable["expects"] {
-  const coming = services.filter(({ tasks }) => tasks.some(({ id }) => starting.has(id)));
-  if (coming.some(({ isInternal }) => isInternal)) return "internal";
-  const here = services.filter(({ tasks }) => tasks.some(({ nodeId }) => nodeId === self));
-  const isApart = coming.some((one) =>
-    here.some((other) => barrierBetween(one, other) ?? barrierBetween(other, one)),
+): DiscoveryTable["expects"] {
+  const startingServices = services.filter(({ tasks }) => tasks.some(({ id }) => starting.has(id)));
+  if (startingServices.some(({ isInternal }) => isInternal)) return "internal";
+  const localServices = services.filter(({ tasks }) => tasks.some(({ nodeId }) => nodeId === self));
+  const needsIsolation = startingServices.some((one) =>
+    localServices.some((other) => findPolicyDenial(one, other) ?? findPolicyDenial(other, one)),
   );
-  return isApart ? "apart" : undefined;
+  return needsIsolation ? "apart" : undefined;
 }

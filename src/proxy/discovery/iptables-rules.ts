@@ -1,6 +1,6 @@
 // Compiles a NAT plan into iptables chains.
 
-import { sealedSubnets, type Wiring } from "./wiring.ts";
+import { listQuarantinedSubnets, type NatPlan } from "./wiring.ts";
 
 /**
  * In write order: a new container gets its NAT rules before the filter rules that would reject it.
@@ -24,7 +24,7 @@ export function chainName(resolver: string, part: string): string {
 }
 
 /** Extracts the resolver address from a chain name. */
-export function ownerOf(chain: string): string | undefined {
+export function parseChainOwner(chain: string): string | undefined {
   return /^SKEIN-([\d.]+)-\w+$/.exec(chain)?.[1];
 }
 
@@ -35,14 +35,14 @@ const isNew = "-m conntrack ! --ctstate ESTABLISHED,RELATED";
 const isUntranslated = `${isNew},DNAT`;
 
 /** Builds one daemon's chains. They never admit traffic that the host's own firewall blocks. */
-export function iptablesRules(wiring: Wiring): Ruleset {
-  const chain: Namer = (part) => chainName(wiring.resolver, part);
-  const named = (parts: Parts) =>
+export function buildIptablesRules(natPlan: NatPlan): Ruleset {
+  const chain: Namer = (part) => chainName(natPlan.resolver, part);
+  const nameChains = (parts: Parts) =>
     new Map(Object.entries(parts).map(([part, rules]) => [chain(part), rules]));
   return {
-    mangle: named(separating(wiring, chain)),
-    nat: named(translating(wiring, chain)),
-    filter: named(refusing(wiring, chain)),
+    mangle: nameChains(buildForwardChains(natPlan, chain)),
+    nat: nameChains(buildNatChains(natPlan, chain)),
+    filter: nameChains(buildInputChains(natPlan, chain)),
   };
 }
 
@@ -50,22 +50,25 @@ export function iptablesRules(wiring: Wiring): Ruleset {
  * Builds the `nat` chains. Only allowed traffic is translated, since a reset sent after translation
  * would not reach the client.
  */
-function translating({ range, resolver, bridges, doors, circles }: Wiring, chain: Namer): Parts {
-  const served = new Set(doors.map(({ address }) => address));
-  const toDoors = (address: string) => `-d ${address} -j ${chain("DOORS")}`;
+function buildNatChains(
+  { range, resolver, bridges, servicePorts, groups }: NatPlan,
+  chain: Namer,
+): Parts {
+  const served = new Set(servicePorts.map(({ address }) => address));
+  const toListeners = (address: string) => `-d ${address} -j ${chain("DOORS")}`;
   return {
     FIRST: [
-      `-o lo ${toDoors(range)}`,
+      `-o lo ${toListeners(range)}`,
       ...bridges.map((bridge) => `-i ${bridge} -d ${range} -j ${chain("BRIDGE")}`),
     ],
-    BRIDGE: [toDoors(resolver), ...byCircle(circles, chain)],
+    BRIDGE: [toListeners(resolver), ...dispatchByGroup(groups, chain)],
     ...Object.fromEntries(
-      circles.map(({ addresses }, index) => [
+      groups.map(({ addresses }, index) => [
         `C${index}`,
-        addresses.filter((address) => served.has(address)).map(toDoors),
+        addresses.filter((address) => served.has(address)).map(toListeners),
       ]),
     ),
-    DOORS: doors.map(
+    DOORS: servicePorts.map(
       ({ address, protocol, port, listener }) =>
         `-d ${address} -p ${protocol} --dport ${port} -j DNAT --to-destination :${listener}`,
     ),
@@ -75,11 +78,11 @@ function translating({ range, resolver, bridges, doors, circles }: Wiring, chain
 }
 
 /** Builds the `filter` chains for traffic to the host itself. */
-function refusing(wiring: Wiring, chain: Namer): Parts {
-  const { range, bridges, doors, containers } = wiring;
+function buildInputChains(natPlan: NatPlan, chain: Namer): Parts {
+  const { range, bridges, servicePorts, containers } = natPlan;
   const refuse = `-j ${chain("REFUSE")}`;
   const listeners = new Set(
-    doors.flatMap(({ protocol, listener }) => (protocol === "tcp" ? listener : [])),
+    servicePorts.flatMap(({ protocol, listener }) => (protocol === "tcp" ? listener : [])),
   );
   return {
     FIRST: [`${isUntranslated} -j ${chain("NEW")}`],
@@ -93,7 +96,7 @@ function refusing(wiring: Wiring, chain: Namer): Parts {
       ...containers.map(
         ({ address, isInternal }) => `-s ${address} -g ${chain(isInternal ? "REFUSE" : "RANGE")}`,
       ),
-      ...sealedSubnets(wiring).map((subnet) => `-s ${subnet} ! -d ${range} -j DROP`),
+      ...listQuarantinedSubnets(natPlan).map((subnet) => `-s ${subnet} ! -d ${range} -j DROP`),
     ],
     RANGE: [`-d ${range} ${refuse}`],
     REFUSE: [
@@ -115,12 +118,12 @@ function refusing(wiring: Wiring, chain: Namer): Parts {
  * Builds the chains for forwarded traffic. They are in `mangle`, because Docker puts its rules
  * first in `filter` at each start.
  */
-function separating(wiring: Wiring, chain: Namer): Parts {
-  const { bridges, subnets, containers, circles, expects } = wiring;
+function buildForwardChains(natPlan: NatPlan, chain: Namer): Parts {
+  const { bridges, subnets, containers, groups, expects } = natPlan;
   const internal = new Set(
     containers.flatMap(({ address, isInternal }) => (isInternal ? address : [])),
   );
-  const ofCircles = circles.map(({ members, neighbours }, index) => {
+  const groupChains = groups.map(({ members, neighbours }, index) => {
     const rules = [
       ...neighbours.map((neighbour) => `-d ${neighbour} -j RETURN`),
       ...members.filter((member) => internal.has(member)).map((member) => `-s ${member} -j DROP`),
@@ -134,11 +137,11 @@ function separating(wiring: Wiring, chain: Namer): Parts {
       ...bridges.map((bridge) => `-i ${bridge} -j ${chain("BRIDGE")}`),
     ],
     BRIDGE: [
-      ...byCircle(circles, chain),
-      ...sealedSubnets(wiring).map((subnet) => `-s ${subnet} ${isNew} -j DROP`),
+      ...dispatchByGroup(groups, chain),
+      ...listQuarantinedSubnets(natPlan).map((subnet) => `-s ${subnet} ${isNew} -j DROP`),
       ...(expects === undefined ? [] : [`${isNew} -j ${chain("APART")}`]),
     ],
-    ...Object.fromEntries(ofCircles),
+    ...Object.fromEntries(groupChains),
     APART: [
       // Ports published by Docker are open to all.
       "-m conntrack --ctstate DNAT -j RETURN",
@@ -150,8 +153,8 @@ function separating(wiring: Wiring, chain: Namer): Parts {
 }
 
 /** Dispatches by source with `-g`, so that group members skip the rules that follow. */
-function byCircle(circles: Wiring["circles"], chain: Namer): readonly string[] {
-  return circles.flatMap(({ members }, index) =>
+function dispatchByGroup(groups: NatPlan["groups"], chain: Namer): readonly string[] {
+  return groups.flatMap(({ members }, index) =>
     members.map((member) => `-s ${member} -g ${chain(`C${index}`)}`),
   );
 }

@@ -1,7 +1,7 @@
 import {
   type Chains,
   chainName,
-  ownerOf,
+  parseChainOwner,
   type Ruleset,
   sharedChain,
   type Table,
@@ -14,7 +14,7 @@ import {
 const hooks = { mangle: ["FORWARD"], nat: ["PREROUTING", "OUTPUT"], filter: ["INPUT"] } as const;
 const toShared = `-j ${sharedChain}`;
 
-export function readSaved(saved: string): Ruleset {
+export function parseIptablesSave(saved: string): Ruleset {
   const sections = saved.split(/^\*/m);
   const read = (table: Table) => {
     const text = sections.find((section) => section.startsWith(`${table}\n`)) ?? "";
@@ -29,83 +29,83 @@ export function readSaved(saved: string): Ruleset {
   return { mangle: read("mangle"), nat: read("nat"), filter: read("filter") };
 }
 
-export function resolversIn(found: Ruleset): readonly string[] {
-  const chains = tables.flatMap((table) => [...found[table].keys()]);
-  return [...new Set(chains.flatMap((chain) => ownerOf(chain) ?? []))];
+export function listResolvers(actual: Ruleset): readonly string[] {
+  const chains = tables.flatMap((table) => [...actual[table].keys()]);
+  return [...new Set(chains.flatMap((chain) => parseChainOwner(chain) ?? []))];
 }
 
 /** Whether the rules are installed. Compares counts, since iptables normalizes the rule text. */
-export function isInForce(resolver: string, wanted: Ruleset, found: Ruleset): boolean {
+export function isRulesetInstalled(resolver: string, desired: Ruleset, actual: Ruleset): boolean {
   return tables.every((table) => {
-    const chains = found[table];
+    const chains = actual[table];
     return (
       hooks[table].every((hook) => chains.get(hook)?.[0] === toShared) &&
-      linksOf(resolver).every((link) => chains.get(sharedChain)?.includes(link)) &&
-      wanted[table].entries().every(([name, { length }]) => chains.get(name)?.length === length)
+      jumpRules(resolver).every((link) => chains.get(sharedChain)?.includes(link)) &&
+      desired[table].entries().every(([name, { length }]) => chains.get(name)?.length === length)
     );
   });
 }
 
 /** Returns a script that replaces a resolver's rules and puts them before other programs' rules. */
-export function writing(resolver: string, wanted: Ruleset, found: Ruleset): string {
-  const [first, last] = linksOf(resolver);
-  return script((table) => {
-    const chains = found[table];
-    const stale = ownChains(resolver, chains).filter((name) => !wanted[table].has(name));
+export function formatInstallScript(resolver: string, desired: Ruleset, actual: Ruleset): string {
+  const [first, last] = jumpRules(resolver);
+  return formatScript((table) => {
+    const chains = actual[table];
+    const stale = ownChains(resolver, chains).filter((name) => !desired[table].has(name));
     return [
       // Declaring the chain would flush it if another daemon has just created it. `-N` fails
       // instead.
       ...(chains.has(sharedChain) ? [] : [`-N ${sharedChain}`]),
-      ...deleting(chains, sharedChain, [first, last]),
-      ...replacing([...wanted[table]], stale),
+      ...deleteRules(chains, sharedChain, [first, last]),
+      ...replaceChains([...desired[table]], stale),
       `-I ${sharedChain} ${first}`,
       `-A ${sharedChain} ${last}`,
       ...hooks[table]
         .filter((hook) => chains.get(hook)?.[0] !== toShared)
-        .flatMap((hook) => [...deleting(chains, hook, [toShared]), `-I ${hook} ${toShared}`]),
+        .flatMap((hook) => [...deleteRules(chains, hook, [toShared]), `-I ${hook} ${toShared}`]),
     ];
   });
 }
 
 /** Returns a script that rewrites only the changed chains. It is empty if there are none. */
-export function changing(written: Ruleset, wanted: Ruleset): string {
-  return script((table) =>
-    replacing(
-      [...wanted[table]].filter(
+export function formatUpdateScript(written: Ruleset, desired: Ruleset): string {
+  return formatScript((table) =>
+    replaceChains(
+      [...desired[table]].filter(
         ([name, rules]) => written[table].get(name)?.join("\n") !== rules.join("\n"),
       ),
-      [...written[table].keys()].filter((name) => !wanted[table].has(name)),
+      [...written[table].keys()].filter((name) => !desired[table].has(name)),
     ),
   );
 }
 
 /** Returns a script that removes a resolver's chains, and the shared chain if no other uses it. */
-export function removing(resolver: string, found: Ruleset): string {
-  return script((table) => {
-    const chains = found[table];
-    const unlinking = deleting(chains, sharedChain, linksOf(resolver));
-    const own = [...unlinking, ...replacing([], ownChains(resolver, chains))];
+export function formatRemovalScript(resolver: string, actual: Ruleset): string {
+  return formatScript((table) => {
+    const chains = actual[table];
+    const unlinking = deleteRules(chains, sharedChain, jumpRules(resolver));
+    const own = [...unlinking, ...replaceChains([], ownChains(resolver, chains))];
     if (chains.get(sharedChain)?.length !== unlinking.length) return own;
-    const unhooking = hooks[table].flatMap((hook) => deleting(chains, hook, [toShared]));
+    const unhooking = hooks[table].flatMap((hook) => deleteRules(chains, hook, [toShared]));
     return [...own, ...unhooking, `-X ${sharedChain}`];
   });
 }
 
-function linksOf(resolver: string): readonly [string, string] {
+function jumpRules(resolver: string): readonly [string, string] {
   return [`-j ${chainName(resolver, "FIRST")}`, `-j ${chainName(resolver, "LAST")}`];
 }
 
 function ownChains(resolver: string, chains: Chains): readonly string[] {
-  return [...chains.keys()].filter((name) => ownerOf(name) === resolver);
+  return [...chains.keys()].filter((name) => parseChainOwner(name) === resolver);
 }
 
-function deleting(chains: Chains, chain: string, rules: readonly string[]): readonly string[] {
+function deleteRules(chains: Chains, chain: string, rules: readonly string[]): readonly string[] {
   const present = chains.get(chain)?.filter((rule) => rules.includes(rule)) ?? [];
   return present.map((rule) => `-D ${chain} ${rule}`);
 }
 
 /** Declaring a chain creates or flushes it. */
-function replacing(
+function replaceChains(
   chains: readonly (readonly [string, readonly string[]])[],
   stale: readonly string[],
 ): readonly string[] {
@@ -116,9 +116,9 @@ function replacing(
   ];
 }
 
-function script(linesOf: (table: Table) => readonly string[]): string {
+function formatScript(buildLines: (table: Table) => readonly string[]): string {
   const parts = tables.map((table) => {
-    const lines = linesOf(table);
+    const lines = buildLines(table);
     return lines.length === 0 ? "" : `*${table}\n${lines.join("\n")}\nCOMMIT\n`;
   });
   return parts.join("");

@@ -1,20 +1,20 @@
 // Enforces network policy on service connections that arrive from other nodes.
 
 import type { NodeId } from "../../lib/index.ts";
-import type { Call, Destination } from "./call.ts";
-import { type Directory, takers } from "./directory.ts";
-import type { NamedService, NamedTask, Protocol } from "./name-table.ts";
-import type { Refusal } from "./names-status.ts";
+import type { Destination, ServiceConnection } from "./call.ts";
+import { type ServiceDirectory, selectTargetTasks } from "./directory.ts";
+import type { DiscoveryService, DiscoveryTask, Protocol } from "./name-table.ts";
+import type { PolicyRefusal } from "./names-status.ts";
 import { isPublished } from "./openings.ts";
-import { barrierBetween } from "./reach.ts";
+import { findPolicyDenial } from "./reach.ts";
 
-export type Verdict =
-  | { readonly kind: "admitted"; readonly task: NamedTask; readonly destination: Destination }
+export type ConnectionVerdict =
+  | { readonly kind: "admitted"; readonly task: DiscoveryTask; readonly destination: Destination }
   | { readonly kind: "absent" }
   /** `unknownSource` is provisional: the source node may learn of a task before this one does. */
-  | ({ readonly kind: "refused" | "unknownSource" } & Omit<Refusal, "count">);
+  | ({ readonly kind: "refused" | "unknownSource" } & Omit<PolicyRefusal, "count">);
 
-type Circumstances = {
+type PeerContext = {
   /** The nodes that the peer's certificate identifies. */
   readonly nodes: readonly NodeId[];
   /** No daemon is keeping the table up to date. */
@@ -22,34 +22,38 @@ type Circumstances = {
 };
 
 /** Authorizes a connection against the local table, without trusting the source node's claims. */
-export function judgeCall(directory: Directory, call: Call, circumstances: Circumstances): Verdict {
-  const { protocol, port } = call;
-  const entry = directory.entries.get(call.to);
+export function authorizeConnection(
+  directory: ServiceDirectory,
+  connection: ServiceConnection,
+  context: PeerContext,
+): ConnectionVerdict {
+  const { protocol, port } = connection;
+  const entry = directory.entries.get(connection.to);
   if (entry === undefined) return { kind: "absent" };
-  const refusal = refusalOf(directory, call, entry.service, circumstances);
+  const refusal = checkPolicy(directory, connection, entry.service, context);
   if (refusal !== undefined) return refusal;
   // A proxy whose daemon is down may request a task that has since been replaced.
   const task =
-    entry.tasks.find(({ id }) => id === call.task) ??
-    takers(entry, protocol, port).find(({ here }) => here !== undefined);
-  const destination = task && destinationOf(task, protocol, port);
+    entry.tasks.find(({ id }) => id === connection.task) ??
+    selectTargetTasks(entry, protocol, port).find(({ here }) => here !== undefined);
+  const destination = task && findDestination(task, protocol, port);
   return task && destination ? { kind: "admitted", task, destination } : { kind: "absent" };
 }
 
-function refusalOf(
-  directory: Directory,
-  { caller, protocol, port }: Call,
-  to: NamedService,
-  { nodes, isUnattended }: Circumstances,
-): Verdict | undefined {
-  const refused = (from: string, why: Refusal["why"] | undefined) =>
+function checkPolicy(
+  directory: ServiceDirectory,
+  { caller, protocol, port }: ServiceConnection,
+  to: DiscoveryService,
+  { nodes, isUnattended }: PeerContext,
+): ConnectionVerdict | undefined {
+  const refuse = (from: string, why: PolicyRefusal["why"] | undefined) =>
     why && ({ kind: "refused", from, to: to.key, why } as const);
   switch (caller.kind) {
     case "outside":
       return isPublished(to, protocol, port) ? undefined : { kind: "absent" };
     case "machine": {
-      const isLetIn = nodes.some((node) => directory.barrierForMachine(node, to) === undefined);
-      return isLetIn
+      const isAllowed = nodes.some((node) => directory.findHostDenial(node, to) === undefined);
+      return isAllowed
         ? undefined
         : { kind: "unknownSource", from: "machine", to: to.key, why: "not_allowed" };
     }
@@ -57,20 +61,20 @@ function refusalOf(
       const known = directory.tasks.get(caller.task);
       if (known !== undefined) {
         const { task, service } = known;
-        const isProven = nodes.includes(task.nodeId) && task.address === caller.address;
-        return refused(service.key, isProven ? barrierBetween(service, to) : "unproven");
+        const isVerified = nodes.includes(task.nodeId) && task.address === caller.address;
+        return refuse(service.key, isVerified ? findPolicyDenial(service, to) : "unproven");
       }
       const from = directory.entries.get(caller.address)?.service;
       // Without a daemon, new tasks never reach the table. The slot's address is still valid.
-      if (isUnattended && from !== undefined) return refused(from.key, barrierBetween(from, to));
+      if (isUnattended && from !== undefined) return refuse(from.key, findPolicyDenial(from, to));
       return { kind: "unknownSource", from: from?.key ?? "machine", to: to.key, why: "unproven" };
     }
   }
 }
 
 /** Finds the real address of a local task's port. Undefined if it has no such port. */
-export function destinationOf(
-  task: NamedTask,
+export function findDestination(
+  task: DiscoveryTask,
   protocol: Protocol,
   port: number,
 ): Destination | undefined {

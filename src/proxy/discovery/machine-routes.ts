@@ -3,19 +3,19 @@
 import { type AddressRange, isInRange, numberToIpv4 } from "../../model/state/index.ts";
 
 /** A network that the host has a route to. */
-export type MachineRoute = AddressRange & { readonly device: string; readonly isDirect: boolean };
+export type KernelRoute = AddressRange & { readonly device: string; readonly isDirect: boolean };
 
 /** Parses `/proc/net/route`, whose addresses are little-endian hexadecimal. */
-export function readRoutes(text: string): readonly MachineRoute[] {
-  const numberOf = (hex = "") => Number.parseInt(hex.match(/../g)?.reverse().join("") ?? "", 16);
+export function parseKernelRoutes(text: string): readonly KernelRoute[] {
+  const parseHex = (hex = "") => Number.parseInt(hex.match(/../g)?.reverse().join("") ?? "", 16);
   return text
     .trim()
     .split("\n")
     .slice(1)
     .map((line) => {
       const { 0: device = "", 1: destination, 2: gateway, 7: mask } = line.split(/\s+/);
-      const size = 2 ** 32 - numberOf(mask);
-      return { device, first: numberOf(destination), size, isDirect: numberOf(gateway) === 0 };
+      const size = 2 ** 32 - parseHex(mask);
+      return { device, first: parseHex(destination), size, isDirect: parseHex(gateway) === 0 };
     });
 }
 
@@ -25,18 +25,18 @@ const defaultBridge = /^(?:docker|(?:cni-)?podman)0$/;
 /**
  * Finds container bridges: by the names that engines use, or because one of `containers` is in it.
  */
-export function bridgesOf(
-  routes: readonly MachineRoute[],
+export function findBridges(
+  routes: readonly KernelRoute[],
   containers: readonly string[],
-): readonly MachineRoute[] {
+): readonly KernelRoute[] {
   const uplinks = new Set(routes.filter(({ isDirect }) => !isDirect).map(({ device }) => device));
-  const holdsOne = (route: MachineRoute) =>
+  const hasContainer = (route: KernelRoute) =>
     /^[\w.-]+$/.test(route.device) &&
     route.size <= widestNetwork &&
     !uplinks.has(route.device) &&
     containers.some((address) => isInRange(route, address));
   return routes.filter(
-    (route) => route.isDirect && (engineBridge.test(route.device) || holdsOne(route)),
+    (route) => route.isDirect && (engineBridge.test(route.device) || hasContainer(route)),
   );
 }
 
@@ -44,18 +44,18 @@ export function bridgesOf(
  * Lists the subnets in which this node's next container may appear. The bridge of a named network
  * can only be inferred from the containers already on it.
  */
-export function subnetsOf(
-  bridges: readonly MachineRoute[],
+export function listContainerSubnets(
+  bridges: readonly KernelRoute[],
   containers: readonly string[],
   { hasChosenNetwork = false }: { readonly hasChosenNetwork?: boolean | undefined } = {},
 ): readonly string[] {
   const used = bridges.filter((bridge) => containers.some((address) => isInRange(bridge, address)));
-  const fits = ({ device }: MachineRoute) => defaultBridge.test(device) !== hasChosenNetwork;
+  const fits = ({ device }: KernelRoute) => defaultBridge.test(device) !== hasChosenNetwork;
   const possible = used.some(fits) ? used : [...used, ...bridges.filter(fits)];
-  return (possible.length > 0 ? possible : bridges).map(textOf);
+  return (possible.length > 0 ? possible : bridges).map(formatCidr);
 }
 
-function textOf({ first, size }: AddressRange): string {
+function formatCidr({ first, size }: AddressRange): string {
   return `${numberToIpv4(first)}/${32 - Math.log2(size)}`;
 }
 
@@ -63,13 +63,13 @@ function textOf({ first, size }: AddressRange): string {
 const widestNetwork = 2 ** 24;
 
 /** Describes a network that the host could no longer reach if `range` became local. */
-export function clashWith(
-  routes: readonly MachineRoute[],
+export function findRangeConflict(
+  routes: readonly KernelRoute[],
   range: AddressRange,
 ): string | undefined {
-  const clash = routes.find(
+  const conflict = routes.find(
     ({ first, size }) =>
       size <= widestNetwork && first < range.first + range.size && range.first < first + size,
   );
-  return clash && `${textOf(clash)} on ${clash.device}`;
+  return conflict && `${formatCidr(conflict)} on ${conflict.device}`;
 }

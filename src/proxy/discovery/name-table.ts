@@ -44,7 +44,7 @@ const taskSchema = z.object({
 });
 
 /** `count` consecutive published ports, on one address or on all. */
-const openingSchema = z.object({
+const publishedRangeSchema = z.object({
   protocol,
   address: text.optional(),
   port,
@@ -74,7 +74,7 @@ const serviceSchema = z.object({
   /**
    * Address-specific ports and large ranges. Separate, so that an older proxy opens none of them.
    */
-  openings: z.array(openingSchema).readonly().optional(),
+  openings: z.array(publishedRangeSchema).readonly().optional(),
   /** It autoscales on load, so all its connections pass through the proxy to be counted. */
   isMetered: optionalTrue,
   /** It can scale to zero. Connections to these ports are held until a task listens. */
@@ -93,7 +93,7 @@ const nodeSchema = z.object({
   proxyPid: z.number().optional(),
 });
 
-export const nameTableSchema = z.object({
+export const discoveryTableSchema = z.object({
   range: z.cidrv4(),
   self: id<NodeId>(),
   services: z.array(serviceSchema).readonly(),
@@ -109,11 +109,11 @@ export const nameTableSchema = z.object({
 });
 
 export type Protocol = z.infer<typeof protocol>;
-export type Opening = Readonly<z.infer<typeof openingSchema>>;
-export type NamedTask = Readonly<z.infer<typeof taskSchema>>;
-export type NamedService = Readonly<z.infer<typeof serviceSchema>>;
+export type PublishedRange = Readonly<z.infer<typeof publishedRangeSchema>>;
+export type DiscoveryTask = Readonly<z.infer<typeof taskSchema>>;
+export type DiscoveryService = Readonly<z.infer<typeof serviceSchema>>;
 export type NodeRoute = Readonly<z.infer<typeof nodeSchema>>;
-export type NameTable = Readonly<z.infer<typeof nameTableSchema>>;
+export type DiscoveryTable = Readonly<z.infer<typeof discoveryTableSchema>>;
 
 /** Penalties that add up to a task's rank. Lower is better. */
 export const ranks = {

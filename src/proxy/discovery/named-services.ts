@@ -10,18 +10,18 @@ import {
   type ServiceSpec,
 } from "../../model/spec/index.ts";
 import { type ClusterState, substituteClusterAddresses } from "../../model/state/index.ts";
-import type { NamedService } from "./name-table.ts";
-import { planOpenings } from "./openings.ts";
+import type { DiscoveryService } from "./name-table.ts";
+import { planPublishedRanges } from "./openings.ts";
 
 /** The part of a service's discovery entry that comes from its spec. */
-export type Described = Omit<NamedService, "address" | "places" | "tasks">;
+export type ServiceDescription = Omit<DiscoveryService, "address" | "places" | "tasks">;
 
 /** Describes every service that has an address, including those just removed. */
-export function describeServices(state: ClusterState): readonly Described[] {
+export function describeServices(state: ClusterState): readonly ServiceDescription[] {
   const all = [...(state.addresses?.services ?? [])].map(([key, { left }]) => {
     const spec = state.services.get(key)?.spec;
     const network = spec?.network ?? left ?? {};
-    return { key, spec, network, attachments: attachmentsOf(key, network, spec) };
+    return { key, spec, network, attachments: listAttachments(key, network, spec) };
   });
   // A service that joins an external network does not repeat that the network is internal.
   const internal = new Set(
@@ -32,42 +32,42 @@ export function describeServices(state: ClusterState): readonly Described[] {
     return origin && serviceKey(splitServiceKey(key).namespace, origin);
   });
   /** A one-off task may reach whatever its origin service may, including that service. */
-  const callersOf = (key: ServiceKey, allow: readonly string[]) => {
-    const named = allow.map((name) => keyBeside(key, name));
-    const theirs = [key, ...named].flatMap((each) => oneOffs.get(each) ?? []);
-    return [...named, ...theirs.map((each) => each.key)];
+  const expandAllowList = (key: ServiceKey, allow: readonly string[]) => {
+    const named = allow.map((name) => resolveServiceKey(key, name));
+    const oneOffServices = [key, ...named].flatMap((each) => oneOffs.get(each) ?? []);
+    return [...named, ...oneOffServices.map((each) => each.key)];
   };
   return all.map(
     ({ key, spec, network: { aliases = [], allow, links, externals }, attachments }) => {
-      const everywhere = [...aliases, ...namesOfContainers(spec)];
-      const isClosed = ({ name, isInternal, isExternal }: (typeof attachments)[number]) =>
+      const commonAliases = [...aliases, ...listContainerNames(spec)];
+      const isInternalNetwork = ({ name, isInternal, isExternal }: (typeof attachments)[number]) =>
         isInternal === true || (isExternal === true && internal.has(name));
       return {
         key,
-        networks: attachments.map(({ name, aliases: there = [] }) => ({
+        networks: attachments.map(({ name, aliases: networkAliases = [] }) => ({
           name,
-          aliases: [...new Set([...there, ...everywhere].map(plainName))],
+          aliases: [...new Set([...networkAliases, ...commonAliases].map(normalizeDnsName))],
         })),
-        ...(attachments.every(isClosed) && { isInternal: true }),
-        ...(allow && { allow: callersOf(key, allow) }),
-        ...(links && { links: plainNames(links) }),
-        ...(externals && { externals: plainNames(externals) }),
-        ...(spec === undefined ? { isRemoved: true } : ofSpec(state, spec)),
+        ...(attachments.every(isInternalNetwork) && { isInternal: true }),
+        ...(allow && { allow: expandAllowList(key, allow) }),
+        ...(links && { links: normalizeDnsNames(links) }),
+        ...(externals && { externals: normalizeDnsNames(externals) }),
+        ...(spec === undefined ? { isRemoved: true } : describeSpec(state, spec)),
       };
     },
   );
 }
 
 /** Normalizes a DNS name for comparison: lower case, without a trailing dot. */
-export function plainName(name: string): string {
+export function normalizeDnsName(name: string): string {
   return name.toLowerCase().replace(/\.$/, "");
 }
 
-function plainNames(names: Readonly<Record<string, string>>): Record<string, string> {
-  return Object.fromEntries(Object.entries(names).map((pair) => pair.map(plainName)));
+function normalizeDnsNames(names: Readonly<Record<string, string>>): Record<string, string> {
+  return Object.fromEntries(Object.entries(names).map((pair) => pair.map(normalizeDnsName)));
 }
 
-function attachmentsOf(key: ServiceKey, network: NetworkSpec, spec: ServiceSpec | undefined) {
+function listAttachments(key: ServiceKey, network: NetworkSpec, spec: ServiceSpec | undefined) {
   if (spec?.template.networkMode === "none") return [];
   const { namespace } = splitServiceKey(key);
   return (network.attachments ?? [defaultAttachment]).map((attachment) => ({
@@ -77,33 +77,34 @@ function attachmentsOf(key: ServiceKey, network: NetworkSpec, spec: ServiceSpec 
 }
 
 /** Lists the host name, and the names of the Compose services that were merged into the pod. */
-function namesOfContainers(spec: ServiceSpec | undefined): readonly string[] {
+function listContainerNames(spec: ServiceSpec | undefined): readonly string[] {
   if (spec === undefined) return [];
   const { hostname, engine, pod } = spec.template;
-  const companions = pod?.others.filter(({ role }) => role === "companion") ?? [];
+  const sidecars = pod?.others.filter(({ role }) => role === "companion") ?? [];
   const full = hostname && engine?.domainName && `${hostname}.${engine.domainName}`;
-  return [hostname, full, pod?.main, ...companions.map(({ name }) => name)].flatMap((name) =>
+  return [hostname, full, pod?.main, ...sidecars.map(({ name }) => name)].flatMap((name) =>
     name && !hasSwarmTemplate(name) ? name : [],
   );
 }
 
-function keyBeside(own: ServiceKey, name: string): ServiceKey {
+function resolveServiceKey(own: ServiceKey, name: string): ServiceKey {
   const [first = "", second] = name.split("/");
   return second === undefined
     ? serviceKey(splitServiceKey(own).namespace, first)
     : serviceKey(first, second);
 }
 
-function ofSpec(
+function describeSpec(
   state: ClusterState,
   spec: ServiceSpec,
-): Pick<Described, "dnsServers" | "published" | "openings"> {
+): Pick<ServiceDescription, "dnsServers" | "published" | "openings"> {
   const { template, ports } = spec;
-  const told = template.engine?.dnsServers && substituteClusterAddresses(state, spec, template);
+  const resolved = template.engine?.dnsServers && substituteClusterAddresses(state, spec, template);
   // Loopback means the container or the engine's resolver, but the proxy would query the host.
-  const dnsServers = told?.engine?.dnsServers?.filter((server) => !server.startsWith("127.")) ?? [];
+  const dnsServers =
+    resolved?.engine?.dnsServers?.filter((server) => !server.startsWith("127.")) ?? [];
   return {
     ...(dnsServers.length > 0 && { dnsServers }),
-    ...planOpenings(ports),
+    ...planPublishedRanges(ports),
   };
 }

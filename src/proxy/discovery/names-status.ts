@@ -3,11 +3,11 @@
 import { z } from "zod";
 
 /** The backends that redirect virtual IP traffic to the proxy, in order of preference. */
-export const nameWays = ["nftables", "iptables", "route", "off"] as const;
-export type NameWay = (typeof nameWays)[number];
+export const discoveryBackends = ["nftables", "iptables", "route", "off"] as const;
+export type DiscoveryBackend = (typeof discoveryBackends)[number];
 
-export const namesStatusSchema = z.object({
-  way: z.enum(nameWays),
+export const discoveryStatusSchema = z.object({
+  way: z.enum(discoveryBackends),
   /** The DNS server address for containers. Absent while service discovery is off. */
   resolver: z.string().optional(),
   /** Why no better backend is in use, as a sentence fragment. */
@@ -19,7 +19,7 @@ export const namesStatusSchema = z.object({
 });
 
 /** The state of service discovery on a host. `way` is the active backend. */
-export type NamesStatus = Readonly<z.infer<typeof namesStatusSchema>>;
+export type DiscoveryStatus = Readonly<z.infer<typeof discoveryStatusSchema>>;
 
 export const refusalsSchema = z
   .array(
@@ -36,4 +36,4 @@ export const refusalsSchema = z
   .readonly();
 
 /** A count of connections and DNS queries that network policy denied. */
-export type Refusal = Readonly<z.infer<typeof refusalsSchema>[number]>;
+export type PolicyRefusal = Readonly<z.infer<typeof refusalsSchema>[number]>;

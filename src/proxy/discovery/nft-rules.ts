@@ -3,18 +3,18 @@
 
 import { defaultAddressRange, numberToIpv4, parseCidr } from "../../model/state/index.ts";
 import type { NftChain, NftSet, NftTable } from "./nft-script.ts";
-import { type Circle, type Shortcut, sealedSubnets, type Wiring } from "./wiring.ts";
+import { type FastPath, listQuarantinedSubnets, type NatPlan, type PolicyGroup } from "./wiring.ts";
 
-const usualResolver = numberToIpv4(parseCidr(defaultAddressRange).first + 1);
+const defaultResolver = numberToIpv4(parseCidr(defaultAddressRange).first + 1);
 
 /** Returns a resolver's table name. Each daemon on a host has its own resolver and table. */
-export function tableNameOf(resolver: string): string {
-  return resolver === usualResolver ? "skein" : `skein_${word(resolver)}`;
+export function formatTableName(resolver: string): string {
+  return resolver === defaultResolver ? "skein" : `skein_${toIdentifier(resolver)}`;
 }
 
 /** Extracts the resolver address from a table name. Undefined for another program's table. */
-export function resolverOfTable(name: string): string | undefined {
-  if (name === "skein") return usualResolver;
+export function parseTableName(name: string): string | undefined {
+  if (name === "skein") return defaultResolver;
   return /^skein_(\d+(?:_\d+){3})$/.exec(name)?.[1]?.replaceAll("_", ".");
 }
 
@@ -42,35 +42,35 @@ const timeouts = {
 /**
  * Builds the table that sends connections to the proxy or a local container, and rejects the rest.
  */
-export function ipTable(wiring: Wiring, { hasTimeouts = true } = {}): NftTable {
-  const table = tableOf(`ip ${tableNameOf(wiring.resolver)}`, [
-    doors(wiring),
-    callers(wiring),
-    ...wiring.circles.map(callsOfCircle),
-    shortcuts(wiring),
-    sources(wiring, hasTimeouts),
-    guard(wiring),
-    ...neighbours(wiring, "goto refuse"),
-    forwarding(wiring),
+export function buildIpTable(natPlan: NatPlan, { hasTimeouts = true } = {}): NftTable {
+  const table = mergeParts(`ip ${formatTableName(natPlan.resolver)}`, [
+    buildListenerRules(natPlan),
+    buildEntryRules(natPlan),
+    ...natPlan.groups.map(buildGroupRules),
+    buildFastPathRules(natPlan),
+    buildSnatRules(natPlan, hasTimeouts),
+    buildInputRules(natPlan),
+    ...buildIsolationRules(natPlan, "goto refuse"),
+    buildForwardRules(natPlan),
   ]);
   return hasTimeouts ? { ...table, timeouts } : table;
 }
 
 /** Builds the bridge table, since frames within one bridge can bypass the IP rules. */
-export function bridgeTable(wiring: Wiring): NftTable {
+export function buildBridgeTable(natPlan: NatPlan): NftTable {
   // There is no conntrack here. Only the first TCP packet is filtered, so that replies pass.
   const rules = [
     "tcp flags & (syn | ack) != syn accept",
     "ip daddr @containers goto between",
-    ...toExpected(wiring, "drop"),
+    ...blockToUnknown(natPlan, "drop"),
   ];
-  return tableOf(`bridge ${tableNameOf(wiring.resolver)}`, [
-    ...neighbours(wiring, "drop"),
+  return mergeParts(`bridge ${formatTableName(natPlan.resolver)}`, [
+    ...buildIsolationRules(natPlan, "drop"),
     { chains: { forwarding: { hook: "filter hook forward priority 10", rules } } },
   ]);
 }
 
-function tableOf(name: string, parts: readonly Part[]): NftTable {
+function mergeParts(name: string, parts: readonly Part[]): NftTable {
   return {
     name,
     sets: new Map(parts.flatMap(({ sets = {} }) => Object.entries(sets))),
@@ -79,11 +79,11 @@ function tableOf(name: string, parts: readonly Part[]): NftTable {
 }
 
 /** Rewrites only the port, since the proxy identifies the service by the destination address. */
-function doors({ doors: all }: Wiring): Part {
-  const mapOf = (protocol: string): NftSet => ({
+function buildListenerRules({ servicePorts: all }: NatPlan): Part {
+  const buildMap = (protocol: string): NftSet => ({
     type: "ipv4_addr . inet_service : inet_service",
     elements: all
-      .filter((door) => door.protocol === protocol)
+      .filter((servicePort) => servicePort.protocol === protocol)
       .map(({ address, port, listener }) => `${address} . ${port} : ${listener}`),
   });
   const rules = ["tcp", "udp"].map(
@@ -91,21 +91,21 @@ function doors({ doors: all }: Wiring): Part {
       `meta l4proto ${protocol} dnat to :ip daddr . ${protocol} dport map @${protocol}_doors`,
   );
   return {
-    sets: { tcp_doors: mapOf("tcp"), udp_doors: mapOf("udp") },
+    sets: { tcp_doors: buildMap("tcp"), udp_doors: buildMap("udp") },
     chains: { doors: { rules } },
   };
 }
 
-function callers({ range, resolver, circles }: Wiring): Part {
+function buildEntryRules({ range, resolver, groups }: NatPlan): Part {
   // The engine's chain at priority -100 would apply its published ports to the range, which is
   // local. An identity translation ends NAT processing before that.
-  const untouched = [`ip daddr ${range} dnat to ip daddr`];
+  const identityNat = [`ip daddr ${range} dnat to ip daddr`];
   // A flow that started while this table was missing stays untranslated in conntrack for as long as
   // it sends. A separate zone avoids those stale entries.
-  const apart = [`ip daddr ${range} meta l4proto udp ct original zone set 7946`];
+  const udpZone = [`ip daddr ${range} meta l4proto udp ct original zone set 7946`];
   return {
     sets: {
-      callers: byMember(circles, "calls"),
+      callers: buildGroupMap(groups, "calls"),
       [refusedSet]: { type: "ipv4_addr . ipv4_addr; flags dynamic; size 4096", elements: [] },
     },
     chains: {
@@ -117,41 +117,41 @@ function callers({ range, resolver, circles }: Wiring): Part {
         hook: "nat hook output priority -110",
         rules: [`ip daddr ${range} goto doors`],
       },
-      zone_from_containers: { hook: "filter hook prerouting priority -300", rules: apart },
-      zone_from_machine: { hook: "filter hook output priority -300", rules: apart },
-      rest_from_containers: { hook: "nat hook prerouting priority -105", rules: untouched },
-      rest_from_machine: { hook: "nat hook output priority -105", rules: untouched },
+      zone_from_containers: { hook: "filter hook prerouting priority -300", rules: udpZone },
+      zone_from_machine: { hook: "filter hook output priority -300", rules: udpZone },
+      rest_from_containers: { hook: "nat hook prerouting priority -105", rules: identityNat },
+      rest_from_machine: { hook: "nat hook output priority -105", rules: identityNat },
     },
   };
 }
 
 /** Leaves denied traffic untranslated for `guard`: a reset after translation would not arrive. */
-function callsOfCircle(circle: Circle): Part {
-  const name = nameOf(circle, "calls");
+function buildGroupRules(group: PolicyGroup): Part {
+  const name = groupObjectName(group, "calls");
   const rules = [
     `ip daddr @${name} goto allowed`,
     `add @${refusedSet} { ip saddr . ip daddr counter }`,
   ];
-  return { sets: { [name]: addresses(circle.addresses) }, chains: { [name]: { rules } } };
+  return { sets: { [name]: addressSet(group.addresses) }, chains: { [name]: { rules } } };
 }
 
-function shortcuts({ containers, shortcuts: all, soleTargets = [] }: Wiring): Part {
-  const { single = [], shared = [] } = Object.groupBy(all, ({ of }) =>
-    of === 1 ? "single" : "shared",
+function buildFastPathRules({ containers, fastPaths: all, soleTargets = [] }: NatPlan): Part {
+  const { single = [], shared = [] } = Object.groupBy(all, ({ total }) =>
+    total === 1 ? "single" : "shared",
   );
-  const chainOf = ({ address, port }: Shortcut) => `share_${word(address)}_${port}`;
+  const chainName = ({ address, port }: FastPath) => `share_${toIdentifier(address)}_${port}`;
   // A counter value that maps to no container falls through to the proxy.
-  const turnsOf = ({ targets, of }: Shortcut): NftChain => ({
+  const buildRoundRobin = ({ targets, total }: FastPath): NftChain => ({
     rules: [
-      `dnat to numgen inc mod ${of} map { ${targets.map((to, i) => `${i} : ${to}`).join(", ")} }`,
+      `dnat to numgen inc mod ${total} map { ${targets.map((to, i) => `${i} : ${to}`).join(", ")} }`,
     ],
   });
   return {
     sets: {
       itself: {
         type: "ipv4_addr . ipv4_addr",
-        elements: containers.flatMap(({ address, fixed, service }) => [
-          `${address} . ${fixed}`,
+        elements: containers.flatMap(({ address, virtualIp, service }) => [
+          `${address} . ${virtualIp}`,
           `${address} . ${service}`,
         ]),
       },
@@ -168,11 +168,11 @@ function shortcuts({ containers, shortcuts: all, soleTargets = [] }: Wiring): Pa
       },
       shared: {
         type: "ipv4_addr . inet_service : verdict",
-        elements: shared.map((each) => `${each.address} . ${each.port} : jump ${chainOf(each)}`),
+        elements: shared.map((each) => `${each.address} . ${each.port} : jump ${chainName(each)}`),
       },
     },
     chains: {
-      ...Object.fromEntries(shared.map((each) => [chainOf(each), turnsOf(each)])),
+      ...Object.fromEntries(shared.map((each) => [chainName(each), buildRoundRobin(each)])),
       allowed: {
         rules: [
           "ip saddr . ip daddr @itself goto doors",
@@ -190,8 +190,8 @@ function shortcuts({ containers, shortcuts: all, soleTargets = [] }: Wiring): Pa
  * SNAT to the client's virtual IP identifies it, and keeps replies from crossing the bridge
  * directly.
  */
-function sources({ range, containers }: Wiring, hasTimeouts: boolean): Part {
-  const elements = containers.map(({ address, fixed }) => `${address} : ${fixed}`);
+function buildSnatRules({ range, containers }: NatPlan, hasTimeouts: boolean): Part {
+  const elements = containers.map(({ address, virtualIp }) => `${address} : ${virtualIp}`);
   const timeout = hasTimeouts ? 'ct timeout set "brief" ' : "";
   const rules = [`ct original ip daddr ${range} ${timeout}snat to ip saddr map @fixed`];
   return {
@@ -200,12 +200,12 @@ function sources({ range, containers }: Wiring, hasTimeouts: boolean): Part {
   };
 }
 
-function guard(wiring: Wiring): Part {
-  const { range, bridges, doors: all } = wiring;
+function buildInputRules(natPlan: NatPlan): Part {
+  const { range, bridges, servicePorts: all } = natPlan;
   const listeners = all.flatMap(({ protocol, listener }) =>
     protocol === "tcp" ? `${listener}` : [],
   );
-  const unjudged = ["ct state != new accept", "ct status dnat accept", "meta l4proto icmp accept"];
+  const exempt = ["ct state != new accept", "ct status dnat accept", "meta l4proto icmp accept"];
   return {
     sets: {
       bridges: { type: "ifname", elements: bridges.map((name) => `"${name}"`) },
@@ -221,10 +221,10 @@ function guard(wiring: Wiring): Part {
       guard: {
         hook: "filter hook input priority -10",
         rules: [
-          ...unjudged,
+          ...exempt,
           "tcp dport @listeners goto refuse",
           "ip saddr @internal goto refuse",
-          ...fromExpected(wiring),
+          ...blockFromUnknown(natPlan),
           `ip daddr ${range} ip saddr @containers goto refuse`,
           `ip daddr ${range} iif lo goto refuse`,
         ],
@@ -232,43 +232,46 @@ function guard(wiring: Wiring): Part {
       // A container that has just started is known by the time it retransmits.
       strangers: {
         hook: "filter hook input priority -9",
-        rules: [`ip daddr != ${range} accept`, ...unjudged, "drop"],
+        rules: [`ip daddr != ${range} accept`, ...exempt, "drop"],
       },
     },
   };
 }
 
 /** Builds the `between` chain, which filters traffic to containers' bridge addresses. */
-function neighbours({ containers, circles, expects }: Wiring, refusal: string): readonly Part[] {
-  const ofCircle = (circle: Circle): Part => {
-    const name = nameOf(circle, "neighbours");
+function buildIsolationRules(
+  { containers, groups, expects }: NatPlan,
+  refusal: string,
+): readonly Part[] {
+  const buildGroupPart = (group: PolicyGroup): Part => {
+    const name = groupObjectName(group, "neighbours");
     const rules = [`ip daddr != @${name} ${refusal}`];
-    return { sets: { [name]: addresses(circle.neighbours) }, chains: { [name]: { rules } } };
+    return { sets: { [name]: addressSet(group.neighbours) }, chains: { [name]: { rules } } };
   };
   const all: Part = {
     sets: {
-      containers: addresses(containers.map(({ address }) => address)),
-      neighbours: byMember(circles, "neighbours"),
+      containers: addressSet(containers.map(({ address }) => address)),
+      neighbours: buildGroupMap(groups, "neighbours"),
     },
     chains: { between: { rules: ["ip saddr vmap @neighbours", ...(expects ? ["drop"] : [])] } },
   };
-  return [all, ...circles.map(ofCircle)];
+  return [all, ...groups.map(buildGroupPart)];
 }
 
 /** Must follow the rule for known containers: any other address may be the starting container's. */
-function toExpected({ expects, subnets }: Wiring, rest: string): readonly string[] {
+function blockToUnknown({ expects, subnets }: NatPlan, rest: string): readonly string[] {
   return expects ? subnets.map((subnet) => `ip daddr ${subnet} ${rest}`) : [];
 }
 
 /** Blocks egress from a starting internal container before its address is known. */
-function fromExpected(wiring: Wiring): readonly string[] {
-  return sealedSubnets(wiring).map(
+function blockFromUnknown(natPlan: NatPlan): readonly string[] {
+  return listQuarantinedSubnets(natPlan).map(
     (subnet) => `iifname @bridges ip saddr ${subnet} ip saddr != @containers drop`,
   );
 }
 
-function forwarding(wiring: Wiring): Part {
-  const { containers } = wiring;
+function buildForwardRules(natPlan: NatPlan): Part {
+  const { containers } = natPlan;
   const internal = containers.filter(({ isInternal }) => isInternal).map(({ address }) => address);
   const rules = [
     "ct state established,related accept",
@@ -276,30 +279,30 @@ function forwarding(wiring: Wiring): Part {
     "ip daddr @containers goto between",
     "ip saddr @internal goto refuse",
     // Ports published by the engine are open to all.
-    ...toExpected(wiring, "ct status & dnat == 0 drop"),
-    ...fromExpected(wiring),
+    ...blockToUnknown(natPlan, "ct status & dnat == 0 drop"),
+    ...blockFromUnknown(natPlan),
   ];
   return {
-    sets: { internal: addresses(internal) },
+    sets: { internal: addressSet(internal) },
     chains: { forwarding: { hook: "filter hook forward priority -10", rules } },
   };
 }
 
-function byMember(circles: readonly Circle[], chain: string): NftSet {
-  const elements = circles.flatMap((circle) =>
-    circle.members.map((member) => `${member} : goto ${nameOf(circle, chain)}`),
+function buildGroupMap(groups: readonly PolicyGroup[], chain: string): NftSet {
+  const elements = groups.flatMap((group) =>
+    group.members.map((member) => `${member} : goto ${groupObjectName(group, chain)}`),
   );
   return { type: "ipv4_addr : verdict", elements };
 }
 
-function addresses(elements: readonly string[]): NftSet {
+function addressSet(elements: readonly string[]): NftSet {
   return { type: "ipv4_addr", elements };
 }
 
-function nameOf({ members: [first = ""] }: Circle, prefix: string): string {
-  return `${prefix}_${word(first)}`;
+function groupObjectName({ members: [first = ""] }: PolicyGroup, prefix: string): string {
+  return `${prefix}_${toIdentifier(first)}`;
 }
 
-function word(address: string): string {
+function toIdentifier(address: string): string {
   return address.replaceAll(".", "_");
 }

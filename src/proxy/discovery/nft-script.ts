@@ -15,7 +15,7 @@ export type NftChain = { readonly hook?: string; readonly rules: readonly string
 const valueMark = " : ";
 
 /** Returns commands that delete a table, and succeed even if it does not exist. */
-export function removalOf(table: string): readonly string[] {
+export function formatTableRemoval(table: string): readonly string[] {
   return [`add table ${table}`, `delete table ${table}`];
 }
 
@@ -23,16 +23,21 @@ export function removalOf(table: string): readonly string[] {
  * Returns one transaction that turns `before` into `after`, or recreates the table if `before` is
  * undefined. Objects are added before their first reference and deleted after their last.
  */
-export function scriptOf(before: NftTable | undefined, after: NftTable): readonly string[] {
+export function diffNftTables(before: NftTable | undefined, after: NftTable): readonly string[] {
   const table = after.name;
   if (before === undefined) {
     const empty = { name: table, sets: new Map(), chains: new Map() };
     const timeouts = Object.entries(after.timeouts ?? {}).map(
       ([name, body]) => `add ct timeout ${table} ${name} { ${body}; }`,
     );
-    return [...removalOf(table), `add table ${table}`, ...timeouts, ...scriptOf(empty, after)];
+    return [
+      ...formatTableRemoval(table),
+      `add table ${table}`,
+      ...timeouts,
+      ...diffNftTables(empty, after),
+    ];
   }
-  const goneChains = onlyIn(before.chains, after.chains);
+  const removedChains = onlyIn(before.chains, after.chains);
   return [
     ...onlyIn(after.sets, before.sets).map(
       ([name, set]) => `add ${kindOf(set)} ${table} ${name} { type ${set.type}; }`,
@@ -41,13 +46,13 @@ export function scriptOf(before: NftTable | undefined, after: NftTable): readonl
       ([name, { hook }]) => `add chain ${table} ${name}${hook ? ` { type ${hook}; }` : ""}`,
     ),
     ...[...after.chains].flatMap(([name, { rules }]) =>
-      ruleChanges(`${table} ${name}`, before.chains.get(name)?.rules ?? [], rules),
+      diffRules(`${table} ${name}`, before.chains.get(name)?.rules ?? [], rules),
     ),
     ...[...after.sets].flatMap(([name, { elements }]) =>
-      elementChanges(`${table} ${name}`, before.sets.get(name)?.elements ?? [], elements),
+      diffElements(`${table} ${name}`, before.sets.get(name)?.elements ?? [], elements),
     ),
-    ...goneChains.map(([name]) => `flush chain ${table} ${name}`),
-    ...goneChains.map(([name]) => `delete chain ${table} ${name}`),
+    ...removedChains.map(([name]) => `flush chain ${table} ${name}`),
+    ...removedChains.map(([name]) => `delete chain ${table} ${name}`),
     ...onlyIn(before.sets, after.sets).map(
       ([name, set]) => `delete ${kindOf(set)} ${table} ${name}`,
     ),
@@ -65,18 +70,18 @@ function onlyIn<T>(one: ReadonlyMap<string, T>, other: ReadonlyMap<string, T>) {
 /**
  * Appends if possible. Deleting a rule is three times slower: `nft` waits for packets to leave it.
  */
-function ruleChanges(chain: string, before: readonly string[], after: readonly string[]) {
+function diffRules(chain: string, before: readonly string[], after: readonly string[]) {
   const added = after.map((rule) => `add rule ${chain} ${rule}`);
-  const isKept = before.every((rule, i) => rule === after[i]);
-  return isKept ? added.slice(before.length) : [`flush chain ${chain}`, ...added];
+  const isPrefix = before.every((rule, i) => rule === after[i]);
+  return isPrefix ? added.slice(before.length) : [`flush chain ${chain}`, ...added];
 }
 
-function elementChanges(set: string, before: readonly string[], after: readonly string[]) {
-  const [had, has] = [new Set(before), new Set(after)];
-  const gone = [...had.difference(has)].map((element) => element.split(valueMark)[0]);
-  const come = [...has.difference(had)];
+function diffElements(set: string, before: readonly string[], after: readonly string[]) {
+  const [previous, next] = [new Set(before), new Set(after)];
+  const removed = [...previous.difference(next)].map((element) => element.split(valueMark)[0]);
+  const added = [...next.difference(previous)];
   return [
-    ...(gone.length === 0 ? [] : [`delete element ${set} { ${gone.join(", ")} }`]),
-    ...(come.length === 0 ? [] : [`add element ${set} { ${come.join(", ")} }`]),
+    ...(removed.length === 0 ? [] : [`delete element ${set} { ${removed.join(", ")} }`]),
+    ...(added.length === 0 ? [] : [`add element ${set} { ${added.join(", ")} }`]),
   ];
 }

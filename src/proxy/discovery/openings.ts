@@ -1,11 +1,11 @@
 import { codeOf } from "../../lib/index.ts";
 import type { PortSpec } from "../../model/spec/index.ts";
-import type { NamedService, Opening, Protocol } from "./name-table.ts";
+import type { DiscoveryService, Protocol, PublishedRange } from "./name-table.ts";
 
-type Published = Pick<NamedService, "published" | "openings">;
+type Published = Pick<DiscoveryService, "published" | "openings">;
 
 /** Plans the published ports that are forwarded like service connections: UDP and large ranges. */
-export function planOpenings(ports: readonly PortSpec[]): Published {
+export function planPublishedRanges(ports: readonly PortSpec[]): Published {
   const all = ports.flatMap(({ mode, protocol, address, published: port, target, count }) =>
     mode === "ingress" && port !== undefined && (protocol === "udp" || count !== undefined)
       ? { protocol, ...(address && { address }), port, target, count: count ?? 1 }
@@ -20,7 +20,10 @@ export function planOpenings(ports: readonly PortSpec[]): Published {
   };
 }
 
-export function openingsOf({ published = [], openings = [] }: Published): readonly Opening[] {
+export function listPublishedRanges({
+  published = [],
+  openings = [],
+}: Published): readonly PublishedRange[] {
   return [
     ...published.map((each) => ({ ...each, protocol: "udp", count: 1 }) as const),
     ...openings,
@@ -29,12 +32,12 @@ export function openingsOf({ published = [], openings = [] }: Published): readon
 
 /** Whether a published port maps to this container port. */
 export function isPublished(service: Published, protocol: Protocol, port: number): boolean {
-  return openingsOf(service).some(
+  return listPublishedRanges(service).some(
     (each) => each.protocol === protocol && each.target <= port && port < each.target + each.count,
   );
 }
 
 /** Whether a bind failed because the host lacks the address, or lacks IPv6. */
-export function isAbsentAddress(error: unknown): boolean {
+export function isAddressUnavailable(error: unknown): boolean {
   return ["EADDRNOTAVAIL", "EAFNOSUPPORT"].includes(codeOf(error) ?? "");
 }

@@ -1,12 +1,12 @@
 // Network policy: a service may reach another if they share a network and its allow list permits
 // it.
 
-import type { NamedService } from "./name-table.ts";
+import type { DiscoveryService } from "./name-table.ts";
 
-type Member = Pick<NamedService, "key" | "networks" | "allow">;
+type Member = Pick<DiscoveryService, "key" | "networks" | "allow">;
 
 /** Why one service may not reach another. */
-export type Barrier = "no_common_network" | "not_allowed";
+export type PolicyDenial = "no_common_network" | "not_allowed";
 
 /** Returns the networks of `to` that `from` is also on. */
 export function commonNetworks(from: Member, to: Member): Member["networks"] {
@@ -14,7 +14,7 @@ export function commonNetworks(from: Member, to: Member): Member["networks"] {
 }
 
 /** Returns why `from` may not connect to `to`, or undefined if it may. */
-export function barrierBetween(from: Member, to: Member): Barrier | undefined {
+export function findPolicyDenial(from: Member, to: Member): PolicyDenial | undefined {
   if (commonNetworks(from, to).length === 0) return "no_common_network";
   const isAllowed = to.allow === undefined || from.key === to.key || to.allow.includes(from.key);
   return isAllowed ? undefined : "not_allowed";

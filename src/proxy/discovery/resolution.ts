@@ -9,9 +9,9 @@ export type Resolution =
   /** The reverse name of a cluster address. */
   | { readonly kind: "pointer"; readonly name: string; readonly ttlSeconds: number }
   /** An alias of an external name. */
-  | ({ readonly kind: "alias"; readonly name: string; readonly ttlSeconds: number } & Outside)
+  | ({ readonly kind: "alias"; readonly name: string; readonly ttlSeconds: number } & Forwarded)
   /** Not a cluster name, so the query is forwarded. */
-  | ({ readonly kind: "outside" } & Outside)
+  | ({ readonly kind: "outside" } & Forwarded)
   /** The name does not exist. */
   | { readonly kind: "none" }
   /** The name cannot be resolved at the moment. */
@@ -19,7 +19,7 @@ export type Resolution =
   /** The query is dropped without a response. */
   | { readonly kind: "ignored" };
 
-type Outside = {
+type Forwarded = {
   /** Upstream servers in order. Defaults to the host's resolvers. */
   readonly servers?: readonly string[] | undefined;
 };
@@ -27,12 +27,12 @@ type Outside = {
 /** The zone of fully qualified service names. */
 export const serviceZone = "svc.cluster.local";
 
-export const askerZone = "task.cluster.local";
+export const taskZone = "task.cluster.local";
 
 /**
  * Returns the search domain of a host network task. Its source address does not identify it, so
  * this suffix on its queries does.
  */
-export function askerDomain(task: string): string {
-  return `${task}.${askerZone}`;
+export function taskSearchDomain(task: string): string {
+  return `${task}.${taskZone}`;
 }

@@ -1,19 +1,24 @@
 // Decides which service connections are held while a service scales up from zero.
 
 import { isMetered, type Service } from "../../model/state/index.ts";
-import type { Entry } from "./directory.ts";
-import { type NamedService, ranks } from "./name-table.ts";
+import type { DirectoryEntry } from "./directory.ts";
+import { type DiscoveryService, ranks } from "./name-table.ts";
 import { isPublished } from "./openings.ts";
-import type { Door } from "./wiring.ts";
+import type { ServiceAddressPort } from "./wiring.ts";
 
-export function planWaking(service: Service): Pick<NamedService, "isMetered" | "wakesAt"> {
+export function planScaleFromZero(
+  service: Service,
+): Pick<DiscoveryService, "isMetered" | "wakesAt"> {
   if (!isMetered(service)) return {};
   if (service.spec.autoscale?.min !== 0) return { isMetered: true };
   return { isMetered: true, wakesAt: service.scaling?.slept?.ports ?? { tcp: [], udp: [] } };
 }
 
 /** Whether a connection must still be held. A starting task may listen before it can respond. */
-export function isStillWaking({ service, tasks }: Entry, { protocol, port }: Door): boolean {
+export function isStillWaking(
+  { service, tasks }: DirectoryEntry,
+  { protocol, port }: ServiceAddressPort,
+): boolean {
   if (service.wakesAt === undefined) return false;
   const serving = tasks.filter(({ rank }) => rank !== undefined && rank < ranks.starting);
   if (service.wakesAt[protocol].includes(port))

@@ -1,12 +1,16 @@
 // The NAT and isolation rules that a host needs, independent of the firewall backend.
 
-import type { NameTable, Protocol } from "./name-table.ts";
+import type { DiscoveryTable, Protocol } from "./name-table.ts";
 
 /** A port of a virtual IP that has a listener behind it. */
-export type Door = { readonly protocol: Protocol; readonly address: string; readonly port: number };
+export type ServiceAddressPort = {
+  readonly protocol: Protocol;
+  readonly address: string;
+  readonly port: number;
+};
 
 /** Local containers that share a network policy. */
-export type Circle = {
+export type PolicyGroup = {
   /** Their addresses on the engine's bridge. */
   readonly members: readonly string[];
   /** The virtual IPs that they may connect to. */
@@ -18,14 +22,14 @@ export type Circle = {
 /**
  * TCP that the kernel forwards between local containers: `targets.length` of `total` connections.
  */
-export type Shortcut = {
+export type FastPath = {
   readonly address: string;
   readonly port: number;
   readonly targets: readonly string[];
-  readonly of: number;
+  readonly total: number;
 };
 
-export type Wiring = {
+export type NatPlan = {
   readonly range: string;
   /** The resolver's address, open to all local clients. */
   readonly resolver: string;
@@ -34,23 +38,23 @@ export type Wiring = {
   /** The subnets in which a starting container may appear. */
   readonly subnets: readonly string[];
   /** Each service port with the proxy port that serves it. Equal TCP ports share a listener. */
-  readonly doors: readonly (Door & { readonly listener: number })[];
+  readonly servicePorts: readonly (ServiceAddressPort & { readonly listener: number })[];
   /** Local containers: the bridge address, and the virtual IPs of the slot and the service. */
   readonly containers: readonly {
     readonly address: string;
-    readonly fixed: string;
+    readonly virtualIp: string;
     readonly service: string;
     readonly isInternal: boolean;
   }[];
   /** Each container is in exactly one group. */
-  readonly circles: readonly Circle[];
-  readonly shortcuts: readonly Shortcut[];
+  readonly groups: readonly PolicyGroup[];
+  readonly fastPaths: readonly FastPath[];
   /** Virtual IPs whose only container is local. It receives TCP on every port. */
   readonly soleTargets?: readonly { readonly address: string; readonly target: string }[];
-  readonly expects: NameTable["expects"];
+  readonly expects: DiscoveryTable["expects"];
 };
 
 /** Returns the subnets whose unknown containers may reach nothing. */
-export function sealedSubnets({ expects, subnets }: Wiring): readonly string[] {
+export function listQuarantinedSubnets({ expects, subnets }: NatPlan): readonly string[] {
   return expects === "internal" ? subnets : [];
 }

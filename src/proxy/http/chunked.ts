@@ -1,6 +1,6 @@
 // An incremental parser for HTTP/1.1 chunked transfer coding.
 
-import { mayTrail } from "./known-fields.ts";
+import { isAllowedTrailer } from "./known-fields.ts";
 import { isFieldText, isToken } from "./octets.ts";
 
 /** Size limits of a chunk extension and of the trailer section. */
@@ -46,7 +46,7 @@ const beforeTrailers: ReadonlySet<State> = new Set<State>([
  */
 export class ChunkedScanner {
   #state: State = "size-first";
-  #left = 0;
+  #remaining = 0;
   #digits = 0;
   #extensionBytes = 0;
   #trailerBytes = 0;
@@ -65,7 +65,7 @@ export class ChunkedScanner {
   /** The text after the last chunk's line: the allowed trailers and the blank line. */
   get ending(): string {
     if (this.#trailers === "") return "\r\n";
-    const kept = this.#trailers.split("\n").filter((line) => mayTrail(line));
+    const kept = this.#trailers.split("\n").filter((line) => isAllowedTrailer(line));
     return [...kept, "\r\n"].join("\r\n");
   }
 
@@ -92,13 +92,13 @@ export class ChunkedScanner {
     let forward = start;
     while (position < end && this.#state !== "done") {
       if (this.#state === "data") {
-        const taken = Math.min(this.#left, end - position);
+        const taken = Math.min(this.#remaining, end - position);
         onData?.(position, position + taken);
-        this.#left -= taken;
+        this.#remaining -= taken;
         position += taken;
-        if (this.#left === 0) this.#state = "data-return";
+        if (this.#remaining === 0) this.#state = "data-return";
       } else {
-        if (!this.#takeOctet(bytes[position] ?? 0)) return -1;
+        if (!this.#takeByte(bytes[position] ?? 0)) return -1;
         position += 1;
       }
       // The last chunk's line (`0` and CRLF) is forwarded, but nothing after it.
@@ -113,71 +113,71 @@ export class ChunkedScanner {
     return this.#state === "trailer-start" && this.#trailerBytes === 0;
   }
 
-  #takeOctet(octet: number): boolean {
+  #takeByte(byte: number): boolean {
     switch (this.#state) {
       case "size-first":
       case "size":
-        return this.#takeSize(octet);
+        return this.#takeSize(byte);
       case "padding":
-        return this.#takeSizeEnd(octet);
+        return this.#takeSizeEnd(byte);
       case "extension":
-        if (octet === carriageReturn) return this.#go("size-line-feed");
+        if (byte === carriageReturn) return this.#enter("size-line-feed");
         this.#extensionBytes += 1;
-        return isFieldText[octet] === 1 && this.#extensionBytes <= extensionMaxBytes;
+        return isFieldText[byte] === 1 && this.#extensionBytes <= extensionMaxBytes;
       case "size-line-feed":
         this.#digits = 0;
         this.#extensionBytes = 0;
-        return octet === lineFeed && this.#go(this.#left === 0 ? "trailer-start" : "data");
+        return byte === lineFeed && this.#enter(this.#remaining === 0 ? "trailer-start" : "data");
       case "data-return":
-        return octet === carriageReturn && this.#go("data-line-feed");
+        return byte === carriageReturn && this.#enter("data-line-feed");
       case "data-line-feed":
-        return octet === lineFeed && this.#go("size-first");
+        return byte === lineFeed && this.#enter("size-first");
       case "trailer-start":
-        if (octet === carriageReturn) return this.#go("last-line-feed");
+        if (byte === carriageReturn) return this.#enter("last-line-feed");
         this.#trailerBytes += 1;
-        this.#trailers += String.fromCharCode(lineFeed, octet);
-        return isToken[octet] === 1 && this.#go("trailer");
+        this.#trailers += String.fromCharCode(lineFeed, byte);
+        return isToken[byte] === 1 && this.#enter("trailer");
       case "trailer":
-        if (octet === carriageReturn) return this.#go("trailer-line-feed");
+        if (byte === carriageReturn) return this.#enter("trailer-line-feed");
         this.#trailerBytes += 1;
-        this.#trailers += String.fromCharCode(octet);
-        return isFieldText[octet] === 1 && this.#trailerBytes <= trailersMaxBytes;
+        this.#trailers += String.fromCharCode(byte);
+        return isFieldText[byte] === 1 && this.#trailerBytes <= trailersMaxBytes;
       case "trailer-line-feed":
-        return octet === lineFeed && this.#go("trailer-start");
+        return byte === lineFeed && this.#enter("trailer-start");
       case "last-line-feed":
-        return octet === lineFeed && this.#go("done");
+        return byte === lineFeed && this.#enter("done");
       default:
         return false;
     }
   }
 
-  #takeSize(octet: number): boolean {
-    const value = hexadecimal(octet);
+  #takeSize(byte: number): boolean {
+    const value = parseHexDigit(byte);
     if (value >= 0) {
       this.#digits += 1;
-      this.#left = this.#left * 16 + value;
-      return this.#digits <= sizeMaxDigits && this.#go("size");
+      this.#remaining = this.#remaining * 16 + value;
+      return this.#digits <= sizeMaxDigits && this.#enter("size");
     }
-    return this.#state === "size" && this.#takeSizeEnd(octet);
+    return this.#state === "size" && this.#takeSizeEnd(byte);
   }
 
-  #takeSizeEnd(octet: number): boolean {
-    if (this.#allowsPadding && (octet === space || octet === tab)) {
+  #takeSizeEnd(byte: number): boolean {
+    if (this.#allowsPadding && (byte === space || byte === tab)) {
       this.#extensionBytes += 1;
-      return this.#extensionBytes <= extensionMaxBytes && this.#go("padding");
+      return this.#extensionBytes <= extensionMaxBytes && this.#enter("padding");
     }
-    if (octet === carriageReturn) return this.#go("size-line-feed");
-    return octet === semicolon && this.#go("extension");
+    if (byte === carriageReturn) return this.#enter("size-line-feed");
+    return byte === semicolon && this.#enter("extension");
   }
 
-  #go(state: State): true {
+  #enter(state: State): true {
     this.#state = state;
     return true;
   }
 }
 
-function hexadecimal(octet: number): number {
-  if (octet >= 48 && octet <= 57) return octet - 48;
-  const lower = octet | 0x20;
+function parseHexDigit(byte: number): number {
+  if (byte >= 48 && byte <= 57) return byte - 48;
+  const lower = byte | 0x20;
   return lower >= 97 && lower <= 102 ? lower - 87 : -1;
 }

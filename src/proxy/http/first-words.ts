@@ -1,7 +1,7 @@
 // Detects from a connection's first bytes whether the client speaks HTTP.
 
 /** `unclear` is an unterminated line that may still become a request line. */
-export type FirstWords = "http" | "other" | "unclear";
+export type SniffedProtocol = "http" | "other" | "unclear";
 
 /** Methods that identify HTTP before the line ends. Others are recognized by the version. */
 const commonStarts: readonly string[] = [
@@ -27,7 +27,7 @@ const binary = /[\x00-\x08\x0b\x0c\x0e-\x1f]/;
  * Classifies the first bytes. Anything that a server might parse as a request counts as HTTP, or
  * the client could bypass the proxy's checks and forwarding headers.
  */
-export function readFirstWords(first: Buffer): FirstWords {
+export function sniffProtocol(first: Buffer): SniffedProtocol {
   // Servers skip empty lines before a request (RFC 9112 §2.2).
   const text = first.toString("latin1").replace(/^[\r\n]+/, "");
   if (text === "") return first.length > 0 ? "http" : "other";
@@ -46,9 +46,9 @@ const maxAwaitedBytes = 2_048;
  * Like {@link sniffProtocol}, for a port with no middleware to bypass. A method alone is not enough
  * there: Redis, RTSP and SIP also begin with `GET` or `OPTIONS`. `incomplete` asks for more input.
  */
-export function readFirstLine(first: Buffer): FirstWords | "incomplete" {
-  const words = readFirstWords(first);
-  if (words !== "http") return words;
+export function sniffFirstLine(first: Buffer): SniffedProtocol | "incomplete" {
+  const protocol = sniffProtocol(first);
+  if (protocol !== "http") return protocol;
   const [, line = "", end] = /^[\r\n]*([^\n]*)(\n)?/.exec(first.toString("latin1")) ?? [];
   if (/HTTP\/\d/i.test(line)) return "http";
   if (end !== undefined) return "other";
@@ -58,8 +58,8 @@ export function readFirstLine(first: Buffer): FirstWords | "incomplete" {
 }
 
 /** Watches a first line for an HTTP version while it is being relayed, across read boundaries. */
-export class FirstLineWatch {
-  #end = "";
+export class FirstLineWatcher {
+  #tail = "";
   #isOver = false;
 
   /** Whether the line has ended. */
@@ -71,8 +71,8 @@ export class FirstLineWatch {
   becomesRequest(chunk: Buffer): boolean {
     const lineEnd = chunk.indexOf("\n");
     this.#isOver = lineEnd >= 0;
-    const text = this.#end + chunk.toString("latin1", 0, lineEnd < 0 ? chunk.length : lineEnd);
-    this.#end = text.slice(1 - versionLength);
+    const text = this.#tail + chunk.toString("latin1", 0, lineEnd < 0 ? chunk.length : lineEnd);
+    this.#tail = text.slice(1 - versionLength);
     return version.test(text);
   }
 }

@@ -1,8 +1,13 @@
 // A strict parser for HTTP/1 header fields that also marks the fields to strip before forwarding.
 
-import { claimPrefix, type FieldAction, knownField, protectedFields } from "./known-fields.ts";
 import {
-  bytesOf,
+  type FieldAction,
+  findKnownField,
+  forwardedFieldPrefix,
+  protectedFields,
+} from "./known-fields.ts";
+import {
+  asciiBytes,
   endOfRun,
   equalsFolded,
   equalsIgnoringCase,
@@ -24,10 +29,10 @@ export function malformed(status: number): Malformed {
   return { kind: "malformed", status };
 }
 
-const chunkedBytes = bytesOf("chunked");
-const closeBytes = bytesOf("close");
-const keepAliveBytes = bytesOf("keep-alive");
-const continueBytes = bytesOf("100-continue");
+const chunkedBytes = asciiBytes("chunked");
+const closeBytes = asciiBytes("close");
+const keepAliveBytes = asciiBytes("keep-alive");
+const continueBytes = asciiBytes("100-continue");
 
 const tab = 9;
 const lineFeed = 10;
@@ -53,7 +58,7 @@ export class HeaderFields {
   #upgrade: string | undefined;
   #transferEncodings = 0;
   /** Additional hop-by-hop fields that Connection lists. */
-  readonly #named: string[] = [];
+  readonly #connectionFields: string[] = [];
 
   constructor(bytes: Buffer, isRequest: boolean) {
     this.#bytes = bytes;
@@ -84,7 +89,7 @@ export class HeaderFields {
     const hasEncoding = this.#transferEncodings > 0;
     // Ambiguous framing enables request smuggling.
     if (hasEncoding && (this.contentLength >= 0 || isHttp10)) return malformed(400);
-    if (this.#named.length > 0) this.#dropNamed(start, position);
+    if (this.#connectionFields.length > 0) this.#dropConnectionFields(start, position);
     return position + 2;
   }
 
@@ -108,21 +113,21 @@ export class HeaderFields {
     const lineEnd = position + 2;
     if (
       this.#isRequest &&
-      nameLength > claimPrefix.length &&
-      equalsFolded(bytes, start, claimPrefix)
+      nameLength > forwardedFieldPrefix.length &&
+      equalsFolded(bytes, start, forwardedFieldPrefix)
     ) {
       this.#drop(start, lineEnd);
       return lineEnd;
     }
-    const known = knownField(bytes, start, nameLength);
+    const known = findKnownField(bytes, start, nameLength);
     if (known === undefined) return lineEnd;
     const action = equalsIgnoringCase(bytes, start, known.name)
       ? known.action
       : "drop-from-request";
-    return this.#note(action, start, lineEnd, valueStart, valueEnd) ?? lineEnd;
+    return this.#handleField(action, start, lineEnd, valueStart, valueEnd) ?? lineEnd;
   }
 
-  #note(
+  #handleField(
     action: FieldAction,
     lineStart: number,
     lineEnd: number,
@@ -131,18 +136,18 @@ export class HeaderFields {
   ): Malformed | undefined {
     switch (action) {
       case "host":
-        return this.#isRequest ? this.#noteHost(valueStart, valueEnd) : undefined;
+        return this.#isRequest ? this.#parseHost(valueStart, valueEnd) : undefined;
       case "content-length":
-        return this.#noteLength(valueStart, valueEnd);
+        return this.#parseLength(valueStart, valueEnd);
       case "transfer-encoding":
-        return this.#noteEncoding(valueStart, valueEnd);
+        return this.#parseEncoding(valueStart, valueEnd);
       case "expect":
         if (!this.#isRequest) return undefined;
         this.expectsContinue = true;
-        return this.#is(continueBytes, valueStart, valueEnd) ? undefined : malformed(417);
+        return this.#equals(continueBytes, valueStart, valueEnd) ? undefined : malformed(417);
       case "connection":
         this.#drop(lineStart, lineEnd);
-        return this.#noteConnection(valueStart, valueEnd);
+        return this.#parseConnection(valueStart, valueEnd);
       case "upgrade":
         this.#drop(lineStart, lineEnd);
         // Duplicates are not merged: an ambiguous upgrade is ignored.
@@ -158,7 +163,7 @@ export class HeaderFields {
     }
   }
 
-  #noteHost(start: number, end: number): Malformed | undefined {
+  #parseHost(start: number, end: number): Malformed | undefined {
     if (this.hostEnd > 0 || start === end) return malformed(400);
     if (endOfRun(isHostText, this.#bytes, start, end) < end) return malformed(400);
     this.hostStart = start;
@@ -166,7 +171,7 @@ export class HeaderFields {
     return undefined;
   }
 
-  #noteLength(start: number, end: number): Malformed | undefined {
+  #parseLength(start: number, end: number): Malformed | undefined {
     // Fifteen digits fit in a safe integer. A duplicate field is rejected even if it is equal.
     if (this.contentLength >= 0 || start === end || end - start > 15) return malformed(400);
     let length = 0;
@@ -179,22 +184,22 @@ export class HeaderFields {
     return undefined;
   }
 
-  #noteEncoding(start: number, end: number): Malformed | undefined {
+  #parseEncoding(start: number, end: number): Malformed | undefined {
     this.#transferEncodings += 1;
     if (this.#transferEncodings > 1) return malformed(400);
-    if (!this.#is(chunkedBytes, start, end)) return malformed(501);
+    if (!this.#equals(chunkedBytes, start, end)) return malformed(501);
     this.isChunked = true;
     return undefined;
   }
 
-  #noteConnection(start: number, end: number): Malformed | undefined {
-    if (this.#is(closeBytes, start, end)) this.asksClose = true;
-    else if (this.#is(keepAliveBytes, start, end)) this.asksKeepAlive = true;
-    else return this.#noteConnectionList(this.#bytes.toString("latin1", start, end));
+  #parseConnection(start: number, end: number): Malformed | undefined {
+    if (this.#equals(closeBytes, start, end)) this.asksClose = true;
+    else if (this.#equals(keepAliveBytes, start, end)) this.asksKeepAlive = true;
+    else return this.#parseConnectionList(this.#bytes.toString("latin1", start, end));
     return undefined;
   }
 
-  #noteConnectionList(list: string): Malformed | undefined {
+  #parseConnectionList(list: string): Malformed | undefined {
     for (const part of list.split(",")) {
       const name = part.trim().toLowerCase();
       if (name === "close") this.asksClose = true;
@@ -202,13 +207,13 @@ export class HeaderFields {
       else if (name === "upgrade") this.#asksUpgrade = true;
       else if (name !== "") {
         if (!isTokenText(name) || protectedFields.has(name)) return malformed(400);
-        this.#named.push(name);
+        this.#connectionFields.push(name);
       }
     }
     return undefined;
   }
 
-  #is(expected: Uint8Array, start: number, end: number): boolean {
+  #equals(expected: Uint8Array, start: number, end: number): boolean {
     return end - start === expected.length && equalsIgnoringCase(this.#bytes, start, expected);
   }
 
@@ -221,21 +226,21 @@ export class HeaderFields {
   }
 
   /** Drops the fields that Connection lists. This is rare enough for a second pass. */
-  #dropNamed(start: number, end: number): void {
+  #dropConnectionFields(start: number, end: number): void {
     const already = [...this.dropped];
     this.dropped.length = 0;
     for (let line = start; line < end; ) {
       const next = this.#bytes.indexOf("\r\n", line) + 2;
       const text = this.#bytes.toString("latin1", line, next);
       const name = text.slice(0, text.indexOf(":")).toLowerCase();
-      if (this.#named.includes(name) || isWithin(already, line)) this.#drop(line, next);
+      if (this.#connectionFields.includes(name) || isWithin(already, line)) this.#drop(line, next);
       line = next;
     }
   }
 }
 
-function isBlank(octet: number | undefined): boolean {
-  return octet === space || octet === tab;
+function isBlank(byte: number | undefined): boolean {
+  return byte === space || byte === tab;
 }
 
 function isTokenText(text: string): boolean {

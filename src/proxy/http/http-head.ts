@@ -7,7 +7,7 @@ import {
   type Malformed,
   malformed,
 } from "./header-fields.ts";
-import { bytesOf, isFieldText, isTargetText, isToken, standsAt } from "./octets.ts";
+import { asciiBytes, equalsAt, isFieldText, isTargetText, isToken } from "./octets.ts";
 
 /** Includes the request line. */
 export const requestHeadMaxBytes = 16_384;
@@ -71,17 +71,17 @@ export function parseRequestHead(
   const host = text.slice(fields.hostStart, fields.hostEnd);
   if (host === "" && !line.isHttp10) return malformed(400);
   const method = text.slice(start, line.methodEnd);
-  const written = text.slice(line.methodEnd + 1, line.targetEnd);
-  const target = originForm(written, host, method);
+  const rawTarget = text.slice(line.methodEnd + 1, line.targetEnd);
+  const target = toOriginForm(rawTarget, host, method);
   if (target === undefined) return malformed(400);
   const startLine =
-    target === written
+    target === rawTarget
       ? text.slice(start, line.end)
       : `${method} ${target} HTTP/1.${line.isHttp10 ? 0 : 1}\r\n`;
   return {
     kind: "request",
     text,
-    method: methodKind(method),
+    method: classifyMethod(method),
     startLine,
     target,
     host,
@@ -136,7 +136,7 @@ export function isKeptAlive(head: MessageHead): boolean {
 }
 
 /** Returns the field lines to forward, without the blank line. */
-export function keptFields(head: MessageHead, start = head.fieldsStart): string {
+export function sliceForwardedFields(head: MessageHead, start = head.fieldsStart): string {
   const end = head.end - 2;
   const { text, dropped } = head;
   let kept = "";
@@ -160,8 +160,8 @@ const lineFeed = 10;
 const carriageReturn = 13;
 const space = 32;
 const zero = 48;
-const versionBytes = bytesOf(" HTTP/");
-const connectBytes = bytesOf("CONNECT ");
+const versionBytes = asciiBytes(" HTTP/");
+const connectBytes = asciiBytes("CONNECT ");
 const methodMaxBytes = 20;
 
 function readRequestLine(
@@ -183,7 +183,7 @@ function readRequestLine(
   if (bytes[position] !== space || position === targetStart) return malformed(400);
   // The rest is ` HTTP/1.1` and CRLF: 11 bytes, of which only the minor version varies.
   if (end - position < 11) return incomplete;
-  if (!standsAt(bytes, position, versionBytes)) return malformed(400);
+  if (!equalsAt(bytes, position, versionBytes)) return malformed(400);
   const minor = (bytes[position + 8] ?? 0) - zero;
   const isVersion1 = bytes[position + 6] === 49 && bytes[position + 7] === 46;
   if (!isVersion1 || (minor !== 0 && minor !== 1)) return malformed(505);
@@ -191,7 +191,7 @@ function readRequestLine(
     return malformed(400);
   }
   // This is not a forward proxy.
-  if (standsAt(bytes, start, connectBytes)) return malformed(405);
+  if (equalsAt(bytes, start, connectBytes)) return malformed(405);
   return {
     kind: "line",
     methodEnd,
@@ -202,7 +202,7 @@ function readRequestLine(
 }
 
 /** Converts a target to origin-form. Returns undefined if its form is not accepted. */
-function originForm(target: string, host: string, method: string): string | undefined {
+function toOriginForm(target: string, host: string, method: string): string | undefined {
   if (target.startsWith("/")) return target;
   if (target === "*") return method === "OPTIONS" ? target : undefined;
   const authority = /^http:\/\/([^/?]+)/i.exec(target);
@@ -212,7 +212,7 @@ function originForm(target: string, host: string, method: string): string | unde
   return rest.startsWith("/") ? rest : `/${rest}`;
 }
 
-function methodKind(method: string): MethodKind {
+function classifyMethod(method: string): MethodKind {
   switch (method) {
     case "GET":
       return "get";
@@ -235,7 +235,7 @@ type StatusLine = {
   readonly end: number;
 };
 
-const statusLineStart = bytesOf("HTTP/1.");
+const statusLineStart = asciiBytes("HTTP/1.");
 
 function readStatusLine(
   bytes: Buffer,
@@ -243,7 +243,7 @@ function readStatusLine(
   end: number,
 ): StatusLine | Incomplete | Malformed {
   if (end - start < 14) return incomplete;
-  if (!standsAt(bytes, start, statusLineStart)) return malformed(502);
+  if (!equalsAt(bytes, start, statusLineStart)) return malformed(502);
   const minor = (bytes[start + 7] ?? 0) - zero;
   if ((minor !== 0 && minor !== 1) || bytes[start + 8] !== space) return malformed(502);
   let status = 0;

@@ -7,7 +7,7 @@
 export type FieldList = readonly string[];
 
 /** Connection-specific fields, which are an error in HTTP/2 (RFC 9113 §8.2.2). */
-const ofConnection = new Set([
+const connectionFields = new Set([
   "connection",
   "http2-settings",
   "keep-alive",
@@ -29,7 +29,7 @@ export function isGrpcType(contentType: string | undefined): boolean {
 }
 
 /** Formats field lines, except pseudo-headers, host and length, which the caller writes. */
-export function linesOf(fields: FieldList): string {
+export function formatFieldLines(fields: FieldList): string {
   let text = "";
   let cookies = "";
   for (let i = 0; i < fields.length; i += 2) {
@@ -42,7 +42,7 @@ export function linesOf(fields: FieldList): string {
   return cookies === "" ? text : `${text}cookie: ${cookies}\r\n`;
 }
 
-export type ReadFields = {
+export type ParsedFields = {
   readonly fields: string[];
   readonly host: string | undefined;
   readonly isChunked: boolean;
@@ -53,7 +53,7 @@ export type ReadFields = {
 };
 
 /** Parses already validated field lines, from `start` to the blank line. */
-export function readLines(text: string, start: number): ReadFields {
+export function parseFieldLines(text: string, start: number): ParsedFields {
   const fields: string[] = [];
   let host: string | undefined;
   let isChunked = false;
@@ -62,18 +62,18 @@ export function readLines(text: string, start: number): ReadFields {
   for (let end = text.indexOf("\r", at); end > at; end = text.indexOf("\r", at)) {
     const colon = text.indexOf(":", at);
     const name = text.slice(at, colon).toLowerCase();
-    const value = withoutBlanks(text, colon + 1, end);
+    const value = sliceTrimmed(text, colon + 1, end);
     if (name === "transfer-encoding") isChunked = true;
     if (name === "content-length") contentLength = Number(value);
     if (name === "host") host = value;
-    else if (!ofConnection.has(name) && token.test(name)) fields.push(name, value);
+    else if (!connectionFields.has(name) && token.test(name)) fields.push(name, value);
     at = end + 2;
   }
   return { fields, host, isChunked, contentLength, end: at + 2 };
 }
 
 /** `trim` would also strip 0xA0, which can be the last byte of a UTF-8 character. */
-function withoutBlanks(text: string, start: number, end: number): string {
+function sliceTrimmed(text: string, start: number, end: number): string {
   let from = start;
   let to = end;
   while (from < to && text.charCodeAt(from) <= 32) from += 1;
@@ -82,12 +82,12 @@ function withoutBlanks(text: string, start: number, end: number): string {
 }
 
 /** Groups fields by name, for the `node:http2` methods that do not accept a list. */
-export function byName(fields: FieldList): Record<string, string[]> {
-  const named: Record<string, string[]> = Object.create(null);
+export function groupFieldsByName(fields: FieldList): Record<string, string[]> {
+  const grouped: Record<string, string[]> = Object.create(null);
   for (let i = 0; i < fields.length; i += 2) {
     const name = fields[i] ?? "";
-    named[name] ??= [];
-    named[name].push(fields[i + 1] ?? "");
+    grouped[name] ??= [];
+    grouped[name].push(fields[i + 1] ?? "");
   }
-  return named;
+  return grouped;
 }

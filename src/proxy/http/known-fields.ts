@@ -1,12 +1,12 @@
 // The header fields that the proxy interprets or strips, with a fast lookup by name.
 
-import { bytesOf, equalsFolded } from "./octets.ts";
+import { asciiBytes, equalsFolded } from "./octets.ts";
 
 /**
  * Fields with which a client could spoof its origin. Some applications trust them by default, so
  * they are stripped. The proxy sets X-Forwarded-For, -Proto and -Host itself.
  */
-const claims: readonly string[] = [
+const spoofableFields: readonly string[] = [
   "forwarded",
   "forwarded-for",
   "x-forwarded",
@@ -45,7 +45,7 @@ const claims: readonly string[] = [
 ];
 
 /** Every field with this prefix is stripped as well. */
-export const claimPrefix = bytesOf("x-forwarded-");
+export const forwardedFieldPrefix = asciiBytes("x-forwarded-");
 
 export type FieldAction =
   | "connection"
@@ -74,30 +74,30 @@ const knownFields: Readonly<Record<string, FieldAction>> = {
   "proxy-authorization": "drop",
   "proxy-authenticate": "drop",
   "http2-settings": "drop",
-  ...Object.fromEntries(claims.map((name) => [name, "drop-from-request" as const])),
+  ...Object.fromEntries(spoofableFields.map((name) => [name, "drop-from-request" as const])),
 };
 
 type KnownField = { readonly name: Uint8Array; readonly action: FieldAction };
 
 /** Hashes a name by length and first letter, so that most fields cost one lookup. */
-function slotOf(length: number, first = 0): number {
+function hashName(length: number, first = 0): number {
   return ((length & 31) << 5) | (first & 31);
 }
 
 const slots = Array.from<KnownField[] | undefined>({ length: 1_024 });
 for (const [text, action] of Object.entries(knownFields)) {
-  const name = bytesOf(text);
-  const slot = slotOf(name.length, name[0]);
+  const name = asciiBytes(text);
+  const slot = hashName(name.length, name[0]);
   slots[slot] = [...(slots[slot] ?? []), { name, action }];
 }
 
 /** Finds the known field that the name at `start` equals, ignoring case and separators. */
-export function knownField(
+export function findKnownField(
   bytes: Uint8Array,
   start: number,
   length: number,
 ): KnownField | undefined {
-  const candidates = slots[slotOf(length, bytes[start])];
+  const candidates = slots[hashName(length, bytes[start])];
   if (candidates === undefined) return undefined;
   for (const known of candidates) {
     if (known.name.length === length && equalsFolded(bytes, start, known.name)) return known;
@@ -125,7 +125,7 @@ export const protectedFields = new Set([
  * Whether a trailer line may be forwarded. Some servers merge trailers into the headers, which
  * would reintroduce fields that were checked or stripped.
  */
-export function mayTrail(line: string): boolean {
+export function isAllowedTrailer(line: string): boolean {
   const name = /^[\w.-]+(?=:)/.exec(line)?.[0].toLowerCase().replace(/[_.]/g, "-");
   if (name === undefined || name.startsWith("x-forwarded-")) return false;
   return !Object.hasOwn(knownFields, name) && !protectedFields.has(name);

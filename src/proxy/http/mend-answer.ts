@@ -4,7 +4,7 @@ import { responseFieldsMax } from "./header-fields.ts";
 import { parseResponseHead, responseHeadMaxBytes } from "./http-head.ts";
 import { protectedFields } from "./known-fields.ts";
 
-type Mended =
+type RepairResult =
   | { readonly kind: "incomplete" }
   | { readonly kind: "repaired"; readonly bytes: Buffer }
   /** `fault` never quotes a header value, since clients and logs see it. */
@@ -21,34 +21,34 @@ const rewritten = new Set(["content-length", "transfer-encoding", "connection"])
  * Rewrites a head that the strict parser rejected, if it has only one interpretation. The proxy
  * then parses exactly the bytes that the client will receive.
  */
-export function mendAnswer(answer: Buffer): Mended {
-  const text = answer.toString("latin1", 0, responseHeadMaxBytes);
+export function repairResponse(response: Buffer): RepairResult {
+  const text = response.toString("latin1", 0, responseHeadMaxBytes);
   const start = /^[\r\n]*/.exec(text)?.[0].length ?? 0;
   if (!"HTTP/1.".startsWith(text.slice(start, start + 7))) {
     return broken("it does not begin with HTTP/1.1 or HTTP/1.0");
   }
   const blankLine = /\r?\n\r?\n/.exec(text.slice(start));
   if (blankLine === null) {
-    if (answer.length < responseHeadMaxBytes) return { kind: "incomplete" };
+    if (response.length < responseHeadMaxBytes) return { kind: "incomplete" };
     return broken(`its headers exceed ${responseHeadMaxBytes} bytes`);
   }
   const end = start + blankLine.index;
-  return mendHead(text.slice(start, end), answer.subarray(end + blankLine[0].length));
+  return repairHead(text.slice(start, end), response.subarray(end + blankLine[0].length));
 }
 
-function mendHead(head: string, rest: Buffer): Mended {
+function repairHead(head: string, rest: Buffer): RepairResult {
   const [first = "", ...lines] = head.replaceAll(/\r?\n[ \t]+/g, " ").split(/\r?\n/);
   const [, version, status, reason = ""] = statusLine.exec(first) ?? [];
   if (version === undefined) return broken("its status line is malformed");
   const fields = lines.map(toField);
-  const lengths = [...new Set(listed(fields, "content-length"))];
-  const codings = listed(fields, "transfer-encoding").filter((coding) => coding !== "identity");
-  const fault = faultOfFields(fields) ?? faultOfFraming(version, lengths, codings);
+  const lengths = [...new Set(listValues(fields, "content-length"))];
+  const codings = listValues(fields, "transfer-encoding").filter((coding) => coding !== "identity");
+  const fault = validateFields(fields) ?? validateFraming(version, lengths, codings);
   if (fault !== undefined) return broken(fault);
-  const options = listed(fields, "connection").filter(
+  const options = listValues(fields, "connection").filter(
     (option) => token.test(option) && !protectedFields.has(option),
   );
-  const proper = [
+  const repaired = [
     `${version} ${status} ${reason}`,
     ...fields
       .filter(({ name }) => !rewritten.has(name.toLowerCase()))
@@ -58,9 +58,9 @@ function mendHead(head: string, rest: Buffer): Mended {
     ...(options.length > 0 ? [`Connection: ${options.join(", ")}`] : []),
     "\r\n",
   ];
-  const bytes = Buffer.concat([Buffer.from(proper.join("\r\n"), "latin1"), rest]);
-  const isProper = parseResponseHead(bytes, 0, bytes.length).kind === "response";
-  return isProper ? { kind: "repaired", bytes } : broken("its headers are too large");
+  const bytes = Buffer.concat([Buffer.from(repaired.join("\r\n"), "latin1"), rest]);
+  const isValid = parseResponseHead(bytes, 0, bytes.length).kind === "response";
+  return isValid ? { kind: "repaired", bytes } : broken("its headers are too large");
 }
 
 function toField(line: string): Field {
@@ -68,24 +68,24 @@ function toField(line: string): Field {
   return { name: line.slice(0, colon).trimEnd(), value: line.slice(colon + 1) };
 }
 
-function listed(fields: readonly Field[], wanted: string): readonly string[] {
+function listValues(fields: readonly Field[], fieldName: string): readonly string[] {
   return fields
-    .filter(({ name }) => name.toLowerCase() === wanted)
+    .filter(({ name }) => name.toLowerCase() === fieldName)
     .flatMap(({ value }) => value.split(","))
     .map((item) => item.trim().toLowerCase());
 }
 
-function faultOfFields(fields: readonly Field[]): string | undefined {
+function validateFields(fields: readonly Field[]): string | undefined {
   if (fields.length > responseFieldsMax) return `it has more than ${responseFieldsMax} headers`;
-  for (const [place, { name, value }] of fields.entries()) {
-    if (!token.test(name)) return `header ${place + 1} has an invalid name or no colon`;
+  for (const [index, { name, value }] of fields.entries()) {
+    if (!token.test(name)) return `header ${index + 1} has an invalid name or no colon`;
     if (!fieldText.test(value))
       return `its ${name.slice(0, 64)} header contains a control character`;
   }
   return undefined;
 }
 
-function faultOfFraming(
+function validateFraming(
   version: string,
   lengths: readonly string[],
   codings: readonly string[],
@@ -99,6 +99,6 @@ function faultOfFraming(
   return codings.join() === "chunked" ? undefined : "it has a Transfer-Encoding other than chunked";
 }
 
-function broken(fault: string): Mended {
+function broken(fault: string): RepairResult {
   return { kind: "broken", fault };
 }

@@ -5,23 +5,23 @@
 const alphanumeric = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
 /** Method and field names. */
-export const isToken = tableOf(`!#$%&'*+-.^_\`|~${alphanumeric}`);
+export const isToken = characterTable(`!#$%&'*+-.^_\`|~${alphanumeric}`);
 
 /** Host and port, IPv6 literals and percent-encoding included. */
-export const isHostText = tableOf(`-._~!$&'()*+,;=:[]%${alphanumeric}`);
+export const isHostText = characterTable(`-._~!$&'()*+,;=:[]%${alphanumeric}`);
 
 /** Field values: visible ASCII, space, tab and opaque bytes above 127. */
-export const isFieldText = rangeTable((octet) => octet === 9 || (octet >= 32 && octet !== 127));
+export const isFieldText = rangeTable((byte) => byte === 9 || (byte >= 32 && byte !== 127));
 
 /** Request targets: visible ASCII except `#`, since fragments are never sent. */
-export const isTargetText = rangeTable((octet) => octet > 32 && octet < 127 && octet !== 35);
+export const isTargetText = rangeTable((byte) => byte > 32 && byte < 127 && byte !== 35);
 
-function tableOf(allowed: string): Uint8Array {
-  return rangeTable((octet) => octet > 0 && allowed.includes(String.fromCharCode(octet)));
+function characterTable(allowed: string): Uint8Array {
+  return rangeTable((byte) => byte > 0 && allowed.includes(String.fromCharCode(byte)));
 }
 
-function rangeTable(isAllowed: (octet: number) => boolean): Uint8Array {
-  return Uint8Array.from({ length: 256 }, (_, octet) => (isAllowed(octet) ? 1 : 0));
+function rangeTable(isAllowed: (byte: number) => boolean): Uint8Array {
+  return Uint8Array.from({ length: 256 }, (_, byte) => (isAllowed(byte) ? 1 : 0));
 }
 
 /** Returns the offset of the first byte that is not allowed, or `end`. */
@@ -36,11 +36,11 @@ export function endOfRun(
   return position;
 }
 
-export function bytesOf(text: string): Uint8Array {
+export function asciiBytes(text: string): Uint8Array {
   return Uint8Array.from(text, (character) => character.charCodeAt(0));
 }
 
-export function standsAt(bytes: Uint8Array, start: number, expected: Uint8Array): boolean {
+export function equalsAt(bytes: Uint8Array, start: number, expected: Uint8Array): boolean {
   for (let i = 0; i < expected.length; i += 1) if (bytes[start + i] !== expected[i]) return false;
   return true;
 }
@@ -61,8 +61,8 @@ export function equalsIgnoringCase(
 const hyphen = 45;
 
 /** Folds field name bytes as CGI and its successors do: one case and one separator. */
-const folded = Uint8Array.from({ length: 256 }, (_, octet) => {
-  const character = String.fromCharCode(octet);
+const folded = Uint8Array.from({ length: 256 }, (_, byte) => {
+  const character = String.fromCharCode(byte);
   return /[a-z\d]/i.test(character) ? character.toLowerCase().charCodeAt(0) : hyphen;
 });
 

@@ -5,12 +5,15 @@ import { parseIp } from "../ip-address.ts";
  * Reads and writes PROXY protocol headers (v1 and v2), which carry the original client's address.
  */
 
-type End = { readonly address: string; readonly port: number };
-export type Ends = { readonly source: End; readonly destination: End };
+type SocketAddress = { readonly address: string; readonly port: number };
+export type ConnectionAddresses = {
+  readonly source: SocketAddress;
+  readonly destination: SocketAddress;
+};
 
 type ProxyHeader =
   /** `addresses` is absent for the sender's own connections, such as health checks. */
-  | { readonly kind: "header"; readonly length: number; readonly ends?: Ends }
+  | { readonly kind: "header"; readonly length: number; readonly addresses?: ConnectionAddresses }
   | { readonly kind: "incomplete" | "malformed" };
 
 const textStart = Buffer.from("PROXY ");
@@ -23,10 +26,10 @@ const commands = { local: 0x20, proxy: 0x21 };
 const families = { tcp4: 0x11, tcp6: 0x21 };
 
 export function readProxyHeader(bytes: Buffer): ProxyHeader {
-  const beginsAs = (start: Buffer) =>
+  const couldStartWith = (start: Buffer) =>
     start.subarray(0, bytes.length).equals(bytes.subarray(0, start.length));
-  if (beginsAs(textStart)) return readText(bytes.toString("latin1", 0, textMaxBytes));
-  return beginsAs(binaryStart) ? readBinary(bytes) : { kind: "malformed" };
+  if (couldStartWith(textStart)) return readText(bytes.toString("latin1", 0, textMaxBytes));
+  return couldStartWith(binaryStart) ? readBinary(bytes) : { kind: "malformed" };
 }
 
 function readText(text: string): ProxyHeader {
@@ -35,7 +38,11 @@ function readText(text: string): ProxyHeader {
   if (/^PROXY UNKNOWN\b.*\r\n/.test(text)) return { kind: "header", length };
   const [, from = "", to = "", ...ports] =
     /^PROXY TCP[46] (\S+) (\S+) (\d{1,5}) (\d{1,5})\r\n/.exec(text) ?? [];
-  return headerOf(length, endOf(from, Number(ports[0])), endOf(to, Number(ports[1])));
+  return toHeader(
+    length,
+    parseSocketAddress(from, Number(ports[0])),
+    parseSocketAddress(to, Number(ports[1])),
+  );
 }
 
 function readBinary(bytes: Buffer): ProxyHeader {
@@ -51,48 +58,56 @@ function readBinary(bytes: Buffer): ProxyHeader {
   const body = bytes.subarray(binaryFixedBytes, length);
   if (body.length < 2 * width + 4) return { kind: "malformed" };
   const [source, destination] = [0, 1].map((index) => {
-    const octets = body.subarray(index * width, (index + 1) * width);
-    const text = width === 4 ? octets.join(".") : inGroups(octets.toString("hex"));
-    return endOf(text, body.readUInt16BE(2 * width + 2 * index));
+    const addressBytes = body.subarray(index * width, (index + 1) * width);
+    const text =
+      width === 4 ? addressBytes.join(".") : formatIpv6Groups(addressBytes.toString("hex"));
+    return parseSocketAddress(text, body.readUInt16BE(2 * width + 2 * index));
   });
-  return headerOf(length, source, destination);
+  return toHeader(length, source, destination);
 }
 
-function headerOf(length: number, source?: End, destination?: End): ProxyHeader {
+function toHeader(
+  length: number,
+  source?: SocketAddress,
+  destination?: SocketAddress,
+): ProxyHeader {
   return source && destination
-    ? { kind: "header", length, ends: { source, destination } }
+    ? { kind: "header", length, addresses: { source, destination } }
     : { kind: "malformed" };
 }
 
-function endOf(text: string, port: number): End | undefined {
+function parseSocketAddress(text: string, port: number): SocketAddress | undefined {
   const address = parseBindAddress(text);
   return address !== undefined && port <= 65_535 ? { address: address || text, port } : undefined;
 }
 
-export function writeProxyHeader(version: "v1" | "v2", { source, destination }: Ends): Buffer {
-  const ends = [source, destination];
-  const isV4 = ends.every(({ address }) => !address.includes(":"));
+export function writeProxyHeader(
+  version: "v1" | "v2",
+  { source, destination }: ConnectionAddresses,
+): Buffer {
+  const addresses = [source, destination];
+  const isV4 = addresses.every(({ address }) => !address.includes(":"));
   if (version === "v1") {
-    const [from, to] = ends.map(({ address }) =>
-      isV4 || address.includes(":") ? address : inGroups(hexOf(address)),
+    const [from, to] = addresses.map(({ address }) =>
+      isV4 || address.includes(":") ? address : formatIpv6Groups(toHex(address)),
     );
     return Buffer.from(
       `PROXY TCP${isV4 ? 4 : 6} ${from} ${to} ${source.port} ${destination.port}\r\n`,
     );
   }
   const body = Buffer.concat([
-    ...ends.map(({ address }) => Buffer.from(hexOf(address), "hex").subarray(isV4 ? 12 : 0)),
-    ...ends.map(({ port }) => Buffer.of(port >> 8, port & 0xff)),
+    ...addresses.map(({ address }) => Buffer.from(toHex(address), "hex").subarray(isV4 ? 12 : 0)),
+    ...addresses.map(({ port }) => Buffer.of(port >> 8, port & 0xff)),
   ]);
   const family = isV4 ? families.tcp4 : families.tcp6;
   return Buffer.concat([binaryStart, Buffer.of(commands.proxy, family, 0, body.length), body]);
 }
 
-function hexOf(address: string): string {
+function toHex(address: string): string {
   const groups = parseIp(address)?.parts.map((part) => part.toString(16).padStart(4, "0"));
   return groups?.join("") ?? "0".repeat(32);
 }
 
-function inGroups(hex: string): string {
+function formatIpv6Groups(hex: string): string {
   return hex.replace(/.{4}(?!$)/g, "$&:");
 }

@@ -1,19 +1,19 @@
 /** Normalizes URL paths, both by the standard and as lenient applications do. */
 
 /** A path without these patterns is unambiguous, except for case. */
-const oddity = /[%;\\]|\/[./]/;
+const ambiguity = /[%;\\]|\/[./]/;
 
-export function isPlain(path: string): boolean {
-  return !oddity.test(path);
+export function isPlainPath(path: string): boolean {
+  return !ambiguity.test(path);
 }
 
-export function pathOf(target: string): string {
+export function stripQuery(target: string): string {
   const query = target.indexOf("?");
   return query < 0 ? target : target.slice(0, query);
 }
 
 /** Removes `.` and `..` (RFC 3986 §5.2.4), and leading slashes that would read as a host name. */
-export function resolved(path: string): string {
+export function removeDotSegments(path: string): string {
   const kept: string[] = [];
   let endsInDots = false;
   for (const segment of path.replaceAll("\\", "%5C").split("/")) {
@@ -26,9 +26,9 @@ export function resolved(path: string): string {
 }
 
 /** Canonicalizes percent-encoding without changing the number of segments. */
-export function meaningOf(path: string): string {
+export function canonicalizeEscapes(path: string): string {
   return path.replace(/%[\da-f]{2}/gi, (code) =>
-    /%2[5f]/i.test(code) ? code.toUpperCase() : decoded(code),
+    /%2[5f]/i.test(code) ? code.toUpperCase() : percentDecode(code),
   );
 }
 
@@ -36,8 +36,8 @@ export function meaningOf(path: string): string {
  * Normalizes a path as the most lenient application would: decodes twice, treats `\` as `/`, and
  * ignores case, whitespace, empty segments and `;parameters`. Every segment ends with a slash.
  */
-export function loosely(path: string): string {
-  const segments = decoded(decoded(path))
+export function normalizeLeniently(path: string): string {
+  const segments = percentDecode(percentDecode(path))
     .toLowerCase()
     .split(/[/\\]/)
     .map((segment) => segment.replace(/[;?#\0].*/s, "").trim())
@@ -46,29 +46,31 @@ export function loosely(path: string): string {
 }
 
 /** Lists the lenient forms. Programs differ on whether an encoded slash ends a `;parameter`. */
-export function looseReadings(path: string): readonly string[] {
-  return (path.includes(";") ? [path, path.replace(/;[^/]*/g, "")] : [path]).map(loosely);
+export function listLenientForms(path: string): readonly string[] {
+  return (path.includes(";") ? [path, path.replace(/;[^/]*/g, "")] : [path]).map(
+    normalizeLeniently,
+  );
 }
 
 /** Percent-decodes to one character per byte. */
-function decoded(text: string): string {
+function percentDecode(text: string): string {
   return text.replace(/%([\da-f]{2})/gi, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)));
 }
 
 /** Compares whole segments. */
-export function isPrefix(prefix: string, path: string): boolean {
+export function isPathPrefix(prefix: string, path: string): boolean {
   if (!path.startsWith(prefix)) return false;
   return prefix.endsWith("/") || path.length === prefix.length || path[prefix.length] === "/";
 }
 
-export function withoutLastSlash(path: string): string {
+export function stripTrailingSlash(path: string): string {
   return path.endsWith("/") ? path.slice(0, -1) : path;
 }
 
 /** Replaces the `prefix` of a target with `base`, which is a path or a URL. */
-export function rebased(target: string, prefix: string, base: string): string {
-  const rest = target.slice(withoutLastSlash(prefix).length);
+export function replacePathPrefix(target: string, prefix: string, base: string): string {
+  const rest = target.slice(stripTrailingSlash(prefix).length);
   if (!rest.startsWith("/")) return base + rest;
   // Two leading slashes would name another host.
-  return withoutLastSlash(base) + rest.replace(/^\/+/, "/");
+  return stripTrailingSlash(base) + rest.replace(/^\/+/, "/");
 }

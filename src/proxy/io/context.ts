@@ -3,7 +3,7 @@
 import type { FailureLog } from "./failure-log.ts";
 import type { KeyRing } from "./listeners/key-ring.ts";
 import type { Quota } from "./quota.ts";
-import type { Gate } from "./rules/gate.ts";
+import type { MiddlewareState } from "./rules/gate.ts";
 import type { Dialer } from "./upstream/dialer.ts";
 import type { LocalUsage } from "./upstream/local-usage.ts";
 
@@ -19,10 +19,10 @@ export type ProxyContext = {
   readonly counters: Counters;
   /** Limits HTTP/2 streams, each of which may use an upstream connection. */
   readonly streams: Quota;
-  readonly gate: Gate;
+  readonly middleware: MiddlewareState;
   /** Set after a hot restart. Every response then closes its connection. */
   isRetired?: boolean;
   readonly keys: KeyRing;
   /** Returns the port on which this node serves a host over TLS, if any. */
-  readonly httpsPortOf: (host: string) => number | undefined;
+  readonly findHttpsPort: (host: string) => number | undefined;
 };

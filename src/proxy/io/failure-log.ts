@@ -1,36 +1,36 @@
 import type { Logger } from "../../lib/index.ts";
 import { failureKindsMax, failureLogIntervalMs } from "./limits.ts";
 
-type Kind = { readonly sinceMs: number; repeats: number };
+type Entry = { readonly sinceMs: number; repeats: number };
 
 const otherReasons = "Other reasons, omitted to limit the log size.";
 
 /** A rate-limited log of failed requests: each reason once, then its repeat count per interval. */
 export class FailureLog {
   readonly #logger: Logger;
-  readonly #kinds = new Map<string, Kind>();
+  readonly #entries = new Map<string, Entry>();
 
   constructor(logger: Logger) {
     this.#logger = logger;
   }
 
-  note(message: string, nowMs: number, task?: string): void {
-    const hasRoom = this.#kinds.has(message) || this.#kinds.size < failureKindsMax;
-    const reason = hasRoom ? message : otherReasons;
-    const kind = this.#kinds.get(reason);
-    if (kind === undefined) {
-      this.#kinds.set(reason, { sinceMs: nowMs, repeats: 0 });
+  record(message: string, nowMs: number, task?: string): void {
+    const hasCapacity = this.#entries.has(message) || this.#entries.size < failureKindsMax;
+    const reason = hasCapacity ? message : otherReasons;
+    const entry = this.#entries.get(reason);
+    if (entry === undefined) {
+      this.#entries.set(reason, { sinceMs: nowMs, repeats: 0 });
       this.#logger.warn({ reason: message, task }, "request failed");
     } else {
-      kind.repeats += 1;
+      entry.repeats += 1;
       this.#logger.debug({ reason: message, task }, "request failed again");
     }
   }
 
   sweep(nowMs: number): void {
-    for (const [reason, { sinceMs, repeats }] of this.#kinds) {
+    for (const [reason, { sinceMs, repeats }] of this.#entries) {
       if (nowMs - sinceMs < failureLogIntervalMs) continue;
-      this.#kinds.delete(reason);
+      this.#entries.delete(reason);
       if (repeats > 0) this.#logger.warn({ reason, repeats }, "more requests failed");
     }
   }

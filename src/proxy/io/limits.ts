@@ -4,7 +4,7 @@
 export const clientConnectionsMax = 50_000;
 export const clientsShareOfFiles = 0.8;
 /** At the limit, the longest idle of this many connections is evicted, or else the new one. */
-export const evictionChoices = 64;
+export const evictionSampleSize = 64;
 /** Connections that a daemon holds while its proxy restarts. */
 export const heldConnectionsMax = 10_000;
 /** Cluster port connections whose protocol is not identified yet. */
@@ -15,9 +15,9 @@ export const unclassifiedPerSourceMax = 64;
  * Connections passed to libp2p that are still within its authentication timeout. Kept below
  * libp2p's own limit, so that it is never reached.
  */
-export const youngPeersMax = 160;
-export const youngPeersPerSourceMax = 48;
-export const youngPeerMs = 3_000;
+export const pendingPeersMax = 160;
+export const pendingPeersPerSourceMax = 48;
+export const pendingPeerMs = 3_000;
 /** TLS connections to the API, whose clients authenticate only per request. */
 export const apiConnectionsMax = 1_024;
 export const apiConnectionsPerSourceMax = 128;
@@ -51,7 +51,7 @@ export const slowReaderTimeoutMs = 120_000;
  */
 export const replicaStallTimeoutMs = 300_000;
 /** A client that half-closed mid-response counts as gone once the replica is silent this long. */
-export const leftSilenceMs = 1_000;
+export const halfCloseSilenceMs = 1_000;
 /** Lingering close: how long a client may be silent after the last response was flushed. */
 export const lingerTimeoutMs = 5_000;
 /** Lingering close of a TCP relay, counted from the end of its output. */
@@ -61,8 +61,8 @@ export const lastRequestTimeoutMs = 1_000;
 /** Drain timeout for the connections of a removed port. */
 export const drainTimeoutMs = 60_000;
 /** Drain timeouts at shutdown, for all connections and for silent ones. */
-export const lastDrainTimeoutMs = 10_000;
-export const lastSilenceMs = 1_000;
+export const shutdownDrainTimeoutMs = 10_000;
+export const shutdownSilenceMs = 1_000;
 /** After a hot restart: when the old proxy closes idle connections, and when it closes all. */
 export const retiredIdleMs = 10_000;
 export const retiredMaxMs = 600_000;
@@ -80,7 +80,7 @@ export const streamsPerSessionMax = 128;
 /**
  * Each client is guaranteed as many streams as a browser opens connections. The rest are shared.
  */
-export const fairStreams = 6;
+export const guaranteedStreams = 6;
 export const sharedStreamsMax = 10_000;
 /** HTTP/2 flow control windows, per stream and per connection. */
 export const streamWindowBytes = 262_144;
@@ -95,33 +95,33 @@ export const tunnelTimeoutMs = 3_000;
  * Concurrent dials to one remote endpoint, and the increase per request in flight there. Long-lived
  * requests, such as WebSockets, free no connection for reuse.
  */
-export const dialsAtFirst = 4;
+export const initialDials = 4;
 export const dialsPerUse = 0.25;
 /**
  * A dial this slow, and twice as slow as the fastest, signals congestion and stops the increase.
  */
-export const crowdedDialMs = 500;
+export const congestedDialMs = 500;
 /** Total time to find an endpoint for a request, and the number that are tried regardless. */
 export const findEndpointTimeoutMs = 5_000;
 export const triedEndpointsMin = 3;
 /** Delays between rounds over all endpoints, during which a newer table may arrive. */
-export const roundPausesMs: readonly number[] = [100, 300, 600];
+export const roundDelaysMs: readonly number[] = [100, 300, 600];
 /** Size limit of a removal notice between proxies. */
 export const noticeMaxBytes = 1_048_576;
 /** Retries of a request that got no response. */
 export const resendsMax = 3;
 /** An exiting process may close its connections this long before its listener. */
-export const dyingMs = 100;
+export const exitLagMs = 100;
 
 /** Requests and connections held for one service while it wakes. */
 export const heldPerServiceMax = 1_000;
 /** They are released in batches that fit the smallest common listen backlog, which is five. */
-export const letThroughAtOnce = 4;
-export const letThroughEveryMs = 20;
+export const releaseBatchSize = 4;
+export const releaseIntervalMs = 20;
 /** Concurrent dials of released requests. Hundreds of handshakes at once would all time out. */
-export const letThroughDialsMax = 16;
+export const releaseDialsMax = 16;
 /** Duration of the daemon's long poll for held traffic. Less than its response timeout. */
-export const wantedPollMs = 8_000;
+export const heldPollMs = 8_000;
 
 /** Idle connections kept per endpoint, and for how long. */
 export const idlePerEndpointMax = 128;
@@ -129,7 +129,7 @@ export const upstreamIdleTimeoutMs = 20_000;
 /** A request that cannot be retried reuses only a connection that was active this recently. */
 export const freshIdleMs = 1_000;
 /** Interim (1xx) responses before a final one. */
-export const interimAnswersMax = 32;
+export const interimResponsesMax = 32;
 
 /** How long an `auto` port waits for the client's first bytes before the server may speak first. */
 export const sniffTimeoutMs = 100;
@@ -138,11 +138,11 @@ export const refusalMs = 1_000;
 /** Interval for checking connection deadlines and retrying failed binds. */
 export const sweepIntervalMs = 1_000;
 /** Connections checked per event loop turn. */
-export const sweptAtOnce = 256;
+export const sweepBatchSize = 256;
 /** Client disconnects handled immediately per event loop turn. */
-export const endsAtOnce = 16;
+export const disconnectsPerTurn = 16;
 /** Rate for the remaining disconnects. Each takes about 50 µs. */
-export const endsPerMs = 4;
+export const disconnectsPerMs = 4;
 
 /** Concurrent streams on a mesh link, which carries all service connections to one node. */
 export const streamsPerLinkMax = 10_000;
@@ -155,14 +155,14 @@ export const linkBacklogFramesMax = 25 * streamsPerLinkMax;
 /** Datagrams per flow that wait for space in the kernel's buffer. */
 export const queuedDatagramsMax = 64;
 /** If a stream is not acknowledged by then, a ping distinguishes a slow task from a dead node. */
-export const slowAnswerMs = 200;
+export const slowOpenMs = 200;
 /** Extra connect timeouts granted to a reply that is queued behind other streams' data. */
 export const lagTimeoutsMax = 4;
 /** How long a link may be silent before it is pinged, and before it is closed. */
 export const linkPingMs = 5_000;
 export const linkSilenceMaxMs = 60_000;
 /** Timeout for the pong once the link's node is considered lost. */
-export const linkDoubtMs = 2_000;
+export const lostLinkTimeoutMs = 2_000;
 /** A peer that is unused this long is no longer probed or kept connected. */
 export const peerIdleMs = 60_000;
 /** Backoff between probes of an unresponsive node, and the number of concurrent probes. */
@@ -170,4 +170,4 @@ export const probePauseMs = 25;
 export const probePauseMaxMs = 250;
 export const probesMax = 5;
 /** Concurrent HTTP/2 streams that stay pinned to their connection's replica. */
-export const stayingStreamsMax = 8;
+export const pinnedStreamsMax = 8;

@@ -9,16 +9,16 @@ import { keepToolShells } from "../../lib/io/run-tool.ts";
 import { ignoreReloadSignals } from "../../lib/io/signals.ts";
 import { systemRandom } from "../../lib/io/system.ts";
 import {
-  type ControlAnswer,
   type ControlRequest,
+  type ControlResponse,
   controlProtocolVersion,
   proxyRevision,
 } from "../control-protocol.ts";
 import type { RouteTable } from "../route-table.ts";
 import { ControlSocket } from "./control/control-socket.ts";
-import { isSuccessor, startSuccessor, succeed } from "./control/succession.ts";
+import { isSuccessor, startSuccessor, takeOverFromPredecessor } from "./control/succession.ts";
 import { type InheritedPort, inheritPorts } from "./listeners/inherited-ports.ts";
-import { Crew } from "./workers/crew.ts";
+import { WorkerPool } from "./workers/crew.ts";
 
 /** How often a detached proxy checks that a daemon could still find its socket. */
 const orphanCheckIntervalMs = 5_000;
@@ -73,12 +73,12 @@ export async function startProxyServer({
   let isReplaced = false;
   let hasHandedOver = false;
   // An attached daemon that did not request the stop will start another proxy.
-  const stopAskedBy = (connections: number) => () => {
+  const createStopHandler = (connections: number) => () => {
     isReplaced = attached > connections;
     resolve();
   };
-  const requestStop = stopAskedBy(0);
-  const crew = new Crew({
+  const requestStop = createStopHandler(0);
+  const pool = new WorkerPool({
     random: systemRandom,
     logger,
     isDaemonAttached: () => attached > 0,
@@ -89,24 +89,29 @@ export async function startProxyServer({
       hasHandedOver = true;
       control.stopListening();
     };
-    await startSuccessor({ command, orders: crew.orders, onServing }).finally(() => {
+    await startSuccessor({ command, orders: pool.replayRequests, onServing }).finally(() => {
       if (hasHandedOver) setImmediate(resolve);
     });
   };
-  const obey = (request: ControlRequest) =>
-    answer(crew, request, { requestStop: stopAskedBy(1), handOver, logger, levels });
+  const handle = (request: ControlRequest) =>
+    handleControlRequest(pool, request, {
+      requestStop: createStopHandler(1),
+      handOver,
+      logger,
+      levels,
+    });
   const openControl = () =>
     ControlSocket.open({
       path: socketPath,
-      answer: obey,
+      handle,
       onAttached: (count) => {
         if (count === 0) logger.info({}, "daemon detached, serving the last route table");
         attached = count;
       },
     });
-  const opening = isSuccessor() ? succeed(obey, openControl) : openControl();
+  const opening = isSuccessor() ? takeOverFromPredecessor(handle, openControl) : openControl();
   const control: ControlSocket = await opening.catch(async (error: unknown) => {
-    await crew[Symbol.asyncDispose]();
+    await pool[Symbol.asyncDispose]();
     throw error;
   });
   const orphanCheck = setInterval(() => {
@@ -120,20 +125,20 @@ export async function startProxyServer({
     stopped,
     [Symbol.asyncDispose]: async () => {
       using _checking = orphanCheck;
-      const { ended } = await crew.close({
+      const { ended } = await pool.close({
         isReplaced: isReplaced || hasHandedOver,
         hasHandedOver,
       });
       // From here on another proxy may take over.
       await control[Symbol.asyncDispose]();
       await ended;
-      await crew[Symbol.asyncDispose]();
+      await pool[Symbol.asyncDispose]();
     },
   };
 }
 
-async function answer(
-  crew: Crew,
+async function handleControlRequest(
+  pool: WorkerPool,
   request: ControlRequest,
   {
     requestStop,
@@ -146,9 +151,9 @@ async function answer(
     readonly logger: Logger;
     readonly levels: LogLevelSwitch;
   },
-): Promise<ControlAnswer> {
-  const { engine } = crew;
-  const { switchboard } = engine.calls;
+): Promise<ControlResponse> {
+  const { engine } = pool;
+  const { network } = engine.mesh;
   switch (request.kind) {
     case "hello":
       return {
@@ -161,7 +166,7 @@ async function answer(
       };
     case "configure":
       try {
-        await crew.configure(request.configuration);
+        await pool.configure(request.configuration);
       } catch (error) {
         logger.error({ error: messageOf(error) }, "failed to apply the configuration");
         throw error;
@@ -169,33 +174,33 @@ async function answer(
       return { kind: "configure", problems: engine.problems };
     case "table":
       await engine.apply(request.table);
-      logger.debug(summaryOf(request.table), "table applied");
+      logger.debug(summarizeTable(request.table), "table applied");
       return {
         kind: "table",
         version: engine.tableVersion,
         problems: engine.problems,
-        ...(switchboard.status && { names: switchboard.status }),
+        ...(network.status && { names: network.status }),
       };
     case "keys":
-      await crew.setKeys(request.keys);
+      await pool.setKeys(request.keys);
       return { kind: "keys" };
     case "routes":
       return { kind: "routes", table: engine.table };
     case "inUse":
-      return { kind: "inUse", counts: await crew.inUse(request.taskIds) };
+      return { kind: "inUse", counts: await pool.inUse(request.taskIds) };
     case "demand":
-      return { kind: "demand", services: await crew.demand() };
+      return { kind: "demand", services: await pool.demand() };
     case "traffic":
-      return { kind: "traffic", ...(await crew.traffic()) };
+      return { kind: "traffic", ...(await pool.traffic()) };
     case "wanted":
-      return { kind: "wanted", services: await crew.wanted(request.services) };
+      return { kind: "wanted", services: await pool.pollHeldServices(request.services) };
     case "stats":
-      return { kind: "stats", ...(await crew.stats()) };
+      return { kind: "stats", ...(await pool.stats()) };
     case "names":
       return {
         kind: "names",
-        refusals: await switchboard.takeRefusals(),
-        status: switchboard.status,
+        refusals: await network.takeRefusals(),
+        status: network.status,
       };
     case "logLevel":
       if (request.change !== undefined) levels.set(request.change);
@@ -210,7 +215,7 @@ async function answer(
   }
 }
 
-function summaryOf({
+function summarizeTable({
   version,
   stateIndex,
   publishedPorts,

@@ -11,13 +11,13 @@ export class Quota {
     return this.#open;
   }
 
-  enter(): boolean {
+  tryAcquire(): boolean {
     if (this.#open >= this.#max) return false;
     this.#open += 1;
     return true;
   }
 
-  leave(): void {
+  release(): void {
     this.#open -= 1;
   }
 }

@@ -3,16 +3,16 @@
 import type { Socket } from "node:net";
 import { writeProxyHeader } from "../http/proxy-header.ts";
 import type { ProxyContext } from "./context.ts";
-import { endsOf } from "./http1/origin.ts";
+import { getConnectionAddresses } from "./http1/origin.ts";
 import type { ServedConnection } from "./listeners/tcp-listener.ts";
-import { endWhenSilent } from "./sockets/end-when-silent.ts";
+import { closeWhenIdle } from "./sockets/end-when-silent.ts";
 import { relay } from "./sockets/relay.ts";
 import type { EndpointUse } from "./upstream/exchange.ts";
 import {
+  createRelaySearch,
   type FoundEndpoint,
   findEndpoint,
   type LiveBackend,
-  searchFor,
 } from "./upstream/find-endpoint.ts";
 
 type RelayOptions = {
@@ -38,8 +38,8 @@ export class RelayedConnection implements ServedConnection {
     // An opaque protocol has no known point at which it is safe to close.
   }
 
-  drainSoon(): void {
-    endWhenSilent(this.#socket);
+  drainForShutdown(): void {
+    closeWhenIdle(this.#socket);
   }
 
   destroy(): void {
@@ -55,10 +55,11 @@ export class RelayedConnection implements ServedConnection {
     { context, first, found: connected }: RelayOptions,
   ): Promise<void> {
     const header =
-      backend?.proxyProtocol && writeProxyHeader(backend.proxyProtocol, endsOf(this.#socket));
+      backend?.proxyProtocol &&
+      writeProxyHeader(backend.proxyProtocol, getConnectionAddresses(this.#socket));
     const found =
       connected ??
-      (backend && (await findEndpoint(backend, context, searchFor(this.#socket, backend))));
+      (backend && (await findEndpoint(backend, context, createRelaySearch(this.#socket, backend))));
     if (found === undefined) {
       this.#socket.destroy();
       return;
@@ -76,8 +77,8 @@ export async function relayTo(
   client: Socket,
 ): Promise<void> {
   const use: EndpointUse = {
-    place: 0,
-    nodeIsSilent: ({ isLost }) => {
+    slabIndex: 0,
+    onNodeSilent: ({ isLost }) => {
       if (isLost) client.destroy();
     },
   };

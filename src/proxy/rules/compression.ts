@@ -1,28 +1,28 @@
 // Decides whether and how a response is compressed, and adjusts its headers.
 
-import { fieldReader } from "./field-lines.ts";
+import { createFieldReader } from "./field-lines.ts";
 
 /** In order of preference. */
 const codings = ["br", "gzip"] as const;
 export type Coding = (typeof codings)[number];
 
 /** Smaller bodies fit in one packet anyway. */
-const worthwhileBytes = 1_024;
+const minBytes = 1_024;
 /** Excludes event streams, each of which would hold a compressor's memory for hours. */
 const textTypes =
   /^(?:text\/(?!event-stream)|font\/[ot]tf|image\/svg|application\/(?!grpc)(?:[\w.-]+\+|x-)?(?:json|ndjson|xml|javascript|yaml|wasm)\b)/i;
 
 const read = {
-  accepted: fieldReader("accept-encoding"),
-  coding: fieldReader("content-encoding"),
-  type: fieldReader("content-type"),
-  length: fieldReader("content-length"),
-  caching: fieldReader("cache-control"),
-  vary: fieldReader("vary"),
+  accepted: createFieldReader("accept-encoding"),
+  coding: createFieldReader("content-encoding"),
+  type: createFieldReader("content-type"),
+  length: createFieldReader("content-length"),
+  caching: createFieldReader("cache-control"),
+  vary: createFieldReader("vary"),
 };
 
 /** Picks the coding that the request's Accept-Encoding prefers. */
-export function acceptedCoding(lines: string): Coding | undefined {
+export function negotiateCoding(lines: string): Coding | undefined {
   const weights = new Map<string, number>();
   for (const item of read.accepted(lines)?.toLowerCase().split(",") ?? []) {
     const [name = "", weight = "q=1"] = item.split(";").map((part) => part.trim());
@@ -36,8 +36,8 @@ export function isCompressible(status: number, head: string): boolean {
   if (status < 200 || [204, 205, 206, 304].includes(status)) return false;
   if (read.coding(head) !== undefined || /no-transform/i.test(read.caching(head) ?? ""))
     return false;
-  const length = Number(read.length(head) ?? worthwhileBytes);
-  return length >= worthwhileBytes && textTypes.test(read.type(head) ?? "");
+  const length = Number(read.length(head) ?? minBytes);
+  return length >= minBytes && textTypes.test(read.type(head) ?? "");
 }
 
 /** Adds `Vary`. Uncompressed variants need it too, or a cache would serve them to every client. */
@@ -48,7 +48,7 @@ export function withVary(head: string): string {
 }
 
 /** Rewrites a head for compression, dropping the fields that described the original bytes. */
-export function compressedHead(head: string, coding: Coding): string {
+export function toCompressedHead(head: string, coding: Coding): string {
   const kept = head
     .replace(
       /^(?:content-(?:length|md5|digest)|transfer-encoding|accept-ranges|trailer):.*\r\n/gim,

@@ -4,7 +4,7 @@
 export type Field = { readonly name: string; readonly value: string };
 
 /** Creates a reader for one field, which joins repeated lines with commas. */
-export function fieldReader(name: string): (lines: string) => string | undefined {
+export function createFieldReader(name: string): (lines: string) => string | undefined {
   const pattern = new RegExp(`^${RegExp.escape(name)}:.*`, "gim");
   return (lines) =>
     lines
@@ -16,7 +16,7 @@ export function fieldReader(name: string): (lines: string) => string | undefined
 /**
  * Creates a function that sets these fields, replacing every name that CGI would treat as equal.
  */
-export function fieldWriter(fields: readonly Field[]): (lines: string) => string {
+export function createFieldWriter(fields: readonly Field[]): (lines: string) => string {
   if (fields.length === 0) return (lines) => lines;
   const names = fields.map(({ name }) => name.replace(/[^a-z\d]/gi, "[^a-z\\d:\\s]"));
   const pattern = new RegExp(`^(?:${names.join("|")}):.*\r\n`, "gim");

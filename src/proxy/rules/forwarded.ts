@@ -1,31 +1,31 @@
 // Determines the original client behind trusted proxies, and writes the X-Forwarded headers.
 
 import { parseBindAddress } from "../../model/spec/network/port-address.ts";
-import { fieldReader } from "./field-lines.ts";
+import { createFieldReader } from "./field-lines.ts";
 
 /** The client and its request, as the first trusted proxy saw them. */
-export type Caller = {
+export type ForwardedClient = {
   readonly address: string;
   readonly isTls: boolean;
   readonly host: string;
   /** The path prefix that earlier proxies stripped. */
   readonly prefix?: string | undefined;
   /** Further header lines from a trusted proxy. Absent for a direct client. */
-  readonly vouched?: string;
+  readonly trustedLines?: string;
 };
 
 type Hop = { readonly for?: string | undefined; readonly proto?: string; readonly host?: string };
 
 const hopsMax = 32;
 const read = {
-  for: fieldReader("x-forwarded-for"),
-  proto: fieldReader("x-forwarded-proto"),
-  scheme: fieldReader("x-forwarded-scheme"),
-  ssl: fieldReader("x-forwarded-ssl"),
-  host: fieldReader("x-forwarded-host"),
-  prefix: fieldReader("x-forwarded-prefix"),
-  forwarded: fieldReader("forwarded"),
-  realIp: fieldReader("x-real-ip"),
+  for: createFieldReader("x-forwarded-for"),
+  proto: createFieldReader("x-forwarded-proto"),
+  scheme: createFieldReader("x-forwarded-scheme"),
+  ssl: createFieldReader("x-forwarded-ssl"),
+  host: createFieldReader("x-forwarded-host"),
+  prefix: createFieldReader("x-forwarded-prefix"),
+  forwarded: createFieldReader("forwarded"),
+  realIp: createFieldReader("x-real-ip"),
 };
 const passedLines =
   /^(?:x-forwarded-(?!(?:for|proto|host|prefix):)[a-z\d-]+|x-original-url|x-url-scheme|front-end-https):.*\r\n/gim;
@@ -35,62 +35,62 @@ const addressNames = /^(?:x-real-ip|cf-connecting-ip|true-client-ip)(?=:)/gim;
  * Reads the forwarding headers from `peer`, a trusted proxy. Each proxy appends to the list, so the
  * client is the last untrusted hop. Earlier entries are the client's own claims.
  */
-export function callerBehind(
-  peer: Caller,
+export function resolveForwardedClient(
+  peer: ForwardedClient,
   lines: string,
   isTrusted: (address: string) => boolean,
-): Caller {
+): ForwardedClient {
   let { address } = peer;
   let first: Hop = {};
-  for (const hop of hopsIn(lines).reverse()) {
+  for (const hop of parseHops(lines).reverse()) {
     first = { ...first, ...hop };
-    const named = addressOf(hop.for ?? "");
-    address = named ?? address;
-    if (named === undefined || !isTrusted(named)) break;
+    const hopAddress = parseNodeAddress(hop.for ?? "");
+    address = hopAddress ?? address;
+    if (hopAddress === undefined || !isTrusted(hopAddress)) break;
   }
   const ssl = read.ssl(lines)?.toLowerCase() === "on" ? "https" : undefined;
   const scheme = read.proto(lines) ?? first.proto ?? read.scheme(lines) ?? ssl;
   const isTls = scheme === undefined ? peer.isTls : /^(?:https|wss)\b/i.test(scheme);
-  const said = (read.host(lines) ?? first.host)?.split(",").at(-1)?.trim() ?? "";
-  const host = /^[\w.:[\]-]+$/.test(said) ? said : peer.host;
+  const claimedHost = (read.host(lines) ?? first.host)?.split(",").at(-1)?.trim() ?? "";
+  const host = /^[\w.:[\]-]+$/.test(claimedHost) ? claimedHost : peer.host;
   // A proxy that sets one of these may pass on spoofed values of the others, so overwrite them all.
-  const vouched = [
+  const trustedLines = [
     ...(lines.match(passedLines) ?? []),
     ...[...new Set(lines.match(addressNames))].map((name) => `${name}: ${address}\r\n`),
-    read.forwarded(lines) === undefined ? "" : standardLine({ address, isTls, host }),
+    read.forwarded(lines) === undefined ? "" : formatForwarded({ address, isTls, host }),
   ];
-  return { address, isTls, host, prefix: read.prefix(lines), vouched: vouched.join("") };
+  return { address, isTls, host, prefix: read.prefix(lines), trustedLines: trustedLines.join("") };
 }
 
 /** Formats the X-Forwarded headers for a replica. */
-export function forwardingLines(
-  { address, isTls }: Pick<Caller, "address" | "isTls">,
+export function formatForwardingHeaders(
+  { address, isTls }: Pick<ForwardedClient, "address" | "isTls">,
   host: string,
 ): string {
   return `X-Forwarded-For: ${address}\r\nX-Forwarded-Proto: ${isTls ? "https" : "http"}\r\nX-Forwarded-Host: ${host}\r\n`;
 }
 
-function standardLine({ address, isTls, host }: Caller): string {
+function formatForwarded({ address, isTls, host }: ForwardedClient): string {
   const node = address.includes(":") ? `"[${address}]"` : address;
   return `Forwarded: for=${node};proto=${isTls ? "https" : "http"};host="${host}"\r\n`;
 }
 
-function hopsIn(lines: string): Hop[] {
+function parseHops(lines: string): Hop[] {
   // Ignore quoting: a client's unterminated quote would swallow what the proxy appended.
   const items = (list: string | undefined) => list?.split(",").slice(-hopsMax);
   return (
     items(read.for(lines))?.map((item) => ({ for: item.trim() })) ??
-    items(read.forwarded(lines))?.map(standardHop) ?? [{ for: read.realIp(lines) }]
+    items(read.forwarded(lines))?.map(parseForwardedElement) ?? [{ for: read.realIp(lines) }]
   );
 }
 
 /** Parses an RFC 7239 element, such as `for="[2001:db8::1]:4711";proto=https`. */
-function standardHop(element: string): Hop {
+function parseForwardedElement(element: string): Hop {
   const pairs = element.matchAll(/(?:^|;)\s*(for|proto|host)="?([^";\s]*)/gi);
   return Object.fromEntries(pairs.map(([, name = "", value]) => [name.toLowerCase(), value]));
 }
 
 /** Strips brackets and port. Returns undefined for `unknown` and other non-addresses. */
-function addressOf(node: string): string | undefined {
+function parseNodeAddress(node: string): string | undefined {
   return parseBindAddress(node.replace(/^(\[.*\]|[\d.]+):\w+$/, "$1")) || undefined;
 }

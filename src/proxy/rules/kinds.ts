@@ -8,19 +8,24 @@ export function isGuarded(options: RouteOptions): boolean {
   return (users ?? rateLimit ?? maxBodyBytes ?? isInMaintenance ?? requestHeaders) !== undefined;
 }
 
-export function movesPath({ stripsPrefix, rewrite, redirect }: RouteOptions): boolean {
+export function changesPath({ stripsPrefix, rewrite, redirect }: RouteOptions): boolean {
   return (stripsPrefix ?? rewrite ?? redirect) !== undefined;
 }
 
 /** Whether any middleware acts while the exchange is in progress. */
-export function isWatched(options: RouteOptions): boolean {
+export function needsMiddlewareExchange(options: RouteOptions): boolean {
   const { users, maxBodyBytes, timeoutMs, idleTimeoutMs, compresses } = options;
   return (users ?? maxBodyBytes ?? timeoutMs ?? idleTimeoutMs ?? compresses) !== undefined;
 }
 
 /** Whether the route has any middleware. Its other options concern certificates and balancing. */
-export function hasRules(options: RouteOptions): boolean {
+export function hasMiddleware(options: RouteOptions): boolean {
   const { responseHeaders, hsts, trustedProxies, maintenancePage } = options;
   const other = responseHeaders ?? hsts ?? trustedProxies ?? maintenancePage;
-  return other !== undefined || isGuarded(options) || movesPath(options) || isWatched(options);
+  return (
+    other !== undefined ||
+    isGuarded(options) ||
+    changesPath(options) ||
+    needsMiddlewareExchange(options)
+  );
 }

@@ -4,7 +4,7 @@ import type { RouteOptions } from "../../model/spec/network/ingress-spec.ts";
 import { ipv6Network } from "../ip-address.ts";
 
 /** A client's bucket is kept until at least this many other clients have been seen. */
-export const rememberedClients = 32_768;
+export const trackedClientsMin = 32_768;
 
 /** Groups IPv6 clients by /64, since one client controls the whole prefix. */
 export function clientKey(address: string): string {
@@ -22,7 +22,7 @@ class RecentBuckets implements Buckets {
 
   update(key: string, change: (fullAtMs: number) => number): void {
     this.#recent.set(key, change(this.#recent.get(key) ?? this.#earlier.get(key) ?? 0));
-    if (this.#recent.size >= rememberedClients)
+    if (this.#recent.size >= trackedClientsMin)
       [this.#earlier, this.#recent] = [this.#recent, new Map()];
   }
 }

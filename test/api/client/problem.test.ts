@@ -4,7 +4,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
-import { answerText } from "../../../src/proxy/io/http1/answers.ts";
+import { formatClosingResponse } from "../../../src/proxy/io/http1/answers.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 
 async function askedOf(t: Test, answer: string) {
@@ -18,9 +18,15 @@ async function askedOf(t: Test, answer: string) {
 
 t.test("the client reports the proxy's 503 as an unreachable daemon", async (t) => {
   const message = "This node's daemon is not running.";
-  await t.rejects(askedOf(t, answerText(503, message)), { code: "unreachable", message });
-  await t.rejects(askedOf(t, answerText(503, "\x1b[2J")), {
+  await t.rejects(askedOf(t, formatClosingResponse(503, message)), {
+    code: "unreachable",
+    message,
+  });
+  await t.rejects(askedOf(t, formatClosingResponse(503, "\x1b[2J")), {
     message: /unavailable \(status 503\)\.$/,
   });
-  await t.rejects(askedOf(t, answerText(500, message)), { code: "internal", message: /500/ });
+  await t.rejects(askedOf(t, formatClosingResponse(500, message)), {
+    code: "internal",
+    message: /500/,
+  });
 });

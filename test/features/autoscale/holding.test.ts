@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import t, { type Test } from "tap";
 import { randomBelow, seededRandom, serviceKey } from "../../../src/lib/index.ts";
 import type { Endpoint } from "../../../src/proxy/index.ts";
-import { heldPerServiceMax, letThroughDialsMax } from "../../../src/proxy/io/limits.ts";
+import { heldPerServiceMax, releaseDialsMax } from "../../../src/proxy/io/limits.ts";
 import { ServiceDemand } from "../../../src/proxy/io/upstream/service-demand.ts";
 import {
   ask,
@@ -39,7 +39,7 @@ const startEcho = (t: Test) =>
 
 t.test("the proxy holds requests with their bodies, and notifies the daemon", async (t) => {
   const { port, httpPort, route, demands, held } = await sleeping(t);
-  const wanted = demands.wanted([web]);
+  const wanted = demands.pollHeldServices([web]);
   const bodies = Array.from({ length: 20 }, (_, i) => `${i} `.repeat(i ** 4));
   const answers = bodies.map((body, i) => ask(i % 2 ? port : httpPort, { method: "POST", body }));
   t.strictSame(await wanted, [web]);
@@ -116,7 +116,7 @@ t.test("a sleeping service keeps its share of a weighted route", async (t) => {
     metered: [{ service: web, holdMs: 55_000, isAsleep: true }],
   });
   const answers = Array.from({ length: 6 }, () => ask(rig.configuration.httpPort));
-  t.strictSame(await rig.engine.demands.wanted([web]), [web]);
+  t.strictSame(await rig.engine.demands.pollHeldServices([web]), [web]);
   rig.engine.demands.close();
   await Promise.all(answers);
 });
@@ -126,7 +126,7 @@ t.test("held requests are limited in number and time", async (t) => {
   const demand = new ServiceDemand({ nowMs: () => nowMs, onHeld: () => undefined });
   demand.holdMs = 5_000;
   const reach = () =>
-    demand.reach(
+    demand.runWhenReady(
       () => false,
       async () => "found",
     );
@@ -148,7 +148,7 @@ t.test(
     demand.holdMs = 5_000;
     const connected = Promise.withResolvers<string>();
     const held = Array.from({ length: 50 }, () =>
-      demand.reach(
+      demand.runWhenReady(
         () => nowMs > 0,
         () => connected.promise,
       ),
@@ -160,7 +160,7 @@ t.test(
     nowMs = 5_000;
     demand.review();
     connected.resolve("found");
-    t.equal((await Promise.all(held)).filter(Boolean).length, letThroughDialsMax);
+    t.equal((await Promise.all(held)).filter(Boolean).length, releaseDialsMax);
   },
 );
 
@@ -183,7 +183,7 @@ t.test("a request counts as load while its replica is slow to accept it", async 
     nowMs = 500;
     return "found";
   };
-  await demand.reach(() => true, connect);
+  await demand.runWhenReady(() => true, connect);
   nowMs = 1_000;
   t.equal(demand.take().concurrency, 0.5);
 });

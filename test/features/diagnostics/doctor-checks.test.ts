@@ -1,7 +1,7 @@
 import t from "tap";
 import { nodeId } from "../../../src/lib/index.ts";
 import { probeDataPath } from "../../../src/node/report/doctor-checks.ts";
-import { tlsIdentity } from "../../../src/proxy/io/mesh/data-path.ts";
+import { createTlsIdentity } from "../../../src/proxy/io/mesh/data-path.ts";
 import { makeAuthority } from "../../proxy/fixtures/certificates.ts";
 import { authority, freePort, startRig } from "../../proxy/fixtures/rig.ts";
 
@@ -12,14 +12,14 @@ t.test(
   async (t) => {
     const rig = await startRig(t, "n2");
     const there = { id: nodeId("n2"), address: `127.0.0.1:${rig.configuration.edgePort}` };
-    const ours = tlsIdentity(await authority.issue(self));
+    const ours = createTlsIdentity(await authority.issue(self));
     t.equal(await probeDataPath(there, ours), undefined, "succeeds even with no published port");
     t.match(await probeDataPath({ ...there, id: nodeId("n3") }, ours), {
       message: /not issued for node n3/,
       isTimeout: false,
     });
     const stranger = await makeAuthority();
-    const foreign = tlsIdentity({ ...(await stranger.issue(self)), ca: authority.pem });
+    const foreign = createTlsIdentity({ ...(await stranger.issue(self)), ca: authority.pem });
     t.match(
       await probeDataPath(there, foreign),
       { message: /closed/, isTimeout: false },

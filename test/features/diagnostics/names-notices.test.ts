@@ -14,7 +14,7 @@ import type { EventDraft } from "../../../src/features/events/index.ts";
 import { watchRefusals } from "../../../src/features/events/io/refusal-events.ts";
 import { noticeUnusedNetworks } from "../../../src/features/services/lone-networks.ts";
 import { silentLogger as logger, taskId } from "../../../src/lib/index.ts";
-import type { Refusal } from "../../../src/proxy/discovery/index.ts";
+import type { PolicyRefusal } from "../../../src/proxy/discovery/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { serviceSpec } from "../../builders.ts";
 import { namedCluster, namesOff, namesOn, type Running, withoutNames } from "./named-cluster.ts";
@@ -164,7 +164,7 @@ t.test(
     const clock = new VirtualClock();
     const told: EventDraft[] = [];
     const refusal = { from: "shop/web", to: "shop/db", why: "not_allowed", count: 2 } as const;
-    let refusals: readonly Refusal[] | undefined;
+    let refusals: readonly PolicyRefusal[] | undefined;
     const proxy = { takeRefusals: async () => refusals ?? Promise.reject(new Error("restarts")) };
     using _ = watchRefusals({
       node: "n1",

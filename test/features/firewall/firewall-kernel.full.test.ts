@@ -7,7 +7,7 @@ import {
   type FirewallRules,
 } from "../../../src/features/firewall/firewall-rules.ts";
 import { tcpPort } from "../../../src/features/firewall/open-ports.ts";
-import { scriptOf } from "../../../src/proxy/discovery/index.ts";
+import { diffNftTables } from "../../../src/proxy/discovery/index.ts";
 
 const canRun =
   spawnSync("unshare", [
@@ -69,7 +69,7 @@ t.test("the kernel enforces the generated rules", { skip }, async (t) => {
   ];
   function passing(rules: Pick<FirewallRules, "confirmed" | "tried">, trialLeftMs: number) {
     nft(
-      scriptOf(
+      diffNftTables(
         undefined,
         buildFirewallTable({ ports, bridges: ["docker0"], ...rules }, trialLeftMs),
       ).join("\n"),

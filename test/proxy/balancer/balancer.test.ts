@@ -31,24 +31,24 @@ t.test("next cycles through all endpoints", async (t) => {
 t.test("next skips an ejected endpoint and spreads its share evenly", async (t) => {
   const [a, b, c] = three();
   const balancer = new Balancer([a, b, c], 0);
-  b.health.failed(0);
+  b.health.recordFailure(0);
   t.equal(take(balancer, 6, 100), "acacac");
 });
 
 t.test("an ejected endpoint gets one probe per backoff, and returns after a success", async (t) => {
   const [a, b] = three();
   const balancer = new Balancer([a, b], 0);
-  a.health.failed(0);
+  a.health.recordFailure(0);
   t.equal(take(balancer, 3, 260), "abb", "one probe after 250 ms");
   t.equal(take(balancer, 2, 300), "bb", "no second probe during the backoff");
-  a.health.succeeded(300);
+  a.health.recordSuccess(300);
   t.equal(take(balancer, 4, 310), "abab");
 });
 
 t.test("the ejection backoff grows from 250 ms to 5 s", async (t) => {
   const health = new EndpointHealth();
   const pauses = Array.from({ length: 7 }, () => {
-    health.failed(1000);
+    health.recordFailure(1000);
     return health.skipUntilMs - 1000;
   });
   t.strictSame(pauses, [250, 500, 1000, 2000, 4000, 5000, 5000]);
@@ -69,9 +69,9 @@ t.test("next never returns an endpoint that was already tried", async (t) => {
 
 t.test("if all endpoints are ejected, next picks the one that returns first", async (t) => {
   const [a, b] = three();
-  a.health.failed(0);
-  a.health.failed(0);
-  b.health.failed(0);
+  a.health.recordFailure(0);
+  a.health.recordFailure(0);
+  b.health.recordFailure(0);
   t.equal(new Balancer([a, b], 0).next(10)?.taskId, "b");
 });
 
@@ -84,19 +84,19 @@ t.test("the cursor survives a change of endpoints", async (t) => {
 
 t.test("an ejection ends on time, and a probe starts another of the same length", async (t) => {
   const health = new EndpointHealth();
-  health.failed(0);
-  health.failed(0);
+  health.recordFailure(0);
+  health.recordFailure(0);
   t.strictSame([health.isEjected(499), health.isEjected(500)], [true, false]);
-  health.chosen(500);
+  health.recordPick(500);
   t.equal(health.skipUntilMs, 1_000);
-  health.succeeded(500);
-  health.failed(600);
+  health.recordSuccess(500);
+  health.recordFailure(600);
   t.equal(health.skipUntilMs, 850, "a success resets the backoff");
 });
 
 t.test("ties between ejected endpoints are broken in round-robin order", async (t) => {
   const all = three();
-  for (const { health } of all) health.failed(0);
+  for (const { health } of all) health.recordFailure(0);
   const balancer = new Balancer(all, 1);
   t.equal(balancer.next(10)?.taskId, "b");
   t.equal(balancer.next(10, new Set([all[1]]))?.taskId, "c");

@@ -1,9 +1,9 @@
 import t from "tap";
 import { serviceKey } from "../../../src/lib/index.ts";
-import { StickyCookie, tokenOf } from "../../../src/proxy/balancer/affinity.ts";
+import { affinityToken, StickyCookie } from "../../../src/proxy/balancer/affinity.ts";
 import { Balancer } from "../../../src/proxy/balancer/balancer.ts";
 import { EndpointHealth } from "../../../src/proxy/balancer/endpoint-health.ts";
-import { Stays } from "../../../src/proxy/balancer/stays.ts";
+import { ConnectionPins } from "../../../src/proxy/balancer/stays.ts";
 import type { Balancing } from "../../../src/proxy/route-table.ts";
 
 const now = 1_000_000;
@@ -15,7 +15,7 @@ const replica = (taskId: string, sinceMs = 0) => ({
 });
 type Fake = ReturnType<typeof replica>;
 const three = () => [replica("a"), replica("b"), replica("c")] as const;
-const connection = (address = "10.0.0.1") => ({ address, stays: new Stays() });
+const connection = (address = "10.0.0.1") => ({ address, pins: new ConnectionPins() });
 const times = <T>(length: number, make: (i: number) => T) =>
   Array.from({ length }, (_, i) => make(i));
 const share = (all: readonly unknown[], one: Fake) =>
@@ -68,7 +68,7 @@ t.test("five consecutive errors eject a replica, but never a majority", async (t
   const [a, b, c] = three();
   const balancer = balancerOf([a, b, c]);
   const answer = (from: Fake, statuses: readonly number[], atMs = now) => {
-    for (const status of statuses) balancer.answered(from, status, { nowMs: () => atMs });
+    for (const status of statuses) balancer.recordResponse(from, status, { nowMs: () => atMs });
     return picks(balancer, atMs).includes(from);
   };
   t.ok(answer(a, [500, 502, 503, 504, 404, 500, 502, 503, 504]));
@@ -105,9 +105,9 @@ t.test(
       return (i % 2 === 0 ? web : api).first(now + i * 50, client);
     });
     t.equal(new Set(seen).size, 2);
-    all[0].health.failed(now);
+    all[0].health.recordFailure(now);
     t.equal(web.first(now, client), all[0], "a single failure keeps the pin");
-    all[0].health.failed(now);
+    all[0].health.recordFailure(now);
     t.not(web.first(now, client), all[0]);
     const each = balancerOf(three(), { isPerRequest: true });
     t.equal(new Set(times(3, () => each.first(now, client))).size, 3);
@@ -186,11 +186,11 @@ t.test(
     const cookie = new StickyCookie("shop/web");
     const pair = "skein_409aba7e=1a80b1b350418d25";
     t.equal(
-      cookie.field(tokenOf("a"), true),
+      cookie.formatHeader(affinityToken("a"), true),
       `Set-Cookie: ${pair}; Path=/; HttpOnly; Secure; SameSite=None\r\n`,
     );
-    const read = (fields: string) => cookie.tokenIn(`GET / HTTP/1.1\r\n${fields}\r\n\r\n`);
-    t.equal(read(`Cookie: a=b\r\ncookie: c=d; ${pair}; e=f`), tokenOf("a"));
+    const read = (fields: string) => cookie.findToken(`GET / HTTP/1.1\r\n${fields}\r\n\r\n`);
+    t.equal(read(`Cookie: a=b\r\ncookie: c=d; ${pair}; e=f`), affinityToken("a"));
     for (const other of [`Cookie: x${pair}`, `X-Cookie: ${pair}`, `A: b\r\n\r\nCookie: ${pair}`])
       t.equal(read(other), undefined);
   },

@@ -2,7 +2,10 @@ import t from "tap";
 import { nodeId, type TaskId, taskId } from "../../../src/lib/index.ts";
 import type { ClusterState, Observations, TaskStatus } from "../../../src/model/state/index.ts";
 import { maxAwaitedTasks } from "../../../src/model/state/index.ts";
-import { awaitedTasks, isAwaitedHere } from "../../../src/proxy/controller/awaited-tasks.ts";
+import {
+  hasUnacknowledgedTasks,
+  listAwaitedTasks,
+} from "../../../src/proxy/controller/awaited-tasks.ts";
 import { applyAll, clusterOf, serviceSpec, task, template } from "../../builders.ts";
 
 const n1 = nodeId("n1");
@@ -75,19 +78,19 @@ t.test("the tasks that a rollout awaits", async (t) => {
   ];
   for (const [name, state, observations, expected] of cases) {
     t.test(name, async (t) => {
-      t.strictSame(awaitedTasks(state, observations), expected as readonly TaskId[]);
+      t.strictSame(listAwaitedTasks(state, observations), expected as readonly TaskId[]);
     });
   }
 
   t.test("are capped", async (t) => {
     const many = Array.from({ length: 200 }, (_, i) => ({ id: `t${i}`, revision: 2 }));
     const state = rolling([{ id: "old", revision: 1 }, ...many]);
-    t.equal(awaitedTasks(state, seen([])).length, maxAwaitedTasks);
+    t.equal(listAwaitedTasks(state, seen([])).length, maxAwaitedTasks);
   });
 
   t.test("are unacknowledged until the routes include the new task's index", async (t) => {
-    t.equal(isAwaitedHere(rolling(both), 10), true);
-    t.equal(isAwaitedHere(rolling(both), 11), false);
-    t.equal(isAwaitedHere(rolling([{ id: "new", revision: 2 }]), 0), false);
+    t.equal(hasUnacknowledgedTasks(rolling(both), 10), true);
+    t.equal(hasUnacknowledgedTasks(rolling(both), 11), false);
+    t.equal(hasUnacknowledgedTasks(rolling([{ id: "new", revision: 2 }]), 0), false);
   });
 });

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import t, { type Test } from "tap";
 import { nodeId, silentLogger } from "../../../src/lib/index.ts";
-import { startDetours } from "../../../src/proxy/controller/io/detour.ts";
+import { startPeerRelay } from "../../../src/proxy/controller/io/detour.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
 
 /** Starts two nodes. `serve` handles connections to the second one's cluster port. */
@@ -25,7 +25,7 @@ async function twoNodes(t: Test, serve: (socket: Socket) => void) {
   }));
   const detours = await Promise.all(
     parts.map(({ network, path }) =>
-      startDetours({
+      startPeerRelay({
         network,
         socketPath: path,
         edge: { host: "127.0.0.1", port },

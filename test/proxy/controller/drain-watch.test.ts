@@ -43,7 +43,7 @@ async function drainedAtMs({
       reports: new Map([reportOf("n1", { tasks })]),
     }),
     inUse: async () => new Map([[old.id, isOpen() ? proxied : 0]]),
-    readCallers: async () => (isOpen() ? [{ peer, port }] : []),
+    readConnections: async () => (isOpen() ? [{ peer, port }] : []),
     clock,
     logger: silentLogger,
   });

@@ -5,7 +5,7 @@ import {
   noObservations,
   type Observations,
 } from "../../../src/model/state/index.ts";
-import { watchFactsKnown } from "../../../src/proxy/controller/facts-known.ts";
+import { watchRoutingReadiness } from "../../../src/proxy/controller/facts-known.ts";
 import { clusterOf } from "../../builders.ts";
 
 const self = nodeId("n1");
@@ -34,7 +34,7 @@ function start(options: { readonly index: number; readonly tableIndex: number })
   const clock = { now: () => 0, monotonic: () => 0, sleep: () => promise };
   const { signal } = new AbortController();
   const { tableIndex } = options;
-  const ready = watchFactsKnown({
+  const ready = watchRoutingReadiness({
     self,
     state,
     observations,

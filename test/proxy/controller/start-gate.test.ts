@@ -3,13 +3,13 @@ import type { ContainerRequest, ContainerRuntime } from "../../../src/agent/runt
 import { Cell, taskId } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
 import { StartGate } from "../../../src/proxy/controller/start-gate.ts";
-import type { NamesStatus } from "../../../src/proxy/discovery/index.ts";
+import type { DiscoveryStatus } from "../../../src/proxy/discovery/index.ts";
 import { template } from "../../builders.ts";
 import { Town } from "../discovery/town.ts";
 
 const request = { taskId: taskId("web1"), name: "web", template: template(), labels: {} };
 
-function starting(status: NamesStatus) {
+function starting(status: DiscoveryStatus) {
   const town = new Town().add("web");
   const observations = new Cell(town.observations);
   const controller = new AbortController();

@@ -2,36 +2,42 @@ import { spawnSync } from "node:child_process";
 import type { Socket } from "node:net";
 import t from "tap";
 import { Cell, nodeId, seededRandom, taskId } from "../../../src/lib/index.ts";
-import type { Call, CallFailure, Directory, Way } from "../../../src/proxy/discovery/index.ts";
-import { Calls } from "../../../src/proxy/discovery/io/calls.ts";
-import { whoIs } from "../../../src/proxy/discovery/io/dns/known-names.ts";
-import { judgeCall } from "../../../src/proxy/discovery/judge-call.ts";
-import { planDoors, planWiring } from "../../../src/proxy/discovery/plan-wiring.ts";
+import type {
+  ConnectionFailure,
+  ConnectionRoute,
+  ServiceConnection,
+  ServiceDirectory,
+} from "../../../src/proxy/discovery/index.ts";
+import { ConnectionRouter } from "../../../src/proxy/discovery/io/calls.ts";
+import { identifySource } from "../../../src/proxy/discovery/io/dns/known-names.ts";
+import { authorizeConnection } from "../../../src/proxy/discovery/judge-call.ts";
+import { planNat, planServicePorts } from "../../../src/proxy/discovery/plan-wiring.ts";
 import { RefusalCounts } from "../../../src/proxy/discovery/refusal-counts.ts";
-import { Demands } from "../../../src/proxy/io/upstream/demands.ts";
+import { DemandTracker } from "../../../src/proxy/io/upstream/demands.ts";
 import { LocalUsage } from "../../../src/proxy/io/upstream/local-usage.ts";
 import { planMetering } from "../../../src/proxy/plan-metering.ts";
 import { times } from "../../features/autoscale/services.ts";
 import { known, on, Town } from "./town.ts";
 
 /** Creates n1's router, with a transport that records its routes and returns `failure`. */
-function callsOf(town: Town, failure?: CallFailure) {
-  const directory = new Cell<Directory | undefined>(town.directory());
-  const [refusals, usage, ways] = [new RefusalCounts(), new LocalUsage(), [] as Way[]];
+function callsOf(town: Town, failure?: ConnectionFailure) {
+  const directory = new Cell<ServiceDirectory | undefined>(town.directory());
+  const [refusals, usage, ways] = [new RefusalCounts(), new LocalUsage(), [] as ConnectionRoute[]];
   const carrier = {
-    connect: async (_socket: Socket, way: Way) => (ways.push(way) ? failure : undefined),
+    connect: async (_socket: Socket, way: ConnectionRoute) =>
+      ways.push(way) ? failure : undefined,
     openFlow: async () => ({ send: () => undefined, close: () => undefined }),
   };
-  const machine = () => ({ resolver: "198.18.0.1", hasShortcuts: false });
-  const demands = new Demands(() => 0);
-  demands.goBy(planMetering(town.state));
-  const calls = new Calls({
+  const machine = () => ({ resolver: "198.18.0.1", hasFastPath: false });
+  const demands = new DemandTracker(() => 0);
+  demands.applyTable(planMetering(town.state));
+  const calls = new ConnectionRouter({
     demands,
-    carrier,
+    transport: carrier,
     directory,
     refusals,
     usage,
-    machine,
+    hostNetwork: machine,
     random: seededRandom(1),
     isDaemonAttached: () => true,
   });
@@ -41,7 +47,11 @@ function callsOf(town: Town, failure?: CallFailure) {
   return { calls, demands, directory, refusals, usage, ways, party, door, connect };
 }
 
-function callOf(town: Town, from: string, more: Partial<Call> = {}): Call {
+function callOf(
+  town: Town,
+  from: string,
+  more: Partial<ServiceConnection> = {},
+): ServiceConnection {
   const caller = {
     kind: "task",
     task: taskId(from.replace(/[./]/g, "")),
@@ -57,8 +67,15 @@ function callOf(town: Town, from: string, more: Partial<Call> = {}): Call {
   };
 }
 
-function judged(town: Town, call: Call, { node = "n2", isUnattended = false } = {}): string {
-  const verdict = judgeCall(town.directory(), call, { nodes: [nodeId(node)], isUnattended });
+function judged(
+  town: Town,
+  call: ServiceConnection,
+  { node = "n2", isUnattended = false } = {},
+): string {
+  const verdict = authorizeConnection(town.directory(), call, {
+    nodes: [nodeId(node)],
+    isUnattended,
+  });
   if (verdict.kind === "admitted")
     return `${verdict.destination.address}:${verdict.destination.port}`;
   return verdict.kind === "absent" ? "absent" : `${verdict.kind} ${verdict.from} ${verdict.why}`;
@@ -204,8 +221,8 @@ t.test("connect tries every task, but an unreachable node only once", async (t) 
 t.test("the address of an exited container is neither a source nor a destination", async (t) => {
   const town = new Town().add("db").add("web", ["n1", "n2"]);
   town.listen("db1", { pid: spawnSync("true").pid }).listen("web1", { pid: process.pid });
-  t.equal(whoIs(town.directory(), "172.17.0.2"), undefined);
-  t.match(whoIs(town.directory(), "172.17.0.3"), { task: { id: "web1" } });
+  t.equal(identifySource(town.directory(), "172.17.0.2"), undefined);
+  t.match(identifySource(town.directory(), "172.17.0.3"), { task: { id: "web1" } });
   const { calls, connect } = callsOf(town);
   t.equal(await connect("web1"), false);
   t.equal(await calls.admit(callOf(town, "web.2"), [nodeId("n2")]), "absent");
@@ -253,22 +270,22 @@ t.test("an allowed connection to a service at zero replicas is held and counted"
   const awake = town.directory();
   town.statuses.delete("db1");
   const { demands, directory, door, connect } = callsOf(town);
-  const doors = planDoors(town.directory(), "198.18.0.1").filter(
+  const doors = planServicePorts(town.directory(), "198.18.0.1").filter(
     ({ address }) => address === door.address,
   );
   t.strictSame(doors, [door]);
-  const { shortcuts, soleTargets = [] } = planWiring(awake, {
+  const { fastPaths, soleTargets = [] } = planNat(awake, {
     subnets: [],
     resolver: "198.18.0.1",
     bridges: [],
-    doors: doors.map((each) => ({ ...each, listener: 1 })),
+    servicePorts: doors.map((each) => ({ ...each, listener: 1 })),
   });
-  t.notOk([...shortcuts, ...soleTargets].some(({ address }) => address === door.address));
+  t.notOk([...fastPaths, ...soleTargets].some(({ address }) => address === door.address));
 
   t.equal(await connect("far1"), false);
   t.equal(demands.take()[key]?.isUsed, false);
   const connecting = connect("web1");
-  t.strictSame(await demands.wanted([key]), [key]);
+  t.strictSame(await demands.pollHeldServices([key]), [key]);
   directory.set(awake);
   demands.sweep();
   t.equal(await connecting, true);

@@ -1,12 +1,12 @@
 import t, { type Test } from "tap";
 import { serviceKey, taskId } from "../../../src/lib/index.ts";
-import { askerDomain, lookUp } from "../../../src/proxy/discovery/index.ts";
-import { lookUpFrom } from "../../../src/proxy/discovery/look-up.ts";
+import { resolveName, taskSearchDomain } from "../../../src/proxy/discovery/index.ts";
+import { resolveNameForTask } from "../../../src/proxy/discovery/look-up.ts";
 import { template } from "../../builders.ts";
 import { known, on, Town } from "./town.ts";
 
 function ask(town: Town, from: string | undefined, name: string) {
-  return lookUp(town.directory(), from === undefined ? from : town.entry(from).service, name);
+  return resolveName(town.directory(), from === undefined ? from : town.entry(from).service, name);
 }
 
 /** Asserts what each name resolves to: the owners of its addresses, or the kind of result. */
@@ -240,7 +240,7 @@ t.test(
   "a host network task can identify itself by search domain, but a container cannot",
   async (t) => {
     const town = new Town().add("web").add("db").add("blog/db");
-    const [web, stranger] = [askerDomain("web1"), askerDomain("nobody")];
+    const [web, stranger] = [taskSearchDomain("web1"), taskSearchDomain("nobody")];
     means(t, town, undefined, {
       [`db.${web}`]: "db",
       [`example.com.${web}`]: "(none)",
@@ -273,7 +273,7 @@ t.test(
       .add("web", ["n1", "n2"]);
     const seenBy = (id: string) => (name: string) => {
       const directory = town.directory();
-      const found = lookUpFrom(directory, known(directory.tasks.get(taskId(id))), name);
+      const found = resolveNameForTask(directory, known(directory.tasks.get(taskId(id))), name);
       return found.kind === "addresses" && town.nameOf(found.addresses.join());
     };
     t.strictSame(["Kafka", "broker", "kafka.shop", "kafka.1", "web"].map(seenBy("kafka1")), [

@@ -2,36 +2,39 @@ import t from "tap";
 import { seededRandom, serviceKey, taskId } from "../../../src/lib/index.ts";
 import { parseCidr } from "../../../src/model/state/index.ts";
 import {
-  Directory,
-  expectationOf,
-  nameTableSchema,
-  takers,
+  discoveryTableSchema,
+  planStartupIsolation,
+  ServiceDirectory,
+  selectTargetTasks,
   withoutTasks,
 } from "../../../src/proxy/discovery/index.ts";
 import {
-  bridgesOf,
-  clashWith,
-  readRoutes,
-  subnetsOf,
+  findBridges,
+  findRangeConflict,
+  listContainerSubnets,
+  parseKernelRoutes,
 } from "../../../src/proxy/discovery/machine-routes.ts";
 import {
-  keepsApart,
-  mayTakeShortcut,
-  planDoors,
-  planWiring,
+  canUseFastPath,
+  enforcesIsolation,
+  planNat,
+  planServicePorts,
 } from "../../../src/proxy/discovery/plan-wiring.ts";
-import { Turns } from "../../../src/proxy/discovery/turns.ts";
+import { TaskRoundRobin } from "../../../src/proxy/discovery/turns.ts";
 import { known, on, Town } from "./town.ts";
 
 const resolver = "198.18.0.1";
 const ids = (tasks: Iterable<{ readonly id: string }>) => [...tasks].map(({ id }) => id).join(" ");
 const takersOf = (town: Town, name: string, port = 80) =>
-  ids(takers(town.entry(name), "tcp", port));
+  ids(selectTargetTasks(town.entry(name), "tcp", port));
 const internal = { network: { attachments: [{ key: "default", isInternal: true as const }] } };
 
 function wiringOf(town: Town) {
-  const doors = planDoors(town.directory(), resolver).map((door) => ({ ...door, listener: 1 }));
-  return planWiring(town.directory(), { resolver, bridges: [], subnets: [], doors });
+  const doors = planServicePorts(town.directory(), resolver).map((door) => ({
+    ...door,
+    listener: 1,
+  }));
+  return planNat(town.directory(), { resolver, bridges: [], subnets: [], servicePorts: doors });
 }
 
 t.test("selectTargetTasks picks the best-ranked tasks", async (t) => {
@@ -87,7 +90,7 @@ t.test(
       .add("web", ["n1", "n3", "n2"], { ports: [...ports] })
       .listen("web1", { pid: 7 })
       .table();
-    t.strictSame(nameTableSchema.parse(table), table);
+    t.strictSame(discoveryTableSchema.parse(table), table);
     t.strictSame(
       table.services[0]?.tasks.map(({ here }) => here),
       [{ address: "172.17.0.2", pid: 7 }, undefined, undefined],
@@ -104,8 +107,11 @@ t.test("planDiscovery reuses the previous table for nodes that have not reported
   const town = new Town().add("web", ["n1", "n2", "n2"]);
   const found = town.table();
   town.stop("web3").unheard.add("n1").add("n2");
-  const directory = new Directory(town.table("n1", found));
-  t.equal(ids(takers(known(directory.entries.get("198.18.1.0")), "tcp", 80)), "web1 web2");
+  const directory = new ServiceDirectory(town.table("n1", found));
+  t.equal(
+    ids(selectTargetTasks(known(directory.entries.get("198.18.1.0")), "tcp", 80)),
+    "web1 web2",
+  );
   t.strictSame([...directory.containers.keys()], ["172.17.0.2"]);
   t.equal(takersOf(town, "web"), "");
 });
@@ -116,7 +122,7 @@ t.test("the NAT plan covers only ports with a listener", async (t) => {
     .listen("web2", { tcp: [80, 81], udp: [] })
     .stop("web3");
   t.strictSame(
-    wiringOf(town).doors.map(
+    wiringOf(town).servicePorts.map(
       ({ address, port, protocol }) => `${town.nameOf(address)}:${port}/${protocol}`,
     ),
     [
@@ -132,14 +138,14 @@ t.test("the NAT plan covers only ports with a listener", async (t) => {
     ],
   );
   t.equal(takersOf(town, "web", 81), "web2");
-  t.strictSame(wiringOf(town).shortcuts, [
-    { address: "198.18.1.0", port: 80, targets: ["172.17.0.2"], of: 2 },
-    { address: "198.18.1.1", port: 80, targets: ["172.17.0.2"], of: 1 },
+  t.strictSame(wiringOf(town).fastPaths, [
+    { address: "198.18.1.0", port: 80, targets: ["172.17.0.2"], total: 2 },
+    { address: "198.18.1.1", port: 80, targets: ["172.17.0.2"], total: 1 },
   ]);
   t.strictSame(wiringOf(town).soleTargets, [{ address: "198.18.1.1", target: "172.17.0.2" }]);
   const caller = known(town.directory().tasks.get(taskId("web1")));
   t.strictSame(
-    ["web", "web.1", "web.2"].map((name) => mayTakeShortcut(caller, town.entry(name).address)),
+    ["web", "web.1", "web.2"].map((name) => canUseFastPath(caller, town.entry(name).address)),
     [false, false, true],
   );
 });
@@ -164,7 +170,7 @@ t.test("containers with the same policy share a group [F14]", async (t) => {
     .add("far", ["n1"], on("x"));
   const last = (addresses: readonly string[]) => addresses.map((each) => each.at(-1)).join("");
   t.strictSame(
-    wiringOf(town).circles.map(({ members, addresses, neighbours }) => [
+    wiringOf(town).groups.map(({ members, addresses, neighbours }) => [
       last(members),
       addresses.map((each) => town.nameOf(each)).join(" "),
       last(neighbours),
@@ -182,8 +188,8 @@ t.test(
   "startup isolation and persistent rules are needed only if a local container is restricted",
   async (t) => {
     const verdicts = (town: Town) => [
-      expectationOf(town.table(), new Set([taskId("web1")])),
-      keepsApart(town.directory()),
+      planStartupIsolation(town.table(), new Set([taskId("web1")])),
+      enforcesIsolation(town.directory()),
     ];
     t.strictSame(verdicts(new Town().add("web").add("db").add("blog/db", ["n2"], internal)), [
       undefined,
@@ -205,9 +211,9 @@ t.test("withoutTasks removes a task as both source and destination", async (t) =
     withoutTasks(table, () => false),
     table,
   );
-  const directory = new Directory(withoutTasks(table, ({ id }) => id === "web1"));
+  const directory = new ServiceDirectory(withoutTasks(table, ({ id }) => id === "web1"));
   t.strictSame([...directory.containers.keys()], ["172.17.0.3"]);
-  t.equal(ids(takers(known(directory.entries.get("198.18.1.0")), "tcp", 80)), "web2");
+  t.equal(ids(selectTargetTasks(known(directory.entries.get("198.18.1.0")), "tcp", 80)), "web2");
 });
 
 t.test("round robin rotates tasks, and uses fast path tasks only as fallbacks", async (t) => {
@@ -216,11 +222,11 @@ t.test("round robin rotates tasks, and uses fast path tasks only as fallbacks", 
     .see("n3", "left")
     .say("web5", { health: "starting" })
     .listen("web6", { tcp: [] });
-  const turns = new Turns(seededRandom(1));
+  const turns = new TaskRoundRobin(seededRandom(1));
   const orders = (name: string, isPastShortcut: boolean, port = 80) => {
     const entry = town.entry(name);
     return Array.from({ length: 6 }, () =>
-      [...turns.order(entry, { protocol: "tcp", port, isPastShortcut })]
+      [...turns.order(entry, { protocol: "tcp", port, isPastFastPath: isPastShortcut })]
         .map(({ id }) => id.at(-1))
         .join(""),
     );
@@ -241,7 +247,7 @@ t.test("the host's routes reveal its bridges and range conflicts", async (t) => 
   const line = (device: string, to: string, via: string, mask: string) =>
     [device, to, via, 1, 0, 0, 0, mask, 0].join("\t");
   const none = "00000000";
-  const routes = readRoutes(
+  const routes = parseKernelRoutes(
     `${[
       "Iface\tDestination",
       line("eth0", none, "010200C0", none),
@@ -254,28 +260,28 @@ t.test("the host's routes reveal its bridges and range conflicts", async (t) => 
     ].join("\n")}\n`,
   );
   t.strictSame(
-    bridgesOf(routes, ["10.7.0.2", "192.0.2.9"]).map(({ device }) => device),
+    findBridges(routes, ["10.7.0.2", "192.0.2.9"]).map(({ device }) => device),
     ["docker0", "br-0123456789ab", "mine"],
   );
-  const bridges = bridgesOf(routes, []);
+  const bridges = findBridges(routes, []);
   t.strictSame(
-    subnetsOf(bridges, ["172.17.0.2"]),
+    listContainerSubnets(bridges, ["172.17.0.2"]),
     ["172.17.0.0/16"],
     "unrelated bridges are excluded",
   );
   t.strictSame(
-    subnetsOf(bridges, []),
+    listContainerSubnets(bridges, []),
     ["172.17.0.0/16"],
     "the first container uses the default bridge",
   );
   const chosen = { hasChosenNetwork: true };
-  t.strictSame(subnetsOf(bridges, [], chosen), ["172.18.0.0/16"]);
+  t.strictSame(listContainerSubnets(bridges, [], chosen), ["172.18.0.0/16"]);
   t.strictSame(
-    subnetsOf(bridges, ["172.17.0.2"], chosen),
+    listContainerSubnets(bridges, ["172.17.0.2"], chosen),
     ["172.17.0.0/16", "172.18.0.0/16"],
     "containers on the default bridge do not rule out the chosen network",
   );
   for (const free of ["198.18.0.0/15", "10.9.0.0/22", "10.9.8.0/22"])
-    t.equal(clashWith(routes, parseCidr(free)), undefined);
-  t.equal(clashWith(routes, parseCidr("10.9.0.0/16")), "10.9.4.0/22 on br-lan");
+    t.equal(findRangeConflict(routes, parseCidr(free)), undefined);
+  t.equal(findRangeConflict(routes, parseCidr("10.9.0.0/16")), "10.9.4.0/22 on br-lan");
 });

@@ -7,7 +7,11 @@ import {
   type TaskNetwork,
   type TaskStatus,
 } from "../../../src/model/state/index.ts";
-import { Directory, type NameTable, planNames } from "../../../src/proxy/discovery/index.ts";
+import {
+  type DiscoveryTable,
+  planDiscovery,
+  ServiceDirectory,
+} from "../../../src/proxy/discovery/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, updateTasks } from "../../builders.ts";
 import { reportOf, taskStatus } from "../../model/state/reports.ts";
 
@@ -96,14 +100,19 @@ export class Town {
     };
   }
 
-  table(self = "n1", found?: NameTable): NameTable {
+  table(self = "n1", found?: DiscoveryTable): DiscoveryTable {
     return known(
-      planNames({ state: this.state, observations: this.observations, self: nodeId(self), found }),
+      planDiscovery({
+        state: this.state,
+        observations: this.observations,
+        self: nodeId(self),
+        previous: found,
+      }),
     );
   }
 
-  directory(self = "n1"): Directory {
-    return new Directory(this.table(self));
+  directory(self = "n1"): ServiceDirectory {
+    return new ServiceDirectory(this.table(self));
   }
 
   /** Returns the name of a virtual IP, such as `web`, `web.2` or `blog/web`. */
@@ -111,7 +120,7 @@ export class Town {
     const entry = this.directory().entries.get(address);
     return entry === undefined
       ? address
-      : [entry.service.key.replace("shop/", ""), entry.place ?? []].flat().join(".");
+      : [entry.service.key.replace("shop/", ""), entry.slot ?? []].flat().join(".");
   }
 
   entry(name: string, self = "n1") {

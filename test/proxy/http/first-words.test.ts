@@ -1,13 +1,13 @@
 import t from "tap";
 import {
-  FirstLineWatch,
-  type FirstWords,
-  readFirstLine,
-  readFirstWords,
+  FirstLineWatcher,
+  type SniffedProtocol,
+  sniffFirstLine,
+  sniffProtocol,
 } from "../../../src/proxy/http/first-words.ts";
 
 t.test("sniffProtocol distinguishes HTTP from other protocols", async (t) => {
-  const cases: readonly (readonly [string, FirstWords])[] = [
+  const cases: readonly (readonly [string, SniffedProtocol])[] = [
     ["GET / HTTP/1.1\r\n", "http"],
     ["PROPFIND /dav HTTP/1.1\r\n", "http"],
     ["PURGE / HTTP/1.1\r\n", "http"],
@@ -42,21 +42,21 @@ t.test("sniffProtocol distinguishes HTTP from other protocols", async (t) => {
     ["", "other"],
   ];
   for (const [text, wanted] of cases) {
-    t.equal(readFirstWords(Buffer.from(text, "latin1")), wanted, JSON.stringify(text));
+    t.equal(sniffProtocol(Buffer.from(text, "latin1")), wanted, JSON.stringify(text));
   }
 });
 
 t.test("FirstLineWatcher detects a request line at any split", async (t) => {
   const line = "PURGE / HTTP/1.1\r\n";
   for (let cut = 1; cut < line.indexOf("/1.1") + 2; cut += 1) {
-    const watch = new FirstLineWatch();
+    const watch = new FirstLineWatcher();
     t.notOk(watch.becomesRequest(Buffer.from(line.slice(0, cut))), `before ${cut}`);
     t.ok(watch.becomesRequest(Buffer.from(line.slice(cut))), `after ${cut}`);
   }
-  const octets = new FirstLineWatch();
+  const octets = new FirstLineWatcher();
   const found = [...line].map((octet) => octets.becomesRequest(Buffer.from(octet)));
   t.equal(found.indexOf(true), line.indexOf("1.1"), "byte by byte");
-  const other = new FirstLineWatch();
+  const other = new FirstLineWatcher();
   t.notOk(other.becomesRequest(Buffer.from("SAY ")));
   t.notOk(other.isOver);
   t.notOk(other.becomesRequest(Buffer.from("hello\nHTTP/1.1")), "later lines are ignored");
@@ -64,7 +64,7 @@ t.test("FirstLineWatcher detects a request line at any split", async (t) => {
 });
 
 t.test("FirstLineWatcher ends the line at an LF that starts a chunk", async (t) => {
-  const watch = new FirstLineWatch();
+  const watch = new FirstLineWatcher();
   t.equal(watch.isOver, false);
   t.equal(watch.becomesRequest(Buffer.from("\nGET / HTTP/1.1")), false);
   t.equal(watch.isOver, true);
@@ -79,6 +79,6 @@ t.test("sniffFirstLine requires the HTTP version", async (t) => {
   };
   for (const [expected, lines] of Object.entries(cases)) {
     for (const line of lines)
-      t.equal(readFirstLine(Buffer.from(line)), expected, JSON.stringify(line.slice(0, 30)));
+      t.equal(sniffFirstLine(Buffer.from(line)), expected, JSON.stringify(line.slice(0, 30)));
   }
 });

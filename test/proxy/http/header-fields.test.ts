@@ -1,8 +1,8 @@
 import t from "tap";
 import {
-  keptFields,
   parseRequestHead,
   parseResponseHead,
+  sliceForwardedFields,
 } from "../../../src/proxy/http/http-head.ts";
 
 /** Parses these lines, and returns the head with the lines that are forwarded. */
@@ -11,7 +11,7 @@ function read(side: "request" | "response", lines: readonly string[]) {
   const bytes = Buffer.from([first, ...lines, "", "body"].join("\r\n"));
   const head = (side === "request" ? parseRequestHead : parseResponseHead)(bytes, 0, bytes.length);
   if (!("end" in head)) throw new Error(`The head is ${head.kind}.`);
-  return { ...head, kept: keptFields(head).split("\r\n").slice(0, -1) };
+  return { ...head, kept: sliceForwardedFields(head).split("\r\n").slice(0, -1) };
 }
 
 t.test("framing headers are parsed without surrounding whitespace", async (t) => {

@@ -1,8 +1,8 @@
 import t from "tap";
 import {
-  keptFields,
   parseRequestHead,
   parseResponseHead,
+  sliceForwardedFields,
 } from "../../../src/proxy/http/http-head.ts";
 
 function parse(text: string) {
@@ -170,7 +170,7 @@ t.test("hop-by-hop, forwarding and Connection-listed fields are stripped", async
     "Upgrade: websocket\r\nHTTP2-Settings: z\r\nC: 5\r\n\r\n";
   const head = parse(text);
   if (head.kind !== "request") throw new Error("The head was not read.");
-  t.equal(keptFields(head), `${host}A: 1\r\nB: 4\r\nC: 5\r\n`);
+  t.equal(sliceForwardedFields(head), `${host}A: 1\r\nB: 4\r\nC: 5\r\n`);
   t.equal(head.asksClose, true);
   t.equal(head.upgrade, undefined, "Upgrade is ignored unless Connection lists it");
 });

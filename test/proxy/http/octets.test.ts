@@ -1,6 +1,6 @@
 import t from "tap";
 import {
-  bytesOf,
+  asciiBytes,
   equalsFolded,
   equalsIgnoringCase,
   isFieldText,
@@ -23,7 +23,7 @@ t.test("each table allows exactly the bytes of its grammar", async (t) => {
 });
 
 t.test("equalsIgnoringCase ignores case, and equalsFolded also separators", async (t) => {
-  const name = bytesOf("x-ip6");
+  const name = asciiBytes("x-ip6");
   for (const [text, isSame, isSameFolded] of [
     ["x-ip6", true, true],
     ["X-IP6", true, true],
@@ -33,7 +33,7 @@ t.test("equalsIgnoringCase ignores case, and equalsFolded also separators", asyn
     ["y-ip6", false, false],
     ["x-ip4", false, false],
   ] as const) {
-    const bytes = bytesOf(`\r\n${text}:`);
+    const bytes = asciiBytes(`\r\n${text}:`);
     t.strictSame(
       [equalsIgnoringCase(bytes, 2, name), equalsFolded(bytes, 2, name)],
       [isSame, isSameFolded],

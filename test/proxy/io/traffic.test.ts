@@ -10,7 +10,7 @@ import {
   ticksBetween,
   trafficOffsets,
 } from "../../../src/lib/stats/index.ts";
-import { countedRoutesOf } from "../../../src/proxy/index.ts";
+import { listHttpRouteNames } from "../../../src/proxy/index.ts";
 import { web } from "../../compose/parse.ts";
 import { askOver, h2cRoute, openSession, startH2cServer } from "../fixtures/http2.ts";
 import {
@@ -141,7 +141,7 @@ t.test("listHttpRouteNames lists only routes on which HTTP is parsed", async (t)
     { published: 5432, target: 5432, app_protocol: "tcp" },
   ];
   const spec = web(`ports: ${JSON.stringify(ports)}\nx-ingress: [{host: a.test, port: 80}]`);
-  t.strictSame(countedRoutesOf(spec).toSorted(), ["10.0.0.1:8081", ":8080", "a.test/"]);
+  t.strictSame(listHttpRouteNames(spec).toSorted(), ["10.0.0.1:8081", ":8080", "a.test/"]);
 });
 
 t.test("[N4] traceparent and X-Request-Id pass through the proxy", async (t) => {

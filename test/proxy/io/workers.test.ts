@@ -5,7 +5,7 @@ import t, { type Test } from "tap";
 import { seededRandom, silentLogger, taskId } from "../../../src/lib/index.ts";
 import { summarizeTraffic, sumTraffic } from "../../../src/lib/stats/index.ts";
 import type { RoutePlan } from "../../../src/proxy/index.ts";
-import { Crew } from "../../../src/proxy/io/workers/crew.ts";
+import { WorkerPool } from "../../../src/proxy/io/workers/crew.ts";
 import {
   ask,
   configuration,
@@ -25,7 +25,7 @@ const crowd = 40;
 const many = <T>(one: () => Promise<T>) => Promise.all(Array.from({ length: crowd }, one));
 
 const started = Promise.withResolvers<unknown>();
-const crew = new Crew({
+const crew = new WorkerPool({
   random: seededRandom(1),
   isDaemonAttached: () => true,
   logger: { ...silentLogger, info: started.resolve, error: started.reject },
@@ -103,7 +103,7 @@ t.test("the pool reports held traffic from any worker", async (t) => {
   for (let i = 0; i < 12; i += 1) {
     await route({ hostRoutes: [hostRoute("a.test")], metered });
     const answer = visit();
-    t.strictSame(await crew.wanted([web]), [web]);
+    t.strictSame(await crew.pollHeldServices([web]), [web]);
     await route({ hostRoutes: [hostRoute("a.test", quick)], metered });
     t.has(await answer, { status: 200 });
   }

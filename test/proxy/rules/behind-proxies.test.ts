@@ -5,7 +5,7 @@ import { isAddressRange } from "../../../src/model/spec/index.ts";
 import { readSettings } from "../../../src/node/settings.ts";
 import { readProxyHeader, writeProxyHeader } from "../../../src/proxy/http/proxy-header.ts";
 import { AddressRanges } from "../../../src/proxy/ip-address.ts";
-import { callerBehind } from "../../../src/proxy/rules/forwarded.ts";
+import { resolveForwardedClient } from "../../../src/proxy/rules/forwarded.ts";
 import {
   exchangeRaw,
   freePort,
@@ -57,7 +57,9 @@ t.test("forwarding headers are accepted only from trusted proxies", async (t) =>
 t.test("the client is the last untrusted hop", async (t) => {
   const peer = { address: "10.0.0.1", isTls: false, host: "a.test" };
   const caller = (...lines: string[]) =>
-    callerBehind(peer, `${lines.join("\r\n")}\r\n`, (address) => address.startsWith("10."));
+    resolveForwardedClient(peer, `${lines.join("\r\n")}\r\n`, (address) =>
+      address.startsWith("10."),
+    );
   t.has(caller(), peer);
   t.has(caller(`X-Forwarded-For: 192.0.2.66, ${client}:80`, "x-forwarded-for: 10.0.0.2"), {
     address: client,
@@ -111,11 +113,14 @@ t.test("PROXY headers round-trip at any split, and invalid ones are rejected", a
     t.strictSame(readProxyHeader(Buffer.concat([bytes, bytes])), {
       kind: "header",
       length: bytes.length,
-      ends: mixed,
+      addresses: mixed,
     });
     t.ok(bytes.every((_, end) => readProxyHeader(bytes.subarray(0, end)).kind === "incomplete"));
   }
-  t.has(readProxyHeader(binary("2111000fcb007109c0000201126701bb040000")), { length: 31, ends });
+  t.has(readProxyHeader(binary("2111000fcb007109c0000201126701bb040000")), {
+    length: 31,
+    addresses: ends,
+  });
   for (const own of [binary("20000000"), Buffer.from("PROXY UNKNOWN\r\n")])
     t.strictSame(readProxyHeader(own), { kind: "header", length: own.length });
   const texts = [

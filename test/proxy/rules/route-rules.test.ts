@@ -5,9 +5,9 @@ import { connect } from "node:http2";
 import { buffer } from "node:stream/consumers";
 import { brotliDecompressSync, createBrotliDecompress, createGunzip, gunzipSync } from "node:zlib";
 import t from "tap";
-import { Passwords, waitingPerClientMax } from "../../../src/proxy/io/rules/passwords.ts";
-import { planFor } from "../../../src/proxy/older-proxy.ts";
-import { RateLimiter, rememberedClients } from "../../../src/proxy/rules/rate-limiter.ts";
+import { PasswordVerifier, waitingPerClientMax } from "../../../src/proxy/io/rules/passwords.ts";
+import { downgradePlan } from "../../../src/proxy/older-proxy.ts";
+import { RateLimiter, trackedClientsMin } from "../../../src/proxy/rules/rate-limiter.ts";
 import { askOver, openSession } from "../fixtures/http2.ts";
 import {
   type Answer,
@@ -139,7 +139,7 @@ t.test("buckets refill evenly, and old ones are evicted", async (t) => {
     for (let i = 0; i < others; i += 1) limiter.take(`${others}.${i}`, 900);
     return limiter.take("a", 900);
   };
-  t.strictSame([rememberedClients, 2 * rememberedClients].map(after), [100, 0]);
+  t.strictSame([trackedClientsMin, 2 * trackedClientsMin].map(after), [100, 0]);
 });
 
 t.test("basic auth accepts only valid passwords, with every supported hash", async (t) => {
@@ -186,7 +186,7 @@ t.test("an upstream error response has the route's headers", async (t) => {
 t.test(
   "password checks are limited per client, and cached credentials skip the queue",
   async (t) => {
-    using passwords = new Passwords();
+    using passwords = new PasswordVerifier();
     const check = (word: string, address = "192.0.2.1") =>
       passwords.check(
         `Authorization: ${basic(`a:${word}`)}\r\n`,
@@ -316,12 +316,12 @@ t.test(
       ],
       publishedPorts: [{ ...published(25, []), proxyProtocol: "v1" }],
     });
-    const { hostRoutes, publishedPorts } = planFor(3, wanted);
+    const { hostRoutes, publishedPorts } = downgradePlan(3, wanted);
     t.strictSame(
       hostRoutes.map(({ backend }) => backend.endpoints.length),
       [0, 0, 1],
     );
     t.strictSame(publishedPorts, []);
-    t.equal(planFor(4, wanted), wanted);
+    t.equal(downgradePlan(4, wanted), wanted);
   },
 );

@@ -23,7 +23,7 @@ export function createProxyProtocolServer(
       if (header.kind !== "header") return;
       socket.pause().off("data", read).off("end", destroy).setTimeout(0).off("timeout", destroy);
       socket.unshift(bytes.subarray(header.length));
-      onConnection(socket, header.ends?.source.address);
+      onConnection(socket, header.addresses?.source.address);
       socket.resume();
     };
     socket.on("error", destroy).on("end", destroy).on("data", read);

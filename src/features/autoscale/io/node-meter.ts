@@ -11,7 +11,7 @@ import {
   tasksOf,
 } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import type { ReadCallers } from "../../../proxy/controller/open-calls.ts";
+import type { ReadInboundConnections } from "../../../proxy/controller/open-calls.ts";
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 import type { CpuMeter } from "../cpu-meter.ts";
 import type { NodeLoadReport, ServiceLoadReport } from "../index.ts";
@@ -20,7 +20,7 @@ type Sources = Pick<NodeContext, "state"> & {
   readonly statuses: ReadableCell<readonly TaskStatus[]>;
   readonly proxy: Pick<ProxyClient, "takeDemand">;
   readonly cpu: CpuMeter;
-  readonly readCallers: ReadCallers;
+  readonly readCallers: ReadInboundConnections;
 };
 
 /** Measures the load of autoscaled services on this node since the previous poll. */

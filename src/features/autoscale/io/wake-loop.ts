@@ -15,7 +15,7 @@ import type { NodeContext } from "../../../node/context.ts";
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 
 type WakeLoopOptions = Pick<NodeContext, "self" | "state" | "submit" | "clock" | "logger"> & {
-  readonly proxy: Pick<ProxyClient, "wanted">;
+  readonly proxy: Pick<ProxyClient, "pollHeldServices">;
 };
 
 /**
@@ -48,7 +48,7 @@ export function startWakeLoop(options: WakeLoopOptions): AsyncDisposable {
     subscriptions.defer(sleeping.subscribe(() => outdated.abort()));
     subscriptions.use(onAbort(signal, () => outdated.abort()));
     const requested = await proxy
-      .wanted(asleep, { signal: outdated.signal })
+      .pollHeldServices(asleep, { signal: outdated.signal })
       .catch((error: unknown) => {
         if (outdated.signal.aborted) return [];
         throw error;

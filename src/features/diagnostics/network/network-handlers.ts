@@ -21,11 +21,11 @@ import {
 import { discoveryMinVersion, membersBelowVersion } from "../../../model/state/index.ts";
 import type { FactsSource } from "../../../node/facts.ts";
 import {
-  barrierBetween,
-  Directory,
-  lookUp,
-  type NamedService,
-  planNames,
+  type DiscoveryService,
+  findPolicyDenial,
+  planDiscovery,
+  resolveName,
+  ServiceDirectory,
   serviceZone,
 } from "../../../proxy/discovery/index.ts";
 
@@ -74,7 +74,7 @@ function filterNetwork(
   };
 }
 
-type DirectoryMatch = { readonly directory: Directory; readonly service: NamedService };
+type DirectoryMatch = { readonly directory: ServiceDirectory; readonly service: DiscoveryService };
 
 /**
  * Looks up a service in this node's discovery table.
@@ -87,7 +87,7 @@ export function findInDirectory(
   if (!facts.state.services.has(key)) {
     throw new ApiError("not_found", `Service ${key} not found. See: skein ls`);
   }
-  const table = planNames(facts);
+  const table = planDiscovery(facts);
   if (table === undefined) {
     const old = membersBelowVersion(discoveryMinVersion, facts).map(({ name }) => name);
     const remedy =
@@ -100,7 +100,7 @@ export function findInDirectory(
     );
   }
   const service = table.services.find((each) => each.key === key);
-  if (service !== undefined) return { directory: new Directory(table), service };
+  if (service !== undefined) return { directory: new ServiceDirectory(table), service };
   throw new ApiError(
     "conflict",
     `The address range ${table.range} has no free address for ${key}. Remove unused services.`,
@@ -114,7 +114,7 @@ function networkView({ directory, service }: DirectoryMatch): NetworkView {
   const own = [name, `${name}.${namespace}`, `${name}.${namespace}.${serviceZone}`];
   // A service name takes precedence over an alias.
   const resolvesToService = (each: string) => {
-    const found = lookUp(directory, service, each);
+    const found = resolveName(directory, service, each);
     return found.kind === "addresses" && found.addresses.includes(address);
   };
   return {
@@ -125,8 +125,8 @@ function networkView({ directory, service }: DirectoryMatch): NetworkView {
     networks: networks.map((each) => ({ name: each.name, aliases: [...each.aliases] })),
     isInternal: service.isInternal === true && networks.length > 0,
     allow: allow === undefined ? null : [...allow],
-    callers: others.filter((each) => !barrierBetween(each, service)).map((each) => each.key),
-    callees: others.filter((each) => !barrierBetween(service, each)).map((each) => each.key),
+    callers: others.filter((each) => !findPolicyDenial(each, service)).map((each) => each.key),
+    callees: others.filter((each) => !findPolicyDenial(service, each)).map((each) => each.key),
     otherNames: { ...service.externals, ...service.links },
     places: places.map((slot) => ({ name: `${name}.${slot.name}`, address: slot.address })),
   };

@@ -7,7 +7,7 @@ import {
   pluralize,
   type ServiceKey,
 } from "../../../lib/index.ts";
-import type { Refusal } from "../../../proxy/discovery/index.ts";
+import type { PolicyRefusal } from "../../../proxy/discovery/index.ts";
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 import { clusterObject, type EventDraft, serviceObject } from "../index.ts";
 import type { EventRecorder } from "./event-recorder.ts";
@@ -48,9 +48,12 @@ export function watchRefusals(options: {
 
 class RefusalCounter {
   /** The key `undefined` holds the pairs beyond `maxPairs`. */
-  readonly #pairs = new Map<string | undefined, { last: Refusal; count: number; dueMs: number }>();
+  readonly #pairs = new Map<
+    string | undefined,
+    { last: PolicyRefusal; count: number; dueMs: number }
+  >();
 
-  add(last: Refusal): void {
+  add(last: PolicyRefusal): void {
     const pair = `${last.from} ${last.to}`;
     const key = this.#pairs.has(pair) || this.#pairs.size < maxPairs ? pair : undefined;
     const { count = 0, dueMs = 0 } = this.#pairs.get(key) ?? {};
@@ -70,14 +73,14 @@ class RefusalCounter {
   }
 }
 
-const reasons: Readonly<Record<Refusal["why"], string>> = {
+const reasons: Readonly<Record<PolicyRefusal["why"], string>> = {
   no_common_network: "they share no network",
   not_allowed: "the client is not in its x-network.allow",
   unproven: "the source node does not run the task that it claimed",
 };
 
 function toEventDraft(
-  { from, to, why, count }: Refusal,
+  { from, to, why, count }: PolicyRefusal,
   { isOverflow }: { readonly isOverflow: boolean },
 ): EventDraft {
   const isService = from !== "machine";

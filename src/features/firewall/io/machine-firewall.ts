@@ -6,7 +6,7 @@ import { ApiError } from "../../../api/contract/index.ts";
 import { type Clock, messageOf } from "../../../lib/index.ts";
 import { removeFileSync, writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { sameValue } from "../../../model/state/index.ts";
-import { removalOf, scriptOf } from "../../../proxy/discovery/index.ts";
+import { diffNftTables, formatTableRemoval } from "../../../proxy/discovery/index.ts";
 import { readWhole } from "../../../transport/io/state-file.ts";
 import { type FirewallExceptions, firewallExceptionsSchema } from "../exceptions.ts";
 import { buildFirewallTable, type FirewallRules, firewallTableName } from "../firewall-rules.ts";
@@ -137,12 +137,12 @@ export class HostFirewall {
     };
     if (sameValue(rules, this.#written)) return;
     const leftMs = (pending?.untilMs ?? 0) - clock.monotonic();
-    await this.#run(scriptOf(undefined, buildFirewallTable(rules, leftMs)));
+    await this.#run(diffNftTables(undefined, buildFirewallTable(rules, leftMs)));
     this.#written = rules;
   }
 
   async #remove(): Promise<void> {
-    await this.#run(removalOf(firewallTableName));
+    await this.#run(formatTableRemoval(firewallTableName));
     removeFileSync(this.#options.file);
     this.#isManaged = false;
     this.#hasStaleTable = false;

@@ -1,7 +1,7 @@
 import type { OpenPort } from "../../../api/contract/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import { bridgesOf } from "../../../proxy/discovery/index.ts";
-import { machineRoutes } from "../../../proxy/discovery/io/local-range.ts";
+import { findBridges } from "../../../proxy/discovery/index.ts";
+import { readKernelRoutes } from "../../../proxy/discovery/io/local-range.ts";
 import { planOpenPorts, tcpPort } from "../open-ports.ts";
 import { findSshPorts } from "./ssh-ports.ts";
 
@@ -39,6 +39,6 @@ export class InboundRequirements {
     const { self, observations } = this.#context;
     const tasks = observations.get().reports.get(self)?.tasks ?? [];
     const addresses = tasks.flatMap(({ network }) => network?.address ?? []);
-    return bridgesOf(machineRoutes(), addresses).map(({ device }) => device);
+    return findBridges(readKernelRoutes(), addresses).map(({ device }) => device);
   }
 }

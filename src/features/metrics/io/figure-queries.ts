@@ -6,7 +6,7 @@ import { stepMs } from "../../../lib/stats/index.ts";
 import { formatIsoTime } from "../../../lib/time-text.ts";
 import { type ClusterState, compareText, nodeName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import { countedRoutesOf } from "../../../proxy/index.ts";
+import { listHttpRouteNames } from "../../../proxy/index.ts";
 import { metricRowBuilders } from "./figure-rows.ts";
 import { mergeMetricSeries } from "./figure-series.ts";
 import type { MetricsCollector } from "./gatherer.ts";
@@ -97,5 +97,5 @@ function hasRoutes(
   return services
     .entries()
     .filter(([, { spec }]) => (query.namespace ?? spec.namespace) === spec.namespace)
-    .some(([key, { spec }]) => countedRoutesOf(spec).some((route) => matches(key, route)));
+    .some(([key, { spec }]) => listHttpRouteNames(spec).some((route) => matches(key, route)));
 }

@@ -18,7 +18,7 @@ import {
   nodeName,
   type Observations,
 } from "../../../model/state/index.ts";
-import { countedRoutesOf } from "../../../proxy/index.ts";
+import { listHttpRouteNames } from "../../../proxy/index.ts";
 import { sumTaskLimits } from "../task-limits.ts";
 import type { CurrentSample } from "./recorder.ts";
 
@@ -127,7 +127,7 @@ function collectRoutes({
     .filter((each) => each !== undefined);
   const none = measured.length > 0 ? [] : undefined;
   const configured = [...state.services].flatMap(([service, { spec }]) =>
-    countedRoutesOf(spec).map((name) => ({ service, name, row: none })),
+    listHttpRouteNames(spec).map((name) => ({ service, name, row: none })),
   );
   return [...configured, ...measured.flat()].filter(({ service }) => isSelected(service));
 }

@@ -15,7 +15,7 @@ import { kernelCounters } from "../../../lib/stats/io/control-groups.ts";
 import type { HostUsage } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { createHostMeter, type HostMeter } from "../../../node/report/machine-usage.ts";
-import { countedRoutesOf } from "../../../proxy/index.ts";
+import { listHttpRouteNames } from "../../../proxy/index.ts";
 import { serveUnary } from "../../../transport/index.ts";
 import { metricsHandlers } from "./metrics-handlers.ts";
 import { MetricsRecorder } from "./recorder.ts";
@@ -49,7 +49,7 @@ export function startMetricsSampling(context: NodeContext, agent: Agent): Metric
     proxy,
     exists: ({ service, name }) => {
       const spec = state.get().services.get(service)?.spec;
-      return spec !== undefined && countedRoutesOf(spec).includes(name);
+      return spec !== undefined && listHttpRouteNames(spec).includes(name);
     },
     clock,
   });

@@ -14,14 +14,14 @@ import {
   serveDuplex,
 } from "../../../transport/index.ts";
 
-export const detourProtocol: DuplexProtocol = { id: "/skein/detour/1", openTimeoutMs: 3_000 };
+export const peerRelayProtocol: DuplexProtocol = { id: "/skein/detour/1", openTimeoutMs: 3_000 };
 /** Maximum concurrent relayed connections. Further ones are closed immediately. */
-const maxDetours = 512;
+const maxRelays = 512;
 /** Size and time limits for the first line, which holds the node id. */
 const maxLineBytes = 160;
-const lineMs = 2_000;
+const lineTimeoutMs = 2_000;
 
-type DetourOptions = {
+type PeerRelayOptions = {
   readonly network: PeerNetwork;
   /** The unix socket on which the local proxy requests relays. */
   readonly socketPath: string;
@@ -35,7 +35,7 @@ type DetourOptions = {
  * the node id and a line feed, then the bytes meant for that node's cluster port, where the remote
  * daemon delivers them. TLS is end to end between the proxies.
  */
-export async function startDetours(options: DetourOptions): Promise<AsyncDisposable> {
+export async function startPeerRelay(options: PeerRelayOptions): Promise<AsyncDisposable> {
   const { network, socketPath, edge, logger } = options;
   const closing = new AbortController();
   const { signal } = closing;
@@ -46,24 +46,24 @@ export async function startDetours(options: DetourOptions): Promise<AsyncDisposa
     socket.once("close", () => sockets.delete(socket));
   };
 
-  serveDuplex({ network, clock }, detourProtocol, async (stream) => {
-    if (sockets.size >= maxDetours)
+  serveDuplex({ network, clock }, peerRelayProtocol, async (stream) => {
+    if (sockets.size >= maxRelays)
       throw new Error("This node has reached its limit of relayed connections.");
     const socket = connect({ ...edge, allowHalfOpen: true, noDelay: true });
     track(socket);
-    await join(socket, stream, signal);
+    await pipeBoth(socket, stream, signal);
   });
 
   async function serve(socket: Socket): Promise<void> {
-    const node = await readNode(socket);
+    const node = await readNodeId(socket);
     // Dialing would fail: only the remote node can open the connection.
     if (node === undefined || !network.connected.get().has(node)) {
       socket.destroy();
       return;
     }
     try {
-      const stream = await openDuplex({ network, clock }, detourProtocol, node, { signal });
-      await join(socket, stream, signal);
+      const stream = await openDuplex({ network, clock }, peerRelayProtocol, node, { signal });
+      await pipeBoth(socket, stream, signal);
     } catch (error) {
       logger.debug({ peer: node, error: messageOf(error) }, "failed to open relay stream");
       socket.destroy();
@@ -73,7 +73,7 @@ export async function startDetours(options: DetourOptions): Promise<AsyncDisposa
   await rm(socketPath, { force: true });
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     track(socket);
-    if (sockets.size > maxDetours) socket.destroy();
+    if (sockets.size > maxRelays) socket.destroy();
     else void serve(socket);
   });
   await listenPrivately(server, socketPath);
@@ -89,7 +89,7 @@ export async function startDetours(options: DetourOptions): Promise<AsyncDisposa
 }
 
 /** Reads the node id from the first line and leaves the rest unread. Undefined on timeout. */
-async function readNode(socket: Socket): Promise<NodeId | undefined> {
+async function readNodeId(socket: Socket): Promise<NodeId | undefined> {
   const { promise, resolve } = Promise.withResolvers<NodeId | undefined>();
   let bytes = Buffer.alloc(0);
   const onData = (chunk: Buffer) => {
@@ -101,7 +101,7 @@ async function readNode(socket: Socket): Promise<NodeId | undefined> {
     resolve(end < 0 ? undefined : nodeId(bytes.toString("utf8", 0, end)));
   };
   const giveUp = () => resolve(undefined);
-  const timer = setTimeout(giveUp, lineMs);
+  const timer = setTimeout(giveUp, lineTimeoutMs);
   socket.on("data", onData);
   socket.once("close", giveUp);
   return await promise.finally(() => {
@@ -112,31 +112,39 @@ async function readNode(socket: Socket): Promise<NodeId | undefined> {
 }
 
 /** Pipes both directions, each with its own half-close and backpressure. Never rejects. */
-async function join(socket: Socket, stream: PeerStream, closing: AbortSignal): Promise<void> {
-  const gone = new AbortController();
-  socket.once("close", () => gone.abort(new Error("the connection was closed")));
-  const signal = AbortSignal.any([closing, gone.signal]);
+async function pipeBoth(socket: Socket, stream: PeerStream, closing: AbortSignal): Promise<void> {
+  const closed = new AbortController();
+  socket.once("close", () => closed.abort(new Error("the connection was closed")));
+  const signal = AbortSignal.any([closing, closed.signal]);
   try {
-    await Promise.all([toStream(socket, stream, signal), toSocket(stream, socket, signal)]);
+    await Promise.all([pipeToStream(socket, stream, signal), pipeToSocket(stream, socket, signal)]);
   } catch (error) {
     socket.destroy();
     stream.abort(error instanceof Error ? error : new Error(messageOf(error)));
   }
 }
 
-async function toStream(socket: Socket, stream: PeerStream, signal: AbortSignal): Promise<void> {
+async function pipeToStream(
+  socket: Socket,
+  stream: PeerStream,
+  signal: AbortSignal,
+): Promise<void> {
   for await (const chunk of socket.iterator({ destroyOnReturn: false })) {
     await stream.send(chunk as Buffer, { signal });
   }
   await stream.close();
 }
 
-async function toSocket(stream: PeerStream, socket: Socket, signal: AbortSignal): Promise<void> {
+async function pipeToSocket(
+  stream: PeerStream,
+  socket: Socket,
+  signal: AbortSignal,
+): Promise<void> {
   const abort = () => stream.abort(new Error("the connection was closed"));
   signal.addEventListener("abort", abort, { once: true });
   try {
     for await (const frame of stream.frames()) {
-      if (!socket.write(frame)) await drained(socket, signal);
+      if (!socket.write(frame)) await waitForDrain(socket, signal);
     }
     socket.end();
   } finally {
@@ -144,7 +152,7 @@ async function toSocket(stream: PeerStream, socket: Socket, signal: AbortSignal)
   }
 }
 
-async function drained(socket: Socket, signal: AbortSignal): Promise<void> {
+async function waitForDrain(socket: Socket, signal: AbortSignal): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   socket.once("drain", resolve);
   await raceAbort(promise, signal).finally(() => socket.off("drain", resolve));

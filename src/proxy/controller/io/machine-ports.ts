@@ -16,12 +16,12 @@ import {
 import { isHttpPort, type PortSpec } from "../../../model/spec/index.ts";
 import { type ClusterState, sameValue } from "../../../model/state/index.ts";
 
-const lookAgainMs = 2_000;
+const pollMs = 2_000;
 
-type Place = Pick<PortSpec, "address" | "published" | "protocol">;
+type BindTarget = Pick<PortSpec, "address" | "published" | "protocol">;
 
 /** Tries to bind a port. Returns the error code, or undefined on success. */
-async function refusalOf({ address = "0.0.0.0", published = 0, protocol }: Place) {
+async function probeBind({ address = "0.0.0.0", published = 0, protocol }: BindTarget) {
   const socket =
     protocol === "tcp"
       ? createServer((caller) => caller.destroy()).listen(published, address)
@@ -31,8 +31,8 @@ async function refusalOf({ address = "0.0.0.0", published = 0, protocol }: Place
   return code;
 }
 
-export async function isPortTaken(port: Place): Promise<boolean> {
-  return (await refusalOf(port)) === "EADDRINUSE";
+export async function isPortTaken(port: BindTarget): Promise<boolean> {
+  return (await probeBind(port)) === "EADDRINUSE";
 }
 
 /**
@@ -58,26 +58,26 @@ export function watchPortAddresses(
   async function reconcile(): Promise<void> {
     const { services } = state.get();
     const found: Record<string, boolean> = {};
-    const named = addressesOf(services);
+    const named = listPublishAddresses(services);
     for (const address of named) {
-      found[address] = (await refusalOf({ address, protocol: "udp" })) === undefined;
+      found[address] = (await probeBind({ address, protocol: "udp" })) === undefined;
     }
     const next = named.size === 0 ? undefined : found;
     if (!sameValue(next, known.get())) known.set(next);
-    if (named.size > 0) controller.wakeAfter(lookAgainMs);
+    if (named.size > 0) controller.wakeAfter(pollMs);
   }
   const controller = startController({
     ...options,
     watch: [selectChanges(state, ({ services }) => [services])],
     reconcile,
-    retryMaxMs: lookAgainMs,
+    retryMaxMs: pollMs,
     failureMessage: "failed to check publish addresses",
   });
   return known;
 }
 
 /** Lists the publish addresses of all services, except IPv4 loopback, which every host has. */
-function addressesOf(services: ClusterState["services"]): ReadonlySet<string> {
+function listPublishAddresses(services: ClusterState["services"]): ReadonlySet<string> {
   const ports = services
     .values()
     .flatMap(({ spec, templates }) => [

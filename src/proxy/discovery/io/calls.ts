@@ -2,37 +2,42 @@
 
 import type { Socket } from "node:net";
 import type { NodeId, Random, ReadableCell, ServiceKey, TaskId } from "../../../lib/index.ts";
-import type { Caller, CallFailure, Way } from "../call.ts";
-import { type Directory, type Entry, listeners, type Party } from "../directory.ts";
-import { destinationOf, judgeCall, type Verdict } from "../judge-call.ts";
-import { type NamedTask, ranks } from "../name-table.ts";
-import { mayTakeShortcut } from "../plan-wiring.ts";
-import { barrierBetween } from "../reach.ts";
+import type { ConnectionFailure, ConnectionRoute, ConnectionSource } from "../call.ts";
+import {
+  type DirectoryEntry,
+  listListeningTasks,
+  type ServiceDirectory,
+  type ServiceTask,
+} from "../directory.ts";
+import { authorizeConnection, type ConnectionVerdict, findDestination } from "../judge-call.ts";
+import { type DiscoveryTask, ranks } from "../name-table.ts";
+import { canUseFastPath } from "../plan-wiring.ts";
+import { findPolicyDenial } from "../reach.ts";
 import type { RefusalCounts } from "../refusal-counts.ts";
-import { Turns } from "../turns.ts";
+import { TaskRoundRobin } from "../turns.ts";
 import { isStillWaking } from "../waking.ts";
-import type { Door } from "../wiring.ts";
-import type { Admit, Carrier, Flow, FlowListener } from "./carrier.ts";
-import { hasEnded, untilKnown } from "./dns/known-names.ts";
+import type { ServiceAddressPort } from "../wiring.ts";
+import type { AdmitConnection, Flow, FlowListener, MeshTransport } from "./carrier.ts";
+import { hasProcessExited, waitForDirectory } from "./dns/known-names.ts";
 import type { OpenFlow } from "./netfilter/flows.ts";
 
 /** How long to wait for an unknown source task to appear. Less than the peer's connect timeout. */
-const unheardMs = 700;
+const unknownSourceWaitMs = 700;
 const attemptsMax = 8;
 
-export type Origin = Party | "machine" | "outside";
+export type ConnectionOrigin = ServiceTask | "machine" | "outside";
 
 /** Counts the connections of an autoscaled service, and holds them while it wakes. */
 interface Demand {
   count(change: number): void;
-  reach(
+  runWhenReady(
     isReady: () => boolean,
     attempt: () => Promise<true | undefined>,
   ): Promise<true | undefined>;
 }
 
-export type CallsOptions = {
-  readonly carrier: Carrier;
+export type ConnectionRouterOptions = {
+  readonly transport: MeshTransport;
   readonly random: Random;
   /** Counts connections per task, for draining. */
   readonly usage: { begin(task: TaskId): void; end(task: TaskId): void };
@@ -40,37 +45,47 @@ export type CallsOptions = {
   readonly isDaemonAttached: () => boolean;
 };
 
-type Surroundings = {
-  readonly directory: ReadableCell<Directory | undefined>;
+type RouterContext = {
+  readonly directory: ReadableCell<ServiceDirectory | undefined>;
   readonly refusals: RefusalCounts;
   /** Returns undefined until the range is routed on this host. */
-  readonly machine: () => { readonly resolver: string; readonly hasShortcuts: boolean } | undefined;
+  readonly hostNetwork: () =>
+    | { readonly resolver: string; readonly hasFastPath: boolean }
+    | undefined;
 };
 
-type Attempt = (way: Way, task: NamedTask) => Promise<CallFailure | undefined>;
+type Attempt = (
+  route: ConnectionRoute,
+  task: DiscoveryTask,
+) => Promise<ConnectionFailure | undefined>;
 
-export class Calls {
-  readonly #options: CallsOptions & Surroundings;
-  readonly #turns: Turns;
+export class ConnectionRouter {
+  readonly #options: ConnectionRouterOptions & RouterContext;
+  readonly #roundRobin: TaskRoundRobin;
 
-  constructor(options: CallsOptions & Surroundings) {
+  constructor(options: ConnectionRouterOptions & RouterContext) {
     this.#options = options;
-    this.#turns = new Turns(options.random);
+    this.#roundRobin = new TaskRoundRobin(options.random);
   }
 
   /**
    * Resolves with whether a task accepted the connection. If so, `onEnd` is called when it closes.
    */
-  connect(socket: Socket, origin: Origin, door: Door, onEnd: () => void): Promise<boolean> {
-    return this.#reach(origin, door, async (way, task) => {
+  connect(
+    socket: Socket,
+    origin: ConnectionOrigin,
+    servicePort: ServiceAddressPort,
+    onEnd: () => void,
+  ): Promise<boolean> {
+    return this.#route(origin, servicePort, async (route, task) => {
       const endTaskUse = this.#beginUse(task);
-      const demand = this.#demandAt(origin, door);
+      const demand = this.#findDemand(origin, servicePort);
       demand?.count(1);
       const endUse = () => {
         endTaskUse();
         demand?.count(-1);
       };
-      const failure = await this.#options.carrier.connect(socket, way, () => {
+      const failure = await this.#options.transport.connect(socket, route, () => {
         endUse();
         onEnd();
       });
@@ -80,37 +95,41 @@ export class Calls {
   }
 
   async openFlow(
-    origin: Origin,
-    door: Door,
+    origin: ConnectionOrigin,
+    servicePort: ServiceAddressPort,
     listener: FlowListener,
   ): Promise<OpenFlow | undefined> {
     let opened: OpenFlow | undefined;
-    await this.#reach(origin, door, async (way, task) => {
-      const flow = await this.#options.carrier.openFlow(way, listener);
+    await this.#route(origin, servicePort, async (route, task) => {
+      const flow = await this.#options.transport.openFlow(route, listener);
       if (typeof flow === "string") return flow;
-      const counted: Flow = {
+      const metered: Flow = {
         send: (datagram) => {
-          this.#demandAt(origin, door)?.count(0);
+          this.#findDemand(origin, servicePort)?.count(0);
           flow.send(datagram);
         },
         close: () => flow.close(),
       };
-      opened = { flow: counted, isCurrent: () => this.#isCurrent(origin, door, task) };
+      opened = { flow: metered, isCurrent: () => this.#isCurrent(origin, servicePort, task) };
       return undefined;
     });
     return opened;
   }
 
-  readonly admit: Admit = async (call, nodes) => {
+  readonly admit: AdmitConnection = async (connection, nodes) => {
     const { directory, refusals, isDaemonAttached } = this.#options;
-    const judge = (by: Directory | undefined): Verdict =>
-      by === undefined
+    const authorize = (current: ServiceDirectory | undefined): ConnectionVerdict =>
+      current === undefined
         ? { kind: "absent" }
-        : judgeCall(by, call, { nodes, isUnattended: !isDaemonAttached() });
-    let verdict = judge(directory.get());
+        : authorizeConnection(current, connection, { nodes, isUnattended: !isDaemonAttached() });
+    let verdict = authorize(directory.get());
     if (verdict.kind === "unknownSource" || directory.get() === undefined) {
-      await untilKnown(directory, (next) => judge(next).kind !== "unknownSource", unheardMs);
-      verdict = judge(directory.get());
+      await waitForDirectory(
+        directory,
+        (next) => authorize(next).kind !== "unknownSource",
+        unknownSourceWaitMs,
+      );
+      verdict = authorize(directory.get());
     }
     if (verdict.kind === "absent") return "absent";
     if (verdict.kind !== "admitted") {
@@ -118,13 +137,17 @@ export class Calls {
       return "refused";
     }
     const { task, destination } = verdict;
-    if (hasEnded(task)) return "absent";
-    const onEnd = this.#beginUse(call.protocol === "tcp" ? task : undefined);
-    return { ...destination, from: this.#sourceOf(call.caller, destination.address), onEnd };
+    if (hasProcessExited(task)) return "absent";
+    const onEnd = this.#beginUse(connection.protocol === "tcp" ? task : undefined);
+    return {
+      ...destination,
+      from: this.#chooseSourceAddress(connection.caller, destination.address),
+      onEnd,
+    };
   };
 
   /** Connections within a service, including its own health checks, do not count as demand. */
-  #demandAt(origin: Origin, { address }: Door): Demand | undefined {
+  #findDemand(origin: ConnectionOrigin, { address }: ServiceAddressPort): Demand | undefined {
     const service = this.#options.directory.get()?.entries.get(address)?.service;
     if (!service?.isMetered) return undefined;
     const isOwn = typeof origin !== "string" && origin.service.key === service.key;
@@ -132,94 +155,116 @@ export class Calls {
   }
 
   /** Routes a connection, first waking the service if needed. A denied client wakes nothing. */
-  async #reach(origin: Origin, door: Door, attempt: Attempt): Promise<boolean> {
-    const demand = this.#demandAt(origin, door);
-    if (demand === undefined) return await this.#place(origin, door, attempt);
+  async #route(
+    origin: ConnectionOrigin,
+    servicePort: ServiceAddressPort,
+    attempt: Attempt,
+  ): Promise<boolean> {
+    const demand = this.#findDemand(origin, servicePort);
+    if (demand === undefined) return await this.#tryTasks(origin, servicePort, attempt);
     const directory = this.#options.directory.get();
-    const entry = directory?.entries.get(door.address);
+    const entry = directory?.entries.get(servicePort.address);
     if (!directory || !entry || !this.#isAllowed(directory, origin, entry)) return false;
     const isReady = () => {
-      const now = this.#options.directory.get()?.entries.get(door.address);
-      return now !== undefined && !isStillWaking(now, door);
+      const now = this.#options.directory.get()?.entries.get(servicePort.address);
+      return now !== undefined && !isStillWaking(now, servicePort);
     };
-    const place = async () => (await this.#place(origin, door, attempt)) || undefined;
-    return (await demand.reach(isReady, place)) ?? false;
+    const tryTasks = async () => (await this.#tryTasks(origin, servicePort, attempt)) || undefined;
+    return (await demand.runWhenReady(isReady, tryTasks)) ?? false;
   }
 
   /** Tries tasks in order. Retrying is safe, since no data is sent until an attempt succeeds. */
-  async #place(origin: Origin, door: Door, attempt: Attempt): Promise<boolean> {
+  async #tryTasks(
+    origin: ConnectionOrigin,
+    servicePort: ServiceAddressPort,
+    attempt: Attempt,
+  ): Promise<boolean> {
     const directory = this.#options.directory.get();
-    const entry = directory?.entries.get(door.address);
+    const entry = directory?.entries.get(servicePort.address);
     if (
       directory === undefined ||
       entry === undefined ||
       !this.#isAllowed(directory, origin, entry)
     )
       return false;
-    const isPastShortcut = !entry.service.isMetered && this.#isPastShortcut(origin, door);
-    const givenUp = new Set<NodeId>();
+    const isPastFastPath = !entry.service.isMetered && this.#isPastFastPath(origin, servicePort);
+    const failedNodes = new Set<NodeId>();
     let attempts = 0;
-    for (const task of this.#turns.order(entry, { ...door, isPastShortcut })) {
-      const way = givenUp.has(task.nodeId)
+    for (const task of this.#roundRobin.order(entry, { ...servicePort, isPastFastPath })) {
+      const route = failedNodes.has(task.nodeId)
         ? undefined
-        : this.#wayTo(directory, task, callerOf(origin), door);
-      if (way === undefined) continue;
-      const failure = await attempt(way, task);
+        : this.#findRoute(directory, task, toConnectionSource(origin), servicePort);
+      if (route === undefined) continue;
+      const failure = await attempt(route, task);
       attempts += 1;
       if (failure === undefined || attempts >= attemptsMax) return failure === undefined;
-      if (failure !== "absent") givenUp.add(task.nodeId);
+      if (failure !== "absent") failedNodes.add(task.nodeId);
     }
     return false;
   }
 
-  #isPastShortcut(origin: Origin, { protocol, address }: Door): boolean {
+  #isPastFastPath(origin: ConnectionOrigin, { protocol, address }: ServiceAddressPort): boolean {
     if (typeof origin === "string" || protocol !== "tcp") return false;
-    return this.#options.machine()?.hasShortcuts === true && mayTakeShortcut(origin, address);
+    return this.#options.hostNetwork()?.hasFastPath === true && canUseFastPath(origin, address);
   }
 
-  #isAllowed(directory: Directory, origin: Origin, { service: to }: Entry): boolean {
+  #isAllowed(
+    directory: ServiceDirectory,
+    origin: ConnectionOrigin,
+    { service: to }: DirectoryEntry,
+  ): boolean {
     if (origin === "outside") return true;
     const [from, why] =
       origin === "machine"
-        ? [origin, directory.barrierForMachine(directory.table.self, to)]
-        : [origin.service.key, barrierBetween(origin.service, to)];
+        ? [origin, directory.findHostDenial(directory.table.self, to)]
+        : [origin.service.key, findPolicyDenial(origin.service, to)];
     if (why !== undefined) this.#options.refusals.add({ from, to: to.key, why });
     return why === undefined;
   }
 
-  #wayTo(
-    directory: Directory,
-    task: NamedTask,
-    caller: Caller,
-    { protocol, address, port }: Door,
-  ): Way | undefined {
+  #findRoute(
+    directory: ServiceDirectory,
+    task: DiscoveryTask,
+    caller: ConnectionSource,
+    { protocol, address, port }: ServiceAddressPort,
+  ): ConnectionRoute | undefined {
     const node = directory.nodes.get(task.nodeId);
     if (node !== undefined)
-      return { kind: "node", node, call: { protocol, to: address, port, task: task.id, caller } };
-    const destination = hasEnded(task) ? undefined : destinationOf(task, protocol, port);
+      return {
+        kind: "node",
+        node,
+        connection: { protocol, to: address, port, task: task.id, caller },
+      };
+    const destination = hasProcessExited(task) ? undefined : findDestination(task, protocol, port);
     return (
       destination && {
         kind: "local",
         ...destination,
-        from: this.#sourceOf(caller, destination.address),
+        from: this.#chooseSourceAddress(caller, destination.address),
       }
     );
   }
 
   /** The range is local on every host, so the task can be shown the client's virtual IP. */
-  #sourceOf(caller: Caller, destination: string): string | undefined {
-    const machine = this.#options.machine();
-    if (machine === undefined || caller.kind === "outside" || destination.includes(":"))
+  #chooseSourceAddress(caller: ConnectionSource, destination: string): string | undefined {
+    const hostNetwork = this.#options.hostNetwork();
+    if (hostNetwork === undefined || caller.kind === "outside" || destination.includes(":"))
       return undefined;
-    return caller.kind === "task" ? caller.address : machine.resolver;
+    return caller.kind === "task" ? caller.address : hostNetwork.resolver;
   }
 
   /** Whether both ends of a flow are unchanged and still allowed to communicate. */
-  #isCurrent(origin: Origin, door: Door, before: NamedTask): boolean {
+  #isCurrent(
+    origin: ConnectionOrigin,
+    servicePort: ServiceAddressPort,
+    before: DiscoveryTask,
+  ): boolean {
     const directory = this.#options.directory.get();
-    const entry = directory?.entries.get(door.address);
+    const entry = directory?.entries.get(servicePort.address);
     if (directory === undefined || entry === undefined) return false;
-    const task = listeners(entry, "udp", door.port).find(({ id }) => id === before.id);
+    const task = listListeningTasks(entry, "udp", servicePort.port).find(
+      ({ id }) => id === before.id,
+    );
     if (task === undefined || task.here?.pid !== before.here?.pid) return false;
     const isWorse = (task.rank ?? 0) > ((before.rank ?? 0) | ranks.unattended);
     const caller = typeof origin === "string" ? origin : directory.tasks.get(origin.task.id);
@@ -229,7 +274,7 @@ export class Calls {
   /**
    * Counts only host network tasks. Other tasks' connections are read from their network namespace.
    */
-  #beginUse(task: NamedTask | undefined): () => void {
+  #beginUse(task: DiscoveryTask | undefined): () => void {
     const { usage } = this.#options;
     if (task?.here === undefined || !task.isOnMachine) return () => undefined;
     usage.begin(task.id);
@@ -237,7 +282,7 @@ export class Calls {
   }
 }
 
-function callerOf(origin: Origin): Caller {
+function toConnectionSource(origin: ConnectionOrigin): ConnectionSource {
   if (typeof origin === "string") return { kind: origin };
   return { kind: "task", task: origin.task.id, address: origin.task.address };
 }

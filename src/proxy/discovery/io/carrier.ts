@@ -3,7 +3,12 @@
 
 import type { Socket } from "node:net";
 import type { NodeId } from "../../../lib/index.ts";
-import type { Call, CallFailure, Destination, Way } from "../call.ts";
+import type {
+  ConnectionFailure,
+  ConnectionRoute,
+  Destination,
+  ServiceConnection,
+} from "../call.ts";
 
 /** A UDP flow between one client socket and one task. */
 export interface Flow {
@@ -19,23 +24,27 @@ export type FlowListener = {
 };
 
 /** Carries the bytes of service connections. Routing and policy are decided elsewhere. */
-export interface Carrier {
+export interface MeshTransport {
   /**
    * Connects a client socket, accepted paused and half-open, to a task. On failure nothing has been
    * read from the client, so another route can be tried. On success it resolves with undefined and
    * calls `onEnd` once both ends have closed. It takes longer than one connect timeout only while
    * the link to a responsive node is congested.
    */
-  connect(caller: Socket, way: Way, onEnd: () => void): Promise<CallFailure | undefined>;
+  connect(
+    client: Socket,
+    route: ConnectionRoute,
+    onEnd: () => void,
+  ): Promise<ConnectionFailure | undefined>;
   /** The listener is never called after a failure. */
-  openFlow(way: Way, listener: FlowListener): Promise<Flow | CallFailure>;
+  openFlow(route: ConnectionRoute, listener: FlowListener): Promise<Flow | ConnectionFailure>;
 }
 
 /** An authorized connection. `onEnd` is called once, when it closes or fails to connect. */
-export type Admitted = Destination & { readonly onEnd: () => void };
+export type AdmittedConnection = Destination & { readonly onEnd: () => void };
 
 /** Authorizes a connection from a peer whose certificate identifies `peers`. */
-export type Admit = (
-  call: Call,
-  callers: readonly NodeId[],
-) => Promise<Admitted | Exclude<CallFailure, "unreachable">>;
+export type AdmitConnection = (
+  connection: ServiceConnection,
+  peers: readonly NodeId[],
+) => Promise<AdmittedConnection | Exclude<ConnectionFailure, "unreachable">>;

@@ -9,12 +9,12 @@ import { takeInheritedSocket } from "../../../lib/io/listening.ts";
  * UDP receive buffer, capped by `net.core.rmem_max`. The default holds only 256 queries, and a
  * client takes seconds to retry a lost one.
  */
-const waitingBytes = 1 << 20;
+const receiveBufferBytes = 1 << 20;
 
 /**
  * Ignores errors after binding: they affect one connection or datagram, or are transient (EMFILE).
  */
-export function ignore(): void {
+export function ignoreSocketError(): void {
   // The next one may succeed.
 }
 
@@ -23,13 +23,13 @@ export async function listenTcp(host: string, port: number): Promise<Server> {
   const server = createServer({ pauseOnConnect: true, allowHalfOpen: true, noDelay: true });
   const where = takeInheritedSocket({ protocol: "tcp", host, port }) ?? { host, port };
   await once(server.listen(where, 4096), "listening");
-  return server.on("error", ignore);
+  return server.on("error", ignoreSocketError);
 }
 
 export async function listenUdp(address: string, port: number): Promise<DatagramSocket> {
   const socket = createSocket({
     type: isIPv6(address) ? "udp6" : "udp4",
-    recvBufferSize: waitingBytes,
+    recvBufferSize: receiveBufferBytes,
   });
   try {
     const bound = once(socket, "listening");
@@ -39,5 +39,5 @@ export async function listenUdp(address: string, port: number): Promise<Datagram
     socket.close();
     throw error;
   }
-  return socket.on("error", ignore);
+  return socket.on("error", ignoreSocketError);
 }

@@ -4,13 +4,13 @@ import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { runTool } from "../../../lib/io/run-tool.ts";
 import { numberToIpv4, parseCidr } from "../../../model/state/index.ts";
-import { type MachineRoute, readRoutes } from "../machine-routes.ts";
+import { type KernelRoute, parseKernelRoutes } from "../machine-routes.ts";
 import { dnsPort } from "../plan-wiring.ts";
 
-const knockTimeoutMs = 1_000;
+const probeTimeoutMs = 1_000;
 
-export function machineRoutes(): readonly MachineRoute[] {
-  return readRoutes(readFileSync("/proc/net/route", "latin1"));
+export function readKernelRoutes(): readonly KernelRoute[] {
+  return parseKernelRoutes(readFileSync("/proc/net/route", "latin1"));
 }
 
 export function routeCommand(verb: "replace" | "del", range: string): readonly string[] {
@@ -35,7 +35,7 @@ export async function unrouteRange(range: string): Promise<void> {
 }
 
 /** Returns the source address that is reserved for probes. */
-export function knockerOf(range: string): string {
+export function probeSourceAddress(range: string): string {
   return numberToIpv4(parseCidr(range).first);
 }
 
@@ -43,13 +43,13 @@ export function knockerOf(range: string): string {
  * Checks that the route and rules still lead to this proxy, whose resolver greets connections from
  * {@link probeSourceAddress}. It spawns no process, and no packet leaves the host.
  */
-export function knock(range: string, resolver: string): Promise<boolean> {
+export function probeResolver(range: string, resolver: string): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>();
   const socket = connect({
     host: resolver,
     port: dnsPort,
-    localAddress: knockerOf(range),
-    timeout: knockTimeoutMs,
+    localAddress: probeSourceAddress(range),
+    timeout: probeTimeoutMs,
   });
   socket.once("data", () => resolve(true));
   // After a process pause, the greeting may be pending in the same event loop turn as the timeout.

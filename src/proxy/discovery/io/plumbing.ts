@@ -3,30 +3,39 @@
 
 import { messageOf } from "../../../lib/index.ts";
 import { isInRange, parseCidr } from "../../../model/state/index.ts";
-import type { Directory } from "../directory.ts";
-import { bridgesOf, clashWith, type MachineRoute, subnetsOf } from "../machine-routes.ts";
-import type { NamesStatus, NameWay } from "../names-status.ts";
-import { keepsApart, planDoors, planWiring } from "../plan-wiring.ts";
-import type { Door } from "../wiring.ts";
+import type { ServiceDirectory } from "../directory.ts";
+import {
+  findBridges,
+  findRangeConflict,
+  type KernelRoute,
+  listContainerSubnets,
+} from "../machine-routes.ts";
+import type { DiscoveryBackend, DiscoveryStatus } from "../names-status.ts";
+import { enforcesIsolation, planNat, planServicePorts } from "../plan-wiring.ts";
+import type { ServiceAddressPort } from "../wiring.ts";
 import { EmbeddedResolver } from "./dns/embedded-resolver.ts";
-import { type DoorKeeper, Doors, type Opened } from "./doors.ts";
-import { knock, machineRoutes, routeRange, unrouteRange } from "./local-range.ts";
-import { type Choice, chooseWay, removeOtherWays } from "./netfilter/choose-way.ts";
+import { type ListenerHandler, type OpenedListeners, ServiceListeners } from "./doors.ts";
+import { probeResolver, readKernelRoutes, routeRange, unrouteRange } from "./local-range.ts";
+import {
+  type BackendChoice,
+  chooseDiscoveryBackend,
+  removeOtherBackendRules,
+} from "./netfilter/choose-way.ts";
 import type { RefusedPackets } from "./netfilter/firewall.ts";
 import { permitInput } from "./netfilter/input-permit.ts";
-import { isSeatTaken, type Seat, takeSeat } from "./seat.ts";
+import { acquireResolverLock, isResolverLocked, type ResolverLock } from "./seat.ts";
 
 const problemsMax = 5;
 
-type PlumbingOptions = {
+type HostNetworkOptions = {
   readonly range: string;
   /** The most capable backend to try. */
-  readonly way: NameWay;
-  readonly seat: Parameters<typeof takeSeat>[1];
-  readonly keeper: DoorKeeper;
+  readonly backend: DiscoveryBackend;
+  readonly lock: Parameters<typeof acquireResolverLock>[1];
+  readonly handler: ListenerHandler;
 };
 
-export type Surroundings = {
+export type HostEnvironment = {
   /**
    * TCP ports that the proxy already binds on all addresses. They hand over service connections.
    */
@@ -36,57 +45,63 @@ export type Surroundings = {
 };
 
 /** The host's network setup for one address range. Callers must serialize its operations. */
-export class Plumbing {
-  readonly #options: PlumbingOptions;
-  readonly #seat: Seat;
-  readonly #choice: Choice;
-  readonly #doors: Doors;
+export class HostNetwork {
+  readonly #options: HostNetworkOptions;
+  readonly #lock: ResolverLock;
+  readonly #choice: BackendChoice;
+  readonly #listeners: ServiceListeners;
   readonly #embedded: EmbeddedResolver;
-  #bridges: readonly MachineRoute[] = [];
+  #bridges: readonly KernelRoute[] = [];
   #problems: readonly string[] = [];
   #refusesAny = false;
 
   /** Rejects if no backend works. The error message is a sentence fragment. */
-  static async open(options: PlumbingOptions): Promise<Plumbing> {
-    const { range, way } = options;
-    const clash = clashWith(machineRoutes(), parseCidr(range));
-    if (clash !== undefined) {
+  static async open(options: HostNetworkOptions): Promise<HostNetwork> {
+    const { range, backend } = options;
+    const conflict = findRangeConflict(readKernelRoutes(), parseCidr(range));
+    if (conflict !== undefined) {
       throw new Error(
-        `the cluster's range ${range} overlaps ${clash}; choose another with --address-range when creating a cluster`,
+        `the cluster's range ${range} overlaps ${conflict}; choose another with --address-range when creating a cluster`,
       );
     }
     await routeRange(range);
-    const seat = await takeSeat(range, options.seat);
-    const plumbing = new Plumbing(options, seat, await chooseWay(way, seat.resolver));
+    const lock = await acquireResolverLock(range, options.lock);
+    const network = new HostNetwork(
+      options,
+      lock,
+      await chooseDiscoveryBackend(backend, lock.resolver),
+    );
     await Promise.all([
-      removeOtherWays(plumbing.#choice.way, seat.resolver),
-      plumbing.#sweepOthers(),
+      removeOtherBackendRules(network.#choice.way, lock.resolver),
+      network.#removeStaleRules(),
     ]);
-    await plumbing.permit();
-    return plumbing;
+    await network.permit();
+    return network;
   }
 
-  private constructor(options: PlumbingOptions, seat: Seat, choice: Choice) {
+  private constructor(options: HostNetworkOptions, lock: ResolverLock, choice: BackendChoice) {
     this.#options = options;
-    this.#seat = seat;
+    this.#lock = lock;
     this.#choice = choice;
-    this.#embedded = new EmbeddedResolver(choice.way, seat.resolver);
-    this.#doors = new Doors(options.keeper, { areMoved: choice.firewall !== undefined });
+    this.#embedded = new EmbeddedResolver(choice.way, lock.resolver);
+    this.#listeners = new ServiceListeners(options.handler, {
+      isRedirected: choice.firewall !== undefined,
+    });
   }
 
   get resolver(): string {
-    return this.#seat.resolver;
+    return this.#lock.resolver;
   }
 
-  get hasShortcuts(): boolean {
-    return this.#choice.firewall?.hasShortcuts === true;
+  get hasFastPath(): boolean {
+    return this.#choice.firewall?.hasFastPath === true;
   }
 
   get hasFirewall(): boolean {
     return this.#choice.firewall !== undefined;
   }
 
-  get status(): NamesStatus {
+  get status(): DiscoveryStatus {
     const { firewall, ...way } = this.#choice;
     const problems = [...(firewall?.problems ?? []), ...this.#problems, ...this.#embedded.problems];
     return { ...way, resolver: this.resolver, problems: problems.slice(0, problemsMax) };
@@ -107,60 +122,70 @@ export class Plumbing {
     return this.#bridges.some((bridge) => isInRange(bridge, address));
   }
 
-  isFor({ range, way }: Pick<PlumbingOptions, "range" | "way">): boolean {
-    return range === this.#options.range && way === this.#options.way;
+  isFor({ range, backend }: Pick<HostNetworkOptions, "range" | "backend">): boolean {
+    return range === this.#options.range && backend === this.#options.backend;
   }
 
   /** Whether a better backend has become available. */
-  async isOutdone(): Promise<boolean> {
+  async hasBetterBackend(): Promise<boolean> {
     const { way } = this.#choice;
-    if (way === this.#options.way) return false;
-    const now = await chooseWay(this.#options.way, this.resolver);
+    if (way === this.#options.backend) return false;
+    const now = await chooseDiscoveryBackend(this.#options.backend, this.resolver);
     return now.way !== way && now.firewall !== undefined;
   }
 
   /** Rejects if the resolver cannot listen. */
-  async apply(directory: Directory, { ownPorts, hasChosenNetwork }: Surroundings): Promise<void> {
+  async apply(
+    directory: ServiceDirectory,
+    { ownPorts, hasChosenNetwork }: HostEnvironment,
+  ): Promise<void> {
     const { firewall } = this.#choice;
     const { resolver } = this;
-    const isNeeded = ({ protocol, port }: Door) =>
+    const isNeeded = ({ protocol, port }: ServiceAddressPort) =>
       firewall !== undefined || protocol === "udp" || !ownPorts.has(port);
-    const opened = await this.#doors.open(planDoors(directory, resolver).filter(isNeeded));
-    const fatal = opened.failures.find(({ door }) => door.address === resolver);
+    const opened = await this.#listeners.open(
+      planServicePorts(directory, resolver).filter(isNeeded),
+    );
+    const fatal = opened.failures.find(({ servicePort }) => servicePort.address === resolver);
     if (fatal !== undefined)
       throw new Error(`the resolver cannot listen on port 53: ${fatal.reason}`);
     const before = this.#devices.join();
     const containers = [...directory.containers.keys()];
-    this.#bridges = bridgesOf(machineRoutes(), containers);
-    const subnets = subnetsOf(this.#bridges, containers, { hasChosenNetwork });
+    this.#bridges = findBridges(readKernelRoutes(), containers);
+    const subnets = listContainerSubnets(this.#bridges, containers, { hasChosenNetwork });
     const bridges = this.#devices;
     if (bridges.join() !== before) await this.permit();
-    const wiring = planWiring(directory, { resolver, bridges, subnets, doors: opened.doors });
-    this.#refusesAny = wiring.circles.some(
+    const natPlan = planNat(directory, {
+      resolver,
+      bridges,
+      subnets,
+      servicePorts: opened.servicePorts,
+    });
+    this.#refusesAny = natPlan.groups.some(
       ({ addresses }) => addresses.length < directory.entries.size,
     );
-    this.#problems = problemsOf(opened, directory);
+    this.#problems = describeFailures(opened, directory);
     try {
-      await firewall?.apply(wiring);
-      opened.closeOthers();
+      await firewall?.apply(natPlan);
+      opened.closeUnused();
     } catch (error) {
       this.#problems = [
         `Failed to update the firewall rules for service connections: ${messageOf(error)}.`,
       ];
     }
     // Done last, since the host's rules and requests held for a new container are more urgent.
-    this.#embedded.follow(directory);
+    this.#embedded.update(directory);
   }
 
   /** Whether the host still matches the last table. If not, the next `apply` rebuilds the rules. */
-  async isInPlace(): Promise<boolean> {
+  async isInSync(): Promise<boolean> {
     const { range } = this.#options;
     const { firewall } = this.#choice;
-    void this.#embedded.work();
-    if ((await knock(range, this.resolver)) && (await firewall?.isWhole()) !== false) {
+    void this.#embedded.reconcile();
+    if ((await probeResolver(range, this.resolver)) && (await firewall?.isIntact()) !== false) {
       return this.#problems.length === 0;
     }
-    firewall?.forget();
+    firewall?.invalidate();
     await routeRange(range);
     return false;
   }
@@ -172,18 +197,18 @@ export class Plumbing {
   /** Releases the ports. The rules stay for the next proxy, so local connections keep working. */
   close(): void {
     this.#embedded[Symbol.dispose]();
-    this.#doors[Symbol.dispose]();
-    this.#seat[Symbol.dispose]();
+    this.#listeners[Symbol.dispose]();
+    this.#lock[Symbol.dispose]();
   }
 
   /** Removes the rules and route, unless running containers rely on them for isolation. */
-  async dismantle(directory: Directory): Promise<void> {
+  async tearDown(directory: ServiceDirectory): Promise<void> {
     const { firewall } = this.#choice;
     // Without a firewall, the route may have been added by an administrator.
-    if (firewall === undefined || keepsApart(directory)) return;
+    if (firewall === undefined || enforcesIsolation(directory)) return;
     await firewall.remove(this.resolver);
     const { range } = this.#options;
-    const others = await this.#sweepOthers();
+    const others = await this.#removeStaleRules();
     if (others.some((other) => isInRange(parseCidr(range), other))) return;
     await Promise.all([this.permit([]), unrouteRange(range)]);
   }
@@ -192,22 +217,25 @@ export class Plumbing {
    * Removes the rules of dead proxies, which would mistake new containers for old ones. Resolves
    * with the resolver addresses of the live proxies.
    */
-  async #sweepOthers(): Promise<readonly string[]> {
+  async #removeStaleRules(): Promise<readonly string[]> {
     const { firewall } = this.#choice;
     const running: string[] = [];
     for (const other of (await firewall?.resolvers().catch(() => [])) ?? []) {
       if (other === this.resolver) continue;
-      if (await isSeatTaken(other)) running.push(other);
+      if (await isResolverLocked(other)) running.push(other);
       else await firewall?.remove(other).catch(() => undefined);
     }
     return running;
   }
 }
 
-function problemsOf({ failures }: Opened, { entries }: Directory): readonly string[] {
-  const sentences = failures.map(
-    ({ door: { address, port, protocol }, reason }) =>
+function describeFailures(
+  { failures }: OpenedListeners,
+  { entries }: ServiceDirectory,
+): readonly string[] {
+  const messages = failures.map(
+    ({ servicePort: { address, port, protocol }, reason }) =>
       `Port ${port}/${protocol} of ${entries.get(address)?.service.key} is unreachable from this node: ${reason}.`,
   );
-  return [...new Set(sentences)];
+  return [...new Set(messages)];
 }

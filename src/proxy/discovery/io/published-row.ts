@@ -4,78 +4,85 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { formatPortRange } from "../../../model/spec/network/port-address.ts";
 import type { PortProblem } from "../../../model/state/index.ts";
-import type { Opening } from "../name-table.ts";
-import { isAbsentAddress } from "../openings.ts";
-import type { Door } from "../wiring.ts";
-import { Doors, type Opened } from "./doors.ts";
-import type { Reception } from "./reception.ts";
+import type { PublishedRange } from "../name-table.ts";
+import { isAddressUnavailable } from "../openings.ts";
+import type { ServiceAddressPort } from "../wiring.ts";
+import { type OpenedListeners, ServiceListeners } from "./doors.ts";
+import type { ConnectionDispatcher } from "./reception.ts";
 
 /** Ports bound per event loop turn, so that traffic continues in between. */
 const batchSize = 256;
 
-export type PublishedKeeper = Pick<Reception, "onPublished" | "onPublishedConnection">;
+export type PublishedPortHandler = Pick<
+  ConnectionDispatcher,
+  "onPublishedDatagram" | "onPublishedConnection"
+>;
 
 /** A published range, its bind address, and the target service with its virtual IP. */
-export type Row = Opening & {
+export type RangeBinding = PublishedRange & {
   readonly host: string;
   readonly service: string;
   readonly to: string;
 };
 
-export class PublishedRow implements Disposable {
-  readonly #row: Row;
-  readonly #doors: Doors;
-  #closed: readonly Door[];
+export class PortRangeListener implements Disposable {
+  readonly #binding: RangeBinding;
+  readonly #listeners: ServiceListeners;
+  #unbound: readonly ServiceAddressPort[];
 
-  constructor(row: Row, keeper: PublishedKeeper) {
-    const { protocol, host, port, target, count, to } = row;
-    const behind = (at: number): Door => ({ protocol, address: to, port: target + at - port });
-    this.#row = row;
-    this.#closed = Array.from({ length: count }, (_, i) => ({
+  constructor(binding: RangeBinding, handler: PublishedPortHandler) {
+    const { protocol, host, port, target, count, to } = binding;
+    const toTarget = (at: number): ServiceAddressPort => ({
+      protocol,
+      address: to,
+      port: target + at - port,
+    });
+    this.#binding = binding;
+    this.#unbound = Array.from({ length: count }, (_, i) => ({
       protocol,
       address: host,
       port: port + i,
     }));
-    this.#doors = new Doors(
+    this.#listeners = new ServiceListeners(
       {
-        onConnection: (socket, at) => keeper.onPublishedConnection(socket, behind(at)),
-        onDatagram: (datagram, at) => keeper.onPublished(datagram, at, behind(at.port)),
+        onConnection: (socket, at) => handler.onPublishedConnection(socket, toTarget(at)),
+        onDatagram: (datagram, at) => handler.onPublishedDatagram(datagram, at, toTarget(at.port)),
       },
-      { areMoved: false },
+      { isRedirected: false },
     );
   }
 
   /** Binds the ports that are still unbound. An address that the host lacks is not an error. */
   async open(): Promise<PortProblem | undefined> {
-    const failures: Opened["failures"][number][] = [];
-    for (let at = 0; at < this.#closed.length; at += batchSize) {
+    const failures: OpenedListeners["failures"][number][] = [];
+    for (let at = 0; at < this.#unbound.length; at += batchSize) {
       if (at > 0) await nextTurn();
-      for (const door of this.#closed.slice(at, at + batchSize)) {
-        const [failure] = (await this.#doors.open([door])).failures;
+      for (const servicePort of this.#unbound.slice(at, at + batchSize)) {
+        const [failure] = (await this.#listeners.open([servicePort])).failures;
         if (failure === undefined) continue;
-        if (isAbsentAddress(failure.error)) return undefined;
+        if (isAddressUnavailable(failure.error)) return undefined;
         failures.push(failure);
       }
     }
-    this.#closed = failures.map(({ door }) => door);
+    this.#unbound = failures.map(({ servicePort }) => servicePort);
     const [first, ...more] = failures;
     if (first === undefined) return undefined;
     const others =
       more.length === 0 ? "" : `. Binding also failed for ${more.length} more of its range`;
-    const why = {
+    const explanation = {
       cause: `${first.reason}${others}`,
       remedy: "Free the port, or publish a different one.",
     };
-    return problemOf({ ...this.#row, port: first.door.port, count: 1 }, why);
+    return toBindProblem({ ...this.#binding, port: first.servicePort.port, count: 1 }, explanation);
   }
 
   [Symbol.dispose](): void {
-    this.#doors[Symbol.dispose]();
+    this.#listeners[Symbol.dispose]();
   }
 }
 
-export function problemOf(
-  { protocol, address, host, port, count, service }: Row,
+export function toBindProblem(
+  { protocol, address, host, port, count, service }: RangeBinding,
   { cause, remedy }: { readonly cause: string; readonly remedy: string },
 ): PortProblem {
   return {

@@ -4,94 +4,104 @@
 import type { Socket } from "node:net";
 import { Cell, type ReadableCell } from "../../../lib/index.ts";
 import { isInRange } from "../../../model/state/index.ts";
-import type { Directory } from "../directory.ts";
-import { lookUp, lookUpFrom } from "../look-up.ts";
+import type { ServiceDirectory } from "../directory.ts";
+import { resolveName, resolveNameForTask } from "../look-up.ts";
 import type { RefusalCounts } from "../refusal-counts.ts";
 import type { Resolution } from "../resolution.ts";
-import type { Door } from "../wiring.ts";
-import type { Calls, Origin } from "./calls.ts";
+import type { ServiceAddressPort } from "../wiring.ts";
+import type { ConnectionOrigin, ConnectionRouter } from "./calls.ts";
 import { DnsServer } from "./dns/dns-server.ts";
-import { untilKnown, whoIs } from "./dns/known-names.ts";
-import type { Datagram, DoorKeeper } from "./doors.ts";
-import { ignore } from "./listen.ts";
-import { knockerOf } from "./local-range.ts";
-import { Flows } from "./netfilter/flows.ts";
-import type { Plumbing } from "./plumbing.ts";
+import { identifySource, waitForDirectory } from "./dns/known-names.ts";
+import type { Datagram, ListenerHandler } from "./doors.ts";
+import { ignoreSocketError } from "./listen.ts";
+import { probeSourceAddress } from "./local-range.ts";
+import { UdpFlowTable } from "./netfilter/flows.ts";
+import type { HostNetwork } from "./plumbing.ts";
 
 /** A container runs before the engine reports its address. DNS clients wait five seconds. */
-const newcomerMs = 4_000;
+const unknownSourceWaitMs = 4_000;
 /** Each connection uses at most two file descriptors. No single source may use them all. */
 const connectionsMax = 20_000;
-const connectionsPerCallerMax = 10_000;
+const connectionsPerSourceMax = 10_000;
 
-type ReceptionOptions = {
-  readonly calls: Calls;
+type ConnectionDispatcherOptions = {
+  readonly router: ConnectionRouter;
   /** The table that the firewall rules reflect, so that a resolved address is usable at once. */
-  readonly wired: ReadableCell<Directory | undefined>;
+  readonly applied: ReadableCell<ServiceDirectory | undefined>;
   readonly refusals: RefusalCounts;
-  readonly machine: () => Pick<Plumbing, "resolver" | "isOnBridge"> | undefined;
+  readonly hostNetwork: () => Pick<HostNetwork, "resolver" | "isOnBridge"> | undefined;
 };
 
-export class Reception implements DoorKeeper, Disposable {
+export class ConnectionDispatcher implements ListenerHandler, Disposable {
   /** The number of open connections. */
   readonly connections = new Cell(0);
-  readonly #options: ReceptionOptions;
+  readonly #options: ConnectionDispatcherOptions;
   readonly #bySource = new Map<string, number>();
-  readonly #flows = new Flows();
+  readonly #flows = new UdpFlowTable();
   /** Separate, so that an external flood cannot evict flows between services. */
-  readonly #publishedFlows = new Flows();
+  readonly #publishedFlows = new UdpFlowTable();
   readonly #dns: DnsServer;
 
-  constructor(options: ReceptionOptions) {
+  constructor(options: ConnectionDispatcherOptions) {
     this.#options = options;
     this.#dns = new DnsServer({
       resolve: (name, source) => this.#resolve(name, source),
-      isOwn: (address) => address === options.machine()?.resolver,
+      isOwn: (address) => address === options.hostNetwork()?.resolver,
     });
   }
 
   readonly onConnection = (socket: Socket, port: number): void => {
-    socket.on("error", ignore);
-    const [address, source] = [plain(socket.localAddress), plain(socket.remoteAddress)];
-    const directory = this.#options.wired.get();
+    socket.on("error", ignoreSocketError);
+    const [address, source] = [unmapIpv4(socket.localAddress), unmapIpv4(socket.remoteAddress)];
+    const directory = this.#options.applied.get();
     // Until a table is applied, an earlier proxy's rules may point to the wrong listener.
-    if (directory === undefined || !this.#isInside(directory, source)) socket.resetAndDestroy();
-    else if (address !== this.#options.machine()?.resolver)
+    if (directory === undefined || !this.#isLocalSource(directory, source))
+      socket.resetAndDestroy();
+    else if (address !== this.#options.hostNetwork()?.resolver)
       void this.#connect(socket, source, { protocol: "tcp", address, port });
-    else if (source === knockerOf(directory.table.range)) socket.end("\n", () => socket.destroy());
+    else if (source === probeSourceAddress(directory.table.range))
+      socket.end("\n", () => socket.destroy());
     else this.#dns.serveStream(socket);
   };
 
-  readonly onDatagram = (datagram: Datagram, door: Door): void => {
+  readonly onDatagram = (datagram: Datagram, servicePort: ServiceAddressPort): void => {
     const { socket, message, from } = datagram;
-    const { calls, machine } = this.#options;
-    if (door.address === machine()?.resolver) {
+    const { router, hostNetwork } = this.#options;
+    if (servicePort.address === hostNetwork()?.resolver) {
       this.#dns.serveDatagram(socket, message, from);
       return;
     }
-    this.#flows.pass(`${door.address} ${door.port}`, datagram, async (listener) => {
-      const origin = await this.#originOf(from.address);
-      return origin && (await calls.openFlow(origin, door, listener));
-    });
+    this.#flows.forward(
+      `${servicePort.address} ${servicePort.port}`,
+      datagram,
+      async (listener) => {
+        const origin = await this.#identify(from.address);
+        return origin && (await router.openFlow(origin, servicePort, listener));
+      },
+    );
   };
 
-  readonly onPublished = (datagram: Datagram, at: Door, door: Door): void => {
-    this.#publishedFlows.pass(
-      `${at.address} ${at.port} ${door.address} ${door.port}`,
+  readonly onPublishedDatagram = (
+    datagram: Datagram,
+    at: ServiceAddressPort,
+    servicePort: ServiceAddressPort,
+  ): void => {
+    this.#publishedFlows.forward(
+      `${at.address} ${at.port} ${servicePort.address} ${servicePort.port}`,
       datagram,
-      (listener) => this.#options.calls.openFlow("outside", door, listener),
+      (listener) => this.#options.router.openFlow("outside", servicePort, listener),
     );
   };
 
   /** All external clients count as one source, which reserves capacity for service connections. */
-  readonly onPublishedConnection = (socket: Socket, door: Door): void => {
-    void this.#connect(socket.on("error", ignore), "outside", door);
+  readonly onPublishedConnection = (socket: Socket, servicePort: ServiceAddressPort): void => {
+    void this.#connect(socket.on("error", ignoreSocketError), "outside", servicePort);
   };
 
   /** Whether a connection to one of the proxy's ports was addressed to a virtual IP. */
-  isCall({ localAddress }: Socket): boolean {
-    const directory = this.#options.wired.get();
-    return directory !== undefined && isInRange(directory.range, plain(localAddress));
+  isServiceConnection({ localAddress }: Socket): boolean {
+    const directory = this.#options.applied.get();
+    return directory !== undefined && isInRange(directory.range, unmapIpv4(localAddress));
   }
 
   sweep(nowMs: number): void {
@@ -103,15 +113,18 @@ export class Reception implements DoorKeeper, Disposable {
     for (const part of [this.#flows, this.#publishedFlows, this.#dns]) part[Symbol.dispose]();
   }
 
-  async #connect(socket: Socket, source: string, door: Door): Promise<void> {
-    const hasRoom =
-      this.#count(source, 1) <= connectionsPerCallerMax && this.connections.get() <= connectionsMax;
-    const leave = () => void this.#count(source, -1);
-    const find = () => (source === "outside" ? source : this.#originOf(source));
-    const origin = hasRoom ? await find() : undefined;
-    if (origin !== undefined && (await this.#options.calls.connect(socket, origin, door, leave)))
+  async #connect(socket: Socket, source: string, servicePort: ServiceAddressPort): Promise<void> {
+    const hasCapacity =
+      this.#count(source, 1) <= connectionsPerSourceMax && this.connections.get() <= connectionsMax;
+    const release = () => void this.#count(source, -1);
+    const find = () => (source === "outside" ? source : this.#identify(source));
+    const origin = hasCapacity ? await find() : undefined;
+    if (
+      origin !== undefined &&
+      (await this.#options.router.connect(socket, origin, servicePort, release))
+    )
       return;
-    leave();
+    release();
     if (!socket.destroyed) socket.resetAndDestroy();
   }
 
@@ -123,43 +136,55 @@ export class Reception implements DoorKeeper, Disposable {
     return count;
   }
 
-  #isInside(directory: Directory, source: string): boolean {
+  #isLocalSource(directory: ServiceDirectory, source: string): boolean {
     return (
-      whoIs(directory, source) !== undefined || this.#options.machine()?.isOnBridge(source) === true
+      identifySource(directory, source) !== undefined ||
+      this.#options.hostNetwork()?.isOnBridge(source) === true
     );
   }
 
-  async #originOf(source: string): Promise<Exclude<Origin, "outside"> | undefined> {
-    const { wired } = this.#options;
-    const now = wired.get();
-    const known = now && whoIs(now, source);
-    if (now !== undefined && (known !== undefined || !this.#isInside(now, source))) return known;
-    await untilKnown(wired, (next) => whoIs(next, source) !== undefined, newcomerMs);
-    const later = wired.get();
-    return later && whoIs(later, source);
+  async #identify(source: string): Promise<Exclude<ConnectionOrigin, "outside"> | undefined> {
+    const { applied } = this.#options;
+    const now = applied.get();
+    const known = now && identifySource(now, source);
+    if (now !== undefined && (known !== undefined || !this.#isLocalSource(now, source)))
+      return known;
+    await waitForDirectory(
+      applied,
+      (next) => identifySource(next, source) !== undefined,
+      unknownSourceWaitMs,
+    );
+    const later = applied.get();
+    return later && identifySource(later, source);
   }
 
   async #resolve(name: string, source: string): Promise<Resolution> {
-    const { wired, refusals } = this.#options;
-    const origin = await this.#originOf(plain(source));
-    const directory = wired.get();
+    const { applied, refusals } = this.#options;
+    const origin = await this.#identify(unmapIpv4(source));
+    const directory = applied.get();
     // A container that is still unknown will retry. Many programs treat an error as final.
     if (origin === undefined || directory === undefined) return { kind: "ignored" };
-    const asker = origin === "machine" ? undefined : origin.service;
+    const client = origin === "machine" ? undefined : origin.service;
     let found =
-      origin === "machine" ? lookUp(directory, asker, name) : lookUpFrom(directory, origin, name);
+      origin === "machine"
+        ? resolveName(directory, client, name)
+        : resolveNameForTask(directory, origin, name);
     if (found.kind === "failure") {
-      await untilKnown(wired, (next) => lookUp(next, asker, name).kind !== "failure", newcomerMs);
-      found = lookUp(wired.get() ?? directory, asker, name);
+      await waitForDirectory(
+        applied,
+        (next) => resolveName(next, client, name).kind !== "failure",
+        unknownSourceWaitMs,
+      );
+      found = resolveName(applied.get() ?? directory, client, name);
     }
-    if (found.hidden !== undefined && asker !== undefined) {
-      refusals.add({ from: asker.key, to: found.hidden.key, why: "no_common_network" });
+    if (found.hidden !== undefined && client !== undefined) {
+      refusals.add({ from: client.key, to: found.hidden.key, why: "no_common_network" });
     }
     return found;
   }
 }
 
 /** Strips the prefix that an IPv6 listener adds to IPv4 addresses. */
-function plain(address = ""): string {
+function unmapIpv4(address = ""): string {
   return address.startsWith("::ffff:") ? address.slice("::ffff:".length) : address;
 }

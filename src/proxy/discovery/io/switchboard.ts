@@ -13,52 +13,56 @@ import {
 import { hasInheritedSockets } from "../../../lib/io/listening.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { type PortProblem, reservedAddresses } from "../../../model/state/index.ts";
-import { Directory } from "../directory.ts";
-import type { NameTable } from "../name-table.ts";
-import type { NamesStatus, NameWay, Refusal } from "../names-status.ts";
+import { ServiceDirectory } from "../directory.ts";
+import type { DiscoveryTable } from "../name-table.ts";
+import type { DiscoveryBackend, DiscoveryStatus, PolicyRefusal } from "../names-status.ts";
 import { withoutTasks } from "../plan-wiring.ts";
-import { barrierBetween } from "../reach.ts";
+import { findPolicyDenial } from "../reach.ts";
 import { RefusalCounts } from "../refusal-counts.ts";
-import { Calls, type CallsOptions } from "./calls.ts";
-import type { Admit } from "./carrier.ts";
-import { hasEnded } from "./dns/known-names.ts";
-import { asSet, explainNoRoute, removeOtherWays } from "./netfilter/choose-way.ts";
-import { Plumbing, type Surroundings } from "./plumbing.ts";
-import { PublishedDoors } from "./published-doors.ts";
-import { Reception } from "./reception.ts";
-import { notedResolver } from "./seat.ts";
+import { ConnectionRouter, type ConnectionRouterOptions } from "./calls.ts";
+import type { AdmitConnection } from "./carrier.ts";
+import { hasProcessExited } from "./dns/known-names.ts";
+import {
+  explainConfiguredBackend,
+  explainNoRoute,
+  removeOtherBackendRules,
+} from "./netfilter/choose-way.ts";
+import { type HostEnvironment, HostNetwork } from "./plumbing.ts";
+import { PublishedListeners } from "./published-doors.ts";
+import { ConnectionDispatcher } from "./reception.ts";
+import { readStoredResolver } from "./seat.ts";
 
 /** Interval between checks of the route and rules. Doubles while the checks keep failing. */
 const checkBackoff = { initialMs: 1_500, maxMs: 12_000 };
 /** Interval between attempts to use an unavailable backend. */
 const retryMs = 15_000;
 /** Grace period for open connections at shutdown. */
-const lastCallsMs = 1_000;
+const shutdownGraceMs = 1_000;
 
-export type SwitchboardSettings = Surroundings & {
+export type ServiceNetworkSettings = HostEnvironment & {
   /** The most capable backend to try. */
-  readonly way: NameWay;
+  readonly way: DiscoveryBackend;
   readonly seatPath: string;
   /** The bind address of published ports. Undefined means all addresses. */
   readonly host: string | undefined;
 };
 
-type SwitchboardOptions = CallsOptions & { readonly logger: Logger };
+type ServiceNetworkOptions = ConnectionRouterOptions & { readonly logger: Logger };
 
 /** Owns the resolver, the listeners and the host network setup. */
-export class Switchboard {
+export class ServiceNetworkManager {
   /** Authorizes connections from other nodes. */
-  readonly admit: Admit;
-  readonly #options: SwitchboardOptions;
-  readonly #directory = new Cell<Directory | undefined>(undefined);
-  readonly #wired = new Cell<Directory | undefined>(undefined);
+  readonly admit: AdmitConnection;
+  readonly #options: ServiceNetworkOptions;
+  readonly #directory = new Cell<ServiceDirectory | undefined>(undefined);
+  readonly #applied = new Cell<ServiceDirectory | undefined>(undefined);
   readonly #refusals = new RefusalCounts();
-  readonly #reception: Reception;
-  readonly #published: PublishedDoors;
-  #settings: SwitchboardSettings | undefined;
-  #plumbing: Plumbing | undefined;
+  readonly #dispatcher: ConnectionDispatcher;
+  readonly #published: PublishedListeners;
+  #settings: ServiceNetworkSettings | undefined;
+  #hostNetwork: HostNetwork | undefined;
   /** The status while there is no host network setup. */
-  #off: NamesStatus | undefined;
+  #offStatus: DiscoveryStatus | undefined;
   /** Serializes changes to the host. */
   #steps: Promise<unknown> = Promise.resolve();
   #isClosed = false;
@@ -67,18 +71,18 @@ export class Switchboard {
   #checkAtMs = 0;
   #retryAtMs = 0;
 
-  constructor(options: SwitchboardOptions) {
+  constructor(options: ServiceNetworkOptions) {
     this.#options = options;
-    const shared = { refusals: this.#refusals, machine: () => this.#plumbing };
-    const calls = new Calls({ ...options, ...shared, directory: this.#directory });
-    this.admit = calls.admit;
-    this.#reception = new Reception({ ...shared, calls, wired: this.#wired });
-    this.#published = new PublishedDoors(this.#reception);
+    const shared = { refusals: this.#refusals, hostNetwork: () => this.#hostNetwork };
+    const router = new ConnectionRouter({ ...options, ...shared, directory: this.#directory });
+    this.admit = router.admit;
+    this.#dispatcher = new ConnectionDispatcher({ ...shared, router, applied: this.#applied });
+    this.#published = new PublishedListeners(this.#dispatcher);
   }
 
   /** Undefined before the first table. */
-  get status(): NamesStatus | undefined {
-    return this.#plumbing?.status ?? this.#off;
+  get status(): DiscoveryStatus | undefined {
+    return this.#hostNetwork?.status ?? this.#offStatus;
   }
 
   get problems(): readonly PortProblem[] {
@@ -86,33 +90,33 @@ export class Switchboard {
   }
 
   /** Resolves once the table is applied or `status` explains why it is not. */
-  async apply(table: NameTable, settings: SwitchboardSettings): Promise<void> {
-    if (settings.way !== this.#settings?.way) this.#off = undefined;
+  async apply(table: DiscoveryTable, settings: ServiceNetworkSettings): Promise<void> {
+    if (settings.way !== this.#settings?.way) this.#offStatus = undefined;
     this.#settings = settings;
-    this.#goBy(withoutTasks(table, hasEnded));
-    await this.#inTurn(() => this.#wire());
+    this.#setTable(withoutTasks(table, hasProcessExited));
+    await this.#enqueue(() => this.#reconcile());
   }
 
   /**
    * Takes over a connection to one of the proxy's own ports if it was addressed to a virtual IP.
    */
   take(socket: Socket): boolean {
-    if (!this.takesAtOwnPorts || !this.#reception.isCall(socket)) return false;
-    this.#reception.onConnection(socket.pause(), socket.localPort ?? 0);
+    if (!this.sharesProxyPorts || !this.#dispatcher.isServiceConnection(socket)) return false;
+    this.#dispatcher.onConnection(socket.pause(), socket.localPort ?? 0);
     return true;
   }
 
-  get takesAtOwnPorts(): boolean {
-    return this.#plumbing?.hasFirewall === false;
+  get sharesProxyPorts(): boolean {
+    return this.#hostNetwork?.hasFirewall === false;
   }
 
-  async takeRefusals(): Promise<readonly Refusal[]> {
-    await this.#inTurn(async () => {
-      const directory = this.#wired.get();
-      for (const packets of (await this.#plumbing?.takeRefused()) ?? []) {
+  async takeRefusals(): Promise<readonly PolicyRefusal[]> {
+    await this.#enqueue(async () => {
+      const directory = this.#applied.get();
+      for (const packets of (await this.#hostNetwork?.takeRefused()) ?? []) {
         const from = directory?.containers.get(packets.from)?.service;
         const to = directory?.entries.get(packets.to)?.service;
-        const why = from && to && barrierBetween(from, to);
+        const why = from && to && findPolicyDenial(from, to);
         if (why) this.#refusals.add({ from: from.key, to: to.key, why }, packets.count);
       }
     });
@@ -121,48 +125,52 @@ export class Switchboard {
 
   /** Must be called every second. */
   sweep(nowMs: number): void {
-    this.#reception.sweep(nowMs);
+    this.#dispatcher.sweep(nowMs);
     const table = this.#directory.get()?.table;
     if (table === undefined || this.#isChecking) return;
-    const rest = withoutTasks(table, hasEnded);
-    if (rest === table && nowMs < this.#checkAtMs) return;
-    if (rest !== table) this.#goBy(rest);
+    const pruned = withoutTasks(table, hasProcessExited);
+    if (pruned === table && nowMs < this.#checkAtMs) return;
+    if (pruned !== table) this.#setTable(pruned);
     this.#isChecking = true;
-    void this.#inTurn(() => (rest === table ? this.#check(nowMs) : this.#wire())).then(() => {
-      this.#isChecking = false;
-    });
+    void this.#enqueue(() => (pruned === table ? this.#check(nowMs) : this.#reconcile())).then(
+      () => {
+        this.#isChecking = false;
+      },
+    );
   }
 
   /** Releases all ports. `ended` resolves once the connections have closed or timed out. */
   async close({
     isReplaced,
-    patience,
+    drainSignal,
   }: {
     readonly isReplaced: boolean;
     /** Ends the wait for connections, in place of the default grace period. */
-    readonly patience?: AbortSignal | undefined;
+    readonly drainSignal?: AbortSignal | undefined;
   }): Promise<{ readonly ended: Promise<unknown> }> {
-    await this.#inTurn(async () => {
+    await this.#enqueue(async () => {
       this.#isClosed = true;
       this.#published[Symbol.dispose]();
-      this.#reception[Symbol.dispose]();
-      this.#plumbing?.close();
+      this.#dispatcher[Symbol.dispose]();
+      this.#hostNetwork?.close();
       const table = this.#directory.get()?.table;
       if (isReplaced || table === undefined) return;
-      await this.#plumbing?.dismantle(new Directory(withoutTasks(table, hasEnded)));
+      await this.#hostNetwork?.tearDown(
+        new ServiceDirectory(withoutTasks(table, hasProcessExited)),
+      );
     });
-    const signal = patience ?? timeoutSignal(lastCallsMs);
-    const ended = whenCell(this.#reception.connections, (open) => open === 0, { signal });
+    const signal = drainSignal ?? timeoutSignal(shutdownGraceMs);
+    const ended = whenCell(this.#dispatcher.connections, (open) => open === 0, { signal });
     return { ended: ended.catch(() => undefined) };
   }
 
-  #goBy(table: NameTable): void {
-    this.#directory.set(new Directory(table));
-    this.#reception.sweep(performance.now());
+  #setTable(table: DiscoveryTable): void {
+    this.#directory.set(new ServiceDirectory(table));
+    this.#dispatcher.sweep(performance.now());
   }
 
   /** Queues a step. Never rejects, since the next check detects unfinished work. */
-  #inTurn(step: () => Promise<void>): Promise<unknown> {
+  #enqueue(step: () => Promise<void>): Promise<unknown> {
     this.#steps = this.#steps
       .then(() => (this.#isClosed ? undefined : step()))
       .catch((error: unknown) =>
@@ -174,51 +182,53 @@ export class Switchboard {
     return this.#steps;
   }
 
-  async #wire(): Promise<void> {
+  async #reconcile(): Promise<void> {
     const [directory, settings] = [this.#directory.get(), this.#settings];
     if (directory === undefined || settings === undefined) return;
     const { range } = directory.table;
-    if (this.#plumbing?.isFor({ range, way: settings.way }) === false) this.#unplumb();
+    if (this.#hostNetwork?.isFor({ range, backend: settings.way }) === false)
+      this.#closeHostNetwork();
     try {
-      if (this.#off === undefined) this.#plumbing ??= await this.#plumb(range, settings);
+      if (this.#offStatus === undefined)
+        this.#hostNetwork ??= await this.#openHostNetwork(range, settings);
       // In a hot restart the old rules are active, so traffic arrives as soon as a socket is
       // adopted.
-      if (hasInheritedSockets()) this.#wired.set(directory);
-      await this.#plumbing?.apply(directory, settings);
+      if (hasInheritedSockets()) this.#applied.set(directory);
+      await this.#hostNetwork?.apply(directory, settings);
     } catch (error) {
-      this.#unplumb();
-      this.#off = { way: "off", ...explainNoRoute(error, range), problems: [] };
+      this.#closeHostNetwork();
+      this.#offStatus = { way: "off", ...explainNoRoute(error, range), problems: [] };
     }
-    this.#wired.set(directory);
+    this.#applied.set(directory);
     await this.#published.apply(directory, settings.host);
   }
 
-  async #plumb(
+  async #openHostNetwork(
     range: string,
-    { way, seatPath, host }: SwitchboardSettings,
-  ): Promise<Plumbing | undefined> {
+    { way, seatPath, host }: ServiceNetworkSettings,
+  ): Promise<HostNetwork | undefined> {
     this.#retryAtMs = performance.now() + retryMs;
     if (way === "off") {
-      this.#off = { way, ...asSet(way), problems: [] };
-      const resolver = await notedResolver(seatPath);
-      if (resolver !== undefined) await removeOtherWays(way, resolver);
+      this.#offStatus = { way, ...explainConfiguredBackend(way), problems: [] };
+      const resolver = await readStoredResolver(seatPath);
+      if (resolver !== undefined) await removeOtherBackendRules(way, resolver);
       return undefined;
     }
     // Daemons on loopback run in groups, and leave the first address to the host's main daemon.
     const first = host?.startsWith("127.")
       ? 2 + randomBelow(this.#options.random, reservedAddresses - 2)
       : 1;
-    return await Plumbing.open({
+    return await HostNetwork.open({
       range,
-      way,
-      seat: { path: seatPath, first },
-      keeper: this.#reception,
+      backend: way,
+      lock: { path: seatPath, first },
+      handler: this.#dispatcher,
     });
   }
 
-  #unplumb(): void {
-    this.#plumbing?.close();
-    this.#plumbing = undefined;
+  #closeHostNetwork(): void {
+    this.#hostNetwork?.close();
+    this.#hostNetwork = undefined;
   }
 
   async #check(nowMs: number): Promise<void> {
@@ -227,12 +237,12 @@ export class Switchboard {
     this.#checkAtMs = nowMs + backoffMs(this.#failedChecks, checkBackoff);
     if (nowMs >= this.#retryAtMs && settings.way !== "off") {
       this.#retryAtMs = nowMs + retryMs;
-      if (await this.#plumbing?.isOutdone()) this.#unplumb();
-      await this.#plumbing?.permit();
-      this.#off = undefined;
+      if (await this.#hostNetwork?.hasBetterBackend()) this.#closeHostNetwork();
+      await this.#hostNetwork?.permit();
+      this.#offStatus = undefined;
     }
-    const isInPlace = (await this.#plumbing?.isInPlace()) ?? this.#off !== undefined;
-    this.#failedChecks = isInPlace ? 0 : this.#failedChecks + 1;
-    await (isInPlace ? this.#published.apply(directory, settings.host) : this.#wire());
+    const isInSync = (await this.#hostNetwork?.isInSync()) ?? this.#offStatus !== undefined;
+    this.#failedChecks = isInSync ? 0 : this.#failedChecks + 1;
+    await (isInSync ? this.#published.apply(directory, settings.host) : this.#reconcile());
   }
 }

@@ -4,37 +4,37 @@ import { connect, type Socket } from "node:net";
 import { Cell, onAbort, type ReadableCell } from "../../../lib/index.ts";
 import { ControlFrameReader, encodeControlFrame } from "../../control-frames.ts";
 import {
-  type ControlAnswer,
   type ControlRequest,
-  controlAnswerSchema,
+  type ControlResponse,
+  controlResponseSchema,
 } from "../../control-protocol.ts";
 import { ProxyError } from "../../errors.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
 
 /** Long enough to bind many ports. A slower proxy is considered hung. */
-const answerTimeoutMs = 10_000;
+const responseTimeoutMs = 10_000;
 
-type Waiting = PromiseWithResolvers<ControlAnswer>;
+type PendingRequest = PromiseWithResolvers<ControlResponse>;
 
 type RequestOptions = {
   readonly signal: AbortSignal;
   /** Shortens the default timeout. */
-  readonly withinMs?: number | undefined;
+  readonly timeoutMs?: number | undefined;
   /**
    * If set, it is called on timeout, and the request stays pending until the proxy responds or
    * exits.
    */
-  readonly onLate?: () => void;
+  readonly onTimeout?: () => void;
 };
 
 export class ControlConnection implements Disposable {
   readonly #socket: Socket;
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #pending = new Map<number, PendingRequest>();
   /** Resolves when either side closes the connection. */
   readonly closed: Promise<void>;
-  readonly #isSilent = new Cell(false);
+  readonly #isUnresponsive = new Cell(false);
   /** Whether a request has timed out and nothing has been received since. */
-  readonly isSilent: ReadableCell<boolean> = this.#isSilent;
+  readonly isUnresponsive: ReadableCell<boolean> = this.#isUnresponsive;
   #lastId = 0;
 
   /** @throws ProxyError `proxy_unreachable` if nothing listens on the socket. */
@@ -56,10 +56,10 @@ export class ControlConnection implements Disposable {
     absorbErrors(socket);
     const reader = new ControlFrameReader();
     socket.on("data", (chunk: Buffer) => {
-      this.#isSilent.set(false);
+      this.#isUnresponsive.set(false);
       try {
         for (const { id, body } of reader.push(chunk)) {
-          this.#waiting.get(id)?.resolve(controlAnswerSchema.parse(body));
+          this.#pending.get(id)?.resolve(controlResponseSchema.parse(body));
         }
       } catch {
         socket.destroy();
@@ -68,7 +68,7 @@ export class ControlConnection implements Disposable {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.closed = promise;
     socket.once("close", () => {
-      for (const { reject } of this.#waiting.values()) reject(gone());
+      for (const { reject } of this.#pending.values()) reject(unreachableError());
       resolve();
     });
   }
@@ -80,30 +80,30 @@ export class ControlConnection implements Disposable {
    */
   async request<K extends ControlRequest["kind"]>(
     request: Extract<ControlRequest, { readonly kind: K }>,
-    { signal, withinMs = answerTimeoutMs, onLate }: RequestOptions,
-  ): Promise<Extract<ControlAnswer, { readonly kind: K }>> {
-    if (this.#socket.destroyed) throw gone();
+    { signal, timeoutMs = responseTimeoutMs, onTimeout }: RequestOptions,
+  ): Promise<Extract<ControlResponse, { readonly kind: K }>> {
+    if (this.#socket.destroyed) throw unreachableError();
     this.#lastId += 1;
     const id = this.#lastId;
-    const waiting = Promise.withResolvers<ControlAnswer>();
-    this.#waiting.set(id, waiting);
+    const pending = Promise.withResolvers<ControlResponse>();
+    this.#pending.set(id, pending);
     using _limit = setTimeout(
       () => {
-        this.#isSilent.set(true);
-        if (onLate === undefined) waiting.reject(gone());
-        else onLate();
+        this.#isUnresponsive.set(true);
+        if (onTimeout === undefined) pending.reject(unreachableError());
+        else onTimeout();
       },
-      Math.min(withinMs, answerTimeoutMs),
+      Math.min(timeoutMs, responseTimeoutMs),
     );
-    using _abort = onAbort(signal, () => waiting.reject(signal.reason));
+    using _abort = onAbort(signal, () => pending.reject(signal.reason));
     try {
       this.#socket.write(encodeControlFrame({ id, body: request }));
-      const answer = await waiting.promise;
-      if (answer.kind === "refused") throw new ProxyError("proxy_refused", answer.message);
-      if (!isAnswerTo(answer, request.kind)) throw gone();
-      return answer;
+      const response = await pending.promise;
+      if (response.kind === "refused") throw new ProxyError("proxy_refused", response.message);
+      if (!isResponseTo(response, request.kind)) throw unreachableError();
+      return response;
     } finally {
-      this.#waiting.delete(id);
+      this.#pending.delete(id);
     }
   }
 
@@ -112,13 +112,13 @@ export class ControlConnection implements Disposable {
   }
 }
 
-function isAnswerTo<K extends ControlRequest["kind"]>(
-  answer: ControlAnswer,
+function isResponseTo<K extends ControlRequest["kind"]>(
+  response: ControlResponse,
   kind: K,
-): answer is Extract<ControlAnswer, { readonly kind: K }> {
-  return answer.kind === kind;
+): response is Extract<ControlResponse, { readonly kind: K }> {
+  return response.kind === kind;
 }
 
-function gone(): ProxyError {
+function unreachableError(): ProxyError {
   return new ProxyError("proxy_unreachable", "The proxy process is not responding.");
 }

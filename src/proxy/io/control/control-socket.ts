@@ -6,8 +6,8 @@ import { messageOf } from "../../../lib/index.ts";
 import { listenPrivately } from "../../../lib/io/private-socket.ts";
 import { ControlFrameReader, encodeControlFrame } from "../../control-frames.ts";
 import {
-  type ControlAnswer,
   type ControlRequest,
+  type ControlResponse,
   controlRequestSchema,
 } from "../../control-protocol.ts";
 import { ProxyError } from "../../errors.ts";
@@ -16,11 +16,11 @@ import { absorbErrors } from "../sockets/connect-tcp.ts";
 /** Enough for a daemon, its replacement and diagnostic clients. */
 const controlConnectionsMax = 8;
 
-export type AnswerControl = (request: ControlRequest) => Promise<ControlAnswer>;
+export type ControlHandler = (request: ControlRequest) => Promise<ControlResponse>;
 
 type ControlSocketOptions = {
   readonly path: string;
-  readonly answer: AnswerControl;
+  readonly handle: ControlHandler;
   /** Called with the number of attached daemons whenever it changes. */
   readonly onAttached: (count: number) => void;
 };
@@ -33,20 +33,20 @@ export class ControlSocket implements AsyncDisposable {
 
   /** @throws ProxyError `already_running` if another process listens on this socket. */
   static async open(options: ControlSocketOptions): Promise<ControlSocket> {
-    if (await isAnswering(options.path)) {
+    if (await isListening(options.path)) {
       throw new ProxyError(
         "already_running",
         `Another proxy process serves ${options.path}. Stop it first, or use another directory.`,
       );
     }
-    removeIfThere(options.path);
+    removeIfExists(options.path);
     const control = new ControlSocket(options);
     await listenPrivately(control.#server, options.path);
-    control.#inode = inodeOf(options.path);
+    control.#inode = readInode(options.path);
     return control;
   }
 
-  private constructor({ path, answer, onAttached }: ControlSocketOptions) {
+  private constructor({ path, handle, onAttached }: ControlSocketOptions) {
     this.#path = path;
     this.#server = createServer((socket) => {
       absorbErrors(socket);
@@ -60,13 +60,13 @@ export class ControlSocket implements AsyncDisposable {
         this.#connections.delete(socket);
         onAttached(this.#connections.size);
       });
-      serve(socket, answer);
+      serve(socket, handle);
     });
   }
 
   /** Whether a daemon could still find this process. */
   isReachable(): boolean {
-    return this.#server.listening && inodeOf(this.#path) === this.#inode;
+    return this.#server.listening && readInode(this.#path) === this.#inode;
   }
 
   /** Frees the path for another process. Existing connections stay open. */
@@ -85,15 +85,15 @@ export class ControlSocket implements AsyncDisposable {
   }
 }
 
-function serve(socket: Socket, answer: AnswerControl): void {
+function serve(socket: Socket, handle: ControlHandler): void {
   const reader = new ControlFrameReader();
   let previous: Promise<void> = Promise.resolve();
   const respond = async (id: number, body: unknown) => {
     const request = controlRequestSchema.safeParse(body);
-    const answering = request.success
-      ? answer(request.data).catch((error: unknown) => refused(messageOf(error)))
-      : Promise.resolve(refused("The proxy does not support this control request."));
-    const sent = answering.then((result) => {
+    const handling = request.success
+      ? handle(request.data).catch((error: unknown) => refusal(messageOf(error)))
+      : Promise.resolve(refusal("The proxy does not support this control request."));
+    const sent = handling.then((result) => {
       if (!socket.destroyed) socket.write(encodeControlFrame({ id, body: result }));
     });
     // The long poll must not block the tables behind it.
@@ -111,24 +111,24 @@ function serve(socket: Socket, answer: AnswerControl): void {
   });
 }
 
-function refused(message: string): ControlAnswer {
+function refusal(message: string): ControlResponse {
   return { kind: "refused", message };
 }
 
-async function isAnswering(path: string): Promise<boolean> {
+async function isListening(path: string): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>();
   const socket = connect({ path });
   socket.once("connect", () => resolve(true));
   socket.once("error", () => resolve(false));
-  const isThere = await promise;
+  const isConnected = await promise;
   socket.destroy();
-  return isThere;
+  return isConnected;
 }
 
-function removeIfThere(path: string): void {
-  if (inodeOf(path) !== undefined) unlinkSync(path);
+function removeIfExists(path: string): void {
+  if (readInode(path) !== undefined) unlinkSync(path);
 }
 
-function inodeOf(path: string): number | undefined {
+function readInode(path: string): number | undefined {
   return statSync(path, { throwIfNoEntry: false })?.ino;
 }

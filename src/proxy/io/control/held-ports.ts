@@ -6,7 +6,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Abortable, codeOf } from "../../../lib/index.ts";
 import { heldConnectionsMax } from "../limits.ts";
-import type { Asked, Binding } from "../listeners/bindings.ts";
+import type { Binding, RequestedPort } from "../listeners/bindings.ts";
 import { bind } from "../sockets/bind.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
 
@@ -16,13 +16,13 @@ const bindPauseMs = 2;
 
 /** The IPC message sent with each handle. `done` ends the sequence. */
 export type Handover =
-  | ({ readonly kind: "listener" | "connection" } & Asked)
+  | ({ readonly kind: "listener" | "connection" } & RequestedPort)
   | { readonly kind: "done" };
 
 /** Accepts and holds connections between two proxies, so that clients wait instead of failing. */
 export class HeldPorts implements Disposable {
-  readonly #servers = new Map<Asked, Server>();
-  readonly #waiting = new Map<Socket, Asked>();
+  readonly #servers = new Map<RequestedPort, Server>();
+  readonly #waiting = new Map<Socket, RequestedPort>();
 
   /** Resolves once every port that can be bound is held. */
   async hold(ports: readonly Binding[]): Promise<void> {
@@ -43,9 +43,9 @@ export class HeldPorts implements Disposable {
     for (const [socket, port] of this.#waiting) {
       if (!socket.destroyed) await send(proxy, { kind: "connection", ...port }, socket);
     }
-    const taken = once(proxy, "message", { signal });
+    const acknowledged = once(proxy, "message", { signal });
     await send(proxy, { kind: "done" });
-    await taken;
+    await acknowledged;
     this.#servers.clear();
     this.#waiting.clear();
   }
@@ -57,17 +57,17 @@ export class HeldPorts implements Disposable {
     this.#waiting.clear();
   }
 
-  async #hold({ host, sharing, ...asked }: Binding): Promise<void> {
+  async #hold({ host, sharing, ...requested }: Binding): Promise<void> {
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (socket) => {
       absorbErrors(socket);
       if (this.#waiting.size >= heldConnectionsMax) socket.destroy();
-      else this.#waiting.set(socket, asked);
+      else this.#waiting.set(socket, requested);
     });
     for (let i = 0; i < bindTries; i += 1) {
       try {
-        await bind(server, host, asked.port, sharing);
+        await bind(server, host, requested.port, sharing);
         absorbErrors(server);
-        this.#servers.set(asked, server);
+        this.#servers.set(requested, server);
         return;
       } catch (error) {
         if (codeOf(error) !== "EADDRINUSE") return;

@@ -14,11 +14,10 @@ import type { LogLevelChange } from "../../../lib/io/log-level.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { sameValue } from "../../../model/state/index.ts";
-import { type DemandFigures, proxyRevision } from "../../control-protocol.ts";
-import type { NamesStatus, Refusal } from "../../discovery/index.ts";
+import { type DemandMetrics, proxyRevision } from "../../control-protocol.ts";
+import type { DiscoveryStatus, PolicyRefusal } from "../../discovery/index.ts";
 import { ProxyError } from "../../errors.ts";
 import type {
-  CountedTraffic,
   PortProblem,
   ProxyConfiguration,
   ProxyStats,
@@ -26,20 +25,26 @@ import type {
   RouteTable,
   ServingKeys,
   TableAck,
+  TrafficCounts,
 } from "../../index.ts";
-import { hostsClosedAt, httpsRevision, portsUnknownTo, toStopProxy } from "../../older-proxy.ts";
-import { allBindings } from "../listeners/bindings.ts";
+import {
+  findUnsupportedHosts,
+  findUnsupportedPorts,
+  formatStopProxyCommand,
+  httpsRevision,
+} from "../../older-proxy.ts";
+import { listBindings } from "../listeners/bindings.ts";
 import { HeldPorts } from "./held-ports.ts";
 import {
+  ignoreUnreachable,
   type ProxyClientOptions,
+  type ProxySession,
   ProxySessions,
-  type Session,
   stopProxy,
   stopProxyAt,
-  unlessUnreachable,
 } from "./proxy-sessions.ts";
-import { ProxyTrouble } from "./proxy-trouble.ts";
-import { TableFeed } from "./table-feed.ts";
+import { ProxyHealth } from "./proxy-trouble.ts";
+import { RouteTableSender } from "./table-feed.ts";
 
 export { stopProxyAt };
 
@@ -54,15 +59,15 @@ const respawnMaxMs = 5_000;
 export class ProxyClient implements AsyncDisposable {
   readonly #options: ProxyClientOptions;
   readonly #stopping = new AbortController();
-  readonly #session = new Cell<Session | undefined>(undefined);
+  readonly #session = new Cell<ProxySession | undefined>(undefined);
   readonly #sessions: ProxySessions;
-  readonly #tables: TableFeed;
-  readonly #names = new Cell<NamesStatus | undefined>(undefined);
+  readonly #tables: RouteTableSender;
+  readonly #discovery = new Cell<DiscoveryStatus | undefined>(undefined);
   readonly #pid = new Cell(0);
-  readonly #trouble: ProxyTrouble;
+  readonly #health: ProxyHealth;
   #configuration: ProxyConfiguration;
   #keys: ServingKeys | undefined;
-  #found: RouteTable | undefined;
+  #previous: RouteTable | undefined;
   #done: Promise<void> = Promise.resolve();
 
   /**
@@ -74,12 +79,12 @@ export class ProxyClient implements AsyncDisposable {
     const client = new ProxyClient(options);
     const attaching = client.#sessions.attachOrSpawn();
     const { signal } = client.#stopping;
-    const hanging = whenCell(client.trouble, (warning) => warning !== undefined, { signal });
+    const hanging = whenCell(client.outage, (warning) => warning !== undefined, { signal });
     const session = await Promise.race([attaching, hanging.then(() => undefined)]);
     if (session === undefined) {
       client.#done = attaching
-        .catch((error: unknown) => client.#noteFailure(error))
-        .then((late) => client.#keep(late));
+        .catch((error: unknown) => client.#recordFailure(error))
+        .then((late) => client.#supervise(late));
       return client;
     }
     const { edgePort } = options.configuration;
@@ -88,7 +93,7 @@ export class ProxyClient implements AsyncDisposable {
       await stopProxy(session.connection);
       throw new ProxyError("port_taken", taken.message);
     }
-    client.#done = client.#keep(session);
+    client.#done = client.#supervise(session);
     return client;
   }
 
@@ -96,18 +101,18 @@ export class ProxyClient implements AsyncDisposable {
     this.#options = options;
     this.#configuration = options.configuration;
     const { signal } = this.#stopping;
-    this.#trouble = new ProxyTrouble(options);
+    this.#health = new ProxyHealth(options);
     this.#sessions = new ProxySessions(options, {
       configuration: () => this.#configuration,
       sendKeys: (session) => this.#sendKeys(session, signal),
-      hasHung: () => this.#trouble.hasHung,
-      onHung: () => void this.#trouble.foundHung(),
+      hasHung: () => this.#health.hasHung,
+      onHung: () => void this.#health.reportHung(),
       signal,
     });
-    this.#tables = new TableFeed({
+    this.#tables = new RouteTableSender({
       session: this.#session,
-      onNames: (status) => this.#noteNames(status),
-      problemsOf: (session, told) => this.#withUnknown(session, told),
+      onDiscoveryStatus: (status) => this.#setDiscoveryStatus(status),
+      extendProblems: (session, reported) => this.#withUnsupportedPorts(session, reported),
       logger: options.logger,
       signal,
     });
@@ -119,8 +124,8 @@ export class ProxyClient implements AsyncDisposable {
   }
 
   /** The table of the proxy that was already running, if any. */
-  get found(): RouteTable | undefined {
-    return this.#found;
+  get previous(): RouteTable | undefined {
+    return this.#previous;
   }
 
   /**
@@ -129,20 +134,23 @@ export class ProxyClient implements AsyncDisposable {
   warnings(): readonly NodeWarning[] {
     const revision = this.#session.get()?.revision ?? proxyRevision;
     if (revision >= proxyRevision) return [];
-    const lack =
+    const limitation =
       revision < httpsRevision ? "does not serve HTTPS" : "lacks the new version's fixes";
-    const closed = [...hostsClosedAt(revision, this.#tables.newest)].join(", ");
+    const closed = [...findUnsupportedHosts(revision, this.#tables.newest)].join(", ");
     const summary = (node = "this machine") =>
-      `the proxy of ${node} runs since before the upgrade, and ${lack}${closed && `. It returns 503 for ${closed}, whose middleware it does not support`}`;
+      `the proxy of ${node} runs since before the upgrade, and ${limitation}${closed && `. It returns 503 for ${closed}, whose middleware it does not support`}`;
     const remedy = "Restart the proxy, which briefly closes its ports";
     return [
-      nodeWarning("proxy_old", summary, { remedy, command: toStopProxy(this.#options.socketPath) }),
+      nodeWarning("proxy_old", summary, {
+        remedy,
+        command: formatStopProxyCommand(this.#options.socketPath),
+      }),
     ];
   }
 
   /** The node warning while the proxy is hung or cannot be started. */
-  get trouble(): ReadableCell<NodeWarning | undefined> {
-    return this.#trouble.warning;
+  get outage(): ReadableCell<NodeWarning | undefined> {
+    return this.#health.warning;
   }
 
   /** The pid of the most recently attached process. */
@@ -170,16 +178,16 @@ export class ProxyClient implements AsyncDisposable {
   async setKeys(keys: ServingKeys, options: Abortable): Promise<boolean> {
     this.#keys = keys;
     const signal = AbortSignal.any([options.signal, this.#stopping.signal]);
-    for (let tried: Session | undefined; ; ) {
+    for (let tried: ProxySession | undefined; ; ) {
       tried = await whenCell(this.#session, (session) => session !== tried, { signal });
-      const isServed = tried && (await this.#sendKeys(tried, signal).catch(unlessUnreachable));
+      const isServed = tried && (await this.#sendKeys(tried, signal).catch(ignoreUnreachable));
       if (isServed !== undefined) return isServed;
       signal.throwIfAborted();
       tried?.connection[Symbol.dispose]();
     }
   }
 
-  async #sendKeys({ connection, revision }: Session, signal: AbortSignal): Promise<boolean> {
+  async #sendKeys({ connection, revision }: ProxySession, signal: AbortSignal): Promise<boolean> {
     if (revision < httpsRevision || this.#keys === undefined) return false;
     await connection.request({ kind: "keys", keys: this.#keys }, { signal });
     return true;
@@ -188,7 +196,7 @@ export class ProxyClient implements AsyncDisposable {
   /** Replaces certificates or ports in place. */
   async configure(configuration: ProxyConfiguration, { signal }: Abortable): Promise<void> {
     this.#configuration = configuration;
-    const { connection } = this.#attached();
+    const { connection } = this.#requireSession();
     await connection.request({ kind: "configure", configuration }, { signal });
   }
 
@@ -197,28 +205,28 @@ export class ProxyClient implements AsyncDisposable {
     taskIds: readonly TaskId[],
     { signal }: Abortable,
   ): Promise<ReadonlyMap<TaskId, number>> {
-    const { connection } = this.#attached();
+    const { connection } = this.#requireSession();
     const request = { kind: "inUse" as const, taskIds };
     const { counts } = await connection.request(request, { signal });
     return new Map(taskIds.map((task) => [task, counts[task] ?? 0]));
   }
 
-  async takeDemand(options: Abortable): Promise<DemandFigures> {
-    return (await this.#attached().connection.request({ kind: "demand" }, options)).services;
+  async takeDemand(options: Abortable): Promise<DemandMetrics> {
+    return (await this.#requireSession().connection.request({ kind: "demand" }, options)).services;
   }
 
-  async takeTraffic(options: Abortable): Promise<CountedTraffic> {
-    return await this.#attached().connection.request({ kind: "traffic" }, options);
+  async takeTraffic(options: Abortable): Promise<TrafficCounts> {
+    return await this.#requireSession().connection.request({ kind: "traffic" }, options);
   }
 
   /** Long-polls until traffic is held for any of `services`, and returns those services. */
-  async wanted(services: readonly ServiceKey[], options: Abortable) {
-    const { connection } = this.#attached();
+  async pollHeldServices(services: readonly ServiceKey[], options: Abortable) {
+    const { connection } = this.#requireSession();
     return (await connection.request({ kind: "wanted", services }, options)).services;
   }
 
   async stats({ signal }: Abortable): Promise<ProxyStats> {
-    const { kind: _, ...stats } = await this.#attached().connection.request(
+    const { kind: _, ...stats } = await this.#requireSession().connection.request(
       { kind: "stats" },
       { signal },
     );
@@ -227,34 +235,44 @@ export class ProxyClient implements AsyncDisposable {
 
   /** Returns the proxy's log level, after applying `change` if given. */
   async logLevel(change: LogLevelChange | undefined, options: Abortable) {
-    return await this.#attached().connection.request({ kind: "logLevel", change }, options);
+    return await this.#requireSession().connection.request({ kind: "logLevel", change }, options);
   }
 
   /** Returns the ports that cannot be served at the moment. The proxy keeps retrying them. */
   async problems(options: Abortable): Promise<readonly PortProblem[]> {
-    return this.#withUnknown(this.#attached(), (await this.stats(options)).problems ?? []);
+    return this.#withUnsupportedPorts(
+      this.#requireSession(),
+      (await this.stats(options)).problems ?? [],
+    );
   }
 
-  #withUnknown({ revision }: Session, told: readonly PortProblem[]): readonly PortProblem[] {
-    return [...told, ...portsUnknownTo({ ...this.#options, revision }, this.#tables.newest)];
+  #withUnsupportedPorts(
+    { revision }: ProxySession,
+    reported: readonly PortProblem[],
+  ): readonly PortProblem[] {
+    return [
+      ...reported,
+      ...findUnsupportedPorts({ ...this.#options, revision }, this.#tables.newest),
+    ];
   }
 
   /** Undefined until the proxy has a discovery table, and always for one that predates them. */
-  get names(): ReadableCell<NamesStatus | undefined> {
-    return this.#names;
+  get discovery(): ReadableCell<DiscoveryStatus | undefined> {
+    return this.#discovery;
   }
 
   /** Returns the policy denials since the last call, and refreshes {@link discovery}. */
-  async takeRefusals(options: Abortable): Promise<readonly Refusal[]> {
-    if (this.#names.get() === undefined) return [];
-    const { connection } = this.#attached();
+  async takeRefusals(options: Abortable): Promise<readonly PolicyRefusal[]> {
+    if (this.#discovery.get() === undefined) return [];
+    const { connection } = this.#requireSession();
     const { status, refusals } = await connection.request({ kind: "names" }, options);
-    this.#noteNames(status);
+    this.#setDiscoveryStatus(status);
     return refusals;
   }
 
-  #noteNames(status: NamesStatus | undefined): void {
-    if (status !== undefined && !sameValue(status, this.#names.get())) this.#names.set(status);
+  #setDiscoveryStatus(status: DiscoveryStatus | undefined): void {
+    if (status !== undefined && !sameValue(status, this.#discovery.get()))
+      this.#discovery.set(status);
   }
 
   /** Detaches from the proxy, which keeps serving its last table. */
@@ -278,10 +296,10 @@ export class ProxyClient implements AsyncDisposable {
   }
 
   /** Keeps a proxy running until this client detaches. Never rejects. */
-  async #keep(first: Session | undefined): Promise<void> {
+  async #supervise(first: ProxySession | undefined): Promise<void> {
     const { logger, clock } = this.#options;
     const { signal } = this.#stopping;
-    this.#found = first?.table;
+    this.#previous = first?.table;
     let session = first;
     let failures = 0;
     let held = new HeldPorts();
@@ -289,7 +307,7 @@ export class ProxyClient implements AsyncDisposable {
       if (session !== undefined) {
         this.#session.set(session);
         this.#pid.set(session.pid);
-        this.#trouble.attached(session);
+        this.#health.watchSession(session);
         this.#tables.send();
         await session.connection.closed;
         this.#session.set(undefined);
@@ -307,27 +325,27 @@ export class ProxyClient implements AsyncDisposable {
       } catch (error) {
         failures += 1;
         held[Symbol.dispose]();
-        this.#noteFailure(error);
+        this.#recordFailure(error);
       }
     }
     held[Symbol.dispose]();
     session?.connection[Symbol.dispose]();
   }
 
-  #noteFailure(error: unknown): undefined {
+  #recordFailure(error: unknown): undefined {
     if (this.#stopping.signal.aborted) return;
     this.#options.logger.error({ error: messageOf(error) }, "failed to start the proxy");
-    this.#trouble.failed(error);
+    this.#health.reportFailure(error);
   }
 
   /** Holds the ports, so that clients wait for the next proxy instead of being refused. */
   async #holdPorts(): Promise<HeldPorts> {
     const held = new HeldPorts();
-    await held.hold(allBindings(this.#configuration, this.#tables.newest));
+    await held.hold(listBindings(this.#configuration, this.#tables.newest));
     return held;
   }
 
-  #attached(): Session {
+  #requireSession(): ProxySession {
     const session = this.#session.get();
     if (session !== undefined) return session;
     throw new ProxyError("proxy_unreachable", "The proxy process is starting. Try again shortly.");

@@ -14,7 +14,7 @@ import { HeldPorts } from "./held-ports.ts";
 const startTimeoutMs = 15_000;
 const startPollMs = 50;
 /** A shorter response timeout for a process that is known to have hung. */
-const secondChanceMs = 500;
+const hungRetryTimeoutMs = 500;
 const stopTimeoutMs = 10_000;
 
 export type ProxyClientOptions = {
@@ -29,7 +29,7 @@ export type ProxyClientOptions = {
   readonly clock: Clock;
 };
 
-export type Session = {
+export type ProxySession = {
   readonly connection: ControlConnection;
   version: number;
   readonly pid: number;
@@ -41,9 +41,9 @@ export type Session = {
   readonly revision: number;
 };
 
-type Holder = {
+type Supervisor = {
   readonly configuration: () => ProxyConfiguration;
-  readonly sendKeys: (session: Session) => Promise<unknown>;
+  readonly sendKeys: (session: ProxySession) => Promise<unknown>;
   readonly hasHung: () => boolean;
   /**
    * Called if a process holds the socket but does not respond. The wait goes on, as no other can
@@ -56,22 +56,22 @@ type Holder = {
 /** Opens control sessions, starting a proxy if none is listening. */
 export class ProxySessions {
   readonly #options: ProxyClientOptions;
-  readonly #holder: Holder;
+  readonly #supervisor: Supervisor;
   #hasStarted = false;
 
-  constructor(options: ProxyClientOptions, holder: Holder) {
+  constructor(options: ProxyClientOptions, supervisor: Supervisor) {
     this.#options = options;
-    this.#holder = holder;
+    this.#supervisor = supervisor;
   }
 
   get hasStarted(): boolean {
     return this.#hasStarted;
   }
 
-  async attachOrSpawn(held = new HeldPorts()): Promise<Session> {
+  async attachOrSpawn(held = new HeldPorts()): Promise<ProxySession> {
     const { socketPath, command, logPath, logger } = this.#options;
-    const withinMs = this.#holder.hasHung() ? secondChanceMs : undefined;
-    const running = await this.#attach(withinMs).catch(unlessUnreachable);
+    const timeoutMs = this.#supervisor.hasHung() ? hungRetryTimeoutMs : undefined;
+    const running = await this.#attach(timeoutMs).catch(ignoreUnreachable);
     if (running !== undefined) {
       held[Symbol.dispose]();
       return running;
@@ -84,7 +84,7 @@ export class ProxySessions {
       throw new ProxyError("proxy_unreachable", message, { cause });
     });
     this.#hasStarted = true;
-    const signal = timeoutSignal(startTimeoutMs, this.#holder.signal);
+    const signal = timeoutSignal(startTimeoutMs, this.#supervisor.signal);
     try {
       await held.handOver(child, { signal });
     } catch (error) {
@@ -97,30 +97,30 @@ export class ProxySessions {
     return await this.#awaitStart();
   }
 
-  async #awaitStart(): Promise<Session> {
+  async #awaitStart(): Promise<ProxySession> {
     const { clock, socketPath, logPath } = this.#options;
-    const giveUpAtMs = clock.monotonic() + startTimeoutMs;
+    const deadlineMs = clock.monotonic() + startTimeoutMs;
     for (;;) {
-      const session = await this.#attach().catch(unlessUnreachable);
+      const session = await this.#attach().catch(ignoreUnreachable);
       if (session !== undefined) return session;
-      if (clock.monotonic() > giveUpAtMs) {
+      if (clock.monotonic() > deadlineMs) {
         const log = logPath ?? `${socketPath}.log`;
         const message = `The proxy did not respond at ${socketPath} within ${formatSeconds(startTimeoutMs)}. See its log at ${log}.`;
         throw new ProxyError("proxy_unreachable", message);
       }
-      await clock.sleep(startPollMs, { signal: this.#holder.signal });
+      await clock.sleep(startPollMs, { signal: this.#supervisor.signal });
     }
   }
 
   /** Attaches to the running proxy and configures it. Stops it if its protocol is incompatible. */
-  async #attach(withinMs?: number): Promise<Session | undefined> {
-    const { signal, onHung } = this.#holder;
+  async #attach(timeoutMs?: number): Promise<ProxySession | undefined> {
+    const { signal, onHung } = this.#supervisor;
     const { socketPath, logger } = this.#options;
     const connection = await ControlConnection.open(socketPath);
     try {
       const hello = await connection.request(
         { kind: "hello" },
-        { signal, withinMs, onLate: onHung },
+        { signal, timeoutMs, onTimeout: onHung },
       );
       if (hello.protocol !== controlProtocolVersion) {
         logger.info(
@@ -130,7 +130,7 @@ export class ProxySessions {
         await stopProxy(connection, signal);
         return undefined;
       }
-      const configuration = this.#holder.configuration();
+      const configuration = this.#supervisor.configuration();
       const { problems } = await connection.request(
         { kind: "configure", configuration },
         { signal },
@@ -141,7 +141,7 @@ export class ProxySessions {
       const { revision = 1, pid } = hello;
       const session = { connection, pid, version: hello.tableVersion, problems, table, revision };
       // Keys go before the first table, which admits the waiting clients.
-      await this.#holder.sendKeys(session);
+      await this.#supervisor.sendKeys(session);
       return session;
     } catch (error) {
       connection[Symbol.dispose]();
@@ -152,9 +152,9 @@ export class ProxySessions {
 
 /** Stops the proxy on a control socket, if one is listening. All its traffic ends. */
 export async function stopProxyAt(socketPath: string): Promise<void> {
-  const connection = await ControlConnection.open(socketPath).catch(unlessUnreachable);
+  const connection = await ControlConnection.open(socketPath).catch(ignoreUnreachable);
   if (connection === undefined) return;
-  await stopProxy(connection).catch(unlessUnreachable);
+  await stopProxy(connection).catch(ignoreUnreachable);
 }
 
 /** Returns undefined if the proxy is too old for the request. */
@@ -179,7 +179,7 @@ export async function stopProxy(
   await connection.closed;
 }
 
-export function unlessUnreachable(error: unknown): undefined {
+export function ignoreUnreachable(error: unknown): undefined {
   if (error instanceof ProxyError && error.code === "proxy_unreachable") return undefined;
   throw error;
 }

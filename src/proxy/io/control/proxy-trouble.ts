@@ -4,50 +4,51 @@ import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { Cell, messageOf, type ReadableCell } from "../../../lib/index.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
-import type { ProxyClientOptions, Session } from "./proxy-sessions.ts";
-import { ownerOfSocket } from "./socket-owner.ts";
+import type { ProxyClientOptions, ProxySession } from "./proxy-sessions.ts";
+import { findSocketOwner } from "./socket-owner.ts";
 
 /** Leaves space for the remedy in a node report. */
 const maxReasonLength = 300;
 
-export class ProxyTrouble {
+export class ProxyHealth {
   readonly #options: ProxyClientOptions;
   readonly #warning = new Cell<NodeWarning | undefined>(undefined);
   readonly warning: ReadableCell<NodeWarning | undefined> = this.#warning;
   /** Incremented on each update, so that a slow pid lookup cannot overwrite a newer status. */
-  #news = 0;
+  #generation = 0;
   /**
    * A marker file for a hung proxy. Operators then restart the daemon, which must not block on it.
    */
-  readonly #markPath: string;
+  readonly #markerPath: string;
 
   constructor(options: ProxyClientOptions) {
     this.#options = options;
-    this.#markPath = `${options.socketPath}.hangs`;
+    this.#markerPath = `${options.socketPath}.hangs`;
   }
 
   /** Whether this daemon or the previous one last found the proxy hung. */
   get hasHung(): boolean {
-    return existsSync(this.#markPath);
+    return existsSync(this.#markerPath);
   }
 
   /** Watches a session, and clears the warning while it responds. */
-  attached({ connection, pid }: Session): void {
-    const look = () => (connection.isSilent.get() ? this.#hangs(pid) : this.#set(undefined));
-    const stop = connection.isSilent.subscribe(look);
+  watchSession({ connection, pid }: ProxySession): void {
+    const check = () =>
+      connection.isUnresponsive.get() ? this.#warnHung(pid) : this.#set(undefined);
+    const stop = connection.isUnresponsive.subscribe(check);
     void connection.closed.then(stop);
-    look();
+    check();
   }
 
   /** Reports a proxy that hung before sending its pid. Never rejects. */
-  async foundHung(): Promise<void> {
-    const news = this.#news;
-    const pid = await ownerOfSocket(this.#options.socketPath);
-    if (news === this.#news) this.#hangs(pid);
+  async reportHung(): Promise<void> {
+    const generation = this.#generation;
+    const pid = await findSocketOwner(this.#options.socketPath);
+    if (generation === this.#generation) this.#warnHung(pid);
   }
 
   /** Reports that no proxy could be attached to or started. */
-  failed(error: unknown): void {
+  reportFailure(error: unknown): void {
     const reason = messageOf(error).slice(0, maxReasonLength).replace(/\.$/, "");
     this.#set(
       nodeWarning(
@@ -61,7 +62,7 @@ export class ProxyTrouble {
     );
   }
 
-  #hangs(pid: number | undefined): void {
+  #warnHung(pid: number | undefined): void {
     const { socketPath, logger } = this.#options;
     const advice =
       pid === undefined
@@ -81,11 +82,11 @@ export class ProxyTrouble {
   }
 
   #set(warning: NodeWarning | undefined, { hangs = false } = {}): void {
-    this.#news += 1;
+    this.#generation += 1;
     this.#warning.set(warning);
     try {
-      if (hangs) writeFileSync(this.#markPath, "");
-      else rmSync(this.#markPath, { force: true });
+      if (hangs) writeFileSync(this.#markerPath, "");
+      else rmSync(this.#markerPath, { force: true });
     } catch (error) {
       this.#options.logger.warn(
         { error: messageOf(error) },

@@ -9,16 +9,16 @@ const listenerRow = /^\S+ \S+ \S+ 00010000 \S+ \S+ +(\d+) (.*)$/gm;
  * Returns the pid of the listener that has `path` in its command line. Returns undefined if the
  * socket is ambiguous, since the operator will be advised to kill the result.
  */
-export async function ownerOfSocket(path: string): Promise<number | undefined> {
-  const sockets = (await textOf("/proc/net/unix"))
+export async function findSocketOwner(path: string): Promise<number | undefined> {
+  const sockets = (await readFileOrEmpty("/proc/net/unix"))
     .matchAll(listenerRow)
     .flatMap(([, inode, name]) => (name === path ? [`socket:[${inode}]`] : []))
     .toArray();
   const [socket, another] = sockets;
   if (socket === undefined || another !== undefined) return undefined;
-  for (const pid of await numbersIn("/proc")) {
-    if (!(await textOf(`/proc/${pid}/cmdline`)).includes(path)) continue;
-    for (const fd of await numbersIn(`/proc/${pid}/fd`)) {
+  for (const pid of await listNumericEntries("/proc")) {
+    if (!(await readFileOrEmpty(`/proc/${pid}/cmdline`)).includes(path)) continue;
+    for (const fd of await listNumericEntries(`/proc/${pid}/fd`)) {
       if ((await readlink(`/proc/${pid}/fd/${fd}`).catch(() => "")) === socket) return pid;
     }
   }
@@ -26,10 +26,10 @@ export async function ownerOfSocket(path: string): Promise<number | undefined> {
 }
 
 /** Ignores errors: processes exit during the scan, and some belong to other users. */
-function textOf(file: string): Promise<string> {
+function readFileOrEmpty(file: string): Promise<string> {
   return readFile(file, "utf8").catch(() => "");
 }
 
-async function numbersIn(folder: string): Promise<readonly number[]> {
+async function listNumericEntries(folder: string): Promise<readonly number[]> {
   return (await readdir(folder).catch(() => [])).map(Number).filter(Number.isInteger);
 }

@@ -15,12 +15,12 @@ import { type ControlRequest, controlRequestSchema } from "../../control-protoco
  */
 
 /** Set in the successor's environment to the version of this protocol. */
-const variable = "SKEIN_SUCCESSION";
+const hotRestartVariable = "SKEIN_SUCCESSION";
 /** Less than the daemon's response timeout. */
-const successionTimeoutMs = 9_000;
+const hotRestartTimeoutMs = 9_000;
 
 /** `orders` holds the control frames to replay, in base64 because the IPC channel carries JSON. */
-type Legacy = { readonly sockets: readonly ListenerDescriptor[]; readonly orders: string };
+type HotRestartState = { readonly sockets: readonly ListenerDescriptor[]; readonly orders: string };
 
 /** Resolves once the successor has the control socket. On rejection, no successor is running. */
 export async function startSuccessor(options: {
@@ -31,11 +31,11 @@ export async function startSuccessor(options: {
 }): Promise<void> {
   const [program = "", ...args] = options.command;
   const own = await listListeningSockets(process.pid);
-  const usual = ["ignore", "inherit", "inherit", "ipc"] as const;
+  const stdio = ["ignore", "inherit", "inherit", "ipc"] as const;
   const child = spawn(program, args, {
     detached: true,
-    stdio: [...usual, ...own.map(({ fd }) => fd)],
-    env: { ...process.env, [variable]: "1" },
+    stdio: [...stdio, ...own.map(({ fd }) => fd)],
+    env: { ...process.env, [hotRestartVariable]: "1" },
   });
   const failed = new AbortController();
   child.on("error", (error) => failed.abort(error));
@@ -44,14 +44,17 @@ export async function startSuccessor(options: {
   );
   const timer = setTimeout(
     () => failed.abort(new Error("it did not start serving in time")),
-    successionTimeoutMs,
+    hotRestartTimeoutMs,
   );
   const nextMessage = () => once(child, "message", { signal: failed.signal });
   try {
     await nextMessage();
-    const sockets = own.map((socket, at) => ({ ...socket, fd: usual.length + at }));
+    const sockets = own.map((socket, at) => ({ ...socket, fd: stdio.length + at }));
     const frames = options.orders.map((body, id) => encodeControlFrame({ id, body }));
-    child.send({ sockets, orders: Buffer.concat(frames).toString("base64") } satisfies Legacy);
+    child.send({
+      sockets,
+      orders: Buffer.concat(frames).toString("base64"),
+    } satisfies HotRestartState);
     await nextMessage();
     options.onServing();
     child.send("yours");
@@ -67,27 +70,27 @@ export async function startSuccessor(options: {
 }
 
 export function isSuccessor(): boolean {
-  return process.env[variable] === "1";
+  return process.env[hotRestartVariable] === "1";
 }
 
 /** Runs the successor's side of a hot restart. */
-export async function succeed<Control>(
-  obey: (order: ControlRequest) => Promise<unknown>,
+export async function takeOverFromPredecessor<Control>(
+  handle: (request: ControlRequest) => Promise<unknown>,
   openControl: () => Promise<Control>,
 ): Promise<Control> {
   const orphaned = new AbortController();
   process.once("disconnect", () => orphaned.abort());
-  const say = async (word: string): Promise<unknown> => {
+  const exchange = async (message: string): Promise<unknown> => {
     const reply = once(process, "message", { signal: orphaned.signal });
-    process.send?.(word);
+    process.send?.(message);
     return (await reply)[0];
   };
-  const { sockets, orders } = (await say("ready")) as Legacy;
+  const { sockets, orders } = (await exchange("ready")) as HotRestartState;
   using _offered = registerInheritedSockets(sockets);
   for (const { body } of new ControlFrameReader().push(Buffer.from(orders, "base64"))) {
-    await obey(controlRequestSchema.parse(body));
+    await handle(controlRequestSchema.parse(body));
   }
-  await say("serving");
+  await exchange("serving");
   const control = await openControl();
   process.send?.("done");
   return control;

@@ -1,40 +1,43 @@
 // Assigns versions to route tables and sends the newest to the current proxy process.
 
 import { Cell, type Logger, messageOf, type ReadableCell, whenCell } from "../../../lib/index.ts";
-import type { NamesStatus } from "../../discovery/index.ts";
+import type { DiscoveryStatus } from "../../discovery/index.ts";
 import type { PortProblem, RoutePlan, TableAck } from "../../index.ts";
-import { planFor } from "../../older-proxy.ts";
-import type { Session } from "./proxy-sessions.ts";
+import { downgradePlan } from "../../older-proxy.ts";
+import type { ProxySession } from "./proxy-sessions.ts";
 
 /** The acknowledgement of a table, with the sequence number of its `set` call. */
 type Acknowledged = { readonly sequence: number; readonly ack: TableAck };
 
-type FeedOptions = {
-  readonly session: ReadableCell<Session | undefined>;
-  readonly onNames: (status: NamesStatus | undefined) => void;
+type SenderOptions = {
+  readonly session: ReadableCell<ProxySession | undefined>;
+  readonly onDiscoveryStatus: (status: DiscoveryStatus | undefined) => void;
   /** Extends the port problems that the proxy reported. */
-  readonly problemsOf: (session: Session, told: readonly PortProblem[]) => readonly PortProblem[];
+  readonly extendProblems: (
+    session: ProxySession,
+    reported: readonly PortProblem[],
+  ) => readonly PortProblem[];
   readonly logger: Logger;
   readonly signal: AbortSignal;
 };
 
-export class TableFeed {
-  readonly #options: FeedOptions;
+export class RouteTableSender {
+  readonly #options: SenderOptions;
   readonly #acknowledged = new Cell<Acknowledged | undefined>(undefined);
-  #wanted: { readonly sequence: number; readonly plan: RoutePlan } | undefined;
+  #desired: { readonly sequence: number; readonly plan: RoutePlan } | undefined;
   #isSending = false;
 
-  constructor(options: FeedOptions) {
+  constructor(options: SenderOptions) {
     this.#options = options;
   }
 
   get newest(): RoutePlan | undefined {
-    return this.#wanted?.plan;
+    return this.#desired?.plan;
   }
 
   async set(plan: RoutePlan, signal: AbortSignal): Promise<TableAck> {
-    const sequence = (this.#wanted?.sequence ?? 0) + 1;
-    this.#wanted = { sequence, plan };
+    const sequence = (this.#desired?.sequence ?? 0) + 1;
+    this.#desired = { sequence, plan };
     this.send();
     const either = AbortSignal.any([signal, this.#options.signal]);
     const isReached = (value: Acknowledged | undefined) =>
@@ -46,7 +49,7 @@ export class TableFeed {
   /** Sends the newest table. At most one is in flight. */
   send(): void {
     const session = this.#options.session.get();
-    if (this.#isSending || session === undefined || this.#wanted === undefined) return;
+    if (this.#isSending || session === undefined || this.#desired === undefined) return;
     this.#isSending = true;
     void this.#sendNewest(session).finally(() => {
       this.#isSending = false;
@@ -55,22 +58,22 @@ export class TableFeed {
     });
   }
 
-  async #sendNewest(session: Session): Promise<void> {
+  async #sendNewest(session: ProxySession): Promise<void> {
     let sent = 0;
     try {
-      while (this.#wanted !== undefined && this.#wanted.sequence !== sent) {
-        const { sequence, plan } = this.#wanted;
-        const table = { ...planFor(session.revision, plan), version: session.version + 1 };
+      while (this.#desired !== undefined && this.#desired.sequence !== sent) {
+        const { sequence, plan } = this.#desired;
+        const table = { ...downgradePlan(session.revision, plan), version: session.version + 1 };
         const { version, problems, names } = await session.connection.request(
           { kind: "table", table },
           { signal: this.#options.signal },
         );
         session.version = version;
-        this.#options.onNames(names);
+        this.#options.onDiscoveryStatus(names);
         sent = sequence;
         this.#acknowledged.set({
           sequence,
-          ack: { version, problems: this.#options.problemsOf(session, problems) },
+          ack: { version, problems: this.#options.extendProblems(session, problems) },
         });
       }
     } catch (error) {

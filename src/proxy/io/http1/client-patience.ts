@@ -20,7 +20,7 @@ import type { RequestBody } from "./request-body.ts";
  * - `tunnel`: the connection was upgraded.
  * - `closing`: flushing the last response and discarding input.
  */
-export type Phase =
+export type ClientPhase =
   | "new"
   | "idle"
   | "last"
@@ -32,14 +32,14 @@ export type Phase =
   | "closing";
 
 /** An inactivity timeout, and the error response to send when it expires, if any. */
-type Patience = {
+type PhaseTimeout = {
   readonly ms: number;
   readonly refusal?: { readonly status: number; readonly message: string };
 };
 
-const endless: Patience = { ms: Number.POSITIVE_INFINITY };
+const noTimeout: PhaseTimeout = { ms: Number.POSITIVE_INFINITY };
 
-const byPhase: Readonly<Record<Phase, Patience>> = {
+const byPhase: Readonly<Record<ClientPhase, PhaseTimeout>> = {
   new: { ms: headTimeoutMs },
   idle: { ms: clientIdleTimeoutMs },
   last: { ms: lastRequestTimeoutMs },
@@ -54,13 +54,13 @@ const byPhase: Readonly<Record<Phase, Patience>> = {
       message: `Timed out waiting for the request body: no data for ${formatSeconds(bodyStallTimeoutMs)}.`,
     },
   },
-  response: endless,
-  queued: endless,
-  tunnel: endless,
+  response: noTimeout,
+  queued: noTimeout,
+  tunnel: noTimeout,
   closing: { ms: lingerTimeoutMs },
 };
 
-const withReplica: Patience = {
+const replicaStall: PhaseTimeout = {
   ms: replicaStallTimeoutMs,
   refusal: {
     status: 504,
@@ -69,8 +69,11 @@ const withReplica: Patience = {
 };
 
 /** Selects the timeout of whichever side the connection is waiting for. */
-export function patienceOf(phase: Phase, body: RequestBody | undefined): Patience {
+export function selectPhaseTimeout(
+  phase: ClientPhase,
+  body: RequestBody | undefined,
+): PhaseTimeout {
   if (body === undefined) return byPhase[phase];
-  if (body.waitsFor === "exchange") return endless;
-  return body.waitsFor === "replica" || body.awaitsContinue ? withReplica : byPhase.body;
+  if (body.waitsFor === "exchange") return noTimeout;
+  return body.waitsFor === "replica" || body.awaitsContinue ? replicaStall : byPhase.body;
 }

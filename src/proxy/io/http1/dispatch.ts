@@ -1,22 +1,22 @@
 // Routes a parsed request through middleware to a replica, or answers it locally.
 
 import type { RequestHead } from "../../http/http-head.ts";
-import { isWatched } from "../../rules/kinds.ts";
+import { needsMiddlewareExchange } from "../../rules/kinds.ts";
 import type { ProxyContext } from "../context.ts";
-import { maintenance } from "../rules/own-answers.ts";
-import { type Demands, isUnruled, RuledRequest } from "../rules/ruled-request.ts";
-import { WatchedExchange } from "../rules/watched-exchange.ts";
+import { maintenanceResponse } from "../rules/own-answers.ts";
+import { canSkipMiddleware, RequestPipeline, type RoutePolicy } from "../rules/ruled-request.ts";
+import { MiddlewareExchange } from "../rules/watched-exchange.ts";
 import type { ClientExchange, ExchangeClient } from "../upstream/exchange.ts";
 import type { LiveBackend } from "../upstream/find-endpoint.ts";
 import type { RouteSplit } from "../upstream/route-split.ts";
-import type { OwnAnswer } from "./answers.ts";
+import type { LocalResponse } from "./answers.ts";
 import { forwardRequest } from "./forward-request.ts";
 import { type ForwardedRequest, HttpExchange } from "./http-exchange.ts";
-import type { Origin } from "./origin.ts";
-import { OwnExchange } from "./own-exchange.ts";
+import type { RequestOrigin } from "./origin.ts";
+import { LocalExchange } from "./own-exchange.ts";
 
 /** A route of the current table. */
-export type LiveRoute = Demands & {
+export type LiveRoute = RoutePolicy & {
   readonly backend: LiveBackend;
   /** Set if this is the first of several weighted routes that share the requests. */
   readonly split?: RouteSplit<LiveRoute>;
@@ -26,8 +26,8 @@ export type LiveRoute = Demands & {
 export type RouteRequest = (host: string, target: string) => LiveRoute | undefined;
 
 /** The state that all requests of one client connection share. */
-export type Arrival = {
-  readonly origin: Origin;
+export type Downstream = {
+  readonly origin: RequestOrigin;
   readonly route: RouteRequest;
   readonly context: ProxyContext;
 };
@@ -39,76 +39,93 @@ export type Arrival = {
 export function dispatch(
   head: RequestHead,
   bytes: Buffer,
-  arrival: Arrival,
+  downstream: Downstream,
   client: ExchangeClient,
 ): ClientExchange {
-  const { origin, route, context } = arrival;
-  const proof = context.keys.answerTo(head.target);
-  if (proof !== undefined) {
-    const page = { type: "application/octet-stream", text: proof };
-    return new OwnExchange({ status: 200, page }, { head, bytes, context, client });
+  const { origin, route, context } = downstream;
+  const keyAuthorization = context.keys.findHttpChallenge(head.target);
+  if (keyAuthorization !== undefined) {
+    const page = { type: "application/octet-stream", text: keyAuthorization };
+    return new LocalExchange({ status: 200, page }, { head, bytes, context, client });
   }
   const first = route(head.host, head.target);
   const share = first?.split?.choose(head.text, context.nowMs());
-  const found = share === undefined ? first : { ...share, reading: first?.reading };
+  const found = share === undefined ? first : { ...share, normalized: first?.normalized };
   if (found === undefined) {
-    const place = head.host === "" ? "a request without a host" : head.host;
-    const message = `No route matches ${place} and this path.`;
-    return new OwnExchange({ status: 404, message }, { head, bytes, context, client });
+    const host = head.host === "" ? "a request without a host" : head.host;
+    const message = `No route matches ${host} and this path.`;
+    return new LocalExchange({ status: 404, message }, { head, bytes, context, client });
   }
-  if (!isUnruled(found, arrival)) return dispatchByRules(found, { head, bytes, arrival, client });
-  const absence = absenceAt(found);
-  if (absence !== undefined) return inPlaceOf(found, absence, { head, bytes, arrival, client });
-  return toReplica(forwardRequest(head, bytes, origin), found, arrival, client);
+  if (!canSkipMiddleware(found, downstream))
+    return dispatchWithMiddleware(found, { head, bytes, downstream, client });
+  const unavailable = checkAvailability(found);
+  if (unavailable !== undefined)
+    return respondLocally(found, unavailable, { head, bytes, downstream, client });
+  return createUpstreamExchange(forwardRequest(head, bytes, origin), found, downstream, client);
 }
 
-type Asked = {
+type DispatchInput = {
   readonly head: RequestHead;
   readonly bytes: Buffer;
-  readonly arrival: Arrival;
+  readonly downstream: Downstream;
   readonly client: ExchangeClient;
 };
 
-function dispatchByRules(
+function dispatchWithMiddleware(
   found: LiveRoute,
-  { head, bytes, arrival, client }: Asked,
+  { head, bytes, downstream, client }: DispatchInput,
 ): ClientExchange {
-  const { context } = arrival;
-  const ruled = new RuledRequest(head, found, arrival);
-  const judged = ruled.judge();
-  const orAbsence = (answer: OwnAnswer | undefined) => answer ?? absenceAt(found);
-  const refusal = judged instanceof Promise ? judged.then(orAbsence) : orAbsence(judged);
+  const { context } = downstream;
+  const pipeline = new RequestPipeline(head, found, downstream);
+  const verdict = pipeline.evaluate();
+  const orUnavailable = (response: LocalResponse | undefined) =>
+    response ?? checkAvailability(found);
+  const refusal = verdict instanceof Promise ? verdict.then(orUnavailable) : orUnavailable(verdict);
   if (refusal !== undefined && !(refusal instanceof Promise)) {
-    return inPlaceOf(found, ruled.own(refusal), { head, bytes, arrival, client });
+    return respondLocally(found, pipeline.decorate(refusal), { head, bytes, downstream, client });
   }
-  const request = forwardRequest(head, bytes, ruled.origin, ruled.forwardedHead);
+  const request = forwardRequest(head, bytes, pipeline.origin, pipeline.forwardedHead);
   const send = (sent: ForwardedRequest, from: ExchangeClient) =>
-    toReplica({ ...sent, ownFields: () => ruled.answerHead("") }, found, arrival, from);
-  const { options } = ruled.rules;
-  const mayOversleep = found.backend.demand?.holdMs !== undefined;
-  return isWatched(options) || (mayOversleep && options.maintenancePage !== undefined)
-    ? new WatchedExchange({ ruled, request, refusal, context, client, toReplica: send })
-    : send({ ...request, onAnswer: (_status, lines) => ruled.answerHead(lines) }, client);
+    createUpstreamExchange(
+      { ...sent, localFields: () => pipeline.processResponseHead("") },
+      found,
+      downstream,
+      from,
+    );
+  const { options } = pipeline.middleware;
+  const canWakeTimeOut = found.backend.demand?.holdMs !== undefined;
+  return needsMiddlewareExchange(options) ||
+    (canWakeTimeOut && options.maintenancePage !== undefined)
+    ? new MiddlewareExchange({ pipeline, request, refusal, context, client, createUpstream: send })
+    : send(
+        { ...request, onResponse: (_status, lines) => pipeline.processResponseHead(lines) },
+        client,
+      );
 }
 
 /** Returns the response for a backend without replicas, unless requests can be held for it. */
-function absenceAt({ backend, rules }: LiveRoute): OwnAnswer | undefined {
+function checkAvailability({ backend, middleware }: LiveRoute): LocalResponse | undefined {
   if (backend.balancer.size > 0 || backend.demand?.holdMs !== undefined) return undefined;
-  if (rules?.options.maintenancePage !== undefined) return maintenance(rules.options);
+  if (middleware?.options.maintenancePage !== undefined)
+    return maintenanceResponse(middleware.options);
   const message = `Service ${backend.service} has no available replica.`;
   return { status: 503, message };
 }
 
-function inPlaceOf({ backend }: LiveRoute, answer: OwnAnswer, asked: Asked): ClientExchange {
-  const { head, bytes, arrival, client } = asked;
-  backend.tally.count(answer.status);
-  return new OwnExchange(answer, { head, bytes, context: arrival.context, client });
+function respondLocally(
+  { backend }: LiveRoute,
+  response: LocalResponse,
+  input: DispatchInput,
+): ClientExchange {
+  const { head, bytes, downstream, client } = input;
+  backend.tally.count(response.status);
+  return new LocalExchange(response, { head, bytes, context: downstream.context, client });
 }
 
-function toReplica(
+function createUpstreamExchange(
   request: ForwardedRequest,
   { backend }: LiveRoute,
-  { context }: Arrival,
+  { context }: Downstream,
   client: ExchangeClient,
 ): ClientExchange {
   return new HttpExchange(request, backend, { context, client });

@@ -1,8 +1,8 @@
-import { isKeptAlive, keptFields, type RequestHead } from "../../http/http-head.ts";
-import { forwardingLines } from "../../rules/forwarded.ts";
+import { isKeptAlive, type RequestHead, sliceForwardedFields } from "../../http/http-head.ts";
+import { formatForwardingHeaders } from "../../rules/forwarded.ts";
 import { singleWriteMaxBytes } from "../limits.ts";
 import type { ForwardedRequest } from "./http-exchange.ts";
-import type { Origin } from "./origin.ts";
+import type { RequestOrigin } from "./origin.ts";
 
 /**
  * Builds the request to send upstream. A short body that has fully arrived goes with the head, and
@@ -11,19 +11,19 @@ import type { Origin } from "./origin.ts";
 export function forwardRequest(
   head: RequestHead,
   bytes: Buffer,
-  origin: Origin,
-  lines = plainHead(head, origin),
+  origin: RequestOrigin,
+  lines = formatPlainHead(head, origin),
 ): ForwardedRequest {
   const hasBody = head.isChunked || head.contentLength > 0;
   const bodyEnd = head.end + Math.max(0, head.contentLength);
   const isShort = !head.isChunked && head.contentLength <= singleWriteMaxBytes;
-  const isWhole = isShort && bodyEnd <= bytes.length;
+  const isComplete = isShort && bodyEnd <= bytes.length;
   const asksUpgrade = !head.isChunked && isUpgrade(head);
-  const body = isWhole && hasBody ? bytes.toString("latin1", head.end, bodyEnd) : "";
+  const body = isComplete && hasBody ? bytes.toString("latin1", head.end, bodyEnd) : "";
   return {
-    text: lines + lastLines(head, asksUpgrade) + body,
+    text: lines + formatLastLines(head, asksUpgrade) + body,
     origin,
-    isWhole,
+    isComplete,
     isIdempotent: head.method !== "other" && !asksUpgrade,
     isHead: head.method === "head",
     isHttp10: head.isHttp10,
@@ -33,11 +33,11 @@ export function forwardRequest(
 }
 
 /** Formats the request line and fields of a request without middleware. */
-function plainHead(head: RequestHead, origin: Origin): string {
-  return head.startLine + keptFields(head) + forwardingLines(origin, head.host);
+function formatPlainHead(head: RequestHead, origin: RequestOrigin): string {
+  return head.startLine + sliceForwardedFields(head) + formatForwardingHeaders(origin, head.host);
 }
 
-function lastLines(head: RequestHead, asksUpgrade: boolean): string {
+function formatLastLines(head: RequestHead, asksUpgrade: boolean): string {
   if (asksUpgrade) return `Connection: Upgrade\r\nUpgrade: ${head.upgrade}\r\n\r\n`;
   return head.isHttp10 ? "Connection: close\r\n\r\n" : "\r\n";
 }

@@ -1,45 +1,49 @@
 // Proxies one HTTP request to a replica, with retries.
 
 import { tickAt, ticksBetween } from "../../../lib/stats/index.ts";
-import { tokenOf } from "../../balancer/affinity.ts";
+import { affinityToken } from "../../balancer/affinity.ts";
 import type { ProxyContext } from "../context.ts";
 import { H2cUpstream } from "../http2/h2c-upstream.ts";
 import { resendsMax } from "../limits.ts";
 import type {
-  AnswerHook,
   ClientExchange,
   Exchange,
   ExchangeClient,
   ExchangeFailure,
+  ResponseHook,
   UpstreamFailure,
 } from "../upstream/exchange.ts";
-import { describeFailure } from "../upstream/exchange.ts";
-import { hasDied, type LiveBackend, whyNoEndpoint } from "../upstream/find-endpoint.ts";
+import { describeUpstreamFailure } from "../upstream/exchange.ts";
+import {
+  describeNoEndpoint,
+  hasEndpointDied,
+  type LiveBackend,
+} from "../upstream/find-endpoint.ts";
 import type { UpstreamConnection } from "../upstream/upstream-connection.ts";
 import type { UpstreamEndpoint } from "../upstream/upstream-endpoint.ts";
 import { UpstreamSearch } from "../upstream/upstream-search.ts";
-import { lendTo } from "./answer-body.ts";
-import type { Origin } from "./origin.ts";
-import { sendLent } from "./request-body.ts";
+import { respondWithBorrowed } from "./answer-body.ts";
+import type { RequestOrigin } from "./origin.ts";
+import { sendBorrowed } from "./request-body.ts";
 
 /** A request as it is sent upstream. */
 export type ForwardedRequest = {
   /** The head, plus the body if it is short and has fully arrived. */
   readonly text: string;
-  readonly origin: Origin;
-  readonly isWhole: boolean;
+  readonly origin: RequestOrigin;
+  readonly isComplete: boolean;
   readonly isIdempotent: boolean;
   readonly isHead: boolean;
   readonly isHttp10: boolean;
   readonly asksUpgrade: boolean;
   readonly keepsAlive: boolean;
-  readonly onAnswer?: AnswerHook | undefined;
+  readonly onResponse?: ResponseHook | undefined;
   /** Returns extra header lines for an error response that the proxy generates. */
-  readonly ownFields?: (() => string) | undefined;
+  readonly localFields?: (() => string) | undefined;
 };
 
 /** nginx's status for a client that closed the connection before the response. */
-const clientLeft = 499;
+const clientClosedStatus = 499;
 
 /**
  * One request and its response. Picks an endpoint and sends the request, and retries if that is
@@ -50,14 +54,14 @@ export class HttpExchange implements Exchange, ClientExchange {
   readonly isHttp10: boolean;
   readonly asksUpgrade: boolean;
   keepsAlive: boolean;
-  place = 0;
+  slabIndex = 0;
   readonly #text: string;
-  readonly #origin: Origin;
+  readonly #origin: RequestOrigin;
   /** The token from the affinity cookie. */
   readonly #token: string | undefined;
-  readonly #onAnswer: AnswerHook | undefined;
-  readonly #ownFields: ForwardedRequest["ownFields"];
-  readonly #isRepeatable: boolean;
+  readonly #onResponse: ResponseHook | undefined;
+  readonly #localFields: ForwardedRequest["localFields"];
+  readonly #isRetryable: boolean;
   readonly #isH2c: boolean;
   readonly #backend: LiveBackend;
   readonly #context: ProxyContext;
@@ -70,7 +74,7 @@ export class HttpExchange implements Exchange, ClientExchange {
   /** The status recorded in the metrics, or 0 before that. */
   #status = 0;
   #wasDropped = false;
-  #isOver = false;
+  #isDone = false;
   #endpoint: UpstreamEndpoint | undefined;
   #upstream: UpstreamConnection | H2cUpstream | undefined;
 
@@ -85,11 +89,11 @@ export class HttpExchange implements Exchange, ClientExchange {
     this.keepsAlive = request.keepsAlive;
     this.#text = request.text;
     this.#origin = request.origin;
-    this.#token = backend.balancer.cookie?.tokenIn(request.text);
-    this.#onAnswer = request.onAnswer;
-    this.#ownFields = request.ownFields;
-    this.#isSent = request.isWhole;
-    this.#isRepeatable = request.isWhole && request.isIdempotent;
+    this.#token = backend.balancer.cookie?.findToken(request.text);
+    this.#onResponse = request.onResponse;
+    this.#localFields = request.localFields;
+    this.#isSent = request.isComplete;
+    this.#isRetryable = request.isComplete && request.isIdempotent;
     // Few servers support WebSockets over HTTP/2, and most h2c servers also accept HTTP/1.
     this.#isH2c = (backend.isH2c ?? request.origin.isGrpc) === true && !request.asksUpgrade;
     this.#backend = backend;
@@ -103,18 +107,18 @@ export class HttpExchange implements Exchange, ClientExchange {
     const nowMs = this.#context.nowMs();
     this.#startTick = tickAt(nowMs);
     const endpoint = this.#backend.balancer.first(nowMs, this.#origin, this.#token);
-    if (!(endpoint && this.#takeFree(endpoint, nowMs))) this.#searching().queueFor(endpoint);
+    if (!(endpoint && this.#tryIdle(endpoint, nowMs))) this.#getSearch().queueFor(endpoint);
   }
 
   /** Sends more of the body. Returns false if the caller must wait for `upstreamDrained`. */
   write(data: string | Buffer): boolean {
-    this.#endpoint?.vigil?.asked(this.#endpoint);
+    this.#endpoint?.monitor?.watch(this.#endpoint);
     return this.#upstream?.write(data) ?? true;
   }
 
-  writeLent(lent: Buffer): boolean {
-    this.#endpoint?.vigil?.asked(this.#endpoint);
-    return this.#upstream === undefined || sendLent(this.#upstream, lent);
+  writeBorrowed(borrowed: Buffer): boolean {
+    this.#endpoint?.monitor?.watch(this.#endpoint);
+    return this.#upstream === undefined || sendBorrowed(this.#upstream, borrowed);
   }
 
   /** Marks the body as fully sent. */
@@ -131,8 +135,8 @@ export class HttpExchange implements Exchange, ClientExchange {
   /**
    * Closes the client's connection after this exchange, unless the response head is already sent.
    */
-  endsConnection(): void {
-    if (this.#upstream?.hasAnswered !== true) this.keepsAlive = false;
+  disableKeepAlive(): void {
+    if (this.#upstream?.hasResponded !== true) this.keepsAlive = false;
   }
 
   /** Resumes the response once the client can accept more. */
@@ -146,34 +150,36 @@ export class HttpExchange implements Exchange, ClientExchange {
   }
 
   /** Cancels the exchange because the client left or its request was invalid. */
-  abort(status = clientLeft): void {
-    this.#count(status);
-    this.#isOver = true;
+  abort(status = clientClosedStatus): void {
+    this.#record(status);
+    this.#isDone = true;
     this.#search?.cancel();
     this.#upstream?.destroy();
     this.#upstream = undefined;
   }
 
-  answerHead(status: number, head: string): string {
-    this.#count(status);
-    const ruled = this.#onAnswer === undefined ? head : this.#onAnswer(status, head);
+  processResponseHead(status: number, head: string): string {
+    this.#record(status);
+    const processed = this.#onResponse === undefined ? head : this.#onResponse(status, head);
     const endpoint = this.#endpoint;
-    if (endpoint === undefined) return ruled;
+    if (endpoint === undefined) return processed;
     const { balancer } = this.#backend;
-    balancer.answered(endpoint, status, this.#context);
-    if (balancer.cookie === undefined) return ruled;
-    const token = tokenOf(endpoint.taskId);
-    return token === this.#token ? ruled : ruled + balancer.cookie.field(token, this.#origin.isTls);
+    balancer.recordResponse(endpoint, status, this.#context);
+    if (balancer.cookie === undefined) return processed;
+    const token = affinityToken(endpoint.taskId);
+    return token === this.#token
+      ? processed
+      : processed + balancer.cookie.formatHeader(token, this.#origin.isTls);
   }
 
   respond(data: string | Buffer): boolean {
-    this.#endpoint?.vigil?.heard();
+    this.#endpoint?.monitor?.recordActivity();
     return this.#client.respond(data);
   }
 
-  respondLent(before: string, lent: Buffer, after: string): boolean {
-    this.#endpoint?.vigil?.heard();
-    return lendTo(this.#client, before, lent, after);
+  respondBorrowed(before: string, borrowed: Buffer, after: string): boolean {
+    this.#endpoint?.monitor?.recordActivity();
+    return respondWithBorrowed(this.#client, before, borrowed, after);
   }
 
   upgraded(): void {
@@ -191,7 +197,7 @@ export class HttpExchange implements Exchange, ClientExchange {
   responseEnded({ isReusable }: { readonly isReusable: boolean }): void {
     const upstream = this.#upstream;
     this.#upstream = undefined;
-    this.#isOver = true;
+    this.#isDone = true;
     // After an early response, neither connection can be reused.
     if (isReusable && this.#isSent) upstream?.release(this.#context.nowMs());
     else upstream?.destroy();
@@ -199,35 +205,35 @@ export class HttpExchange implements Exchange, ClientExchange {
   }
 
   upstreamFailed(failure: UpstreamFailure): void {
-    const { kind, hasAnswered, endsAtClose, wasReused } = failure;
+    const { kind, hasResponded, endsAtClose, wasReused } = failure;
     const endpoint = this.#endpoint;
     this.#upstream = undefined;
-    if (this.#isOver || endpoint === undefined) return;
-    if (!wasReused && !hasAnswered) endpoint.health.failed(this.#context.nowMs());
-    if (kind !== "malformed" && !hasAnswered && this.#isRepeatable && this.#resends < resendsMax) {
+    if (this.#isDone || endpoint === undefined) return;
+    if (!wasReused && !hasResponded) endpoint.health.recordFailure(this.#context.nowMs());
+    if (kind !== "malformed" && !hasResponded && this.#isRetryable && this.#resends < resendsMax) {
       void this.#resend(endpoint, wasReused);
       return;
     }
     const { service } = this.#backend;
-    this.#fail({ hasAnswered, endsAtClose, message: describeFailure(service, failure) });
+    this.#fail({ hasResponded, endsAtClose, message: describeUpstreamFailure(service, failure) });
   }
 
-  nodeIsSilent({ isLost }: { readonly isLost: boolean }): void {
+  onNodeSilent({ isLost }: { readonly isLost: boolean }): void {
     const upstream = this.#upstream;
     if (upstream === undefined) return;
-    const mayMove = this.#isRepeatable && !upstream.hasAnswered;
-    if (!isLost && !mayMove) return;
-    const { hasAnswered, endsAtClose } = upstream;
+    const canRetry = this.#isRetryable && !upstream.hasResponded;
+    if (!isLost && !canRetry) return;
+    const { hasResponded, endsAtClose } = upstream;
     upstream.destroy();
-    this.upstreamFailed({ kind: "closed", hasAnswered, endsAtClose, wasReused: true });
+    this.upstreamFailed({ kind: "closed", hasResponded, endsAtClose, wasReused: true });
   }
 
-  machineIsMute(): void {
+  onNodeUnreachable(): void {
     const upstream = this.#upstream;
     if (upstream === undefined) return;
-    const { hasAnswered, endsAtClose } = upstream;
+    const { hasResponded, endsAtClose } = upstream;
     upstream.destroy();
-    this.upstreamFailed({ kind: "unreachable", hasAnswered, endsAtClose, wasReused: false });
+    this.upstreamFailed({ kind: "unreachable", hasResponded, endsAtClose, wasReused: false });
   }
 
   /**
@@ -240,16 +246,16 @@ export class HttpExchange implements Exchange, ClientExchange {
       wasReused ||
       !this.#wasDropped ||
       balancer.spendRetry() ||
-      (await hasDied(endpoint, this.#context));
-    if (this.#isOver) return;
+      (await hasEndpointDied(endpoint, this.#context));
+    if (this.#isDone) return;
     if (!isAllowed) {
       const message = `Replicas of ${service} keep closing connections without a response, and the retry budget is exhausted.`;
-      this.#fail({ hasAnswered: false, endsAtClose: false, message });
+      this.#fail({ hasResponded: false, endsAtClose: false, message });
       return;
     }
     this.#resends += 1;
     this.#context.counters.retries += 1;
-    const search = this.#searching();
+    const search = this.#getSearch();
     // A pooled connection may simply have timed out, so affinity is kept. A new one failing is a
     // fault.
     if (wasReused) return await search.connect(endpoint.isRetired ? undefined : endpoint);
@@ -258,23 +264,27 @@ export class HttpExchange implements Exchange, ClientExchange {
     await search.connect(undefined);
   }
 
-  #takeFree(endpoint: UpstreamEndpoint, nowMs: number): boolean {
-    const free = this.#isH2c
+  #tryIdle(endpoint: UpstreamEndpoint, nowMs: number): boolean {
+    const idle = this.#isH2c
       ? H2cUpstream.take(endpoint, this.#context.dialer)
-      : endpoint.takeIdle({ mustBeFresh: !this.#isRepeatable, nowMs });
-    if (free !== undefined) this.#send(endpoint, free);
-    return free !== undefined;
+      : endpoint.takeIdle({ mustBeFresh: !this.#isRetryable, nowMs });
+    if (idle !== undefined) this.#send(endpoint, idle);
+    return idle !== undefined;
   }
 
   /** Creates the search lazily, since most requests reuse an idle connection. */
-  #searching(): UpstreamSearch {
+  #getSearch(): UpstreamSearch {
     this.#search ??= new UpstreamSearch(this.#backend, this.#context, {
-      asker: this.#origin,
+      client: this.#origin,
       isH2c: this.#isH2c,
-      takeFree: (endpoint) => this.#takeFree(endpoint, this.#context.nowMs()),
+      tryIdle: (endpoint) => this.#tryIdle(endpoint, this.#context.nowMs()),
       send: (endpoint, upstream) => this.#send(endpoint, upstream),
-      giveUp: () =>
-        this.#fail({ hasAnswered: false, endsAtClose: false, ...whyNoEndpoint(this.#backend) }),
+      fail: () =>
+        this.#fail({
+          hasResponded: false,
+          endsAtClose: false,
+          ...describeNoEndpoint(this.#backend),
+        }),
     });
     return this.#search;
   }
@@ -282,7 +292,7 @@ export class HttpExchange implements Exchange, ClientExchange {
   #send(endpoint: UpstreamEndpoint, upstream: UpstreamConnection | H2cUpstream): void {
     this.#endpoint = endpoint;
     this.#upstream = upstream;
-    endpoint.vigil?.asked(endpoint);
+    endpoint.monitor?.watch(endpoint);
     upstream.begin(this, this.#text);
     this.#client.upstreamReady();
   }
@@ -290,22 +300,22 @@ export class HttpExchange implements Exchange, ClientExchange {
   /**
    * Records the request once, at its response head: downloads and WebSockets can last indefinitely.
    */
-  #count(status: number): void {
+  #record(status: number): void {
     if (this.#status !== 0) return;
     this.#status = status;
-    const { tally } = this.#backend;
-    if (this.#startTick < 0) tally.count(status);
-    else tally.observe(status, ticksBetween(this.#startTick, tickAt(this.#context.nowMs())));
+    const { tally: histogram } = this.#backend;
+    if (this.#startTick < 0) histogram.count(status);
+    else histogram.observe(status, ticksBetween(this.#startTick, tickAt(this.#context.nowMs())));
   }
 
   #fail(failure: ExchangeFailure): void {
-    this.#isOver = true;
+    this.#isDone = true;
     const { failures, nowMs } = this.#context;
     // Every tunnel ends this way, so it is not an error.
-    const isTunnel = this.asksUpgrade && failure.hasAnswered;
-    if (this.#status === 0) this.#count(failure.status ?? 502);
+    const isTunnel = this.asksUpgrade && failure.hasResponded;
+    if (this.#status === 0) this.#record(failure.status ?? 502);
     else if (!isTunnel && this.#status < 500) this.#backend.tally.countAborted();
-    if (!isTunnel) failures.note(failure.message, nowMs(), this.#endpoint?.endpoint.taskId);
-    this.#client.exchangeFailed({ ...failure, fields: this.#ownFields?.() });
+    if (!isTunnel) failures.record(failure.message, nowMs(), this.#endpoint?.endpoint.taskId);
+    this.#client.exchangeFailed({ ...failure, fields: this.#localFields?.() });
   }
 }

@@ -1,7 +1,7 @@
 import { isKeptAlive, type RequestHead } from "../../http/http-head.ts";
 import type { ProxyContext } from "../context.ts";
 import type { ClientExchange, ExchangeClient } from "../upstream/exchange.ts";
-import { type OwnAnswer, ownAnswerText } from "./answers.ts";
+import { formatLocalResponse, type LocalResponse } from "./answers.ts";
 
 type Request = {
   readonly head: RequestHead;
@@ -11,16 +11,16 @@ type Request = {
 };
 
 /** An exchange that the proxy answers itself. The connection stays open unless a body is unread. */
-export class OwnExchange implements ClientExchange {
+export class LocalExchange implements ClientExchange {
   readonly isSent: boolean;
-  readonly #answer: OwnAnswer;
+  readonly #response: LocalResponse;
   readonly #request: Request;
   #keepsAlive: boolean;
 
-  constructor(answer: OwnAnswer, request: Request) {
+  constructor(response: LocalResponse, request: Request) {
     const { head, bytes } = request;
     this.isSent = !head.isChunked && head.end + head.contentLength <= bytes.length;
-    this.#answer = answer;
+    this.#response = response;
     this.#request = request;
     this.#keepsAlive = this.isSent && isKeptAlive(head);
   }
@@ -28,13 +28,13 @@ export class OwnExchange implements ClientExchange {
   start(): void {
     const { head, context, client } = this.#request;
     const keepsAlive = this.#keepsAlive;
-    if (this.#answer.status >= 400) context.counters.refusals += 1;
-    const asked = { keepsAlive, isHttp10: head.isHttp10, isHead: head.method === "head" };
-    client.respond(ownAnswerText(this.#answer, asked));
+    if (this.#response.status >= 400) context.counters.refusals += 1;
+    const flags = { keepsAlive, isHttp10: head.isHttp10, isHead: head.method === "head" };
+    client.respond(formatLocalResponse(this.#response, flags));
     client.exchangeEnded({ keepsAlive });
   }
 
-  endsConnection(): void {
+  disableKeepAlive(): void {
     this.#keepsAlive = false;
   }
 

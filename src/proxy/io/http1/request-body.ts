@@ -10,25 +10,27 @@ export class RequestBody {
   awaitsContinue: boolean;
   readonly #exchange: ClientExchange;
   readonly #chunks: ChunkedScanner | undefined;
-  #leftBytes: number;
+  #remainingBytes: number;
 
   constructor(head: RequestHead, exchange: ClientExchange) {
     this.awaitsContinue = head.expectsContinue;
     this.#exchange = exchange;
     this.#chunks = head.isChunked ? new ChunkedScanner() : undefined;
-    this.#leftBytes = head.contentLength;
+    this.#remainingBytes = head.contentLength;
   }
 
   /** Forwards one read. Returns the offset at which the body ended, if it did. */
-  pass(lent: Buffer): number | "open" | "broken" {
+  forward(borrowed: Buffer): number | "open" | "broken" {
     this.awaitsContinue = false;
     const chunks = this.#chunks;
-    const taken = chunks?.scan(lent, 0, lent.length) ?? Math.min(lent.length, this.#leftBytes);
+    const taken =
+      chunks?.scan(borrowed, 0, borrowed.length) ?? Math.min(borrowed.length, this.#remainingBytes);
     if (taken < 0) return "broken";
-    if (taken > 0 && !sendLent(this.#exchange, lent.subarray(0, taken))) this.waitsFor = "replica";
+    if (taken > 0 && !sendBorrowed(this.#exchange, borrowed.subarray(0, taken)))
+      this.waitsFor = "replica";
     if (chunks === undefined) {
-      this.#leftBytes -= taken;
-      return this.#leftBytes === 0 ? taken : "open";
+      this.#remainingBytes -= taken;
+      return this.#remainingBytes === 0 ? taken : "open";
     }
     if (!chunks.isDone) return "open";
     this.#exchange.write(chunks.ending);
@@ -37,6 +39,9 @@ export class RequestBody {
 }
 
 /** Writes borrowed bytes upstream, copying them if the receiver may retain them. */
-export function sendLent(to: Pick<ClientExchange, "write" | "writeLent">, lent: Buffer): boolean {
-  return to.writeLent?.(lent) ?? to.write(Buffer.from(lent));
+export function sendBorrowed(
+  to: Pick<ClientExchange, "write" | "writeBorrowed">,
+  borrowed: Buffer,
+): boolean {
+  return to.writeBorrowed?.(borrowed) ?? to.write(Buffer.from(borrowed));
 }

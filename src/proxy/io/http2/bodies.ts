@@ -2,19 +2,24 @@
 
 import type { Http2Stream } from "node:http2";
 import { ChunkedScanner } from "../../http/chunked.ts";
-import { byName, type FieldList, linesOf, readLines } from "../../http/http2-fields.ts";
-import { mayTrail } from "../../http/known-fields.ts";
+import {
+  type FieldList,
+  formatFieldLines,
+  groupFieldsByName,
+  parseFieldLines,
+} from "../../http/http2-fields.ts";
+import { isAllowedTrailer } from "../../http/known-fields.ts";
 
 const lineEnd = Buffer.from("\r\n");
 
-export function chunkOf(data: Buffer): Buffer {
+export function encodeChunk(data: Buffer): Buffer {
   return Buffer.concat([Buffer.from(`${data.length.toString(16)}\r\n`), data, lineEnd]);
 }
 
-export function lastChunk(trailers: FieldList): string {
-  const kept = linesOf(trailers)
+export function encodeLastChunk(trailers: FieldList): string {
+  const kept = formatFieldLines(trailers)
     .split("\r\n")
-    .filter((line) => mayTrail(line));
+    .filter((line) => isAllowedTrailer(line));
   return ["0", ...kept, "\r\n"].join("\r\n");
 }
 
@@ -30,7 +35,7 @@ export class BodyWriter {
     this.#chunks = isChunked ? new ChunkedScanner() : undefined;
   }
 
-  get mayTrail(): boolean {
+  get canSendTrailers(): boolean {
     return this.#chunks !== undefined;
   }
 
@@ -40,19 +45,19 @@ export class BodyWriter {
     if (!stream.writable || data.length === 0) return true;
     if (this.#chunks === undefined) return stream.write(data, "latin1");
     const bytes = typeof data === "string" ? Buffer.from(data, "latin1") : data;
-    const pass = (start: number, end: number) => stream.write(bytes.subarray(start, end));
+    const forward = (start: number, end: number) => stream.write(bytes.subarray(start, end));
     // The framing was already validated on input.
-    this.#chunks.scan(bytes, 0, bytes.length, pass);
+    this.#chunks.scan(bytes, 0, bytes.length, forward);
     return !stream.writableNeedDrain;
   }
 
   /** Ends the stream. `override` replaces the body's own trailers. */
-  end(instead?: FieldList): void {
+  end(override?: FieldList): void {
     const stream = this.#stream;
     if (!stream.writable) return;
     if (this.#chunks !== undefined) {
-      const trailers = instead ?? readLines(this.#chunks.ending, 0).fields;
-      stream.once("wantTrailers", () => stream.sendTrailers(byName(trailers)));
+      const trailers = override ?? parseFieldLines(this.#chunks.ending, 0).fields;
+      stream.once("wantTrailers", () => stream.sendTrailers(groupFieldsByName(trailers)));
     }
     stream.end();
   }

@@ -3,10 +3,10 @@
 import { randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { parseRequestHead, type RequestHead } from "../../http/http-head.ts";
-import type { Conduct } from "../../http/http2-conduct.ts";
+import type { Http2FloodDetector } from "../../http/http2-conduct.ts";
 import { type FieldList, isGrpcType } from "../../http/http2-fields.ts";
-import { requestHeadText } from "../../http/http2-request.ts";
-import { type Arrival, dispatch } from "../http1/dispatch.ts";
+import { formatRequestHead } from "../../http/http2-request.ts";
+import { type Downstream, dispatch } from "../http1/dispatch.ts";
 import {
   bodyStallTimeoutMs,
   lingerTimeoutMs,
@@ -14,31 +14,31 @@ import {
   slowReaderTimeoutMs,
 } from "../limits.ts";
 import type { ClientExchange, ExchangeClient, ExchangeFailure } from "../upstream/exchange.ts";
-import { chunkOf, lastChunk } from "./bodies.ts";
-import { breakOff, dismiss } from "./resets.ts";
-import { StreamAnswer, type StreamKind } from "./stream-answer.ts";
+import { encodeChunk, encodeLastChunk } from "./bodies.ts";
+import { abortStream, closeStream } from "./resets.ts";
+import { type StreamKind, StreamResponse } from "./stream-answer.ts";
 
 const makeSocketKey = () => randomBytes(16).toString("base64");
 
-export type Http2Arrival = Arrival & {
+export type Http2Downstream = Downstream & {
   /**
    * Browsers coalesce all hosts of a certificate onto one connection, even those served elsewhere.
    */
   readonly isMisdirected?: ((host: string) => boolean) | undefined;
 };
 
-function kindOf(named: IncomingHttpHeaders): StreamKind {
-  if (named[":protocol"] === "websocket") return "websocket";
-  return isGrpcType(named["content-type"]) ? "grpc" : "plain";
+function classifyStream(headers: IncomingHttpHeaders): StreamKind {
+  if (headers[":protocol"] === "websocket") return "websocket";
+  return isGrpcType(headers["content-type"]) ? "grpc" : "plain";
 }
 
 export class ClientStream implements ExchangeClient {
   readonly #stream: ServerHttp2Stream;
-  readonly #arrival: Http2Arrival;
-  readonly #conduct: Conduct;
+  readonly #downstream: Http2Downstream;
+  readonly #floodDetector: Http2FloodDetector;
   readonly #kind: StreamKind;
   readonly #head: string;
-  readonly #answer: StreamAnswer;
+  readonly #response: StreamResponse;
   #exchange: ClientExchange | undefined;
   #trailers: FieldList = [];
   /** How further client data is forwarded. Undefined if it is not. */
@@ -49,32 +49,32 @@ export class ClientStream implements ExchangeClient {
 
   constructor(
     stream: ServerHttp2Stream,
-    { named, fields }: { readonly named: IncomingHttpHeaders; readonly fields: FieldList },
-    arrival: Http2Arrival,
-    conduct: Conduct,
+    { headers, fields }: { readonly headers: IncomingHttpHeaders; readonly fields: FieldList },
+    downstream: Http2Downstream,
+    floodDetector: Http2FloodDetector,
   ) {
     const hasBody = !stream.endAfterHeaders;
     this.#stream = stream;
-    this.#arrival = arrival;
-    this.#conduct = conduct;
-    this.#kind = kindOf(named);
-    this.#head = requestHeadText({ named, fields, hasBody, makeSocketKey });
-    this.#answer = new StreamAnswer(stream, this.#kind);
-    conduct.carried(this.#head.length);
+    this.#downstream = downstream;
+    this.#floodDetector = floodDetector;
+    this.#kind = classifyStream(headers);
+    this.#head = formatRequestHead({ headers, fields, hasBody, makeSocketKey });
+    this.#response = new StreamResponse(stream, this.#kind);
+    floodDetector.recordPayload(this.#head.length);
     stream.on("drain", () => {
       this.#stalledSinceMs = undefined;
       this.#exchange?.clientDrained();
     });
     if (!hasBody) return;
-    stream.once("trailers", (_named, _flags, trailers: FieldList = []) => {
+    stream.once("trailers", (_headers, _flags, trailers: FieldList = []) => {
       this.#trailers = trailers;
     });
     // After a NO_ERROR reset, Node.js keeps the stream until its body has been read.
-    stream.once("aborted", () => breakOff(stream));
+    stream.once("aborted", () => abortStream(stream));
   }
 
-  get hasAnswered(): boolean {
-    return this.#answer.hasBegun;
+  get hasResponded(): boolean {
+    return this.#response.hasBegun;
   }
 
   get isClosed(): boolean {
@@ -86,12 +86,12 @@ export class ClientStream implements ExchangeClient {
   }
 
   start(): void {
-    if (this.#stream.closed || this.#conduct.isFlooding) return;
+    if (this.#stream.closed || this.#floodDetector.isFlooding) return;
     const bytes = Buffer.from(this.#head, "latin1");
     const head = parseRequestHead(bytes, 0, bytes.length);
     if (head.kind === "malformed") this.#refuse(head.status);
     else if (head.kind === "incomplete" || head.end < bytes.length) this.#refuse(400);
-    else if (this.#arrival.isMisdirected?.(head.host)) this.#refuse(421);
+    else if (this.#downstream.isMisdirected?.(head.host)) this.#refuse(421);
     else this.#dispatch(head, bytes);
   }
 
@@ -104,19 +104,19 @@ export class ClientStream implements ExchangeClient {
 
   checkDeadline(nowMs: number): void {
     const stream = this.#stream;
-    const patienceMs = this.#patienceMs();
-    this.#stalledSinceMs = patienceMs === undefined ? undefined : (this.#stalledSinceMs ?? nowMs);
-    if (patienceMs === undefined || nowMs - (this.#stalledSinceMs ?? nowMs) < patienceMs) return;
+    const timeoutMs = this.#stallTimeoutMs();
+    this.#stalledSinceMs = timeoutMs === undefined ? undefined : (this.#stalledSinceMs ?? nowMs);
+    if (timeoutMs === undefined || nowMs - (this.#stalledSinceMs ?? nowMs) < timeoutMs) return;
     this.abort();
-    if (!this.hasAnswered) this.#refuse(408, "Timed out waiting for the request body.");
-    else if (stream.state.localClose) dismiss(stream);
-    else breakOff(stream);
+    if (!this.hasResponded) this.#refuse(408, "Timed out waiting for the request body.");
+    else if (stream.state.localClose) closeStream(stream);
+    else abortStream(stream);
   }
 
   respond(data: string | Buffer): boolean {
-    this.#conduct.carried(data.length);
+    this.#floodDetector.recordPayload(data.length);
     if (this.#stream.writableLength === 0) this.#stalledSinceMs = undefined;
-    return this.#answer.write(data);
+    return this.#response.write(data);
   }
 
   upstreamReady(): void {
@@ -133,11 +133,11 @@ export class ClientStream implements ExchangeClient {
   }
 
   tunnelEnded(): void {
-    this.#answer.end();
+    this.#response.end();
   }
 
   exchangeEnded(): void {
-    this.#answer.end();
+    this.#response.end();
     this.#discardInput();
   }
 
@@ -150,16 +150,16 @@ export class ClientStream implements ExchangeClient {
   #dispatch(head: RequestHead, headBytes: Buffer): void {
     const stream = this.#stream;
     const { contentLength } = head;
-    const isHere =
+    const isBuffered =
       contentLength > 0 &&
       contentLength <= singleWriteMaxBytes &&
       stream.readableLength === contentLength;
-    const body: Buffer | undefined = isHere ? stream.read(contentLength) : undefined;
+    const body: Buffer | undefined = isBuffered ? stream.read(contentLength) : undefined;
     const bytes = body === undefined ? headBytes : Buffer.concat([headBytes, body]);
-    const exchange = dispatch(head, bytes, this.#ownArrival(), this);
+    const exchange = dispatch(head, bytes, this.#downstreamForRequest(), this);
     this.#exchange = exchange;
     if (exchange.isSent) {
-      this.#conduct.carried(body?.length ?? 0);
+      this.#floodDetector.recordPayload(body?.length ?? 0);
     } else {
       this.#input = head.isChunked ? "chunked" : "length";
       if (body !== undefined) stream.unshift(body);
@@ -168,10 +168,10 @@ export class ClientStream implements ExchangeClient {
   }
 
   /** A gRPC channel is one long-lived connection, so its calls are balanced individually. */
-  #ownArrival(): Arrival {
-    const arrival = this.#arrival;
-    if (this.#kind !== "grpc") return arrival;
-    return { ...arrival, origin: { ...arrival.origin, isGrpc: true, stays: undefined } };
+  #downstreamForRequest(): Downstream {
+    const downstream = this.#downstream;
+    if (this.#kind !== "grpc") return downstream;
+    return { ...downstream, origin: { ...downstream.origin, isGrpc: true, pins: undefined } };
   }
 
   #read(): void {
@@ -185,10 +185,10 @@ export class ClientStream implements ExchangeClient {
   }
 
   #onData(data: Buffer): void {
-    this.#conduct.carried(data.length);
+    this.#floodDetector.recordPayload(data.length);
     if (this.#exchange === undefined) return;
     if (this.#stream.writableLength === 0) this.#stalledSinceMs = undefined;
-    if (!this.#exchange.write(this.#input === "chunked" ? chunkOf(data) : data))
+    if (!this.#exchange.write(this.#input === "chunked" ? encodeChunk(data) : data))
       this.#stream.pause();
   }
 
@@ -197,26 +197,26 @@ export class ClientStream implements ExchangeClient {
     this.#input = undefined;
     // Node.js also emits `end` on a stream that was reset.
     if (this.#stream.closed && input !== "tunnel") return;
-    if (input === "chunked") this.#exchange?.write(lastChunk(this.#trailers));
+    if (input === "chunked") this.#exchange?.write(encodeLastChunk(this.#trailers));
     if (input === "tunnel") this.#exchange?.endTunnel();
     else this.#exchange?.requestSent();
   }
 
   /** Returns how long the client may stall, or undefined if the stream is not waiting for it. */
-  #patienceMs(): number | undefined {
+  #stallTimeoutMs(): number | undefined {
     const stream = this.#stream;
     if (stream.writableLength > 0) return slowReaderTimeoutMs;
     // Trailers wait for the client's flow control window, like data.
     if (this.#exchange === undefined)
       return stream.state.localClose ? lingerTimeoutMs : slowReaderTimeoutMs;
     // gRPC calls and WebSockets may be idle for hours.
-    const isUploading = this.#kind === "plain" && this.#input !== undefined && !this.hasAnswered;
+    const isUploading = this.#kind === "plain" && this.#input !== undefined && !this.hasResponded;
     return isUploading && stream.readableFlowing ? bodyStallTimeoutMs : undefined;
   }
 
   #refuse(status: number, message?: string, fields?: string): void {
-    if (!this.hasAnswered) this.#arrival.context.counters.refusals += 1;
-    this.#answer.fail(status, message, fields);
+    if (!this.hasResponded) this.#downstream.context.counters.refusals += 1;
+    this.#response.fail(status, message, fields);
     this.#discardInput();
   }
 

@@ -1,5 +1,5 @@
 import type { ClientHttp2Session, ClientHttp2Stream } from "node:http2";
-import { readLines } from "../../http/http2-fields.ts";
+import { parseFieldLines } from "../../http/http2-fields.ts";
 import { replayMaxBytes } from "../limits.ts";
 import { BodyWriter } from "./bodies.ts";
 
@@ -9,14 +9,17 @@ export class H2cRequest {
   readonly #isChunked: boolean;
   readonly #hasBody: boolean;
   #body: BodyWriter | undefined;
-  #kept: (string | Buffer)[] | undefined = [];
-  #keptBytes = 0;
+  #replayBuffer: (string | Buffer)[] | undefined = [];
+  #replayBytes = 0;
   #hasEnded = false;
 
   /** `text` is an HTTP/1 head, followed by the body if that is short. */
   constructor(text: string) {
     const [method = "", path = ""] = text.split(" ", 2);
-    const { fields, host, isChunked, contentLength, end } = readLines(text, text.indexOf("\n") + 1);
+    const { fields, host, isChunked, contentLength, end } = parseFieldLines(
+      text,
+      text.indexOf("\n") + 1,
+    );
     // gRPC servers reject requests without `te: trailers`.
     fields.push(":method", method, ":path", path, "te", "trailers");
     if (host) fields.push(":authority", host);
@@ -34,17 +37,17 @@ export class H2cRequest {
       waitForTrailers: isChunked,
     });
     this.#body = new BodyWriter(stream, { isChunked });
-    for (const data of this.#kept ?? []) this.#body.write(data);
+    for (const data of this.#replayBuffer ?? []) this.#body.write(data);
     if (this.#hasEnded) this.#body.end();
     return stream;
   }
 
   /** Returns false if the caller must wait until the request has a stream and it has drained. */
   write(data: string | Buffer): boolean {
-    this.#kept?.push(data);
-    this.#keptBytes += data.length;
+    this.#replayBuffer?.push(data);
+    this.#replayBytes += data.length;
     if (this.#body === undefined) return false;
-    if (this.#keptBytes > replayMaxBytes) this.forget();
+    if (this.#replayBytes > replayMaxBytes) this.dropReplayBuffer();
     return this.#body.write(data);
   }
 
@@ -54,12 +57,12 @@ export class H2cRequest {
   }
 
   /** Detaches the request from its stream. Returns whether it can be replayed. */
-  takeBack(): boolean {
+  detach(): boolean {
     this.#body = undefined;
-    return this.#kept !== undefined;
+    return this.#replayBuffer !== undefined;
   }
 
-  forget(): void {
-    this.#kept = undefined;
+  dropReplayBuffer(): void {
+    this.#replayBuffer = undefined;
   }
 }

@@ -5,15 +5,15 @@ import type { Socket } from "node:net";
 import { responseFieldsMax } from "../../http/header-fields.ts";
 import {
   lingerTimeoutMs,
-  slowAnswerMs,
+  slowOpenMs,
   streamsPerSessionMax,
   streamWindowBytes,
   upstreamIdleTimeoutMs,
 } from "../limits.ts";
-import { http2, sessionOptions, setUp } from "./sessions.ts";
+import { http2, sessionOptions, setUpHttp2Session } from "./sessions.ts";
 
 /** Stream ids end at 2^31, and a client uses only the odd ones. */
-const streamsInLifeMax = 1_000_000_000;
+const lifetimeStreamsMax = 1_000_000_000;
 
 /** One h2c connection to a replica. */
 export class H2cSession {
@@ -22,10 +22,10 @@ export class H2cSession {
   /** The replica's concurrent stream limit. Undefined until its SETTINGS arrive. */
   #capacity: number | undefined;
   readonly #open = new Set<ClientHttp2Stream>();
-  readonly #greeting = Promise.withResolvers<unknown>();
-  #begun = 0;
+  readonly #established = Promise.withResolvers<unknown>();
+  #streamsStarted = 0;
   /** When the first request since the replica's last data was sent, and the bytes read by then. */
-  #asked: { readonly atMs: number; readonly bytesRead: number } | undefined;
+  #waitingSince: { readonly atMs: number; readonly bytesRead: number } | undefined;
   #idleSinceMs: number | undefined;
   #isRetired = false;
 
@@ -38,13 +38,13 @@ export class H2cSession {
       settings: { enablePush: false, initialWindowSize: streamWindowBytes },
     });
     // Flush complete responses that wait for a slow client, or they would die with the connection.
-    const handOver = () => {
+    const flushResponses = () => {
       for (const stream of this.#open) while (stream.read() !== null);
     };
-    socket.once("end", handOver);
-    setUp(this.session, socket);
+    socket.once("end", flushResponses);
+    setUpHttp2Session(this.session, socket);
     for (const event of ["remoteSettings", "close"])
-      this.session.once(event, this.#greeting.resolve);
+      this.session.once(event, this.#established.resolve);
     this.session.on("remoteSettings", ({ maxConcurrentStreams = streamsPerSessionMax }) => {
       this.#capacity = Math.min(maxConcurrentStreams, streamsPerSessionMax);
       onCapacity(this.#capacity);
@@ -52,47 +52,51 @@ export class H2cSession {
   }
 
   /** Whether the replica has sent its SETTINGS, which confirms that it speaks HTTP/2. */
-  get isProven(): boolean {
+  get isEstablished(): boolean {
     return this.#capacity !== undefined;
   }
 
-  get isSpent(): boolean {
+  get isExhausted(): boolean {
     const { closed, destroyed } = this.session;
-    return closed || destroyed || this.#socket.destroyed || this.#begun >= streamsInLifeMax;
+    return (
+      closed || destroyed || this.#socket.destroyed || this.#streamsStarted >= lifetimeStreamsMax
+    );
   }
 
   /** `assumed` is the stream limit to use until the replica has sent its own. */
-  hasRoom(likely: number): boolean {
-    return !this.isSpent && this.#open.size < (this.#capacity ?? likely);
+  hasCapacity(assumed: number): boolean {
+    return !this.isExhausted && this.#open.size < (this.#capacity ?? assumed);
   }
 
   /** Resolves on the replica's SETTINGS, on close, or after a short timeout. */
-  async untilProven(): Promise<void> {
-    if (this.isProven || this.isSpent) return;
-    using _deadline = setTimeout(this.#greeting.resolve, slowAnswerMs);
-    await this.#greeting.promise;
+  async untilEstablished(): Promise<void> {
+    if (this.isEstablished || this.isExhausted) return;
+    using _deadline = setTimeout(this.#established.resolve, slowOpenMs);
+    await this.#established.promise;
   }
 
   /** Whether the replica's node may be down. A PING would tell, but gRPC servers penalize those. */
-  get isDoubtful(): boolean {
-    const asked = this.#asked;
-    if (asked === undefined || asked.bytesRead !== this.#socket.bytesRead) return false;
-    return performance.now() - asked.atMs > slowAnswerMs;
+  get isSuspect(): boolean {
+    const waitingSince = this.#waitingSince;
+    if (waitingSince === undefined || waitingSince.bytesRead !== this.#socket.bytesRead)
+      return false;
+    return performance.now() - waitingSince.atMs > slowOpenMs;
   }
 
-  clearDoubt(): void {
-    this.#asked = undefined;
+  clearSuspicion(): void {
+    this.#waitingSince = undefined;
   }
 
-  enter(stream: ClientHttp2Stream): void {
+  addStream(stream: ClientHttp2Stream): void {
     const { bytesRead } = this.#socket;
-    if (bytesRead !== this.#asked?.bytesRead) this.#asked = { atMs: performance.now(), bytesRead };
+    if (bytesRead !== this.#waitingSince?.bytesRead)
+      this.#waitingSince = { atMs: performance.now(), bytesRead };
     this.#open.add(stream);
-    this.#begun += 1;
+    this.#streamsStarted += 1;
     this.#idleSinceMs = undefined;
   }
 
-  leave(stream: ClientHttp2Stream): void {
+  removeStream(stream: ClientHttp2Stream): void {
     this.#open.delete(stream);
     if (this.#isRetired) this.retire();
   }
@@ -113,7 +117,7 @@ export class H2cSession {
 }
 
 /** The sessions that one endpoint's requests share. A new one is opened when all are full. */
-export class H2cSessions {
+export class H2cSessionPool {
   readonly #all = new Set<H2cSession>();
   /** The latest stream limit of any session. Excess streams would be refused or silently queued. */
   #capacity = 1;
@@ -123,13 +127,14 @@ export class H2cSessions {
    * Returns a usable session. Without one the caller dials, and can fail over with nothing sent.
    */
   take(): H2cSession | undefined {
-    for (const each of this.#all) if (each.hasRoom(this.#capacity) && !each.isDoubtful) return each;
+    for (const each of this.#all)
+      if (each.hasCapacity(this.#capacity) && !each.isSuspect) return each;
     return undefined;
   }
 
   /** Starts a session on `socket`, or closes it if a concurrent dial has already added capacity. */
   adopt(socket: Socket): H2cSession {
-    for (const each of this.#all) each.clearDoubt();
+    for (const each of this.#all) each.clearSuspicion();
     const known = this.take();
     if (known !== undefined) {
       socket.destroy();
@@ -146,7 +151,7 @@ export class H2cSessions {
 
   closeIdleSince(nowMs: number): void {
     for (const each of this.#all) {
-      if (!each.isSpent && !each.hasIdledOut(nowMs)) continue;
+      if (!each.isExhausted && !each.hasIdledOut(nowMs)) continue;
       this.#all.delete(each);
       each.retire();
     }

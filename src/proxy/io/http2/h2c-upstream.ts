@@ -2,18 +2,18 @@ import type { ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";
 import { codeOf } from "../../../lib/index.ts";
 import { http } from "../../../lib/io/http.ts";
-import { chunkedLine, type FieldList, linesOf } from "../../http/http2-fields.ts";
-import { framingLine } from "../../http/http2-request.ts";
-import { endOfHead } from "../http1/answers.ts";
-import { interimAnswersMax, resendsMax } from "../limits.ts";
+import { chunkedLine, type FieldList, formatFieldLines } from "../../http/http2-fields.ts";
+import { formatFramingHeader } from "../../http/http2-request.ts";
+import { formatEndOfHead } from "../http1/answers.ts";
+import { interimResponsesMax, resendsMax } from "../limits.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
 import type { Dialer } from "../upstream/dialer.ts";
 import type { Exchange } from "../upstream/exchange.ts";
 import type { UpstreamEndpoint } from "../upstream/upstream-endpoint.ts";
-import { chunkOf, lastChunk } from "./bodies.ts";
+import { encodeChunk, encodeLastChunk } from "./bodies.ts";
 import { H2cRequest } from "./h2c-request.ts";
 import type { H2cSession } from "./h2c-sessions.ts";
-import { cancel } from "./resets.ts";
+import { cancelStream } from "./resets.ts";
 import { http2 } from "./sessions.ts";
 
 const endStreamFlag = 1;
@@ -31,9 +31,9 @@ export class H2cUpstream {
   /** The framing of the response to the client. Undefined until its head arrives. */
   #framing: "length" | "chunked" | "until-close" | undefined;
   /** The remainder of the declared Content-Length, or NaN without one. */
-  #leftBytes = Number.NaN;
+  #remainingBytes = Number.NaN;
   #trailers: FieldList = [];
-  #interimAnswers = 0;
+  #interimResponses = 0;
   #refusals = 0;
 
   /** Returns undefined if no open session has capacity. */
@@ -42,7 +42,7 @@ export class H2cUpstream {
     return session && new H2cUpstream(endpoint, dialer, session);
   }
 
-  static on(socket: Socket, endpoint: UpstreamEndpoint, dialer: Dialer): H2cUpstream {
+  static fromSocket(socket: Socket, endpoint: UpstreamEndpoint, dialer: Dialer): H2cUpstream {
     return new H2cUpstream(endpoint, dialer, endpoint.h2c.adopt(socket));
   }
 
@@ -52,7 +52,7 @@ export class H2cUpstream {
     this.#session = session;
   }
 
-  get hasAnswered(): boolean {
+  get hasResponded(): boolean {
     return this.#framing !== undefined;
   }
 
@@ -60,8 +60,8 @@ export class H2cUpstream {
     return this.#framing === "until-close";
   }
 
-  untilProven(): Promise<void> {
-    return this.#session.untilProven();
+  untilEstablished(): Promise<void> {
+    return this.#session.untilEstablished();
   }
 
   begin(exchange: Exchange, text: string): void {
@@ -93,33 +93,33 @@ export class H2cUpstream {
   destroy(): void {
     if (this.#exchange !== undefined) this.#endpoint.endUse(this.#exchange);
     this.#exchange = undefined;
-    this.#leaveStream();
+    this.#releaseStream();
   }
 
-  #leaveStream(): void {
+  #releaseStream(): void {
     const stream = this.#stream;
     if (stream === undefined) return;
     this.#stream = undefined;
-    if (!(stream.readableEnded && stream.writableFinished)) cancel(stream);
-    this.#session.leave(stream);
+    if (!(stream.readableEnded && stream.writableFinished)) cancelStream(stream);
+    this.#session.removeStream(stream);
   }
 
   #send(request: H2cRequest): void {
-    if (this.#session.isSpent) {
+    if (this.#session.isExhausted) {
       queueMicrotask(() => this.#fail());
       return;
     }
     const stream = request.sendOn(this.#session.session);
     this.#stream = stream;
-    this.#session.enter(stream);
+    this.#session.addStream(stream);
     absorbErrors(stream);
-    stream.on("headers", (named, _flags, fields) =>
-      this.#onInterim(Number(named[":status"]), fields),
+    stream.on("headers", (headers, _flags, fields) =>
+      this.#onInterim(Number(headers[":status"]), fields),
     );
-    stream.on("response", (named, flags, fields) =>
-      this.#onHead(named, fields, (flags & endStreamFlag) !== 0),
+    stream.on("response", (headers, flags, fields) =>
+      this.#onHead(headers, fields, (flags & endStreamFlag) !== 0),
     );
-    stream.on("trailers", (_named, _flags, fields: FieldList = []) => {
+    stream.on("trailers", (_headers, _flags, fields: FieldList = []) => {
       this.#trailers = fields;
     });
     stream.on("drain", () => this.#exchange?.upstreamDrained());
@@ -128,44 +128,46 @@ export class H2cUpstream {
     stream.on("end", () => {
       // Node.js also emits `end` after a reset or a lost connection.
       if (stream.destroyed || stream.rstCode) return;
-      if (this.hasAnswered && !(this.#leftBytes > 0)) this.#onEnd();
+      if (this.hasResponded && !(this.#remainingBytes > 0)) this.#onEnd();
       else this.#fail();
     });
   }
 
   #onInterim(status: number, fields: FieldList): void {
-    this.#interimAnswers += 1;
-    if (this.#interimAnswers > interimAnswersMax || this.hasAnswered)
+    this.#interimResponses += 1;
+    if (this.#interimResponses > interimResponsesMax || this.hasResponded)
       this.#fail("it sent too many header blocks");
     else if (this.#exchange?.isHttp10 === false)
-      this.#exchange.respond(`${headOf(status, fields)}\r\n`);
+      this.#exchange.respond(`${formatHead(status, fields)}\r\n`);
   }
 
-  #onHead(named: IncomingHttpHeaders, fields: FieldList, isLast: boolean): void {
+  #onHead(headers: IncomingHttpHeaders, fields: FieldList, isLast: boolean): void {
     const exchange = this.#exchange;
     if (exchange === undefined) return;
-    this.#request?.forget();
-    const status = Number(named[":status"]);
-    const length = named["content-length"];
-    let line = isLast ? "content-length: 0\r\n" : framingLine(named);
+    this.#request?.dropReplayBuffer();
+    const status = Number(headers[":status"]);
+    const length = headers["content-length"];
+    let line = isLast ? "content-length: 0\r\n" : formatFramingHeader(headers);
     if (exchange.isHead || status === 204 || status === 304)
       line = length === undefined ? "" : `content-length: ${length}\r\n`;
-    else this.#leftBytes = Number(length);
+    else this.#remainingBytes = Number(length);
     if (line !== chunkedLine) this.#framing = "length";
     else this.#framing = exchange.isHttp10 ? "until-close" : "chunked";
     if (this.endsAtClose || !exchange.isSent) exchange.keepsAlive = false;
-    const head = headOf(status, fields) + (this.endsAtClose ? "" : line);
-    exchange.respond(exchange.answerHead(status, head) + endOfHead(exchange));
+    const head = formatHead(status, fields) + (this.endsAtClose ? "" : line);
+    exchange.respond(exchange.processResponseHead(status, head) + formatEndOfHead(exchange));
   }
 
   #onData(data: Buffer): void {
-    this.#leftBytes -= data.length;
-    const isOpen = this.#exchange?.respond(this.#framing === "chunked" ? chunkOf(data) : data);
-    if (isOpen === false) this.#stream?.pause();
+    this.#remainingBytes -= data.length;
+    const canWrite = this.#exchange?.respond(
+      this.#framing === "chunked" ? encodeChunk(data) : data,
+    );
+    if (canWrite === false) this.#stream?.pause();
   }
 
   #onEnd(): void {
-    if (this.#framing === "chunked") this.#exchange?.respond(lastChunk(this.#trailers));
+    if (this.#framing === "chunked") this.#exchange?.respond(encodeLastChunk(this.#trailers));
     const exchange = this.#exchange;
     this.destroy();
     exchange?.responseEnded({ isReusable: false });
@@ -175,15 +177,15 @@ export class H2cUpstream {
   #onClose(stream: ClientHttp2Stream, request: H2cRequest): void {
     if (this.#exchange === undefined) return;
     const isRefused = stream.rstCode === http2().constants.NGHTTP2_REFUSED_STREAM;
-    const isOtherProtocol = !this.#session.isProven && codeOf(stream.errored) === "ERR_HTTP2_ERROR";
-    this.#leaveStream();
+    const isOtherProtocol =
+      !this.#session.isEstablished && codeOf(stream.errored) === "ERR_HTTP2_ERROR";
+    this.#releaseStream();
     this.#refusals += 1;
-    if (isRefused && this.#refusals <= resendsMax && request.takeBack())
-      void this.#sendAgain(request);
+    if (isRefused && this.#refusals <= resendsMax && request.detach()) void this.#replay(request);
     else this.#fail(isOtherProtocol ? "it does not support cleartext HTTP/2 (h2c)" : undefined);
   }
 
-  async #sendAgain(request: H2cRequest): Promise<void> {
+  async #replay(request: H2cRequest): Promise<void> {
     const { h2c, endpoint } = this.#endpoint;
     const open = h2c.take();
     const socket = open ? undefined : await this.#dialer.dial(endpoint).catch(() => undefined);
@@ -201,18 +203,18 @@ export class H2cUpstream {
   #fail(fault?: string): void {
     const kind = fault === undefined ? "closed" : "malformed";
     const exchange = this.#exchange;
-    const { hasAnswered, endsAtClose } = this;
+    const { hasResponded, endsAtClose } = this;
     this.destroy();
     exchange?.upstreamFailed({
       kind,
       fault,
-      hasAnswered,
+      hasResponded,
       endsAtClose,
-      wasReused: this.#session.isProven,
+      wasReused: this.#session.isEstablished,
     });
   }
 }
 
-function headOf(status: number, fields: FieldList): string {
-  return `HTTP/1.1 ${status} ${http.STATUS_CODES[status] ?? ""}\r\n${linesOf(fields)}`;
+function formatHead(status: number, fields: FieldList): string {
+  return `HTTP/1.1 ${status} ${http.STATUS_CODES[status] ?? ""}\r\n${formatFieldLines(fields)}`;
 }

@@ -3,25 +3,29 @@
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import { requestHeadMaxBytes } from "../../http/http-head.ts";
-import { Conduct, vainBurst, vainPerSecond } from "../../http/http2-conduct.ts";
+import {
+  Http2FloodDetector,
+  wastedStreamBurst,
+  wastedStreamsPerSecond,
+} from "../../http/http2-conduct.ts";
 import type { FieldList } from "../../http/http2-fields.ts";
-import { Roster } from "../../roster.ts";
+import { Slab } from "../../roster.ts";
 import {
   clientIdleTimeoutMs,
-  fairStreams,
+  guaranteedStreams,
   headTimeoutMs,
   lingerTimeoutMs,
-  stayingStreamsMax,
+  pinnedStreamsMax,
   streamsPerSessionMax,
   streamWindowBytes,
 } from "../limits.ts";
 import type { ServedConnection } from "../listeners/tcp-listener.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
 import { stopReading } from "../sockets/direct-io.ts";
-import { ClientStream, type Http2Arrival } from "./client-stream.ts";
-import { refuse } from "./resets.ts";
-import { http2, sessionOptions, setUp } from "./sessions.ts";
-import { gatherSmallFrames } from "./small-frames.ts";
+import { ClientStream, type Http2Downstream } from "./client-stream.ts";
+import { refuseStream } from "./resets.ts";
+import { http2, sessionOptions, setUpHttp2Session } from "./sessions.ts";
+import { coalesceSmallFrames } from "./small-frames.ts";
 
 const options = {
   ...sessionOptions,
@@ -36,55 +40,57 @@ const options = {
   },
   // nghttp2 also counts resets after a complete response, which some gRPC clients send on every
   // call.
-  streamResetBurst: 100 * vainBurst,
-  streamResetRate: 100 * vainPerSecond,
+  streamResetBurst: 100 * wastedStreamBurst,
+  streamResetRate: 100 * wastedStreamsPerSecond,
 };
 
 /** Manages the session's limits and lifetime. nghttp2 handles the frames. */
 export class Http2Connection implements ServedConnection {
   readonly #socket: Socket;
   readonly #session: ServerHttp2Session;
-  readonly #arrival: Http2Arrival;
-  readonly #conduct: Conduct;
-  readonly #streams = new Roster<ClientStream>();
+  readonly #downstream: Http2Downstream;
+  readonly #floodDetector: Http2FloodDetector;
+  readonly #streams = new Slab<ClientStream>();
   readonly #unstarted: ClientStream[] = [];
   /** The number of unstarted streams that were reset before the next one arrived. */
-  #stillborn = 0;
-  #restsSinceMs: number;
-  #hasGreeted = false;
-  #isSentAway = false;
-  #askedAtMs: number | undefined;
+  #rapidResets = 0;
+  #idleSinceMs: number;
+  #hasSettings = false;
+  #isRejected = false;
+  #probedAtMs: number | undefined;
 
-  constructor(socket: Socket, arrival: Http2Arrival) {
-    const nowMs = arrival.context.nowMs();
+  constructor(socket: Socket, downstream: Http2Downstream) {
+    const nowMs = downstream.context.nowMs();
     this.#socket = socket.setKeepAlive(true, clientIdleTimeoutMs);
-    this.#arrival = arrival;
-    this.#conduct = new Conduct(nowMs);
-    this.#restsSinceMs = nowMs;
-    this.#judgeFirstRead();
+    this.#downstream = downstream;
+    this.#floodDetector = new Http2FloodDetector(nowMs);
+    this.#idleSinceMs = nowMs;
+    this.#inspectFirstRead();
     const session = http2().performServerHandshake(socket, options);
     this.#session = session;
-    setUp(session, socket);
-    session.on("stream", (stream, named, _flags, fields) => this.#onStream(stream, named, fields));
+    setUpHttp2Session(session, socket);
+    session.on("stream", (stream, headers, _flags, fields) =>
+      this.#onStream(stream, headers, fields),
+    );
     session.on("remoteSettings", () => {
-      this.#hasGreeted = true;
-      this.#conduct.settingsChanged();
-      this.#endFlood();
+      this.#hasSettings = true;
+      this.#floodDetector.recordSettings();
+      this.#rejectIfFlooding();
     });
-    this.#endFlood();
+    this.#rejectIfFlooding();
   }
 
   /** Checks buffered input first: Node.js processes all of it before emitting any stream. */
-  #judgeFirstRead(): void {
+  #inspectFirstRead(): void {
     const socket = this.#socket;
     if (socket.readableLength === 0) return;
     const first: Buffer = socket.read(socket.readableLength);
-    this.#conduct.began(first);
-    if (!this.#conduct.isFlooding) socket.unshift(first);
+    this.#floodDetector.recordPreface(first);
+    if (!this.#floodDetector.isFlooding) socket.unshift(first);
   }
 
   get idleSinceMs(): number | undefined {
-    return this.#streams.size === 0 ? this.#restsSinceMs : undefined;
+    return this.#streams.size === 0 ? this.#idleSinceMs : undefined;
   }
 
   /**
@@ -92,10 +98,10 @@ export class Http2Connection implements ServedConnection {
    */
   drain(): void {
     this.#session.close();
-    this.#rest();
+    this.#markIdle();
   }
 
-  drainSoon(): void {
+  drainForShutdown(): void {
     this.drain();
   }
 
@@ -109,13 +115,13 @@ export class Http2Connection implements ServedConnection {
       heldBytes += stream.heldBytes;
       stream.checkDeadline(nowMs);
     }
-    this.#conduct.look(nowMs, { readBytes: this.#socket.bytesRead, heldBytes });
-    this.#endFlood();
-    if (this.#session.closed && !this.#session.destroyed) this.#askForWord(nowMs);
+    this.#floodDetector.check(nowMs, { readBytes: this.#socket.bytesRead, heldBytes });
+    this.#rejectIfFlooding();
+    if (this.#session.closed && !this.#session.destroyed) this.#probe(nowMs);
     const idleMs = nowMs - (this.idleSinceMs ?? nowMs);
     if (this.#isEnding) {
       if (idleMs >= lingerTimeoutMs) this.destroy();
-    } else if (idleMs >= (this.#hasGreeted ? clientIdleTimeoutMs : headTimeoutMs)) {
+    } else if (idleMs >= (this.#hasSettings ? clientIdleTimeoutMs : headTimeoutMs)) {
       this.drain();
     }
   }
@@ -124,10 +130,10 @@ export class Http2Connection implements ServedConnection {
    * Probes a closing session with SETTINGS, which must be acknowledged. In that state Node.js sends
    * no pings, and does not report when nghttp2 stops reading.
    */
-  #askForWord(nowMs: number): void {
-    this.#askedAtMs ??= nowMs;
-    if (nowMs - this.#askedAtMs < clientIdleTimeoutMs) return;
-    this.#askedAtMs = nowMs;
+  #probe(nowMs: number): void {
+    this.#probedAtMs ??= nowMs;
+    if (nowMs - this.#probedAtMs < clientIdleTimeoutMs) return;
+    this.#probedAtMs = nowMs;
     if (this.#session.pendingSettingsAck) this.destroy();
     else this.#session.settings({});
   }
@@ -137,76 +143,81 @@ export class Http2Connection implements ServedConnection {
   }
 
   /** One connection can overload a replica, so streams above a threshold are not pinned. */
-  #nextArrival(): Http2Arrival {
-    const arrival = this.#arrival;
-    if (this.#streams.size < stayingStreamsMax) return arrival;
-    return { ...arrival, origin: { ...arrival.origin, stays: undefined } };
+  #downstreamForStream(): Http2Downstream {
+    const downstream = this.#downstream;
+    if (this.#streams.size < pinnedStreamsMax) return downstream;
+    return { ...downstream, origin: { ...downstream.origin, pins: undefined } };
   }
 
-  #onStream(stream: ServerHttp2Stream, named: IncomingHttpHeaders, fields: FieldList): void {
+  #onStream(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, fields: FieldList): void {
     absorbErrors(stream);
-    const { streams: limit } = this.#arrival.context;
-    const isExtra = this.#streams.size >= fairStreams;
-    if (stream.closed || this.#isSentAway || (isExtra && !limit.enter())) {
-      refuse(stream);
-      this.#onClosed(stream, { hasAnswered: false });
+    const { streams: limit } = this.#downstream.context;
+    const isExtra = this.#streams.size >= guaranteedStreams;
+    if (stream.closed || this.#isRejected || (isExtra && !limit.tryAcquire())) {
+      refuseStream(stream);
+      this.#onClosed(stream, { hasResponded: false });
       return;
     }
-    const request = new ClientStream(stream, { named, fields }, this.#nextArrival(), this.#conduct);
-    if (!stream.endAfterHeaders) gatherSmallFrames(stream, this.#admitSmallFrame);
-    const place = this.#streams.add(request);
+    const request = new ClientStream(
+      stream,
+      { headers, fields },
+      this.#downstreamForStream(),
+      this.#floodDetector,
+    );
+    if (!stream.endAfterHeaders) coalesceSmallFrames(stream, this.#admitSmallFrame);
+    const index = this.#streams.add(request);
     stream.on("close", () => {
-      if (isExtra) limit.leave();
-      this.#streams.remove(request, place);
+      if (isExtra) limit.release();
+      this.#streams.remove(request, index);
       request.abort();
       this.#onClosed(stream, request);
     });
-    if (this.#unstarted.at(-1)?.isClosed) this.#stillborn += 1;
+    if (this.#unstarted.at(-1)?.isClosed) this.#rapidResets += 1;
     // Start after this read, so that a short body goes with its head and reset streams go nowhere.
     if (this.#unstarted.push(request) === 1) setImmediate(this.#startAll);
-    this.#conduct.streamsCameAtOnce(this.#unstarted.length, this.#stillborn);
-    this.#endFlood();
+    this.#floodDetector.recordStreamBurst(this.#unstarted.length, this.#rapidResets);
+    this.#rejectIfFlooding();
     // Only this stops Node.js within a read, which may hold thousands more streams. It is safe as
     // long as no stream can be waiting for its trailers.
-    if (this.#isSentAway && !this.#streams.all().some(({ hasAnswered }) => hasAnswered))
+    if (this.#isRejected && !this.#streams.all().some(({ hasResponded }) => hasResponded))
       this.#session.destroy(undefined, http2().constants.NGHTTP2_ENHANCE_YOUR_CALM);
   }
 
   readonly #admitSmallFrame = (bytes: number): boolean => {
-    this.#conduct.smallFrameCame(bytes);
-    this.#endFlood();
-    return !this.#isSentAway;
+    this.#floodDetector.recordSmallFrame(bytes);
+    this.#rejectIfFlooding();
+    return !this.#isRejected;
   };
 
   readonly #startAll = (): void => {
-    this.#stillborn = 0;
+    this.#rapidResets = 0;
     for (const request of this.#unstarted.splice(0)) request.start();
   };
 
-  #onClosed(stream: ServerHttp2Stream, { hasAnswered }: { readonly hasAnswered: boolean }): void {
-    if (this.#streams.size === 0) this.#rest();
+  #onClosed(stream: ServerHttp2Stream, { hasResponded }: { readonly hasResponded: boolean }): void {
+    if (this.#streams.size === 0) this.#markIdle();
     // Up to a window of its body may still be in flight.
-    if (!stream.endAfterHeaders) this.#conduct.carried(streamWindowBytes);
-    if (hasAnswered) return;
-    this.#conduct.streamWasVain();
-    this.#endFlood();
+    if (!stream.endAfterHeaders) this.#floodDetector.recordPayload(streamWindowBytes);
+    if (hasResponded) return;
+    this.#floodDetector.recordWastedStream();
+    this.#rejectIfFlooding();
   }
 
-  #rest(): void {
-    this.#restsSinceMs = this.#arrival.context.nowMs();
+  #markIdle(): void {
+    this.#idleSinceMs = this.#downstream.context.nowMs();
   }
 
-  #endFlood(): void {
-    if (!this.#conduct.isFlooding || this.#isSentAway) return;
-    this.#isSentAway = true;
+  #rejectIfFlooding(): void {
+    if (!this.#floodDetector.isFlooding || this.#isRejected) return;
+    this.#isRejected = true;
     stopReading(this.#socket);
-    this.#arrival.context.counters.refusals += 1;
+    this.#downstream.context.counters.refusals += 1;
     const code = http2().constants.NGHTTP2_ENHANCE_YOUR_CALM;
     // Destroy on the next turn, for the reason given in `resets.ts`.
     if (!this.#session.destroyed) this.#session.goaway(code);
     setImmediate(() => {
       this.#session.destroy(undefined, code);
-      this.#rest();
+      this.#markIdle();
     });
   }
 }

@@ -9,25 +9,25 @@ import { http2 } from "./sessions.ts";
  * are deferred by one turn.
  */
 
-const brokenOff = new Error("The HTTP/2 message was truncated.");
-const unwanted = AbortSignal.abort();
+const truncatedError = new Error("The HTTP/2 message was truncated.");
+const abortedSignal = AbortSignal.abort();
 
 /** Resets with `INTERNAL_ERROR`. */
-export function breakOff(stream: Http2Stream): void {
-  setImmediate(() => stream.destroy(brokenOff));
+export function abortStream(stream: Http2Stream): void {
+  setImmediate(() => stream.destroy(truncatedError));
 }
 
 /** Resets with `CANCEL`. */
-export function cancel(stream: Http2Stream): void {
-  setImmediate(() => addAbortSignal(unwanted, stream));
+export function cancelStream(stream: Http2Stream): void {
+  setImmediate(() => addAbortSignal(abortedSignal, stream));
 }
 
 /** Resets an unprocessed stream with `REFUSED_STREAM`, so that the client may retry. */
-export function refuse(stream: Http2Stream): void {
+export function refuseStream(stream: Http2Stream): void {
   setImmediate(() => stream.close(http2().constants.NGHTTP2_REFUSED_STREAM));
 }
 
 /** Resets with `NO_ERROR` after a complete response, to stop the request body (RFC 9113 §8.1). */
-export function dismiss(stream: Http2Stream): void {
+export function closeStream(stream: Http2Stream): void {
   setImmediate(() => stream.close());
 }

@@ -17,7 +17,7 @@ export const sessionOptions = {
   strictSingleValueFields: false,
 } as const;
 
-export function setUp(session: Http2Session, socket: Socket): void {
+export function setUpHttp2Session(session: Http2Session, socket: Socket): void {
   absorbErrors(session);
   session.once("connect", () => {
     if (!session.destroyed) session.setLocalWindowSize(sessionWindowBytes);

@@ -4,14 +4,14 @@ import type { Readable } from "node:stream";
 
 const smallBytes = 1_024;
 /** A stream's first small frames are forwarded immediately. Most bodies have no more. */
-const promptFrames = 8;
+const immediateFrames = 8;
 
 /**
  * Merges the small frames of each event loop turn, so that a few kilobytes cannot stall other
  * clients. It wraps `push`, the only hook that sees frames while the stream is paused. Once `admit`
  * rejects a frame, all further data is dropped.
  */
-export function gatherSmallFrames(stream: Readable, admit: (bytes: number) => boolean): void {
+export function coalesceSmallFrames(stream: Readable, admit: (bytes: number) => boolean): void {
   const push = stream.push.bind(stream);
   const gathered: Buffer[] = [];
   let count = 0;
@@ -22,7 +22,7 @@ export function gatherSmallFrames(stream: Readable, admit: (bytes: number) => bo
   stream.push = (data: Buffer | null) => {
     const isSmall = data !== null && data.length < smallBytes;
     if (isSmall) count += 1;
-    const isGathered = isSmall && count > promptFrames;
+    const isGathered = isSmall && count > immediateFrames;
     hasGap ||= isGathered && !admit(data.length);
     // Drop the end too, so that a partial body does not look complete.
     if (hasGap) return true;

@@ -1,17 +1,17 @@
 // Translates the HTTP/1 response that an exchange writes into HTTP/2 frames.
 
 import type { ServerHttp2Stream } from "node:http2";
-import { byName, readLines } from "../../http/http2-fields.ts";
-import { answerText } from "../http1/answers.ts";
+import { groupFieldsByName, parseFieldLines } from "../../http/http2-fields.ts";
+import { formatClosingResponse } from "../http1/answers.ts";
 import { BodyWriter } from "./bodies.ts";
-import { breakOff } from "./resets.ts";
+import { abortStream } from "./resets.ts";
 
 /** gRPC status `UNAVAILABLE`, which clients may retry. */
 const grpcUnavailable = "14";
 
 export type StreamKind = "plain" | "grpc" | "websocket";
 
-export class StreamAnswer {
+export class StreamResponse {
   readonly #stream: ServerHttp2Stream;
   readonly #kind: StreamKind;
   #body: BodyWriter | undefined;
@@ -42,7 +42,7 @@ export class StreamAnswer {
   fail(status: number, message = "", fields?: string): void {
     const stream = this.#stream;
     if (stream.closed) return;
-    if (this.#kind === "grpc" && status >= 500 && this.#body?.mayTrail !== false) {
+    if (this.#kind === "grpc" && status >= 500 && this.#body?.canSendTrailers !== false) {
       const trailers = ["grpc-status", grpcUnavailable, "grpc-message", encodeURI(message)];
       if (this.#body !== undefined) this.#body.end(trailers);
       else
@@ -51,21 +51,21 @@ export class StreamAnswer {
           isChunked: false,
         });
     } else if (this.#body === undefined) {
-      this.write(answerText(status, message || undefined, fields));
+      this.write(formatClosingResponse(status, message || undefined, fields));
       this.end();
     } else {
-      breakOff(stream);
+      abortStream(stream);
     }
   }
 
   /** Sends the head and returns its end offset in `text`. */
   #writeHead(text: string): number {
     const status = Number(text.slice(9, 12));
-    const { fields, isChunked, contentLength, end } = readLines(text, text.indexOf("\n") + 1);
+    const { fields, isChunked, contentLength, end } = parseFieldLines(text, text.indexOf("\n") + 1);
     if (status === 101) {
       this.#respond(200, fields, { isEmpty: false, isChunked: false });
     } else if (status >= 100 && status < 200) {
-      this.#stream.additionalHeaders({ ...byName(fields), ":status": status });
+      this.#stream.additionalHeaders({ ...groupFieldsByName(fields), ":status": status });
     } else if (status < 300 && this.#kind === "websocket") {
       // The client would take any 2xx status as an open WebSocket.
       this.fail(502, `The replica responded with status ${status} instead of opening a WebSocket.`);

@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { readProxyHeader } from "../../http/proxy-header.ts";
 import type { ProxyContext } from "../context.ts";
-import { noteEnds, originOf } from "../http1/origin.ts";
+import { createRequestOrigin, setProxiedAddresses } from "../http1/origin.ts";
 import { headTimeoutMs } from "../limits.ts";
 import type { ServedConnection, ServeSocket } from "./tcp-listener.ts";
 
@@ -9,18 +9,22 @@ import type { ServedConnection, ServeSocket } from "./tcp-listener.ts";
  * Requires a PROXY header from trusted proxies on the configured ports. If it were optional, their
  * clients could forge one. Other sources are served normally.
  */
-export function behindRelay(port: number, serve: ServeSocket, context: ProxyContext): ServeSocket {
-  const { gate } = context;
+export function withProxyProtocol(
+  port: number,
+  serve: ServeSocket,
+  context: ProxyContext,
+): ServeSocket {
+  const { middleware } = context;
   return (socket) =>
-    gate.expectsHeaderAt(port) && gate.trusts(originOf(socket).address)
-      ? new AwaitedHeader(socket, serve, context)
+    middleware.expectsHeaderAt(port) && middleware.trusts(createRequestOrigin(socket).address)
+      ? new ProxyHeaderConnection(socket, serve, context)
       : serve(socket);
 }
 
-class AwaitedHeader implements ServedConnection {
+class ProxyHeaderConnection implements ServedConnection {
   readonly #socket: Socket;
   readonly #deadlineMs: number;
-  #served: ServedConnection | undefined;
+  #delegate: ServedConnection | undefined;
 
   constructor(socket: Socket, serve: ServeSocket, { failures, nowMs }: ProxyContext) {
     this.#socket = socket;
@@ -31,14 +35,14 @@ class AwaitedHeader implements ServedConnection {
       bytes = Buffer.concat([bytes, chunk]);
       const header = readProxyHeader(bytes);
       if (header.kind === "malformed") {
-        const message = `The trusted proxy ${originOf(socket).address} sent no PROXY header to port ${socket.localPort}. Configure it to send one, or remove the port from --proxy-protocol.`;
-        failures.note(message, nowMs());
+        const message = `The trusted proxy ${createRequestOrigin(socket).address} sent no PROXY header to port ${socket.localPort}. Configure it to send one, or remove the port from --proxy-protocol.`;
+        failures.record(message, nowMs());
         socket.destroy();
       }
       if (header.kind !== "header") return;
       socket.off("data", onData).off("end", onEnd).pause().unshift(bytes.subarray(header.length));
-      if (header.ends !== undefined) noteEnds(socket, header.ends);
-      this.#served = serve(socket);
+      if (header.addresses !== undefined) setProxiedAddresses(socket, header.addresses);
+      this.#delegate = serve(socket);
       // Adding a listener does not resume an explicitly paused socket.
       if (socket.listenerCount("data") > 0) socket.resume();
     };
@@ -46,24 +50,24 @@ class AwaitedHeader implements ServedConnection {
   }
 
   get idleSinceMs(): number | undefined {
-    return this.#served?.idleSinceMs;
+    return this.#delegate?.idleSinceMs;
   }
 
   drain(): void {
-    if (this.#served === undefined) this.destroy();
-    else this.#served.drain();
+    if (this.#delegate === undefined) this.destroy();
+    else this.#delegate.drain();
   }
 
-  drainSoon(): void {
-    this.#served?.drainSoon();
+  drainForShutdown(): void {
+    this.#delegate?.drainForShutdown();
   }
 
   destroy(): void {
-    (this.#served ?? this.#socket).destroy();
+    (this.#delegate ?? this.#socket).destroy();
   }
 
   checkDeadline(nowMs: number): void {
-    if (this.#served !== undefined) this.#served.checkDeadline(nowMs);
+    if (this.#delegate !== undefined) this.#delegate.checkDeadline(nowMs);
     else if (nowMs >= this.#deadlineMs) this.destroy();
   }
 }

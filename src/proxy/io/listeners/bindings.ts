@@ -2,27 +2,30 @@
 
 import { formatBindAddress } from "../../../model/spec/network/port-address.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
-import { type NarrowPort, portsOf, type RoutePlan } from "../../route-table.ts";
+import { listRoutedPorts, type RoutePlan, type ScopedPort } from "../../route-table.ts";
 import { everyAddress, type Sharing } from "../sockets/bind.ts";
 
 /** A port as a service requests it: on one address, or on the node's listen address. */
-export type Asked = Pick<NarrowPort, "port" | "address">;
+export type RequestedPort = Pick<ScopedPort, "port" | "address">;
 /** A requested port with the address that is bound for it. */
-export type Binding = Asked & { readonly host: string; readonly sharing?: Sharing | undefined };
+export type Binding = RequestedPort & {
+  readonly host: string;
+  readonly sharing?: Sharing | undefined;
+};
 
-export function keyOfPort({ address, port }: Asked): string {
+export function formatPortKey({ address, port }: RequestedPort): string {
   return formatBindAddress(address, port);
 }
 
-export function bindingOf(
+export function toBinding(
   { listenAddress, isEverywhere }: ProxyConfiguration,
-  { port, address }: Asked,
+  { port, address }: RequestedPort,
 ): Binding {
   return { port, address, host: address ?? (isEverywhere === true ? everyAddress : listenAddress) };
 }
 
 /** Returns the HTTPS port, or undefined while no route uses TLS. */
-export function wantedHttpsPort(
+export function desiredHttpsPort(
   { httpsPort }: ProxyConfiguration,
   { hostRoutes }: RoutePlan,
 ): number | undefined {
@@ -30,32 +33,32 @@ export function wantedHttpsPort(
 }
 
 /** Whether a published port overlaps an ingress listener, and so must be served through it. */
-export function sharesHostsPort(
+export function sharesIngressPort(
   configuration: ProxyConfiguration,
   httpsPort: number | undefined,
-  { port, address }: Asked,
+  { port, address }: RequestedPort,
 ): boolean {
   if (port !== configuration.httpPort && port !== httpsPort) return false;
-  const { host } = bindingOf(configuration, { port });
+  const { host } = toBinding(configuration, { port });
   if (address === undefined || [address, everyAddress, "::"].includes(host)) return true;
   return host === "0.0.0.0" && !address.includes(":");
 }
 
 /** Lists everything that a proxy with this plan listens on. */
-export function allBindings(
+export function listBindings(
   configuration: ProxyConfiguration,
   plan: RoutePlan | undefined,
 ): readonly Binding[] {
   const httpsPort =
-    plan && !plan.httpsPortHolder ? wantedHttpsPort(configuration, plan) : undefined;
-  const published = (plan ? portsOf(plan) : []).filter(
-    (port) => !sharesHostsPort(configuration, httpsPort, port),
+    plan && !plan.httpsPortHolder ? desiredHttpsPort(configuration, plan) : undefined;
+  const published = (plan ? listRoutedPorts(plan) : []).filter(
+    (port) => !sharesIngressPort(configuration, httpsPort, port),
   );
   const own = [configuration.edgePort, configuration.httpPort, httpsPort].flatMap((port) =>
     port === undefined ? [] : { port },
   );
   return [...own, ...published].map((port) => {
-    const isOfAll = configuration.workers !== undefined && port.port !== configuration.edgePort;
-    return { ...bindingOf(configuration, port), ...(isOfAll && { sharing: "first" }) };
+    const isShared = configuration.workers !== undefined && port.port !== configuration.edgePort;
+    return { ...toBinding(configuration, port), ...(isShared && { sharing: "first" }) };
   });
 }

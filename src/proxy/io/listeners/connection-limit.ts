@@ -1,10 +1,10 @@
 // Limits client connections across all listeners and workers, evicting idle ones at the limit.
 
 import { readFileSync } from "node:fs";
-import { Roster } from "../../roster.ts";
-import { clientConnectionsMax, clientsShareOfFiles, evictionChoices } from "../limits.ts";
+import { Slab } from "../../roster.ts";
+import { clientConnectionsMax, clientsShareOfFiles, evictionSampleSize } from "../limits.ts";
 
-const sureShare = 0.01;
+const guaranteedShare = 0.01;
 
 export interface CountedConnection {
   /** When the connection became idle. Undefined while closing it would drop a request. */
@@ -13,18 +13,18 @@ export interface CountedConnection {
 }
 
 /** The open connections of each worker, in shared memory, and this worker's index. */
-export type Census = { readonly counts: Int32Array; readonly place: number };
+export type ConnectionCounts = { readonly counts: Int32Array; readonly place: number };
 
 export class ConnectionLimit {
-  readonly #census: Census;
+  readonly #shared: ConnectionCounts;
   readonly #max: number;
-  readonly #open = new Roster<CountedConnection>();
+  readonly #open = new Slab<CountedConnection>();
 
   constructor(
-    census: Census = { counts: new Int32Array(1), place: 0 },
-    max = connectionsAllowed(),
+    connectionCounts: ConnectionCounts = { counts: new Int32Array(1), place: 0 },
+    max = computeConnectionsMax(),
   ) {
-    this.#census = census;
+    this.#shared = connectionCounts;
     this.#max = max;
   }
 
@@ -33,37 +33,37 @@ export class ConnectionLimit {
   }
 
   /** Returns whether another connection may be added, evicting an idle one if necessary. */
-  makeRoom(): boolean {
-    const total = this.#census.counts.reduce((sum, count) => sum + count);
+  ensureCapacity(): boolean {
+    const total = this.#shared.counts.reduce((sum, count) => sum + count);
     // A worker cannot evict another's connections, so each is guaranteed a small share.
-    if (total < this.#max || this.open < this.#max * sureShare) return true;
+    if (total < this.#max || this.open < this.#max * guaranteedShare) return true;
     const [longest] = this.#open
-      .inTurn(evictionChoices)
+      .nextBatch(evictionSampleSize)
       .filter(([{ idleSinceMs }]) => idleSinceMs !== undefined)
       .sort(([a], [b]) => (a.idleSinceMs ?? 0) - (b.idleSinceMs ?? 0));
     if (longest === undefined) return false;
-    this.leave(...longest);
+    this.remove(...longest);
     longest[0].destroy();
     return true;
   }
 
   /** Returns the index to pass to `remove`. */
-  enter(connection: CountedConnection): number {
-    this.#census.counts[this.#census.place] = this.open + 1;
+  add(connection: CountedConnection): number {
+    this.#shared.counts[this.#shared.place] = this.open + 1;
     return this.#open.add(connection);
   }
 
-  leave(connection: CountedConnection, place: number): void {
-    this.#open.remove(connection, place);
-    this.#census.counts[this.#census.place] = this.open;
+  remove(connection: CountedConnection, index: number): void {
+    this.#open.remove(connection, index);
+    this.#shared.counts[this.#shared.place] = this.open;
   }
 }
 
-function connectionsAllowed(): number {
-  return Math.min(clientConnectionsMax, Math.floor(filesAllowed() * clientsShareOfFiles));
+function computeConnectionsMax(): number {
+  return Math.min(clientConnectionsMax, Math.floor(readOpenFilesMax() * clientsShareOfFiles));
 }
 
-function filesAllowed(): number {
+function readOpenFilesMax(): number {
   try {
     const files = /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1];
     return Number(files ?? Number.POSITIVE_INFINITY);

@@ -9,32 +9,36 @@ import {
 import type { NodeId } from "../../../lib/index.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
 import { writeProxyHeader } from "../../http/proxy-header.ts";
-import { Newcomers } from "../../newcomers.ts";
-import { nodesNamed } from "../../node-name.ts";
-import { answerText } from "../http1/answers.ts";
+import { HandshakeLimiter } from "../../newcomers.ts";
+import { listCertificateNodes } from "../../node-name.ts";
+import { formatClosingResponse } from "../http1/answers.ts";
 import {
   apiConnectionsMax,
   apiConnectionsPerSourceMax,
   classifyTimeoutMs,
   connectTimeoutMs,
   handshakeTimeoutMs,
+  pendingPeerMs,
+  pendingPeersMax,
+  pendingPeersPerSourceMax,
   unclassifiedMax,
   unclassifiedPerSourceMax,
-  youngPeerMs,
-  youngPeersMax,
-  youngPeersPerSourceMax,
 } from "../limits.ts";
 import {
-  callsProtocols,
   dataProtocols,
-  isCallsProtocol,
   isDataProtocol,
+  isMeshProtocol,
+  meshProtocols,
   tlsSettings,
 } from "../mesh/data-path.ts";
-import { confirmRemovals, hearRemovals, noticeProtocol } from "../mesh/removal-notice.ts";
+import {
+  confirmRemovals,
+  readRemovalNotice,
+  removalNoticeProtocol,
+} from "../mesh/removal-notice.ts";
 import { serveTunnel, type TunnelTargets } from "../mesh/serve-tunnel.ts";
 import { closeOnError, connectTcp, connectUnix } from "../sockets/connect-tcp.ts";
-import { endWhenSilent } from "../sockets/end-when-silent.ts";
+import { closeWhenIdle } from "../sockets/end-when-silent.ts";
 import { linger } from "../sockets/linger.ts";
 import { relay } from "../sockets/relay.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
@@ -43,37 +47,40 @@ import type { ServedConnection } from "./tcp-listener.ts";
 const libp2pFirst = 0x13;
 const tlsFirst = 0x16;
 
-type EdgeOptions = {
+type ClusterPortOptions = {
   readonly targets: TunnelTargets;
   /** Whether a daemon is attached and can accept connections. */
   readonly isDaemonAttached: () => boolean;
   /** Handles a peer's removal notice. Rejects if the sender is not trusted. */
   readonly onRemovals: (
     removedNodes: readonly NodeId[],
-    tellers: readonly NodeId[],
+    senders: readonly NodeId[],
   ) => Promise<void>;
   /** Takes over a peer's mesh link. `nodes` are those that its certificate identifies. */
-  readonly serveCalls?: (socket: TLSSocket, nodes: readonly NodeId[]) => void;
+  readonly serveMesh?: (socket: TLSSocket, nodes: readonly NodeId[]) => void;
 };
 
 /**
  * The first byte distinguishes libp2p from TLS, and ALPN then distinguishes the data path from the
  * API. Unauthenticated peers get short timeouts and low limits.
  */
-export class Edge {
-  readonly #options: EdgeOptions;
+export class ClusterPort {
+  readonly #options: ClusterPortOptions;
   readonly #tls: TlsServer;
   #configuration: ProxyConfiguration;
   /** Limits connections whose protocol is not identified yet. */
-  readonly #unclassified = new Newcomers({
+  readonly #unclassified = new HandshakeLimiter({
     max: unclassifiedMax,
     maxPerSource: unclassifiedPerSourceMax,
   });
   /** The release function of each such connection, by remote address and port. */
-  readonly #places = new Map<string, () => void>();
+  readonly #permits = new Map<string, () => void>();
   /** Limits libp2p connections that the daemon may not have authenticated yet. */
-  readonly #young = new Newcomers({ max: youngPeersMax, maxPerSource: youngPeersPerSourceMax });
-  readonly #apiConnections = new Newcomers({
+  readonly #pendingPeers = new HandshakeLimiter({
+    max: pendingPeersMax,
+    maxPerSource: pendingPeersPerSourceMax,
+  });
+  readonly #apiConnections = new HandshakeLimiter({
     max: apiConnectionsMax,
     maxPerSource: apiConnectionsPerSourceMax,
   });
@@ -81,17 +88,17 @@ export class Edge {
   readonly #tunnels = new Map<TLSSocket, readonly NodeId[]>();
   #removedNodes: ReadonlySet<NodeId> = new Set();
 
-  constructor(configuration: ProxyConfiguration, options: EdgeOptions) {
+  constructor(configuration: ProxyConfiguration, options: ClusterPortOptions) {
     this.#configuration = configuration;
     this.#options = options;
-    const calls = options.serveCalls === undefined ? [] : callsProtocols;
+    const mesh = options.serveMesh === undefined ? [] : meshProtocols;
     this.#tls = createTlsServer({
       ...configuration.tls,
       ...tlsSettings,
       requestCert: true,
       // API clients have no certificate. The data path checks it separately.
       rejectUnauthorized: false,
-      ALPNProtocols: [...dataProtocols, ...calls, noticeProtocol, "http/1.1"],
+      ALPNProtocols: [...dataProtocols, ...mesh, removalNoticeProtocol, "http/1.1"],
       handshakeTimeout: handshakeTimeoutMs,
     });
     this.#tls.on("secureConnection", (socket) => this.#onSecure(socket));
@@ -111,12 +118,12 @@ export class Edge {
 
   /** Serves a newly accepted connection. */
   readonly serve = (socket: Socket): ServedConnection => {
-    const leave = this.#unclassified.enter(socket.remoteAddress);
-    if (leave === undefined) socket.destroy();
-    else this.#classify(socket, leave);
+    const release = this.#unclassified.acquire(socket.remoteAddress);
+    if (release === undefined) socket.destroy();
+    else this.#classify(socket, release);
     return {
       drain: () => undefined,
-      drainSoon: () => endWhenSilent(socket),
+      drainForShutdown: () => closeWhenIdle(socket),
       destroy: () => socket.destroy(),
       checkDeadline: () => undefined,
     };
@@ -126,20 +133,20 @@ export class Edge {
     return nodes.some((node) => this.#removedNodes.has(node));
   }
 
-  #classified(socket: Socket): void {
-    this.#places.get(peerKey(socket))?.();
+  #markClassified(socket: Socket): void {
+    this.#permits.get(peerKey(socket))?.();
   }
 
-  #classify(socket: Socket, leave: () => void): void {
+  #classify(socket: Socket, release: () => void): void {
     const key = peerKey(socket);
-    this.#places.set(key, leave);
+    this.#permits.set(key, release);
     const giveUp = () => socket.destroy();
     const timer = setTimeout(giveUp, classifyTimeoutMs);
     socket.once("end", giveUp);
     socket.once("close", () => {
       clearTimeout(timer);
-      leave();
-      if (this.#places.get(key) === leave) this.#places.delete(key);
+      release();
+      if (this.#permits.get(key) === release) this.#permits.delete(key);
     });
     socket.once("data", (first: Buffer) => {
       clearTimeout(timer);
@@ -156,25 +163,25 @@ export class Edge {
         this.#tls.emit("connection", socket);
         break;
       case libp2pFirst:
-        this.#classified(socket);
+        this.#markClassified(socket);
         this.#passToLibp2p(socket);
         break;
       default:
-        socket.end(answerText(400, "This port accepts only TLS and libp2p."));
+        socket.end(formatClosingResponse(400, "This port accepts only TLS and libp2p."));
         linger(socket);
     }
   }
 
   #passToLibp2p(socket: Socket): void {
-    const grownUp = this.#young.enter(socket.remoteAddress);
-    if (grownUp === undefined) {
+    const release = this.#pendingPeers.acquire(socket.remoteAddress);
+    if (release === undefined) {
       socket.destroy();
       return;
     }
-    const timer = setTimeout(grownUp, youngPeerMs);
+    const timer = setTimeout(release, pendingPeerMs);
     socket.once("close", () => {
       clearTimeout(timer);
-      grownUp();
+      release();
     });
     void this.#passToDaemon(socket, () => {
       const { host, port } = this.#configuration.libp2p;
@@ -184,19 +191,19 @@ export class Edge {
 
   #onSecure(socket: TLSSocket): void {
     closeOnError(socket);
-    this.#classified(socket);
+    this.#markClassified(socket);
     const protocol = socket.alpnProtocol;
-    if (protocol === noticeProtocol) void this.#hearRemovals(socket);
-    else if (!isDataProtocol(protocol) && !isCallsProtocol(protocol)) this.#passToApi(socket);
+    if (protocol === removalNoticeProtocol) void this.#receiveRemovalNotice(socket);
+    else if (!isDataProtocol(protocol) && !isMeshProtocol(protocol)) this.#passToApi(socket);
     else if (socket.authorized) this.#serveNode(socket);
     else socket.destroy();
   }
 
-  async #hearRemovals(socket: TLSSocket): Promise<void> {
+  async #receiveRemovalNotice(socket: TLSSocket): Promise<void> {
     try {
       if (!socket.authorized) throw new Error("Only cluster members may send removal notices.");
-      const tellers = nodesNamed(socket.getPeerCertificate());
-      await this.#options.onRemovals(await hearRemovals(socket), tellers);
+      const senders = listCertificateNodes(socket.getPeerCertificate());
+      await this.#options.onRemovals(await readRemovalNotice(socket), senders);
       confirmRemovals(socket);
       linger(socket);
     } catch {
@@ -205,30 +212,30 @@ export class Edge {
   }
 
   #serveNode(socket: TLSSocket): void {
-    const nodes = nodesNamed(socket.getPeerCertificate());
+    const nodes = listCertificateNodes(socket.getPeerCertificate());
     if (this.#isRefused(nodes)) {
       socket.destroy();
       return;
     }
     this.#tunnels.set(socket, nodes);
     socket.once("close", () => this.#tunnels.delete(socket));
-    if (isCallsProtocol(socket.alpnProtocol)) this.#options.serveCalls?.(socket, nodes);
+    if (isMeshProtocol(socket.alpnProtocol)) this.#options.serveMesh?.(socket, nodes);
     else void serveTunnel(socket, this.#options.targets);
   }
 
   #passToApi(socket: TLSSocket): void {
-    const leave = this.#apiConnections.enter(socket.remoteAddress);
-    if (leave === undefined) {
-      socket.end(answerText(503, "Too many API connections are open. Try again later."));
+    const release = this.#apiConnections.acquire(socket.remoteAddress);
+    if (release === undefined) {
+      socket.end(formatClosingResponse(503, "Too many API connections are open. Try again later."));
       linger(socket);
       return;
     }
-    socket.once("close", leave);
+    socket.once("close", release);
     if (this.#options.isDaemonAttached()) {
       void this.#passToDaemon(socket, () => this.#connectToApi(socket));
       return;
     }
-    socket.end(answerText(503, "This node's daemon is not running."));
+    socket.end(formatClosingResponse(503, "This node's daemon is not running."));
     linger(socket);
   }
 
@@ -241,9 +248,9 @@ export class Edge {
     }
     const daemon = await connectUnix(clientsSocketPath);
     // Strip the zone of a link-local address.
-    const bare = (address: string) => address.replace(/%.*/, "");
-    const source = { address: bare(remoteAddress), port: remotePort };
-    const destination = { address: bare(localAddress), port: localPort };
+    const stripZone = (address: string) => address.replace(/%.*/, "");
+    const source = { address: stripZone(remoteAddress), port: remotePort };
+    const destination = { address: stripZone(localAddress), port: localPort };
     daemon.write(writeProxyHeader("v1", { source, destination }));
     return daemon;
   }

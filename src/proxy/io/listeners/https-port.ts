@@ -4,7 +4,7 @@ import { writeFileInPlaceSync } from "../../../lib/io/atomic-file.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import type { PortProblem, ProxyConfiguration } from "../../control-protocol.ts";
 import type { RoutePlan } from "../../route-table.ts";
-import { wantedHttpsPort } from "./bindings.ts";
+import { desiredHttpsPort } from "./bindings.ts";
 import type { ListenerSet } from "./listener-set.ts";
 
 /**
@@ -17,7 +17,7 @@ export class HttpsPort {
   #port: number | undefined;
   #problem: PortProblem | undefined;
   /** If a service held the port, its current holder may be a container that is stopping. */
-  #wasOfService = false;
+  #wasHeldByService = false;
 
   constructor(logger: Logger) {
     this.#logger = logger;
@@ -32,21 +32,22 @@ export class HttpsPort {
     return this.#problem === undefined ? [] : [this.#problem];
   }
 
-  goBy(configuration: ProxyConfiguration, plan: RoutePlan): void {
-    const port = wantedHttpsPort(configuration, plan);
-    this.#wasOfService ||= plan.httpsPortHolder !== undefined;
-    const obstacle = port === undefined ? undefined : obstacleOf(port, configuration, plan);
-    this.#port = obstacle === undefined ? port : undefined;
+  applyTable(configuration: ProxyConfiguration, plan: RoutePlan): void {
+    const port = desiredHttpsPort(configuration, plan);
+    this.#wasHeldByService ||= plan.httpsPortHolder !== undefined;
+    const conflict = port === undefined ? undefined : findConflict(port, configuration, plan);
+    this.#port = conflict === undefined ? port : undefined;
     this.#problem =
-      port === undefined || obstacle === undefined ? undefined : { port, ...obstacle };
+      port === undefined || conflict === undefined ? undefined : { port, ...conflict };
   }
 
   /** Call after a bind attempt. Returns whether the port was just ceded. */
-  async leaveIfTaken(
+  async cedeIfTaken(
     { httpPort, httpsLeftPath }: ProxyConfiguration,
     listeners: ListenerSet,
   ): Promise<boolean> {
-    if (this.#port === undefined || httpsLeftPath === undefined || this.#wasOfService) return false;
+    if (this.#port === undefined || httpsLeftPath === undefined || this.#wasHeldByService)
+      return false;
     // The holder may have been a service listener that has since closed.
     if (listeners.isTaken(this.#port)) await listeners.retry();
     // A program that holds both ports conflicts with the proxy and is expected to be stopped.
@@ -66,7 +67,7 @@ export class HttpsPort {
   }
 }
 
-function obstacleOf(
+function findConflict(
   port: number,
   { httpsPort, httpsLeftPath }: ProxyConfiguration,
   { httpsPortHolder }: RoutePlan,

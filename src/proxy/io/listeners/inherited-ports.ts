@@ -2,7 +2,7 @@
 
 import { Server, Socket } from "node:net";
 import type { Handover } from "../control/held-ports.ts";
-import { keyOfPort } from "./bindings.ts";
+import { formatPortKey } from "./bindings.ts";
 
 const handoverTimeoutMs = 5_000;
 
@@ -26,9 +26,9 @@ export async function inheritPorts(): Promise<Map<string, InheritedPort>> {
     } else if (message.kind === "listener" && handle instanceof Server) {
       const waiting: Socket[] = [];
       handle.on("connection", (socket) => waiting.push(socket));
-      ports.set(keyOfPort(message), { server: handle, waiting });
+      ports.set(formatPortKey(message), { server: handle, waiting });
     } else if (message.kind === "connection" && handle instanceof Socket) {
-      ports.get(keyOfPort(message))?.waiting.push(handle);
+      ports.get(formatPortKey(message))?.waiting.push(handle);
     }
   };
   process.on("message", onMessage);

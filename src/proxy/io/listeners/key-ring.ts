@@ -3,7 +3,7 @@
 import { constants, hash } from "node:crypto";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { type Logger, messageOf } from "../../../lib/index.ts";
-import { wildcardOf } from "../../http/server-name.ts";
+import { toWildcardName } from "../../http/server-name.ts";
 import type { ServingKeys } from "../../serving-keys.ts";
 
 const challengePath = "/.well-known/acme-challenge/";
@@ -28,8 +28,8 @@ type Entry = {
 export class KeyRing {
   readonly #logger: Logger;
   #certificates = new Map<string, Entry>();
-  #proofs = new Map<string, Entry>();
-  #answers = new Map<string, string>();
+  #alpnChallenges = new Map<string, Entry>();
+  #httpChallenges = new Map<string, string>();
   #ticketKeys = Buffer.alloc(0);
 
   constructor(logger: Logger) {
@@ -38,7 +38,7 @@ export class KeyRing {
 
   /** Whether there is any certificate to present. */
   get hasCertificates(): boolean {
-    return this.#certificates.size + this.#proofs.size > 0;
+    return this.#certificates.size + this.#alpnChallenges.size > 0;
   }
 
   /** Takes effect from the next handshake. Open connections are unaffected. */
@@ -52,8 +52,8 @@ export class KeyRing {
       const entry = known?.keyPem === keyPem ? known : { chainPem, keyPem };
       for (const name of names) this.#certificates.set(name, entry);
     }
-    this.#proofs = new Map(challenges.alpn.map(({ name, ...entry }) => [name, entry]));
-    this.#answers = new Map(
+    this.#alpnChallenges = new Map(challenges.alpn.map(({ name, ...entry }) => [name, entry]));
+    this.#httpChallenges = new Map(
       challenges.http.map(({ token, answer }) => [`${challengePath}${token}`, answer]),
     );
   }
@@ -61,23 +61,23 @@ export class KeyRing {
   /** An exact name wins over a wildcard. */
   certificateFor(name: string): SecureContext | undefined {
     const all = this.#certificates;
-    return this.#contextOf(name, all.get(name) ?? all.get(wildcardOf(name)));
+    return this.#getContext(name, all.get(name) ?? all.get(toWildcardName(name)));
   }
 
   /** Returns the certificate for a TLS-ALPN-01 challenge. */
-  proofFor(name: string): SecureContext | undefined {
-    return this.#contextOf(name, this.#proofs.get(name));
+  findAlpnChallenge(name: string): SecureContext | undefined {
+    return this.#getContext(name, this.#alpnChallenges.get(name));
   }
 
   /**
    * Returns the response to an HTTP-01 challenge. Unknown tokens go to services with their own
    * ACME.
    */
-  answerTo(target: string): string | undefined {
-    return this.#answers.size === 0 ? undefined : this.#answers.get(target);
+  findHttpChallenge(target: string): string | undefined {
+    return this.#httpChallenges.size === 0 ? undefined : this.#httpChallenges.get(target);
   }
 
-  #contextOf(name: string, entry: Entry | undefined): SecureContext | undefined {
+  #getContext(name: string, entry: Entry | undefined): SecureContext | undefined {
     if (entry === undefined) return undefined;
     entry.context ??= this.#load(name, entry);
     return entry.context === "unusable" ? undefined : entry.context;

@@ -5,17 +5,17 @@ import { codeOf, messageOf } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
-import { isAbsentAddress } from "../../discovery/index.ts";
+import { isAddressUnavailable } from "../../discovery/index.ts";
 import type { PortProblem } from "../../index.ts";
-import { lastDrainTimeoutMs } from "../limits.ts";
+import { shutdownDrainTimeoutMs } from "../limits.ts";
 import { everyAddress } from "../sockets/bind.ts";
-import { type Binding, keyOfPort } from "./bindings.ts";
+import { type Binding, formatPortKey } from "./bindings.ts";
 import type { ConnectionLimit } from "./connection-limit.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
 import { type ServeSocket, TcpListener } from "./tcp-listener.ts";
 
 /** A port that should be open. `use` identifies its purpose, and appears in problem messages. */
-export type WantedListener = Binding & {
+export type DesiredListener = Binding & {
   readonly use: string;
   /** The service that publishes the port, if one does. */
   readonly service?: string;
@@ -37,19 +37,19 @@ export interface PortSharer {
 /** Interval for checking whether the last connection has closed. */
 const endPollMs = 50;
 
-type OpenListener = { readonly wanted: WantedListener; readonly listener: TcpListener };
+type OpenListener = { readonly desired: DesiredListener; readonly listener: TcpListener };
 
 /** A port that cannot be bound is reported and retried, and never blocks the others. */
 export class ListenerSet implements AsyncDisposable {
   readonly #limit: ConnectionLimit;
-  readonly #team: PortSharer | undefined;
+  readonly #sharer: PortSharer | undefined;
   readonly #open = new Map<string, OpenListener>();
   readonly #draining = new Set<TcpListener>();
   /** Publish addresses that this host does not have yet. */
   readonly #absent = new Set<string>();
   /** Ports that another process held at the last attempt. */
   readonly #taken = new Set<string>();
-  #wanted: readonly WantedListener[] = [];
+  #desired: readonly DesiredListener[] = [];
   #problems: readonly PortProblem[] = [];
   #pass: Promise<void> = Promise.resolve();
 
@@ -59,9 +59,9 @@ export class ListenerSet implements AsyncDisposable {
   constructor(
     limit: ConnectionLimit,
     inherited: Map<string, InheritedPort>,
-    team: PortSharer | undefined,
+    sharer: PortSharer | undefined,
   ) {
-    this.#team = team;
+    this.#sharer = sharer;
     this.#limit = limit;
     this.#inherited = inherited;
   }
@@ -75,16 +75,16 @@ export class ListenerSet implements AsyncDisposable {
   }
 
   isOpen(port: number): boolean {
-    return this.#open.has(keyOfPort({ port }));
+    return this.#open.has(formatPortKey({ port }));
   }
 
   isTaken(port: number): boolean {
-    return this.#taken.has(keyOfPort({ port }));
+    return this.#taken.has(formatPortKey({ port }));
   }
 
   /** Resolves once every desired port is open or has a problem. */
-  apply(wanted: readonly WantedListener[]): Promise<void> {
-    this.#wanted = wanted;
+  apply(desired: readonly DesiredListener[]): Promise<void> {
+    this.#desired = desired;
     return this.retry();
   }
 
@@ -105,8 +105,8 @@ export class ListenerSet implements AsyncDisposable {
 
   /** Syncs the other workers' listeners with this one's. */
   async share(): Promise<void> {
-    const shared = this.#open.entries().filter(([, { wanted }]) => wanted.sharing === "first");
-    await this.#team?.share?.(new Map(shared.map(([key, { listener }]) => [key, listener.host])));
+    const shared = this.#open.entries().filter(([, { desired }]) => desired.sharing === "first");
+    await this.#sharer?.share?.(new Map(shared.map(([key, { listener }]) => [key, listener.host])));
   }
 
   checkDeadlines(nowMs: number): void {
@@ -124,27 +124,27 @@ export class ListenerSet implements AsyncDisposable {
   async close(): Promise<{ readonly ended: Promise<void> }> {
     await this.apply([]);
     this.dropInherited();
-    for (const listener of this.#draining) listener.drainSoon();
-    return { ended: this.#ended(timeoutSignal(lastDrainTimeoutMs)) };
+    for (const listener of this.#draining) listener.drainForShutdown();
+    return { ended: this.#waitUntilDrained(timeoutSignal(shutdownDrainTimeoutMs)) };
   }
 
   /**
    * Releases all ports after a hot restart. Connections may continue until `drainSignal` aborts.
    */
-  async retire(patience: AbortSignal): Promise<{ readonly ended: Promise<void> }> {
+  async retire(drainSignal: AbortSignal): Promise<{ readonly ended: Promise<void> }> {
     await this.#pass;
     for (const { listener } of this.#open.values()) {
       this.#draining.add(listener);
       listener.retire();
     }
     this.#open.clear();
-    this.#wanted = [];
-    return { ended: this.#ended(patience) };
+    this.#desired = [];
+    return { ended: this.#waitUntilDrained(drainSignal) };
   }
 
-  async #ended(patience: AbortSignal): Promise<void> {
+  async #waitUntilDrained(drainSignal: AbortSignal): Promise<void> {
     const isOpen = () => [...this.#draining].some((listener) => !listener.isEmpty);
-    while (isOpen() && !patience.aborted) await sleep(endPollMs);
+    while (isOpen() && !drainSignal.aborted) await sleep(endPollMs);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -154,17 +154,17 @@ export class ListenerSet implements AsyncDisposable {
   }
 
   async #reconcile(): Promise<void> {
-    const wantedByPort = new Map<string, WantedListener>();
+    const desiredByPort = new Map<string, DesiredListener>();
     const problems: PortProblem[] = [];
-    for (const wanted of this.#wanted) {
-      const other = wantedByPort.get(keyOfPort(wanted));
-      if (other === undefined) wantedByPort.set(keyOfPort(wanted), wanted);
-      else problems.push(takenTwice(wanted, other));
+    for (const desired of this.#desired) {
+      const other = desiredByPort.get(formatPortKey(desired));
+      if (other === undefined) desiredByPort.set(formatPortKey(desired), desired);
+      else problems.push(describeConflict(desired, other));
     }
-    for (const [key, { wanted, listener }] of this.#open) {
-      const now = wantedByPort.get(key);
-      const isSameUse = now?.use === wanted.use || (now?.isShared && wanted.isShared);
-      if (isSameUse && now?.host === wanted.host) continue;
+    for (const [key, { desired, listener }] of this.#open) {
+      const now = desiredByPort.get(key);
+      const isSameUse = now?.use === desired.use || (now?.isShared && desired.isShared);
+      if (isSameUse && now?.host === desired.host) continue;
       this.#open.delete(key);
       this.#draining.add(listener);
       listener.drain();
@@ -173,57 +173,67 @@ export class ListenerSet implements AsyncDisposable {
     await this.share();
     this.#absent.clear();
     this.#taken.clear();
-    for (const [key, wanted] of wantedByPort) {
-      if (this.#open.has(key) || this.#absent.has(wanted.host)) continue;
-      const problem = await this.#bind(wanted);
+    for (const [key, desired] of desiredByPort) {
+      if (this.#open.has(key) || this.#absent.has(desired.host)) continue;
+      const problem = await this.#bind(desired);
       if (problem !== undefined) problems.push(problem);
     }
     this.#problems = problems;
     await this.share();
   }
 
-  async #bind(wanted: WantedListener): Promise<PortProblem | undefined> {
-    const { host, port, address, serve, sharing } = wanted;
-    const key = keyOfPort(wanted);
+  async #bind(desired: DesiredListener): Promise<PortProblem | undefined> {
+    const { host, port, address, serve, sharing } = desired;
+    const key = formatPortKey(desired);
     try {
       const inherited = this.#inherited.get(key);
       this.#inherited.delete(key);
       const limit = this.#limit;
       const listener = await TcpListener.open({ host, port, sharing, serve, limit, inherited });
-      this.#open.set(key, { wanted, listener });
+      this.#open.set(key, { desired, listener });
       return undefined;
     } catch (error) {
       if (codeOf(error) === "EADDRINUSE") this.#taken.add(key);
-      if (address === undefined || !isAbsentAddress(error))
-        return { port, ...(address && { address }), ...explain(wanted, error) };
+      if (address === undefined || !isAddressUnavailable(error))
+        return { port, ...(address && { address }), ...describeBindError(desired, error) };
       this.#absent.add(address);
       return undefined;
     }
   }
 }
 
-function takenTwice({ port, use, service }: WantedListener, other: WantedListener): PortProblem {
+function describeConflict(
+  { port, use, service }: DesiredListener,
+  other: DesiredListener,
+): PortProblem {
   const message = `Port ${port} is wanted by ${use}, but is already used by ${other.use}.`;
   return { port, ...nodeWarning("port_closed", message, { service: service ?? other.service }) };
 }
 
-function explain({ host, port, use, service }: WantedListener, error: unknown): NodeWarning {
-  const place = host === everyAddress ? `Port ${port}` : `Port ${port} on ${host}`;
+function describeBindError(
+  { host, port, use, service }: DesiredListener,
+  error: unknown,
+): NodeWarning {
+  const subject = host === everyAddress ? `Port ${port}` : `Port ${port} on ${host}`;
   switch (codeOf(error)) {
     case "EADDRINUSE":
-      return nodeWarning("port_taken", `${place}, wanted by ${use}, is taken by another process`, {
-        service,
-        remedy: "Stop that process or choose another port.",
-      });
+      return nodeWarning(
+        "port_taken",
+        `${subject}, wanted by ${use}, is taken by another process`,
+        {
+          service,
+          remedy: "Stop that process or choose another port.",
+        },
+      );
     case "EACCES":
-      return nodeWarning("port_closed", `${place}, wanted by ${use}, may only be bound by root`, {
+      return nodeWarning("port_closed", `${subject}, wanted by ${use}, may only be bound by root`, {
         service,
         remedy: "Choose a port above 1023, or grant the proxy CAP_NET_BIND_SERVICE.",
       });
     default:
       return nodeWarning(
         "port_closed",
-        `${place}, wanted by ${use}, cannot be bound: ${messageOf(error)}.`,
+        `${subject}, wanted by ${use}, cannot be bound: ${messageOf(error)}.`,
         { service },
       );
   }

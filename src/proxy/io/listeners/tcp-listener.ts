@@ -2,12 +2,12 @@
 
 import { createServer, type Server, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { Roster } from "../../roster.ts";
-import { drainTimeoutMs, retiredIdleMs, sweptAtOnce } from "../limits.ts";
-import { bind, hostOf, type Sharing, takeOver } from "../sockets/bind.ts";
+import { Slab } from "../../roster.ts";
+import { drainTimeoutMs, retiredIdleMs, sweepBatchSize } from "../limits.ts";
+import { adoptListener, bind, boundAddress, type Sharing } from "../sockets/bind.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
-import { letEndWait, letGo } from "../sockets/direct-io.ts";
-import { turn } from "../sockets/turn.ts";
+import { allowDeferredEnd, clearSocketReferences } from "../sockets/direct-io.ts";
+import { ioBatcher } from "../sockets/turn.ts";
 import type { ConnectionLimit, CountedConnection } from "./connection-limit.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
 
@@ -16,7 +16,7 @@ export interface ServedConnection extends CountedConnection {
   /** The port is being removed: close at the next point where nothing is lost. */
   drain(): void;
   /** The process is stopping: if the protocol has no such point, close at the first silence. */
-  drainSoon(): void;
+  drainForShutdown(): void;
   checkDeadline(nowMs: number): void;
 }
 
@@ -33,7 +33,7 @@ type ListenerOptions = {
 
 export class TcpListener {
   readonly #server: Server;
-  readonly #connections = new Roster<ServedConnection>();
+  readonly #connections = new Slab<ServedConnection>();
   #drainTimer: NodeJS.Timeout | undefined;
   #isChecking = false;
 
@@ -43,7 +43,7 @@ export class TcpListener {
     const server = listener.#server;
     const { host, port, sharing, inherited } = options;
     if (inherited === undefined) await bind(server, host, port, sharing);
-    else await takeOver(server, inherited.server);
+    else await adoptListener(server, inherited.server);
     // Accept errors such as EMFILE are transient.
     absorbErrors(server);
     for (const socket of inherited?.waiting ?? []) {
@@ -57,45 +57,45 @@ export class TcpListener {
   private constructor({ serve, limit }: ListenerOptions) {
     this.#server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
       absorbErrors(socket);
-      if (!limit.makeRoom()) {
+      if (!limit.ensureCapacity()) {
         socket.destroy();
         return;
       }
-      turn.onAccepted();
-      letEndWait(socket);
+      ioBatcher.onAccepted();
+      allowDeferredEnd(socket);
       const connection = serve(socket);
-      const place = this.#connections.add(connection);
-      const placeOfAll = limit.enter(connection);
+      const index = this.#connections.add(connection);
+      const globalIndex = limit.add(connection);
       socket.on("close", () => {
-        limit.leave(connection, placeOfAll);
-        this.#connections.remove(connection, place);
+        limit.remove(connection, globalIndex);
+        this.#connections.remove(connection, index);
         this.#endDrainWhenEmpty();
-        letGo(socket);
+        clearSocketReferences(socket);
       });
     });
   }
 
   get host(): string {
-    return hostOf(this.#server);
+    return boundAddress(this.#server);
   }
 
   checkDeadlines(nowMs: number): void {
-    if (!(this.isEmpty || this.#isChecking)) void this.#checkInParts(nowMs);
+    if (!(this.isEmpty || this.#isChecking)) void this.#checkInBatches(nowMs);
   }
 
   /** Checking thousands at once would delay every request by milliseconds. */
-  async #checkInParts(nowMs: number): Promise<void> {
+  async #checkInBatches(nowMs: number): Promise<void> {
     this.#isChecking = true;
-    for (const part of this.#connections.inParts(sweptAtOnce)) {
-      for (const connection of part) connection.checkDeadline(nowMs);
-      if (this.#connections.size > sweptAtOnce) await nextTurn();
+    for (const batch of this.#connections.batches(sweepBatchSize)) {
+      for (const connection of batch) connection.checkDeadline(nowMs);
+      if (this.#connections.size > sweepBatchSize) await nextTurn();
     }
     this.#isChecking = false;
   }
 
   /** Closes connections as soon as they fall silent. */
-  drainSoon(): void {
-    for (const connection of this.#connections.all()) connection.drainSoon();
+  drainForShutdown(): void {
+    for (const connection of this.#connections.all()) connection.drainForShutdown();
   }
 
   /** Stops accepting, and lets open connections finish within the drain timeout. */

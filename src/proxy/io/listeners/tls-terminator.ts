@@ -2,16 +2,16 @@
 
 import type { Socket } from "node:net";
 import { type SecureContext, TLSSocket } from "node:tls";
-import type { Hello } from "../../http/server-name.ts";
+import type { ClientHello } from "../../http/server-name.ts";
 import type { ProxyContext } from "../context.ts";
-import { answerText } from "../http1/answers.ts";
+import { formatClosingResponse } from "../http1/answers.ts";
 import { clientHandshakesMax, clientHandshakeTimeoutMs } from "../limits.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
-import { letEndWait } from "../sockets/direct-io.ts";
+import { allowDeferredEnd } from "../sockets/direct-io.ts";
 import { linger } from "../sockets/linger.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
 
-const proofProtocol = "acme-tls/1";
+const acmeProtocol = "acme-tls/1";
 /** In ALPN wire format, by preference. */
 const webProtocols = Buffer.from("\x02h2\x08http/1.1\x08http/1.0");
 /** A fatal alert `unrecognized_name` (RFC 6066 §3). */
@@ -19,7 +19,7 @@ const unknownName = Buffer.of(0x15, 3, 3, 0, 2, 2, 112);
 
 type ServeSecure = (socket: TLSSocket) => ServedConnection;
 
-type Terms = {
+type HandshakeOptions = {
   readonly secureContext: SecureContext;
   readonly protocols: Buffer | string[];
   readonly serve: ServeSecure;
@@ -36,94 +36,107 @@ export class TlsTerminator {
   }
 
   /** Returns undefined unless the client requests a pending TLS-ALPN-01 challenge. */
-  prove(socket: Socket, { serverName = "", protocol }: Hello): ServedConnection | undefined {
-    if (protocol !== proofProtocol) return undefined;
-    const secureContext = this.#context.keys.proofFor(serverName);
+  serveChallenge(
+    socket: Socket,
+    { serverName = "", protocol }: ClientHello,
+  ): ServedConnection | undefined {
+    if (protocol !== acmeProtocol) return undefined;
+    const secureContext = this.#context.keys.findAlpnChallenge(serverName);
     return (
-      secureContext && this.#begin(socket, { secureContext, protocols: [protocol], serve: hangUp })
+      secureContext &&
+      this.#startHandshake(socket, { secureContext, protocols: [protocol], serve: hangUp })
     );
   }
 
   /** Returns undefined if there is no certificate for the server name. */
-  accept(socket: Socket, hello: Hello, serve: ServeSecure): ServedConnection | undefined {
-    if (hello.serverName === undefined || hello.protocol === proofProtocol) return undefined;
+  accept(socket: Socket, hello: ClientHello, serve: ServeSecure): ServedConnection | undefined {
+    if (hello.serverName === undefined || hello.protocol === acmeProtocol) return undefined;
     const secureContext = this.#context.keys.certificateFor(hello.serverName);
-    return secureContext && this.#begin(socket, { secureContext, protocols: webProtocols, serve });
+    return (
+      secureContext &&
+      this.#startHandshake(socket, { secureContext, protocols: webProtocols, serve })
+    );
   }
 
   /** Rejects the connection. A default certificate would reveal which hosts are served here. */
-  refuse(socket: Socket, hello: Hello | undefined): ServedConnection {
+  refuse(socket: Socket, hello: ClientHello | undefined): ServedConnection {
     this.#context.counters.refusals += 1;
-    socket.write(hello ? unknownName : answerText(400, "This port requires TLS: use https://."));
+    socket.write(
+      hello ? unknownName : formatClosingResponse(400, "This port requires TLS: use https://."),
+    );
     return hangUp(socket);
   }
 
-  #begin(socket: Socket, terms: Terms): ServedConnection {
+  #startHandshake(socket: Socket, options: HandshakeOptions): ServedConnection {
     const handshakes = this.#handshakes;
     // Evict the oldest. Refusing the newest would let stalled handshakes lock everyone out.
     if (handshakes.size >= clientHandshakesMax) handshakes.values().next().value?.destroy();
     const deadlineMs = this.#context.nowMs() + clientHandshakeTimeoutMs;
-    return new SecureConnection(socket, terms, { handshakes, deadlineMs });
+    return new SecureConnection(socket, options, { handshakes, deadlineMs });
   }
 }
 
 function hangUp(socket: Socket): ServedConnection {
   linger(socket);
   const destroy = () => socket.destroy();
-  return { destroy, drain: destroy, drainSoon: destroy, checkDeadline: () => undefined };
+  return { destroy, drain: destroy, drainForShutdown: destroy, checkDeadline: () => undefined };
 }
 
-type Bounds = { readonly handshakes: Set<ServedConnection>; readonly deadlineMs: number };
+type HandshakeLimits = { readonly handshakes: Set<ServedConnection>; readonly deadlineMs: number };
 
 /** Performs the handshake, then delegates to the application protocol. */
 class SecureConnection implements ServedConnection {
   readonly #socket: TLSSocket;
-  readonly #bounds: Bounds;
-  #within: ServedConnection | undefined;
+  readonly #limits: HandshakeLimits;
+  #delegate: ServedConnection | undefined;
 
-  constructor(plain: Socket, { secureContext, protocols, serve }: Terms, bounds: Bounds) {
+  constructor(
+    plain: Socket,
+    { secureContext, protocols, serve }: HandshakeOptions,
+    limits: HandshakeLimits,
+  ) {
     const socket = new TLSSocket(plain, {
       isServer: true,
       secureContext,
       ALPNProtocols: protocols,
     });
     this.#socket = socket;
-    this.#bounds = bounds;
-    bounds.handshakes.add(this);
+    this.#limits = limits;
+    limits.handshakes.add(this);
     const destroy = () => this.destroy();
     absorbErrors(socket);
-    letEndWait(socket);
+    allowDeferredEnd(socket);
     // `tls.Server` cannot take a context per socket, so two of its jobs are done here: handling
     // corrupt records, and marking the end of the handshake, which `node:http2` waits for.
     socket.on("_tlsError", destroy).on("end", destroy).on("close", destroy);
     socket.once("secure", () => {
       Object.assign(socket, { secureConnecting: false });
       socket.off("end", destroy).off("close", destroy);
-      bounds.handshakes.delete(this);
-      this.#within = serve(socket);
+      limits.handshakes.delete(this);
+      this.#delegate = serve(socket);
     });
   }
 
   get idleSinceMs(): number | undefined {
-    return this.#within?.idleSinceMs;
+    return this.#delegate?.idleSinceMs;
   }
 
   drain(): void {
-    if (this.#within === undefined) this.destroy();
-    else this.#within.drain();
+    if (this.#delegate === undefined) this.destroy();
+    else this.#delegate.drain();
   }
 
-  drainSoon(): void {
-    this.#within?.drainSoon();
+  drainForShutdown(): void {
+    this.#delegate?.drainForShutdown();
   }
 
   destroy(): void {
-    this.#bounds.handshakes.delete(this);
+    this.#limits.handshakes.delete(this);
     this.#socket.destroy();
   }
 
   checkDeadline(nowMs: number): void {
-    if (this.#within !== undefined) this.#within.checkDeadline(nowMs);
-    else if (nowMs >= this.#bounds.deadlineMs) this.destroy();
+    if (this.#delegate !== undefined) this.#delegate.checkDeadline(nowMs);
+    else if (nowMs >= this.#limits.deadlineMs) this.destroy();
   }
 }

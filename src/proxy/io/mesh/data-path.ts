@@ -9,7 +9,7 @@ import {
 } from "node:tls";
 import { CodedError, type NodeId } from "../../../lib/index.ts";
 import { formatSeconds } from "../../../lib/units.ts";
-import { namesNode } from "../../node-name.ts";
+import { isCertificateForNode } from "../../node-name.ts";
 import { encodePreamble, type Preamble, tunnelStatus } from "../../preamble.ts";
 import { tunnelTimeoutMs } from "../limits.ts";
 import { closeOnError } from "../sockets/connect-tcp.ts";
@@ -19,7 +19,7 @@ export const dataProtocols: readonly string[] = ["skein-data/2", "skein-data/1"]
 /** The older protocol, whose preamble has no service key. */
 const taskOnlyProtocol = "skein-data/1";
 /** ALPN names of the link that service connections share. `skein-calls/2` is reserved (decision 41). */
-export const callsProtocols: readonly string[] = ["skein-calls/1"];
+export const meshProtocols: readonly string[] = ["skein-calls/1"];
 
 /** All TLS 1.3 suites. Node.js prefers AES-256, which is slower and stronger than the keys. */
 export const tlsSettings = {
@@ -43,7 +43,7 @@ export type TlsIdentity = {
   readonly sessions: Map<NodeId, Buffer>;
 };
 
-export function tlsIdentity(pem: {
+export function createTlsIdentity(pem: {
   readonly key: string;
   readonly cert: string;
   readonly ca: string;
@@ -56,8 +56,8 @@ export function isDataProtocol(name: TLSSocket["alpnProtocol"]): boolean {
   return typeof name === "string" && dataProtocols.includes(name);
 }
 
-export function isCallsProtocol(name: TLSSocket["alpnProtocol"]): boolean {
-  return typeof name === "string" && callsProtocols.includes(name);
+export function isMeshProtocol(name: TLSSocket["alpnProtocol"]): boolean {
+  return typeof name === "string" && meshProtocols.includes(name);
 }
 
 /** The node was reached and accepted the tunnel, but does not have the endpoint. */
@@ -84,8 +84,11 @@ export async function connectNode<T>(
   { context, sessions }: TlsIdentity,
   {
     protocols,
-    greet,
-  }: { readonly protocols: readonly string[]; readonly greet: (socket: TLSSocket) => Promise<T> },
+    negotiate,
+  }: {
+    readonly protocols: readonly string[];
+    readonly negotiate: (socket: TLSSocket) => Promise<T>;
+  },
 ): Promise<T> {
   const { host, port } = node;
   const plain = await node.connect();
@@ -99,7 +102,7 @@ export async function connectNode<T>(
     // Explicit, so that no environment variable can disable verification.
     rejectUnauthorized: true,
     checkServerIdentity: (_host, certificate) =>
-      namesNode(certificate, node.nodeId)
+      isCertificateForNode(certificate, node.nodeId)
         ? undefined
         : new Error(`The certificate at ${host}:${port} was not issued for node ${node.nodeId}.`),
   });
@@ -115,7 +118,7 @@ export async function connectNode<T>(
   }, tunnelTimeoutMs);
   try {
     await once(socket, "secureConnect");
-    return await greet(socket);
+    return await negotiate(socket);
   } catch (error) {
     socket.destroy();
     throw error;
@@ -130,11 +133,14 @@ export function openTunnel(
   endpoint: Preamble,
   identity: TlsIdentity,
 ): Promise<Socket> {
-  const greet = (socket: TLSSocket) => askFor(socket, endpoint);
-  return connectNode(node, identity, { protocols: dataProtocols, greet });
+  const negotiate = (socket: TLSSocket) => requestEndpoint(socket, endpoint);
+  return connectNode(node, identity, { protocols: dataProtocols, negotiate });
 }
 
-async function askFor(socket: TLSSocket, { taskId, target, service }: Preamble): Promise<Socket> {
+async function requestEndpoint(
+  socket: TLSSocket,
+  { taskId, target, service }: Preamble,
+): Promise<Socket> {
   const protocol = socket.alpnProtocol;
   if (!isDataProtocol(protocol))
     throw new Error("The node did not negotiate a data path protocol.");

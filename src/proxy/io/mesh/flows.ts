@@ -8,7 +8,7 @@ import type { Destination } from "../../discovery/index.ts";
 import type { Flow, FlowListener } from "../../discovery/io/carrier.ts";
 import { queuedDatagramsMax } from "../limits.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
-import type { Link, Stream } from "./link.ts";
+import type { MeshLink, MeshStream } from "./link.ts";
 
 /** Opens a UDP socket that is connected to one local task. */
 export async function connectUdp({
@@ -31,7 +31,7 @@ export async function connectUdp({
 }
 
 /** Wraps a connected socket as a flow, which closes if the kernel reports the port unreachable. */
-export function socketFlow(socket: Socket, listener: FlowListener): Flow {
+export function createSocketFlow(socket: Socket, listener: FlowListener): Flow {
   let isOpen = true;
   const close = () => {
     if (!isOpen) return;
@@ -47,13 +47,13 @@ export function socketFlow(socket: Socket, listener: FlowListener): Flow {
 }
 
 /** A flow over a link, with one datagram per frame. It drops instead of using flow control. */
-export class FlowStream implements Stream, Flow {
-  readonly #link: Link;
+export class FlowStream implements MeshStream, Flow {
+  readonly #link: MeshLink;
   readonly #id: number;
   readonly #listener: FlowListener;
   #isOpen = true;
 
-  constructor(link: Link, id: number, listener: FlowListener) {
+  constructor(link: MeshLink, id: number, listener: FlowListener) {
     this.#link = link;
     this.#id = id;
     this.#listener = listener;

@@ -1,38 +1,38 @@
 // Reads and writes the TLS connection that underlies a mesh link.
 
 import type { TLSSocket } from "node:tls";
-import type { FrameReader } from "../../call-frames.ts";
-import { readLent } from "../sockets/direct-io.ts";
-import { turn } from "../sockets/turn.ts";
-import { WaitingRead } from "../sockets/waiting-read.ts";
+import type { MeshFrameReader } from "../../call-frames.ts";
+import { readBorrowed } from "../sockets/direct-io.ts";
+import { ioBatcher } from "../sockets/turn.ts";
+import { DeferredRead } from "../sockets/waiting-read.ts";
 
-type LineOptions = {
-  readonly reader: Pick<FrameReader, "read">;
+type LinkSocketOptions = {
+  readonly reader: Pick<MeshFrameReader, "read">;
   /** Called when the connection ends or the peer violates the protocol. */
-  readonly onOver: () => void;
+  readonly onEnd: () => void;
 };
 
 /** Under load, short reads are deferred until after pending writes. */
-export class Line {
+export class LinkSocket {
   readonly #socket: TLSSocket;
   #reads = 0;
 
-  constructor(socket: TLSSocket, { reader, onOver }: LineOptions) {
+  constructor(socket: TLSSocket, { reader, onEnd }: LinkSocketOptions) {
     this.#socket = socket;
     const parse = (chunk: Uint8Array) => {
-      if (!reader.read(chunk)) onOver();
+      if (!reader.read(chunk)) onEnd();
     };
-    const deferred = new WaitingRead(turn.lateReads, { onWaited: parse });
-    readLent(socket, (chunk) => {
+    const deferred = new DeferredRead(ioBatcher.lateReads, { onDeferredRead: parse });
+    readBorrowed(socket, (chunk) => {
       this.#reads += 1;
-      if (deferred.keep(chunk)) return;
+      if (deferred.defer(chunk)) return;
       deferred.deliver();
       parse(chunk);
     });
     for (const event of ["end", "close"]) {
       socket.once(event, () => {
         deferred.deliver();
-        onOver();
+        onEnd();
       });
     }
   }

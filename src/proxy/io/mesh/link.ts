@@ -5,22 +5,22 @@ import type { TLSSocket } from "node:tls";
 import {
   type Frame,
   type FrameKind,
-  FrameReader,
   frameKinds,
+  MeshFrameReader,
   streamIdMax,
 } from "../../call-frames.ts";
 import {
   connectTimeoutMs,
-  linkDoubtMs,
   linkPingMs,
   linkSilenceMaxMs,
+  lostLinkTimeoutMs,
   streamsPerLinkMax,
 } from "../limits.ts";
-import { Line } from "./line.ts";
+import { LinkSocket } from "./line.ts";
 import { Outbox } from "./outbox.ts";
 
 /** The local end of a stream on a link. */
-export interface Stream {
+export interface MeshStream {
   /** Returns false if the frame violates the protocol. */
   onFrame(frame: Frame): boolean;
   /** The peer reset the stream, or the link closed. The stream is already detached. */
@@ -34,35 +34,35 @@ type LinkEvents = {
   readonly onClose: () => void;
 };
 
-const nothing = new Uint8Array();
+const emptyPayload = new Uint8Array();
 
 /** A link never stops reading. Backpressure applies to individual streams. */
-export class Link {
-  readonly #line: Line;
+export class MeshLink {
+  readonly #socket: LinkSocket;
   readonly #outbox: Outbox;
   readonly #events: LinkEvents;
-  readonly #streams = new Map<number, Stream>();
+  readonly #streams = new Map<number, MeshStream>();
   #lastId = 0;
-  #heard: { readonly reads: number; readonly atMs: number } | undefined;
+  #lastRead: { readonly reads: number; readonly atMs: number } | undefined;
   /** When the outstanding ping was sent. */
   #pingedAtMs: number | undefined;
   #readsAtPing = 0;
   #roundTripMs = 0;
-  #isDoubted = false;
+  #isSuspect = false;
   #isClosed = false;
 
   constructor(socket: TLSSocket, events: LinkEvents) {
     this.#events = events;
-    this.#line = new Line(socket, {
-      reader: new FrameReader((frame) => !this.#isClosed && this.#onFrame(frame)),
-      onOver: () => this.cut(),
+    this.#socket = new LinkSocket(socket, {
+      reader: new MeshFrameReader((frame) => !this.#isClosed && this.#onFrame(frame)),
+      onEnd: () => this.destroy(),
     });
-    this.#outbox = new Outbox(this.#line);
+    this.#outbox = new Outbox(this.#socket);
   }
 
   /** Increases whenever data arrives. */
   get reads(): number {
-    return this.#line.reads;
+    return this.#socket.reads;
   }
 
   /** The last ping's round-trip time, or the outstanding ping's age if that is greater. */
@@ -88,8 +88,8 @@ export class Link {
   }
 
   /** Whether the link is writable and has stream ids left. */
-  get takesCalls(): boolean {
-    return this.#line.isWritable && this.#lastId < streamIdMax;
+  get canOpenStreams(): boolean {
+    return this.#socket.isWritable && this.#lastId < streamIdMax;
   }
 
   get isEmpty(): boolean {
@@ -109,18 +109,23 @@ export class Link {
   }
 
   /** Routes the frames with this id to `stream`. */
-  attach(id: number, stream: Stream): void {
+  attach(id: number, stream: MeshStream): void {
     this.#lastId = Math.max(this.#lastId, id);
     this.#streams.set(id, stream);
   }
 
   /** Removes a stream, and sends `finalFrame` if it was still attached. */
-  detach(id: number, lastWord?: FrameKind): void {
-    if (this.#streams.delete(id) && lastWord !== undefined) this.send(lastWord, id);
+  detach(id: number, finalFrame?: FrameKind): void {
+    if (this.#streams.delete(id) && finalFrame !== undefined) this.send(finalFrame, id);
   }
 
   /** Returns false if the link is congested. `onSent` is then called once the frame is written. */
-  send(kind: FrameKind, id: number, payload: Uint8Array = nothing, onSent?: () => void): boolean {
+  send(
+    kind: FrameKind,
+    id: number,
+    payload: Uint8Array = emptyPayload,
+    onSent?: () => void,
+  ): boolean {
     return this.#outbox.add(kind, id, payload, onSent);
   }
 
@@ -132,29 +137,29 @@ export class Link {
   }
 
   /** Pings the peer, and closes the link unless it replies soon. */
-  doubt(): void {
-    this.#isDoubted = true;
+  suspect(): void {
+    this.#isSuspect = true;
     this.ping();
   }
 
   sweep(nowMs: number): void {
-    if (this.#isDoubted && nowMs - (this.#pingedAtMs ?? nowMs) >= linkDoubtMs) this.cut();
-    if (this.#heard?.reads !== this.reads) this.#heard = { reads: this.reads, atMs: nowMs };
-    const silenceMs = nowMs - this.#heard.atMs;
-    if (silenceMs >= linkSilenceMaxMs && this.#pingedAtMs !== undefined) this.cut();
+    if (this.#isSuspect && nowMs - (this.#pingedAtMs ?? nowMs) >= lostLinkTimeoutMs) this.destroy();
+    if (this.#lastRead?.reads !== this.reads) this.#lastRead = { reads: this.reads, atMs: nowMs };
+    const silenceMs = nowMs - this.#lastRead.atMs;
+    if (silenceMs >= linkSilenceMaxMs && this.#pingedAtMs !== undefined) this.destroy();
     else if (silenceMs >= linkPingMs) this.ping();
   }
 
   /** Closes an empty link gracefully. */
   end(): void {
-    this.#line.end();
+    this.#socket.end();
   }
 
   /** Closes the link immediately and resets its streams. */
-  cut(): void {
+  destroy(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#line.destroy();
+    this.#socket.destroy();
     this.#events.onClose();
     for (const id of this.#streams.keys()) this.#reset(id);
   }
@@ -178,7 +183,7 @@ export class Link {
       case frameKinds.pong:
         this.#roundTripMs = this.#pingAgeMs;
         this.#pingedAtMs = undefined;
-        this.#isDoubted = false;
+        this.#isSuspect = false;
         this.#events.onPong?.();
         return true;
       default:

@@ -8,15 +8,15 @@ import {
   writeFrame,
 } from "../../call-frames.ts";
 import { linkBacklogBytes, linkBacklogFramesMax } from "../limits.ts";
-import { Room } from "../sockets/room.ts";
-import { turn } from "../sockets/turn.ts";
-import type { Line } from "./line.ts";
+import { ScratchBuffer } from "../sockets/room.ts";
+import { ioBatcher } from "../sockets/turn.ts";
+import type { LinkSocket } from "./line.ts";
 
-type Outlet = Pick<Line, "isWritable" | "write" | "destroy">;
+type Sink = Pick<LinkSocket, "isWritable" | "write" | "destroy">;
 
 /** Frames that are sent in one write. */
 type Batch = {
-  readonly room: Room;
+  readonly buffer: ScratchBuffer;
   length: number;
   frames: number;
   readonly waiting: (() => void)[];
@@ -25,23 +25,23 @@ type Batch = {
 const batchMaxBytes = 2 * (headerBytes + payloadMaxBytes);
 const sparesMax = 16;
 /** A buffer pool for all links, so that an idle link holds no memory. */
-const spares: Room[] = [];
+const spares: ScratchBuffer[] = [];
 
 /** Sends frames immediately when the link is quiet, and several per write under load. */
 export class Outbox {
-  readonly #line: Outlet;
+  readonly #socket: Sink;
   readonly #queue: Batch[] = [];
   /** Control frames, which overtake data so that new streams open in time on a slow link. */
   readonly #urgent: Batch[] = [];
-  #leaving: Batch | undefined;
+  #inFlight: Batch | undefined;
   /** The batches to send next. No more frames are added to them. */
   #round: Batch[] = [];
   #bytes = 0;
   #frames = 0;
   #awaitsFlush = false;
 
-  constructor(line: Outlet) {
-    this.#line = line;
+  constructor(socket: Sink) {
+    this.#socket = socket;
   }
 
   get isEmpty(): boolean {
@@ -56,43 +56,43 @@ export class Outbox {
    * Queues a copy of the frame. Returns false if congested, and calls `onSent` once it is written.
    */
   add(kind: FrameKind, stream: number, payload: Uint8Array, onSent?: () => void): boolean {
-    if (this.#frames >= linkBacklogFramesMax) this.#line.destroy();
-    if (!this.#line.isWritable) return true;
+    if (this.#frames >= linkBacklogFramesMax) this.#socket.destroy();
+    if (!this.#socket.isWritable) return true;
     const { isCongested } = this;
     const size = headerBytes + payload.length;
-    const keepsPlace =
+    const isOrdered =
       kind === frameKinds.data || kind === frameKinds.end || kind === frameKinds.reset;
-    const batch = batchWithRoom(keepsPlace ? this.#queue : this.#urgent, size);
-    writeFrame(batch.room.bytes, batch.length, { kind, stream, payload });
+    const batch = reserveBatch(isOrdered ? this.#queue : this.#urgent, size);
+    writeFrame(batch.buffer.bytes, batch.length, { kind, stream, payload });
     batch.length += size;
     batch.frames += 1;
     this.#bytes += size;
     this.#frames += 1;
     if (isCongested && onSent !== undefined) batch.waiting.push(onSent);
-    if (this.#leaving === undefined && !this.#awaitsCompany()) this.#sendNext();
+    if (this.#inFlight === undefined && !this.#tryDefer()) this.#sendNext();
     return !isCongested;
   }
 
   /** Called at the end of an event loop turn in which a frame was deferred. */
   flush(): void {
     this.#awaitsFlush = false;
-    if (this.#leaving === undefined) this.#sendNext();
+    if (this.#inFlight === undefined) this.#sendNext();
   }
 
   /**
    * Writes are expensive, so frames wait for the end of the turn while the largest would still fit.
    */
-  #awaitsCompany(): boolean {
-    if (this.#bytes > batchMaxBytes / 2 || !turn.admits()) return false;
-    if (!this.#awaitsFlush) turn.writes.add(this, 0);
+  #tryDefer(): boolean {
+    if (this.#bytes > batchMaxBytes / 2 || !ioBatcher.tryDefer()) return false;
+    if (!this.#awaitsFlush) ioBatcher.writes.add(this, 0);
     this.#awaitsFlush = true;
     return true;
   }
 
   #sendNext(): void {
     const batch = this.#next();
-    this.#leaving = batch;
-    if (batch !== undefined) this.#line.write(batch.room.first(batch.length), this.#onSent);
+    this.#inFlight = batch;
+    if (batch !== undefined) this.#socket.write(batch.buffer.first(batch.length), this.#onSent);
   }
 
   /**
@@ -110,24 +110,24 @@ export class Outbox {
   }
 
   readonly #onSent = (error?: Error | null): void => {
-    if (error || this.#leaving === undefined) return;
-    this.#release(this.#leaving);
+    if (error || this.#inFlight === undefined) return;
+    this.#release(this.#inFlight);
     this.#sendNext();
   };
 
   #release(batch: Batch): void {
     this.#bytes -= batch.length;
     this.#frames -= batch.frames;
-    if (spares.length < sparesMax) spares.push(batch.room);
+    if (spares.length < sparesMax) spares.push(batch.buffer);
     for (const wake of batch.waiting) wake();
   }
 }
 
-function batchWithRoom(queue: Batch[], size: number): Batch {
+function reserveBatch(queue: Batch[], size: number): Batch {
   const last = queue.at(-1);
   if (last !== undefined && last.length + size <= batchMaxBytes) return last;
-  const room = spares.pop() ?? Room.of(batchMaxBytes);
-  const batch = { room, length: 0, frames: 0, waiting: [] };
+  const buffer = spares.pop() ?? ScratchBuffer.allocate(batchMaxBytes);
+  const batch = { buffer, length: 0, frames: 0, waiting: [] };
   queue.push(batch);
   return batch;
 }

@@ -1,6 +1,6 @@
 import type { TLSSocket } from "node:tls";
 import { backoffMs } from "../../../lib/index.ts";
-import type { CallFailure, NodeRoute } from "../../discovery/index.ts";
+import type { ConnectionFailure, NodeRoute } from "../../discovery/index.ts";
 import {
   connectTimeoutMs,
   peerIdleMs,
@@ -9,26 +9,26 @@ import {
   probesMax,
   tunnelTimeoutMs,
 } from "../limits.ts";
-import { Link, type Stream } from "./link.ts";
-import { type Placing, placeCall } from "./place-call.ts";
+import { MeshLink, type MeshStream } from "./link.ts";
+import { type OpenStreamOptions, openMeshStream } from "./place-call.ts";
 
 /**
  * Manages the outbound mesh links to one node, with a circuit breaker. After a timeout, new streams
  * fail fast until a link answers a ping: either the old link, whose streams are kept, or a probe.
  * Probes dial again, since after a long partition TCP retransmits only every several seconds.
  */
-export class Peer {
+export class MeshPeer {
   readonly route: NodeRoute;
   readonly #dial: () => Promise<TLSSocket>;
   /** All open links. Those other than `#current` close after their last stream. */
-  readonly #links = new Set<Link>();
-  #current: Link | undefined;
+  readonly #links = new Set<MeshLink>();
+  #current: MeshLink | undefined;
   /** Streams that wait for a link's first pong. */
   readonly #waiting = new Set<() => void>();
   #dials = 0;
   /** Set while the node is considered unreachable. */
   #probeTimer: NodeJS.Timeout | undefined;
-  #calledAtMs = 0;
+  #usedAtMs = 0;
   #isDisposed = false;
 
   constructor(route: NodeRoute, dial: () => Promise<TLSSocket>) {
@@ -36,28 +36,28 @@ export class Peer {
     this.#dial = dial;
   }
 
-  async call<S extends Stream>(
-    call: Placing<S>["call"],
-    join: Placing<S>["join"],
-  ): Promise<S | CallFailure> {
-    this.#calledAtMs = performance.now();
-    const placing = { call, join, deadlineMs: this.#calledAtMs + connectTimeoutMs };
+  async openStream<S extends MeshStream>(
+    connection: OpenStreamOptions<S>["connection"],
+    createStream: OpenStreamOptions<S>["createStream"],
+  ): Promise<S | ConnectionFailure> {
+    this.#usedAtMs = performance.now();
+    const options = { connection, createStream, deadlineMs: this.#usedAtMs + connectTimeoutMs };
     // A partition may have healed unnoticed. A new link detects that sooner than a stalled one.
     if (this.#current?.isStalled === true) this.#current = undefined;
     const known = this.#current;
     if (known !== undefined) {
-      const answer = await this.#place(known, placing);
+      const result = await this.#openOn(known, options);
       // A closed link may mean that the peer's proxy restarted, so try the new one.
-      if (answer !== "unreachable" || !known.isClosed) return answer;
+      if (result !== "unreachable" || !known.isClosed) return result;
     }
     if (this.#isDisposed || this.#probeTimer !== undefined) return "unreachable";
-    if (this.#current === undefined) await this.#awaitLink(placing.deadlineMs);
-    return this.#current === undefined ? "unreachable" : this.#place(this.#current, placing);
+    if (this.#current === undefined) await this.#awaitLink(options.deadlineMs);
+    return this.#current === undefined ? "unreachable" : this.#openOn(this.#current, options);
   }
 
   /** Closes unused links. Returns false once the peer can be dropped. */
   sweep(nowMs: number): boolean {
-    const isIdle = nowMs - this.#calledAtMs >= peerIdleMs;
+    const isIdle = nowMs - this.#usedAtMs >= peerIdleMs;
     if (isIdle && this.#current?.isEmpty === true) this.#current = undefined;
     for (const link of this.#links) {
       link.sweep(nowMs);
@@ -67,28 +67,31 @@ export class Peer {
     return !isIdle || this.#links.size > 0;
   }
 
-  doubt(): void {
-    for (const link of this.#links) link.doubt();
+  suspect(): void {
+    for (const link of this.#links) link.suspect();
   }
 
   /** Resets all streams. */
   [Symbol.dispose](): void {
     this.#isDisposed = true;
     this.#stopProbing();
-    for (const link of this.#links) link.cut();
+    for (const link of this.#links) link.destroy();
     this.#wake();
   }
 
-  async #place<S extends Stream>(link: Link, placing: Placing<S>): Promise<S | CallFailure> {
+  async #openOn<S extends MeshStream>(
+    link: MeshLink,
+    options: OpenStreamOptions<S>,
+  ): Promise<S | ConnectionFailure> {
     if (link.isFull) return "absent";
-    const answering = placeCall(link, placing);
-    if (!link.takesCalls) this.#current = undefined;
-    const answer = await answering;
-    if (answer === "unreachable" && link === this.#current) {
+    const opening = openMeshStream(link, options);
+    if (!link.canOpenStreams) this.#current = undefined;
+    const result = await opening;
+    if (result === "unreachable" && link === this.#current) {
       this.#current = undefined;
-      this.#noteFailure();
+      this.#recordFailure();
     }
-    return answer;
+    return result;
   }
 
   async #awaitLink(deadlineMs: number): Promise<void> {
@@ -96,7 +99,7 @@ export class Peer {
     if (this.#waiting.size === 0) void this.#connect();
     this.#waiting.add(resolve);
     const timer = setTimeout(
-      () => this.#noteFailure(),
+      () => this.#recordFailure(),
       Math.min(Math.max(1, deadlineMs - performance.now()), connectTimeoutMs),
     );
     await promise;
@@ -107,16 +110,16 @@ export class Peer {
     this.#dials += 1;
     const socket = await this.#dial().catch(() => undefined);
     if (this.#isDisposed || this.#current !== undefined) socket?.destroy();
-    else if (socket === undefined || !(await this.#greet(socket))) this.#noteFailure();
+    else if (socket === undefined || !(await this.#verify(socket))) this.#recordFailure();
     this.#dials -= 1;
   }
 
   /**
    * Pings a new link, since a TLS 1.3 handshake completes before the peer has verified the client.
    */
-  #greet(socket: TLSSocket): Promise<boolean> {
+  #verify(socket: TLSSocket): Promise<boolean> {
     const { promise, resolve } = Promise.withResolvers<boolean>();
-    const link: Link = new Link(socket, {
+    const link: MeshLink = new MeshLink(socket, {
       onPong: () => {
         this.#adopt(link);
         resolve(true);
@@ -129,18 +132,18 @@ export class Peer {
     });
     this.#links.add(link);
     link.ping();
-    const timer = setTimeout(() => link.cut(), tunnelTimeoutMs);
+    const timer = setTimeout(() => link.destroy(), tunnelTimeoutMs);
     return promise.finally(() => clearTimeout(timer));
   }
 
-  #adopt(link: Link): void {
-    if (!link.takesCalls) return;
+  #adopt(link: MeshLink): void {
+    if (!link.canOpenStreams) return;
     this.#current ??= link;
     this.#stopProbing();
     this.#wake();
   }
 
-  #noteFailure(): void {
+  #recordFailure(): void {
     if (this.#isDisposed || this.#current !== undefined) return;
     if (this.#probeTimer === undefined) this.#scheduleProbe(0);
     this.#wake();

@@ -1,53 +1,53 @@
 // Opens a stream on a mesh link, and distinguishes a slow task from an unreachable node.
 
 import { frameKinds } from "../../call-frames.ts";
-import type { Call, CallFailure } from "../../discovery/index.ts";
-import { connectTimeoutMs, lagTimeoutsMax, slowAnswerMs } from "../limits.ts";
-import type { Link, Stream } from "./link.ts";
+import type { ConnectionFailure, ServiceConnection } from "../../discovery/index.ts";
+import { connectTimeoutMs, lagTimeoutsMax, slowOpenMs } from "../limits.ts";
+import type { MeshLink, MeshStream } from "./link.ts";
 
-export type Placing<S extends Stream> = {
-  readonly call: Call;
+export type OpenStreamOptions<S extends MeshStream> = {
+  readonly connection: ServiceConnection;
   /** On the `performance.now` clock. */
   readonly deadlineMs: number;
   /** Called synchronously on `opened`, since the task's first data may follow in the same read. */
-  readonly join: (link: Link, id: number) => S;
+  readonly createStream: (link: MeshLink, id: number) => S;
 };
 
 /**
  * The result is `unreachable` if the link closes or stays silent after a ping. The deadline is
  * extended only for a link that is alive but congested.
  */
-export function placeCall<S extends Stream>(
-  link: Link,
-  { call, deadlineMs, join }: Placing<S>,
-): Promise<S | CallFailure> {
-  const { promise, resolve } = Promise.withResolvers<S | CallFailure>();
+export function openMeshStream<S extends MeshStream>(
+  link: MeshLink,
+  { connection, deadlineMs, createStream }: OpenStreamOptions<S>,
+): Promise<S | ConnectionFailure> {
+  const { promise, resolve } = Promise.withResolvers<S | ConnectionFailure>();
   const id = link.lastId + 1;
-  const leftMs = () => Math.max(1, Math.floor(deadlineMs - performance.now()));
-  const giveUp = (failure: CallFailure) => {
+  const remainingMs = () => Math.max(1, Math.floor(deadlineMs - performance.now()));
+  const fail = (failure: ConnectionFailure) => {
     link.detach(id, frameKinds.reset);
     resolve(failure);
   };
-  const askForLife = (withinMs: number, timeoutsLeft: number) => {
+  const checkLiveness = (timeoutMs: number, timeoutsLeft: number) => {
     const { reads } = link;
     link.ping();
     timer = setTimeout(
       () => {
-        if (link.reads === reads) giveUp("unreachable");
-        else if (link.lagMs < slowAnswerMs || timeoutsLeft === 0) giveUp("absent");
-        else askForLife(connectTimeoutMs, timeoutsLeft - 1);
+        if (link.reads === reads) fail("unreachable");
+        else if (link.lagMs < slowOpenMs || timeoutsLeft === 0) fail("absent");
+        else checkLiveness(connectTimeoutMs, timeoutsLeft - 1);
       },
-      Math.min(withinMs, connectTimeoutMs),
+      Math.min(timeoutMs, connectTimeoutMs),
     );
   };
   let timer = setTimeout(
-    () => askForLife(leftMs(), lagTimeoutsMax),
-    Math.min(slowAnswerMs, leftMs() / 2),
+    () => checkLiveness(remainingMs(), lagTimeoutsMax),
+    Math.min(slowOpenMs, remainingMs() / 2),
   );
   link.attach(id, {
     onFrame: ({ kind }) => {
       if (kind === frameKinds.opened) {
-        const stream = join(link, id);
+        const stream = createStream(link, id);
         link.attach(id, stream);
         resolve(stream);
       } else if (kind === frameKinds.refused || kind === frameKinds.absent) {
@@ -62,6 +62,6 @@ export function placeCall<S extends Stream>(
       resolve(link.isClosed ? "unreachable" : "absent");
     },
   });
-  link.send(frameKinds.open, id, Buffer.from(JSON.stringify(call)));
+  link.send(frameKinds.open, id, Buffer.from(JSON.stringify(connection)));
   return promise;
 }

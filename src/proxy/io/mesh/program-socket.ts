@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { LentWriter, readLent } from "../sockets/direct-io.ts";
+import { BorrowedWriter, readBorrowed } from "../sockets/direct-io.ts";
 import { ReplicaSocket } from "../sockets/replica-socket.ts";
 
 /**
@@ -7,22 +7,22 @@ import { ReplicaSocket } from "../sockets/replica-socket.ts";
  * complete.
  */
 
-export function reset(socket: Socket): void {
+export function resetAppSocket(socket: Socket): void {
   if (socket.destroyed) return;
   // libuv refuses a reset during shutdown, and Node.js would then never close the socket.
   const isEnding = socket.writableEnded && !socket.writableFinished && socket.writableLength === 0;
-  if (isEnding) socket.once("finish", () => reset(socket));
+  if (isEnding) socket.once("finish", () => resetAppSocket(socket));
   else socket.resetAndDestroy();
 }
 
-type Endings = {
+type CloseHandlers = {
   /** The application has sent EOF. */
   readonly onEnd: () => void;
   /** Always called, and asynchronously. A close is graceful if both directions had ended. */
-  readonly onClose: (isInOrder: boolean) => void;
+  readonly onClose: (isGraceful: boolean) => void;
 };
 
-export function watchEndings(socket: Socket, { onEnd, onClose }: Endings): void {
+export function watchSocketClose(socket: Socket, { onEnd, onClose }: CloseHandlers): void {
   if (socket.destroyed) {
     setImmediate(onClose, false);
     return;
@@ -43,15 +43,15 @@ export function watchEndings(socket: Socket, { onEnd, onClose }: Endings): void 
 export function splice(one: Socket, other: Socket, onClosed: () => void): void {
   let open = 2;
   const pump = (from: Socket, to: Socket) => {
-    const writer = new LentWriter(to);
-    const readOn = () => from.resume();
-    readLent(from, (bytes) => {
-      if (!writer.write(bytes, readOn)) from.pause();
+    const writer = new BorrowedWriter(to);
+    const resume = () => from.resume();
+    readBorrowed(from, (bytes) => {
+      if (!writer.write(bytes, resume)) from.pause();
     });
-    watchEndings(from, {
+    watchSocketClose(from, {
       onEnd: () => to.end(),
-      onClose: (isInOrder) => {
-        if (!isInOrder) reset(to);
+      onClose: (isGraceful) => {
+        if (!isGraceful) resetAppSocket(to);
         open -= 1;
         if (open === 0) onClosed();
       },

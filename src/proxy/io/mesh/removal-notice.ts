@@ -9,7 +9,7 @@ import { connectNode, type NodeAddress, type TlsIdentity } from "./data-path.ts"
  * The protocol by which proxies report removed nodes to a proxy whose daemon is down. The sender
  * writes the list as JSON and half-closes, and the receiver confirms with one byte.
  */
-export const noticeProtocol = "skein-removed/1";
+export const removalNoticeProtocol = "skein-removed/1";
 
 const noticeSchema = z.object({
   removedNodes: z.array(z.string().min(1).max(128).transform(nodeId)),
@@ -18,22 +18,22 @@ const noticeSchema = z.object({
 const confirmation = Uint8Array.of(0);
 
 /** Rejects unless the node confirms the notice. */
-export async function tellRemovals(
+export async function sendRemovalNotice(
   node: NodeAddress,
   removedNodes: readonly NodeId[],
   identity: TlsIdentity,
 ): Promise<void> {
-  const greet = async (socket: TLSSocket) => {
+  const negotiate = async (socket: TLSSocket) => {
     socket.end(JSON.stringify({ removedNodes }));
-    const answer = await readToEnd(socket, confirmation.length);
-    if (!answer.equals(confirmation))
+    const response = await readToEnd(socket, confirmation.length);
+    if (!response.equals(confirmation))
       throw new Error("The node did not confirm the removal notice.");
   };
-  await connectNode(node, identity, { protocols: [noticeProtocol], greet });
+  await connectNode(node, identity, { protocols: [removalNoticeProtocol], negotiate });
 }
 
 /** Reads a notice, and rejects if it is invalid. Confirm it with {@link confirmRemovals}. */
-export async function hearRemovals(socket: TLSSocket): Promise<readonly NodeId[]> {
+export async function readRemovalNotice(socket: TLSSocket): Promise<readonly NodeId[]> {
   const text = (await readToEnd(socket, noticeMaxBytes)).toString("utf8");
   return noticeSchema.parse(JSON.parse(text)).removedNodes;
 }

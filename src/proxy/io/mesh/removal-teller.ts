@@ -3,55 +3,56 @@
 import { backoffMs, type NodeId } from "../../../lib/index.ts";
 import type { RouteTable } from "../../route-table.ts";
 
-type Untold = NonNullable<RouteTable["unattendedNodes"]>[number];
+type Recipient = NonNullable<RouteTable["unattendedNodes"]>[number];
 
 /** Initial retry delay. Doubles with each failure. */
 const pauseMinMs = 5_000;
 const pauseMaxMs = 300_000;
 
-type Try = { readonly failures: number; readonly nextMs: number };
+type RetryState = { readonly failures: number; readonly nextMs: number };
 
-export class RemovalTeller {
-  readonly #tell: (node: Untold, removedNodes: readonly NodeId[]) => Promise<void>;
+export class RemovalNotifier {
+  readonly #notify: (node: Recipient, removedNodes: readonly NodeId[]) => Promise<void>;
   readonly #nowMs: () => number;
-  #nodes: readonly Untold[] = [];
+  #nodes: readonly Recipient[] = [];
   #removedNodes: readonly NodeId[] = [];
   /** Retry state by recipient and notice content. */
-  #tries = new Map<string, Try>();
+  #retries = new Map<string, RetryState>();
 
   constructor(options: {
-    readonly tell: (node: Untold, removedNodes: readonly NodeId[]) => Promise<void>;
+    readonly notify: (node: Recipient, removedNodes: readonly NodeId[]) => Promise<void>;
     readonly nowMs: () => number;
   }) {
-    this.#tell = options.tell;
+    this.#notify = options.notify;
     this.#nowMs = options.nowMs;
   }
 
   apply({ unattendedNodes = [], removedNodes = [] }: RouteTable): void {
     this.#nodes = removedNodes.length === 0 ? [] : unattendedNodes;
     this.#removedNodes = removedNodes;
-    const wanted = new Set(this.#nodes.map((node) => this.#noticeTo(node)));
-    for (const notice of this.#tries.keys()) if (!wanted.has(notice)) this.#tries.delete(notice);
+    const desired = new Set(this.#nodes.map((node) => this.#noticeKey(node)));
+    for (const notice of this.#retries.keys())
+      if (!desired.has(notice)) this.#retries.delete(notice);
     this.retry();
   }
 
   /** Sends the notices that are due. */
   retry(): void {
     for (const node of this.#nodes) {
-      const notice = this.#noticeTo(node);
-      const { failures, nextMs } = this.#tries.get(notice) ?? { failures: 0, nextMs: 0 };
+      const notice = this.#noticeKey(node);
+      const { failures, nextMs } = this.#retries.get(notice) ?? { failures: 0, nextMs: 0 };
       if (this.#nowMs() < nextMs) continue;
       // No retry while the notice is in flight, nor after it is confirmed.
-      this.#tries.set(notice, { failures, nextMs: Number.POSITIVE_INFINITY });
-      this.#tell(node, this.#removedNodes).catch(() => {
-        if (!this.#tries.has(notice)) return;
+      this.#retries.set(notice, { failures, nextMs: Number.POSITIVE_INFINITY });
+      this.#notify(node, this.#removedNodes).catch(() => {
+        if (!this.#retries.has(notice)) return;
         const pauseMs = backoffMs(failures, { initialMs: pauseMinMs, maxMs: pauseMaxMs });
-        this.#tries.set(notice, { failures: failures + 1, nextMs: this.#nowMs() + pauseMs });
+        this.#retries.set(notice, { failures: failures + 1, nextMs: this.#nowMs() + pauseMs });
       });
     }
   }
 
-  #noticeTo({ nodeId, host, port }: Untold): string {
+  #noticeKey({ nodeId, host, port }: Recipient): string {
     return `${nodeId} ${host} ${port} ${this.#removedNodes.join()}`;
   }
 }

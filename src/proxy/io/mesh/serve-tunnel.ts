@@ -18,7 +18,7 @@ export type TunnelTargets = {
     target: number,
   ) => { readonly address: string; readonly port: number } | undefined;
   /** Connects to a replica that can replace the requested one. */
-  readonly findStandIn: (wanted: Preamble) => Promise<FoundEndpoint | undefined>;
+  readonly findFallback: (requested: Preamble) => Promise<FoundEndpoint | undefined>;
   readonly usage: LocalUsage;
 };
 
@@ -27,20 +27,20 @@ export type TunnelTargets = {
  * request a task that was replaced, and gets a current one. Resolves on close and never rejects.
  */
 export async function serveTunnel(socket: Socket, targets: TunnelTargets): Promise<void> {
-  const wanted = await readPreamble(socket);
-  if (wanted === undefined) {
+  const requested = await readPreamble(socket);
+  if (requested === undefined) {
     socket.destroy();
     return;
   }
-  const status = await serveTask(socket, wanted, targets);
+  const status = await serveTask(socket, requested, targets);
   if (status === tunnelStatus.ok) return;
-  const standIn = await targets.findStandIn(wanted);
-  if (standIn === undefined) {
-    answer(socket, status);
+  const fallback = await targets.findFallback(requested);
+  if (fallback === undefined) {
+    endWithStatus(socket, status);
     return;
   }
   socket.write(Uint8Array.of(tunnelStatus.ok));
-  await relayTo(standIn, socket);
+  await relayTo(fallback, socket);
 }
 
 /** Resolves when the tunnel closes, or immediately with the status that prevented it. */
@@ -66,7 +66,7 @@ async function serveTask(
   }
 }
 
-function answer(socket: Socket, status: number): void {
+function endWithStatus(socket: Socket, status: number): void {
   socket.end(Uint8Array.of(status));
   linger(socket);
 }

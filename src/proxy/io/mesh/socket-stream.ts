@@ -2,11 +2,16 @@
 
 import type { Socket } from "node:net";
 import { decodeCredit, encodeCredit, type Frame, frameKinds } from "../../call-frames.ts";
-import { costOf, firstWindowBytes, ReceiveWindow, type WindowBudget } from "../../call-window.ts";
+import {
+  frameCost,
+  initialWindowBytes,
+  ReceiveWindow,
+  type WindowBudget,
+} from "../../call-window.ts";
 import { slowReaderTimeoutMs } from "../limits.ts";
-import { afterSilence, LentWriter, readLent } from "../sockets/direct-io.ts";
-import type { Link, Stream } from "./link.ts";
-import { reset, watchEndings } from "./program-socket.ts";
+import { BorrowedWriter, readBorrowed, setIdleTimeout } from "../sockets/direct-io.ts";
+import type { MeshLink, MeshStream } from "./link.ts";
+import { resetAppSocket, watchSocketClose } from "./program-socket.ts";
 
 type SocketStreamOptions = {
   readonly socket: Socket;
@@ -15,42 +20,42 @@ type SocketStreamOptions = {
   readonly onEnd: () => void;
 };
 
-export class SocketStream implements Stream {
-  readonly #link: Link;
+export class SocketStream implements MeshStream {
+  readonly #link: MeshLink;
   readonly #id: number;
   readonly #socket: Socket;
-  readonly #writer: LentWriter;
+  readonly #writer: BorrowedWriter;
   readonly #window: ReceiveWindow;
-  #credit = firstWindowBytes;
+  #credit = initialWindowBytes;
   #isAwaitingLink = false;
   #hasPeerEnded = false;
 
-  constructor(link: Link, id: number, { socket, budget, onEnd }: SocketStreamOptions) {
+  constructor(link: MeshLink, id: number, { socket, budget, onEnd }: SocketStreamOptions) {
     this.#link = link;
     this.#id = id;
     this.#socket = socket;
-    this.#writer = new LentWriter(socket);
+    this.#writer = new BorrowedWriter(socket);
     this.#window = new ReceiveWindow(budget);
-    watchEndings(socket, {
+    watchSocketClose(socket, {
       onEnd: () => link.send(frameKinds.end, id),
-      onClose: (isInOrder) => {
-        link.detach(id, isInOrder ? undefined : frameKinds.reset);
+      onClose: (isGraceful) => {
+        link.detach(id, isGraceful ? undefined : frameKinds.reset);
         this.#window.release();
         onEnd();
       },
     });
-    readLent(socket, (chunk) => this.#send(chunk));
+    readBorrowed(socket, (chunk) => this.#send(chunk));
   }
 
   onFrame(frame: Frame): boolean {
     switch (frame.kind) {
       case frameKinds.data:
         if (this.#hasPeerEnded || !this.#window.receive(frame.payload.length)) return false;
-        if (this.#writer.write(frame.payload, this.#grantWhenTaken)) this.#grantWhenTaken();
+        if (this.#writer.write(frame.payload, this.#grantWhenDrained)) this.#grantWhenDrained();
         return true;
       case frameKinds.credit:
         this.#credit += decodeCredit(frame.payload);
-        this.#readOn();
+        this.#resumeReading();
         return true;
       case frameKinds.end:
         this.#hasPeerEnded = true;
@@ -65,26 +70,26 @@ export class SocketStream implements Stream {
     const socket = this.#socket;
     // Both directions have ended, so the application can read the rest without the link.
     if (this.#hasPeerEnded && socket.readableEnded) {
-      afterSilence(socket, slowReaderTimeoutMs, () => reset(socket));
-    } else reset(socket);
+      setIdleTimeout(socket, slowReaderTimeoutMs, () => resetAppSocket(socket));
+    } else resetAppSocket(socket);
   }
 
   #send(chunk: Uint8Array): void {
-    this.#credit -= costOf(chunk.length);
+    this.#credit -= frameCost(chunk.length);
     this.#isAwaitingLink = !this.#link.send(frameKinds.data, this.#id, chunk, this.#onSent);
     if (this.#isAwaitingLink || this.#credit <= 0) this.#socket.pause();
   }
 
   readonly #onSent = (): void => {
     this.#isAwaitingLink = false;
-    this.#readOn();
+    this.#resumeReading();
   };
 
-  #readOn(): void {
+  #resumeReading(): void {
     if (!this.#isAwaitingLink && this.#credit > 0 && this.#socket.isPaused()) this.#socket.resume();
   }
 
-  readonly #grantWhenTaken = (): void => {
+  readonly #grantWhenDrained = (): void => {
     if (!this.#window.isGrantDue || this.#socket.writableLength > 0 || this.#socket.destroyed)
       return;
     const credit = this.#window.grant(performance.now());

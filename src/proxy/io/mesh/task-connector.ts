@@ -9,21 +9,23 @@ import { connectTcp } from "../sockets/connect-tcp.ts";
 /** Above the ephemeral range and the proxy's listener ports. */
 const sourcePorts = { first: 62_000, count: 3_536 } as const;
 /** The long stride skips a run of ports that a connection pool holds. */
-const strides = { usual: 1, afterClash: 443 } as const;
-const clashesMax = 8;
+const strides = { normal: 1, afterConflict: 443 } as const;
+const conflictsMax = 8;
 
 /**
  * With bind before connect, the kernel picks a port without knowing the destination, and so avoids
  * every port used in the last minute. About 470 connections per second would exhaust them.
  */
 export class TaskConnector {
-  #turn = 0;
+  #cursor = 0;
 
   /** Returns undefined if the task does not accept in time. */
   async connect({ address: host, port, from }: Destination): Promise<Socket | undefined> {
-    for (let clashes = 0; clashes <= clashesMax; clashes++) {
+    for (let conflicts = 0; conflicts <= conflictsMax; conflicts++) {
       const source =
-        from === undefined ? undefined : { localAddress: from, localPort: this.#nextPort(clashes) };
+        from === undefined
+          ? undefined
+          : { localAddress: from, localPort: this.#nextPort(conflicts) };
       try {
         return await connectTcp({ host, port, timeoutMs: connectTimeoutMs, source });
       } catch (error) {
@@ -34,10 +36,10 @@ export class TaskConnector {
     return undefined;
   }
 
-  #nextPort(clashes: number): number {
-    if (clashes === clashesMax) return 0;
-    this.#turn += clashes === 0 ? strides.usual : strides.afterClash;
-    this.#turn %= sourcePorts.count;
-    return sourcePorts.first + this.#turn;
+  #nextPort(conflicts: number): number {
+    if (conflicts === conflictsMax) return 0;
+    this.#cursor += conflicts === 0 ? strides.normal : strides.afterConflict;
+    this.#cursor %= sourcePorts.count;
+    return sourcePorts.first + this.#cursor;
   }
 }

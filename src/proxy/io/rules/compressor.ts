@@ -15,7 +15,7 @@ const streams: Record<Coding, () => Transform> = {
     }),
 };
 
-type Outlet = {
+type Sink = {
   /** Returns false if the caller must wait for `resume`. */
   readonly respond: (data: Buffer) => boolean;
   readonly onDrain: () => void;
@@ -26,19 +26,19 @@ type Outlet = {
 /** Forwards the head unchanged, and the body as chunks compressed on the libuv thread pool. */
 export class Compressor {
   readonly #stream: Transform;
-  readonly #outlet: Outlet;
+  readonly #sink: Sink;
   readonly #chunks: ChunkedScanner | undefined;
   #isAtHead = true;
 
-  constructor(coding: Coding, { isChunked }: { readonly isChunked: boolean }, outlet: Outlet) {
+  constructor(coding: Coding, { isChunked }: { readonly isChunked: boolean }, sink: Sink) {
     const stream = streams[coding]();
     this.#stream = stream;
-    this.#outlet = outlet;
+    this.#sink = sink;
     this.#chunks = isChunked ? new ChunkedScanner() : undefined;
-    stream.on("drain", outlet.onDrain).on("error", outlet.onError).on("close", outlet.onClose);
+    stream.on("drain", sink.onDrain).on("error", sink.onError).on("close", sink.onClose);
     stream.on("data", (data: Buffer) => {
       const chunk = [Buffer.from(`${data.length.toString(16)}\r\n`), data, Buffer.from("\r\n")];
-      if (!stream.destroyed && !outlet.respond(Buffer.concat(chunk))) stream.pause();
+      if (!stream.destroyed && !sink.respond(Buffer.concat(chunk))) stream.pause();
     });
   }
 
@@ -46,7 +46,7 @@ export class Compressor {
   write(data: string | Buffer): boolean {
     const bytes = typeof data === "string" ? Buffer.from(data, "latin1") : data;
     const start = this.#isAtHead ? bytes.indexOf("\r\n\r\n") + 4 : 0;
-    if (this.#isAtHead) this.#outlet.respond(bytes.subarray(0, start));
+    if (this.#isAtHead) this.#sink.respond(bytes.subarray(0, start));
     this.#isAtHead = false;
     const parts = this.#chunks === undefined ? [bytes.subarray(start)] : [];
     this.#chunks?.scan(bytes, start, bytes.length, (from, to) =>
@@ -62,7 +62,7 @@ export class Compressor {
 
   end(onEnd: () => void): void {
     this.#stream.end().once("end", () => {
-      this.#outlet.respond(Buffer.from("0\r\n\r\n"));
+      this.#sink.respond(Buffer.from("0\r\n\r\n"));
       onEnd();
     });
   }

@@ -5,25 +5,25 @@ import type { ProxyConfiguration } from "../../control-protocol.ts";
 import { AddressRanges } from "../../ip-address.ts";
 import type { Buckets } from "../../rules/rate-limiter.ts";
 import { Quota } from "../quota.ts";
-import { Passwords } from "./passwords.ts";
+import { PasswordVerifier } from "./passwords.ts";
 
 /** Each uses up to 1 MB. Further responses are sent uncompressed. */
 const compressorsMax = 128;
 
-export class Gate implements Disposable {
-  readonly passwords = new Passwords();
+export class MiddlewareState implements Disposable {
+  readonly passwords = new PasswordVerifier();
   readonly compressors = new Quota(compressorsMax);
-  readonly #team: Pick<Gate, "buckets"> | undefined;
+  readonly #workerRole: Pick<MiddlewareState, "buckets"> | undefined;
   #trusted: AddressRanges | undefined;
   #headerPorts: readonly number[] = [];
 
-  constructor(team?: Pick<Gate, "buckets">) {
-    this.#team = team;
+  constructor(workerRole?: Pick<MiddlewareState, "buckets">) {
+    this.#workerRole = workerRole;
   }
 
   /** The rate limit buckets that workers share, if there are several. */
   get buckets(): Buckets | undefined {
-    return this.#team?.buckets;
+    return this.#workerRole?.buckets;
   }
 
   configure({ trustedProxies = [], proxyProtocolPorts = [] }: ProxyConfiguration): void {

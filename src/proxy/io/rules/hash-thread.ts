@@ -6,7 +6,7 @@ import apacheMd5 from "apache-md5";
 import { compareSync } from "bcryptjs";
 import { detectHashKind } from "../../../model/spec/network/route-texts.ts";
 
-export type Attempt = { readonly password: Uint8Array; readonly hash: string };
+export type PasswordAttempt = { readonly password: Uint8Array; readonly hash: string };
 
 /** Its typings wrongly describe an ES module. */
 const md5Crypt = apacheMd5 as unknown as typeof apacheMd5.default;
@@ -22,7 +22,7 @@ export function startHashThread(): Worker {
 }
 
 if (workerData === role) {
-  parentPort?.on("message", ({ password, hash }: Attempt) => {
+  parentPort?.on("message", ({ password, hash }: PasswordAttempt) => {
     parentPort?.postMessage(matches(Buffer.from(password), hash));
   });
 }
@@ -32,9 +32,9 @@ function matches(password: Buffer, hash: string): boolean {
     case "bcrypt":
       return compareSync(password.toString(), hash);
     case "md5":
-      return isSame(md5Crypt(password.toString("latin1"), hash), hash);
+      return constantTimeEquals(md5Crypt(password.toString("latin1"), hash), hash);
     case "sha1":
-      return isSame(`{SHA}${digest("sha1", password, "base64")}`, hash);
+      return constantTimeEquals(`{SHA}${digest("sha1", password, "base64")}`, hash);
     case "argon2id":
       return matchesArgon2(password, hash);
     case undefined:
@@ -46,10 +46,10 @@ function matchesArgon2(message: Buffer, hash: string): boolean {
   const [costs = "", salt = "", sum = ""] = hash.split("$").slice(3);
   const [memory = 0, passes = 0, parallelism = 0] = costs.match(/\d+/g)?.map(Number) ?? [];
   const [nonce, tag] = [Buffer.from(salt, "base64"), Buffer.from(sum, "base64")];
-  const given = { message, nonce, memory, passes, parallelism, tagLength: tag.length };
-  return timingSafeEqual(argon2Sync("argon2id", given), tag);
+  const parameters = { message, nonce, memory, passes, parallelism, tagLength: tag.length };
+  return timingSafeEqual(argon2Sync("argon2id", parameters), tag);
 }
 
-function isSame(left: string, right: string): boolean {
+function constantTimeEquals(left: string, right: string): boolean {
   return timingSafeEqual(digest("sha256", left, "buffer"), digest("sha256", right, "buffer"));
 }

@@ -4,28 +4,28 @@ import { hash as digest, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import type { Worker } from "node:worker_threads";
 import type { RouteOptions } from "../../../model/spec/network/ingress-spec.ts";
-import { fieldReader } from "../../rules/field-lines.ts";
+import { createFieldReader } from "../../rules/field-lines.ts";
 import { clientKey } from "../../rules/rate-limiter.ts";
-import type { Attempt } from "./hash-thread.ts";
+import type { PasswordAttempt } from "./hash-thread.ts";
 
 /** `busy`: the password could not be checked. */
-export type Verdict = "valid" | "invalid" | "busy";
+export type PasswordVerdict = "valid" | "invalid" | "busy";
 
 /** Distinct credentials queued for verification. */
 const waitingMax = 64;
 export const waitingPerClientMax = 8;
-const rememberedMax = 4_096;
+const cacheMax = 4_096;
 const threadIdleMs = 30_000;
 
-const authorization = fieldReader("authorization");
+const authorization = createFieldReader("authorization");
 
 /** A strong hash can take seconds, so one thread computes them in sequence. */
-export class Passwords implements Disposable {
+export class PasswordVerifier implements Disposable {
   readonly #salt = randomUUID();
-  readonly #right = new Set<string>();
+  readonly #verified = new Set<string>();
   readonly #waiting = new Map<
     string,
-    { readonly client: string; readonly verdict: Promise<Verdict> }
+    { readonly client: string; readonly verdict: Promise<PasswordVerdict> }
   >();
   readonly #stopping = new AbortController();
   #last: Promise<unknown> = Promise.resolve();
@@ -37,7 +37,7 @@ export class Passwords implements Disposable {
     lines: string,
     users: NonNullable<RouteOptions["users"]>,
     address: string,
-  ): Verdict | Promise<Verdict> {
+  ): PasswordVerdict | Promise<PasswordVerdict> {
     const [, token = ""] = /^Basic +([\w+/=]{1,1024})$/i.exec(authorization(lines) ?? "") ?? [];
     const pair = Buffer.from(token, "base64");
     const colon = pair.indexOf(":");
@@ -47,13 +47,13 @@ export class Passwords implements Disposable {
     // Hash for unknown users too, so that timing does not reveal which names exist.
     const hash = (user ?? users[0])?.hash ?? "";
     const key = digest("sha256", [this.#salt, user !== undefined, hash, token].join());
-    if (this.#right.has(key)) return "valid";
-    const same = this.#waiting.get(key);
-    if (same !== undefined) return same.verdict;
+    if (this.#verified.has(key)) return "valid";
+    const inFlight = this.#waiting.get(key);
+    if (inFlight !== undefined) return inFlight.verdict;
     const client = clientKey(address);
-    if (!this.#hasRoomFor(client)) return "busy";
+    if (!this.#hasCapacityFor(client)) return "busy";
     const verdict = this.#last
-      .then(() => this.#ask({ password: Uint8Array.from(pair.subarray(colon + 1)), hash }))
+      .then(() => this.#verify({ password: Uint8Array.from(pair.subarray(colon + 1)), hash }))
       .then((found) =>
         this.#settle(key, found === "valid" && user === undefined ? "invalid" : found),
       );
@@ -67,20 +67,20 @@ export class Passwords implements Disposable {
     this.#endThread();
   }
 
-  #hasRoomFor(client: string): boolean {
+  #hasCapacityFor(client: string): boolean {
     const own = [...this.#waiting.values()].filter((each) => each.client === client);
     return this.#waiting.size < waitingMax && own.length < waitingPerClientMax;
   }
 
-  #settle(key: string, verdict: Verdict): Verdict {
+  #settle(key: string, verdict: PasswordVerdict): PasswordVerdict {
     this.#waiting.delete(key);
-    if (verdict === "valid") this.#right.add(key);
-    const [oldest = ""] = this.#right;
-    if (this.#right.size > rememberedMax) this.#right.delete(oldest);
+    if (verdict === "valid") this.#verified.add(key);
+    const [oldest = ""] = this.#verified;
+    if (this.#verified.size > cacheMax) this.#verified.delete(oldest);
     return verdict;
   }
 
-  async #ask(attempt: Attempt): Promise<Verdict> {
+  async #verify(attempt: PasswordAttempt): Promise<PasswordVerdict> {
     const { signal } = this.#stopping;
     clearTimeout(this.#idleTimer);
     try {
@@ -88,9 +88,9 @@ export class Passwords implements Disposable {
       signal.throwIfAborted();
       this.#thread ??= startHashThread();
       this.#thread.postMessage(attempt);
-      const [isRight] = await once(this.#thread, "message", { signal });
+      const [isMatch] = await once(this.#thread, "message", { signal });
       this.#idleTimer = setTimeout(() => this.#endThread(), threadIdleMs);
-      return isRight === true ? "valid" : "invalid";
+      return isMatch === true ? "valid" : "invalid";
     } catch {
       this.#endThread();
       return "busy";

@@ -1,131 +1,140 @@
 // Applies a route's middleware to a request: redirects, rate limits, authentication and headers.
 
-import type { Reading } from "../../host-router.ts";
-import { keptFields, type RequestHead } from "../../http/http-head.ts";
-import { hostName } from "../../http/server-name.ts";
-import { acceptedCoding, type Coding } from "../../rules/compression.ts";
-import { type Caller, callerBehind } from "../../rules/forwarded.ts";
-import { isChallenge, RouteRules } from "../../rules/route-rules.ts";
+import type { NormalizedTarget } from "../../host-router.ts";
+import { type RequestHead, sliceForwardedFields } from "../../http/http-head.ts";
+import { normalizeHostName } from "../../http/server-name.ts";
+import { type Coding, negotiateCoding } from "../../rules/compression.ts";
+import { type ForwardedClient, resolveForwardedClient } from "../../rules/forwarded.ts";
+import { isAcmeChallenge, RouteMiddleware } from "../../rules/route-rules.ts";
 import type { ProxyContext } from "../context.ts";
-import type { OwnAnswer } from "../http1/answers.ts";
-import type { Origin } from "../http1/origin.ts";
-import { maintenance, notAdmitted, redirect, tooLarge, tooMany } from "./own-answers.ts";
-import type { Verdict } from "./passwords.ts";
+import type { LocalResponse } from "../http1/answers.ts";
+import type { RequestOrigin } from "../http1/origin.ts";
+import {
+  authFailureResponses,
+  contentTooLarge,
+  maintenanceResponse,
+  redirectResponse,
+  tooManyRequests,
+} from "./own-answers.ts";
+import type { PasswordVerdict } from "./passwords.ts";
 
 /** What a route requires besides forwarding. */
-export type Demands = {
-  readonly rules?: RouteRules | undefined;
+export type RoutePolicy = {
+  readonly middleware?: RouteMiddleware | undefined;
   readonly redirectsToHttps?: boolean | undefined;
   /** Specific to this request. */
-  readonly reading?: Reading | undefined;
+  readonly normalized?: NormalizedTarget | undefined;
 };
 
-type Source = { readonly origin: Origin; readonly context: ProxyContext };
+type Source = { readonly origin: RequestOrigin; readonly context: ProxyContext };
 
-const noRules = new RouteRules("/", {});
+const noMiddleware = new RouteMiddleware("/", {});
 
 /** Whether the request can skip middleware, as most can. */
-export function isUnruled(demands: Demands, { origin, context }: Source): boolean {
-  if (demands.rules !== undefined || demands.reading !== undefined) return false;
-  return (origin.isTls || !demands.redirectsToHttps) && !context.gate.trusts(origin.address);
+export function canSkipMiddleware(policy: RoutePolicy, { origin, context }: Source): boolean {
+  if (policy.middleware !== undefined || policy.normalized !== undefined) return false;
+  return (origin.isTls || !policy.redirectsToHttps) && !context.middleware.trusts(origin.address);
 }
 
 /** One request, as seen through its route's middleware and any trusted proxies. */
-export class RuledRequest {
+export class RequestPipeline {
   readonly head: RequestHead;
-  readonly rules: RouteRules;
+  readonly middleware: RouteMiddleware;
   /** The client to balance by. A trusted proxy's connection carries many clients' requests. */
-  readonly origin: Origin;
-  readonly #demands: Demands;
+  readonly origin: RequestOrigin;
+  readonly #policy: RoutePolicy;
   readonly #context: ProxyContext;
-  readonly #caller: Caller;
+  readonly #client: ForwardedClient;
   readonly #target: string;
   readonly #lines: string;
 
-  constructor(head: RequestHead, demands: Demands, { origin, context }: Source) {
-    const { rules = noRules, reading } = demands;
+  constructor(head: RequestHead, policy: RoutePolicy, { origin, context }: Source) {
+    const { middleware = noMiddleware, normalized } = policy;
     this.head = head;
-    this.rules = rules;
-    this.#demands = demands;
+    this.middleware = middleware;
+    this.#policy = policy;
     this.#context = context;
-    this.#target = reading?.target ?? head.target;
-    this.#lines = keptFields(head);
+    this.#target = normalized?.target ?? head.target;
+    this.#lines = sliceForwardedFields(head);
     const isTrusted = (address: string) =>
-      context.gate.trusts(address) || rules.trustedProxies?.has(address) === true;
+      context.middleware.trusts(address) || middleware.trustedProxies?.has(address) === true;
     const peer = { address: origin.address, isTls: origin.isTls, host: head.host };
-    this.#caller = isTrusted(peer.address)
-      ? callerBehind(peer, head.text.slice(head.fieldsStart), isTrusted)
+    this.#client = isTrusted(peer.address)
+      ? resolveForwardedClient(peer, head.text.slice(head.fieldsStart), isTrusted)
       : peer;
-    const { address, isTls } = this.#caller;
-    this.origin = this.#caller === peer ? origin : { ...origin, address, isTls, stays: undefined };
+    const { address, isTls } = this.#client;
+    this.origin = this.#client === peer ? origin : { ...origin, address, isTls, pins: undefined };
   }
 
   /**
    * Returns the response of the first middleware that stops the request. Async for new credentials.
    */
-  judge(): OwnAnswer | undefined | Promise<OwnAnswer | undefined> {
-    const { options, limiter } = this.rules;
-    const { address } = this.#caller;
-    const refusal = this.#demands.reading?.refusal;
+  evaluate(): LocalResponse | undefined | Promise<LocalResponse | undefined> {
+    const { options, limiter } = this.middleware;
+    const { address } = this.#client;
+    const refusal = this.#policy.normalized?.refusal;
     if (refusal !== undefined) return { status: 400, message: refusal };
     const secure = this.#secureLocation();
     if (secure !== undefined) return this.#redirect(secure, true);
-    if (options.isInMaintenance) return maintenance(options);
+    if (options.isInMaintenance) return maintenanceResponse(options);
     // Not the turn's cached time: another worker may have updated the bucket since.
-    const waitMs = limiter?.take(address, performance.now(), this.#context.gate.buckets) ?? 0;
-    if (waitMs > 0) return tooMany(waitMs);
-    if (options.users === undefined) return this.#judgeAfter("valid");
-    const verdict = this.#context.gate.passwords.check(this.#lines, options.users, address);
-    if (typeof verdict === "string") return this.#judgeAfter(verdict);
-    return verdict.then((found) => this.#judgeAfter(found));
+    const waitMs = limiter?.take(address, performance.now(), this.#context.middleware.buckets) ?? 0;
+    if (waitMs > 0) return tooManyRequests(waitMs);
+    if (options.users === undefined) return this.#evaluateAfterAuth("valid");
+    const verdict = this.#context.middleware.passwords.check(this.#lines, options.users, address);
+    if (typeof verdict === "string") return this.#evaluateAfterAuth(verdict);
+    return verdict.then((found) => this.#evaluateAfterAuth(found));
   }
 
   /** The request line and header fields to send upstream. */
   get forwardedHead(): string {
     const [method, , version] = this.head.startLine.split(" ");
-    const target = this.rules.targetFor(this.#target);
-    return `${method} ${target} ${version}${this.rules.requestLines(this.#lines, this.#caller)}`;
+    const target = this.middleware.targetFor(this.#target);
+    return `${method} ${target} ${version}${this.middleware.requestLines(this.#lines, this.#client)}`;
   }
 
   /** The content coding that the client accepts. */
   get coding(): Coding | undefined {
     return this.head.isHttp10 || this.head.method === "head"
       ? undefined
-      : acceptedCoding(this.#lines);
+      : negotiateCoding(this.#lines);
   }
 
-  answerHead(head: string): string {
-    return this.rules.answerLines(head, this.#caller);
+  processResponseHead(head: string): string {
+    return this.middleware.responseLines(head, this.#client);
   }
 
   /** Applies the response header middleware to a locally generated response. */
-  own(answer: OwnAnswer): OwnAnswer {
-    return { ...answer, fields: this.answerHead(answer.fields ?? "") };
+  decorate(response: LocalResponse): LocalResponse {
+    return { ...response, fields: this.processResponseHead(response.fields ?? "") };
   }
 
-  #judgeAfter(verdict: Verdict): OwnAnswer | undefined {
-    if (verdict !== "valid") return notAdmitted[verdict];
-    const { redirect, maxBodyBytes = Number.POSITIVE_INFINITY } = this.rules.options;
-    const loop = this.rules.loopAt(this.#target, this.#caller);
+  #evaluateAfterAuth(verdict: PasswordVerdict): LocalResponse | undefined {
+    if (verdict !== "valid") return authFailureResponses[verdict];
+    const { redirect, maxBodyBytes = Number.POSITIVE_INFINITY } = this.middleware.options;
+    const loop = this.middleware.detectLoop(this.#target, this.#client);
     if (loop !== undefined) return { status: 404, message: loop };
-    const location = this.rules.locationFor(this.#target);
+    const location = this.middleware.locationFor(this.#target);
     if (location !== undefined) return this.#redirect(location, redirect?.isPermanent === true);
-    return this.head.contentLength > maxBodyBytes ? tooLarge(maxBodyBytes) : undefined;
+    return this.head.contentLength > maxBodyBytes ? contentTooLarge(maxBodyBytes) : undefined;
   }
 
   #secureLocation(): string | undefined {
-    const { isTls, vouched } = this.#caller;
-    if (!this.#demands.redirectsToHttps || isTls || isChallenge(this.#target)) return undefined;
-    const name = hostName(this.head.host);
-    const port = this.#context.httpsPortOf(name);
+    const { isTls, trustedLines } = this.#client;
+    if (!this.#policy.redirectsToHttps || isTls || isAcmeChallenge(this.#target)) return undefined;
+    const name = normalizeHostName(this.head.host);
+    const port = this.#context.findHttpsPort(name);
     if (port === undefined) return undefined;
     // A client behind another proxy does not see this proxy's ports.
-    const isUsual = port === 443 || vouched !== undefined;
-    return `https://${name}${isUsual ? "" : `:${port}`}${this.#target}`;
+    const isDefaultPort = port === 443 || trustedLines !== undefined;
+    return `https://${name}${isDefaultPort ? "" : `:${port}`}${this.#target}`;
   }
 
-  #redirect(location: string, isPermanent: boolean): OwnAnswer {
+  #redirect(location: string, isPermanent: boolean): LocalResponse {
     const { method } = this.head;
-    return redirect(location, { isPermanent, isRead: method === "get" || method === "head" });
+    return redirectResponse(location, {
+      isPermanent,
+      isRead: method === "get" || method === "head",
+    });
   }
 }

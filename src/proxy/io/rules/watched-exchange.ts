@@ -3,46 +3,46 @@
 
 import { longestTimerMs } from "../../../lib/io/system.ts";
 import { ChunkedScanner } from "../../http/chunked.ts";
-import { compressedHead, isCompressible, withVary } from "../../rules/compression.ts";
+import { isCompressible, toCompressedHead, withVary } from "../../rules/compression.ts";
 import type { ProxyContext } from "../context.ts";
-import { type OwnAnswer, ownAnswerText } from "../http1/answers.ts";
+import { formatLocalResponse, type LocalResponse } from "../http1/answers.ts";
 import type { ForwardedRequest } from "../http1/http-exchange.ts";
 import type { ClientExchange, ExchangeClient, ExchangeFailure } from "../upstream/exchange.ts";
 import { Compressor } from "./compressor.ts";
-import { maintenance, tooLarge, tooLate } from "./own-answers.ts";
-import type { RuledRequest } from "./ruled-request.ts";
+import { contentTooLarge, gatewayTimeout, maintenanceResponse } from "./own-answers.ts";
+import type { RequestPipeline } from "./ruled-request.ts";
 
-type Parts = {
-  readonly ruled: RuledRequest;
+type ExchangeOptions = {
+  readonly pipeline: RequestPipeline;
   readonly request: ForwardedRequest;
   /** Set while it is still undecided whether the request may proceed. */
-  readonly refusal: Promise<OwnAnswer | undefined> | undefined;
+  readonly refusal: Promise<LocalResponse | undefined> | undefined;
   readonly context: ProxyContext;
   readonly client: ExchangeClient;
-  readonly toReplica: (request: ForwardedRequest, client: ExchangeClient) => ClientExchange;
+  readonly createUpstream: (request: ForwardedRequest, client: ExchangeClient) => ClientExchange;
 };
 
 /** Acts as the exchange towards the client, and as the client towards the inner exchange. */
-export class WatchedExchange implements ClientExchange, ExchangeClient {
-  readonly #parts: Parts;
+export class MiddlewareExchange implements ClientExchange, ExchangeClient {
+  readonly #options: ExchangeOptions;
   readonly #client: ExchangeClient;
   readonly #inner: ClientExchange;
   #keepsAlive: boolean;
-  #isOver = false;
+  #isDone = false;
   #isAborted = false;
-  #answerHead: string | undefined;
+  #responseHead: string | undefined;
   #body: ChunkedScanner | undefined;
   #bodyBytes = 0;
   #compressor: Compressor | undefined;
-  #answerTimer: NodeJS.Timeout | undefined;
+  #responseTimer: NodeJS.Timeout | undefined;
   #idleTimer: NodeJS.Timeout | undefined;
 
-  constructor(parts: Parts) {
-    this.#parts = parts;
-    this.#client = parts.client;
-    this.#keepsAlive = parts.request.keepsAlive && parts.request.isWhole;
-    const onAnswer = (status: number, head: string) => this.#onAnswer(status, head);
-    this.#inner = parts.toReplica({ ...parts.request, onAnswer }, this);
+  constructor(options: ExchangeOptions) {
+    this.#options = options;
+    this.#client = options.client;
+    this.#keepsAlive = options.request.keepsAlive && options.request.isComplete;
+    const onResponse = (status: number, head: string) => this.#onResponse(status, head);
+    this.#inner = options.createUpstream({ ...options.request, onResponse }, this);
   }
 
   get isSent(): boolean {
@@ -50,26 +50,26 @@ export class WatchedExchange implements ClientExchange, ExchangeClient {
   }
 
   start(): void {
-    const { refusal } = this.#parts;
+    const { refusal } = this.#options;
     if (refusal === undefined) this.#send();
-    else void refusal.then((answer) => (answer ? this.#giveUp(answer) : this.#send()));
+    else void refusal.then((response) => (response ? this.#reject(response) : this.#send()));
   }
 
   write(data: string | Buffer): boolean {
     this.#idleTimer?.refresh();
     this.#count(data);
-    return this.#isOver || this.#inner.write(data);
+    return this.#isDone || this.#inner.write(data);
   }
 
   requestSent(): void {
-    if (this.#isOver) return;
+    if (this.#isDone) return;
     this.#inner.requestSent();
-    this.#awaitAnswer();
+    this.#startResponseTimer();
   }
 
-  endsConnection(): void {
+  disableKeepAlive(): void {
     this.#keepsAlive = false;
-    this.#inner.endsConnection();
+    this.#inner.disableKeepAlive();
   }
 
   clientDrained(): void {
@@ -109,10 +109,10 @@ export class WatchedExchange implements ClientExchange, ExchangeClient {
     this.#client.tunnelEnded();
   }
 
-  exchangeEnded(how: { readonly keepsAlive: boolean }): void {
+  exchangeEnded(outcome: { readonly keepsAlive: boolean }): void {
     const end = () => {
       this.#finish();
-      this.#client.exchangeEnded(how);
+      this.#client.exchangeEnded(outcome);
     };
     if (this.#compressor === undefined) end();
     else this.#compressor.end(end);
@@ -120,99 +120,107 @@ export class WatchedExchange implements ClientExchange, ExchangeClient {
 
   exchangeFailed(failure: ExchangeFailure): void {
     this.#finish();
-    const { options } = this.#parts.ruled.rules;
+    const { options } = this.#options.pipeline.middleware;
     // A 503 here means that the request was held and no replica became ready.
     const showsPage = failure.status === 503 && options.maintenancePage !== undefined;
-    if (showsPage) this.#tell(maintenance(options));
+    if (showsPage) this.#respondLocally(maintenanceResponse(options));
     else this.#client.exchangeFailed(failure);
   }
 
   #send(): void {
-    if (this.#isOver) return;
-    this.#idleTimer = this.#timer("idle_timeout", this.#parts.ruled.rules.options.idleTimeoutMs);
-    if (this.isSent) this.#awaitAnswer();
+    if (this.#isDone) return;
+    this.#idleTimer = this.#startTimer(
+      "idle_timeout",
+      this.#options.pipeline.middleware.options.idleTimeoutMs,
+    );
+    if (this.isSent) this.#startResponseTimer();
     this.#inner.start();
   }
 
-  #awaitAnswer(): void {
-    if (this.#answerHead !== undefined) return;
-    this.#answerTimer = this.#timer("timeout", this.#parts.ruled.rules.options.timeoutMs);
+  #startResponseTimer(): void {
+    if (this.#responseHead !== undefined) return;
+    this.#responseTimer = this.#startTimer(
+      "timeout",
+      this.#options.pipeline.middleware.options.timeoutMs,
+    );
   }
 
-  #timer(key: string, ms: number | undefined): NodeJS.Timeout | undefined {
+  #startTimer(key: string, ms: number | undefined): NodeJS.Timeout | undefined {
     if (ms === undefined) return undefined;
-    return setTimeout(() => this.#giveUp(tooLate(key, ms)), Math.min(ms, longestTimerMs));
+    return setTimeout(() => this.#reject(gatewayTimeout(key, ms)), Math.min(ms, longestTimerMs));
   }
 
   /** Enforces the limit on a chunked body. A Content-Length was checked up front. */
   #count(data: string | Buffer): void {
-    const { head, rules } = this.#parts.ruled;
-    const { maxBodyBytes } = rules.options;
+    const { head, middleware } = this.#options.pipeline;
+    const { maxBodyBytes } = middleware.options;
     if (maxBodyBytes === undefined || !head.isChunked) return;
     const bytes = typeof data === "string" ? Buffer.from(data, "latin1") : data;
     this.#body ??= new ChunkedScanner();
     this.#body.scan(bytes, 0, bytes.length, (start, end) => {
       this.#bodyBytes += end - start;
     });
-    if (this.#bodyBytes > maxBodyBytes) this.#giveUp(tooLarge(maxBodyBytes));
+    if (this.#bodyBytes > maxBodyBytes) this.#reject(contentTooLarge(maxBodyBytes));
   }
 
-  #onAnswer(status: number, given: string): string {
-    const { ruled } = this.#parts;
-    clearTimeout(this.#answerTimer);
-    const head = ruled.answerHead(given);
-    const varies = ruled.rules.options.compresses && isCompressible(status, head);
-    this.#answerHead = varies ? this.#compress(withVary(head)) : head;
-    return this.#answerHead;
+  #onResponse(status: number, original: string): string {
+    const { pipeline } = this.#options;
+    clearTimeout(this.#responseTimer);
+    const head = pipeline.processResponseHead(original);
+    const varies = pipeline.middleware.options.compresses && isCompressible(status, head);
+    this.#responseHead = varies ? this.#compress(withVary(head)) : head;
+    return this.#responseHead;
   }
 
   #compress(head: string): string {
-    const { coding } = this.#parts.ruled;
-    const { compressors } = this.#parts.context.gate;
-    if (coding === undefined || !compressors.enter()) return head;
+    const { coding } = this.#options.pipeline;
+    const { compressors } = this.#options.context.middleware;
+    if (coding === undefined || !compressors.tryAcquire()) return head;
     const framing = { isChunked: /^transfer-encoding:/im.test(head) };
     this.#compressor = new Compressor(coding, framing, {
       respond: (data) => this.#client.respond(data),
       onDrain: () => this.#inner.clientDrained(),
-      onError: () => this.#giveUp({ status: 502, message: "Failed to compress the response." }),
-      onClose: () => compressors.leave(),
+      onError: () => this.#reject({ status: 502, message: "Failed to compress the response." }),
+      onClose: () => compressors.release(),
     });
-    return compressedHead(head, coding);
+    return toCompressedHead(head, coding);
   }
 
-  #giveUp(answer: OwnAnswer): void {
-    if (this.#isOver) return;
+  #reject(response: LocalResponse): void {
+    if (this.#isDone) return;
     this.#finish();
-    this.#inner.abort(answer.status);
+    this.#inner.abort(response.status);
     // The client may be in the middle of a write.
-    queueMicrotask(() => this.#isAborted || this.#tell(answer));
+    queueMicrotask(() => this.#isAborted || this.#respondLocally(response));
   }
 
   /** Sends a local response, or aborts the replica's response if it has started. */
-  #tell(answer: OwnAnswer): void {
-    if (this.#answerHead !== undefined) {
+  #respondLocally(response: LocalResponse): void {
+    if (this.#responseHead !== undefined) {
       const endsAtClose = !/^(?:content-length|transfer-encoding|upgrade):/im.test(
-        this.#answerHead,
+        this.#responseHead,
       );
       this.#client.exchangeFailed({
-        hasAnswered: true,
+        hasResponded: true,
         endsAtClose,
-        message: answer.message ?? "",
+        message: response.message ?? "",
       });
       return;
     }
-    const { ruled, request, context } = this.#parts;
+    const { pipeline, request, context } = this.#options;
     const keepsAlive = this.#keepsAlive;
-    if (answer.status === 504)
-      context.failures.note(`${ruled.head.host}: ${answer.message}`, context.nowMs());
-    if (answer.status >= 400) context.counters.refusals += 1;
-    this.#client.respond(ownAnswerText(ruled.own(answer), { ...request, keepsAlive }));
+    if (response.status === 504)
+      context.failures.record(`${pipeline.head.host}: ${response.message}`, context.nowMs());
+    if (response.status >= 400) context.counters.refusals += 1;
+    this.#client.respond(
+      formatLocalResponse(pipeline.decorate(response), { ...request, keepsAlive }),
+    );
     this.#client.exchangeEnded({ keepsAlive });
   }
 
   #finish(): void {
-    this.#isOver = true;
-    clearTimeout(this.#answerTimer);
+    this.#isDone = true;
+    clearTimeout(this.#responseTimer);
     clearTimeout(this.#idleTimer);
     this.#idleTimer = undefined;
     this.#compressor?.destroy();

@@ -22,7 +22,7 @@ export async function bind(
   }
   if (sharing !== undefined) {
     await listen(server, {
-      host: sharing === "first" ? await freeHost(host, port) : host,
+      host: sharing === "first" ? await probeExclusiveBind(host, port) : host,
       port,
       reusePort: true,
     });
@@ -37,20 +37,20 @@ export async function bind(
 }
 
 /** Rejects if the port is taken. `reusePort` alone would share it with any program that sets it. */
-async function freeHost(host: string, port: number): Promise<string> {
-  const trial = createServer();
-  await bind(trial, host, port);
-  const bound = hostOf(trial);
-  trial.close();
+async function probeExclusiveBind(host: string, port: number): Promise<string> {
+  const probe = createServer();
+  await bind(probe, host, port);
+  const bound = boundAddress(probe);
+  probe.close();
   return bound;
 }
 
-export function hostOf(listening: Server): string {
+export function boundAddress(listening: Server): string {
   return (listening.address() as AddressInfo).address;
 }
 
 /** Makes a server listen on another server's socket. */
-export function takeOver(server: Server, bound: Server): Promise<void> {
+export function adoptListener(server: Server, bound: Server): Promise<void> {
   return listen(server, bound);
 }
 

@@ -1,17 +1,17 @@
 import type { Socket } from "node:net";
-import { leftSilenceMs, pipelinedMaxBytes } from "../limits.ts";
+import { halfCloseSilenceMs, pipelinedMaxBytes } from "../limits.ts";
 import { keepAliveDelayMs } from "./connect-tcp.ts";
 import { wasReset } from "./direct-io.ts";
-import { noBytes, Wire } from "./wire.ts";
+import { BatchedSocket, noBytes } from "./wire.ts";
 
 /**
  * An HTTP/1 client's socket. Buffers pipelined input and detects a client that has disconnected.
  */
-export class ClientWire extends Wire {
+export class ClientSocket extends BatchedSocket {
   readonly #socket: Socket;
   #held: Buffer | undefined;
   #inputEnd: "none" | "before-response" | "during-response" = "none";
-  #answer: "none" | "first-byte" | "begun" = "none";
+  #response: "none" | "first-byte" | "begun" = "none";
 
   constructor(socket: Socket) {
     super(socket);
@@ -27,39 +27,39 @@ export class ClientWire extends Wire {
   }
 
   /** Whether the final response has started. */
-  get hasAnswered(): boolean {
-    return this.#answer === "begun";
+  get hasResponded(): boolean {
+    return this.#response === "begun";
   }
 
   /** Buffers input, and pauses a client that pipelines too much. */
-  hold(lent: Buffer): void {
-    this.#held = Buffer.concat([this.#held ?? noBytes, lent]);
+  hold(borrowed: Buffer): void {
+    this.#held = Buffer.concat([this.#held ?? noBytes, borrowed]);
     if (this.#held.length > pipelinedMaxBytes) this.pause();
   }
 
   /** Returns the buffered input followed by `borrowed`. */
-  take(lent = noBytes): Buffer {
+  take(borrowed = noBytes): Buffer {
     const held = this.#held;
     this.#held = undefined;
-    if (held === undefined) return lent;
-    return lent.length === 0 ? held : Buffer.concat([held, lent]);
+    if (held === undefined) return borrowed;
+    return borrowed.length === 0 ? held : Buffer.concat([held, borrowed]);
   }
 
   inputEnded(): void {
-    this.#inputEnd = this.hasAnswered ? "during-response" : "before-response";
+    this.#inputEnd = this.hasResponded ? "during-response" : "before-response";
   }
 
   /** Writes response data. A head must be complete and at the start of `before`. */
-  answer(before: string, lent: Buffer, after: string): boolean {
-    if (this.#answer === "begun") return this.writeLent(before, lent, after);
-    const text = this.#answer === "first-byte" ? before.slice(1) : before;
-    this.#answer =
+  writeResponse(before: string, borrowed: Buffer, after: string): boolean {
+    if (this.#response === "begun") return this.writeBorrowed(before, borrowed, after);
+    const text = this.#response === "first-byte" ? before.slice(1) : before;
+    this.#response =
       before[statusAt] === "1" && !before.startsWith("101", statusAt) ? "none" : "begun";
-    return this.writeLent(text, lent, after);
+    return this.writeBorrowed(text, borrowed, after);
   }
 
-  answerEnded(): void {
-    this.#answer = "none";
+  responseEnded(): void {
+    this.#response = "none";
   }
 
   /**
@@ -67,12 +67,12 @@ export class ClientWire extends Wire {
    * so this sends the `H` that starts every response and checks for a reset. EOF during a response
    * counts as a disconnect.
    */
-  hasLeft(silentMs: number): boolean {
+  hasDisconnected(silentMs: number): boolean {
     if (silentMs >= keepAliveDelayMs) this.#socket.setKeepAlive(true, keepAliveDelayMs);
     if (this.#inputEnd === "none") return false;
-    if (this.#inputEnd === "during-response") return silentMs >= leftSilenceMs;
-    if (this.#answer === "none") {
-      this.#answer = "first-byte";
+    if (this.#inputEnd === "during-response") return silentMs >= halfCloseSilenceMs;
+    if (this.#response === "none") {
+      this.#response = "first-byte";
       this.write("H");
       this.flush();
     }

@@ -69,7 +69,7 @@ export async function connectUnix(path: string): Promise<Socket> {
 }
 
 /** Connects through the daemons' relay to the cluster port of a node that cannot be dialled. */
-export async function connectDetour(path: string, node: string): Promise<Socket> {
+export async function connectViaRelay(path: string, node: string): Promise<Socket> {
   const socket = await connectUnix(path);
   socket.write(`${node}\n`);
   return socket;

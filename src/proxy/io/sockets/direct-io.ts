@@ -1,8 +1,8 @@
 import { writeSync, writevSync } from "node:fs";
 import { Socket } from "node:net";
 import { headerBytes, payloadMaxBytes } from "../../call-frames.ts";
-import { Departures } from "./departures.ts";
-import { Room } from "./room.ts";
+import { DisconnectPacer } from "./departures.ts";
+import { ScratchBuffer } from "./room.ts";
 
 /**
  * Socket reads and writes without allocating a buffer each time, which would cost more than
@@ -21,7 +21,7 @@ export const testedNodeVersion = "26.10.0";
 const isEnabled =
   process.versions.node === testedNodeVersion && process.env["SKEIN_PROXY_DIRECT_IO"] !== "off";
 
-type Innards = Socket & {
+type SocketInternals = Socket & {
   _handle?: Handle | null;
   _events?: Partial<Record<"data" | "drain" | "end" | "close", unknown>>;
   _parent?: Socket | null;
@@ -34,7 +34,7 @@ type Handle = {
   onread?: (this: Handle, chunk?: ArrayBuffer) => unknown;
   /** This field and the next are added by this module. */
   receiver?: Receiver | undefined;
-  mayEndWait?: boolean;
+  canDeferEnd?: boolean;
   readStop?(): void;
   useUserBuffer?(buffer: Uint8Array): void;
 };
@@ -45,7 +45,7 @@ type Receiver = { onLength(length: number): void };
 type StreamBinding = { readonly streamBaseState?: Int32Array; readonly kReadBytesOrError?: number };
 
 /** Sized so that a read plus its frame header fills exactly four TLS records. */
-const shared = Room.of(payloadMaxBytes - headerBytes);
+const shared = ScratchBuffer.allocate(payloadMaxBytes - headerBytes);
 const sample = new Socket();
 const [buffer, callback] = ["kBuffer", "kBufferCb"].map((name) =>
   Object.getOwnPropertySymbols(sample).find(({ description }) => description === name),
@@ -55,7 +55,7 @@ const [buffer, callback] = ["kBuffer", "kBufferCb"].map((name) =>
 const { streamBaseState: outcomes, kReadBytesOrError: lengthAt } = streamBinding();
 /** The original `onread` of Node.js, which all handles share. */
 let readAsStream: Handle["onread"];
-const departures = new Departures();
+const disconnects = new DisconnectPacer();
 
 function streamBinding(): StreamBinding {
   if (!isEnabled) return {};
@@ -64,28 +64,28 @@ function streamBinding(): StreamBinding {
 
 /** The socket's native handle. Undefined once it is closed, or when the fast path is off. */
 function handleOf(socket: Socket): Handle | undefined {
-  return isEnabled ? ((socket as Innards)._handle ?? undefined) : undefined;
+  return isEnabled ? ((socket as SocketInternals)._handle ?? undefined) : undefined;
 }
 
 /** Starts reading into a shared buffer. The next read on any socket overwrites the bytes. */
-export function readLent(socket: Socket, onRead: (bytes: Uint8Array) => void): void {
+export function readBorrowed(socket: Socket, onRead: (bytes: Uint8Array) => void): void {
   const onLength = (length: number) => void onRead(shared.first(length));
   if (!readInto(socket, shared.bytes, { onLength })) socket.on("data", onRead);
   socket.resume();
 }
 
 /** Directs all further reads to the start of `target`. Returns false if that is not possible. */
-export function readInto(socket: Socket, room: Uint8Array, receiver: Receiver): boolean {
-  const innards = socket as Innards;
+export function readInto(socket: Socket, target: Uint8Array, receiver: Receiver): boolean {
+  const internals = socket as SocketInternals;
   const handle = handleOf(socket);
   if (!buffer || !callback || !handle?.useUserBuffer) return false;
   // Data already buffered in the stream would be reordered.
   if (socket.readableLength > 0) return false;
-  if (innards[buffer] !== room) handle.useUserBuffer(room);
-  innards[buffer] = room;
+  if (internals[buffer] !== target) handle.useUserBuffer(target);
+  internals[buffer] = target;
   // Use a local: V8 pretenures a function literal that is assigned directly to a property.
   const onLength = (length: number) => receiver.onLength(length);
-  innards[callback] = onLength;
+  internals[callback] = onLength;
   if (!socket.timeout && replaceReader(handle)) handle.receiver = receiver;
   return true;
 }
@@ -94,19 +94,19 @@ export function readInto(socket: Socket, room: Uint8Array, receiver: Receiver): 
  * Lets the socket's EOF be deferred. Closing costs Node.js far more than detecting EOF, so when
  * thousands of clients disconnect at once, they are handled a few at a time.
  */
-export function letEndWait(socket: Socket): void {
+export function allowDeferredEnd(socket: Socket): void {
   const handle = handleOf(socket);
-  if (handle && replaceReader(handle)) handle.mayEndWait = true;
-  departures.onArrival();
+  if (handle && replaceReader(handle)) handle.canDeferEnd = true;
+  disconnects.onAccept();
 }
 
 function replaceReader(handle: Handle): boolean {
-  if (handle.mayEndWait !== undefined) return true;
+  if (handle.canDeferEnd !== undefined) return true;
   readAsStream ??= handle.onread;
   if (outcomes === undefined || lengthAt === undefined || !readAsStream) return false;
   // Assign in a fixed order, so that all handles keep one hidden class.
   handle.receiver = undefined;
-  handle.mayEndWait = false;
+  handle.canDeferEnd = false;
   handle.onread = readDirectly;
   return true;
 }
@@ -119,12 +119,12 @@ function readDirectly(this: Handle, chunk?: ArrayBuffer): void {
   const length = outcomes?.[lengthAt ?? 0] ?? 0;
   const { receiver } = this;
   if (length > 0 && receiver !== undefined) receiver.onLength(length);
-  else if (length < 0 && this.mayEndWait && !departures.admits()) endLater(this, length);
+  else if (length < 0 && this.canDeferEnd && !disconnects.admits()) deferEnd(this, length);
   else readAsStream?.call(this, chunk);
 }
 
-function endLater(handle: Handle, outcome: number): void {
-  departures.putOff(() => {
+function deferEnd(handle: Handle, outcome: number): void {
+  disconnects.defer(() => {
     // Node.js replaces `onread` when the socket is destroyed.
     if (handle.onread !== readDirectly || outcomes === undefined) return;
     outcomes[lengthAt ?? 0] = outcome;
@@ -133,10 +133,10 @@ function endLater(handle: Handle, outcome: number): void {
 }
 
 /** Use instead of `socket.setTimeout`, which direct reads would not refresh. */
-export function afterSilence(socket: Socket, ms: number, onSilence: () => void): void {
+export function setIdleTimeout(socket: Socket, ms: number, onIdle: () => void): void {
   const handle = handleOf(socket);
   if (handle) handle.receiver = undefined;
-  socket.setTimeout(ms, onSilence);
+  socket.setTimeout(ms, onIdle);
 }
 
 /** Whether the socket still owns its descriptor, and has no timeout that writes must refresh. */
@@ -148,22 +148,22 @@ export function mayWriteDirectly(socket: Socket): boolean {
  * Whether the next write may use a borrowed buffer. An idle stream passes it straight to TLS, which
  * encrypts or copies it before returning, even if the connection is congested.
  */
-export function encryptsAtOnce(socket: Socket): boolean {
+export function encryptsSynchronously(socket: Socket): boolean {
   // `writableLength` is not enough, since a write also queues behind an empty one.
-  const isIdle = isEnabled && (socket as Innards)._writableState?.writing === false;
+  const isIdle = isEnabled && (socket as SocketInternals)._writableState?.writing === false;
   if (!isIdle || !("encrypted" in socket) || socket.connecting) return false;
   return socket.writable && socket.writableCorked === 0;
 }
 
 /** Writes borrowed bytes to a connected plain socket that has no other writer. */
-export class LentWriter {
-  readonly #socket: Innards;
+export class BorrowedWriter {
+  readonly #socket: SocketInternals;
   /** Cached, since reading it is a native call. */
   readonly #descriptor: number;
-  #mayBeBehind = true;
+  #mayHaveBacklog = true;
 
   constructor(socket: Socket) {
-    this.#socket = socket as Innards;
+    this.#socket = socket as SocketInternals;
     this.#descriptor = descriptorOf(socket);
   }
 
@@ -173,12 +173,12 @@ export class LentWriter {
    */
   write(bytes: Uint8Array, onWritten: () => void): boolean {
     const socket = this.#socket;
-    this.#mayBeBehind &&= socket.writableLength > 0;
-    const isClear = !this.#mayBeBehind && mayWriteDirectly(socket);
-    const taken = isClear ? writeNow(this.#descriptor, bytes, 0, bytes.length) : 0;
-    if (taken === bytes.length) return true;
-    this.#mayBeBehind = true;
-    socket.write(new Uint8Array(bytes.subarray(taken)), onWritten);
+    this.#mayHaveBacklog &&= socket.writableLength > 0;
+    const isClear = !this.#mayHaveBacklog && mayWriteDirectly(socket);
+    const written = isClear ? writeNow(this.#descriptor, bytes, 0, bytes.length) : 0;
+    if (written === bytes.length) return true;
+    this.#mayHaveBacklog = true;
+    socket.write(new Uint8Array(bytes.subarray(written)), onWritten);
     return false;
   }
 }
@@ -205,9 +205,9 @@ export function writeNow(
 }
 
 /** Like `writeNow`, for several buffers in one system call. */
-export function writeAllNow(descriptor: number, pieces: readonly Uint8Array[]): number {
+export function writeAllNow(descriptor: number, chunks: readonly Uint8Array[]): number {
   try {
-    return writevSync(descriptor, pieces);
+    return writevSync(descriptor, chunks);
   } catch {
     return 0;
   }
@@ -228,14 +228,14 @@ export function wasReset(socket: Socket): boolean {
 
 /** Stops reads even under an HTTP/2 session, which consumes up to 2 MB per event loop turn. */
 export function stopReading(socket: Socket): void {
-  (socket as Innards)._handle?.readStop?.();
+  (socket as SocketInternals)._handle?.readStop?.();
 }
 
 /** Closes with a TCP reset, also under TLS, so that the peer cannot mistake it for EOF. */
-export function reset(socket: Socket): void {
-  const carrier = (socket as Innards)._parent ?? socket;
+export function resetSocket(socket: Socket): void {
+  const tcpSocket = (socket as SocketInternals)._parent ?? socket;
   try {
-    if (socket.writable) carrier.resetAndDestroy();
+    if (socket.writable) tcpSocket.resetAndDestroy();
   } catch {
     // Only TCP has resets.
   }
@@ -246,13 +246,13 @@ export function reset(socket: Socket): void {
  * Clears a closed socket's references. Every Node.js stream has a pretenured closure, which would
  * get everything that the stream references promoted to the old generation.
  */
-export function letGo(socket: Socket): void {
+export function clearSocketReferences(socket: Socket): void {
   if (!isEnabled) return;
   // `removeAllListeners` would cost more than it saves.
-  const events = (socket as Innards)._events ?? {};
+  const events = (socket as SocketInternals)._events ?? {};
   events.data = undefined;
   events.drain = undefined;
   events.end = undefined;
   events.close = undefined;
-  if (callback !== undefined) (socket as Innards)[callback] = null;
+  if (callback !== undefined) (socket as SocketInternals)[callback] = null;
 }

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { relayLingerTimeoutMs, slowReaderTimeoutMs } from "../limits.ts";
-import { afterSilence } from "./direct-io.ts";
+import { setIdleTimeout } from "./direct-io.ts";
 
 /**
  * Performs a lingering close: flushes the output, then briefly discards input. Closing while the
@@ -8,7 +8,7 @@ import { afterSilence } from "./direct-io.ts";
  * since the client needs to learn that its input is being lost.
  */
 export function linger(socket: Socket): void {
-  afterSilence(socket, slowReaderTimeoutMs, () => socket.destroy());
+  setIdleTimeout(socket, slowReaderTimeoutMs, () => socket.destroy());
   socket.end(() => {
     const timer = setTimeout(() => socket.destroy(), relayLingerTimeoutMs);
     socket.once("close", () => clearTimeout(timer));

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { slowReaderTimeoutMs } from "../limits.ts";
-import { afterSilence } from "./direct-io.ts";
+import { setIdleTimeout } from "./direct-io.ts";
 import { linger } from "./linger.ts";
 
 /**
@@ -32,13 +32,13 @@ function pump(from: Socket, to: Socket): void {
   from.resume();
 }
 
-function whenClosed(socket: Socket, act: () => void): void {
-  if (socket.destroyed) act();
-  else socket.once("close", act);
+function whenClosed(socket: Socket, callback: () => void): void {
+  if (socket.destroyed) callback();
+  else socket.once("close", callback);
 }
 
 /** Closes the socket once it is flushed, or when the peer stops reading. */
 function closeWhenSent(socket: Socket): void {
-  afterSilence(socket, slowReaderTimeoutMs, () => socket.destroy());
+  setIdleTimeout(socket, slowReaderTimeoutMs, () => socket.destroy());
   socket.destroySoon();
 }

@@ -1,6 +1,6 @@
 import { Socket } from "node:net";
 
-type Written = (error?: Error | null) => void;
+type WriteCallback = (error?: Error | null) => void;
 
 /**
  * An upstream socket that survives write errors. Servers often respond and close mid-upload, and
@@ -15,20 +15,20 @@ export class ReplicaSocket extends Socket {
     return this.#hasFailed;
   }
 
-  override _write(chunk: unknown, encoding: BufferEncoding, written: Written): void {
-    super._write(chunk, encoding, (error) => this.#onWritten(error, written));
+  override _write(chunk: unknown, encoding: BufferEncoding, callback: WriteCallback): void {
+    super._write(chunk, encoding, (error) => this.#onWritten(error, callback));
   }
 
   override _writev(
     chunks: { readonly chunk: unknown; readonly encoding: BufferEncoding }[],
-    written: Written,
+    callback: WriteCallback,
   ): void {
-    super._writev?.([...chunks], (error) => this.#onWritten(error, written));
+    super._writev?.([...chunks], (error) => this.#onWritten(error, callback));
   }
 
-  #onWritten(error: Error | null | undefined, written: Written): void {
+  #onWritten(error: Error | null | undefined, callback: WriteCallback): void {
     if (!error || this.readableEnded) {
-      written(error);
+      callback(error);
       return;
     }
     if (!this.#hasFailed) {
@@ -36,6 +36,6 @@ export class ReplicaSocket extends Socket {
       // Otherwise the socket would stay half-open and swallow all writes.
       this.once("end", () => this.destroy());
     }
-    written();
+    callback();
   }
 }

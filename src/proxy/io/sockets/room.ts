@@ -1,7 +1,7 @@
 const shortBytes = 2_048;
 
 /** A reusable buffer that caches views of its first bytes. */
-export class Room {
+export class ScratchBuffer {
   readonly bytes: Buffer;
   /** Views by length. Creating one costs as much as parsing a request head. */
   readonly #views = new Array<Buffer | undefined>(shortBytes);
@@ -10,8 +10,8 @@ export class Room {
     this.bytes = bytes;
   }
 
-  static of(length: number): Room {
-    return new Room(Buffer.allocUnsafeSlow(length));
+  static allocate(length: number): ScratchBuffer {
+    return new ScratchBuffer(Buffer.allocUnsafeSlow(length));
   }
 
   first(length: number): Buffer {

@@ -1,55 +1,55 @@
 // Batches short socket reads and writes until the end of each event loop turn.
 
 import { singleWriteMaxBytes } from "../limits.ts";
-import { Room } from "./room.ts";
+import { ScratchBuffer } from "./room.ts";
 
 /**
  * After several single-event turns, this many operations skip batching. It grows with each repeat.
  */
-const unhurriedCount = 32;
-const unhurriedMax = 512;
-const lonelyTurns = 4;
+const bypassCount = 32;
+const bypassMax = 512;
+const singleEventTurnsMin = 4;
 /** How long a flush is postponed while connections keep arriving. */
 const acceptingMs = 1;
 
 /** The bytes of several waiters, stored consecutively. A waiter may process its own early. */
-class Batch<Waiter> extends Room {
+class Batch<Waiter> extends ScratchBuffer {
   /** The offset of the next waiter's bytes. */
   end = 0;
   /** Never truncated, which avoids regrowing it in every turn. */
   readonly #waiters: (Waiter | undefined)[] = [];
-  readonly #places: number[] = [];
+  readonly #offsets: number[] = [];
   #count = 0;
-  readonly #act: (waiter: Waiter, place: number) => void;
+  readonly #handle: (waiter: Waiter, offset: number) => void;
 
-  constructor(act: (waiter: Waiter, place: number) => void) {
+  constructor(handle: (waiter: Waiter, offset: number) => void) {
     super(Buffer.allocUnsafeSlow(8 * singleWriteMaxBytes));
-    this.#act = act;
+    this.#handle = handle;
   }
 
-  hasRoom(length: number): boolean {
+  hasCapacity(length: number): boolean {
     return this.end + length <= this.bytes.length;
   }
 
   add(waiter: Waiter, length: number): void {
-    this.#places[this.#count] = this.end;
+    this.#offsets[this.#count] = this.end;
     this.#waiters[this.#count++] = waiter;
     this.end += length;
   }
 
-  settle(): void {
+  flush(): void {
     for (let at = 0; at < this.#count; at++) {
       const waiter = this.#waiters[at];
       this.#waiters[at] = undefined;
-      if (waiter !== undefined) this.#act(waiter, this.#places[at] ?? 0);
+      if (waiter !== undefined) this.#handle(waiter, this.#offsets[at] ?? 0);
     }
     this.#count = 0;
     this.end = 0;
   }
 }
 
-function deliver(read: { deliverInTurn(place: number): void }, place: number): void {
-  read.deliverInTurn(place);
+function deliver(read: { deliverAt(offset: number): void }, offset: number): void {
+  read.deliverAt(offset);
 }
 
 /**
@@ -57,7 +57,7 @@ function deliver(read: { deliverInTurn(place: number): void }, place: number): v
  * load it is cheaper to group work by kind. A turn with one event gains nothing from that, so a
  * quiet proxy rarely defers.
  */
-class Turn {
+class IoBatcher {
   readonly reads = new Batch(deliver);
   readonly writes = new Batch<{ flush(): void }>((waiter) => waiter.flush());
   /**
@@ -66,8 +66,8 @@ class Turn {
    */
   readonly lateReads = new Batch(deliver);
   #waiting = 0;
-  #lonely = 0;
-  #goAhead = 0;
+  #singleEventTurns = 0;
+  #bypassRemaining = 0;
   #endMs = -1;
   #hasAccepted = false;
   #acceptsUntilMs = 0;
@@ -76,9 +76,9 @@ class Turn {
   readonly nowMs = (): number => (this.#endMs < 0 ? performance.now() : this.#endMs);
 
   /** Whether to defer an operation. If so, a flush is scheduled. */
-  admits(): boolean {
-    if (this.#goAhead > 0) {
-      this.#goAhead -= 1;
+  tryDefer(): boolean {
+    if (this.#bypassRemaining > 0) {
+      this.#bypassRemaining -= 1;
       return false;
     }
     if (this.#waiting === 0) setImmediate(this.#end);
@@ -96,7 +96,7 @@ class Turn {
 
   readonly #end = (): void => {
     if (this.#hasAccepted && this.#acceptsMore()) setImmediate(this.#end);
-    else this.#settle();
+    else this.#flush();
   };
 
   #acceptsMore(): boolean {
@@ -106,18 +106,18 @@ class Turn {
     return nowMs < this.#acceptsUntilMs;
   }
 
-  #settle(): void {
+  #flush(): void {
     this.#acceptsUntilMs = 0;
-    this.#lonely = this.#waiting === 1 ? this.#lonely + 1 : 0;
-    const times = this.#lonely - lonelyTurns + 1;
-    if (times > 0) this.#goAhead = Math.min(times * unhurriedCount, unhurriedMax);
+    this.#singleEventTurns = this.#waiting === 1 ? this.#singleEventTurns + 1 : 0;
+    const times = this.#singleEventTurns - singleEventTurnsMin + 1;
+    if (times > 0) this.#bypassRemaining = Math.min(times * bypassCount, bypassMax);
     if (this.reads.end > 0) this.#endMs = performance.now();
-    this.reads.settle();
+    this.reads.flush();
     this.#endMs = -1;
     this.#waiting = 0;
-    this.writes.settle();
-    this.lateReads.settle();
+    this.writes.flush();
+    this.lateReads.flush();
   }
 }
 
-export const turn = new Turn();
+export const ioBatcher = new IoBatcher();

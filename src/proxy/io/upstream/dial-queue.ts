@@ -1,16 +1,16 @@
 // Limits concurrent dials to one endpoint, and gives freed connections to waiting requests.
 
-import { crowdedDialMs, dialsAtFirst, dialsPerUse } from "../limits.ts";
+import { congestedDialMs, dialsPerUse, initialDials } from "../limits.ts";
 
 /** A request that found no idle connection. */
-export type Unconnected = {
+export type QueuedRequest = {
   /** Whether it can share another request's connection, as in HTTP/2. */
   readonly canShare: boolean;
   /** Sends the request on an idle connection. Returns false if there is none. */
-  readonly takeFree: () => boolean;
+  readonly tryIdle: () => boolean;
   /** Never rejects. */
   readonly connect: () => Promise<void>;
-  readonly goElsewhere: () => void;
+  readonly failOver: () => void;
 };
 
 type QueueOptions = {
@@ -27,11 +27,11 @@ type QueueOptions = {
  */
 export class DialQueue {
   readonly #options: QueueOptions;
-  readonly #waiting = new Set<Unconnected>();
+  readonly #waiting = new Set<QueuedRequest>();
   #dials = 0;
-  #quickestMs = Number.POSITIVE_INFINITY;
-  #isCrowded = false;
-  #isReviewDue = false;
+  #fastestMs = Number.POSITIVE_INFINITY;
+  #isCongested = false;
+  #isScheduled = false;
 
   constructor(options: QueueOptions) {
     this.#options = options;
@@ -41,8 +41,8 @@ export class DialQueue {
     return this.#waiting.size;
   }
 
-  enter(request: Unconnected): void {
-    if (this.size === 0 && this.#hasRoom(request)) {
+  add(request: QueuedRequest): void {
+    if (this.size === 0 && this.#hasCapacity(request)) {
       void this.#dial(request);
       return;
     }
@@ -50,7 +50,7 @@ export class DialQueue {
     this.#options.onWaiting(1);
   }
 
-  leave(request: Unconnected): void {
+  remove(request: QueuedRequest): void {
     if (this.#waiting.delete(request)) this.#options.onWaiting(-1);
   }
 
@@ -58,47 +58,49 @@ export class DialQueue {
    * Serves the queue on the next turn, since a connection is freed while its response is being
    * read.
    */
-  review(): void {
-    if (this.size === 0 || this.#isReviewDue) return;
-    this.#isReviewDue = true;
+  schedule(): void {
+    if (this.size === 0 || this.#isScheduled) return;
+    this.#isScheduled = true;
     setImmediate(() => {
-      this.#isReviewDue = false;
+      this.#isScheduled = false;
       this.#serve();
     });
   }
 
   /** Sends all waiting requests elsewhere, because the endpoint failed or was removed. */
-  dismiss(): void {
+  failOverAll(): void {
     for (const request of this.#waiting) {
-      this.leave(request);
-      request.goElsewhere();
+      this.remove(request);
+      request.failOver();
     }
   }
 
   #serve(): void {
     for (const request of this.#waiting) {
-      if (!request.takeFree()) {
-        if (!this.#hasRoom(request)) return;
+      if (!request.tryIdle()) {
+        if (!this.#hasCapacity(request)) return;
         void this.#dial(request);
       }
-      this.leave(request);
+      this.remove(request);
     }
   }
 
-  #hasRoom({ canShare }: Unconnected): boolean {
+  #hasCapacity({ canShare }: QueuedRequest): boolean {
     if (canShare) return this.#dials === 0;
-    return this.#dials < dialsAtFirst + (this.#isCrowded ? 0 : dialsPerUse * this.#options.uses());
+    return (
+      this.#dials < initialDials + (this.#isCongested ? 0 : dialsPerUse * this.#options.uses())
+    );
   }
 
-  async #dial(request: Unconnected): Promise<void> {
+  async #dial(request: QueuedRequest): Promise<void> {
     const { nowMs } = this.#options;
     const fromMs = nowMs();
     this.#dials += 1;
     await request.connect();
     this.#dials -= 1;
     const tookMs = nowMs() - fromMs;
-    this.#quickestMs = Math.min(this.#quickestMs, tookMs);
-    this.#isCrowded = tookMs > Math.max(crowdedDialMs, 2 * this.#quickestMs);
-    this.review();
+    this.#fastestMs = Math.min(this.#fastestMs, tookMs);
+    this.#isCongested = tookMs > Math.max(congestedDialMs, 2 * this.#fastestMs);
+    this.schedule();
   }
 }

@@ -5,28 +5,28 @@ import type { NodeRoute } from "../../discovery/index.ts";
 import type { Endpoint } from "../../index.ts";
 import { connectTimeoutMs } from "../limits.ts";
 import {
-  callsProtocols,
   connectNode,
+  meshProtocols,
   type NodeAddress,
   openTunnel,
   type TlsIdentity,
 } from "../mesh/data-path.ts";
-import { tellRemovals } from "../mesh/removal-notice.ts";
-import { connectDetour, connectTcp } from "../sockets/connect-tcp.ts";
+import { sendRemovalNotice } from "../mesh/removal-notice.ts";
+import { connectTcp, connectViaRelay } from "../sockets/connect-tcp.ts";
 
 /** Opens connections to local endpoints, and tunnels and mesh links to other nodes. */
 export class Dialer {
   #identity: TlsIdentity | undefined;
 
-  #detourSocketPath: string | undefined;
+  #relaySocketPath: string | undefined;
 
-  configure(identity: TlsIdentity, detourSocketPath: string | undefined): void {
+  configure(identity: TlsIdentity, relaySocketPath: string | undefined): void {
     this.#identity = identity;
-    this.#detourSocketPath = detourSocketPath;
+    this.#relaySocketPath = relaySocketPath;
   }
 
   /** Rejects unless the node confirms the notice. */
-  async tellRemovals(
+  async sendRemovalNotice(
     {
       nodeId,
       host,
@@ -36,7 +36,7 @@ export class Dialer {
   ): Promise<void> {
     if (this.#identity === undefined) throw new Error("The proxy has no node certificate yet.");
     const connect = () => connectTcp({ host, port, timeoutMs: connectTimeoutMs });
-    await tellRemovals({ nodeId, host, port, connect }, removedNodes, this.#identity);
+    await sendRemovalNotice({ nodeId, host, port, connect }, removedNodes, this.#identity);
   }
 
   /**
@@ -51,24 +51,24 @@ export class Dialer {
     if (this.#identity === undefined) {
       return Promise.reject(new Error("The proxy has no node certificate yet."));
     }
-    return openTunnel(this.#addressOf(via), { taskId, target, service }, this.#identity);
+    return openTunnel(this.#toNodeAddress(via), { taskId, target, service }, this.#identity);
   }
 
   /** Opens the connection for a mesh link. Rejects if the node is unreachable. */
-  async dialCalls(node: NodeRoute): Promise<TLSSocket> {
+  async dialMesh(node: NodeRoute): Promise<TLSSocket> {
     if (this.#identity === undefined) throw new Error("The proxy has no node certificate yet.");
-    return await connectNode(this.#addressOf(node), this.#identity, {
-      protocols: callsProtocols,
+    return await connectNode(this.#toNodeAddress(node), this.#identity, {
+      protocols: meshProtocols,
       // A proxy without this protocol has already failed the handshake.
-      greet: (socket) => Promise.resolve(socket),
+      negotiate: (socket) => Promise.resolve(socket),
     });
   }
 
-  #addressOf({ nodeId, host, port, isDetour }: NodeRoute): NodeAddress {
-    const path = this.#detourSocketPath;
+  #toNodeAddress({ nodeId, host, port, isDetour }: NodeRoute): NodeAddress {
+    const path = this.#relaySocketPath;
     const connect =
       isDetour === true && path !== undefined
-        ? () => connectDetour(path, nodeId)
+        ? () => connectViaRelay(path, nodeId)
         : () => connectTcp({ host, port, timeoutMs: connectTimeoutMs });
     return { nodeId, host, port, connect };
   }

@@ -4,11 +4,11 @@
 /** A request or relay that is using an endpoint. */
 export interface EndpointUse {
   /** Its index in the endpoint's slab. Only the endpoint accesses it. */
-  place: number;
+  slabIndex: number;
   /** The endpoint's node is unresponsive. Abort if it is lost, or if a retry is safe. */
-  nodeIsSilent(options: { readonly isLost: boolean }): void;
+  onNodeSilent(options: { readonly isLost: boolean }): void;
   /** The node failed its liveness probes. Requests abort, but TCP relays wait for it to recover. */
-  machineIsMute?(): void;
+  onNodeUnreachable?(): void;
 }
 
 /** An exchange, as the upstream connection sees it. */
@@ -21,11 +21,11 @@ export interface Exchange extends EndpointUse {
   /** Whether the client's connection may serve another request. */
   keepsAlive: boolean;
   /** Returns the final or 101 response head as it should be sent to the client. */
-  answerHead(status: number, head: string): string;
+  processResponseHead(status: number, head: string): string;
   /** Writes to the client. Returns false if the caller must wait for `resume`. */
   respond(data: string | Buffer): boolean;
   /** Like `respond`, for borrowed bytes between two strings. */
-  respondLent(before: string, lent: Buffer, after: string): boolean;
+  respondBorrowed(before: string, borrowed: Buffer, after: string): boolean;
   /** The connection has become a tunnel. */
   upgraded(): void;
   /** The upstream can accept more of the request. */
@@ -41,14 +41,14 @@ export type UpstreamFailure = {
   readonly kind: "closed" | "malformed" | "unreachable";
   /** What is wrong with a malformed response. */
   readonly fault?: string | undefined;
-  readonly hasAnswered: boolean;
+  readonly hasResponded: boolean;
   /** The response is close-delimited, so a client could mistake a part for the whole. */
   readonly endsAtClose: boolean;
   readonly wasReused: boolean;
 };
 
 /** Rewrites a response head: status line and fields, each with its CRLF, without the blank line. */
-export type AnswerHook = (status: number, head: string) => string;
+export type ResponseHook = (status: number, head: string) => string;
 
 /** An exchange, as the client connection sees it. */
 export interface ClientExchange {
@@ -61,9 +61,9 @@ export interface ClientExchange {
   /** Sends more of the body after `upstreamReady`. Returns false to wait for `upstreamDrained`. */
   write(data: string | Buffer): boolean;
   /** Avoids a copy. Implement it only if the bytes are not retained. */
-  writeLent?(lent: Buffer): boolean;
+  writeBorrowed?(borrowed: Buffer): boolean;
   requestSent(): void;
-  endsConnection(): void;
+  disableKeepAlive(): void;
   clientDrained(): void;
   endTunnel(): void;
   /** `status` is what the client is sent instead. Absent if the client has disconnected. */
@@ -75,7 +75,7 @@ export interface ExchangeClient {
   /** Writes the response in HTTP/1.1 format. A head is never split across calls. */
   respond(data: string | Buffer): boolean;
   /** Avoids a copy. Implement it only if the bytes are not retained. */
-  respondLent?(before: string, lent: Buffer, after: string): boolean;
+  respondBorrowed?(before: string, borrowed: Buffer, after: string): boolean;
   /** The head has been sent: the body may follow. */
   upstreamReady(): void;
   upstreamDrained(): void;
@@ -88,7 +88,7 @@ export interface ExchangeClient {
 
 /** Why there is no response, or why it was truncated if `hasResponded`. */
 export type ExchangeFailure = {
-  readonly hasAnswered: boolean;
+  readonly hasResponded: boolean;
   /** The response is close-delimited. */
   readonly endsAtClose: boolean;
   readonly message: string;
@@ -99,14 +99,14 @@ export type ExchangeFailure = {
 };
 
 /** Formats a failure for the client and the log. */
-export function describeFailure(
+export function describeUpstreamFailure(
   service: string,
-  { kind, fault, hasAnswered }: UpstreamFailure,
+  { kind, fault, hasResponded }: UpstreamFailure,
 ): string {
   const replica = `A replica of ${service}`;
   if (kind === "unreachable") return `The node running a replica of ${service} stopped responding.`;
   if (kind === "malformed") {
     return `${replica} sent an invalid HTTP response${fault ? `: ${fault}` : ""}.`;
   }
-  return `${replica} closed the connection ${hasAnswered ? "during its response" : "before responding"}.`;
+  return `${replica} closed the connection ${hasResponded ? "during its response" : "before responding"}.`;
 }

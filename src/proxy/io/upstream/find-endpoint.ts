@@ -4,16 +4,16 @@ import type { Socket } from "node:net";
 import type { ServiceKey } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
 import type { RequestHistogram } from "../../../lib/stats/index.ts";
-import type { Asker, Balancer } from "../../balancer/balancer.ts";
+import type { Balancer, BalancerClient } from "../../balancer/balancer.ts";
 import type { Backend } from "../../route-table.ts";
 import type { ProxyContext } from "../context.ts";
-import { originOf } from "../http1/origin.ts";
-import { dyingMs, findEndpointTimeoutMs, roundPausesMs, triedEndpointsMin } from "../limits.ts";
+import { createRequestOrigin } from "../http1/origin.ts";
+import { exitLagMs, findEndpointTimeoutMs, roundDelaysMs, triedEndpointsMin } from "../limits.ts";
 import type { ServiceDemand } from "./service-demand.ts";
 import type { UpstreamEndpoint } from "./upstream-endpoint.ts";
 
 /** Never aborts, since the search has its own time limit. */
-const uninterrupted = new AbortController().signal;
+const neverAborted = new AbortController().signal;
 
 /** A backend of the current table. Its balancer state carries over to the next table. */
 export type LiveBackend = {
@@ -34,8 +34,8 @@ export type LiveBackend = {
 };
 
 /** Returns the live backend for a key of the new table. `route` is its name in metrics. */
-export type KeepBackend = (
-  place: { readonly key: string; readonly route: string },
+export type RetainBackend = (
+  identity: { readonly key: string; readonly route: string },
   backend: Backend,
 ) => LiveBackend;
 
@@ -49,7 +49,7 @@ type SearchedBackend = {
 type Search = {
   readonly first?: UpstreamEndpoint | undefined;
   readonly tried: Set<UpstreamEndpoint>;
-  readonly asker?: Asker | undefined;
+  readonly client?: BalancerClient | undefined;
   /** Reports that the client has left, which ends its hold. */
   readonly hasLeft?: () => boolean;
 };
@@ -61,7 +61,7 @@ export const findEndpoint: typeof search = (backend, context, options) => {
   const { balancer, demand } = backend;
   if (demand === undefined) return search(backend, context, options);
   let { first } = options;
-  return demand.reach(
+  return demand.runWhenReady(
     () => balancer.size > 0,
     () => {
       const searching = search(backend, context, { ...options, first });
@@ -80,56 +80,56 @@ export const findEndpoint: typeof search = (backend, context, options) => {
 async function search(
   { balancer, service }: SearchedBackend,
   { dialer, nowMs, counters }: ProxyContext,
-  { first, tried, asker }: Search,
+  { first, tried, client }: Search,
 ): Promise<FoundEndpoint | undefined> {
-  const giveUpAtMs = nowMs() + findEndpointTimeoutMs;
-  const isLate = () => nowMs() > giveUpAtMs;
-  let endpoint = first ?? balancer.next(nowMs(), tried, asker);
+  const deadlineMs = nowMs() + findEndpointTimeoutMs;
+  const isLate = () => nowMs() > deadlineMs;
+  let endpoint = first ?? balancer.next(nowMs(), tried, client);
   let refusals = 0;
-  for (const pauseMs of [...roundPausesMs, 0]) {
+  for (const pauseMs of [...roundDelaysMs, 0]) {
     while (endpoint !== undefined) {
       endpoint.dials += 1;
       const socket = await dialer.dial(endpoint.endpoint, service).catch(() => undefined);
       endpoint.dials -= 1;
       if (socket !== undefined) {
-        endpoint.health.succeeded(nowMs());
-        endpoint.vigil?.heard();
+        endpoint.health.recordSuccess(nowMs());
+        endpoint.monitor?.recordActivity();
         if (!endpoint.isRetired) return { endpoint, socket };
         // It left the table meanwhile, and its container may be about to stop.
         socket.destroy();
       } else {
-        endpoint.refused(nowMs());
+        endpoint.recordDialFailure(nowMs());
       }
       counters.retries += 1;
       // A retired endpoint's failure says nothing about its replacements.
       refusals += Number(!endpoint.isRetired);
       if (isLate() && refusals >= triedEndpointsMin) return undefined;
       tried.add(endpoint);
-      endpoint = balancer.next(nowMs(), tried, asker);
+      endpoint = balancer.next(nowMs(), tried, client);
     }
     if (balancer.size === 0 || isLate()) return undefined;
     tried.clear();
-    await clock.sleep(pauseMs, { signal: uninterrupted });
-    endpoint = balancer.next(nowMs(), tried, asker);
+    await clock.sleep(pauseMs, { signal: neverAborted });
+    endpoint = balancer.next(nowMs(), tried, client);
   }
   return undefined;
 }
 
 /** Builds the search for a TCP relay. The client address costs a system call, so it is optional. */
-export function searchFor(client: Socket, { balancer }: LiveBackend): Search {
+export function createRelaySearch(client: Socket, { balancer }: LiveBackend): Search {
   return {
     hasLeft: () => client.destroyed,
     tried: new Set(),
-    asker: balancer.goesByAddress ? originOf(client) : undefined,
+    client: balancer.hasAddressAffinity ? createRequestOrigin(client) : undefined,
   };
 }
 
 /** Whether an endpoint that just dropped a request has exited. */
-export async function hasDied(
+export async function hasEndpointDied(
   endpoint: UpstreamEndpoint,
   { dialer }: ProxyContext,
 ): Promise<boolean> {
-  await clock.sleep(dyingMs, { signal: uninterrupted });
+  await clock.sleep(exitLagMs, { signal: neverAborted });
   if (endpoint.isRetired) return true;
   const socket = await dialer.dial(endpoint.endpoint).catch(() => undefined);
   socket?.destroy();
@@ -137,7 +137,7 @@ export async function hasDied(
 }
 
 /** Returns the error for a client when no endpoint was found. */
-export function whyNoEndpoint({ service, balancer, demand }: LiveBackend) {
+export function describeNoEndpoint({ service, balancer, demand }: LiveBackend) {
   return demand === undefined || balancer.size > 0
     ? {
         status: 502,

@@ -3,68 +3,74 @@
 import { type Random, randomBelow } from "../../../lib/index.ts";
 import { RequestHistogram } from "../../../lib/stats/index.ts";
 import { Balancer } from "../../balancer/balancer.ts";
-import type { CountedTraffic } from "../../control-protocol.ts";
+import type { TrafficCounts } from "../../control-protocol.ts";
 import type { Preamble } from "../../preamble.ts";
-import { type Backend, type Endpoint, type RouteTable, standIns } from "../../route-table.ts";
+import {
+  type Backend,
+  type Endpoint,
+  findFallbackEndpoints,
+  type RouteTable,
+} from "../../route-table.ts";
 import type { ProxyContext } from "../context.ts";
-import type { Entrances } from "../listeners/entrances.ts";
-import type { Demands } from "./demands.ts";
+import type { Frontends } from "../listeners/entrances.ts";
+import type { DemandTracker } from "./demands.ts";
 import {
   type FoundEndpoint,
   findEndpoint,
-  type KeepBackend,
   type LiveBackend,
+  type RetainBackend,
 } from "./find-endpoint.ts";
-import { knockAt, NodeVigil } from "./node-vigil.ts";
+import { NodeLivenessMonitor, probeNode } from "./node-vigil.ts";
 import { endpointKey, UpstreamEndpoint } from "./upstream-endpoint.ts";
 
 /** The range of the initial cursor, which is used modulo the number of endpoints. */
 const cursorRange = 1 << 20;
 
-type KeptBackend = LiveBackend & { readonly route: string };
+type NamedBackend = LiveBackend & { readonly route: string };
 
 export class LiveBackends implements Disposable {
   /** Takes effect with the next table. Undefined disables liveness monitoring. */
-  machinePatienceMs: number | undefined;
+  nodeTimeoutMs: number | undefined;
   readonly #context: ProxyContext;
-  readonly #demands: Demands;
+  readonly #demands: DemandTracker;
   readonly #random: Random;
   #endpoints = new Map<string, UpstreamEndpoint>();
   /** Endpoints that left the table while still in use. */
   readonly #retired = new Set<UpstreamEndpoint>();
-  readonly #keepers = new Set<UpstreamEndpoint>();
-  #backends = new Map<string, KeptBackend>();
-  readonly #vigils = new Map<string, NodeVigil>();
+  readonly #pooling = new Set<UpstreamEndpoint>();
+  #backends = new Map<string, NamedBackend>();
+  readonly #monitors = new Map<string, NodeLivenessMonitor>();
 
-  constructor(context: ProxyContext, demands: Demands, random: Random) {
+  constructor(context: ProxyContext, demands: DemandTracker, random: Random) {
     this.#context = context;
     this.#demands = demands;
     this.#random = random;
   }
 
   /** Retains the backends that the frontends use, and retires all other endpoints. */
-  goBy(table: RouteTable, entrances: Entrances): void {
+  applyTable(table: RouteTable, frontends: Frontends): void {
     const before = this.#endpoints;
     const backendsBefore = this.#backends;
     this.#endpoints = new Map();
     this.#backends = new Map();
-    entrances.goBy(table, (place, backend) =>
-      this.#keepBackend(place, backend, { before, backendsBefore }),
+    frontends.applyTable(table, (identity, backend) =>
+      this.#retainBackend(identity, backend, { before, backendsBefore }),
     );
     this.#retireMissing(table, before);
-    const needed = new Set(this.#endpoints.values().map(({ vigil }) => vigil));
-    for (const [key, vigil] of this.#vigils) if (!needed.has(vigil)) this.#vigils.delete(key);
+    const needed = new Set(this.#endpoints.values().map(({ monitor }) => monitor));
+    for (const [key, monitor] of this.#monitors)
+      if (!needed.has(monitor)) this.#monitors.delete(key);
   }
 
   sweep(nowMs: number): void {
-    for (const endpoint of this.#keepers) endpoint.closeIdleSince(nowMs);
+    for (const endpoint of this.#pooling) endpoint.closeIdleSince(nowMs);
     for (const endpoint of this.#retired) if (!endpoint.isInUse) this.#retired.delete(endpoint);
   }
 
   /** Returns and resets the per-route request metrics. */
-  takeTraffic(): CountedTraffic["routes"] {
-    return [...this.#backends.values()].flatMap(({ service, route, tally }) => {
-      const row = tally.take();
+  takeTraffic(): TrafficCounts["routes"] {
+    return [...this.#backends.values()].flatMap(({ service, route, tally: histogram }) => {
+      const row = histogram.take();
       return row === undefined ? [] : { service, name: route, row };
     });
   }
@@ -74,8 +80,8 @@ export class LiveBackends implements Disposable {
   }
 
   /** Carries over the balancer, health, connections and metrics of a backend and its endpoints. */
-  #keepBackend(
-    { key, route }: Parameters<KeepBackend>[0],
+  #retainBackend(
+    { key, route }: Parameters<RetainBackend>[0],
     backend: Backend,
     {
       before,
@@ -91,9 +97,9 @@ export class LiveBackends implements Disposable {
       const name = endpointKey(endpoint);
       const known = this.#endpoints.get(name) ?? before.get(name);
       const kept =
-        known ?? new UpstreamEndpoint(endpoint, this.#context.usage, nowMs, this.#keepers);
-      kept.countInto(demand);
-      kept.vigil = this.#vigilOf(endpoint);
+        known ?? new UpstreamEndpoint(endpoint, this.#context.usage, nowMs, this.#pooling);
+      kept.setDemand(demand);
+      kept.monitor = this.#getMonitor(endpoint);
       this.#endpoints.set(name, kept);
       return kept;
     });
@@ -101,14 +107,14 @@ export class LiveBackends implements Disposable {
     // Use a wide range, since a backend starts with few endpoints and gains more later.
     const start = randomBelow(this.#random, cursorRange);
     const balancer = known?.balancer ?? new Balancer(endpoints, start);
-    const listenBalancer = known?.listenBalancer ?? new Balancer(endpoints, start);
+    const sniffBalancer = known?.listenBalancer ?? new Balancer(endpoints, start);
     balancer.replace(endpoints, backend);
-    listenBalancer.replace(endpoints, backend);
+    sniffBalancer.replace(endpoints, backend);
     const live = {
       service: backend.service,
       isH2c: backend.isH2c,
       balancer,
-      listenBalancer,
+      listenBalancer: sniffBalancer,
       demand,
       route,
       // A port may pass from one service to another.
@@ -118,21 +124,21 @@ export class LiveBackends implements Disposable {
     return live;
   }
 
-  #vigilOf({ via }: Endpoint): NodeVigil | undefined {
-    const patienceMs = this.machinePatienceMs;
-    if (via.kind === "local" || via.isDetour || patienceMs === undefined) return undefined;
+  #getMonitor({ via }: Endpoint): NodeLivenessMonitor | undefined {
+    const timeoutMs = this.nodeTimeoutMs;
+    if (via.kind === "local" || via.isDetour || timeoutMs === undefined) return undefined;
     const { host, port } = via;
-    const key = `${host} ${port} ${patienceMs}`;
-    const knock = () => knockAt({ host, port, timeoutMs: patienceMs });
-    const vigil = this.#vigils.get(key) ?? new NodeVigil({ patienceMs, knock });
-    vigil.isExcused = via.isUpgrading === true;
-    this.#vigils.set(key, vigil);
-    return vigil;
+    const key = `${host} ${port} ${timeoutMs}`;
+    const probe = () => probeNode({ host, port, timeoutMs });
+    const monitor = this.#monitors.get(key) ?? new NodeLivenessMonitor({ timeoutMs, probe });
+    monitor.isSuspended = via.isUpgrading === true;
+    this.#monitors.set(key, monitor);
+    return monitor;
   }
 
   /** Dials without a service key, so that a third node does not fall back again. */
-  findStandIn(table: RouteTable, wanted: Preamble): Promise<FoundEndpoint | undefined> {
-    const endpoints = standIns(table, wanted)
+  findFallback(table: RouteTable, requested: Preamble): Promise<FoundEndpoint | undefined> {
+    const endpoints = findFallbackEndpoints(table, requested)
       .map((endpoint) => this.#endpoints.get(endpointKey(endpoint)))
       .filter((endpoint) => endpoint !== undefined);
     const start = randomBelow(this.#random, cursorRange);
@@ -150,7 +156,7 @@ export class LiveBackends implements Disposable {
     for (const endpoint of this.#retired) {
       const { via } = endpoint.endpoint;
       const node = via.kind === "node" ? silent.get(via.nodeId) : undefined;
-      if (node !== undefined) endpoint.nodeIsSilent(node);
+      if (node !== undefined) endpoint.onNodeSilent(node);
     }
   }
 }

@@ -17,7 +17,7 @@ export class LocalUsage {
   }
 
   /** Prunes periodically: constantly deleting and adding keys creates old generation garbage. */
-  forgetUnused(): void {
+  prune(): void {
     for (const [task, count] of this.#counts) if (count === 0) this.#counts.delete(task);
   }
 }

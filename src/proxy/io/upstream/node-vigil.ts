@@ -7,77 +7,77 @@ import { connectTcp } from "../sockets/connect-tcp.ts";
 /**
  * Thresholds in consecutive silent checks. Counting checks keeps a local stall from blaming a peer.
  */
-const doubtLooks = 2;
-const muteLooks = 5;
+const suspectChecks = 2;
+const unreachableChecks = 5;
 /** Checks after the last request. Longer waits are left to the daemons' failure detector. */
-const watchedLooks = 50;
+const watchChecksMax = 50;
 
 /** An endpoint on the node. */
-type Watched = { readonly isInUse: boolean; machineIsMute(): void };
+type Watched = { readonly isInUse: boolean; onNodeUnreachable(): void };
 
-type VigilOptions = {
+type MonitorOptions = {
   /** The silence after which the node is considered unreachable. */
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
   /** Resolves with whether the node may be alive. Never rejects. */
-  readonly knock: () => Promise<boolean>;
+  readonly probe: () => Promise<boolean>;
 };
 
 /**
  * Distinguishes a slow replica from a node that lost power, which closes no connections. Probes the
  * node while requests are waiting and nothing arrives from it.
  */
-export class NodeVigil {
+export class NodeLivenessMonitor {
   /** While set, silence is ignored and the node is left to the daemons. */
-  isExcused = false;
-  readonly #options: VigilOptions;
+  isSuspended = false;
+  readonly #options: MonitorOptions;
   readonly #watched = new Set<Watched>();
   #timer: NodeJS.Timeout | undefined;
-  #wasHeard = false;
-  #silentLooks = 0;
-  #looksLeft = 0;
+  #sawActivity = false;
+  #silentChecks = 0;
+  #checksLeft = 0;
 
-  constructor(options: VigilOptions) {
+  constructor(options: MonitorOptions) {
     this.#options = options;
   }
 
   /** Whether data sent on a pooled connection may be lost. */
-  get isInDoubt(): boolean {
-    return !this.#wasHeard && this.#silentLooks >= doubtLooks;
+  get isSuspect(): boolean {
+    return !this.#sawActivity && this.#silentChecks >= suspectChecks;
   }
 
-  asked(endpoint: Watched): void {
+  watch(endpoint: Watched): void {
     this.#watched.add(endpoint);
-    this.#looksLeft = watchedLooks;
+    this.#checksLeft = watchChecksMax;
     this.#timer ??= setInterval(
-      this.#look,
-      Math.min(this.#options.patienceMs / muteLooks, longestTimerMs),
+      this.#check,
+      Math.min(this.#options.timeoutMs / unreachableChecks, longestTimerMs),
     ).unref();
   }
 
-  heard(): void {
-    this.#wasHeard = true;
+  recordActivity(): void {
+    this.#sawActivity = true;
   }
 
-  readonly #look = (): void => {
-    this.#looksLeft -= 1;
+  readonly #check = (): void => {
+    this.#checksLeft -= 1;
     for (const each of this.#watched) if (!each.isInUse) this.#watched.delete(each);
-    this.#silentLooks = this.#wasHeard || this.isExcused ? 0 : this.#silentLooks + 1;
-    this.#wasHeard = false;
-    if (this.#watched.size === 0 || this.#looksLeft === 0) {
-      this.#silentLooks = 0;
-      this.#rest();
-    } else if (this.#silentLooks >= muteLooks) {
+    this.#silentChecks = this.#sawActivity || this.isSuspended ? 0 : this.#silentChecks + 1;
+    this.#sawActivity = false;
+    if (this.#watched.size === 0 || this.#checksLeft === 0) {
+      this.#silentChecks = 0;
+      this.#stop();
+    } else if (this.#silentChecks >= unreachableChecks) {
       const waiting = [...this.#watched];
-      this.#silentLooks = doubtLooks;
-      this.#rest();
-      for (const each of waiting) each.machineIsMute();
-    } else if (this.#silentLooks > 0) {
+      this.#silentChecks = suspectChecks;
+      this.#stop();
+      for (const each of waiting) each.onNodeUnreachable();
+    } else if (this.#silentChecks > 0) {
       // Start a new probe each time, since the kernel takes a second to retransmit a lost SYN.
-      void this.#options.knock().then((isThere) => isThere && this.heard());
+      void this.#options.probe().then((isAlive) => isAlive && this.recordActivity());
     }
   };
 
-  #rest(): void {
+  #stop(): void {
     clearInterval(this.#timer);
     this.#timer = undefined;
     this.#watched.clear();
@@ -88,9 +88,9 @@ export class NodeVigil {
  * Probes with a TCP connect, which the kernel answers however busy its processes are. A refusal
  * counts as alive, and so does a local shortage of descriptors or ports.
  */
-export async function knockAt(place: Parameters<typeof connectTcp>[0]): Promise<boolean> {
+export async function probeNode(target: Parameters<typeof connectTcp>[0]): Promise<boolean> {
   try {
-    (await connectTcp(place)).resetAndDestroy();
+    (await connectTcp(target)).resetAndDestroy();
     return true;
   } catch (error) {
     // A timeout has no error code.

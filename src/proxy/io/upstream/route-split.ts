@@ -1,5 +1,5 @@
 import type { Random } from "../../../lib/index.ts";
-import { EvenDraws } from "../../balancer/even-draws.ts";
+import { GoldenRatioSequence } from "../../balancer/even-draws.ts";
 import type { HostRoute } from "../../route-table.ts";
 import type { LiveBackend } from "./find-endpoint.ts";
 
@@ -21,17 +21,17 @@ export class RouteSplit<Route extends { readonly backend: LiveBackend }> {
   choose(head: string, nowMs: number): Route | undefined {
     for (const { route } of this.#shares) {
       const { balancer } = route.backend;
-      if (balancer.named(balancer.cookie?.tokenIn(head), nowMs) !== undefined) return route;
+      if (balancer.findByToken(balancer.cookie?.findToken(head), nowMs) !== undefined) return route;
     }
     // A service at zero replicas keeps its share, which wakes it. The others take over while it
     // starts.
     const serving = this.#shares.filter(
       ({ route: { backend } }) => backend.balancer.isServing(nowMs) || backend.demand?.isAsleep,
     );
-    let left = this.#draws.next() * serving.reduce((sum, { weight }) => sum + weight, 0);
+    let remaining = this.#draws.next() * serving.reduce((sum, { weight }) => sum + weight, 0);
     for (const { route, weight } of serving) {
-      left -= weight;
-      if (left < 0) return route;
+      remaining -= weight;
+      if (remaining < 0) return route;
     }
     const holds = ({ route }: Share<Route>) => route.backend.demand?.holdMs !== undefined;
     return (serving[0] ?? this.#shares.find(holds))?.route;
@@ -45,17 +45,17 @@ export function withSplits<Route extends { readonly backend: LiveBackend }>(
   entries: readonly Entry<Route>[],
   tableVersion: number,
 ): readonly Entry<Route>[] {
-  return [...Map.groupBy(entries, ({ host, path }) => host + path).values()].flatMap((same) => {
-    const [first, second] = same;
-    if (first === undefined || second === undefined) return same;
-    const shares = same.map(({ value, options }) => ({
+  return [...Map.groupBy(entries, ({ host, path }) => host + path).values()].flatMap((group) => {
+    const [first, second] = group;
+    if (first === undefined || second === undefined) return group;
+    const shares = group.map(({ value, options }) => ({
       route: value,
       weight: options?.weight ?? 0,
     }));
     // Seed by version, since tables may change more often than requests arrive.
-    const split = new RouteSplit(shares, new EvenDraws(tableVersion));
+    const split = new RouteSplit(shares, new GoldenRatioSequence(tableVersion));
     // The path is access-controlled if any of the entries is.
-    const options = Object.assign({}, ...same.map((each) => each.options));
+    const options = Object.assign({}, ...group.map((each) => each.options));
     return { ...first, options, value: { ...first.value, split } };
   });
 }

@@ -1,15 +1,15 @@
 import {
   heldPerServiceMax,
-  letThroughAtOnce,
-  letThroughDialsMax,
-  letThroughEveryMs,
+  releaseBatchSize,
+  releaseDialsMax,
+  releaseIntervalMs,
 } from "../limits.ts";
 
-type Held = {
+type HeldRequest = {
   readonly isReady: () => boolean;
   readonly hasLeft: () => boolean;
   readonly untilMs: number;
-  readonly resolve: (mayGo: boolean) => void;
+  readonly resolve: (isReleased: boolean) => void;
 };
 
 type DemandOptions = { readonly nowMs: () => number; readonly onHeld: () => void };
@@ -20,11 +20,11 @@ export class ServiceDemand {
   holdMs: number | undefined;
   isAsleep = false;
   readonly #options: DemandOptions;
-  readonly #waiting = new Set<Held>();
+  readonly #waiting = new Set<HeldRequest>();
   /**
    * Held requests whose replica is ready. Releasing all at once would overflow its listen backlog.
    */
-  readonly #due = new Set<Held>();
+  readonly #due = new Set<HeldRequest>();
   #timer: NodeJS.Timeout | undefined;
   /** Released requests that are still connecting. */
   #dials = 0;
@@ -47,10 +47,10 @@ export class ServiceDemand {
 
   /** Adjusts the number of open uses. 0 records an instantaneous one, such as a datagram. */
   count(change: number): void {
-    this.#settle();
+    this.#accumulate();
     this.#open += change;
     this.#wasUsed = true;
-    if (change < 0 && this.#due.size > 0) this.#letThrough(1);
+    if (change < 0 && this.#due.size > 0) this.#release(1);
   }
 
   /**
@@ -58,7 +58,7 @@ export class ServiceDemand {
    * load.
    */
   take(): { readonly concurrency: number; readonly isUsed: boolean } {
-    this.#settle();
+    this.#accumulate();
     const ms = this.#countedAtMs - this.#takenAtMs;
     const concurrency = ms > 0 ? this.#busyMs / ms : this.#open;
     const isUsed = this.#wasUsed || this.#open + this.held > 0;
@@ -72,7 +72,7 @@ export class ServiceDemand {
    * Runs `attempt` once a replica is ready. Returns undefined on timeout or if too many requests
    * are held. A failed attempt must not have sent anything.
    */
-  async reach<Found>(
+  async runWhenReady<Found>(
     isReady: () => boolean,
     attempt: () => Promise<Found | undefined>,
     hasLeft: () => boolean = () => false,
@@ -105,41 +105,41 @@ export class ServiceDemand {
     for (const held of this.#waiting) {
       if (held.hasLeft()) held.resolve(false);
       else if (held.isReady()) this.#due.add(held);
-      else if (this.#isOver(held.untilMs)) held.resolve(false);
+      else if (this.#isExpired(held.untilMs)) held.resolve(false);
       else continue;
       this.#waiting.delete(held);
     }
     if (this.#timer === undefined) this.#pace();
   }
 
-  #hold(waiter: Omit<Held, "resolve">): Promise<boolean> | false {
-    if (this.#isOver(waiter.untilMs) || this.held >= heldPerServiceMax) return false;
+  #hold(waiter: Omit<HeldRequest, "resolve">): Promise<boolean> | false {
+    if (this.#isExpired(waiter.untilMs) || this.held >= heldPerServiceMax) return false;
     const { promise, resolve } = Promise.withResolvers<boolean>();
     this.#waiting.add({ ...waiter, resolve });
     this.#options.onHeld();
     return promise;
   }
 
-  #isOver(untilMs: number): boolean {
+  #isExpired(untilMs: number): boolean {
     return this.holdMs === undefined || this.#options.nowMs() >= untilMs;
   }
 
   /** Releases on a timer, for long-lived uses. Each finished use also releases one request. */
   #pace(): void {
-    this.#letThrough(letThroughAtOnce);
+    this.#release(releaseBatchSize);
     this.#timer =
-      this.#due.size === 0 ? undefined : setTimeout(() => this.#pace(), letThroughEveryMs);
+      this.#due.size === 0 ? undefined : setTimeout(() => this.#pace(), releaseIntervalMs);
   }
 
-  #letThrough(count: number): void {
-    for (const held of this.#due.values().take(Math.min(count, letThroughDialsMax - this.#dials))) {
+  #release(count: number): void {
+    for (const held of this.#due.values().take(Math.min(count, releaseDialsMax - this.#dials))) {
       this.#dials += 1;
       this.#due.delete(held);
       held.resolve(true);
     }
   }
 
-  #settle(): void {
+  #accumulate(): void {
     const nowMs = this.#options.nowMs();
     this.#busyMs += this.#open * (nowMs - this.#countedAtMs);
     this.#countedAtMs = nowMs;

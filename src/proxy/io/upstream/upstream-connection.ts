@@ -3,15 +3,15 @@
 import type { Socket } from "node:net";
 import {
   isKeptAlive,
-  keptFields,
   parseResponseHead,
   type ResponseHead,
+  sliceForwardedFields,
 } from "../../http/http-head.ts";
-import { mendAnswer } from "../../http/mend-answer.ts";
-import { AnswerBody } from "../http1/answer-body.ts";
-import { endOfHead } from "../http1/answers.ts";
-import { interimAnswersMax } from "../limits.ts";
-import { restOf, Wire } from "../sockets/wire.ts";
+import { repairResponse } from "../../http/mend-answer.ts";
+import { ResponseBody } from "../http1/answer-body.ts";
+import { formatEndOfHead } from "../http1/answers.ts";
+import { interimResponsesMax } from "../limits.ts";
+import { BatchedSocket, sliceRead } from "../sockets/wire.ts";
 import type { EndpointUse, Exchange } from "./exchange.ts";
 
 /** The endpoint that pools a connection. */
@@ -30,13 +30,13 @@ type Phase = "head" | "body" | "tunnel";
  */
 export class UpstreamConnection {
   readonly #socket: Socket;
-  readonly #wire: Wire;
-  readonly #body = new AnswerBody();
+  readonly #io: BatchedSocket;
+  readonly #body = new ResponseBody();
   readonly #endpoint: ConnectionOwner;
   #exchange: Exchange | undefined;
   #phase: Phase = "head";
   #pending: Buffer | undefined;
-  #interimAnswers = 0;
+  #interimResponses = 0;
   #endsAtClose = false;
   #wasReused = false;
   #isReusable = true;
@@ -45,11 +45,11 @@ export class UpstreamConnection {
   constructor(socket: Socket, endpoint: ConnectionOwner) {
     this.#socket = socket;
     this.#endpoint = endpoint;
-    this.#wire = new Wire(socket);
+    this.#io = new BatchedSocket(socket);
     socket.on("drain", () => this.#exchange?.upstreamDrained());
     socket.on("end", () => this.#onEnd());
     socket.on("close", () => this.#onClose());
-    this.#wire.read(this);
+    this.#io.read(this);
   }
 
   get idleSinceMs(): number {
@@ -61,7 +61,7 @@ export class UpstreamConnection {
   }
 
   /** Whether the final response head has been sent to the client. */
-  get hasAnswered(): boolean {
+  get hasResponded(): boolean {
     return this.#phase !== "head";
   }
 
@@ -73,37 +73,37 @@ export class UpstreamConnection {
   begin(exchange: Exchange, text: string): void {
     this.#exchange = exchange;
     this.#phase = "head";
-    this.#interimAnswers = 0;
+    this.#interimResponses = 0;
     this.#isReusable = true;
     this.#endpoint.beginUse(exchange);
-    this.#wire.write(text);
+    this.#io.write(text);
     // It was destroyed between being picked and used, so its `close` event was missed.
-    if (this.#wire.isDestroyed) queueMicrotask(() => this.#onClose());
+    if (this.#io.isDestroyed) queueMicrotask(() => this.#onClose());
   }
 
   /** Sends more of the request. Returns false to wait for `upstreamDrained`. */
   write(data: string | Buffer): boolean {
-    return this.#wire.write(data);
+    return this.#io.write(data);
   }
 
-  writeLent(lent: Buffer): boolean {
-    return this.#wire.writeLent("", lent, "");
+  writeBorrowed(borrowed: Buffer): boolean {
+    return this.#io.writeBorrowed("", borrowed, "");
   }
 
   resume(): void {
-    this.#wire.resume();
+    this.#io.resume();
   }
 
   /** Forwards the client's half-close of a tunnel. */
   endTunnel(): void {
-    this.#wire.end();
+    this.#io.end();
   }
 
   /** Returns the connection to its endpoint's idle pool. */
   release(nowMs: number): void {
     this.#wasReused = true;
     this.#idleSinceMs = nowMs;
-    this.#wire.resume();
+    this.#io.resume();
     this.#endpoint.release(this);
   }
 
@@ -113,40 +113,40 @@ export class UpstreamConnection {
     this.#finish();
     this.#endpoint.forget(this);
     // A remote proxy would treat EOF as a half-close and keep waiting.
-    if (isAwaited && "encrypted" in this.#socket) this.#wire.reset();
-    else this.#wire.destroy();
+    if (isAwaited && "encrypted" in this.#socket) this.#io.reset();
+    else this.#io.destroy();
   }
 
-  onData(lent: Buffer): void {
+  onData(borrowed: Buffer): void {
     const exchange = this.#exchange;
     if (exchange === undefined) this.destroy();
-    else if (this.#phase === "head") this.#readHead(exchange, lent);
-    else this.#pass(exchange, "", lent);
+    else if (this.#phase === "head") this.#readHead(exchange, borrowed);
+    else this.#forward(exchange, "", borrowed);
   }
 
-  #readHead(exchange: Exchange, lent: Buffer): void {
-    const bytes = this.#pending === undefined ? lent : Buffer.concat([this.#pending, lent]);
+  #readHead(exchange: Exchange, borrowed: Buffer): void {
+    const bytes = this.#pending === undefined ? borrowed : Buffer.concat([this.#pending, borrowed]);
     this.#pending = undefined;
     const head = parseResponseHead(bytes, 0, bytes.length);
     if (head.kind === "response") {
-      if (head.status >= 200) this.#startAnswer(exchange, head, bytes);
+      if (head.status >= 200) this.#startResponse(exchange, head, bytes);
       else if (head.status === 101) this.#startTunnel(exchange, head, bytes);
-      else this.#passInterim(exchange, head, bytes);
+      else this.#forwardInterim(exchange, head, bytes);
       return;
     }
-    const other = head.kind === "malformed" ? mendAnswer(bytes) : head;
-    if (other.kind === "incomplete") this.#pending = Buffer.from(bytes);
-    else if (other.kind === "repaired") this.#readHead(exchange, other.bytes);
-    else this.#fail(other.fault);
+    const result = head.kind === "malformed" ? repairResponse(bytes) : head;
+    if (result.kind === "incomplete") this.#pending = Buffer.from(bytes);
+    else if (result.kind === "repaired") this.#readHead(exchange, result.bytes);
+    else this.#fail(result.fault);
   }
 
-  #passInterim(exchange: Exchange, head: ResponseHead, bytes: Buffer): void {
-    this.#interimAnswers += 1;
-    if (this.#interimAnswers > interimAnswersMax) {
-      this.#fail(`it was preceded by more than ${interimAnswersMax} interim responses`);
+  #forwardInterim(exchange: Exchange, head: ResponseHead, bytes: Buffer): void {
+    this.#interimResponses += 1;
+    if (this.#interimResponses > interimResponsesMax) {
+      this.#fail(`it was preceded by more than ${interimResponsesMax} interim responses`);
       return;
     }
-    if (!exchange.isHttp10) exchange.respond(`${headText(head)}\r\n`);
+    if (!exchange.isHttp10) exchange.respond(`${formatHead(head)}\r\n`);
     if (head.end < bytes.length) this.onData(bytes.subarray(head.end));
   }
 
@@ -158,39 +158,40 @@ export class UpstreamConnection {
     this.#phase = "tunnel";
     this.#body.begin(Number.POSITIVE_INFINITY);
     // Forward the head unfiltered, since the client needs Connection and Upgrade.
-    exchange.respond(`${exchange.answerHead(101, head.text.slice(0, -2))}\r\n`);
-    if (head.end < bytes.length) this.#pass(exchange, "", bytes.subarray(head.end));
+    exchange.respond(`${exchange.processResponseHead(101, head.text.slice(0, -2))}\r\n`);
+    if (head.end < bytes.length) this.#forward(exchange, "", bytes.subarray(head.end));
     exchange.upgraded();
   }
 
-  #startAnswer(exchange: Exchange, head: ResponseHead, bytes: Buffer): void {
+  #startResponse(exchange: Exchange, head: ResponseHead, bytes: Buffer): void {
     const { status, isChunked, contentLength } = head;
     const isBodyless = exchange.isHead || status === 204 || status === 304;
     this.#phase = "body";
-    this.#body.begin(isBodyless ? 0 : lengthOf(head));
+    this.#body.begin(isBodyless ? 0 : bodyLength(head));
     const isUnchunked = isChunked && exchange.isHttp10;
     this.#endsAtClose = this.#body.endsAtClose || (isUnchunked && !isBodyless);
     // Some applications wrongly send the announced body later, which would poison the next
     // exchange.
-    const mayGoOn = isBodyless && (isChunked || contentLength > 0);
+    const mayHaveStrayBody = isBodyless && (isChunked || contentLength > 0);
     // Requests from HTTP/1.0 clients are sent with `Connection: close`.
-    this.#isReusable = isKeptAlive(head) && !exchange.isHttp10 && !this.#endsAtClose && !mayGoOn;
+    this.#isReusable =
+      isKeptAlive(head) && !exchange.isHttp10 && !this.#endsAtClose && !mayHaveStrayBody;
     // The rest of the request cannot be forwarded after the response.
     if (!exchange.isSent || this.#endsAtClose) exchange.keepsAlive = false;
-    let text = headText(head);
+    let text = formatHead(head);
     if (isUnchunked) text = text.replace(/^transfer-encoding:.*\r\n/im, "");
-    this.#pass(
+    this.#forward(
       exchange,
-      exchange.answerHead(status, text) + endOfHead(exchange),
-      restOf(bytes, head.end),
+      exchange.processResponseHead(status, text) + formatEndOfHead(exchange),
+      sliceRead(bytes, head.end),
     );
   }
 
-  #pass(exchange: Exchange, head: string, lent: Buffer): void {
-    const progress = this.#body.pass(exchange, head, lent);
+  #forward(exchange: Exchange, head: string, borrowed: Buffer): void {
+    const progress = this.#body.forward(exchange, head, borrowed);
     // The client may have aborted during this write.
     if (progress === "open" || this.#exchange !== exchange) return;
-    if (progress === "client-is-slow") this.#wire.pause();
+    if (progress === "client-is-slow") this.#io.pause();
     else if (progress === "broken") {
       // The head was not sent either, so a 502 is still possible.
       if (head !== "") this.#phase = "head";
@@ -207,7 +208,7 @@ export class UpstreamConnection {
   }
 
   #onEnd(): void {
-    this.#wire.deliver();
+    this.#io.deliver();
     const exchange = this.#exchange;
     if (exchange !== undefined && this.#phase === "tunnel") {
       exchange.tunnelEnded();
@@ -219,7 +220,7 @@ export class UpstreamConnection {
   }
 
   #onClose(): void {
-    this.#wire.deliver();
+    this.#io.deliver();
     if (this.#exchange === undefined) this.destroy();
     else this.#fail();
   }
@@ -227,12 +228,12 @@ export class UpstreamConnection {
   /** Without `fault`, the connection closed prematurely. */
   #fail(fault?: string): void {
     const exchange = this.#exchange;
-    const { hasAnswered, endsAtClose } = this;
+    const { hasResponded, endsAtClose } = this;
     this.destroy();
     exchange?.upstreamFailed({
       kind: fault === undefined ? "closed" : "malformed",
       fault,
-      hasAnswered,
+      hasResponded,
       endsAtClose,
       wasReused: this.#wasReused,
     });
@@ -248,11 +249,11 @@ export class UpstreamConnection {
 }
 
 /** Formats the status line and forwarded fields, always as HTTP/1.1. */
-function headText(head: ResponseHead): string {
-  return head.isHttp10 ? `HTTP/1.1${keptFields(head, 8)}` : keptFields(head, 0);
+function formatHead(head: ResponseHead): string {
+  return head.isHttp10 ? `HTTP/1.1${sliceForwardedFields(head, 8)}` : sliceForwardedFields(head, 0);
 }
 
-function lengthOf({ isChunked, contentLength }: ResponseHead): number | "chunked" {
+function bodyLength({ isChunked, contentLength }: ResponseHead): number | "chunked" {
   if (isChunked) return "chunked";
   return contentLength < 0 ? Number.POSITIVE_INFINITY : contentLength;
 }

@@ -2,13 +2,13 @@
 
 import { EndpointHealth } from "../../balancer/endpoint-health.ts";
 import type { Endpoint } from "../../index.ts";
-import { Roster } from "../../roster.ts";
-import { H2cSessions } from "../http2/h2c-sessions.ts";
+import { Slab } from "../../roster.ts";
+import { H2cSessionPool } from "../http2/h2c-sessions.ts";
 import { freshIdleMs, idlePerEndpointMax, upstreamIdleTimeoutMs } from "../limits.ts";
 import { DialQueue } from "./dial-queue.ts";
 import type { EndpointUse } from "./exchange.ts";
 import type { LocalUsage } from "./local-usage.ts";
-import type { NodeVigil } from "./node-vigil.ts";
+import type { NodeLivenessMonitor } from "./node-vigil.ts";
 import type { ServiceDemand } from "./service-demand.ts";
 import type { ConnectionOwner, UpstreamConnection } from "./upstream-connection.ts";
 
@@ -28,26 +28,26 @@ export class UpstreamEndpoint implements ConnectionOwner {
   /** Dials in progress. */
   dials = 0;
   /** The liveness monitor of its node, if that is remote and directly reachable. */
-  vigil: NodeVigil | undefined;
+  monitor: NodeLivenessMonitor | undefined;
   readonly #usage: LocalUsage;
   readonly #idle: UpstreamConnection[] = [];
-  readonly #uses = new Roster<EndpointUse>();
+  readonly #uses = new Slab<EndpointUse>();
   readonly #retiredListeners = new Set<() => void>();
   /** The endpoints with pooled connections. Sweeping thousands of others would delay requests. */
-  readonly #keepers: Set<UpstreamEndpoint> | undefined;
-  #isKeeper = false;
-  #h2c: H2cSessions | undefined;
+  readonly #pooling: Set<UpstreamEndpoint> | undefined;
+  #isPooling = false;
+  #h2c: H2cSessionPool | undefined;
   #queue: DialQueue | undefined;
   #isRetired = false;
   #demand: ServiceDemand | undefined;
 
-  constructor(endpoint: Endpoint, usage: LocalUsage, nowMs = 0, keepers?: Set<UpstreamEndpoint>) {
+  constructor(endpoint: Endpoint, usage: LocalUsage, nowMs = 0, pooling?: Set<UpstreamEndpoint>) {
     this.health = new EndpointHealth(nowMs);
     this.taskId = endpoint.taskId;
     this.isLocal = endpoint.via.kind === "local";
     this.endpoint = endpoint;
     this.#usage = usage;
-    this.#keepers = keepers;
+    this.#pooling = pooling;
   }
 
   /** Whether it has left the table. */
@@ -71,10 +71,10 @@ export class UpstreamEndpoint implements ConnectionOwner {
   }
 
   /** The h2c session pool. */
-  get h2c(): H2cSessions {
-    this.#h2c ??= new H2cSessions();
+  get h2c(): H2cSessionPool {
+    this.#h2c ??= new H2cSessionPool();
     if (this.#isRetired) this.#h2c.retire();
-    else this.#beKeeper(true);
+    else this.#setPooling(true);
     return this.#h2c;
   }
 
@@ -85,7 +85,7 @@ export class UpstreamEndpoint implements ConnectionOwner {
   /**
    * Counts this endpoint's uses, including current ones, towards an autoscaled service's demand.
    */
-  countInto(demand: ServiceDemand | undefined): void {
+  setDemand(demand: ServiceDemand | undefined): void {
     const open = this.#uses.size + (this.#queue?.size ?? 0);
     if (demand !== this.#demand && open > 0) demand?.count(open);
     this.#demand = demand;
@@ -93,15 +93,15 @@ export class UpstreamEndpoint implements ConnectionOwner {
 
   /** Counts a use, until `endUse`. */
   beginUse(use: EndpointUse): void {
-    use.place = this.#uses.add(use);
+    use.slabIndex = this.#uses.add(use);
     this.#demand?.count(1);
     if (this.endpoint.via.kind === "local") this.#usage.begin(this.endpoint.taskId);
   }
 
   endUse(use: EndpointUse): void {
-    if (!this.#uses.remove(use, use.place)) return;
+    if (!this.#uses.remove(use, use.slabIndex)) return;
     this.#demand?.count(-1);
-    this.#queue?.review();
+    this.#queue?.schedule();
     if (this.endpoint.via.kind === "local") this.#usage.end(this.endpoint.taskId);
   }
 
@@ -117,7 +117,7 @@ export class UpstreamEndpoint implements ConnectionOwner {
   /** Takes an idle connection, if any. Set `mustBeFresh` if the request cannot be retried. */
   takeIdle({ mustBeFresh, nowMs }: { readonly mustBeFresh: boolean; readonly nowMs: number }) {
     const connection = this.#idle.at(-1);
-    if (connection === undefined || this.vigil?.isInDoubt) return undefined;
+    if (connection === undefined || this.monitor?.isSuspect) return undefined;
     if (mustBeFresh && nowMs - connection.idleSinceMs > freshIdleMs) return undefined;
     this.#idle.pop();
     return connection;
@@ -128,7 +128,7 @@ export class UpstreamEndpoint implements ConnectionOwner {
     if (this.#isRetired || this.#idle.length >= idlePerEndpointMax) connection.destroy();
     else {
       this.#idle.push(connection);
-      this.#beKeeper(true);
+      this.#setPooling(true);
     }
   }
 
@@ -143,38 +143,38 @@ export class UpstreamEndpoint implements ConnectionOwner {
     while (this.#idle[0] && nowMs - this.#idle[0].idleSinceMs > upstreamIdleTimeoutMs) {
       this.#idle.shift()?.destroy();
     }
-    this.#beKeeper(this.#h2c !== undefined || this.#idle.length > 0);
+    this.#setPooling(this.#h2c !== undefined || this.#idle.length > 0);
   }
 
   /** Records a failed dial, and sends queued requests elsewhere. */
-  refused(nowMs: number): void {
-    this.health.failed(nowMs);
-    this.#queue?.dismiss();
+  recordDialFailure(nowMs: number): void {
+    this.health.recordFailure(nowMs);
+    this.#queue?.failOverAll();
   }
 
   /** Marks the endpoint as removed from the table, and closes its idle connections. */
   retire(): void {
     this.#isRetired = true;
-    this.#beKeeper(false);
+    this.#setPooling(false);
     this.#h2c?.retire();
     for (const connection of this.#idle.splice(0)) connection.destroy();
     for (const listener of [...this.#retiredListeners]) listener();
-    this.#queue?.dismiss();
+    this.#queue?.failOverAll();
   }
 
-  machineIsMute(): void {
+  onNodeUnreachable(): void {
     for (const connection of this.#idle.splice(0)) connection.destroy();
-    for (const use of this.#uses.all()) use.machineIsMute?.();
+    for (const use of this.#uses.all()) use.onNodeUnreachable?.();
   }
 
-  nodeIsSilent(options: { readonly isLost: boolean }): void {
-    for (const use of this.#uses.all()) use.nodeIsSilent(options);
+  onNodeSilent(options: { readonly isLost: boolean }): void {
+    for (const use of this.#uses.all()) use.onNodeSilent(options);
   }
 
-  #beKeeper(isKeeper: boolean): void {
-    if (isKeeper === this.#isKeeper) return;
-    this.#isKeeper = isKeeper;
-    if (isKeeper) this.#keepers?.add(this);
-    else this.#keepers?.delete(this);
+  #setPooling(isPooling: boolean): void {
+    if (isPooling === this.#isPooling) return;
+    this.#isPooling = isPooling;
+    if (isPooling) this.#pooling?.add(this);
+    else this.#pooling?.delete(this);
   }
 }

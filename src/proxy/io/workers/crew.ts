@@ -2,27 +2,27 @@ import { isDeepStrictEqual } from "node:util";
 import { type Logger, messageOf, type ServiceKey, type TaskId } from "../../../lib/index.ts";
 import {
   type ControlRequest,
-  type CountedTraffic,
-  type DemandFigures,
+  type DemandMetrics,
   type ProxyConfiguration,
   type ProxyStats,
   proxyWorkersMax,
+  type TrafficCounts,
 } from "../../control-protocol.ts";
 import type { RouteTable } from "../../route-table.ts";
 import type { ServingKeys } from "../../serving-keys.ts";
 import { busyShare, sharedPortsMax, workerRetryMs } from "../limits.ts";
-import type { SharedPorts, WantedListener } from "../listeners/listener-set.ts";
-import { type Closing, ProxyEngine, type ProxyEngineOptions } from "../proxy-engine.ts";
+import type { DesiredListener, SharedPorts } from "../listeners/listener-set.ts";
+import { type ProxyCloseOptions, ProxyEngine, type ProxyEngineOptions } from "../proxy-engine.ts";
 import { SharedBuckets } from "./shared-buckets.ts";
-import type { Team } from "./team.ts";
-import { WorkerLink } from "./worker-link.ts";
-import type { Orders } from "./worker-thread.ts";
+import type { WorkerRole } from "./team.ts";
+import { WorkerClient } from "./worker-link.ts";
+import type { WorkerCommands } from "./worker-thread.ts";
 
 /**
  * Runs the proxy's workers and presents them to the daemon as one proxy. The first is this thread's
  * engine. The others are threads on the same ports, among which the kernel distributes connections.
  */
-export class Crew implements Team, AsyncDisposable {
+export class WorkerPool implements WorkerRole, AsyncDisposable {
   readonly engine: ProxyEngine;
   readonly census = {
     counts: new Int32Array(new SharedArrayBuffer(proxyWorkersMax * Int32Array.BYTES_PER_ELEMENT)),
@@ -30,13 +30,13 @@ export class Crew implements Team, AsyncDisposable {
   };
   buckets: SharedBuckets | undefined;
   readonly #logger: Logger;
-  readonly #others = new Map<number, WorkerLink>();
+  readonly #workers = new Map<number, WorkerClient>();
   /** The state to send to a new worker. */
   #configuration: ProxyConfiguration | undefined;
   #keys: ServingKeys | undefined;
   #table: RouteTable | undefined;
   #ports: SharedPorts = new Map();
-  #portsFollowed: Promise<unknown> | undefined;
+  #portsApplied: Promise<unknown> | undefined;
   #size: ProxyConfiguration["workers"];
   #loop = performance.eventLoopUtilization();
   #sweptTable: RouteTable | undefined;
@@ -46,7 +46,7 @@ export class Crew implements Team, AsyncDisposable {
 
   constructor(options: ProxyEngineOptions & { readonly logger: Logger }) {
     this.#logger = options.logger;
-    this.engine = new ProxyEngine({ ...options, team: this });
+    this.engine = new ProxyEngine({ ...options, workerRole: this });
   }
 
   async configure(configuration: ProxyConfiguration): Promise<void> {
@@ -58,19 +58,19 @@ export class Crew implements Team, AsyncDisposable {
     if (this.#size !== undefined) this.buckets ??= new SharedBuckets();
     await this.engine.configure(configuration);
     this.#configuration = configuration;
-    await this.#orderAll("configure", configuration);
+    await this.#broadcast("configure", configuration);
   }
 
   async setKeys(keys: ServingKeys): Promise<void> {
     this.engine.setKeys(keys);
     this.#keys = keys;
-    await this.#orderAll("keys", keys);
+    await this.#broadcast("keys", keys);
   }
 
   /** The control requests that bring a successor to the same state. */
-  get orders(): readonly ControlRequest[] {
+  get replayRequests(): readonly ControlRequest[] {
     const [keys, configuration, table] = [this.#keys, this.#configuration, this.engine.table];
-    const orders: (ControlRequest | undefined)[] = [
+    const requests: (ControlRequest | undefined)[] = [
       keys && { kind: "keys", keys },
       // The successor inherits the sockets, so their sharing is already fixed.
       configuration && {
@@ -79,37 +79,37 @@ export class Crew implements Team, AsyncDisposable {
       },
       table && { kind: "table", table },
     ];
-    return orders.filter((order) => order !== undefined);
+    return requests.filter((request) => request !== undefined);
   }
 
-  listenersOf(
-    cluster: WantedListener,
-    entrances: readonly WantedListener[],
-  ): readonly WantedListener[] {
+  selectListeners(
+    cluster: DesiredListener,
+    frontends: readonly DesiredListener[],
+  ): readonly DesiredListener[] {
     const count = this.#size === undefined ? 0 : sharedPortsMax;
-    const shared = entrances
+    const shared = frontends
       .slice(0, count)
       .map((each) => ({ ...each, sharing: "first" as const }));
-    return [cluster, ...shared, ...entrances.slice(count)];
+    return [cluster, ...shared, ...frontends.slice(count)];
   }
 
-  async goBy(table: RouteTable): Promise<void> {
+  async applyTable(table: RouteTable): Promise<void> {
     this.#table = { ...table, local: [], names: undefined, unattendedNodes: undefined };
-    await this.#orderAll("table", this.#table);
+    await this.#broadcast("table", this.#table);
   }
 
   async share(open: SharedPorts): Promise<void> {
     // Only the main thread can carry service connections that arrive on these ports.
-    const ports = this.engine.calls.switchboard.takesAtOwnPorts ? new Map() : open;
+    const ports = this.engine.mesh.network.sharesProxyPorts ? new Map() : open;
     if (!isDeepStrictEqual(ports, this.#ports)) {
       this.#ports = ports;
-      this.#portsFollowed = this.#orderAll("ports", ports);
+      this.#portsApplied = this.#broadcast("ports", ports);
     }
-    await this.#portsFollowed;
+    await this.#portsApplied;
   }
 
   sweep(nowMs: number): void {
-    if (this.#size === undefined || this.#others.size + 1 === this.#size.count) return;
+    if (this.#size === undefined || this.#workers.size + 1 === this.#size.count) return;
     const before = this.#loop;
     this.#loop = performance.eventLoopUtilization();
     const { utilization } = performance.eventLoopUtilization(this.#loop, before);
@@ -126,7 +126,7 @@ export class Crew implements Team, AsyncDisposable {
   }
 
   async inUse(tasks: readonly TaskId[]): Promise<Record<string, number>> {
-    const others = await this.#orderAll("inUse", tasks);
+    const others = await this.#broadcast("inUse", tasks);
     return Object.fromEntries(
       tasks.map((task, at) => [
         task,
@@ -137,48 +137,53 @@ export class Crew implements Team, AsyncDisposable {
 
   async stats(): Promise<ProxyStats> {
     const sums = this.engine.stats();
-    for (const other of await this.#orderAll("stats")) {
+    for (const worker of await this.#broadcast("stats")) {
       for (const key of ["connections", "requests", "retries", "refusals"] as const)
-        sums[key] += other[key];
+        sums[key] += worker[key];
     }
     return sums;
   }
 
-  async demand(): Promise<DemandFigures> {
+  async demand(): Promise<DemandMetrics> {
     const sums = this.engine.demands.take();
-    for (const other of await this.#orderAll("demand")) {
+    for (const worker of await this.#broadcast("demand")) {
       for (const [service, sum] of Object.entries(sums)) {
-        sum.concurrency += other[service]?.concurrency ?? 0;
-        sum.isUsed ||= other[service]?.isUsed === true;
+        sum.concurrency += worker[service]?.concurrency ?? 0;
+        sum.isUsed ||= worker[service]?.isUsed === true;
       }
     }
     return sums;
   }
 
-  async traffic(): Promise<CountedTraffic> {
+  async traffic(): Promise<TrafficCounts> {
     const sinceMs = this.#trafficTakenAtMs;
     this.#trafficTakenAtMs = performance.now();
     const spanMs = this.#trafficTakenAtMs - sinceMs;
     const own = this.engine.takeTraffic();
-    return { spanMs, routes: own.concat(...(await this.#orderAll("traffic"))) };
+    return { spanMs, routes: own.concat(...(await this.#broadcast("traffic"))) };
   }
 
   /** Returns the first worker's result. The next poll ends the others' waits. */
-  async wanted(services: readonly ServiceKey[]): Promise<readonly ServiceKey[]> {
-    const others = this.#others.values().map((other) => other.order("pollHeldServices", services));
-    return (await Promise.race([this.engine.demands.wanted(services), ...others])) ?? [];
+  async pollHeldServices(services: readonly ServiceKey[]): Promise<readonly ServiceKey[]> {
+    const others = this.#workers
+      .values()
+      .map((worker) => worker.invoke("pollHeldServices", services));
+    return (await Promise.race([this.engine.demands.pollHeldServices(services), ...others])) ?? [];
   }
 
-  async close(how: Closing): ReturnType<ProxyEngine["close"]> {
+  async close(options: ProxyCloseOptions): ReturnType<ProxyEngine["close"]> {
     this.#isClosed = true;
-    const [, closed] = await Promise.all([this.#orderAll("close", how), this.engine.close(how)]);
+    const [, closed] = await Promise.all([
+      this.#broadcast("close", options),
+      this.engine.close(options),
+    ]);
     return closed;
   }
 
   /** After `close`, waits for the other workers' in-flight traffic. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true;
-    await Promise.all(this.#others.values().map((other) => other.end()));
+    await Promise.all(this.#workers.values().map((worker) => worker.end()));
     await this.engine[Symbol.asyncDispose]();
   }
 
@@ -186,27 +191,33 @@ export class Crew implements Team, AsyncDisposable {
     const { startWorker } = await import("./worker-thread.ts");
     if (this.#isClosed || !this.buckets || !this.#configuration || !this.#table) return;
     const { counts } = this.census;
-    for (let place = 1; place < count; place += 1) {
-      if (this.#others.has(place)) continue;
-      const thread = startWorker({ census: { counts, place }, buckets: this.buckets.memory });
-      const other = new WorkerLink(thread, this.#logger, () => {
-        this.#others.delete(place);
-        counts[place] = 0;
+    for (let workerIndex = 1; workerIndex < count; workerIndex += 1) {
+      if (this.#workers.has(workerIndex)) continue;
+      const thread = startWorker({
+        census: { counts, place: workerIndex },
+        buckets: this.buckets.memory,
       });
-      this.#others.set(place, other);
-      void other.order("configure", this.#configuration);
-      if (this.#keys !== undefined) void other.order("keys", this.#keys);
-      void other.order("table", this.#table);
+      const worker = new WorkerClient(thread, this.#logger, () => {
+        this.#workers.delete(workerIndex);
+        counts[workerIndex] = 0;
+      });
+      this.#workers.set(workerIndex, worker);
+      void worker.invoke("configure", this.#configuration);
+      if (this.#keys !== undefined) void worker.invoke("keys", this.#keys);
+      void worker.invoke("table", this.#table);
     }
     // End the current long poll, so that the daemon's next one includes the new workers.
-    void this.engine.demands.wanted([]);
-    await this.#orderAll("ports", this.#ports);
-    this.#logger.info({ workers: this.#others.size + 1 }, "workers started");
+    void this.engine.demands.pollHeldServices([]);
+    await this.#broadcast("ports", this.#ports);
+    this.#logger.info({ workers: this.#workers.size + 1 }, "workers started");
   }
 
-  async #orderAll<Name extends keyof Orders>(name: Name, ...given: Parameters<Orders[Name]>) {
+  async #broadcast<Name extends keyof WorkerCommands>(
+    name: Name,
+    ...args: Parameters<WorkerCommands[Name]>
+  ) {
     const results = await Promise.all(
-      this.#others.values().map((other) => other.order(name, ...given)),
+      this.#workers.values().map((worker) => worker.invoke(name, ...args)),
     );
     return results.filter((result): result is NonNullable<typeof result> => result !== undefined);
   }

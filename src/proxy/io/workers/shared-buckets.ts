@@ -31,14 +31,14 @@ export class SharedBuckets implements Buckets {
     while (Atomics.exchange(this.#locks, row, 1) === 1) {
       if (Atomics.wait(this.#locks, row, 1, lockTimeoutMs) === "timed-out") break;
     }
-    const at = this.#placeOf(tag, row);
+    const at = this.#findCell(tag, row);
     cells[at + 1] = change(cells[at] === tag ? (cells[at + 1] ?? 0) : 0);
     cells[at] = tag;
     Atomics.store(this.#locks, row, 0);
     Atomics.notify(this.#locks, row);
   }
 
-  #placeOf(tag: number, row: number): number {
+  #findCell(tag: number, row: number): number {
     const cells = this.#cells;
     const start = 2 * bucketsPerRow * row;
     let fullest = start;

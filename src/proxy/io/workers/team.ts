@@ -1,19 +1,19 @@
 import type { RouteTable } from "../../route-table.ts";
 import type { Buckets } from "../../rules/rate-limiter.ts";
-import type { Census } from "../listeners/connection-limit.ts";
-import type { PortSharer, WantedListener } from "../listeners/listener-set.ts";
+import type { ConnectionCounts } from "../listeners/connection-limit.ts";
+import type { DesiredListener, PortSharer } from "../listeners/listener-set.ts";
 
 /** How a proxy engine coordinates with the other worker threads of its process. */
-export interface Team extends PortSharer {
+export interface WorkerRole extends PortSharer {
   /** Undefined if there is only one worker. */
   readonly buckets: Buckets | undefined;
-  readonly census: Census;
+  readonly census: ConnectionCounts;
   /** Selects the listeners that this worker opens, and their sharing mode. */
-  listenersOf(
-    cluster: WantedListener,
-    entrances: readonly WantedListener[],
-  ): readonly WantedListener[];
+  selectListeners(
+    cluster: DesiredListener,
+    frontends: readonly DesiredListener[],
+  ): readonly DesiredListener[];
   /** Main thread only. Resolves once all other workers have applied the table. */
-  goBy?(table: RouteTable): Promise<void>;
+  applyTable?(table: RouteTable): Promise<void>;
   sweep?(nowMs: number): void;
 }

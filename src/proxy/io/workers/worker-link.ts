@@ -1,23 +1,23 @@
 import type { Worker } from "node:worker_threads";
 import type { Logger } from "../../../lib/index.ts";
-import type { Orders, Report } from "./worker-thread.ts";
+import type { WorkerCommands, WorkerMessage } from "./worker-thread.ts";
 
-type Result<Name extends keyof Orders> = Awaited<ReturnType<Orders[Name]>>;
+type Result<Name extends keyof WorkerCommands> = Awaited<ReturnType<WorkerCommands[Name]>>;
 
 /** The main thread's RPC client for a worker thread. Calls start in the order they are made. */
-export class WorkerLink {
+export class WorkerClient {
   readonly #thread: Worker;
-  readonly #awaited = new Map<number, (result: unknown) => void>();
+  readonly #pending = new Map<number, (result: unknown) => void>();
   #lastId = 0;
 
   /** No calls may be made after `onExit`. */
   constructor(thread: Worker, logger: Logger, onExit: () => void) {
     this.#thread = thread;
-    thread.on("message", (report: Report) => {
+    thread.on("message", (report: WorkerMessage) => {
       if ("warning" in report) logger.warn(report.fields, report.warning);
       else {
-        this.#awaited.get(report.id)?.(report.result);
-        this.#awaited.delete(report.id);
+        this.#pending.get(report.id)?.(report.result);
+        this.#pending.delete(report.id);
       }
     });
     thread.on("error", (error: Error) =>
@@ -25,24 +25,24 @@ export class WorkerLink {
     );
     thread.once("exit", () => {
       onExit();
-      for (const resolve of this.#awaited.values()) resolve(undefined);
+      for (const resolve of this.#pending.values()) resolve(undefined);
     });
   }
 
   /** Resolves with undefined if the worker has exited, which closes its ports and connections. */
-  order<Name extends keyof Orders>(
+  invoke<Name extends keyof WorkerCommands>(
     name: Name,
-    ...[argument]: Parameters<Orders[Name]>
+    ...[argument]: Parameters<WorkerCommands[Name]>
   ): Promise<Result<Name> | undefined> {
     const { promise, resolve } = Promise.withResolvers<unknown>();
     this.#lastId += 1;
-    this.#awaited.set(this.#lastId, resolve);
+    this.#pending.set(this.#lastId, resolve);
     this.#thread.postMessage({ id: this.#lastId, name, argument });
     return promise as Promise<Result<Name> | undefined>;
   }
 
   async end(): Promise<void> {
-    await this.order("end");
+    await this.invoke("end");
     await this.#thread.terminate();
   }
 }

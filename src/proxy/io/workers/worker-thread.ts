@@ -6,43 +6,46 @@ import { systemRandom } from "../../../lib/io/system.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
 import type { RouteTable } from "../../route-table.ts";
 import type { ServingKeys } from "../../serving-keys.ts";
-import { keyOfPort } from "../listeners/bindings.ts";
+import { formatPortKey } from "../listeners/bindings.ts";
 import type { SharedPorts } from "../listeners/listener-set.ts";
-import { type Closing, ProxyEngine } from "../proxy-engine.ts";
+import { type ProxyCloseOptions, ProxyEngine } from "../proxy-engine.ts";
 import { SharedBuckets } from "./shared-buckets.ts";
-import type { Team } from "./team.ts";
+import type { WorkerRole } from "./team.ts";
 
 const role = "proxy worker";
 
-type Kit = Pick<Team, "census"> & { readonly buckets: SharedArrayBuffer };
-export type Orders = ReturnType<typeof ordersOf>;
-export type Report =
+type WorkerData = Pick<WorkerRole, "census"> & { readonly buckets: SharedArrayBuffer };
+export type WorkerCommands = ReturnType<typeof createCommands>;
+export type WorkerMessage =
   | { readonly id: number; readonly result: unknown }
   | { readonly fields: Record<string, unknown>; readonly warning: string };
 
 /** The thread runs this module, which stays a separate chunk only if it is imported dynamically. */
-export function startWorker(kit: Kit): Worker {
-  return new Worker(import.meta.filename, { workerData: { role, kit }, execArgv: [] });
+export function startWorker(data: WorkerData): Worker {
+  return new Worker(import.meta.filename, { workerData: { role, kit: data }, execArgv: [] });
 }
 
 /**
  * Creates an engine that serves only clients. The main thread handles discovery and other nodes.
  */
-function ordersOf({ census, buckets }: Kit, first: MessagePort) {
+function createCommands(
+  { census: connectionCounts, buckets }: WorkerData,
+  mainThread: MessagePort,
+) {
   let ports: SharedPorts = new Map();
   let ended: Promise<unknown> | undefined;
-  const warn = (fields: object, warning: string) => first.postMessage({ fields, warning });
+  const warn = (fields: object, warning: string) => mainThread.postMessage({ fields, warning });
   const engine = new ProxyEngine({
     random: systemRandom,
     isDaemonAttached: () => false,
     logger: { ...silentLogger, warn, error: warn },
-    team: {
-      census,
+    workerRole: {
+      census: connectionCounts,
       buckets: new SharedBuckets(buckets),
-      listenersOf: (_cluster, entrances) =>
-        entrances.flatMap((wanted) => {
-          const host = ports.get(keyOfPort(wanted));
-          return host === undefined ? [] : { ...wanted, host, sharing: "join" };
+      selectListeners: (_cluster, frontends) =>
+        frontends.flatMap((listener) => {
+          const host = ports.get(formatPortKey(listener));
+          return host === undefined ? [] : { ...listener, host, sharing: "join" };
         }),
     },
   });
@@ -60,9 +63,10 @@ function ordersOf({ census, buckets }: Kit, first: MessagePort) {
     stats: () => engine.stats(),
     demand: () => engine.demands.take(),
     traffic: () => engine.takeTraffic(),
-    pollHeldServices: (services: readonly ServiceKey[]) => engine.demands.wanted(services),
-    close: async (how: Closing) => {
-      ({ ended } = await engine.close(how));
+    pollHeldServices: (services: readonly ServiceKey[]) =>
+      engine.demands.pollHeldServices(services),
+    close: async (options: ProxyCloseOptions) => {
+      ({ ended } = await engine.close(options));
     },
     end: async () => {
       await ended;
@@ -71,13 +75,17 @@ function ordersOf({ census, buckets }: Kit, first: MessagePort) {
   };
 }
 
-function serve(first: MessagePort, orders: Orders): void {
-  type Order = { readonly id: number; readonly name: keyof Orders; readonly argument: never };
-  const obey = async ({ id, name, argument }: Order) =>
-    first.postMessage({ id, result: await orders[name](argument) });
+function serve(mainThread: MessagePort, commands: WorkerCommands): void {
+  type Command = {
+    readonly id: number;
+    readonly name: keyof WorkerCommands;
+    readonly argument: never;
+  };
+  const run = async ({ id, name, argument }: Command) =>
+    mainThread.postMessage({ id, result: await commands[name](argument) });
   // A failed command ends the thread, which must not keep serving stale state.
-  first.on("message", (order) => void obey(order));
+  mainThread.on("message", (command) => void run(command));
 }
 
 if (workerData?.role === role && parentPort !== null)
-  serve(parentPort, ordersOf(workerData.kit, parentPort));
+  serve(parentPort, createCommands(workerData.kit, parentPort));

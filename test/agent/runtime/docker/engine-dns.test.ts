@@ -7,8 +7,8 @@ import { buildDnsSettings } from "../../../../src/agent/runtime/io/docker/docker
 import { readEngineDns } from "../../../../src/agent/runtime/io/docker/engine-dns.ts";
 import { nodeId, taskId } from "../../../../src/lib/index.ts";
 import { maxClusterVersion, noObservations } from "../../../../src/model/state/index.ts";
-import { Directory } from "../../../../src/proxy/discovery/directory.ts";
-import { lookUp } from "../../../../src/proxy/discovery/look-up.ts";
+import { ServiceDirectory } from "../../../../src/proxy/discovery/directory.ts";
+import { resolveName } from "../../../../src/proxy/discovery/look-up.ts";
 import { planRoutes } from "../../../../src/proxy/plan-routes.ts";
 import { applyAll, clusterOf, serviceSpec, template } from "../../../builders.ts";
 
@@ -85,7 +85,7 @@ t.test("external names go to the engine's servers unless the service has its own
     ...defaults,
   });
   t.strictSame(
-    names?.services.map((asker) => lookUp(new Directory(names), asker, "db.corp.test")),
+    names?.services.map((asker) => resolveName(new ServiceDirectory(names), asker, "db.corp.test")),
     ["192.0.2.9", "192.0.2.1"].map((server) => ({ kind: "outside", servers: [server] })),
   );
 });

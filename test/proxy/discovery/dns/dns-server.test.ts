@@ -127,7 +127,7 @@ t.test("one source cannot exhaust the query quota", async (t) => {
   const held = Promise.withResolvers<Resolution>();
   let waiting = 0;
   const { askFrom } = await serve(t, {
-    questions: { each: 2, all: 3 },
+    questions: { perSource: 2, total: 3 },
     resolve: (name, source) => {
       if (source !== "127.0.0.2") return resolve(name);
       waiting += 1;
@@ -149,7 +149,7 @@ t.test("one source cannot exhaust the query quota", async (t) => {
 t.test("TCP connections are closed over the limit, when idle and on dispose", async (t) => {
   const { open, server } = await serve(t, {
     resolve,
-    connections: { each: 1, all: 2 },
+    connections: { perSource: 1, total: 2 },
     idleMs: 1e6,
   });
   const served = async (source: string) => {

@@ -27,7 +27,7 @@ async function forwarding(t: Test, behave: Behaviour, options: Partial<DnsServer
   const servers = [first.host, second.host];
   const served = await serve(t, {
     upstreamPort: first.port,
-    patienceMs: 1e6,
+    retryMs: 1e6,
     timeoutMs: 1e6,
     resolve: async (name) => {
       if (name === "web") return { kind: "addresses", addresses: [one], ttlSeconds: 5 };
@@ -92,7 +92,7 @@ t.test("a query is retried without EDNS after FORMERR", async (t) => {
 t.test("an unresponsive upstream loses its head start until it answers again", async (t) => {
   const back = Promise.withResolvers<void>();
   const behave = () => back.promise.then(() => delay(50, [records(one)]));
-  const { ask, first } = await forwarding(t, behave, { patienceMs: 300 });
+  const { ask, first } = await forwarding(t, behave, { retryMs: 300 });
   t.same(dataOf(await ask(far)), [two]);
   t.same(dataOf(await ask(query("next.test"))), [two]);
   const repeats = first.heard.filter(({ questions }) => questions?.[0]?.name === "next.test");
@@ -105,7 +105,7 @@ t.test("an unresponsive upstream loses its head start until it answers again", a
 t.test("a lost query is retransmitted, and a timeout gives SERVFAIL", async (t) => {
   const isOwn = (address: string) => address === "127.0.53.2";
   const replies = [[], [records(one)]];
-  const lossy = await forwarding(t, () => replies.shift() ?? [], { isOwn, patienceMs: 5 });
+  const lossy = await forwarding(t, () => replies.shift() ?? [], { isOwn, retryMs: 5 });
   t.same(dataOf(await lossy.ask(far)), [one]);
   const dead = await forwarding(t, () => [], { isOwn, timeoutMs: 20 });
   t.equal((await dead.ask(far)).rcode, "SERVFAIL");
@@ -113,7 +113,7 @@ t.test("a lost query is retransmitted, and a timeout gives SERVFAIL", async (t) 
 });
 
 t.test("pending upstream queries do not block cluster names", async (t) => {
-  const { ask } = await forwarding(t, () => [], { questions: { each: 2, all: 2 } });
+  const { ask } = await forwarding(t, () => [], { questions: { perSource: 2, total: 2 } });
   t.equal((await ask(far, far, far)).rcode, "SERVFAIL");
   t.same(dataOf(await ask(query("web"))), [one]);
 });

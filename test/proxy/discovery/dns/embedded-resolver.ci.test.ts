@@ -1,6 +1,6 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import t from "tap";
-import { rulesCommand } from "../../../../src/proxy/discovery/io/dns/embedded-resolver.ts";
+import { formatRedirectCommand } from "../../../../src/proxy/discovery/io/dns/embedded-resolver.ts";
 
 const skip =
   spawnSync("unshare", ["--net", "nft", "list", "tables"]).status !== 0 && "needs root and nft";
@@ -35,7 +35,7 @@ for (const [how, before, isTracked] of [
   ["using NAT on older kernels", oldKernel, true],
 ] as const) {
   t.test(`replies come from the queried address, ${how}`, { skip }, async (t) => {
-    const rules = rulesCommand("nftables", resolver);
+    const rules = formatRedirectCommand("nftables", resolver);
     const network = `ip link set lo up; ip address add ${resolver} dev lo`;
     const script = [before, network, rules, rules, 'exec "$@"'].join("; ");
     const node = [process.execPath, "--input-type=module", "-e", program];

@@ -2,12 +2,12 @@ import { once } from "node:events";
 import t, { type Test } from "tap";
 import type { FlowListener } from "../../../../src/proxy/discovery/io/carrier.ts";
 import { listenUdp } from "../../../../src/proxy/discovery/io/listen.ts";
-import { Flows } from "../../../../src/proxy/discovery/io/netfilter/flows.ts";
+import { UdpFlowTable } from "../../../../src/proxy/discovery/io/netfilter/flows.ts";
 
 async function flowsOf(t: Test) {
   const socket = await listenUdp("127.0.0.1", 0);
   t.teardown(() => void socket.close());
-  const flows = new Flows();
+  const flows = new UdpFlowTable();
   const opened: { got: string[]; isClosed: boolean; isCurrent: boolean; listener: FlowListener }[] =
     [];
   const open = async (listener: FlowListener) => {
@@ -22,7 +22,7 @@ async function flowsOf(t: Test) {
   const send = (port: number, ...texts: readonly string[]) => {
     const from = { address: "127.0.0.1", family: "IPv4", port, size: 0 } as const;
     for (const text of texts)
-      flows.pass("listener", { socket, message: Buffer.from(text), from }, open);
+      flows.forward("listener", { socket, message: Buffer.from(text), from }, open);
     return new Promise(setImmediate);
   };
   return { flows, opened, send, socket };

@@ -2,15 +2,15 @@ import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
-import type { Firewall } from "../../../../src/proxy/discovery/io/netfilter/firewall.ts";
+import type { DiscoveryFirewall } from "../../../../src/proxy/discovery/io/netfilter/firewall.ts";
 import { openIptables } from "../../../../src/proxy/discovery/io/netfilter/iptables.ts";
-import type { Wiring } from "../../../../src/proxy/discovery/wiring.ts";
+import type { NatPlan } from "../../../../src/proxy/discovery/wiring.ts";
 
 /** Runs a test's commands over IPC, inside its own network namespace. */
 
-const firewalls = new Map<string, Firewall>();
+const firewalls = new Map<string, DiscoveryFirewall>();
 
-async function firewallOf(resolver: string): Promise<Firewall> {
+async function firewallOf(resolver: string): Promise<DiscoveryFirewall> {
   const firewall = firewalls.get(resolver) ?? (await openIptables(resolver));
   firewalls.set(resolver, firewall);
   return firewall;
@@ -18,14 +18,14 @@ async function firewallOf(resolver: string): Promise<Firewall> {
 
 const orders = {
   sh: async (script: string) => execFileSync("sh", ["-ec", script], { encoding: "utf8" }),
-  apply: async (wiring: Wiring) => (await firewallOf(wiring.resolver)).apply(wiring),
+  apply: async (wiring: NatPlan) => (await firewallOf(wiring.resolver)).apply(wiring),
   restart: async () => firewalls.clear(),
   remove: async (by: string, resolver: string) => (await firewallOf(by)).remove(resolver),
 
   async examine(resolver: string) {
     const firewall = await firewallOf(resolver);
-    const isWhole = await firewall.isWhole();
-    if (!isWhole) firewall.forget();
+    const isWhole = await firewall.isIntact();
+    if (!isWhole) firewall.invalidate();
     return { isWhole, problems: firewall.problems, resolvers: await firewall.resolvers() };
   },
 

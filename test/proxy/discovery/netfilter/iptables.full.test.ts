@@ -2,7 +2,7 @@ import { spawn, spawnSync } from "node:child_process";
 import { on } from "node:events";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import type { Wiring } from "../../../../src/proxy/discovery/wiring.ts";
+import type { NatPlan } from "../../../../src/proxy/discovery/wiring.ts";
 import type { Orders } from "./iptables-guest.ts";
 
 const bridgeSetting = "/proc/sys/net/bridge/bridge-nf-call-iptables";
@@ -18,27 +18,27 @@ const [app, closed, unknown] = ["10.1.0.2", "10.1.0.3", "10.1.0.4"];
 const [friend, stranger] = ["10.1.0.5", "10.1.0.6"];
 const [gateway, lan, own] = ["10.1.0.1", "10.2.0.2", "0.0.0.0"];
 
-const wiring: Wiring = {
+const wiring: NatPlan = {
   range: "198.18.0.0/15",
   resolver,
   bridges: ["br0"],
   subnets: ["10.1.0.0/24"],
-  doors: [
+  servicePorts: [
     { protocol: "udp", address: resolver, port: 53, listener: 61_053 },
     { protocol: "tcp", address: web, port: 80, listener: 61_000 },
     { protocol: "tcp", address: db, port: 80, listener: 61_000 },
   ],
   containers: [app, closed, friend, stranger].map((address, at) => ({
     address,
-    fixed: `198.18.2.${at}`,
+    virtualIp: `198.18.2.${at}`,
     service: shop,
     isInternal: address === closed,
   })),
-  circles: [
+  groups: [
     { members: [app, closed], addresses: [web], neighbours: [friend] },
     { members: [friend, stranger], addresses: [], neighbours: [] },
   ],
-  shortcuts: [],
+  fastPaths: [],
   expects: undefined,
 };
 
@@ -202,7 +202,7 @@ t.test("the iptables backend", { skip }, async (t) => {
   });
 
   await t.test("writes the same rules incrementally as from scratch", async (t) => {
-    const next = { ...wiring, circles: [{ members: [app], addresses: [db], neighbours: [] }] };
+    const next = { ...wiring, groups: [{ members: [app], addresses: [db], neighbours: [] }] };
     await machine("apply", next);
     await expect(t, [app, `${web}:80`, "refused"], [app, `${db}:80`, `${db}:61000`]);
     const changed = await rules();
@@ -238,17 +238,17 @@ t.test("the iptables backend", { skip }, async (t) => {
 
   await t.test("supports two daemons on one host, and removes all their rules", async (t) => {
     await machine("remove", resolver, resolver);
-    const other: Wiring = {
+    const other: NatPlan = {
       ...wiring,
       resolver: otherResolver,
-      doors: [web, shop].map((address) => ({
+      servicePorts: [web, shop].map((address) => ({
         protocol: "tcp",
         address,
         port: 80,
         listener: 61_001,
       })),
-      containers: [{ address: unknown, fixed: "198.18.3.1", service: shop, isInternal: false }],
-      circles: [{ members: [unknown], addresses: [web], neighbours: [] }],
+      containers: [{ address: unknown, virtualIp: "198.18.3.1", service: shop, isInternal: false }],
+      groups: [{ members: [unknown], addresses: [web], neighbours: [] }],
     };
     await Promise.all([machine("apply", wiring), machine("apply", other)]);
     await expect(

@@ -51,7 +51,7 @@ t.test(
         });
       if (i % 10 === 9) await send();
     }
-    t.strictSame([proxy.names.get()?.way, proxy.names.get()?.problems], ["nftables", []]);
+    t.strictSame([proxy.discovery.get()?.way, proxy.discovery.get()?.problems], ["nftables", []]);
     await until(() => megabytes() - before < 30, "earlier tables are garbage collected").catch(
       () => undefined,
     );

@@ -3,29 +3,34 @@ import { join } from "node:path";
 import t from "tap";
 import { randomBelow, seededRandom } from "../../../../src/lib/index.ts";
 import {
-  bridgeTable,
-  ipTable,
-  resolverOfTable,
-  tableNameOf,
+  buildBridgeTable,
+  buildIpTable,
+  formatTableName,
+  parseTableName,
 } from "../../../../src/proxy/discovery/nft-rules.ts";
-import { type NftTable, scriptOf } from "../../../../src/proxy/discovery/nft-script.ts";
-import { planDoors, planWiring } from "../../../../src/proxy/discovery/plan-wiring.ts";
-import type { Wiring } from "../../../../src/proxy/discovery/wiring.ts";
+import { diffNftTables, type NftTable } from "../../../../src/proxy/discovery/nft-script.ts";
+import { planNat, planServicePorts } from "../../../../src/proxy/discovery/plan-wiring.ts";
+import type { NatPlan } from "../../../../src/proxy/discovery/wiring.ts";
 import { on, Town } from "../town.ts";
 
 const resolver = "198.18.0.1";
 const skip =
   spawnSync("unshare", ["--net", "nft", "list", "tables"]).status !== 0 && "needs root and nft";
 
-function tablesOf(town: Town, expects?: Wiring["expects"]): readonly NftTable[] {
+function tablesOf(town: Town, expects?: NatPlan["expects"]): readonly NftTable[] {
   const directory = town.directory();
-  const doors = planDoors(directory, resolver).map((door) => ({
+  const doors = planServicePorts(directory, resolver).map((door) => ({
     ...door,
     listener: 61_000 + door.port + (door.protocol === "udp" ? 1 : 0),
   }));
-  const machine = { resolver, bridges: ["docker0"], subnets: ["172.17.0.0/16"], doors };
-  const wiring = { ...planWiring(directory, machine), expects };
-  return [ipTable(wiring), bridgeTable(wiring)];
+  const machine = {
+    resolver,
+    bridges: ["docker0"],
+    subnets: ["172.17.0.0/16"],
+    servicePorts: doors,
+  };
+  const wiring = { ...planNat(directory, machine), expects };
+  return [buildIpTable(wiring), buildBridgeTable(wiring)];
 }
 
 /** Normalizes the kernel's ruleset, ignoring creation order. */
@@ -58,7 +63,7 @@ t.test("incremental updates give the same ruleset as writing from scratch", { sk
   });
   const scripts = steps.flatMap((tables, i) =>
     [steps[i - 1], undefined].map((before) =>
-      tables.flatMap((table, k) => scriptOf(before?.[k], table)).join("\n"),
+      tables.flatMap((table, k) => diffNftTables(before?.[k], table)).join("\n"),
     ),
   );
   const directory = t.testdir(Object.fromEntries(scripts.map((script, i) => [i, `${script}\n`])));
@@ -75,7 +80,7 @@ t.test("incremental updates give the same ruleset as writing from scratch", { sk
 t.test("a change on another node updates only the affected set elements", async (t) => {
   const town = new Town().add("web").add("db", ["n2"]);
   const before = tablesOf(town);
-  const changes = () => tablesOf(town).flatMap((table, i) => scriptOf(before[i], table));
+  const changes = () => tablesOf(town).flatMap((table, i) => diffNftTables(before[i], table));
   t.strictSame(changes(), []);
   town.listen("db1", { tcp: [81] });
   t.strictSame(changes(), [
@@ -89,7 +94,7 @@ t.test("startup isolation only appends rules, since deleting would delay the sta
   const town = new Town().add("web");
   const before = tablesOf(town);
   t.strictSame(
-    tablesOf(town, "apart").flatMap((table, i) => scriptOf(before[i], table)),
+    tablesOf(town, "apart").flatMap((table, i) => diffNftTables(before[i], table)),
     [
       "add rule ip skein between drop",
       "add rule ip skein forwarding ip daddr 172.17.0.0/16 ct status & dnat == 0 drop",
@@ -112,7 +117,7 @@ t.test("the sets list the fast paths and the internal containers", async (t) => 
     "dnat to numgen inc mod 2 map { 0 : 172.17.0.2 }",
   ]);
   t.strictSame(new Set(elements("listeners")), new Set(["61053", "61080"]));
-  const dropping = (expects?: Wiring["expects"]) =>
+  const dropping = (expects?: NatPlan["expects"]) =>
     ["between", "forwarding", "guard"].flatMap((name) =>
       tablesOf(town, expects)[0]
         ?.chains.get(name)
@@ -127,7 +132,7 @@ t.test("the sets list the fast paths and the internal containers", async (t) => 
 });
 
 t.test("table names round-trip to their resolver, and foreign names are rejected", async (t) => {
-  for (const each of [resolver, "10.9.0.17"]) t.equal(resolverOfTable(tableNameOf(each)), each);
+  for (const each of [resolver, "10.9.0.17"]) t.equal(parseTableName(formatTableName(each)), each);
   for (const name of ["nat", "skein_mine", "my_skein_1_2_3_4", "skein_1_2_3_4_old"])
-    t.equal(resolverOfTable(name), undefined);
+    t.equal(parseTableName(name), undefined);
 });

@@ -81,7 +81,7 @@ t.test(
 
     const next = await startProxy(given);
     t.equal((await next.stats({ signal })).tableVersion, 1, "it is the same proxy");
-    t.strictSame(next.found, { ...routes, version: 1 }, "the client reads its previous table");
+    t.strictSame(next.previous, { ...routes, version: 1 }, "the client reads its previous table");
     t.equal((await next.setTable(routes, { signal })).version, 2);
     await next.detach();
     t.equal((await ask(port)).status, 200, "it serves after a detach");
@@ -353,14 +353,14 @@ t.test("a daemon that finds a hung proxy reports its pid", async (t) => {
       const mark = `${given.socketPath}.hangs`;
       t.ok(existsSync(mark), "a marker records the hang for the next daemon");
       const client = await startProxy(given);
-      t.match(client.trouble.get()?.message, new RegExp(`hangs.*: sudo kill -9 ${pid}$`));
+      t.match(client.outage.get()?.message, new RegExp(`hangs.*: sudo kill -9 ${pid}$`));
       const [backend, port] = [await startBackend(t, "back"), await freePort()];
       const routes = plan({ publishedPorts: [published(port, [local("a", backend.port)])] });
       const routed = client.setTable(routes, { signal });
       process.kill(pid, remedy);
       await routed;
       t.equal((await ask(port)).body.toString(), "back");
-      t.equal(client.trouble.get(), undefined);
+      t.equal(client.outage.get(), undefined);
       t.notOk(existsSync(mark));
       t.equal(client.hasStarted, remedy === "SIGKILL");
       await client.stop();

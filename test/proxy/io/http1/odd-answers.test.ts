@@ -1,6 +1,6 @@
 import t, { type Test } from "tap";
 import { randomBelow, seededRandom, silentLogger } from "../../../../src/lib/index.ts";
-import { mendAnswer } from "../../../../src/proxy/http/mend-answer.ts";
+import { repairResponse } from "../../../../src/proxy/http/mend-answer.ts";
 import { FailureLog } from "../../../../src/proxy/io/failure-log.ts";
 import { get, startEnds } from "../../fixtures/ends.ts";
 
@@ -101,7 +101,7 @@ t.test("a repaired response always has a valid head and an unchanged body", asyn
   const mended = Array.from({ length: 2_000 }, () => {
     const at = randomBelow(random, head.length);
     const damage = "\r \t:,\0x"[randomBelow(random, 7)];
-    return mendAnswer(Buffer.from(`${head.slice(0, at)}${damage}${head.slice(at)}\n\nb\n\ny`));
+    return repairResponse(Buffer.from(`${head.slice(0, at)}${damage}${head.slice(at)}\n\nb\n\ny`));
   }).flatMap((each) => (each.kind === "repaired" ? String(each.bytes) : []));
   t.ok(mended.length > 100);
   t.strictSame(
@@ -113,7 +113,7 @@ t.test("a repaired response always has a valid head and an unchanged body", asyn
 t.test("FailureLog condenses a flood into a few lines that count every failure", async (t) => {
   const lines: { repeats?: number }[] = [];
   const log = new FailureLog({ ...silentLogger, warn: (line) => void lines.push(line) });
-  for (let i = 0; i < 1_000; i += 1) log.note(`reason ${i % 50}`, i);
+  for (let i = 0; i < 1_000; i += 1) log.record(`reason ${i % 50}`, i);
   log.sweep(59_000);
   t.equal(lines.length, 11);
   log.sweep(61_000);

@@ -3,8 +3,8 @@ import { connect } from "node:net";
 import { PassThrough } from "node:stream";
 import { connect as connectTls } from "node:tls";
 import t from "tap";
-import { Conduct } from "../../../../src/proxy/http/http2-conduct.ts";
-import { gatherSmallFrames } from "../../../../src/proxy/io/http2/small-frames.ts";
+import { Http2FloodDetector } from "../../../../src/proxy/http/http2-conduct.ts";
+import { coalesceSmallFrames } from "../../../../src/proxy/io/http2/small-frames.ts";
 import { flags, frame, head, preface, setting, uint32, verdict } from "../../fixtures/frames.ts";
 import { askOver, hurry, openSession, resultOf } from "../../fixtures/http2.ts";
 import { local, startBackend, until } from "../../fixtures/rig.ts";
@@ -123,7 +123,7 @@ t.test("cancelling all open streams is allowed, but rapid reset is not", async (
 t.test("small frames are coalesced in order", async (t) => {
   const stream = new PassThrough();
   const pieces: string[] = [];
-  gatherSmallFrames(
+  coalesceSmallFrames(
     stream.on("data", (piece) => pieces.push(`${piece}`)),
     () => true,
   );
@@ -149,14 +149,14 @@ t.test("a body of small frames that exceeds all windows is delivered", async (t)
 });
 
 t.test("steady cancellations and large uploads are not a flood", async (t) => {
-  const conduct = new Conduct(0);
+  const conduct = new Http2FloodDetector(0);
   for (let second = 1; second <= 60; second += 1) {
-    for (let i = 0; i < 200; i += 1) conduct.streamWasVain();
-    conduct.carried(1e6);
-    conduct.look(second * 1000, { readBytes: second * 1e6 + 5e6, heldBytes: 5e6 });
+    for (let i = 0; i < 200; i += 1) conduct.recordWastedStream();
+    conduct.recordPayload(1e6);
+    conduct.check(second * 1000, { readBytes: second * 1e6 + 5e6, heldBytes: 5e6 });
   }
   t.notOk(conduct.isFlooding);
-  conduct.look(61_000, { readBytes: 66e6, heldBytes: 0 });
+  conduct.check(61_000, { readBytes: 66e6, heldBytes: 0 });
   t.ok(conduct.isFlooding);
 });
 

@@ -4,7 +4,7 @@ import { taskId } from "../../../../src/lib/index.ts";
 import { RequestHistogram } from "../../../../src/lib/stats/index.ts";
 import { Balancer } from "../../../../src/proxy/balancer/balancer.ts";
 import type { Endpoint } from "../../../../src/proxy/index.ts";
-import { UndecidedConnection } from "../../../../src/proxy/io/listeners/published-port.ts";
+import { ProtocolSniffer } from "../../../../src/proxy/io/listeners/published-port.ts";
 import { LocalUsage } from "../../../../src/proxy/io/upstream/local-usage.ts";
 import { UpstreamEndpoint } from "../../../../src/proxy/io/upstream/upstream-endpoint.ts";
 import { contextWith } from "../../fixtures/context.ts";
@@ -61,7 +61,7 @@ async function serveUndecided(
     tally: new RequestHistogram(),
   };
   const context = contextWith({ nowMs, usage });
-  return { client, socket, connection: new UndecidedConnection(socket, () => backend, context) };
+  return { client, socket, connection: new ProtocolSniffer(socket, () => backend, context) };
 }
 
 /** Sends a keep-alive request, and resolves with the body, which is the replica's name. */

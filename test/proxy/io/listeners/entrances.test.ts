@@ -5,10 +5,10 @@ import { text } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
 import t from "tap";
 import { nodeId, randomBelow, seededRandom } from "../../../../src/lib/index.ts";
-import { planOpenings } from "../../../../src/proxy/discovery/openings.ts";
-import { readGreeting } from "../../../../src/proxy/http/server-name.ts";
+import { planPublishedRanges } from "../../../../src/proxy/discovery/openings.ts";
+import { parseClientHello } from "../../../../src/proxy/http/server-name.ts";
 import { planRoutes } from "../../../../src/proxy/index.ts";
-import { portsUnknownTo } from "../../../../src/proxy/older-proxy.ts";
+import { findUnsupportedPorts } from "../../../../src/proxy/older-proxy.ts";
 import { web } from "../../../compose/parse.ts";
 import { put, stateAfter } from "../../../model/state/states.ts";
 import { backend, freePort, local, published, startBackend, startRig } from "../../fixtures/rig.ts";
@@ -67,8 +67,8 @@ t.test(
       self: nodeId("n1"),
     });
     t.strictSame(routes.publishedPorts, []);
-    t.strictSame(Object.keys(planOpenings(ports)), ["openings"]);
-    const told = (revision: number) => portsUnknownTo({ revision, socketPath: "/s" }, routes);
+    t.strictSame(Object.keys(planPublishedRanges(ports)), ["openings"]);
+    const told = (revision: number) => findUnsupportedPorts({ revision, socketPath: "/s" }, routes);
     t.match(told(3)[0]?.message, /127.0.0.1:53\/tcp is closed.*skein proxy --stop --socket \/s/);
     t.strictSame(told(4), []);
   },
@@ -91,10 +91,10 @@ t.test(
     const seen = new Set<string>();
     for (let cut = 1; cut < hello.length; cut += 1) {
       const bytes = Buffer.concat([hello.subarray(0, cut), hello.subarray(cut)].map(record));
-      seen.add(JSON.stringify(readGreeting(bytes)));
-      seen.add(readGreeting(bytes.subarray(0, randomBelow(random, bytes.length))).kind);
+      seen.add(JSON.stringify(parseClientHello(bytes)));
+      seen.add(parseClientHello(bytes.subarray(0, randomBelow(random, bytes.length))).kind);
       bytes[randomBelow(random, 250)] = randomBelow(random, 256);
-      readGreeting(bytes);
+      parseClientHello(bytes);
     }
     t.strictSame(
       [...seen],

@@ -13,12 +13,12 @@ import {
 } from "../../../../src/proxy/call-frames.ts";
 import {
   connectTimeoutMs,
-  linkDoubtMs,
   linkPingMs,
   linkSilenceMaxMs,
+  lostLinkTimeoutMs,
   peerIdleMs,
 } from "../../../../src/proxy/io/limits.ts";
-import { tlsIdentity } from "../../../../src/proxy/io/mesh/data-path.ts";
+import { createTlsIdentity } from "../../../../src/proxy/io/mesh/data-path.ts";
 import {
   callTo,
   configurations,
@@ -131,10 +131,10 @@ for (const [side, other] of [
     async (t) => {
       const pair = await startCarriers(t);
       const note = (isLost: boolean) =>
-        pair[side].noteNodes({ silentNodes: [{ nodeId: nodeId(other), isLost }] });
+        pair[side].updateNodes({ silentNodes: [{ nodeId: nodeId(other), isLost }] });
       const port = await startEcho(t);
       const { client } = await pair.call(port);
-      const sweepLater = () => pair[side].sweep(performance.now() + linkDoubtMs);
+      const sweepLater = () => pair[side].sweep(performance.now() + lostLinkTimeoutMs);
       note(true);
       // The pong arrives before the second echo.
       for (const word of ["one", "two"]) await echoed(client, word);
@@ -164,7 +164,7 @@ for (const [side, other] of [
       const { a, edge, call } = await startCarriers(t);
       const port = await startEcho(t);
       const { client } = await call(port);
-      if (side === "a") a.noteNodes({ silentNodes: [], removedNodes: [nodeId(other)] });
+      if (side === "a") a.updateNodes({ silentNodes: [], removedNodes: [nodeId(other)] });
       else edge.refuse([nodeId(other)]);
       t.equal(await endingOf(client), "ECONNRESET");
       t.equal((await call(port)).failure, "unreachable");
@@ -175,7 +175,7 @@ for (const [side, other] of [
 t.test("another cluster's certificate cannot open a link", async (t) => {
   const { dialer, call, links } = await startCarriers(t);
   const foreign = await (await makeAuthority("other")).issue(nodeId("a"));
-  dialer.configure(tlsIdentity({ ...foreign, ca: configurations.a.tls.ca }), undefined);
+  dialer.configure(createTlsIdentity({ ...foreign, ca: configurations.a.tls.ca }), undefined);
   t.equal((await call(80)).failure, "unreachable");
   t.equal(links.length, 0);
 });
@@ -185,7 +185,7 @@ t.test(
   async (t) => {
     const { a, dialer, edge, call, cable, links, open } = await startCarriers(t);
     const { client } = await call(await startEcho(t));
-    dialer.configure(tlsIdentity((await configuration("a")).tls), undefined);
+    dialer.configure(createTlsIdentity((await configuration("a")).tls), undefined);
     edge.reconfigure(await configuration("b"));
     for (let hour = 0; hour < 3; hour++) {
       const ping = new Promise((resolve) => {
@@ -214,10 +214,10 @@ t.test("a dial-out-only node is reached through the daemons' relay", async (t) =
     cable.join(socket, edgePort);
   }).listen(path);
   t.teardown(() => daemons.close());
-  dialer.configure(tlsIdentity(configurations.a.tls), path);
+  dialer.configure(createTlsIdentity(configurations.a.tls), path);
   const { client, carry } = await accept();
   const detour = { ...node, port: await freePort(), isDetour: true };
-  await carry({ kind: "node", node: detour, call: callTo(await startEcho(t)) });
+  await carry({ kind: "node", node: detour, connection: callTo(await startEcho(t)) });
   t.equal(await echoed(client, "round"), "round");
 });
 
@@ -241,7 +241,7 @@ t.test("a protocol violation closes only its own link", async (t) => {
     "data without credit": Array(384).fill(frame(data, 1, "x".repeat(payloadMaxBytes))),
   };
   for (const [name, frames] of Object.entries(breaches)) {
-    const link = await dialer.dialCalls(node);
+    const link = await dialer.dialMesh(node);
     link.write(frame(frameKinds.open, 1, deaf));
     await once(link, "data");
     link.write(Buffer.concat(frames));

@@ -1,7 +1,7 @@
 import t, { type Test } from "tap";
-import { lastSilenceMs, linkDoubtMs } from "../../../../src/proxy/io/limits.ts";
+import { lostLinkTimeoutMs, shutdownSilenceMs } from "../../../../src/proxy/io/limits.ts";
 import type { ServedConnection } from "../../../../src/proxy/io/listeners/tcp-listener.ts";
-import { connectNode, tlsIdentity } from "../../../../src/proxy/io/mesh/data-path.ts";
+import { connectNode, createTlsIdentity } from "../../../../src/proxy/io/mesh/data-path.ts";
 import { connectTcp } from "../../../../src/proxy/io/sockets/connect-tcp.ts";
 import {
   configurations,
@@ -20,9 +20,9 @@ async function overheard(t: Test, protocols?: readonly string[]): Promise<Buffer
   const { call, cable, dialer, node } = await startCarriers(t);
   if (protocols !== undefined) {
     const address = { ...node, connect: () => connectTcp({ ...node, timeoutMs: 10_000 }) };
-    const identity = tlsIdentity(configurations.a.tls);
-    dialer.dialCalls = () =>
-      connectNode(address, identity, { protocols, greet: async (link) => link });
+    const identity = createTlsIdentity(configurations.a.tls);
+    dialer.dialMesh = () =>
+      connectNode(address, identity, { protocols, negotiate: async (link) => link });
   }
   const { client } = await call(await startEcho(t));
   const chunks: Buffer[] = [];
@@ -43,7 +43,7 @@ t.test("service traffic stays in TLS, also when a 0.2 proxy offers its record la
 
 t.test("nodes agree on a hybrid key exchange", async (t) => {
   const { dialer, node } = await startCarriers(t);
-  const link = await dialer.dialCalls(node);
+  const link = await dialer.dialMesh(node);
   t.match(link.getEphemeralKeyInfo(), { name: "X25519MLKEM768" });
   link.destroy();
 });
@@ -52,7 +52,7 @@ t.test("the ClientHello has only the hybrid key share", async (t) => {
   const { cable, dialer, node } = await startCarriers(t);
   const chunks: Buffer[] = [];
   cable.tap = (chunk) => chunks.push(chunk);
-  (await dialer.dialCalls(node)).destroy();
+  (await dialer.dialMesh(node)).destroy();
   // RFC 8446 §4.2.8: extension 51 with one 1,216-byte key share of group 0x11ec.
   const keyShares = Buffer.from("0033" + "04c6" + "04c4" + "11ec" + "04c0", "hex");
   t.ok(Buffer.concat(chunks).includes(keyShares));
@@ -103,7 +103,7 @@ t.test("a link works if its dialler is suspected before the first ping", async (
   const serve = b.serve.bind(b);
   b.serve = (socket, nodes) => {
     serve(socket, nodes);
-    b.noteNodes({
+    b.updateNodes({
       silentNodes: nodes.map((nodeId) => ({ nodeId, isLost: true })),
       removedNodes: [],
     });
@@ -111,7 +111,7 @@ t.test("a link works if its dialler is suspected before the first ping", async (
   const { client, failure } = await call(await startEcho(t));
   if (!t.equal(failure, undefined)) return;
   await echoed(client, word);
-  b.sweep(performance.now() + linkDoubtMs);
+  b.sweep(performance.now() + lostLinkTimeoutMs);
   t.equal(await echoed(client, word), word, "the suspicion is cleared");
   t.equal(cable.connections, 1);
 });
@@ -122,11 +122,11 @@ t.test("a stopping proxy keeps a link on which only it is sending", async (t) =>
   const dots = 30;
   const port = await startTcpServer(t, (socket) => {
     const say = () => (socket.bytesWritten < dots ? socket.write(".") : socket.end());
-    const timer = setInterval(say, (2 * lastSilenceMs) / dots);
+    const timer = setInterval(say, (2 * shutdownSilenceMs) / dots);
     t.teardown(() => clearInterval(timer));
   });
   const { client } = await call(port);
-  (served()[0] as unknown as { returned: ServedConnection }).returned.drainSoon();
+  (served()[0] as unknown as { returned: ServedConnection }).returned.drainForShutdown();
   t.equal(await endingOf(client), "end");
   t.equal(client.bytesRead, dots);
 });

@@ -2,15 +2,15 @@ import { PassThrough } from "node:stream";
 import { setImmediate as endOfTurn } from "node:timers/promises";
 import t, { type Test } from "tap";
 import {
-  FrameReader,
   frameKinds,
   headerBytes,
+  MeshFrameReader,
   payloadMaxBytes,
 } from "../../../../src/proxy/call-frames.ts";
 import { linkBacklogFramesMax } from "../../../../src/proxy/io/limits.ts";
 import { Outbox } from "../../../../src/proxy/io/mesh/outbox.ts";
-import { turn } from "../../../../src/proxy/io/sockets/turn.ts";
-import { WaitingRead } from "../../../../src/proxy/io/sockets/waiting-read.ts";
+import { ioBatcher } from "../../../../src/proxy/io/sockets/turn.ts";
+import { DeferredRead } from "../../../../src/proxy/io/sockets/waiting-read.ts";
 import { until } from "../../fixtures/rig.ts";
 
 const { data, end, opened, pong } = frameKinds;
@@ -48,7 +48,7 @@ t.test(
     outbox.add(end, 1, nothing);
     outbox.add(opened, 2, nothing);
     const kinds: number[] = [];
-    const reader = new FrameReader(({ kind }) => kinds.push(kind) > 0);
+    const reader = new MeshFrameReader(({ kind }) => kinds.push(kind) > 0);
     line.on("data", (chunk) => reader.read(chunk));
     await until(() => outbox.isEmpty, "all frames are sent");
     t.strictSame(kinds, [data, data, opened, ...Array(taken - 1).fill(data), end]);
@@ -91,8 +91,10 @@ t.test("a turn's link writes are flushed before its link reads are delivered", a
   const order: string[] = [];
   const write = () => order.push("sent");
   const outbox = instantOutbox(t, write);
-  const read = new WaitingRead(turn.lateReads, { onWaited: (lent) => order.push(`${lent}`) });
-  while (!read.keep(Buffer.from("came")));
+  const read = new DeferredRead(ioBatcher.lateReads, {
+    onDeferredRead: (lent) => order.push(`${lent}`),
+  });
+  while (!read.defer(Buffer.from("came")));
   outbox.add(data, 1, nothing);
   await endOfTurn();
   t.strictSame(order, ["sent", "came"]);
@@ -106,7 +108,7 @@ t.test("no frame overtakes the open frame of its stream", async (t) => {
     outbox.add(frameKinds.reset, stream, nothing);
   }
   const last = new Map<number, number>();
-  const reader = new FrameReader(({ kind, stream }) => last.set(stream, kind).size > 0);
+  const reader = new MeshFrameReader(({ kind, stream }) => last.set(stream, kind).size > 0);
   line.on("data", (chunk) => reader.read(chunk));
   await until(() => outbox.isEmpty, "all frames are sent");
   t.equal([...last.values()].filter((kind) => kind === frameKinds.reset).length, 1_000);

@@ -1,6 +1,6 @@
 import t from "tap";
 import { nodeId } from "../../../../src/lib/index.ts";
-import { RemovalTeller } from "../../../../src/proxy/io/mesh/removal-teller.ts";
+import { RemovalNotifier } from "../../../../src/proxy/io/mesh/removal-teller.ts";
 import { emptyRouteTable } from "../../../../src/proxy/route-table.ts";
 
 t.test(
@@ -9,8 +9,8 @@ t.test(
     let nowMs = 0;
     let isThere = false;
     const told: string[] = [];
-    const teller = new RemovalTeller({
-      tell: async ({ nodeId }, removedNodes) => {
+    const teller = new RemovalNotifier({
+      notify: async ({ nodeId }, removedNodes) => {
         told.push(`${nodeId} at ${nowMs}: ${removedNodes.join()}`);
         if (!isThere) throw new Error("no answer");
       },

@@ -4,11 +4,11 @@ import { readFileSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import t from "tap";
-import { endsAtOnce } from "../../../../src/proxy/io/limits.ts";
+import { disconnectsPerTurn } from "../../../../src/proxy/io/limits.ts";
 import {
-  afterSilence,
-  letEndWait,
-  readLent,
+  allowDeferredEnd,
+  readBorrowed,
+  setIdleTimeout,
   testedNodeVersion,
 } from "../../../../src/proxy/io/sockets/direct-io.ts";
 import { startEcho } from "../../fixtures/carriers.ts";
@@ -18,7 +18,7 @@ t.test("readBorrowed reads into one shared buffer on this Node.js version", asyn
   const socket = connect(await startEcho(t), "127.0.0.1");
   await once(socket, "connect");
   const reads: Uint8Array[] = [];
-  readLent(socket, (bytes) => reads.push(bytes));
+  readBorrowed(socket, (bytes) => reads.push(bytes));
   socket.write("one");
   await until(() => reads.length === 1, "the first echo arrives");
   await once(socket.end("two"), "close");
@@ -33,7 +33,7 @@ t.test("readBorrowed preserves data that the stream has already buffered", async
   socket.write("one");
   await until(() => socket.readableLength > 0, "the first echo arrives");
   let read = "";
-  readLent(socket, (bytes) => {
+  readBorrowed(socket, (bytes) => {
     read += Buffer.from(bytes);
   });
   await once(socket.end("two"), "close");
@@ -44,10 +44,10 @@ t.test("reads bypass the stream until an idle timeout is set", async (t) => {
   const socket = connect(await startEcho(t), "127.0.0.1");
   await once(socket, "connect");
   const byStream: boolean[] = [];
-  readLent(socket, () => byStream.push(`${new Error("here").stack}`.includes("onStreamRead")));
+  readBorrowed(socket, () => byStream.push(`${new Error("here").stack}`.includes("onStreamRead")));
   socket.write("one");
   await until(() => byStream.length === 1, "the first echo arrives");
-  afterSilence(socket, 60_000, () => undefined);
+  setIdleTimeout(socket, 60_000, () => undefined);
   await once(socket.end("two"), "close");
   t.strictSame(byStream, [false, true]);
 });
@@ -57,11 +57,11 @@ for (const [leave, told] of [
   ["resetAndDestroy", "error"],
 ] as const) {
   t.test(`in a mass disconnect, only a few sockets emit ${told} per turn`, async (t) => {
-    const count = 20 * endsAtOnce;
+    const count = 20 * disconnectsPerTurn;
     const greeted: Socket[] = [];
     let heard = 0;
     const server = createServer((socket) => {
-      letEndWait(socket);
+      allowDeferredEnd(socket);
       socket.on("data", (word) => `${word}` === "hello" && greeted.push(socket));
       socket.on(told, () => heard++);
     });
@@ -77,7 +77,7 @@ for (const [leave, told] of [
       await nextTurn();
       most = Math.max(most, heard - before);
     }
-    t.ok(most <= 2 * endsAtOnce, `at most ${most} in a turn`);
+    t.ok(most <= 2 * disconnectsPerTurn, `at most ${most} in a turn`);
     await until(() => greeted.every(({ closed }) => closed), "all are closed");
   });
 }

@@ -1,16 +1,16 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import t from "tap";
-import { turn } from "../../../../src/proxy/io/sockets/turn.ts";
+import { ioBatcher } from "../../../../src/proxy/io/sockets/turn.ts";
 
 t.test("a flush is postponed for at most 1 ms while connections arrive", async (t) => {
   let nowMs = 1;
   t.capture(performance, "now", () => nowMs);
   const turnsWith = async (connections: number) => {
     let [turns, isSent] = [0, false];
-    while (!turn.admits());
-    turn.writes.add({ flush: () => (isSent = true) }, 0);
+    while (!ioBatcher.tryDefer());
+    ioBatcher.writes.add({ flush: () => (isSent = true) }, 0);
     for (; !isSent; turns++, nowMs += 0.125) {
-      if (turns < connections) turn.onAccepted();
+      if (turns < connections) ioBatcher.onAccepted();
       await nextTurn();
     }
     return turns;
@@ -23,7 +23,7 @@ t.test("a flush is postponed for at most 1 ms while connections arrive", async (
 t.test("batching backs off while quiet, and resumes under load", async (t) => {
   const untilOneWaits = () => {
     let count = 0;
-    while (!turn.admits()) count += 1;
+    while (!ioBatcher.tryDefer()) count += 1;
     return count;
   };
   const counts: number[] = [];
@@ -33,7 +33,7 @@ t.test("batching backs off while quiet, and resumes under load", async (t) => {
   }
   t.strictSame(counts.slice(-2), [512, 512]);
   untilOneWaits();
-  t.ok(turn.admits(), "a second operation in that turn is deferred");
+  t.ok(ioBatcher.tryDefer(), "a second operation in that turn is deferred");
   await nextTurn();
   t.equal(untilOneWaits(), 0);
 });

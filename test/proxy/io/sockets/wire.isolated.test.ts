@@ -6,8 +6,8 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { connect as connectTls, TLSSocket } from "node:tls";
 import t, { type Test } from "tap";
 import { singleWriteMaxBytes } from "../../../../src/proxy/io/limits.ts";
-import { turn } from "../../../../src/proxy/io/sockets/turn.ts";
-import { Wire } from "../../../../src/proxy/io/sockets/wire.ts";
+import { ioBatcher } from "../../../../src/proxy/io/sockets/turn.ts";
+import { BatchedSocket } from "../../../../src/proxy/io/sockets/wire.ts";
 import type { Exchange } from "../../../../src/proxy/io/upstream/exchange.ts";
 import { UpstreamConnection } from "../../../../src/proxy/io/upstream/upstream-connection.ts";
 import { makeAuthority } from "../../fixtures/certificates.ts";
@@ -20,12 +20,12 @@ async function listen(t: Test) {
   return async () => {
     const socket = connect((server.address() as AddressInfo).port, "127.0.0.1");
     const [[far]] = await Promise.all([once(server, "connection"), once(socket, "connect")]);
-    return { socket, wire: new Wire(socket), far: far as Socket };
+    return { socket, wire: new BatchedSocket(socket), far: far as Socket };
   };
 }
 
 /** Writes until a write is deferred, since a quiet batcher sends the first ones immediately. */
-function makeBusy(wire: Wire): void {
+function makeBusy(wire: BatchedSocket): void {
   do wire.write(".");
   while (wire.isFlushed);
 }
@@ -48,7 +48,7 @@ for (const closing of ["end", "destroy"] as const) {
     makeBusy(wire);
     wire.write("a");
     wire.write(Buffer.from("b"));
-    wire.writeLent("c", Buffer.from("d"), "e");
+    wire.writeBorrowed("c", Buffer.from("d"), "e");
     wire.write(long);
     wire.write("f");
     wire[closing]();
@@ -65,7 +65,7 @@ t.test("sockets get their own bytes when a turn's writes overflow the batch", as
   makeBusy(busy.wire);
   for (const [place, { wire }] of pairs.entries()) {
     const lent = ownOf(place);
-    wire.writeLent("", lent, "");
+    wire.writeBorrowed("", lent, "");
     lent.fill("?");
   }
   await nextTurn();
@@ -144,8 +144,8 @@ for (const end of ["end", "close"]) {
     const heard: string[] = [];
     const exchange = {
       isSent: true,
-      answerHead: () => "",
-      respondLent: (_head: string, body: Buffer) => heard.push(`${body}`) > 0,
+      processResponseHead: () => "",
+      respondBorrowed: (_head: string, body: Buffer) => heard.push(`${body}`) > 0,
       responseEnded: () => heard.push("ended"),
       upstreamFailed: () => heard.push("failed"),
     };
@@ -169,7 +169,7 @@ t.test("unsolicited data on an idle upstream connection closes it immediately", 
 t.test("writes queue behind a backlog, and are direct again once it drains", async (t) => {
   const { wire, socket, far } = await (await listen(t))();
   const long = Buffer.alloc(2 ** 25, "l");
-  t.equal(wire.writeLent("", long, ""), false);
+  t.equal(wire.writeBorrowed("", long, ""), false);
   t.ok(wire.needsDrain);
   const before = socket.writableLength;
   wire.write("a");
@@ -191,7 +191,7 @@ t.test("a slow TLS client receives no other client's data", async (t) => {
   const socket = new TLSSocket(plain.far, { isServer: true, key, cert });
   const client = connectTls({ socket: plain.socket, servername: "a.test", ca: authority.pem });
   await once(socket, "secure");
-  const wire = new Wire(socket);
+  const wire = new BatchedSocket(socket);
   other.far.resume();
   let sent = 0;
   const send = async (ahead?: string) => {
@@ -199,8 +199,8 @@ t.test("a slow TLS client receives no other client's data", async (t) => {
     wire.write("a".repeat(singleWriteMaxBytes));
     if (ahead !== undefined) socket.write(ahead);
     sent += singleWriteMaxBytes + (ahead?.length ?? 0);
-    turn.writes.settle();
-    turn.writes.bytes.fill("?");
+    ioBatcher.writes.flush();
+    ioBatcher.writes.bytes.fill("?");
     await nextTurn();
   };
   for (const ahead of ["a", ""]) {

@@ -5,10 +5,10 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import t, { type Test } from "tap";
 import type { Endpoint } from "../../../../src/proxy/index.ts";
 import {
-  crowdedDialMs,
-  dialsAtFirst,
+  congestedDialMs,
   dialsPerUse,
-  slowAnswerMs,
+  initialDials,
+  slowOpenMs,
 } from "../../../../src/proxy/io/limits.ts";
 import { DialQueue } from "../../../../src/proxy/io/upstream/dial-queue.ts";
 import { askOver, h2cRoute, openSession, startH2cServer } from "../../fixtures/http2.ts";
@@ -51,7 +51,7 @@ async function startCrowd(t: Test, handler?: RequestListener) {
   const haveAsked = (count: number) =>
     until(() => here.engine.stats().requests === count, "all requests have arrived");
   await haveAsked(crowd);
-  await until(() => door.waiting.length >= dialsAtFirst, "the first dials arrive");
+  await until(() => door.waiting.length >= initialDials, "the first dials arrive");
   const open = async () => {
     door.isOpen = true;
     for (const socket of door.waiting.splice(0)) letIn(socket);
@@ -62,10 +62,10 @@ async function startCrowd(t: Test, handler?: RequestListener) {
 
 t.test("queued requests reuse the first connection to a slow node", async (t) => {
   const { replica, door, letIn, answers, open } = await startCrowd(t);
-  t.equal(door.waiting.length, dialsAtFirst);
+  t.equal(door.waiting.length, initialDials);
   door.waiting.splice(0, 1).map(letIn);
   await until(() => answers.length + door.waiting.length === crowd, "the others are answered");
-  t.ok(answers.length >= crowd - 2 * dialsAtFirst);
+  t.ok(answers.length >= crowd - 2 * initialDials);
   t.equal(replica.seen.connections, 1);
   await open();
   t.strictSame(answers, Array(crowd).fill("far"));
@@ -86,7 +86,7 @@ for (const fate of ["leaves the table", "refuses one of them"]) {
     const refusals = fate === "leaves the table" ? 0 : 1;
     await route(near, ...(refusals === 0 ? [] : [far]));
     for (const socket of door.waiting.splice(0, refusals)) socket.destroy();
-    const others = crowd - dialsAtFirst + refusals;
+    const others = crowd - initialDials + refusals;
     await until(() => answers.length >= others, "the others are answered");
     t.strictSame(answers, Array(others).fill("near"));
     t.equal(here.engine.stats().retries, refusals, "queued requests do not dial it");
@@ -120,10 +120,7 @@ t.test("a burst of requests opens one connection to an h2c replica", async (t) =
   const answers = await Promise.all(Array.from({ length: crowd }, () => askOver(session)));
   t.strictSame(new Set(answers.map(({ body }) => body)), new Set(["shared"]));
   // Allow one more for each stall of this host, which makes the replica look silent.
-  t.ok(
-    connections <= 1 + (performance.now() - fromMs) / slowAnswerMs,
-    `${connections} connections`,
-  );
+  t.ok(connections <= 1 + (performance.now() - fromMs) / slowOpenMs, `${connections} connections`);
 });
 
 for (const where of ["this", "another"]) {
@@ -160,11 +157,11 @@ async function dialsAfter(...timesMs: readonly number[]): Promise<number> {
   });
   const ends: (() => void)[] = [];
   const enter = () =>
-    queue.enter({
+    queue.add({
       canShare: false,
-      takeFree: () => false,
+      tryIdle: () => false,
       connect: () => new Promise((resolve) => ends.push(resolve)),
-      goElsewhere: () => undefined,
+      failOver: () => undefined,
     });
   for (const tookMs of timesMs) {
     enter();
@@ -177,9 +174,9 @@ async function dialsAfter(...timesMs: readonly number[]): Promise<number> {
 }
 
 t.test("dial concurrency drops while dials are slow", async (t) => {
-  const [slowMs, many] = [crowdedDialMs + 1, dialsAtFirst + crowd * dialsPerUse];
-  t.equal(await dialsAfter(5, crowdedDialMs), many);
-  t.equal(await dialsAfter(5, slowMs), dialsAtFirst);
+  const [slowMs, many] = [congestedDialMs + 1, initialDials + crowd * dialsPerUse];
+  t.equal(await dialsAfter(5, congestedDialMs), many);
+  t.equal(await dialsAfter(5, slowMs), initialDials);
   t.equal(await dialsAfter(5, slowMs, 5), many, "it recovers after a fast dial");
   t.equal(await dialsAfter(slowMs, slowMs), many, "constant high latency does not reduce it");
 });

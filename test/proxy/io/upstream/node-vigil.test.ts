@@ -1,7 +1,7 @@
 import { Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import t, { type Test } from "tap";
-import { knockAt, NodeVigil } from "../../../../src/proxy/io/upstream/node-vigil.ts";
+import { NodeLivenessMonitor, probeNode } from "../../../../src/proxy/io/upstream/node-vigil.ts";
 import {
   ask,
   freePort,
@@ -24,7 +24,7 @@ function startVigil(t: Test) {
     probes: 0,
     isInUse: true,
     isUnreachable: false,
-    machineIsMute: () => {
+    onNodeUnreachable: () => {
       machine.isUnreachable = true;
     },
   };
@@ -32,8 +32,8 @@ function startVigil(t: Test) {
     machine.probes += 1;
     return machine.isOn;
   };
-  const vigil = new NodeVigil({ patienceMs: 1_000, knock });
-  vigil.asked(machine);
+  const vigil = new NodeLivenessMonitor({ timeoutMs: 1_000, probe: knock });
+  vigil.watch(machine);
   const isStopped = () => stops.calls.length > 0;
   const tick = async (times: number) => {
     for (let i = 0; i < times && !isStopped(); i += 1) {
@@ -48,13 +48,13 @@ t.test("a silent node becomes suspect, then unreachable", async (t) => {
   const { vigil, machine, tick } = startVigil(t);
   machine.isOn = false;
   await tick(1);
-  t.notOk(vigil.isInDoubt);
+  t.notOk(vigil.isSuspect);
   await tick(3);
-  t.strictSame([vigil.isInDoubt, machine.isUnreachable], [true, false]);
+  t.strictSame([vigil.isSuspect, machine.isUnreachable], [true, false]);
   await tick(1);
-  t.strictSame([vigil.isInDoubt, machine.isUnreachable], [true, true]);
-  vigil.heard();
-  t.notOk(vigil.isInDoubt);
+  t.strictSame([vigil.isSuspect, machine.isUnreachable], [true, true]);
+  vigil.recordActivity();
+  t.notOk(vigil.isSuspect);
 });
 
 t.test(
@@ -72,17 +72,17 @@ t.test(
 t.test("a suspended monitor does not mark an upgrading node unreachable", async (t) => {
   const { vigil, machine, tick } = startVigil(t);
   machine.isOn = false;
-  vigil.isExcused = true;
+  vigil.isSuspended = true;
   await tick(20);
-  t.strictSame([vigil.isInDoubt, machine.isUnreachable], [false, false]);
-  vigil.isExcused = false;
+  t.strictSame([vigil.isSuspect, machine.isUnreachable], [false, false]);
+  vigil.isSuspended = false;
   await tick(5);
   t.ok(machine.isUnreachable);
 });
 
 t.test("no probe is sent while responses arrive or nothing is waiting", async (t) => {
   const { vigil, machine, tick, isStopped } = startVigil(t);
-  vigil.heard();
+  vigil.recordActivity();
   await tick(1);
   machine.isInUse = false;
   await tick(1);
@@ -91,16 +91,16 @@ t.test("no probe is sent while responses arrive or nothing is waiting", async (t
 
 t.test("probeNode succeeds whether the node accepts or refuses", async (t) => {
   for (const port of [await startTcpServer(t, () => undefined), await freePort()])
-    t.ok(await knockAt({ host: "127.0.0.1", port, timeoutMs: 60_000 }));
+    t.ok(await probeNode({ host: "127.0.0.1", port, timeoutMs: 60_000 }));
 });
 
 t.test("probeNode fails on timeout", async (t) => {
   t.capture(Socket.prototype, "connect");
-  t.notOk(await knockAt({ host: "127.0.0.1", port: await freePort(), timeoutMs: 1 }));
+  t.notOk(await probeNode({ host: "127.0.0.1", port: await freePort(), timeoutMs: 1 }));
 });
 
 t.test("the route table's isUpgrading suspends the monitor", async (t) => {
-  const asked = t.capture(NodeVigil.prototype, "asked");
+  const asked = t.capture(NodeLivenessMonitor.prototype, "asked");
   const [n1, n2] = [await startRig(t, "n1", { machinePatienceMs: 1_000 }), await startRig(t, "n2")];
   const [port, far] = [await freePort(), remote("a", "n2", n2.configuration.edgePort)];
   await n2.route({ local: [lend("a", (await startBackend(t, "a")).port)] });
@@ -113,7 +113,7 @@ t.test("the route table's isUpgrading suspends the monitor", async (t) => {
 });
 
 t.test("when a node becomes unreachable, a GET is retried and a POST fails", async (t) => {
-  const asked = t.capture(NodeVigil.prototype, "asked");
+  const asked = t.capture(NodeLivenessMonitor.prototype, "asked");
   const [n1, n2] = [await startRig(t, "n1", { machinePatienceMs: 1_000 }), await startRig(t, "n2")];
   const [mute, sound] = [await startBackend(t, "", () => undefined), await startBackend(t, "b")];
   const [port, far] = [await freePort(), remote("a", "n2", n2.configuration.edgePort)];
@@ -122,7 +122,7 @@ t.test("when a node becomes unreachable, a GET is retried and a POST fails", asy
   const [read, written] = [ask(port), ask(port, { method: "POST", body: "x" })];
   await until(() => mute.seen.requests === 2, "both requests have arrived");
   await n1.route({ publishedPorts: [published(port, [far, local("b", sound.port)], "http")] });
-  asked.calls[0]?.args[0].machineIsMute();
+  asked.calls[0]?.args[0].onNodeUnreachable();
   t.equal(`${(await read).body}`, "b");
   t.match(`${(await written).body}`, /^502.*stopped responding/s);
 });

@@ -20,7 +20,7 @@ import {
   readDiskSpace,
 } from "../../../../node/report/doctor-checks.ts";
 import { tlsFiles } from "../../../../node/start-proxy.ts";
-import { tlsIdentity } from "../../../../proxy/io/mesh/data-path.ts";
+import { createTlsIdentity } from "../../../../proxy/io/mesh/data-path.ts";
 import { serveUnary, type UnaryClient, unaryProtocol } from "../../../../transport/index.ts";
 import type { Credentials } from "../../../../transport/io/pki/credentials.ts";
 import { type ProbeReport, probeReportSchema } from "../../network/io/on-site.ts";
@@ -220,7 +220,7 @@ export class Doctor {
   > {
     const port = await probePort(node.address, signal).catch(() => "unreachable" as const);
     if (port !== "open") return { port };
-    const identity = tlsIdentity(tlsFiles(this.#options.credentials()));
+    const identity = createTlsIdentity(tlsFiles(this.#options.credentials()));
     const problem = await probeDataPath(node, identity);
     if (problem === undefined) return { port };
     return {

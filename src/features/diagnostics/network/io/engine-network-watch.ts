@@ -7,7 +7,7 @@ import { isInRange } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import type { Warnings } from "../../../../node/feature.ts";
 import { forwardsPackets } from "../../../../node/report/doctor-checks.ts";
-import { machineRoutes } from "../../../../proxy/discovery/io/local-range.ts";
+import { readKernelRoutes } from "../../../../proxy/discovery/io/local-range.ts";
 import { isMasqueradeMissing } from "./way-out.ts";
 
 const checkEveryMs = 60_000;
@@ -78,7 +78,7 @@ export function watchEngineNetwork(
 }
 
 async function inspectHost(containers: readonly string[]): Promise<Record<Part, boolean>> {
-  const routes = machineRoutes().filter(({ isDirect }) => isDirect);
+  const routes = readKernelRoutes().filter(({ isDirect }) => isDirect);
   return {
     bridge: containers.every((address) => routes.some((route) => isInRange(route, address))),
     "IP forwarding": (await forwardsPackets()) !== false,

@@ -15,17 +15,17 @@ import {
   type Observations,
 } from "../../../../model/state/index.ts";
 import {
-  barrierBetween,
-  callable,
   commonNetworks,
-  type Directory,
-  type Entry,
-  lookUp,
-  type NamedService,
-  type NamedTask,
+  type DirectoryEntry,
+  type DiscoveryService,
+  type DiscoveryTask,
+  findPolicyDenial,
+  listEligibleTasks,
   ranks,
+  resolveName,
+  type ServiceDirectory,
+  selectTargetTasks,
   serviceZone,
-  takers,
 } from "../../../../proxy/discovery/index.ts";
 import { joinTruncated } from "./own-names.ts";
 
@@ -65,14 +65,14 @@ export type ConnectionPrediction = ConnectionVerdict & {
    * The tasks that accept the connection, or would if they listened. Absent unless the target is a
    * service.
    */
-  readonly tasks?: readonly NamedTask[];
+  readonly tasks?: readonly DiscoveryTask[];
 };
 
 export type ConnectionQuery = {
   readonly state: ClusterState;
   readonly observations: Observations;
-  readonly directory: Directory;
-  readonly from: NamedService;
+  readonly directory: ServiceDirectory;
+  readonly from: DiscoveryService;
   readonly target: ReachTarget;
 };
 
@@ -91,7 +91,7 @@ export function predictConnection(query: ConnectionQuery): ConnectionPrediction 
     };
   }
   if (isAddress(host)) return predictAddress(query, host);
-  const found = lookUp(directory, from, host);
+  const found = resolveName(directory, from, host);
   if (found.kind === "alias") return predictExternal(query, found.name);
   if (found.kind === "addresses") {
     const [address] = found.addresses;
@@ -120,12 +120,12 @@ function findHiddenService({
   directory,
   from,
   target: { host },
-}: ConnectionQuery): NamedService | undefined {
-  const found = lookUp(directory, undefined, host);
+}: ConnectionQuery): DiscoveryService | undefined {
+  const found = resolveName(directory, undefined, host);
   const suggestion =
     found.kind === "addresses"
       ? found.addresses.flatMap((address) => directory.entries.get(address)?.service ?? [])
-      : directory.named.get(host.toLowerCase());
+      : directory.byName.get(host.toLowerCase());
   return suggestion?.find((service) => commonNetworks(from, service).length === 0);
 }
 
@@ -160,8 +160,8 @@ export function unknownNameVerdict({
   };
 }
 
-function noCommonNetworkVerdict(from: NamedService, to: NamedService): ConnectionVerdict {
-  const on = ({ key, networks }: NamedService) =>
+function noCommonNetworkVerdict(from: DiscoveryService, to: DiscoveryService): ConnectionVerdict {
+  const on = ({ key, networks }: DiscoveryService) =>
     `${key} is on ${joinTruncated(networks.map(({ name }) => name)) || "none"}`;
   const isSameNamespace = splitServiceKey(from.key).namespace === splitServiceKey(to.key).namespace;
   return {
@@ -202,8 +202,8 @@ function predictAddress(query: ConnectionQuery, address: string): ConnectionPred
       : predictExternal(query, address);
   }
   const to = entry.service;
-  const port = target.port ?? callable(entry).flatMap((task) => task[target.protocol])[0];
-  const barrier = barrierBetween(from, to);
+  const port = target.port ?? listEligibleTasks(entry).flatMap((task) => task[target.protocol])[0];
+  const barrier = findPolicyDenial(from, to);
   if (barrier === undefined)
     return predictWakeUp(query, to) ?? { port, ...predictTasks(query, entry, port) };
   if (barrier === "no_common_network") return { port, ...noCommonNetworkVerdict(from, to) };
@@ -219,7 +219,7 @@ function predictAddress(query: ConnectionQuery, address: string): ConnectionPred
 /** Undefined unless the connection would wake a service that is scaled to zero. */
 function predictWakeUp(
   { state, target }: ConnectionQuery,
-  to: NamedService,
+  to: DiscoveryService,
 ): ConnectionPrediction | undefined {
   const service = state.services.get(to.key);
   const port = to.wakesAt?.[target.protocol].find((each) => each === (target.port ?? each));
@@ -230,7 +230,7 @@ function predictWakeUp(
 
 function predictTasks(
   query: ConnectionQuery,
-  entry: Entry,
+  entry: DirectoryEntry,
   port: number | undefined,
 ): ConnectionPrediction {
   const {
@@ -238,9 +238,9 @@ function predictTasks(
     from,
     target: { protocol },
   } = query;
-  const { service, place: slot, address } = entry;
+  const { service, slot, address } = entry;
   const name = slot === undefined ? service.key : `${service.key}.${slot}`;
-  const tasks = port === undefined ? [] : takers(entry, protocol, port);
+  const tasks = port === undefined ? [] : selectTargetTasks(entry, protocol, port);
   if (tasks.length > 0) {
     const networks = joinTruncated(commonNetworks(from, service).map((each) => each.name));
     const nodes = joinTruncated(
@@ -253,7 +253,7 @@ function predictTasks(
       remedy: "",
     };
   }
-  const routable = callable(entry);
+  const routable = listEligibleTasks(entry);
   if (
     routable.length > 0 &&
     protocol === "udp" &&

@@ -7,7 +7,7 @@ import {
   statusOf,
   type Task,
 } from "../../../../model/state/index.ts";
-import { barrierBetween, describeServices } from "../../../../proxy/discovery/index.ts";
+import { describeServices, findPolicyDenial } from "../../../../proxy/discovery/index.ts";
 import {
   describeDiscoveryBackend,
   findUnenforcedIsolation,
@@ -107,7 +107,7 @@ function findClientServices(
     all
       .filter(({ key }) => splitServiceKey(key).namespace === namespace)
       .filter(
-        (from) => from.externals || all.some((to) => to !== from && !barrierBetween(from, to)),
+        (from) => from.externals || all.some((to) => to !== from && !findPolicyDenial(from, to)),
       )
       .map(({ key }) => key),
   );

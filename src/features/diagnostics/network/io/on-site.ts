@@ -12,7 +12,7 @@ import {
   type TaskNetwork,
   type TaskStatus,
 } from "../../../../model/state/index.ts";
-import { askerDomain, serviceZone } from "../../../../proxy/discovery/index.ts";
+import { serviceZone, taskSearchDomain } from "../../../../proxy/discovery/index.ts";
 import { suggestFirewallRule } from "../missing-rule.ts";
 import { type NodeDiscovery, nodeDiscoverySchema } from "./own-names.ts";
 import { type ConnectionProbe, probeFrom, probeResultSchema } from "./probe.ts";
@@ -81,7 +81,7 @@ export class TaskProber {
     const status = this.#options.statuses().find(({ taskId }) => taskId === task);
     return await this.#runFrom(status?.network, async (origin) => {
       const { pid, address, resolver } = origin;
-      const searchDomain = address === undefined ? askerDomain(task) : undefined;
+      const searchDomain = address === undefined ? taskSearchDomain(task) : undefined;
       const probed = await probeFrom(
         pid,
         { ...call, resolver, searchDomain, patienceMs: timeoutMs },

@@ -7,10 +7,10 @@ import type { NodeWarning } from "../../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../../model/reasons/warning.ts";
 import { type ClusterState, compareText } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
-import { type NamesStatus, namesStatusSchema } from "../../../../proxy/discovery/index.ts";
-import { toStopProxy } from "../../../../proxy/index.ts";
+import { type DiscoveryStatus, discoveryStatusSchema } from "../../../../proxy/discovery/index.ts";
+import { formatStopProxyCommand } from "../../../../proxy/index.ts";
 
-export const nodeDiscoverySchema = namesStatusSchema.extend({
+export const nodeDiscoverySchema = discoveryStatusSchema.extend({
   /** The backend (`way`) was set explicitly with `--names`. */
   isChosen: z.boolean(),
   /**
@@ -27,14 +27,14 @@ export function readLocalDiscovery(
   context: Pick<NodeContext, "settings" | "state" | "paths" | "proxy">,
 ): NodeDiscovery {
   const { settings, state, paths, proxy } = context;
-  const status = proxy.names.get();
+  const status = proxy.discovery.get();
   if (status !== undefined) return { ...status, isChosen: status.way === settings.names };
   const off = { way: "off", problems: [], isChosen: settings.names === "off" } as const;
   if (state.get().addresses === undefined) {
     return { ...off, reason: "not all nodes are upgraded" };
   }
   if (proxy.warnings().length === 0) return { ...off, reason: "its proxy has not set it up yet" };
-  const remedy = toStopProxy(paths.proxySocket);
+  const remedy = formatStopProxyCommand(paths.proxySocket);
   return {
     ...off,
     reason: "its proxy still runs the version from before the upgrade",
@@ -46,7 +46,7 @@ export function readLocalDiscovery(
 /** Describes a node's discovery backend, why it is used, and how to get the preferred one. */
 export function describeDiscoveryBackend(
   node: string,
-  { way, reason, remedy }: NamesStatus,
+  { way, reason, remedy }: DiscoveryStatus,
 ): { readonly message: string; readonly remedy: string } {
   const how = way === "off" ? "is disabled" : `uses ${way === "route" ? "only a route" : way}`;
   return {
@@ -62,7 +62,7 @@ export const processRuntimeHint =
 type WarningInputs = {
   readonly self: NodeId;
   readonly state: ClusterState;
-  readonly names: NamesStatus & { readonly isChosen?: boolean };
+  readonly names: DiscoveryStatus & { readonly isChosen?: boolean };
   readonly runtime: string;
   /** The value of `--address-range`. */
   readonly configuredRange: string | undefined;
@@ -99,7 +99,7 @@ export function findDiscoveryWarnings(inputs: WarningInputs): readonly NodeWarni
   ];
 }
 
-export function hasFirewall({ way }: NamesStatus): boolean {
+export function hasFirewall({ way }: DiscoveryStatus): boolean {
   return way === "nftables" || way === "iptables";
 }
 

@@ -56,7 +56,9 @@ export function discoveryWarnings(context: NodeContext): Warnings {
       runtime: runtimeKind,
       configuredRange: settings.addressRange,
       awaitingProxyMs:
-        proxy.names.get() === undefined ? Math.round(clock.monotonic() - startedAtMs) : undefined,
+        proxy.discovery.get() === undefined
+          ? Math.round(clock.monotonic() - startedAtMs)
+          : undefined,
     }),
     ...engineWarnings(),
   ];

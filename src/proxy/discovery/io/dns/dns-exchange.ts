@@ -6,68 +6,71 @@ import { connect, isIPv6 } from "node:net";
 import {
   bits,
   codes,
-  framed,
-  framesOf,
-  type Message,
+  type DnsMessage,
+  frameDnsMessage,
+  readDnsFrames,
   readMessage,
   writeMessage,
 } from "./dns-message.ts";
 
-export type Exchange = {
+export type DnsExchangeOptions = {
   readonly host: string;
   readonly port: number;
   /** The query is retransmitted once after this time. */
-  readonly patienceMs: number;
+  readonly retryMs: number;
   readonly signal: AbortSignal;
 };
 
 /** Queries one server from a fresh port with a random id. Undefined if it does not reply. */
-export async function exchange(asked: Message, to: Exchange): Promise<Message | undefined> {
-  const query = { ...asked, id: randomInt(0x1_0000) };
-  const reply = await byDatagram(query, to);
+export async function queryDnsServer(
+  original: DnsMessage,
+  options: DnsExchangeOptions,
+): Promise<DnsMessage | undefined> {
+  const query = { ...original, id: randomInt(0x1_0000) };
+  const reply = await queryUdp(query, options);
   if (reply === undefined) return undefined;
   if ((reply.flags & bits.code) === codes.formErr && query.edns !== undefined) {
-    return exchange({ ...query, edns: undefined }, to);
+    return queryDnsServer({ ...query, edns: undefined }, options);
   }
   if (!(reply.flags & bits.truncated)) return reply;
-  const whole = await byStream(query, to).catch(() => undefined);
+  const whole = await queryTcp(query, options).catch(() => undefined);
   return whole ?? (reply.sections?.[0]?.length ? reply : undefined);
 }
 
-async function byDatagram(query: Message, { host, port, patienceMs, signal }: Exchange) {
+async function queryUdp(query: DnsMessage, { host, port, retryMs, signal }: DnsExchangeOptions) {
   if (signal.aborted) return undefined;
-  const { promise, resolve } = Promise.withResolvers<Message | undefined>();
+  const { promise, resolve } = Promise.withResolvers<DnsMessage | undefined>();
   const giveUp = () => resolve(undefined);
   // A connected socket ignores other senders and reports a closed port immediately.
   const socket = createSocket(isIPv6(host) ? "udp6" : "udp4");
   const send = () => socket.send(writeMessage(query), (error) => error && giveUp());
-  let again: NodeJS.Timeout | undefined;
+  let retryTimer: NodeJS.Timeout | undefined;
   signal.addEventListener("abort", giveUp);
   socket.on("error", giveUp).on("message", (bytes) => {
-    const reply = replyTo(query, bytes);
+    const reply = parseReply(query, bytes);
     if (reply !== undefined) resolve(reply);
   });
   socket.once("connect", () => {
     send();
-    again = setTimeout(send, patienceMs);
+    retryTimer = setTimeout(send, retryMs);
   });
   socket.connect(port, host);
   const reply = await promise;
   signal.removeEventListener("abort", giveUp);
-  clearTimeout(again);
+  clearTimeout(retryTimer);
   socket.removeAllListeners("connect").close();
   return reply;
 }
 
-async function byStream(query: Message, { host, port, signal }: Exchange) {
+async function queryTcp(query: DnsMessage, { host, port, signal }: DnsExchangeOptions) {
   signal.throwIfAborted();
   const socket = connect({ host, port, signal });
-  socket.write(framed(writeMessage(query)));
-  for await (const bytes of framesOf(socket)) return replyTo(query, bytes);
+  socket.write(frameDnsMessage(writeMessage(query)));
+  for await (const bytes of readDnsFrames(socket)) return parseReply(query, bytes);
   return undefined;
 }
 
-function replyTo({ id, question: asked }: Message, bytes: Buffer): Message | undefined {
+function parseReply({ id, question: original }: DnsMessage, bytes: Buffer): DnsMessage | undefined {
   const reply = readMessage(bytes);
   if (reply?.id !== id || (reply.flags & (bits.response | bits.opcode)) !== bits.response)
     return undefined;
@@ -75,13 +78,13 @@ function replyTo({ id, question: asked }: Message, bytes: Buffer): Message | und
   // An error reply need not echo the question.
   if (question === undefined) return isAnswer(reply) ? undefined : reply;
   const isSame =
-    question.name.toLowerCase() === asked?.name.toLowerCase() &&
-    question.type === asked.type &&
-    question.class === asked.class;
+    question.name.toLowerCase() === original?.name.toLowerCase() &&
+    question.type === original.type &&
+    question.class === original.class;
   return isSame ? reply : undefined;
 }
 
 /** Whether the reply is about the name (NOERROR or NXDOMAIN) rather than a server error. */
-export function isAnswer({ flags, edns }: Message): boolean {
+export function isAnswer({ flags, edns }: DnsMessage): boolean {
   return [codes.noError, codes.nxDomain].includes(flags & bits.code) && !edns?.upperCode;
 }

@@ -33,7 +33,7 @@ const pointerMark = 0xc0;
 /** Type, class, TTL and length, between a record's name and its data. */
 export const recordFieldsBytes = 10;
 
-export type Question = {
+export type DnsQuestion = {
   /** Without the trailing dot. */
   readonly name: string;
   readonly type: number;
@@ -49,10 +49,10 @@ type Edns = {
   readonly wantsSignatures: boolean;
 };
 
-export type Message = {
+export type DnsMessage = {
   readonly id: number;
   readonly flags: number;
-  readonly question?: Question | undefined;
+  readonly question?: DnsQuestion | undefined;
   /**
    * Answer, authority and additional records. They point to earlier names, so only trailing records
    * may be dropped.
@@ -62,18 +62,18 @@ export type Message = {
 };
 
 /** Returns undefined if malformed. For a truncated message, returns the complete records. */
-export function readMessage(bytes: Buffer): Message | undefined {
+export function readMessage(bytes: Buffer): DnsMessage | undefined {
   if (bytes.length < headerBytes) return undefined;
   const [id, flags] = [bytes.readUInt16BE(0), bytes.readUInt16BE(2)];
   const questions = bytes.readUInt16BE(4);
   if (questions === 0) return { id, flags };
   const question = questions === 1 ? readQuestion(bytes) : undefined;
   if (question === undefined) return undefined;
-  const { isWhole, ...records } = readRecords(bytes, headerBytes + question.bytes.length);
-  return isWhole || flags & bits.truncated ? { id, flags, question, ...records } : undefined;
+  const { isComplete, ...records } = readRecords(bytes, headerBytes + question.bytes.length);
+  return isComplete || flags & bits.truncated ? { id, flags, question, ...records } : undefined;
 }
 
-function readQuestion(bytes: Buffer): Question | undefined {
+function readQuestion(bytes: Buffer): DnsQuestion | undefined {
   const labels: string[] = [];
   let at = headerBytes;
   for (let length = bytes[at]; length !== 0; length = bytes[at]) {
@@ -99,14 +99,14 @@ function readRecords(bytes: Buffer, start: number) {
     for (let left = bytes.readUInt16BE(6 + 2 * index); left > 0; left--) {
       const fields = endOfName(bytes, at);
       const end = endOfRecord(bytes, fields);
-      if (end > bytes.length) return { sections, edns, isWhole: false };
+      if (end > bytes.length) return { sections, edns, isComplete: false };
       if (bytes.readUInt16BE(fields) === recordTypes.opt) edns = readEdns(bytes, fields);
       // Drop additional records after OPT: their offsets would shift, and they are optional.
       else if (edns === undefined) section.push(bytes.subarray(at, end));
       at = end;
     }
   }
-  return { sections, edns, isWhole: true };
+  return { sections, edns, isComplete: true };
 }
 
 /** Returns the offset after a name, which is out of bounds if the name is malformed. */
@@ -135,47 +135,47 @@ function readEdns(bytes: Buffer, fields: number): Edns {
 
 function writeEdns({ maxBytes, upperCode, version, wantsSignatures }: Edns): Buffer {
   const fields = [maxBytes, (upperCode << 8) | version, wantsSignatures ? 0x8000 : 0];
-  return Buffer.concat([Buffer.of(0), words(recordTypes.opt, ...fields, 0)]);
+  return Buffer.concat([Buffer.of(0), encodeUint16s(recordTypes.opt, ...fields, 0)]);
 }
 
 /** Writes as many records as fit, since musl before 1.2.4 does not retry over TCP. */
-export function writeMessage(message: Message, maxBytes = messageMaxBytes): Buffer {
-  const [answers = [], authorities = [], additions = []] = message.sections ?? [];
+export function writeMessage(message: DnsMessage, maxBytes = messageMaxBytes): Buffer {
+  const [answers = [], authorities = [], additionals = []] = message.sections ?? [];
   const first = message.question === undefined ? [] : [message.question.bytes];
   const last = message.edns === undefined ? [] : [writeEdns(message.edns)];
-  let room = maxBytes - headerBytes - (first[0]?.length ?? 0) - (last[0]?.length ?? 0);
+  let remaining = maxBytes - headerBytes - (first[0]?.length ?? 0) - (last[0]?.length ?? 0);
   const fits = ({ length }: Buffer) => {
-    room -= length;
-    return room >= 0;
+    remaining -= length;
+    return remaining >= 0;
   };
   const needed = [first, answers.filter(fits), authorities.filter(fits)];
-  const flags = message.flags | (room < 0 ? bits.truncated : 0);
-  const parts = [...needed, additions.every(fits) ? [...additions, ...last] : last];
-  const header = words(message.id, flags, ...parts.map(({ length }) => length));
+  const flags = message.flags | (remaining < 0 ? bits.truncated : 0);
+  const parts = [...needed, additionals.every(fits) ? [...additionals, ...last] : last];
+  const header = encodeUint16s(message.id, flags, ...parts.map(({ length }) => length));
   return Buffer.concat([header, ...parts.flat()]);
 }
 
 /** Returns a compression pointer to `offset`, or undefined if it is out of range. */
 export function pointerTo(offset: number): Buffer | undefined {
-  return offset < 0x4000 ? words((pointerMark << 8) | offset) : undefined;
+  return offset < 0x4000 ? encodeUint16s((pointerMark << 8) | offset) : undefined;
 }
 
 /** RFC 1035, section 4.2.2. */
 const tcpFormat: FrameFormat = { lengthBytes: 2 };
 
 /** Adds the length prefix for TCP. */
-export function framed(message: Buffer): Buffer {
+export function frameDnsMessage(message: Buffer): Buffer {
   return encodeFrame(tcpFormat, message);
 }
 
 /** Yields the messages of a TCP connection, reading only on demand. */
-export async function* framesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+export async function* readDnsFrames(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   const reader = new FrameReader(tcpFormat);
   for await (const chunk of chunks) {
     for (const { payload } of reader.push(chunk)) yield payload;
   }
 }
 
-function words(...values: readonly number[]): Buffer {
+function encodeUint16s(...values: readonly number[]): Buffer {
   return Buffer.from(values.flatMap((value) => [value >> 8, value & 0xff]));
 }

@@ -1,17 +1,17 @@
 /** Limits concurrent DNS queries or connections, per source and in total. */
-export class Quota {
-  readonly #limits: Limits;
+export class DnsQuota {
+  readonly #limits: DnsQuotaLimits;
   readonly #taken = new Map<string, number>();
   #total = 0;
 
-  constructor(limits: Limits) {
+  constructor(limits: DnsQuotaLimits) {
     this.#limits = limits;
   }
 
   /** Acquires a permit. Returns undefined at the limit. */
   take(source: string): Disposable | undefined {
-    const { each, all } = this.#limits;
-    if (this.#total >= all || (this.#taken.get(source) ?? 0) >= each) return undefined;
+    const { perSource, total } = this.#limits;
+    if (this.#total >= total || (this.#taken.get(source) ?? 0) >= perSource) return undefined;
     this.#count(source, 1);
     return { [Symbol.dispose]: () => this.#count(source, -1) };
   }
@@ -24,4 +24,4 @@ export class Quota {
   }
 }
 
-export type Limits = { readonly each: number; readonly all: number };
+export type DnsQuotaLimits = { readonly perSource: number; readonly total: number };

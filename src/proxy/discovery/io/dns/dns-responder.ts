@@ -6,30 +6,30 @@ import type { Resolution } from "../../resolution.ts";
 import {
   bits,
   codes,
+  type DnsMessage,
+  type DnsQuestion,
   datagramMaxBytes,
   headerBytes,
   internetClass,
-  type Message,
   messageMaxBytes,
-  type Question,
   readMessage,
   recordTypes,
   writeMessage,
 } from "./dns-message.ts";
-import { type Limits, Quota } from "./dns-quota.ts";
-import { readAnswers, renamed, writeAnswers } from "./dns-records.ts";
-import { type UpstreamSettings, Upstreams } from "./dns-upstreams.ts";
+import { DnsQuota, type DnsQuotaLimits } from "./dns-quota.ts";
+import { readAnswers, renameQuestion, writeAnswers } from "./dns-records.ts";
+import { DnsUpstreams, type UpstreamSettings } from "./dns-upstreams.ts";
 
 export type ResponderSettings = UpstreamSettings & {
   /** Receives the name as queried, without the trailing dot. It is empty for a malformed query. */
   readonly resolve: (name: string, source: string) => Promise<Resolution>;
   /** Limits on pending queries, applied separately to `resolve` and to upstream servers. */
-  readonly questions: Limits;
+  readonly questions: DnsQuotaLimits;
 };
 
-type Query = Message & { readonly question: Question; readonly source: string };
-type Outcome = Pick<Message, "flags" | "sections">;
-type Meaning = Exclude<Resolution, { kind: "ignored" }>;
+type Query = DnsMessage & { readonly question: DnsQuestion; readonly source: string };
+type Outcome = Pick<DnsMessage, "flags" | "sections">;
+type AnswerableResolution = Exclude<Resolution, { kind: "ignored" }>;
 
 const plainMaxBytes = 512;
 const badVersion = 1;
@@ -38,40 +38,44 @@ const echoedBits = bits.opcode | bits.recursionDesired | bits.checkingDisabled;
 const forwardedBits = bits.recursionDesired | bits.checkingDisabled | bits.authentic;
 
 /** Turns the bytes of a query into the bytes of its response. */
-export class Responder implements Disposable {
+export class DnsResponder implements Disposable {
   readonly #resolve: ResponderSettings["resolve"];
-  readonly #upstreams: Upstreams;
+  readonly #upstreams: DnsUpstreams;
   // Separate quotas, so that dead upstream servers cannot block cluster names.
-  readonly #resolving: Quota;
-  readonly #forwarding: Quota;
+  readonly #resolving: DnsQuota;
+  readonly #forwarding: DnsQuota;
 
   constructor(settings: ResponderSettings) {
     this.#resolve = settings.resolve;
-    this.#upstreams = new Upstreams(settings);
-    this.#resolving = new Quota(settings.questions);
-    this.#forwarding = new Quota(settings.questions);
+    this.#upstreams = new DnsUpstreams(settings);
+    this.#resolving = new DnsQuota(settings.questions);
+    this.#forwarding = new DnsQuota(settings.questions);
   }
 
   /** Returns undefined if the query gets no response. Never rejects. */
-  async respond(bytes: Buffer, source: string, by: "udp" | "tcp"): Promise<Buffer | undefined> {
+  async respond(
+    bytes: Buffer,
+    source: string,
+    transport: "udp" | "tcp",
+  ): Promise<Buffer | undefined> {
     if (bytes.length < headerBytes) return undefined;
     const [id, flags] = [bytes.readUInt16BE(0), bytes.readUInt16BE(2)];
     if (flags & bits.response) return undefined;
     const { question, edns: offered } = readMessage(bytes) ?? {};
-    const meaning = await this.#meaningOf(question?.name ?? "", source);
-    if (meaning.kind === "ignored") return undefined;
+    const resolution = await this.#resolveWithinQuota(question?.name ?? "", source);
+    if (resolution.kind === "ignored") return undefined;
     const upperCode = offered?.version ? badVersion : 0;
     const edns = offered && { ...offered, maxBytes: datagramMaxBytes, version: 0, upperCode };
     const outcome: Outcome =
       question === undefined
         ? { flags: codes.formErr }
-        : await this.#answer({ id, flags, question, edns, source }, meaning).catch(() => failed);
+        : await this.#answer({ id, flags, question, edns, source }, resolution).catch(() => failed);
     // Without the RA bit, Go and glibc treat an empty answer as a referral and skip the server.
-    const usual = bits.response | bits.recursionAvailable | (flags & echoedBits);
-    const room = Math.min(Math.max(offered?.maxBytes ?? 0, plainMaxBytes), datagramMaxBytes);
+    const baseFlags = bits.response | bits.recursionAvailable | (flags & echoedBits);
+    const maxBytes = Math.min(Math.max(offered?.maxBytes ?? 0, plainMaxBytes), datagramMaxBytes);
     return writeMessage(
-      { id, flags: usual | outcome.flags, question, sections: outcome.sections, edns },
-      by === "udp" ? room : messageMaxBytes,
+      { id, flags: baseFlags | outcome.flags, question, sections: outcome.sections, edns },
+      transport === "udp" ? maxBytes : messageMaxBytes,
     );
   }
 
@@ -79,9 +83,9 @@ export class Responder implements Disposable {
     this.#upstreams[Symbol.dispose]();
   }
 
-  async #meaningOf(name: string, source: string): Promise<Resolution> {
-    using place = this.#resolving.take(source);
-    if (place === undefined) return { kind: "ignored" };
+  async #resolveWithinQuota(name: string, source: string): Promise<Resolution> {
+    using permit = this.#resolving.take(source);
+    if (permit === undefined) return { kind: "ignored" };
     try {
       return await this.#resolve(name, source);
     } catch {
@@ -89,49 +93,57 @@ export class Responder implements Disposable {
     }
   }
 
-  async #answer(query: Query, meaning: Meaning): Promise<Outcome> {
+  async #answer(query: Query, resolution: AnswerableResolution): Promise<Outcome> {
     const { question } = query;
     const { name } = question;
     if (query.edns?.upperCode === badVersion) return { flags: 0 };
     const isTransfer = question.type === recordTypes.axfr || question.type === recordTypes.ixfr;
     if (query.flags & bits.opcode || isTransfer) return { flags: codes.notImp };
-    switch (meaning.kind) {
+    switch (resolution.kind) {
       case "addresses": {
-        const ttl = meaning.ttlSeconds;
-        const addresses = asksFor(question, recordTypes.a) ? rotated(meaning.addresses) : [];
-        return ours(
+        const ttl = resolution.ttlSeconds;
+        const addresses = asksFor(question, recordTypes.a) ? rotate(resolution.addresses) : [];
+        return answerAuthoritatively(
           question,
           addresses.map((data) => ({ type: "A", name, ttl, data })),
         );
       }
       case "pointer": {
-        const pointer = { type: "PTR", name, ttl: meaning.ttlSeconds, data: meaning.name } as const;
-        return ours(question, asksFor(question, recordTypes.ptr) ? [pointer] : []);
+        const pointer = {
+          type: "PTR",
+          name,
+          ttl: resolution.ttlSeconds,
+          data: resolution.name,
+        } as const;
+        return answerAuthoritatively(question, asksFor(question, recordTypes.ptr) ? [pointer] : []);
       }
       case "alias":
-        return await this.#follow(query, meaning);
+        return await this.#followAlias(query, resolution);
       case "outside":
-        return (await this.#forward(query, meaning.servers)) ?? failed;
+        return (await this.#forward(query, resolution.servers)) ?? failed;
       case "none":
-        return ours(question, [], codes.nxDomain);
+        return answerAuthoritatively(question, [], codes.nxDomain);
       case "failure":
         return failed;
     }
   }
 
-  async #follow(query: Query, to: Extract<Meaning, { kind: "alias" }>): Promise<Outcome> {
+  async #followAlias(
+    query: Query,
+    to: Extract<AnswerableResolution, { kind: "alias" }>,
+  ): Promise<Outcome> {
     const { question } = query;
-    const target = renamed(question, to.name);
+    const target = renameQuestion(question, to.name);
     const alias = {
       type: "CNAME",
       name: question.name,
       ttl: to.ttlSeconds,
       data: target.name,
     } as const;
-    if (asksFor(question, recordTypes.cname)) return ours(question, [alias]);
+    if (asksFor(question, recordTypes.cname)) return answerAuthoritatively(question, [alias]);
     const reply = await this.#forward({ ...query, question: target }, to.servers);
     if (reply === undefined) return failed;
-    return ours(
+    return answerAuthoritatively(
       question,
       [alias, ...readAnswers(reply)],
       reply.flags & (bits.code | bits.truncated),
@@ -139,9 +151,9 @@ export class Responder implements Disposable {
   }
 
   async #forward(query: Query, servers: readonly string[] | undefined) {
-    using place = this.#forwarding.take(query.source);
-    if (place === undefined) return undefined;
-    return await this.#upstreams.ask({ ...query, flags: query.flags & forwardedBits }, servers);
+    using permit = this.#forwarding.take(query.source);
+    if (permit === undefined) return undefined;
+    return await this.#upstreams.query({ ...query, flags: query.flags & forwardedBits }, servers);
   }
 }
 
@@ -149,16 +161,20 @@ export class Responder implements Disposable {
  * Builds an authoritative answer. It has no SOA record, which prevents negative caching of a name
  * that is about to exist.
  */
-function ours(question: Question, answers: readonly Answer[], flags = codes.noError): Outcome {
+function answerAuthoritatively(
+  question: DnsQuestion,
+  answers: readonly Answer[],
+  flags = codes.noError,
+): Outcome {
   return { flags: bits.authoritative | flags, sections: [writeAnswers(question, answers)] };
 }
 
-function asksFor(question: Question, type: number): boolean {
+function asksFor(question: DnsQuestion, type: number): boolean {
   return question.class === internetClass && [type, recordTypes.any].includes(question.type);
 }
 
 /** Rotates randomly. With a counter, a client that alternates two names would see a fixed order. */
-function rotated(addresses: readonly string[]): readonly string[] {
+function rotate(addresses: readonly string[]): readonly string[] {
   const first = randomInt(Math.max(addresses.length, 1));
   return [...addresses.slice(first), ...addresses.slice(0, first)];
 }

@@ -3,18 +3,18 @@
 import type { Socket as DatagramSocket, RemoteInfo } from "node:dgram";
 import type { Socket } from "node:net";
 import { longestTimerMs } from "../../../../lib/io/system.ts";
-import { framed, framesOf } from "./dns-message.ts";
-import { Quota } from "./dns-quota.ts";
-import { Responder, type ResponderSettings } from "./dns-responder.ts";
+import { frameDnsMessage, readDnsFrames } from "./dns-message.ts";
+import { DnsQuota } from "./dns-quota.ts";
+import { DnsResponder, type ResponderSettings } from "./dns-responder.ts";
 
-const usualSettings = {
+const defaultSettings = {
   resolvConf: "/etc/resolv.conf",
   upstreamPort: 53,
-  patienceMs: 1000,
+  retryMs: 1000,
   // Clients wait for five seconds.
   timeoutMs: 4000,
-  questions: { each: 256, all: 1024 },
-  connections: { each: 64, all: 256 },
+  questions: { perSource: 256, total: 1024 },
+  connections: { perSource: 64, total: 256 },
   /** Idle timeout after a connection's last complete query. Longer than any answer takes. */
   idleMs: 10_000,
 };
@@ -24,20 +24,20 @@ const pipelinedMax = 16;
 const unsentDatagramsMax = 1024;
 
 export type DnsServerOptions = Pick<ResponderSettings, "resolve" | "isOwn"> &
-  Partial<typeof usualSettings>;
+  Partial<typeof defaultSettings>;
 
 /** Serves DNS on sockets that the caller has opened. */
 export class DnsServer implements Disposable {
-  readonly #responder: Responder;
-  readonly #connections: Quota;
+  readonly #responder: DnsResponder;
+  readonly #connections: DnsQuota;
   readonly #idleMs: number;
   readonly #sockets = new Set<Socket>();
   #isDisposed = false;
 
   constructor(options: DnsServerOptions) {
-    const settings = { ...usualSettings, ...options };
-    this.#responder = new Responder(settings);
-    this.#connections = new Quota(settings.connections);
+    const settings = { ...defaultSettings, ...options };
+    this.#responder = new DnsResponder(settings);
+    this.#connections = new DnsQuota(settings.connections);
     this.#idleMs = settings.idleMs;
   }
 
@@ -57,8 +57,9 @@ export class DnsServer implements Disposable {
   serveStream(socket: Socket): void {
     socket.on("error", () => undefined);
     const source = socket.remoteAddress ?? "";
-    const place = this.#isDisposed || socket.destroyed ? undefined : this.#connections.take(source);
-    if (place === undefined) {
+    const permit =
+      this.#isDisposed || socket.destroyed ? undefined : this.#connections.take(source);
+    if (permit === undefined) {
       socket.destroy();
       return;
     }
@@ -67,9 +68,9 @@ export class DnsServer implements Disposable {
     socket.setNoDelay().once("close", () => {
       clearTimeout(idle);
       this.#sockets.delete(socket);
-      place[Symbol.dispose]();
+      permit[Symbol.dispose]();
     });
-    this.#converse(socket, source, idle).catch(() => socket.destroy());
+    this.#serveQueries(socket, source, idle).catch(() => socket.destroy());
   }
 
   [Symbol.dispose](): void {
@@ -81,9 +82,9 @@ export class DnsServer implements Disposable {
   /**
    * Sends answers as they become ready (RFC 7766). Stops reading from a client that does not read.
    */
-  async #converse(socket: Socket, source: string, idle: NodeJS.Timeout): Promise<void> {
+  async #serveQueries(socket: Socket, source: string, idle: NodeJS.Timeout): Promise<void> {
     const open = new Set<Promise<unknown>>();
-    for await (const message of framesOf(socket.iterator({ destroyOnReturn: false }))) {
+    for await (const message of readDnsFrames(socket.iterator({ destroyOnReturn: false }))) {
       if (socket.destroyed) return;
       idle.refresh();
       const sent: Promise<unknown> = this.#reply(socket, message, source).then(() =>
@@ -103,6 +104,8 @@ export class DnsServer implements Disposable {
       return;
     }
     // Yield to the event loop, so that a query flood cannot starve other traffic.
-    await new Promise((resolve) => socket.write(framed(answer), () => setImmediate(resolve)));
+    await new Promise((resolve) =>
+      socket.write(frameDnsMessage(answer), () => setImmediate(resolve)),
+    );
   }
 }

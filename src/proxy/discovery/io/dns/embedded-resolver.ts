@@ -3,19 +3,19 @@
 import { readFile } from "node:fs/promises";
 import { messageOf } from "../../../../lib/index.ts";
 import { runTool } from "../../../../lib/io/run-tool.ts";
-import type { Directory, Party } from "../../directory.ts";
-import type { NameWay } from "../../names-status.ts";
-import { hasEnded } from "./known-names.ts";
+import type { ServiceDirectory, ServiceTask } from "../../directory.ts";
+import type { DiscoveryBackend } from "../../names-status.ts";
+import { hasProcessExited } from "./known-names.ts";
 
 /** Docker's DNS server on Compose networks. nginx and HAProxy configurations often hard-code it. */
-const embedded = "127.0.0.11";
+const embeddedAddress = "127.0.0.11";
 /** That address as /proc shows it, in either byte order. */
 const embeddedSocket = /^ *\d+: (?:0B00007F|7F00000B):/m;
 const protocols = ["udp", "tcp"];
 const table = "ip skein";
 const retryMs = 60_000;
 
-type Guest = Party & { readonly address: string; readonly pid: number };
+type Container = ServiceTask & { readonly address: string; readonly pid: number };
 type Outcome = { readonly problem?: string; readonly retryAtMs: number };
 
 /**
@@ -25,11 +25,11 @@ type Outcome = { readonly problem?: string; readonly retryAtMs: number };
 export class EmbeddedResolver implements Disposable {
   readonly #rules: string | undefined;
   readonly #outcomes = new Map<string, Outcome>();
-  #guests: ReadonlyMap<string, Guest> = new Map();
-  #isWorking = false;
+  #containers: ReadonlyMap<string, Container> = new Map();
+  #isReconciling = false;
 
-  constructor(way: NameWay, resolver: string) {
-    this.#rules = rulesCommand(way, resolver);
+  constructor(backend: DiscoveryBackend, resolver: string) {
+    this.#rules = formatRedirectCommand(backend, resolver);
   }
 
   /** Reports at most one problem, since the cause is host-wide. */
@@ -38,71 +38,83 @@ export class EmbeddedResolver implements Disposable {
   }
 
   /** Configures containers in the background, since each takes several subprocesses. */
-  follow({ containers }: Directory): void {
-    const guests = [...containers].flatMap(([address, party]) => {
-      const pid = party.task.here?.pid;
-      return pid === undefined ? [] : [[`${address} ${pid}`, { ...party, address, pid }] as const];
+  update({ containers }: ServiceDirectory): void {
+    const entries = [...containers].flatMap(([address, serviceTask]) => {
+      const pid = serviceTask.task.here?.pid;
+      return pid === undefined
+        ? []
+        : [[`${address} ${pid}`, { ...serviceTask, address, pid }] as const];
     });
-    this.#guests = new Map(guests);
-    for (const key of this.#outcomes.keys()) if (!this.#guests.has(key)) this.#outcomes.delete(key);
-    void this.work();
+    this.#containers = new Map(entries);
+    for (const key of this.#outcomes.keys())
+      if (!this.#containers.has(key)) this.#outcomes.delete(key);
+    void this.reconcile();
   }
 
   /** Configures the containers that are new or due for a retry, one at a time. Never rejects. */
-  async work(): Promise<void> {
-    if (this.#isWorking || this.#rules === undefined) return;
-    this.#isWorking = true;
-    for (let due = this.#due(); due !== undefined; due = this.#due()) {
-      const [key, guest] = due;
-      const outcome = await lead(guest, this.#rules);
-      if (this.#guests.has(key)) this.#outcomes.set(key, outcome);
+  async reconcile(): Promise<void> {
+    if (this.#isReconciling || this.#rules === undefined) return;
+    this.#isReconciling = true;
+    for (let due = this.#findDue(); due !== undefined; due = this.#findDue()) {
+      const [key, container] = due;
+      const outcome = await installRedirect(container, this.#rules);
+      if (this.#containers.has(key)) this.#outcomes.set(key, outcome);
     }
-    this.#isWorking = false;
+    this.#isReconciling = false;
   }
 
   [Symbol.dispose](): void {
-    this.#guests = new Map();
+    this.#containers = new Map();
   }
 
-  #due(): readonly [string, Guest] | undefined {
+  #findDue(): readonly [string, Container] | undefined {
     const nowMs = performance.now();
-    return this.#guests
+    return this.#containers
       .entries()
       .find(([key]) => (this.#outcomes.get(key)?.retryAtMs ?? 0) <= nowMs);
   }
 }
 
-async function lead({ address, pid, task, service }: Guest, rules: string): Promise<Outcome> {
+async function installRedirect(
+  { address, pid, task, service }: Container,
+  rules: string,
+): Promise<Outcome> {
   const done = { retryAtMs: Infinity };
   const sockets = () => readFile(`/proc/${pid}/net/udp`, "utf8").catch(() => undefined);
   // On a user-defined network, the engine's resolver is present and forwards to the cluster's.
   if (embeddedSocket.test((await sockets()) ?? "")) return done;
   // Packets from 127.0.0.1 could not leave the namespace. The kernel also accepts this route only
   // where `address` exists, so nothing changes if the pid has been reused.
-  const route = `ip route replace local ${embedded} dev lo src ${address} table local`;
+  const route = `ip route replace local ${embeddedAddress} dev lo src ${address} table local`;
   try {
     await runTool("nsenter", [`--net=/proc/${pid}/ns/net`, "sh", "-c", `${route} && ${rules}`]);
     return done;
   } catch (error) {
-    if (hasEnded(task) || (await sockets()) === undefined) return done;
-    const problem = `Cannot set up DNS at ${embedded} in containers such as that of ${service.key}: ${messageOf(error)}. Use the nameserver in their /etc/resolv.conf instead.`;
+    if (hasProcessExited(task) || (await sockets()) === undefined) return done;
+    const problem = `Cannot set up DNS at ${embeddedAddress} in containers such as that of ${service.key}: ${messageOf(error)}. Use the nameserver in their /etc/resolv.conf instead.`;
     return { problem, retryAtMs: performance.now() + retryMs };
   }
 }
 
 /** Returns an idempotent command that installs the rules. Undefined without a firewall backend. */
-export function rulesCommand(way: NameWay, resolver: string): string | undefined {
-  if (way === "iptables") {
+export function formatRedirectCommand(
+  backend: DiscoveryBackend,
+  resolver: string,
+): string | undefined {
+  if (backend === "iptables") {
     return protocols
-      .map((protocol) => `OUTPUT -d ${embedded} -p ${protocol} --dport 53 -j DNAT --to ${resolver}`)
+      .map(
+        (protocol) =>
+          `OUTPUT -d ${embeddedAddress} -p ${protocol} --dport 53 -j DNAT --to ${resolver}`,
+      )
       .map((rule) => `{ iptables -w -t nat -C ${rule} 2>&- || iptables -w -t nat -I ${rule}; }`)
       .join(" && ");
   }
-  if (way !== "nftables") return undefined;
+  if (backend !== "nftables") return undefined;
   const script = (lines: readonly string[]) =>
     [`add table ${table}`, `flush table ${table}`, ...lines].join("; ");
   // Before Linux 5.4, a rule cannot delete from a set.
-  return `{ nft '${script(rewriting(resolver))}' 2>/dev/null || nft '${script(translating(resolver))}'; }`;
+  return `{ nft '${script(buildStatelessRules(resolver))}' 2>/dev/null || nft '${script(buildNatRules(resolver))}'; }`;
 }
 
 /**
@@ -111,30 +123,30 @@ export function rulesCommand(way: NameWay, resolver: string): string | undefined
  * embedded address, and rewrite the replies to those. A container's own firewall runs between the
  * two chains and sees the resolver's address in both directions.
  */
-function rewriting(resolver: string): readonly string[] {
+function buildStatelessRules(resolver: string): readonly string[] {
   return [
     `add chain ${table} asking { type route hook output priority -310; }`,
     `add chain ${table} answered { type filter hook input priority 310; }`,
     ...protocols.flatMap((protocol) => {
       const set = `${protocol}_askers`;
-      const asking = (server: string, verb: string) =>
+      const queryRule = (server: string, verb: string) =>
         `add rule ${table} asking ip daddr ${server} ${protocol} dport 53 ${verb} @${set} { ${protocol} sport }`;
       return [
         `add set ${table} ${set} { type inet_service; flags dynamic, timeout; timeout 2m; gc-interval 30s; }`,
-        asking(resolver, "delete"),
-        `${asking(embedded, "update")} ip daddr set ${resolver}`,
-        `add rule ${table} answered ip saddr ${resolver} ${protocol} sport 53 ${protocol} dport @${set} ip saddr set ${embedded}`,
+        queryRule(resolver, "delete"),
+        `${queryRule(embeddedAddress, "update")} ip daddr set ${resolver}`,
+        `add rule ${table} answered ip saddr ${resolver} ${protocol} sport 53 ${protocol} dport @${set} ip saddr set ${embeddedAddress}`,
       ];
     }),
   ];
 }
 
-function translating(resolver: string): readonly string[] {
+function buildNatRules(resolver: string): readonly string[] {
   return [
     `add chain ${table} embedded { type nat hook output priority -110; }`,
     ...protocols.map(
       (protocol) =>
-        `add rule ${table} embedded ip daddr ${embedded} ${protocol} dport 53 dnat to ${resolver}`,
+        `add rule ${table} embedded ip daddr ${embeddedAddress} ${protocol} dport 53 dnat to ${resolver}`,
     ),
   ];
 }

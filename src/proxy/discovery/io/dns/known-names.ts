@@ -3,14 +3,14 @@
 import { codeOf, type ReadableCell, whenCell } from "../../../../lib/index.ts";
 import { timeoutSignal } from "../../../../lib/io/system.ts";
 import { isInRange } from "../../../../model/state/index.ts";
-import type { Directory, Party } from "../../directory.ts";
-import type { NamedTask } from "../../name-table.ts";
+import type { ServiceDirectory, ServiceTask } from "../../directory.ts";
+import type { DiscoveryTask } from "../../name-table.ts";
 
 /**
  * Whether a local task's process has exited. The engine reuses its address at once, and may report
  * nothing, for example while it restarts.
  */
-export function hasEnded({ here }: NamedTask): boolean {
+export function hasProcessExited({ here }: DiscoveryTask): boolean {
   if (here?.pid === undefined) return false;
   try {
     return !process.kill(here.pid, 0);
@@ -20,21 +20,25 @@ export function hasEnded({ here }: NamedTask): boolean {
 }
 
 /** Identifies the owner of a host or bridge address. Undefined if it is unknown. */
-export function whoIs(directory: Directory, source: string): Party | "machine" | undefined {
-  const party = directory.containers.get(source);
-  if (party !== undefined) return hasEnded(party.task) ? undefined : party;
+export function identifySource(
+  directory: ServiceDirectory,
+  source: string,
+): ServiceTask | "machine" | undefined {
+  const serviceTask = directory.containers.get(source);
+  if (serviceTask !== undefined)
+    return hasProcessExited(serviceTask.task) ? undefined : serviceTask;
   // A host process that connects to a local address uses that address as its source.
   return isInRange(directory.range, source) || source.startsWith("127.") ? "machine" : undefined;
 }
 
 /** Resolves once the directory satisfies `predicate`, or after `ms`. */
-export async function untilKnown(
-  directory: ReadableCell<Directory | undefined>,
-  knows: (directory: Directory) => boolean,
+export async function waitForDirectory(
+  directory: ReadableCell<ServiceDirectory | undefined>,
+  predicate: (directory: ServiceDirectory) => boolean,
   ms: number,
 ): Promise<void> {
   const signal = timeoutSignal(ms);
-  await whenCell(directory, (now) => now !== undefined && knows(now), { signal }).catch(
+  await whenCell(directory, (now) => now !== undefined && predicate(now), { signal }).catch(
     () => undefined,
   );
 }

@@ -3,9 +3,13 @@
 
 import { existsSync } from "node:fs";
 import { codeOf, messageOf } from "../../../../lib/index.ts";
-import { type NamesStatus, type NameWay, nameWays } from "../../names-status.ts";
+import {
+  type DiscoveryBackend,
+  type DiscoveryStatus,
+  discoveryBackends,
+} from "../../names-status.ts";
 import { routeCommand } from "../local-range.ts";
-import type { Firewall } from "./firewall.ts";
+import type { DiscoveryFirewall } from "./firewall.ts";
 import { openIptables } from "./iptables.ts";
 import { openNftables } from "./nftables.ts";
 
@@ -14,25 +18,32 @@ const firewalls = [
   { way: "iptables", open: openIptables },
 ] as const;
 
-export type Choice = Pick<NamesStatus, "way" | "reason" | "remedy"> & {
-  readonly firewall?: Firewall;
+export type BackendChoice = Pick<DiscoveryStatus, "way" | "reason" | "remedy"> & {
+  readonly firewall?: DiscoveryFirewall;
 };
 
 /** Opens the first backend that works on this host, starting at `preferred`. */
-export async function chooseWay(wanted: NameWay, resolver: string): Promise<Choice> {
-  let why = wanted === "nftables" ? {} : asSet(wanted);
-  for (const { way, open } of firewalls.slice(nameWays.indexOf(wanted))) {
+export async function chooseDiscoveryBackend(
+  preferred: DiscoveryBackend,
+  resolver: string,
+): Promise<BackendChoice> {
+  let explanation = preferred === "nftables" ? {} : explainConfiguredBackend(preferred);
+  for (const { way, open } of firewalls.slice(discoveryBackends.indexOf(preferred))) {
     try {
-      return { way, firewall: await open(resolver), ...why };
+      return { way, firewall: await open(resolver), ...explanation };
     } catch (error) {
-      if (way === wanted) why = explain(error, { install: way, orElse: "sudo skein daemon" });
+      if (way === preferred)
+        explanation = explain(error, { install: way, ifDenied: "sudo skein daemon" });
     }
   }
-  return { way: "route", ...why };
+  return { way: "route", ...explanation };
 }
 
 /** Removes rules that an earlier proxy left in another backend, since they would divert traffic. */
-export async function removeOtherWays(kept: NameWay, resolver: string): Promise<void> {
+export async function removeOtherBackendRules(
+  kept: DiscoveryBackend,
+  resolver: string,
+): Promise<void> {
   const remove = async ({ open }: (typeof firewalls)[number]) => {
     const firewall = await open(resolver);
     if ((await firewall.resolvers()).includes(resolver)) await firewall.remove(resolver);
@@ -41,7 +52,7 @@ export async function removeOtherWays(kept: NameWay, resolver: string): Promise<
 }
 
 /** Lists the resolver addresses that have rules on this host, in any backend. */
-export async function resolversWithRules(own: string): Promise<readonly string[]> {
+export async function listResolversWithRules(own: string): Promise<readonly string[]> {
   const lists = firewalls.map(({ open }) =>
     open(own).then(
       (firewall) => firewall.resolvers(),
@@ -51,9 +62,9 @@ export async function resolversWithRules(own: string): Promise<readonly string[]
   return (await Promise.all(lists)).flat();
 }
 
-type Why = Pick<NamesStatus, "reason" | "remedy">;
+type Explanation = Pick<DiscoveryStatus, "reason" | "remedy">;
 
-export function asSet(way: NameWay): Why {
+export function explainConfiguredBackend(way: DiscoveryBackend): Explanation {
   return {
     reason: `the daemon was started with --names ${way}`,
     remedy: "skein daemon --names nftables",
@@ -61,26 +72,26 @@ export function asSet(way: NameWay): Why {
 }
 
 /** Explains why even the `route` backend failed, and how an administrator can enable it. */
-export function explainNoRoute(error: unknown, range: string): Why {
+export function explainNoRoute(error: unknown, range: string): Explanation {
   const route = `ip ${routeCommand("replace", range).join(" ")}`;
-  const orElse = `sudo sh -c '${route} && sysctl -w net.ipv4.ip_unprivileged_port_start=53'`;
-  return explain(error, { install: "iproute2", orElse });
+  const ifDenied = `sudo sh -c '${route} && sysctl -w net.ipv4.ip_unprivileged_port_start=53'`;
+  return explain(error, { install: "iproute2", ifDenied });
 }
 
 /** `ifDenied` is the remedy for a permission error. */
 function explain(
   error: unknown,
-  remedies: { readonly install: string; readonly orElse: string },
-): Why {
+  remedies: { readonly install: string; readonly ifDenied: string },
+): Explanation {
   const reason = messageOf(error);
   if (/not permitted|permission denied|only root/i.test(reason))
-    return { reason, remedy: remedies.orElse };
+    return { reason, remedy: remedies.ifDenied };
   return codeOf(error) === "not_installed"
-    ? { reason, remedy: installing(remedies.install) }
+    ? { reason, remedy: formatInstallCommand(remedies.install) }
     : { reason };
 }
 
-function installing(name: string): string {
+function formatInstallCommand(name: string): string {
   if (existsSync("/usr/bin/dnf")) return `sudo dnf install ${name.replace("iproute2", "iproute")}`;
   return existsSync("/usr/bin/pacman") ? `sudo pacman -S ${name}` : `sudo apt-get install ${name}`;
 }

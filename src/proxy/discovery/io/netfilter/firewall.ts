@@ -1,24 +1,24 @@
 // The interface that the nftables and iptables backends of service discovery implement.
 
-import type { Wiring } from "../../wiring.ts";
+import type { NatPlan } from "../../wiring.ts";
 
 /** A count of denied connection attempts from a container to a virtual IP. */
 export type RefusedPackets = { readonly from: string; readonly to: string; readonly count: number };
 
 /** Manages the rules of one resolver address. Callers must serialize its operations. */
-export interface Firewall {
+export interface DiscoveryFirewall {
   /** Whether it implements the fast paths of a NAT plan. */
-  readonly hasShortcuts: boolean;
+  readonly hasFastPath: boolean;
   /** Limitations of this kernel, as full sentences. */
   readonly problems: readonly string[];
   /** Applies a plan as atomically as it can. The first call replaces an earlier proxy's rules. */
-  apply(wiring: Wiring): Promise<void>;
+  apply(natPlan: NatPlan): Promise<void>;
   /** Whether the rules are still installed. The redirects are checked separately, by a probe. */
-  isWhole(): Promise<boolean>;
+  isIntact(): Promise<boolean>;
   /**
    * Discards the cached rules after an external change, so that the next plan is written in full.
    */
-  forget(): void;
+  invalidate(): void;
   /** Returns and resets the counts of denied packets. */
   takeRefused(): Promise<readonly RefusedPackets[]>;
   /** Lists the resolver addresses that have rules on this host, including its own. */

@@ -16,7 +16,7 @@ export async function permitInput(range: string, bridges: readonly string[]): Pr
   const rules = listed.split("\n").map((line) => line.replace(/^-A /, ""));
   const present = new Set(rules.filter((rule) => rule.startsWith(head) && rule.endsWith(tail)));
   const denies = /^-P INPUT DROP$|-j (?:DROP|REJECT)\b/m.test(listed);
-  const wanted = new Set(denies ? bridges.map((bridge) => `${head} ${bridge} ${tail}`) : []);
-  for (const rule of wanted.difference(present)) await iptables(`-I ${rule}`);
-  for (const rule of present.difference(wanted)) await iptables(`-D ${rule}`);
+  const desired = new Set(denies ? bridges.map((bridge) => `${head} ${bridge} ${tail}`) : []);
+  for (const rule of desired.difference(present)) await iptables(`-I ${rule}`);
+  for (const rule of present.difference(desired)) await iptables(`-D ${rule}`);
 }

@@ -2,22 +2,22 @@ import { readFile } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import { runTool } from "../../../../lib/io/run-tool.ts";
 import { longestTimerMs } from "../../../../lib/io/system.ts";
-import { iptablesRules, type Ruleset } from "../../iptables-rules.ts";
+import { buildIptablesRules, type Ruleset } from "../../iptables-rules.ts";
 import {
-  changing,
-  isInForce,
-  readSaved,
-  removing,
-  resolversIn,
-  writing,
+  formatInstallScript,
+  formatRemovalScript,
+  formatUpdateScript,
+  isRulesetInstalled,
+  listResolvers,
+  parseIptablesSave,
 } from "../../iptables-script.ts";
-import type { Wiring } from "../../wiring.ts";
-import type { Firewall, RefusedPackets } from "./firewall.ts";
+import type { NatPlan } from "../../wiring.ts";
+import type { DiscoveryFirewall, RefusedPackets } from "./firewall.ts";
 
-const retryPausesMs = [20, 80, 200];
+const retryDelaysMs = [20, 80, 200];
 
 const bridgeSetting = "/proc/sys/net/bridge/bridge-nf-call-iptables";
-const blindToBridges =
+const bridgeFilterWarning =
   "Containers on this node can reach each other's bridge addresses regardless of their networks, " +
   "because iptables does not see bridged traffic. " +
   "Run: modprobe br_netfilter && sysctl -w net.bridge.bridge-nf-call-iptables=1";
@@ -26,14 +26,14 @@ const blindToBridges =
  * Opens the iptables backend, for hosts without nft. Changes nothing, and rejects if it is
  * unusable.
  */
-export async function openIptables(resolver: string): Promise<Firewall> {
+export async function openIptables(resolver: string): Promise<DiscoveryFirewall> {
   // Name a table. Otherwise the legacy tool succeeds without privileges when none is loaded.
   await runTool("iptables-save", ["-t", "nat"]);
   return new Iptables(resolver);
 }
 
-class Iptables implements Firewall {
-  readonly hasShortcuts = false;
+class Iptables implements DiscoveryFirewall {
+  readonly hasFastPath = false;
   problems: readonly string[] = [];
   readonly #resolver: string;
   #written: Ruleset | undefined;
@@ -43,24 +43,27 @@ class Iptables implements Firewall {
     this.#resolver = resolver;
   }
 
-  async apply(wiring: Wiring): Promise<void> {
-    const [written, wanted] = [this.#written, iptablesRules(wiring)];
-    const inFull = () => rewrite((found) => writing(this.#resolver, wanted, found));
-    this.forget();
-    await (written === undefined ? inFull() : restore(changing(written, wanted)).catch(inFull));
-    this.#written = wanted;
-    this.#hasBridges = wiring.bridges.length > 0;
-    await this.#examineBridges();
+  async apply(natPlan: NatPlan): Promise<void> {
+    const [written, desired] = [this.#written, buildIptablesRules(natPlan)];
+    const writeAll = () =>
+      rewrite((actual) => formatInstallScript(this.#resolver, desired, actual));
+    this.invalidate();
+    await (written === undefined
+      ? writeAll()
+      : restore(formatUpdateScript(written, desired)).catch(writeAll));
+    this.#written = desired;
+    this.#hasBridges = natPlan.bridges.length > 0;
+    await this.#checkBridgeFilter();
   }
 
-  async isWhole(): Promise<boolean> {
-    await this.#examineBridges();
-    const found = await save().catch(() => undefined);
-    if (found === undefined || this.#written === undefined) return false;
-    return isInForce(this.#resolver, this.#written, found);
+  async isIntact(): Promise<boolean> {
+    await this.#checkBridgeFilter();
+    const actual = await save().catch(() => undefined);
+    if (actual === undefined || this.#written === undefined) return false;
+    return isRulesetInstalled(this.#resolver, this.#written, actual);
   }
 
-  forget(): void {
+  invalidate(): void {
     this.#written = undefined;
   }
 
@@ -70,23 +73,23 @@ class Iptables implements Firewall {
   }
 
   async resolvers(): Promise<readonly string[]> {
-    return resolversIn(await save());
+    return listResolvers(await save());
   }
 
   async remove(resolver: string): Promise<void> {
-    if (resolver === this.#resolver) this.forget();
-    await rewrite((found) => removing(resolver, found));
+    if (resolver === this.#resolver) this.invalidate();
+    await rewrite((actual) => formatRemovalScript(resolver, actual));
   }
 
-  async #examineBridges(): Promise<void> {
+  async #checkBridgeFilter(): Promise<void> {
     const setting = await readFile(bridgeSetting, "utf8").catch(() => "0");
-    this.problems = this.#hasBridges && setting.trim() === "0" ? [blindToBridges] : [];
+    this.problems = this.#hasBridges && setting.trim() === "0" ? [bridgeFilterWarning] : [];
   }
 }
 
 /** Retries, since another daemon may change the shared chain between the read and the write. */
-async function rewrite(scriptFor: (found: Ruleset) => string): Promise<void> {
-  for (const pauseMs of retryPausesMs) {
+async function rewrite(scriptFor: (actual: Ruleset) => string): Promise<void> {
+  for (const pauseMs of retryDelaysMs) {
     try {
       return await restore(scriptFor(await save()));
     } catch {
@@ -97,7 +100,7 @@ async function rewrite(scriptFor: (found: Ruleset) => string): Promise<void> {
 }
 
 async function save(): Promise<Ruleset> {
-  return readSaved(await runTool("iptables-save", []));
+  return parseIptablesSave(await runTool("iptables-save", []));
 }
 
 async function restore(script: string): Promise<void> {

@@ -1,50 +1,56 @@
 import { runTool } from "../../../../lib/io/run-tool.ts";
-import { bridgeTable, ipTable, refusedSet, resolverOfTable, tableNameOf } from "../../nft-rules.ts";
-import { type NftTable, removalOf, scriptOf } from "../../nft-script.ts";
-import type { Wiring } from "../../wiring.ts";
-import type { Firewall, RefusedPackets } from "./firewall.ts";
+import {
+  buildBridgeTable,
+  buildIpTable,
+  formatTableName,
+  parseTableName,
+  refusedSet,
+} from "../../nft-rules.ts";
+import { diffNftTables, formatTableRemoval, type NftTable } from "../../nft-script.ts";
+import type { NatPlan } from "../../wiring.ts";
+import type { DiscoveryFirewall, RefusedPackets } from "./firewall.ts";
 
-type Abilities = Readonly<Record<"hasTimeouts" | "hasBridges" | "hasShortcuts", boolean>>;
+type Capabilities = Readonly<Record<"hasTimeouts" | "hasBridges" | "hasShortcuts", boolean>>;
 
 /**
  * Opens the nftables backend of service discovery. Rejects if `nft` or the kernel lacks a feature.
  */
-export async function openNftables(resolver: string): Promise<Firewall> {
+export async function openNftables(resolver: string): Promise<DiscoveryFirewall> {
   await runTool("nft", ["list", "tables"]);
-  const sample = sampleWiring(resolver);
-  const check = (table: NftTable) => nft(scriptOf(undefined, table), ["--check"]);
+  const sample = createSamplePlan(resolver);
+  const check = (table: NftTable) => nft(diffNftTables(undefined, table), ["--check"]);
   const passes = (table: NftTable) =>
     check(table).then(
       () => true,
       () => false,
     );
-  const [hasTimeouts, hasBridges, hasShortcuts] = await Promise.all([
-    passes(ipTable(sample)),
-    passes(bridgeTable(sample)),
-    letsContainersMeet(),
+  const [hasTimeouts, hasBridges, hasFastPath] = await Promise.all([
+    passes(buildIpTable(sample)),
+    passes(buildBridgeTable(sample)),
+    allowsInterContainerTraffic(),
   ]);
-  if (!hasTimeouts) await check(ipTable(sample, { hasTimeouts }));
-  return new Nftables(resolver, { hasTimeouts, hasBridges, hasShortcuts });
+  if (!hasTimeouts) await check(buildIpTable(sample, { hasTimeouts }));
+  return new Nftables(resolver, { hasTimeouts, hasBridges, hasShortcuts: hasFastPath });
 }
 
 /** Returns a plan with one rule of each kind, for feature detection. */
-function sampleWiring(resolver: string): Wiring {
+function createSamplePlan(resolver: string): NatPlan {
   const one = [resolver];
   return {
     range: `${resolver}/32`,
     resolver,
     bridges: [],
     subnets: one,
-    doors: [],
+    servicePorts: [],
     containers: [],
-    circles: [{ members: one, addresses: one, neighbours: one }],
-    shortcuts: [{ address: resolver, port: 1, targets: one, of: 2 }],
+    groups: [{ members: one, addresses: one, neighbours: one }],
+    fastPaths: [{ address: resolver, port: 1, targets: one, total: 2 }],
     expects: "internal",
   };
 }
 
 /** An engine with `icc: false` drops all traffic between its containers. */
-async function letsContainersMeet(): Promise<boolean> {
+async function allowsInterContainerTraffic(): Promise<boolean> {
   const rules = await runTool("iptables-save", ["-t", "filter"]).catch(() => "");
   return !/^-A \S+ -i (docker0|br-\S+) -o \1 -j DROP$/m.test(rules);
 }
@@ -53,50 +59,50 @@ export function nft(lines: readonly string[], flags: readonly string[] = []): Pr
   return runTool("nft", [...flags, "--file", "-"], `${lines.join("\n")}\n`);
 }
 
-class Nftables implements Firewall {
-  readonly hasShortcuts: boolean;
+class Nftables implements DiscoveryFirewall {
+  readonly hasFastPath: boolean;
   readonly problems: readonly string[];
   readonly #table: string;
-  readonly #can: Abilities;
+  readonly #capabilities: Capabilities;
   #written: readonly NftTable[] = [];
 
-  constructor(resolver: string, can: Abilities) {
-    this.#table = tableNameOf(resolver);
-    this.#can = can;
-    this.hasShortcuts = can.hasShortcuts;
-    this.problems = can.hasBridges
+  constructor(resolver: string, capabilities: Capabilities) {
+    this.#table = formatTableName(resolver);
+    this.#capabilities = capabilities;
+    this.hasFastPath = capabilities.hasShortcuts;
+    this.problems = capabilities.hasBridges
       ? []
       : [
           "This kernel has no nftables bridge support, so containers on this node are not isolated at their bridge addresses. Run: modprobe br_netfilter",
         ];
   }
 
-  async apply(all: Wiring): Promise<void> {
-    const wiring = this.hasShortcuts ? all : { ...all, shortcuts: [], soleTargets: [] };
+  async apply(fullPlan: NatPlan): Promise<void> {
+    const natPlan = this.hasFastPath ? fullPlan : { ...fullPlan, fastPaths: [], soleTargets: [] };
     const tables = [
-      ipTable(wiring, this.#can),
-      ...(this.#can.hasBridges ? [bridgeTable(wiring)] : []),
+      buildIpTable(natPlan, this.#capabilities),
+      ...(this.#capabilities.hasBridges ? [buildBridgeTable(natPlan)] : []),
     ];
     const before = this.#written;
-    const lines = tables.flatMap((table, i) => scriptOf(before[i], table));
+    const lines = tables.flatMap((table, i) => diffNftTables(before[i], table));
     if (lines.length === 0) return;
-    this.forget();
+    this.invalidate();
     try {
       await nft(lines);
       this.#written = tables;
     } catch (error) {
       if (before.length === 0) throw error;
       // The rules were changed externally, so the diff did not apply. Write them in full.
-      await this.apply(all);
+      await this.apply(fullPlan);
     }
   }
 
   /** All rules share a table with the redirects, so the probe covers them. */
-  async isWhole(): Promise<boolean> {
+  async isIntact(): Promise<boolean> {
     return this.#written.length > 0;
   }
 
-  forget(): void {
+  invalidate(): void {
     this.#written = [];
   }
 
@@ -111,12 +117,14 @@ class Nftables implements Firewall {
   async resolvers(): Promise<readonly string[]> {
     const listed = await runTool("nft", ["list", "tables", "ip"]);
     return [...listed.matchAll(/^table ip (\S+)/gm)].flatMap(
-      ([, name = ""]) => resolverOfTable(name) ?? [],
+      ([, name = ""]) => parseTableName(name) ?? [],
     );
   }
 
   async remove(resolver: string): Promise<void> {
-    const families = this.#can.hasBridges ? ["ip", "bridge"] : ["ip"];
-    await nft(families.flatMap((family) => removalOf(`${family} ${tableNameOf(resolver)}`)));
+    const families = this.#capabilities.hasBridges ? ["ip", "bridge"] : ["ip"];
+    await nft(
+      families.flatMap((family) => formatTableRemoval(`${family} ${formatTableName(resolver)}`)),
+    );
   }
 }
