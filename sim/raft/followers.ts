@@ -70,7 +70,7 @@ export class Followers {
       case "compacted":
         process.loadSnapshot((snapshot) =>
           this.#send(feeder, to, `snapshot ${snapshot.meta.index}`, (receiver) =>
-            receiver.takeSnapshot({ ...snapshot, term }),
+            receiver.acceptSnapshot({ ...snapshot, term }),
           ),
         );
         return;
@@ -78,7 +78,7 @@ export class Followers {
         const { entries } = read;
         const batch = { term, leader, previous: after, entries, commitIndex };
         this.#send(feeder, to, `${entries.length} entries after ${after.index}`, (receiver) =>
-          receiver.takeCommitted(batch),
+          receiver.acceptCommitted(batch),
         );
         return;
       }

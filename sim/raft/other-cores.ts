@@ -4,7 +4,7 @@ import { type NodeId, type Random, randomBelow } from "../../src/lib/index.ts";
 import type { TargetConfiguration } from "../../src/raft/configuration.ts";
 import type { Message } from "../../src/raft/message.ts";
 import { Raft, type RaftOptions } from "../../src/raft/raft.ts";
-import type { RaftRules } from "../../src/raft/rules.ts";
+import type { RaftSafetyRules } from "../../src/raft/rules.ts";
 
 /** Treats messages from an older term as current. */
 export class TimelessRaft extends Raft {
@@ -66,7 +66,7 @@ export class SingleChangeRaft extends Raft {
 }
 
 /** Only the incoming voters count, as soon as their entry is appended. */
-export const singleChangeRules: Partial<RaftRules> = { decidingSets: ({ voters }) => [voters] };
+export const singleChangeRules: Partial<RaftSafetyRules> = { quorumSets: ({ voters }) => [voters] };
 
 /**
  * Backtracks to the start of the log after a rejection. This is safe, but it produces appends that

@@ -2,7 +2,7 @@
 
 import type { Disk } from "../../src/raft/io/disk.ts";
 import type { Raft, RaftOptions } from "../../src/raft/raft.ts";
-import { paperRules, type RaftRules } from "../../src/raft/rules.ts";
+import { paperRules, type RaftSafetyRules } from "../../src/raft/rules.ts";
 import { FarBackRaft, SingleChangeRaft, singleChangeRules, TimelessRaft } from "./other-cores.ts";
 
 /** Bugs in the code that drives the core, which a replaced safety rule cannot express. */
@@ -28,7 +28,7 @@ export type PlantedBug = {
   readonly section: string;
   /** Number of seeds within which it must be found. */
   readonly seeds: number;
-  readonly rules?: Partial<RaftRules>;
+  readonly rules?: Partial<RaftSafetyRules>;
   readonly driver?: DriverMistake;
   /** A core that mishandles some input. */
   readonly raft?: (options: RaftOptions) => Raft;
@@ -108,7 +108,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     section: "paper §5.2",
     seeds: 500,
     rules: {
-      decidingSets: ({ voters, votersOutgoing }) =>
+      quorumSets: ({ voters, votersOutgoing }) =>
         [voters, votersOutgoing]
           .filter(({ length }) => length > 0)
           .map((set) => (set.length > 2 ? set.slice(0, -2) : set)),
@@ -174,14 +174,14 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: "decides a joint configuration by the new half alone",
     section: "dissertation §4.3",
     seeds: 1_500,
-    rules: { decidingSets: ({ voters }) => [voters] },
+    rules: { quorumSets: ({ voters }) => [voters] },
   },
   {
     name: "decides a joint configuration by the old half alone",
     section: "dissertation §4.3",
     seeds: 1_500,
     rules: {
-      decidingSets: ({ voters, votersOutgoing }) =>
+      quorumSets: ({ voters, votersOutgoing }) =>
         votersOutgoing.length === 0 ? [voters] : [votersOutgoing],
     },
   },
@@ -190,7 +190,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     section: "dissertation §4.2.1",
     seeds: 500,
     rules: {
-      decidingSets: ({ voters, votersOutgoing, learners }) =>
+      quorumSets: ({ voters, votersOutgoing, learners }) =>
         votersOutgoing.length === 0
           ? [[...voters, ...learners]]
           : [[...voters, ...learners], votersOutgoing],
@@ -213,13 +213,13 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: "serves a read without confirmation by a quorum",
     section: "dissertation §6.4",
     seeds: 1_500,
-    rules: { mayAnswerRead: () => true },
+    rules: { mayServeRead: () => true },
   },
   {
     name: "confirms a read with the previous round",
     section: "etcd #20418",
     seeds: 1_500,
-    rules: { mayAnswerRead: ({ context, confirmed }) => context <= confirmed + 1 },
+    rules: { mayServeRead: ({ context, confirmed }) => context <= confirmed + 1 },
   },
   {
     name: "serves a read before a commit in its own term",
@@ -363,7 +363,7 @@ export const harmlessVariants: readonly PlantedBug[] = [
   },
 ];
 
-export function rulesWith(bug: PlantedBug | undefined): RaftRules {
+export function rulesWith(bug: PlantedBug | undefined): RaftSafetyRules {
   return bug?.rules === undefined ? paperRules : { ...paperRules, ...bug.rules };
 }
 
@@ -372,7 +372,7 @@ function wrap(disk: Disk): Disk {
   return {
     lock: (directory) => disk.lock(directory),
     makeDirectory: (directory) => disk.makeDirectory(directory),
-    names: (directory) => disk.names(directory),
+    list: (directory) => disk.list(directory),
     sizeOf: (path) => disk.sizeOf(path),
     open: (path, mode) => disk.open(path, mode),
     close: (descriptor) => disk.close(descriptor),

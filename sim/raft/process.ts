@@ -77,7 +77,7 @@ export class Process {
 
   /** Reports that a peer's exit closed the connection to it. */
   disconnected(from: NodeId): void {
-    this.raft.disconnected(from);
+    this.raft.reportDisconnect(from);
     this.drain();
   }
 
@@ -175,7 +175,7 @@ export class Process {
       if (this.#isOver) return;
       if (persist.snapshot !== undefined) this.#restore(persist.snapshot);
       checker.persisted(self, persist);
-      this.raft.persisted();
+      this.raft.markPersisted();
       this.#send(afterwards.filter((outgoing) => !isEarly(outgoing)));
       this.drain();
     });
@@ -230,7 +230,7 @@ export class Process {
     this.registers.note(entry, { hasEffect });
     checker.checkApplied(self, entry, this.registers.digest);
     if (proposal !== undefined) this.#acknowledge(id);
-    this.raft.applied(index);
+    this.raft.markApplied(index);
     this.#entriesSinceSnapshot += 1;
   }
 

@@ -80,7 +80,7 @@ export class SimDisk implements Disk {
     // The only directory always exists.
   }
 
-  async names(directory: string): Promise<readonly string[]> {
+  async list(directory: string): Promise<readonly string[]> {
     return [...this.#names.keys()].map((path) => path.slice(directory.length + 1));
   }
 

@@ -117,7 +117,7 @@ export async function startDaemon(
     logger,
     timing: timing.raft,
     bootstrap: isFirst,
-    feeders: () => [...members()],
+    extraSources: () => [...members()],
     knownHead,
     snapshots: timing.snapshots,
     onFatal: (error) => context.violated(`${self} has lost its log: ${String(error)}`),
@@ -132,7 +132,7 @@ export async function startDaemon(
   const gossip = await startOwnGossip(context, host, {
     network,
     admitted,
-    lastContactMs: (node) => raft.heardMs(node),
+    lastContactMs: (node) => raft.lastContactMs(node),
     logger,
   });
   const { cell: observations } = decodeObservations(gossip, decodeOnce);

@@ -198,7 +198,7 @@ export class Host {
       logger: this.#logger(),
       timing,
       bootstrap: isFirst,
-      feeders: this.#others,
+      extraSources: this.#others,
       knownHead,
       snapshots,
       ...(proposalTimeoutMs === undefined ? {} : { proposalTimeoutMs }),

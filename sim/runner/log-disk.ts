@@ -85,7 +85,7 @@ export class LogDisk {
   /** Counts the snapshot files. Undefined for the in-memory store. */
   async snapshotFiles(): Promise<number | undefined> {
     if (this.#options.store === "memory") return undefined;
-    const names = await this.#files.names(directory);
+    const names = await this.#files.list(directory);
     return names.filter((name) => name.endsWith(".snapshot")).length;
   }
 

@@ -2,7 +2,11 @@
 
 import { type Random, randomBelow } from "../../src/lib/index.ts";
 import type { FeedLimits } from "../../src/raft/followers/feed-server.ts";
-import { electionMsOf, type RaftTiming, type SnapshotPolicy } from "../../src/raft/index.ts";
+import {
+  minElectionTimeoutMs,
+  type RaftTiming,
+  type SnapshotPolicy,
+} from "../../src/raft/index.ts";
 import type { Weather } from "../gossip/network.ts";
 import type { Disorder } from "../links.ts";
 
@@ -86,7 +90,7 @@ export function drawSwarm(random: Random): Swarm {
     [5, 12],
   ]);
   const timing: RaftTiming = { tickMs: one([20, 50]), heartbeatTicks, electionTicks };
-  const electionMs = electionMsOf(timing);
+  const electionMs = minElectionTimeoutMs(timing);
   const isLarge = chance(0.08);
   const drawn = isAboutMembers ? memberHappenings : happenings.filter(() => chance(0.5));
   return {
@@ -98,7 +102,7 @@ export function drawSwarm(random: Random): Swarm {
       everyEntries: isLarge ? 25 : one([4, isAboutMembers ? 6 : 10, 25]),
       everyBytes: chance(0.2) ? 400 : 2 ** 20,
       retainedEntries: isAboutMembers ? 0 : one([0, 2, 8]),
-      maxPutOff: one([0, 0, 8]),
+      maxDeferredCompactions: one([0, 0, 8]),
     },
     snapshotBytes: isLarge ? severalChunks : 16 * 2 ** 10,
     feedLimits: chance(0.3) ? { member: 1, relay: 1 } : undefined,

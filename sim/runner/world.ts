@@ -1,7 +1,7 @@
 // Runs one seed of the Raft runner simulation.
 
 import { randomBelow, seededRandom } from "../../src/lib/index.ts";
-import { electionMsOf } from "../../src/raft/index.ts";
+import { minElectionTimeoutMs } from "../../src/raft/index.ts";
 import { Links } from "../links.ts";
 import { Trace } from "../raft/trace.ts";
 import { VirtualTime } from "../virtual-time.ts";
@@ -129,7 +129,7 @@ class World extends VirtualTime {
     };
     const isLeading = () => first?.isLeader === true && this.#hosts.every(({ awake }) => awake);
     const leadsAfter = await this.until(startMs, isLeading, 20);
-    await this.passUntil(this.queue.now + 2 * electionMsOf(this.#swarm.timing));
+    await this.passUntil(this.queue.now + 2 * minElectionTimeoutMs(this.#swarm.timing));
     this.#nemesis.change(target);
     const tookMs = await this.until(startMs, isDone, 20);
     if (leadsAfter === undefined || tookMs === undefined)
@@ -154,7 +154,7 @@ class World extends VirtualTime {
 
   async #recover(): Promise<number> {
     const fromMs = this.queue.now;
-    const limitMs = healMs + healElections * electionMsOf(this.#swarm.timing);
+    const limitMs = healMs + healElections * minElectionTimeoutMs(this.#swarm.timing);
     let fresh: ReturnType<Clients["askAll"]> | undefined;
     const problem = () => this.#clients.unanswered ?? this.#unequal();
     await this.#mustHold(limitMs, problem);

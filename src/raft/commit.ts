@@ -4,8 +4,8 @@
 import { allMembers, encodeConfiguration, isJoint, isVoter, leaveJoint } from "./configuration.ts";
 import type { Entry } from "./log-storage.ts";
 import { quorumValue } from "./quorum.ts";
-import { sizeOf } from "./raft-log.ts";
-import { becomeFollower, decidingSets, type RaftState, send } from "./raft-state.ts";
+import { entrySize } from "./raft-log.ts";
+import { becomeFollower, quorumSets, type RaftState, send } from "./raft-state.ts";
 import { advanceReads } from "./reads.ts";
 import type { Leader } from "./role.ts";
 import { announceCommit, broadcastAppend, trackMembers } from "./sending.ts";
@@ -27,17 +27,17 @@ export function appendAsLeader(
   }));
   log.append(entries);
   state.configurations.append(entries);
-  const bytes = entries.reduce((sum, entry) => sum + sizeOf(entry), 0);
+  const bytes = entries.reduce((sum, entry) => sum + entrySize(entry), 0);
   leader.uncommitted.push({ lastIndex: log.lastIndex, bytes });
   // Removed members still receive the change that removes them, until it is committed.
   const members = allMembers(state.configurations.current);
   trackMembers(state, leader, { members, keepOthers: true });
-  countSelf(state, leader);
+  updateSelfProgress(state, leader);
   broadcastAppend(state, leader);
 }
 
 /** Updates the leader's own match index. Only durable entries count. */
-export function countSelf(state: RaftState, leader: Leader): void {
+export function updateSelfProgress(state: RaftState, leader: Leader): void {
   const { stableIndex, lastIndex } = state.log;
   const matchIndex = state.rules.selfMatchIndex({ stableIndex, lastIndex });
   leader.members.get(state.self)?.acknowledge(matchIndex);
@@ -50,7 +50,7 @@ export function countSelf(state: RaftState, leader: Leader): void {
 export function advanceCommit(state: RaftState, leader: Leader): boolean {
   const { log, rules, term } = state;
   const matched = quorumValue(
-    decidingSets(state),
+    quorumSets(state),
     (node) => leader.members.get(node)?.matchIndex ?? 0,
   );
   if (matched <= log.commitIndex) return false;
@@ -58,16 +58,16 @@ export function advanceCommit(state: RaftState, leader: Leader): boolean {
   const { currentIndex } = state.configurations;
   // This is the last chance to notify the members that the configuration removes.
   const isConfigurationNew = currentIndex > log.commitIndex && currentIndex <= matched;
-  const isToldToAll = state.announcement === "at_once" || isConfigurationNew;
+  const shouldBroadcast = state.announcement === "at_once" || isConfigurationNew;
   log.commitTo(matched);
   while ((leader.uncommitted[0]?.lastIndex ?? Number.POSITIVE_INFINITY) <= matched) {
     leader.uncommitted.shift();
   }
   advanceReads(state, leader);
-  if (isToldToAll) broadcastAppend(state, leader);
+  if (shouldBroadcast) broadcastAppend(state, leader);
   else announceCommit(state, leader, { onlyAwaited: true });
   finishConfiguration(state, leader);
-  return isToldToAll;
+  return shouldBroadcast;
 }
 
 /**

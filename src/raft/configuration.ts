@@ -39,15 +39,15 @@ export function allVoters(configuration: Configuration): readonly NodeId[] {
 }
 
 /** Caches {@link allMembers}, which runs for every message. Configurations are immutable. */
-const membersOf = new WeakMap<Configuration, readonly NodeId[]>();
+const memberCache = new WeakMap<Configuration, readonly NodeId[]>();
 
 /** Returns all voters and learners, sorted. */
 export function allMembers(configuration: Configuration): readonly NodeId[] {
-  const known = membersOf.get(configuration);
+  const known = memberCache.get(configuration);
   if (known !== undefined) return known;
   const { voters, votersOutgoing, learners, learnersNext } = configuration;
   const members = sortedUnion(voters, votersOutgoing, learners, learnersNext);
-  membersOf.set(configuration, members);
+  memberCache.set(configuration, members);
   return members;
 }
 
@@ -65,15 +65,18 @@ export function simpleConfiguration({ voters, learners }: TargetConfiguration): 
  * Returns the next configuration towards `target`: a joint one if voters change (dissertation
  * §4.3), or the target itself if only learners do, since they count in no quorum.
  */
-export function stepTowards(current: Configuration, target: TargetConfiguration): Configuration {
-  const wanted = simpleConfiguration(target);
-  if (isSameSet(current.voters, wanted.voters)) return wanted;
+export function nextConfiguration(
+  current: Configuration,
+  target: TargetConfiguration,
+): Configuration {
+  const desired = simpleConfiguration(target);
+  if (isSameSet(current.voters, desired.voters)) return desired;
   return {
-    voters: wanted.voters,
+    voters: desired.voters,
     votersOutgoing: current.voters,
     // A node cannot be both voter and learner, so demotion waits for the joint state to end.
-    learners: wanted.learners.filter((node) => !current.voters.includes(node)),
-    learnersNext: wanted.learners.filter((node) => current.voters.includes(node)),
+    learners: desired.learners.filter((node) => !current.voters.includes(node)),
+    learnersNext: desired.learners.filter((node) => current.voters.includes(node)),
   };
 }
 
@@ -86,14 +89,19 @@ export function leaveJoint(joint: Configuration): Configuration {
 }
 
 /** Returns an error message if the target is invalid. */
-export function problemOf({ voters, learners }: TargetConfiguration): string | undefined {
+export function validateConfiguration({
+  voters,
+  learners,
+}: TargetConfiguration): string | undefined {
   if (voters.length === 0) return "A configuration needs at least one voter.";
   if (voters.length + learners.length > maxMembers) {
     return `A configuration can have at most ${maxMembers} members, but this one has ${voters.length + learners.length}.`;
   }
   const all = [...voters, ...learners];
-  const twice = all.find((node, position) => all.indexOf(node) !== position);
-  return twice === undefined ? undefined : `Node ${twice} is listed twice in the configuration.`;
+  const duplicate = all.find((node, position) => all.indexOf(node) !== position);
+  return duplicate === undefined
+    ? undefined
+    : `Node ${duplicate} is listed twice in the configuration.`;
 }
 
 export function isSameSet(left: readonly NodeId[], right: readonly NodeId[]): boolean {

@@ -7,11 +7,11 @@ import { allMembers, allVoters, isVoter } from "./configuration.ts";
 import { maxLogNumber } from "./log-storage.ts";
 import type { PreVoteRequest, PreVoteResponse, VoteRequest, VoteResponse } from "./message.ts";
 import { Progress } from "./progress.ts";
-import { tally } from "./quorum.ts";
+import { voteResult } from "./quorum.ts";
 import {
   becomeFollower,
-  decidingSets,
   enterTerm,
+  quorumSets,
   type RaftState,
   restartElectionTimer,
   send,
@@ -29,12 +29,12 @@ export function mayCampaign({ configurations, log, self, term }: RaftState): boo
   if (term >= maxLogNumber) return false;
   const { current, currentIndex } = configurations;
   if (isVoter(current, self)) return true;
-  const isRemovalOpen = currentIndex > log.commitIndex;
-  return isRemovalOpen && isVoter(configurations.at(currentIndex - 1), self);
+  const isRemovalPending = currentIndex > log.commitIndex;
+  return isRemovalPending && isVoter(configurations.at(currentIndex - 1), self);
 }
 
 /** Much shorter than an election timeout, so that no candidate can delay the others for long. */
-const concedingTicks = 1;
+const deferralTicks = 1;
 
 /**
  * Requests pre-votes (dissertation §9.6). The term is unchanged, so a node that cannot win causes
@@ -102,7 +102,7 @@ export function isLeaseHeld(state: RaftState): boolean {
  * the vote. The higher id rejects the other, but only during its first tick, because it may be
  * unable to win itself.
  */
-function goesFirst(state: RaftState, from: NodeId, request: PreVoteRequest): boolean {
+function winsTieBreak(state: RaftState, from: NodeId, request: PreVoteRequest): boolean {
   const { role, electionElapsedTicks, log, self } = state;
   const { lastEntry, term } = request;
   if (term !== state.term + 1) return false;
@@ -112,19 +112,23 @@ function goesFirst(state: RaftState, from: NodeId, request: PreVoteRequest): boo
 }
 
 /** Delays this node's campaign after it grants a pre-vote, so that the election can finish. */
-function giveWay(state: RaftState): void {
-  const soonestTicks = state.electionElapsedTicks + 1 + concedingTicks;
+function deferCampaign(state: RaftState): void {
+  const soonestTicks = state.electionElapsedTicks + 1 + deferralTicks;
   state.electionTimeoutTicks = Math.max(state.electionTimeoutTicks, soonestTicks);
 }
 
-export function answerPreVote(state: RaftState, from: NodeId, request: PreVoteRequest): void {
+export function handlePreVoteRequest(
+  state: RaftState,
+  from: NodeId,
+  request: PreVoteRequest,
+): void {
   const isUpToDate = state.rules.isUpToDate({
     candidate: request.lastEntry,
     own: state.log.lastEntry,
   });
-  const isRival = goesFirst(state, from, request);
+  const isRival = winsTieBreak(state, from, request);
   const isGranted = request.term > state.term && isUpToDate && !isRival;
-  if (isGranted) giveWay(state);
+  if (isGranted) deferCampaign(state);
   const term = isGranted ? request.term : state.term;
   // Always respond: a rejection lets a node with an older term catch up.
   send(state, from, { kind: "pre_vote_response", term, isGranted });
@@ -133,7 +137,7 @@ export function answerPreVote(state: RaftState, from: NodeId, request: PreVoteRe
 }
 
 /** Handles a vote request for the current term. A node that is not yet a voter also responds. */
-export function answerVote(state: RaftState, from: NodeId, request: VoteRequest): void {
+export function handleVoteRequest(state: RaftState, from: NodeId, request: VoteRequest): void {
   const { rules, term, vote } = state;
   const isFree = rules.isVoteFree({
     vote,
@@ -159,14 +163,14 @@ export function countVote(
   if (role.kind === "follower" || role.kind === "leader") return;
   const isPreVote = kind === "pre_vote_response";
   if (isPreVote !== (role.kind === "pre_candidate")) return;
-  const isOfThisElection = isPreVote && isGranted ? term === state.term + 1 : term === state.term;
-  if (!isOfThisElection) return;
+  const isCurrentElection = isPreVote && isGranted ? term === state.term + 1 : term === state.term;
+  if (!isCurrentElection) return;
   if (!role.votes.has(from)) role.votes.set(from, isGranted);
   concludeElection(state, role);
 }
 
 function concludeElection(state: RaftState, candidate: Candidate): void {
-  const result = tally(decidingSets(state), candidate.votes);
+  const result = voteResult(quorumSets(state), candidate.votes);
   if (result === "lost") becomeFollower(state, { term: state.term, leader: undefined });
   if (result !== "won") return;
   if (candidate.kind === "pre_candidate") campaign(state, { isTransfer: false });

@@ -29,7 +29,7 @@ export function parseEntries(value: unknown): readonly Entry[] {
 function parseEntry(value: unknown): Entry {
   if (Array.isArray(value) && value.length === 4) {
     const [kind, index, term, data]: readonly unknown[] = value;
-    if (isKind(kind) && isPosition(index) && isPosition(term) && data instanceof Uint8Array) {
+    if (isKind(kind) && isLogNumber(index) && isLogNumber(term) && data instanceof Uint8Array) {
       return { kind, index, term, data };
     }
   }
@@ -37,7 +37,7 @@ function parseEntry(value: unknown): Entry {
 }
 
 /** Checks that entries are contiguous and their configurations decode, as the log assumes. */
-export function assertEntriesFollow(
+export function assertEntriesContiguous(
   previous: EntryId,
   entries: readonly Entry[],
   { maxTerm }: { readonly maxTerm: number },
@@ -56,6 +56,6 @@ function isKind(value: unknown): value is Entry["kind"] {
   return kinds.includes(value);
 }
 
-function isPosition(value: unknown): value is number {
+function isLogNumber(value: unknown): value is number {
   return Number.isInteger(value) && Number(value) >= 0 && Number(value) <= maxLogNumber;
 }

@@ -1,6 +1,6 @@
 import { assert } from "../lib/index.ts";
 import type { Entry, HardState, LogStorage, SnapshotMeta } from "./log-storage.ts";
-import { type Snapshot, sizeOf } from "./raft-log.ts";
+import { entrySize, type Snapshot } from "./raft-log.ts";
 
 export type SaveBatch = {
   readonly hardState?: HardState;
@@ -50,7 +50,7 @@ export class MemoryLogStorage implements LogStorage {
     for (let index = from; index <= to; index += 1) {
       const entry = this.#entries[index - this.#firstIndex];
       if (entry === undefined) break;
-      bytes += sizeOf(entry);
+      bytes += entrySize(entry);
       if (bytes > maxBytes && result.length > 0) break;
       result.push(entry);
     }

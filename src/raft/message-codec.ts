@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { PeerCodec } from "../transport/index.ts";
 import { parseConfiguration } from "./configuration.ts";
-import { assertEntriesFollow, entryToWire, parseEntries } from "./entry-codec.ts";
+import { assertEntriesContiguous, entryToWire, parseEntries } from "./entry-codec.ts";
 import { maxLogNumber } from "./log-storage.ts";
 import type { PeerMessage } from "./message.ts";
 import { RaftError } from "./raft-error.ts";
@@ -11,9 +11,9 @@ import { RaftError } from "./raft-error.ts";
 /** The frame size limit of the peer network. */
 export const maxFrameBytes = 4 * 2 ** 20;
 const maxMessagesPerFrame = 4_096;
-const maxRoundName = 64;
+const maxRoundIdLength = 64;
 /** Truncates logged validation errors, which can quote keys of any length from the peer. */
-const maxProblemText = 160;
+const maxErrorLength = 160;
 
 /** Enough for 4 MiB of empty entries at five values each. */
 const packr = new PeerCodec({ maxValues: 2 ** 20 });
@@ -22,7 +22,7 @@ const natural = z.int().nonnegative();
 /** An index or term that the log format can store. */
 const position = z.int().nonnegative().max(maxLogNumber);
 const entryId = z.strictObject({ index: position, term: position });
-const roundName = z.string().max(maxRoundName);
+const roundId = z.string().max(maxRoundIdLength);
 const configuration = z.unknown().transform((parts) => parseConfiguration(parts));
 
 const entries = z.unknown().transform((list) => parseEntries(list));
@@ -65,10 +65,10 @@ const messageSchema = z.discriminatedUnion("kind", [
     bytes: natural,
   }),
   z.strictObject({ kind: z.literal("timeout_now"), term: position }),
-  z.strictObject({ kind: z.literal("read_request"), round: roundName }),
+  z.strictObject({ kind: z.literal("read_request"), round: roundId }),
   z.strictObject({
     kind: z.literal("read_answer"),
-    round: roundName,
+    round: roundId,
     index: position.nullable(),
   }),
 ]);
@@ -107,21 +107,21 @@ export function decodeFrame(frame: Uint8Array): readonly PeerMessage[] {
     const text = `Expected a list of at most ${maxMessagesPerFrame} messages from the peer.`;
     throw new RaftError("malformed_message", text);
   }
-  return unpacked.map(readMessage);
+  return unpacked.map(parseMessage);
 }
 
 /** Validates one message and throws on the first error. */
-function readMessage(value: unknown, position: number): PeerMessage {
+function parseMessage(value: unknown, position: number): PeerMessage {
   const parsed = messageSchema.safeParse(value);
   if (!parsed.success) {
     const [problem] = parsed.error.issues;
     const where = `${[position, ...(problem?.path ?? [])].join(".")}: ${problem?.message}`;
-    const text = `A peer sent an invalid message at ${where.slice(0, maxProblemText)}`;
+    const text = `A peer sent an invalid message at ${where.slice(0, maxErrorLength)}`;
     throw new RaftError("malformed_message", text);
   }
   const message = parsed.data;
   if (message.kind === "append_request") {
-    assertEntriesFollow(message.previous, message.entries, { maxTerm: message.term });
+    assertEntriesContiguous(message.previous, message.entries, { maxTerm: message.term });
   }
   return message;
 }

@@ -112,7 +112,7 @@ export type ReadRequest = {
   readonly round: string;
 };
 
-export type ReadAnswer = {
+export type ReadResponse = {
   readonly kind: "read_answer";
   readonly round: string;
   /** Null if the sender is not the leader or has too many pending reads. */
@@ -124,6 +124,6 @@ export type PeerMessage =
   | Exclude<Message, SnapshotRequest>
   | SnapshotOffer
   | ReadRequest
-  | ReadAnswer;
+  | ReadResponse;
 
 export type Outgoing = { readonly to: NodeId; readonly message: Message };

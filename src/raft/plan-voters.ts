@@ -15,7 +15,7 @@ export type VoterCandidate = {
   /** Unreachable for long enough to be replaced as a voter. */
   readonly isFailed: boolean;
   /** Reports that its log is nearly caught up, so it would soon be ready. */
-  readonly isNear?: boolean;
+  readonly isNearlyCaughtUp?: boolean;
   /** Voters are spread over zones. */
   readonly zone?: string;
 };
@@ -43,11 +43,11 @@ export function planVoters({
   if (isJoint(current)) return undefined;
   const ready = new Set(members.filter(({ isReady }) => isReady).map(({ nodeId }) => nodeId));
   const voters = chooseVoters(members, current, maxVoters);
-  const arriving = voters.filter((node) => !current.voters.includes(node));
-  const isPrepared = arriving.every((node) => current.learners.includes(node) && ready.has(node));
+  const incoming = voters.filter((node) => !current.voters.includes(node));
+  const isPrepared = incoming.every((node) => current.learners.includes(node) && ready.has(node));
   const target = isPrepared
     ? { voters, learners: [] }
-    : { voters: current.voters, learners: arriving };
+    : { voters: current.voters, learners: incoming };
   const isSame =
     isSameSet(target.voters, current.voters) && isSameSet(target.learners, current.learners);
   const isSafe = hasMajority(current.voters, ready) && hasMajority(target.voters, ready);
@@ -60,22 +60,22 @@ function chooseVoters(
   maxVoters: number,
 ): readonly NodeId[] {
   const isFit = ({ isEligible, isFailed }: VoterCandidate) => isEligible && !isFailed;
-  const seated = members.filter(({ nodeId }) => current.voters.includes(nodeId));
-  const kept = seated.filter(isFit);
-  const unfit = seated.filter((member) => !isFit(member));
-  const fresh = members.filter(
+  const currentVoters = members.filter(({ nodeId }) => current.voters.includes(nodeId));
+  const kept = currentVoters.filter(isFit);
+  const unfit = currentVoters.filter((member) => !isFit(member));
+  const promotable = members.filter(
     (member) => !current.voters.includes(member.nodeId) && member.isHealthy && isFit(member),
   );
   // Prefer learners whose promotion has already started.
-  const begun = fresh.filter(({ nodeId }) => current.learners.includes(nodeId));
+  const promoting = promotable.filter(({ nodeId }) => current.learners.includes(nodeId));
   // Demote an unfit voter only if it has a replacement: fewer voters tolerate fewer failures.
-  const seats = Math.max(
-    largestOdd(Math.min(maxVoters, kept.length + fresh.length)),
-    largestOdd(Math.min(maxVoters, seated.length)),
+  const voterCount = Math.max(
+    largestOdd(Math.min(maxVoters, kept.length + promotable.length)),
+    largestOdd(Math.min(maxVoters, currentVoters.length)),
   );
-  const rest = fresh.filter((member) => !begun.includes(member));
-  const chosen = [kept, begun, rest, unfit].reduce<readonly VoterCandidate[]>(
-    (voters, candidates) => spread(voters, candidates, seats),
+  const rest = promotable.filter((member) => !promoting.includes(member));
+  const chosen = [kept, promoting, rest, unfit].reduce<readonly VoterCandidate[]>(
+    (voters, candidates) => spreadOverZones(voters, candidates, voterCount),
     [],
   );
   // Without candidates, keep the current voters: an empty configuration could never recover.
@@ -83,36 +83,41 @@ function chooseVoters(
 }
 
 /** Adds candidates from the zone with the fewest voters, breaking ties by score and id. */
-function spread(
+function spreadOverZones(
   chosen: readonly VoterCandidate[],
   candidates: readonly VoterCandidate[],
-  seats: number,
+  voterCount: number,
 ): readonly VoterCandidate[] {
   const result = [...chosen];
-  const left = [...candidates].sort(
-    (a, b) => worthOf(b) - worthOf(a) || (a.nodeId < b.nodeId ? -1 : 1),
+  const remaining = [...candidates].sort(
+    (a, b) => scoreCandidate(b) - scoreCandidate(a) || (a.nodeId < b.nodeId ? -1 : 1),
   );
-  while (result.length < seats && left.length > 0) {
-    const crowding = left.map(({ zone }) => result.filter((voter) => voter.zone === zone).length);
-    const [next] = left.splice(bestOf(left, crowding), 1);
+  while (result.length < voterCount && remaining.length > 0) {
+    const zoneCounts = remaining.map(
+      ({ zone }) => result.filter((voter) => voter.zone === zone).length,
+    );
+    const [next] = remaining.splice(findBestIndex(remaining, zoneCounts), 1);
     if (next !== undefined) result.push(next);
   }
   return result;
 }
 
-function worthOf({ isHealthy, isNear = false }: VoterCandidate): number {
-  return (isHealthy ? 2 : 0) + (isNear ? 1 : 0);
+function scoreCandidate({ isHealthy, isNearlyCaughtUp = false }: VoterCandidate): number {
+  return (isHealthy ? 2 : 0) + (isNearlyCaughtUp ? 1 : 0);
 }
 
 /**
  * Returns the index of the first candidate in the zone with the fewest voters, healthy ones first.
  */
-function bestOf(left: readonly VoterCandidate[], crowding: readonly number[]): number {
+function findBestIndex(
+  remaining: readonly VoterCandidate[],
+  zoneCounts: readonly number[],
+): number {
   let best = 0;
-  for (let position = 1; position < left.length; position += 1) {
-    const isAsHealthy = left[position]?.isHealthy === left[best]?.isHealthy;
-    const isLessCrowded = (crowding[position] ?? 0) < (crowding[best] ?? 0);
-    if (isAsHealthy && isLessCrowded) best = position;
+  for (let position = 1; position < remaining.length; position += 1) {
+    const isAsHealthy = remaining[position]?.isHealthy === remaining[best]?.isHealthy;
+    const hasFewerInZone = (zoneCounts[position] ?? 0) < (zoneCounts[best] ?? 0);
+    if (isAsHealthy && hasFewerInZone) best = position;
   }
   return best;
 }
@@ -122,6 +127,6 @@ function largestOdd(count: number): number {
 }
 
 function hasMajority(voters: readonly NodeId[], healthy: ReadonlySet<NodeId>): boolean {
-  const answering = voters.filter((node) => healthy.has(node)).length;
-  return answering > voters.length / 2;
+  const healthyCount = voters.filter((node) => healthy.has(node)).length;
+  return healthyCount > voters.length / 2;
 }

@@ -15,10 +15,10 @@ export class Progress {
   snapshotIndex = 0;
   /** Whether sending is paused until a response arrives. */
   isPaused = false;
-  ticksSinceHeard = 0;
+  ticksSinceContact = 0;
   ticksInSnapshot = 0;
   /** The last commit index sent to the member. The message may have been lost. */
-  toldCommitIndex = 0;
+  sentCommitIndex = 0;
   /** A client on the member waits for commits up to this index. */
   awaitedIndex = 0;
   /** The newest read round that the member confirmed. */
@@ -62,7 +62,7 @@ export class Progress {
    * Records a sent append. An empty one has a last index below `nextIndex`. Sending pauses after a
    * probe, including an empty append beyond the in-flight limit.
    */
-  sent(
+  recordSent(
     append: { readonly lastIndex: number; readonly bytes: number },
     limits: { readonly messages: number; readonly bytes: number },
   ): void {

@@ -61,7 +61,7 @@ const requestSchema = z.discriminatedUnion("kind", [
     offset: natural,
   }),
 ]);
-const answerSchema = z.discriminatedUnion("kind", [
+const responseSchema = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("accepted") }),
   z.strictObject({ kind: z.literal("position"), index: position, term: position }),
   z.strictObject({ kind: z.literal("chunk"), data: bytes }),
@@ -75,9 +75,9 @@ export type LeaderRequest = z.infer<typeof requestSchema>;
  * - `chunk`: part of the requested snapshot.
  * - `refused`: the node is not the leader, is busy, or lacks that snapshot.
  */
-export type LeaderAnswer = z.infer<typeof answerSchema>;
+export type LeaderResponse = z.infer<typeof responseSchema>;
 
-export function encodeExchange(value: LeaderRequest | LeaderAnswer): Uint8Array {
+export function encodeLeaderRpc(value: LeaderRequest | LeaderResponse): Uint8Array {
   return new Uint8Array(packr.pack(value));
 }
 
@@ -92,8 +92,8 @@ export function decodeLeaderRequest(body: Uint8Array): LeaderRequest {
 }
 
 /** @throws RaftError `malformed_message`. */
-export function decodeLeaderAnswer(body: Uint8Array): LeaderAnswer {
-  return parse(answerSchema, body);
+export function decodeLeaderResponse(body: Uint8Array): LeaderResponse {
+  return parse(responseSchema, body);
 }
 
 function parse<Value>(schema: z.ZodType<Value>, body: Uint8Array): Value {

@@ -7,7 +7,7 @@ import type { Entry, EntryId, LogReader, SnapshotMeta } from "./log-storage.ts";
 /** Approximate size of an entry without its data, on the wire and on disk. */
 const entryOverheadBytes = 32;
 
-export function sizeOf(entry: Entry): number {
+export function entrySize(entry: Entry): number {
   return entry.data.byteLength + entryOverheadBytes;
 }
 
@@ -26,7 +26,7 @@ export class RaftLog {
   #tail: Entry[] = [];
   #pendingSnapshot: Snapshot | undefined;
   #commitIndex: number;
-  #handedOutIndex: number;
+  #applyingIndex: number;
   #appliedIndex: number;
 
   constructor(
@@ -38,7 +38,7 @@ export class RaftLog {
     this.#commitIndex = Math.max(commitIndex, reader.snapshotMeta()?.index ?? 0);
     assert(this.#commitIndex <= this.lastIndex, "the commit index on disk is within the log");
     assert(appliedIndex <= this.#commitIndex, "only committed entries are applied");
-    this.#handedOutIndex = appliedIndex;
+    this.#applyingIndex = appliedIndex;
     this.#appliedIndex = appliedIndex;
   }
 
@@ -95,7 +95,7 @@ export class RaftLog {
   }
 
   /** Whether the log has a conflicting entry at that index. False if compacted or absent. */
-  differs({ index, term }: EntryId): boolean {
+  conflictsWith({ index, term }: EntryId): boolean {
     const own = this.term(index);
     return own !== undefined && own !== term;
   }
@@ -129,12 +129,12 @@ export class RaftLog {
     if (from <= stableTo) {
       result.push(...this.#reader.entries({ from, to: stableTo, maxBytes }));
       if (result.length < stableTo - from + 1) return result;
-      for (const entry of result) bytes += sizeOf(entry);
+      for (const entry of result) bytes += entrySize(entry);
     }
     for (let index = Math.max(from, this.#tailStart); index <= to; index += 1) {
       const entry = this.#tail[index - this.#tailStart];
       if (entry === undefined) break;
-      bytes += sizeOf(entry);
+      bytes += entrySize(entry);
       if (bytes > maxBytes && result.length > 0) break;
       result.push(entry);
     }
@@ -186,7 +186,7 @@ export class RaftLog {
   }
 
   /** Records a finished write. Entries that were superseded meanwhile stay unstable. */
-  persisted({
+  markPersisted({
     entries,
     snapshot,
   }: {
@@ -194,7 +194,7 @@ export class RaftLog {
     readonly snapshot: Snapshot | undefined;
   }): void {
     if (snapshot !== undefined) {
-      this.#handedOutIndex = Math.max(this.#handedOutIndex, snapshot.meta.index);
+      this.#applyingIndex = Math.max(this.#applyingIndex, snapshot.meta.index);
       this.#appliedIndex = Math.max(this.#appliedIndex, snapshot.meta.index);
       if (this.#pendingSnapshot === snapshot) this.#pendingSnapshot = undefined;
     }
@@ -211,14 +211,14 @@ export class RaftLog {
   /** Returns the next committed entries to apply. Each is returned once, and only when durable. */
   takeCommitted(maxBytes: number): readonly Entry[] {
     const to = Math.min(this.#commitIndex, this.stableIndex);
-    if (this.#pendingSnapshot !== undefined || this.#handedOutIndex >= to) return [];
-    const entries = this.entries({ from: this.#handedOutIndex + 1, to, maxBytes });
-    this.#handedOutIndex += entries.length;
+    if (this.#pendingSnapshot !== undefined || this.#applyingIndex >= to) return [];
+    const entries = this.entries({ from: this.#applyingIndex + 1, to, maxBytes });
+    this.#applyingIndex += entries.length;
     return entries;
   }
 
-  applied(index: number): void {
-    assert(index <= this.#handedOutIndex, "only entries returned by takeCommitted are applied");
+  markApplied(index: number): void {
+    assert(index <= this.#applyingIndex, "only entries returned by takeCommitted are applied");
     this.#appliedIndex = Math.max(this.#appliedIndex, index);
   }
 }

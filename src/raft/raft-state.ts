@@ -5,11 +5,11 @@ import { randomBelow } from "../lib/index.ts";
 import type { ConfigurationHistory } from "./configuration.ts";
 import { maxLogNumber } from "./log-storage.ts";
 import type { Message, Outgoing } from "./message.ts";
-import type { DecidingSets } from "./quorum.ts";
+import type { QuorumSets } from "./quorum.ts";
 import type { RaftLog } from "./raft-log.ts";
 import type { ConfirmedRead } from "./ready.ts";
 import type { Role } from "./role.ts";
-import type { RaftRules } from "./rules.ts";
+import type { RaftSafetyRules } from "./rules.ts";
 import type { RaftLimits, RaftTiming } from "./timing.ts";
 
 /**
@@ -29,7 +29,7 @@ export type RaftState = {
   readonly self: NodeId;
   readonly log: RaftLog;
   readonly configurations: ConfigurationHistory;
-  readonly rules: RaftRules;
+  readonly rules: RaftSafetyRules;
   readonly random: Random;
   readonly timing: RaftTiming;
   readonly limits: RaftLimits;
@@ -83,7 +83,7 @@ export function becomeFollower(
 const maxTermJump = 2 ** 32;
 
 /** Whether a term is plausible. A node without history accepts any term that it can store. */
-export function isWithinReach(state: RaftState, term: number): boolean {
+export function isTermPlausible(state: RaftState, term: number): boolean {
   return term <= maxLogNumber && (state.term === 0 || term - state.term <= maxTermJump);
 }
 
@@ -109,6 +109,6 @@ export function restartElectionTimer(state: RaftState): void {
   state.electionTimeoutTicks = electionTicks + randomBelow(state.random, electionTicks);
 }
 
-export function decidingSets(state: RaftState): DecidingSets {
-  return state.rules.decidingSets(state.configurations.current);
+export function quorumSets(state: RaftState): QuorumSets {
+  return state.rules.quorumSets(state.configurations.current);
 }

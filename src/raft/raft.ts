@@ -2,39 +2,39 @@
 
 import type { NodeId, Random } from "../lib/index.ts";
 import { assert, assertNever, randomBelow } from "../lib/index.ts";
-import { advanceCommit, appendAsLeader, countSelf } from "./commit.ts";
+import { advanceCommit, appendAsLeader, updateSelfProgress } from "./commit.ts";
 import {
   allVoters,
   ConfigurationHistory,
   emptyConfiguration,
   encodeConfiguration,
   isJoint,
-  problemOf,
+  nextConfiguration,
   simpleConfiguration,
-  stepTowards,
   type TargetConfiguration,
+  validateConfiguration,
 } from "./configuration.ts";
 import {
-  answerPreVote,
-  answerVote,
   campaign,
   countVote,
+  handlePreVoteRequest,
+  handleVoteRequest,
   isLeaseHeld,
   mayCampaign,
   preCampaign,
   suspectLeader,
 } from "./election.ts";
 import {
+  type AcceptResult,
+  acceptCommitted,
+  acceptSnapshot,
   type CommittedBatch,
   type CommittedRead,
   isMember,
   type LeaderHint,
   leaderHint,
-  leaderPatienceTicks,
+  leaderTimeoutTicks,
   readCommitted,
-  type TakeResult,
-  takeCommitted,
-  takeSnapshot,
 } from "./followers/following.ts";
 import {
   type Configuration,
@@ -52,9 +52,9 @@ import { RaftLog, type Snapshot } from "./raft-log.ts";
 import {
   becomeFollower,
   type CommitAnnouncement,
-  decidingSets,
   emptyOutbox,
-  isWithinReach,
+  isTermPlausible,
+  quorumSets,
   type RaftState,
   restartElectionTimer,
   send,
@@ -70,7 +70,7 @@ import {
   handleSnapshot,
 } from "./replication.ts";
 import { type Leader, leaderOf } from "./role.ts";
-import { paperRules, type RaftRules } from "./rules.ts";
+import { paperRules, type RaftSafetyRules } from "./rules.ts";
 import { announceCommit, broadcastHeartbeat } from "./sending.ts";
 import { defaultRaftLimits, type RaftLimits, type RaftTiming } from "./timing.ts";
 import { mostAdvancedVoter, startTransfer, tickTransfer } from "./transfer.ts";
@@ -89,7 +89,7 @@ export type RaftOptions = {
   /** Index of the snapshot that the state machine was restored from. */
   readonly appliedIndex: number;
   readonly limits?: RaftLimits;
-  readonly rules?: RaftRules;
+  readonly rules?: RaftSafetyRules;
   /** Defaults to `at_once`. */
   readonly announcement?: CommitAnnouncement;
 };
@@ -232,13 +232,13 @@ export class Raft {
     const { role, self, timing } = this.#state;
     if (role.kind !== "leader") return undefined;
     return [...role.members]
-      .map(([node, { matchIndex, nextIndex, state, isPaused, ticksSinceHeard }]) => ({
+      .map(([node, { matchIndex, nextIndex, state, isPaused, ticksSinceContact }]) => ({
         node,
         matchIndex,
         nextIndex,
         state,
         isPaused,
-        isActive: node === self || ticksSinceHeard <= timing.electionTicks,
+        isActive: node === self || ticksSinceContact <= timing.electionTicks,
       }))
       .sort((left, right) => (left.node < right.node ? -1 : 1));
   }
@@ -258,7 +258,7 @@ export class Raft {
       this.#tickLeader(state.role);
       return;
     }
-    if (state.electionElapsedTicks < leaderPatienceTicks(state)) return;
+    if (state.electionElapsedTicks < leaderTimeoutTicks(state)) return;
     if (mayCampaign(state)) preCampaign(state);
     else becomeFollower(state, { term: state.term, leader: undefined });
   }
@@ -268,40 +268,40 @@ export class Raft {
     const { role, log, timing, heartbeatElapsedTicks } = this.#state;
     if (log.commitIndex > this.#durable.commitIndex) return 1;
     if (role.kind !== "leader") {
-      return Math.max(1, leaderPatienceTicks(this.#state) - this.#state.electionElapsedTicks);
+      return Math.max(1, leaderTimeoutTicks(this.#state) - this.#state.electionElapsedTicks);
     }
     if (role.isAnnouncementDue || role.transfer !== undefined) return 1;
     // The leader may be about to step down, so process responses between single ticks.
-    if (!this.#hearsMajority(role, { forTicks: timing.heartbeatTicks })) return 1;
+    if (!this.#isQuorumActive(role, { forTicks: timing.heartbeatTicks })) return 1;
     return Math.max(1, timing.heartbeatTicks - heartbeatElapsedTicks);
   }
 
   /** Reports a broken connection. If the peer was the leader, an election starts early. */
-  disconnected(from: NodeId): void {
+  reportDisconnect(from: NodeId): void {
     const { role } = this.#state;
     if (role.kind === "follower" && role.leader === from) suspectLeader(this.#state);
   }
 
   /** Whether a message with this term would be handled. Implausibly high terms are ignored. */
-  isWithinReach(term: number): boolean {
-    return isWithinReach(this.#state, term);
+  isTermPlausible(term: number): boolean {
+    return isTermPlausible(this.#state, term);
   }
 
   /** Handles one message from a peer. Never blocks: all effects appear in the next `Ready`. */
   step(from: NodeId, message: Message): void {
     const state = this.#state;
-    if (!isWithinReach(state, message.term)) return;
-    if (message.term > state.term && !this.#meetNewerTerm(from, message)) return;
+    if (!isTermPlausible(state, message.term)) return;
+    if (message.term > state.term && !this.#handleNewerTerm(from, message)) return;
     if (message.term < state.term) {
-      this.#answerOlderTerm(from, message);
+      this.#handleOlderTerm(from, message);
       return;
     }
     switch (message.kind) {
       case "pre_vote_request":
-        answerPreVote(state, from, message);
+        handlePreVoteRequest(state, from, message);
         break;
       case "vote_request":
-        answerVote(state, from, message);
+        handleVoteRequest(state, from, message);
         break;
       case "pre_vote_response":
       case "vote_response":
@@ -329,7 +329,7 @@ export class Raft {
         if (state.role.kind === "leader") handleHeartbeatResponse(state, state.role, from, message);
         break;
       case "timeout_now":
-        this.#takeOver();
+        this.#handleTimeoutNow();
         break;
       default:
         assertNever(message);
@@ -337,13 +337,13 @@ export class Raft {
   }
 
   /** Accepts committed entries from any node. This is how log followers replicate. */
-  takeCommitted(batch: CommittedBatch): TakeResult {
-    return takeCommitted(this.#state, batch);
+  acceptCommitted(batch: CommittedBatch): AcceptResult {
+    return acceptCommitted(this.#state, batch);
   }
 
   /** Accepts a snapshot from any node, if it is ahead of this log. */
-  takeSnapshot(snapshot: Snapshot & { readonly term: number }): TakeResult {
-    return takeSnapshot(this.#state, snapshot);
+  acceptSnapshot(snapshot: Snapshot & { readonly term: number }): AcceptResult {
+    return acceptSnapshot(this.#state, snapshot);
   }
 
   /** Reads committed entries for a node whose last committed entry is `after`. */
@@ -389,7 +389,7 @@ export class Raft {
     const state = this.#state;
     const { role, log, configurations, rules, term } = state;
     if (role.kind !== "leader") return { kind: "dropped", reason: "not_leader" };
-    const problem = problemOf(target);
+    const problem = validateConfiguration(target);
     if (problem !== undefined) return { kind: "invalid", problem };
     const { current, currentIndex } = configurations;
     const isCommitted = rules.isConfigurationCommitted({
@@ -400,7 +400,7 @@ export class Raft {
     if (isJoint(current) || !isCommitted || !mayChange || role.transfer !== undefined) {
       return { kind: "dropped", reason: "pending" };
     }
-    const data = encodeConfiguration(stepTowards(current, target));
+    const data = encodeConfiguration(nextConfiguration(current, target));
     if (isSameBytes(data, encodeConfiguration(current))) return { kind: "unchanged" };
     appendAsLeader(state, role, [{ kind: "configuration", data }]);
     advanceCommit(state, role);
@@ -518,25 +518,25 @@ export class Raft {
    * Reports that the last `Ready.persist` is durable and that the state machine was restored from
    * its snapshot, if it had one.
    */
-  persisted(): void {
+  markPersisted(): void {
     const state = this.#state;
     const inFlight = this.#inFlight;
     assert(inFlight !== undefined, "a write is acknowledged once");
     this.#inFlight = undefined;
     const { persist, toSelf } = inFlight;
     if (persist.hardState !== undefined) this.#durable = persist.hardState;
-    state.log.persisted(persist);
+    state.log.markPersisted(persist);
     for (const { message } of toSelf) this.step(state.self, message);
     if (state.role.kind === "leader") {
-      countSelf(state, state.role);
+      updateSelfProgress(state, state.role);
       advanceCommit(state, state.role);
     }
   }
 
   /** Reports that all entries up to `index` are applied. */
-  applied(index: number): void {
+  markApplied(index: number): void {
     const { log, configurations } = this.#state;
-    log.applied(index);
+    log.markApplied(index);
     configurations.prune(log.appliedIndex);
   }
 
@@ -573,14 +573,14 @@ export class Raft {
     const { self, timing } = state;
     for (const [node, progress] of leader.members) {
       if (node === self) continue;
-      progress.ticksSinceHeard += 1;
+      progress.ticksSinceContact += 1;
       if (progress.state !== "snapshot") continue;
       progress.ticksInSnapshot += 1;
       const isLost = progress.ticksInSnapshot > snapshotElectionTimeouts * timing.electionTicks;
       if (isLost) progress.abortSnapshot();
     }
     // Check-quorum: a leader without a quorum must not block clients (dissertation §6.2).
-    if (!this.#hearsMajority(leader, { forTicks: 0 })) {
+    if (!this.#isQuorumActive(leader, { forTicks: 0 })) {
       becomeFollower(state, { term: state.term, leader: undefined });
       return;
     }
@@ -591,17 +591,17 @@ export class Raft {
   }
 
   /** Whether a quorum would still count as active after `forTicks` more ticks without contact. */
-  #hearsMajority(leader: Leader, { forTicks }: { readonly forTicks: number }): boolean {
+  #isQuorumActive(leader: Leader, { forTicks }: { readonly forTicks: number }): boolean {
     const { self, timing } = this.#state;
-    const isHeard = (node: NodeId) => {
-      const silentTicks = leader.members.get(node)?.ticksSinceHeard ?? Number.POSITIVE_INFINITY;
+    const isActive = (node: NodeId) => {
+      const silentTicks = leader.members.get(node)?.ticksSinceContact ?? Number.POSITIVE_INFINITY;
       return node === self || silentTicks + forTicks <= timing.electionTicks;
     };
-    return hasQuorum(decidingSets(this.#state), isHeard);
+    return hasQuorum(quorumSets(this.#state), isActive);
   }
 
   /** Steps down if the newer term requires it. Returns whether to handle the message. */
-  #meetNewerTerm(from: NodeId, message: Message): boolean {
+  #handleNewerTerm(from: NodeId, message: Message): boolean {
     const state = this.#state;
     const { term } = message;
     switch (message.kind) {
@@ -627,7 +627,7 @@ export class Raft {
   }
 
   /** Sends the current term to a stale sender, which could otherwise stay behind forever. */
-  #answerOlderTerm(from: NodeId, message: Message): void {
+  #handleOlderTerm(from: NodeId, message: Message): void {
     const state = this.#state;
     const { term } = state;
     switch (message.kind) {
@@ -657,7 +657,7 @@ export class Raft {
     state.electionElapsedTicks = 0;
   }
 
-  #takeOver(): void {
+  #handleTimeoutNow(): void {
     const state = this.#state;
     if (mayCampaign(state) && state.role.kind !== "leader") campaign(state, { isTransfer: true });
   }

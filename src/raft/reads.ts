@@ -1,7 +1,7 @@
 // Linearizable reads on the leader, using the ReadIndex protocol.
 
 import { quorumValue } from "./quorum.ts";
-import { decidingSets, type RaftState } from "./raft-state.ts";
+import { quorumSets, type RaftState } from "./raft-state.ts";
 import type { Leader } from "./role.ts";
 import { broadcastHeartbeat } from "./sending.ts";
 
@@ -28,12 +28,12 @@ export function advanceReads(state: RaftState, leader: Leader): void {
   if (rules.mayStartRead({ committedTerm: log.term(log.commitIndex), term })) {
     for (const read of leader.reads) read.index ??= log.commitIndex;
   }
-  const confirmed = quorumValue(decidingSets(state), (node) =>
+  const confirmed = quorumValue(quorumSets(state), (node) =>
     node === self ? leader.lastReadContext : (leader.members.get(node)?.readContext ?? 0),
   );
   for (let read = leader.reads[0]; read !== undefined; read = leader.reads[0]) {
     const { context, index } = read;
-    if (index === undefined || !rules.mayAnswerRead({ context, confirmed })) return;
+    if (index === undefined || !rules.mayServeRead({ context, confirmed })) return;
     state.outbox.reads.push({ context, index });
     leader.reads.shift();
   }

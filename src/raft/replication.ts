@@ -24,10 +24,10 @@ export function handleAppend(state: RaftState, from: NodeId, request: AppendRequ
   // Committed entries are final, and compacted ones cannot be compared.
   if (previous.index < log.commitIndex) {
     const settled = [previous, ...entries].filter(({ index }) => index <= log.commitIndex);
-    const other = settled.find((id) => log.differs(id));
+    const conflict = settled.find((id) => log.conflictsWith(id));
     assert(
-      other === undefined,
-      `entry ${other?.index} from ${from} conflicts with the entry committed here: this node's history has diverged ` +
+      conflict === undefined,
+      `entry ${conflict?.index} from ${from} conflicts with the entry committed here: this node's history has diverged ` +
         "from the cluster's, so move its data directory away and join again",
     );
     const { commitIndex: comparedIndex, lastIndex } = log;
@@ -91,20 +91,20 @@ export function handleAppendAccepted(
 ): void {
   const progress = leader.members.get(from);
   if (progress === undefined || matchIndex > state.log.lastIndex) return;
-  progress.ticksSinceHeard = 0;
+  progress.ticksSinceContact = 0;
   const wasPaused = progress.isPaused;
-  const isNews = progress.acknowledge(matchIndex);
-  const isProbeAnswer = progress.state === "probe" && matchIndex === progress.matchIndex;
-  if (!isNews && !isProbeAnswer) return;
+  const didAdvance = progress.acknowledge(matchIndex);
+  const isProbeResponse = progress.state === "probe" && matchIndex === progress.matchIndex;
+  if (!didAdvance && !isProbeResponse) return;
   // The snapshot is no longer needed once it has arrived or the log can continue without it.
   const isSnapshotNeeded =
     progress.state === "snapshot" &&
     matchIndex < progress.snapshotIndex &&
     state.log.term(matchIndex) === undefined;
   if (progress.state !== "replicate" && !isSnapshotNeeded) progress.becomeReplicate();
-  const isToldToAll = advanceCommit(state, leader);
+  const didBroadcast = advanceCommit(state, leader);
   if (state.role !== leader) return;
-  if (!isToldToAll && wasPaused) sendAppend(state, leader, from, { evenIfEmpty: true });
+  if (!didBroadcast && wasPaused) sendAppend(state, leader, from, { evenIfEmpty: true });
   while (sendAppend(state, leader, from, { evenIfEmpty: false }));
   if (leader.transfer?.to === from) finishTransfer(state, leader);
 }
@@ -118,7 +118,7 @@ export function handleAppendRejected(
 ): void {
   const progress = leader.members.get(from);
   if (progress === undefined) return;
-  progress.ticksSinceHeard = 0;
+  progress.ticksSinceContact = 0;
   const hintIndex = hint.term === 0 ? hint.index : state.log.lastPossibleMatch(hint).index;
   if (progress.reject({ rejectedIndex, hintIndex })) {
     sendAppend(state, leader, from, { evenIfEmpty: true });
@@ -134,7 +134,7 @@ export function handleHeartbeatResponse(
 ): void {
   const progress = leader.members.get(from);
   if (progress === undefined) return;
-  progress.ticksSinceHeard = 0;
+  progress.ticksSinceContact = 0;
   if (progress.state !== "snapshot") progress.isPaused = false;
   if (readContext > progress.readContext && readContext <= leader.lastReadContext) {
     progress.readContext = readContext;

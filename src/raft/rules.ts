@@ -1,13 +1,13 @@
 import type { NodeId } from "../lib/index.ts";
 import type { Configuration, Entry, EntryId } from "./log-storage.ts";
-import type { DecidingSets } from "./quorum.ts";
+import type { QuorumSets } from "./quorum.ts";
 
 /**
  * The decisions that Raft's safety depends on, as pure functions with their section of the paper.
  * They form a replaceable object only so that the simulator can swap in a broken rule and verify
  * that it detects the bug. Production code uses {@link paperRules}.
  */
-export type RaftRules = {
+export type RaftSafetyRules = {
   /** §5.4.1: a leader with an older log would overwrite committed entries. */
   isUpToDate(logs: { readonly candidate: EntryId; readonly own: EntryId }): boolean;
   /** §5.2: one vote per term, first come, first served. */
@@ -47,7 +47,7 @@ export type RaftRules = {
   /** §10.2.1 of the dissertation: a leader counts itself only after its own write. */
   selfMatchIndex(log: { readonly stableIndex: number; readonly lastIndex: number }): number;
   /** §4.3 of the dissertation: joint decisions need both majorities. */
-  decidingSets(configuration: Configuration): DecidingSets;
+  quorumSets(configuration: Configuration): QuorumSets;
   /** §4.3: the joint configuration may end, or another change begin, once this one is committed. */
   isConfigurationCommitted(indexes: {
     readonly configurationIndex: number;
@@ -68,10 +68,10 @@ export type RaftRules = {
     readonly term: number;
   }): boolean;
   /** §6.4: a read is served only if a quorum confirmed the leader after the read started. */
-  mayAnswerRead(contexts: { readonly context: number; readonly confirmed: number }): boolean;
+  mayServeRead(contexts: { readonly context: number; readonly confirmed: number }): boolean;
 };
 
-export const paperRules: RaftRules = {
+export const paperRules: RaftSafetyRules = {
   isUpToDate: ({ candidate, own }) =>
     candidate.term > own.term || (candidate.term === own.term && candidate.index >= own.index),
   isVoteFree: ({ vote, candidate, leader }) =>
@@ -86,11 +86,11 @@ export const paperRules: RaftRules = {
     return firstNew === -1 ? [] : entries.slice(firstNew);
   },
   selfMatchIndex: ({ stableIndex }) => stableIndex,
-  decidingSets: ({ voters, votersOutgoing }) =>
+  quorumSets: ({ voters, votersOutgoing }) =>
     votersOutgoing.length === 0 ? [voters] : [voters, votersOutgoing],
   isConfigurationCommitted: ({ configurationIndex, commitIndex }) =>
     configurationIndex <= commitIndex,
   mayChangeMembers: ({ committedTerm, term }) => committedTerm === term,
   mayStartRead: ({ committedTerm, term }) => committedTerm === term,
-  mayAnswerRead: ({ context, confirmed }) => context <= confirmed,
+  mayServeRead: ({ context, confirmed }) => context <= confirmed,
 };

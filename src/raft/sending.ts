@@ -2,7 +2,7 @@
 
 import type { NodeId } from "../lib/index.ts";
 import { Progress } from "./progress.ts";
-import { sizeOf } from "./raft-log.ts";
+import { entrySize } from "./raft-log.ts";
 import { type RaftState, send } from "./raft-state.ts";
 import type { Leader } from "./role.ts";
 
@@ -37,17 +37,17 @@ export function sendAppend(
     entries,
     commitIndex: log.commitIndex,
   });
-  progress.toldCommitIndex = log.commitIndex;
-  const bytes = entries.reduce((sum, entry) => sum + sizeOf(entry), 0);
-  progress.sent({ lastIndex: previousIndex + entries.length, bytes }, limits.inFlight);
+  progress.sentCommitIndex = log.commitIndex;
+  const bytes = entries.reduce((sum, entry) => sum + entrySize(entry), 0);
+  progress.recordSent({ lastIndex: previousIndex + entries.length, bytes }, limits.inFlight);
   return true;
 }
 
 function sendSnapshot(state: RaftState, progress: Progress, to: NodeId): boolean {
   const meta = state.log.snapshotMeta;
   // Skip an inactive member. Its next response triggers another attempt.
-  const isSilent = progress.ticksSinceHeard > state.timing.electionTicks;
-  if (meta === undefined || isSilent) return false;
+  const isInactive = progress.ticksSinceContact > state.timing.electionTicks;
+  if (meta === undefined || isInactive) return false;
   progress.becomeSnapshot(meta.index);
   state.outbox.sendSnapshots.push({ to, term: state.term });
   return true;
@@ -69,9 +69,9 @@ export function announceCommit(
   const { commitIndex } = state.log;
   leader.isAnnouncementDue = onlyAwaited;
   for (const [to, progress] of [...leader.members].sort(byNode)) {
-    const { toldCommitIndex, awaitedIndex } = progress;
-    if (toldCommitIndex >= commitIndex) continue;
-    if (onlyAwaited && awaitedIndex <= toldCommitIndex) continue;
+    const { sentCommitIndex, awaitedIndex } = progress;
+    if (sentCommitIndex >= commitIndex) continue;
+    if (onlyAwaited && awaitedIndex <= sentCommitIndex) continue;
     sendAppend(state, leader, to, { evenIfEmpty: true });
   }
 }
@@ -84,7 +84,7 @@ export function broadcastHeartbeat(state: RaftState, leader: Leader): void {
       matchIndex: progress.matchIndex,
       commitIndex: state.log.commitIndex,
     });
-    progress.toldCommitIndex = Math.max(progress.toldCommitIndex, commitIndex);
+    progress.sentCommitIndex = Math.max(progress.sentCommitIndex, commitIndex);
     const { term } = state;
     send(state, to, { kind: "heartbeat", term, commitIndex, readContext: leader.lastReadContext });
   }

@@ -7,7 +7,7 @@ export type RaftTiming = {
 };
 
 /** Returns the minimum election timeout. */
-export function electionMsOf({ tickMs, electionTicks }: RaftTiming): number {
+export function minElectionTimeoutMs({ tickMs, electionTicks }: RaftTiming): number {
   return tickMs * electionTicks;
 }
 

@@ -43,7 +43,7 @@ export function mostAdvancedVoter(state: RaftState, leader: Leader): NodeId | un
   for (const node of allVoters(state.configurations.current)) {
     const progress = leader.members.get(node);
     if (node === state.self || progress === undefined) continue;
-    if (progress.ticksSinceHeard > state.timing.electionTicks) continue;
+    if (progress.ticksSinceContact > state.timing.electionTicks) continue;
     const { matchIndex } = progress;
     if (best === undefined || matchIndex > best.matchIndex) best = { node, matchIndex };
   }

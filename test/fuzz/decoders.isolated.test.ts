@@ -30,10 +30,10 @@ import { decodePreamble, encodePreamble } from "../../src/proxy/preamble.ts";
 import { decodeConfiguration, encodeConfiguration } from "../../src/raft/configuration.ts";
 import { decodeFrame, encodeFrame, encodeMessage } from "../../src/raft/message-codec.ts";
 import {
-  decodeLeaderAnswer,
   decodeLeaderRequest,
+  decodeLeaderResponse,
   decodeProposal,
-  encodeExchange,
+  encodeLeaderRpc,
   encodeProposal,
 } from "../../src/raft/proposal.ts";
 import {
@@ -173,21 +173,21 @@ const cases: readonly Case[] = [
   {
     name: "requests to the leader",
     samples: [
-      encodeExchange({
+      encodeLeaderRpc({
         kind: "propose",
         proposals: [encodeProposal({ id: "s:1", data: entry.data })],
       }),
-      encodeExchange({ kind: "snapshot_chunk", index: 7, term: 3, offset: 2 ** 33 }),
+      encodeLeaderRpc({ kind: "snapshot_chunk", index: 7, term: 3, offset: 2 ** 33 }),
     ],
     decode: decodeLeaderRequest,
   },
   {
     name: "responses from the leader",
     samples: [
-      encodeExchange({ kind: "chunk", data: new Uint8Array(100) }),
-      encodeExchange({ kind: "position", index: 9, term: 3 }),
+      encodeLeaderRpc({ kind: "chunk", data: new Uint8Array(100) }),
+      encodeLeaderRpc({ kind: "position", index: 9, term: 3 }),
     ],
-    decode: decodeLeaderAnswer,
+    decode: decodeLeaderResponse,
   },
   {
     name: "commands",

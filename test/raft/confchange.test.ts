@@ -8,10 +8,10 @@ import {
   isJoint,
   isSameSet,
   leaveJoint,
-  problemOf,
+  nextConfiguration,
   simpleConfiguration,
-  stepTowards,
   type TargetConfiguration,
+  validateConfiguration,
 } from "../../src/raft/configuration.ts";
 import type { Configuration, Entry } from "../../src/raft/index.ts";
 import { hasQuorum } from "../../src/raft/quorum.ts";
@@ -127,7 +127,7 @@ const cases: readonly {
 
 for (const { name, current, target, step, left } of cases) {
   t.test(name, async (t) => {
-    const next = stepTowards(simpleConfiguration(targetOf(current)), targetOf(target));
+    const next = nextConfiguration(simpleConfiguration(targetOf(current)), targetOf(target));
     t.equal(showConfiguration(next), step);
     t.equal(isJoint(next), left !== undefined);
     if (left !== undefined) t.equal(showConfiguration(leaveJoint(next)), left);
@@ -136,13 +136,13 @@ for (const { name, current, target, step, left } of cases) {
 }
 
 t.test("joint_safety, simple_safety, zero: invalid targets are rejected", async (t) => {
-  t.match(problemOf(targetOf("")), /at least one voter/);
-  t.match(problemOf(targetOf("+12")), /at least one voter/);
-  t.match(problemOf(targetOf("12+2")), /Node 2 is listed twice/);
-  t.match(problemOf(targetOf("11")), /Node 1 is listed twice/);
+  t.match(validateConfiguration(targetOf("")), /at least one voter/);
+  t.match(validateConfiguration(targetOf("+12")), /at least one voter/);
+  t.match(validateConfiguration(targetOf("12+2")), /Node 2 is listed twice/);
+  t.match(validateConfiguration(targetOf("11")), /Node 1 is listed twice/);
   const many = { voters: Array.from({ length: 1_001 }, (_, n) => nodeId(`n${n}`)), learners: [] };
-  t.match(problemOf(many), /at most 1000/);
-  t.equal(problemOf(targetOf("1+2")), undefined);
+  t.match(validateConfiguration(many), /at most 1000/);
+  t.equal(validateConfiguration(targetOf("1+2")), undefined);
 });
 
 const ids = nodes("123456");
@@ -166,7 +166,7 @@ t.test("the quorums of consecutive configurations always intersect", async (t) =
   for (let round = 0; round < 40; round += 1) {
     const from = simpleConfiguration(randomTarget(random));
     const target = randomTarget(random);
-    const next = stepTowards(from, target);
+    const next = nextConfiguration(from, target);
     const steps: readonly Configuration[] = isJoint(next)
       ? [from, next, leaveJoint(next)]
       : [from, next];
@@ -179,8 +179,8 @@ t.test("the quorums of consecutive configurations always intersect", async (t) =
       if (right === undefined) continue;
       // It suffices that no set is a quorum of one while its complement is a quorum of the other.
       for (const set of subsets()) {
-        const isLeft = hasQuorum(paperRules.decidingSets(left), (id) => set.has(id));
-        const isRight = hasQuorum(paperRules.decidingSets(right), (id) => !set.has(id));
+        const isLeft = hasQuorum(paperRules.quorumSets(left), (id) => set.has(id));
+        const isRight = hasQuorum(paperRules.quorumSets(right), (id) => !set.has(id));
         if (isLeft && isRight) {
           t.fail(
             `${showConfiguration(left)} and ${showConfiguration(right)} have disjoint quorums`,

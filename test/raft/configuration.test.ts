@@ -8,7 +8,7 @@ import {
   encodeConfiguration,
   isSameSet,
   parseConfiguration,
-  problemOf,
+  validateConfiguration,
 } from "../../src/raft/configuration.ts";
 import { a, configurationEntry, configurationOf, entry, nodes } from "./builders.ts";
 
@@ -16,9 +16,9 @@ const thousand = Array.from({ length: 1_000 }, (_, at) => nodeId(`${at}`.padEnd(
 const malformed = { code: "malformed_message" };
 
 t.test("a configuration has up to a thousand members, learners included", async (t) => {
-  t.equal(problemOf({ voters: [a], learners: thousand.slice(1) }), undefined);
+  t.equal(validateConfiguration({ voters: [a], learners: thousand.slice(1) }), undefined);
   t.equal(
-    problemOf({ voters: [a], learners: thousand }),
+    validateConfiguration({ voters: [a], learners: thousand }),
     "A configuration can have at most 1000 members, but this one has 1001.",
   );
   const full = {

@@ -94,7 +94,7 @@ export class CoreCluster {
       }
       for (const entry of ready.apply) {
         node.applied.push(entry);
-        node.raft.applied(entry.index);
+        node.raft.markApplied(entry.index);
       }
       node.reads.push(...ready.reads.map(({ index }) => index));
       if (ready.persist === undefined) continue;
@@ -111,7 +111,7 @@ export class CoreCluster {
     const { snapshot, hardState, entries } = ready.persist;
     if (snapshot !== undefined) node.storage.saveSnapshotNow(snapshot.meta, snapshot.data);
     node.storage.saveNow(hardState === undefined ? { entries } : { hardState, entries });
-    node.raft.persisted();
+    node.raft.markPersisted();
     this.#collect(node.id, ready.sendAfterPersist);
   }
 

@@ -10,7 +10,7 @@ import {
   encodeMessage,
   maxFrameBytes,
 } from "../../src/raft/message-codec.ts";
-import { decodeLeaderRequest, encodeExchange, encodeProposal } from "../../src/raft/proposal.ts";
+import { decodeLeaderRequest, encodeLeaderRpc, encodeProposal } from "../../src/raft/proposal.ts";
 
 /**
  * A hostile frame must not cost the receiver much more than the largest valid frame, which the
@@ -68,7 +68,7 @@ const decoders: readonly {
     name: "a request to the leader",
     maxBytes: mebibyte,
     decode: decodeLeaderRequest,
-    good: encodeExchange({
+    good: encodeLeaderRpc({
       kind: "propose",
       proposals: Array.from({ length: 4_000 }, () =>
         encodeProposal({ id: "s", data: new Uint8Array(240) }),

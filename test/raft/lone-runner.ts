@@ -6,7 +6,11 @@ import type {
   RaftRunnerOptions,
   RaftTransport,
 } from "../../src/raft/index.ts";
-import { decodeLeaderAnswer, encodeExchange, type LeaderRequest } from "../../src/raft/proposal.ts";
+import {
+  decodeLeaderResponse,
+  encodeLeaderRpc,
+  type LeaderRequest,
+} from "../../src/raft/proposal.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import {
   a,
@@ -73,9 +77,9 @@ export async function startLone(t: Test, voters: string, options: Options = {}) 
       await clock.advance(0);
     },
     ask: async (request: LeaderRequest) => {
-      const answer = await peer.request(a, encodeExchange(request), patiently);
+      const answer = await peer.request(a, encodeLeaderRpc(request), patiently);
       await clock.advance(0);
-      return decodeLeaderAnswer(answer);
+      return decodeLeaderResponse(answer);
     },
   };
 }

@@ -13,7 +13,7 @@ import {
 import {
   decodeLeaderRequest,
   decodeProposal,
-  encodeExchange,
+  encodeLeaderRpc,
   encodeProposal,
 } from "../../src/raft/proposal.ts";
 
@@ -90,7 +90,7 @@ t.test("a proposal round-trips with its id, and a malformed one is rejected", as
   for (const bytes of [[], [0], [5, 1], [65], [1, 0xff]]) {
     t.equal(decodeProposal(Uint8Array.from(bytes)), undefined, JSON.stringify(bytes));
   }
-  const request = encodeExchange({ kind: "propose", proposals: [Uint8Array.of(0)] });
+  const request = encodeLeaderRpc({ kind: "propose", proposals: [Uint8Array.of(0)] });
   t.throws(() => decodeLeaderRequest(request), { code: "malformed_message" });
 });
 

@@ -157,7 +157,7 @@ const cases: readonly {
     members: [
       member("a", { zone: "1" }),
       member("b", { zone: "2" }),
-      member("c", { zone: "2", isNear: true }),
+      member("c", { zone: "2", isNearlyCaughtUp: true }),
       member("d", { zone: "3" }),
     ],
     voters: "a",
@@ -205,7 +205,7 @@ const cases: readonly {
   {
     name: "prefers a healthy voter to an unresponsive one in an empty zone",
     members: [
-      member("a", { ...silent, zone: "2", isNear: true }),
+      member("a", { ...silent, zone: "2", isNearlyCaughtUp: true }),
       ...[..."bcde"].map((name) => member(name)),
     ],
     voters: "abcde",

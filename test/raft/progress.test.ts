@@ -14,10 +14,11 @@ function matching(index: number): Progress {
 t.test("appends are pipelined up to the in-flight byte limit", async (t) => {
   const progress = matching(2);
   progress.becomeReplicate();
-  for (let times = 0; times < 3; times += 1) progress.sent({ lastIndex: 2, bytes: 0 }, limits);
-  progress.sent({ lastIndex: 3, bytes: 99 }, limits);
+  for (let times = 0; times < 3; times += 1)
+    progress.recordSent({ lastIndex: 2, bytes: 0 }, limits);
+  progress.recordSent({ lastIndex: 3, bytes: 99 }, limits);
   t.equal(shown(progress), "replicate 2 4");
-  progress.sent({ lastIndex: 4, bytes: 1 }, limits);
+  progress.recordSent({ lastIndex: 4, bytes: 1 }, limits);
   t.strictSame([progress.acknowledge(2), shown(progress)], [false, "replicate 2 5 paused"]);
   t.strictSame([progress.acknowledge(3), progress.isInFlightFull(limits)], [true, false]);
   t.equal(progress.reject({ rejectedIndex: 3, hintIndex: 1 }), false);
@@ -35,7 +36,7 @@ t.test("a rejected probe backtracks to the hint, but never below the match index
     [9, 0, "probe 2 3"],
   ] as const) {
     const progress = matching(2);
-    progress.sent({ lastIndex: 12, bytes: 1 }, limits);
+    progress.recordSent({ lastIndex: 12, bytes: 1 }, limits);
     t.strictSame(
       [progress.reject({ rejectedIndex, hintIndex }), shown(progress)],
       [rejectedIndex === 9, wanted],

@@ -1,11 +1,11 @@
 import t from "tap";
 import { nodeId } from "../../src/lib/index.ts";
-import { type DecidingSets, quorumValue, tally } from "../../src/raft/quorum.ts";
+import { type QuorumSets, quorumValue, voteResult } from "../../src/raft/quorum.ts";
 
 // The cases of etcd-io/raft's quorum tables: majority_commit, joint_commit, majority_vote, joint_vote.
 
 /** `"123"` or, joint, `"123|345"`. */
-function setsOf(text: string): DecidingSets {
+function setsOf(text: string): QuorumSets {
   return text.split("|").map((voters) => [...voters].map(nodeId));
 }
 
@@ -170,9 +170,9 @@ for (const [name, cases] of Object.entries(voteCases)) {
     for (const [sets, given, result] of cases) {
       const votes = valuesOf(given, (part) => part === "y");
       const byNode = new Map([...votes].map(([id, vote]) => [nodeId(id), vote]));
-      t.equal(tally(setsOf(sets), byNode), result, `${sets}: ${given}`);
+      t.equal(voteResult(setsOf(sets), byNode), result, `${sets}: ${given}`);
       t.equal(
-        tally(setsOf(sets).toReversed(), byNode),
+        voteResult(setsOf(sets).toReversed(), byNode),
         result,
         `${sets}: ${given}, halves swapped`,
       );

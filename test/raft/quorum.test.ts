@@ -1,6 +1,6 @@
 import t from "tap";
 import { nodeId, randomBelow, seededRandom } from "../../src/lib/index.ts";
-import { hasQuorum, quorumValue, tally } from "../../src/raft/quorum.ts";
+import { hasQuorum, quorumValue, voteResult } from "../../src/raft/quorum.ts";
 
 const ids = ["a", "b", "c", "d", "e"].map(nodeId);
 
@@ -40,11 +40,11 @@ t.test("an election is", async (t) => {
   for (const { name, votes, expected } of cases) {
     t.test(name, async (t) => {
       const given = new Map(Object.entries(votes).map(([id, vote]) => [nodeId(id), vote]));
-      t.equal(tally([ids.slice(0, 3)], given), expected);
+      t.equal(voteResult([ids.slice(0, 3)], given), expected);
     });
   }
   t.test("lost if one half rejects, even if the other grants", async (t) => {
     const votes = new Map(ids.map((id, position) => [id, position < 2]));
-    t.equal(tally([ids.slice(0, 3), ids.slice(2)], votes), "lost");
+    t.equal(voteResult([ids.slice(0, 3), ids.slice(2)], votes), "lost");
   });
 });

@@ -47,7 +47,7 @@ t.test("operations that violate applied <= committed <= last fail an assertion",
   t.throws(() => log.append([entry(7)]), /without a gap/);
   t.throws(() => log.commitTo(6), /lost entries/);
   t.throws(() => log.restore(snapshotAt(1, 1)), /moves the log forward/);
-  t.throws(() => log.applied(1), /returned by takeCommitted/);
+  t.throws(() => log.markApplied(1), /returned by takeCommitted/);
   t.strictSame(
     [2, 2, 1].map((index) => log.commitTo(index)),
     [true, false, false],
@@ -65,7 +65,7 @@ t.test("after compaction, only the term at the snapshot's index is known", async
     [undefined, undefined, 2, undefined],
   );
   t.strictSame(
-    [1, 2, 4].map((index) => log.differs({ index, term: 3 })),
+    [1, 2, 4].map((index) => log.conflictsWith({ index, term: 3 })),
     [false, true, false],
   );
   t.strictSame(log.lastPossibleMatch({ index: 5, term: 2 }), { index: 3, term: 2 });
@@ -85,10 +85,10 @@ t.test(
     log.restore(newer);
     const entries = [entry(10, 4)];
     log.append(entries);
-    log.persisted({ snapshot: older, entries });
+    log.markPersisted({ snapshot: older, entries });
     t.strictSame([log.appliedIndex, log.stableIndex, log.takeCommitted(999)], [7, 9, []]);
-    log.persisted({ snapshot: newer, entries });
-    log.applied(3);
+    log.markPersisted({ snapshot: newer, entries });
+    log.markApplied(3);
     t.strictSame([log.appliedIndex, log.stableIndex, log.hasUnstable], [9, 10, false]);
   },
 );

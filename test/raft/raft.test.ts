@@ -57,9 +57,9 @@ t.test("only a sole voter campaigns on its first tick", async (t) => {
 t.test("a follower campaigns sooner when the connection to its leader breaks", async (t) => {
   const raft = member();
   raft.step(a, heartbeat);
-  pass(raft, 2).disconnected(c);
+  pass(raft, 2).reportDisconnect(c);
   t.equal(raft.ticksUntilDue, 16);
-  raft.disconnected(a);
+  raft.reportDisconnect(a);
   t.equal(raft.ticksUntilDue, 5);
 });
 
@@ -115,7 +115,7 @@ t.test("leader-only methods do nothing on a follower", async (t) => {
     [undefined, undefined, undefined],
   );
   t.strictSame([raft.transferLeadership(a), raft.isAnnouncementDue], [false, false]);
-  t.throws(() => raft.persisted(), /acknowledged once/);
+  t.throws(() => raft.markPersisted(), /acknowledged once/);
 });
 
 t.test("a leader ignores impossible responses and TimeoutNow", async (t) => {
@@ -274,9 +274,9 @@ t.test("a snapshot outranks an older vote and older configurations on the same d
 t.test("a configuration is forgotten once the next one is applied", async (t) => {
   const raft = member(storageWith([configurationEntry(1, "abc"), configurationEntry(2, "ab")]));
   raft.takeReady();
-  raft.applied(1);
+  raft.markApplied(1);
   t.strictSame(raft.configurationAt(1).voters, [a, b, c]);
-  raft.applied(2);
+  raft.markApplied(2);
   t.strictSame(raft.configurationAt(1).voters, []);
 });
 

@@ -83,13 +83,13 @@ t.test(
     const raft = cluster.raft("follower");
     const none = { index: 0, term: 0 };
     const batch = { leader: undefined, previous: none, entries: [], commitIndex: 0 };
-    t.equal(raft.takeCommitted({ ...batch, term: 3 }), "accepted");
-    t.equal(raft.takeCommitted({ ...batch, term: 4 + furthest }), "refused");
+    t.equal(raft.acceptCommitted({ ...batch, term: 3 }), "accepted");
+    t.equal(raft.acceptCommitted({ ...batch, term: 4 + furthest }), "refused");
     const meta = { index: 5, term: 3, configuration: cluster.raft("a").configuration };
     const data = new Uint8Array();
-    t.equal(raft.takeSnapshot({ term: 4 + furthest, meta, data }), "refused");
+    t.equal(raft.acceptSnapshot({ term: 4 + furthest, meta, data }), "refused");
     t.equal(raft.term, 3);
-    t.equal(raft.takeSnapshot({ term: 4, meta, data }), "accepted");
+    t.equal(raft.acceptSnapshot({ term: 4, meta, data }), "accepted");
   },
 );
 

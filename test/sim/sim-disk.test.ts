@@ -86,7 +86,7 @@ t.test("even a synced file may be lost until its directory is synced", async (t)
     await synced;
     await disk.rename("/raft/new.tmp", "/raft/new");
     disk.crash({ losesPower: true });
-    const names = await disk.names("/raft");
+    const names = await disk.list("/raft");
     t.ok(names.length <= 1);
     if (names[0] === "new") t.equal(read(disk, "/raft/new"), before);
     else lost += 1;

@@ -44,7 +44,7 @@ export async function startNodeRaft(
     logger: logger.child({ part: "raft" }),
     timing: raftTimings[settings.timing],
     bootstrap: membership.isFounder,
-    feeders: () => {
+    extraSources: () => {
       const nodes = state.get().nodes;
       return nodes.size > 0 ? [...nodes.keys()] : seeds;
     },

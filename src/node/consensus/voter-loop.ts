@@ -131,7 +131,7 @@ function listCandidates(options: VoterLoopOptions): readonly VoterCandidate[] {
       isReady: node.id === self || (isCaughtUp && nodeProgress?.isActive === true && isAlive),
       isEligible: node.eligibility !== "drain" && (allowsDialOutOnly || !isDialOutOnly(node.id)),
       isFailed,
-      isNear: lastIndex - reportedIndex <= maxLagEntries,
+      isNearlyCaughtUp: lastIndex - reportedIndex <= maxLagEntries,
       ...(zone === undefined ? {} : { zone }),
     };
   });

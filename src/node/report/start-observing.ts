@@ -29,7 +29,7 @@ export async function startObserving(
         signer: nodeSigner(identity),
         admitted,
         incarnation: createIncarnationStore(paths.data),
-        lastContactMs: (node) => raft.heardMs(node),
+        lastContactMs: (node) => raft.lastContactMs(node),
         clock,
         random,
         logger: logger.child({ part: "gossip" }),

@@ -5,7 +5,7 @@ import { z } from "zod";
 import { type NodeId, nodeId } from "../../lib/index.ts";
 import { PeerCodec } from "../../transport/index.ts";
 import { parseConfiguration } from "../configuration.ts";
-import { assertEntriesFollow, entryToWire, parseEntries } from "../entry-codec.ts";
+import { assertEntriesContiguous, entryToWire, parseEntries } from "../entry-codec.ts";
 import { type Entry, type EntryId, maxLogNumber, type SnapshotMeta } from "../log-storage.ts";
 import { RaftError } from "../raft-error.ts";
 
@@ -18,7 +18,7 @@ export const maxRedirects = 16;
 const maxNodeIdLength = 128;
 
 /** The source's view of the term and its leader, sent in every `entries` frame. */
-export type FeedSign = {
+export type FeedHeartbeat = {
   readonly term: number;
   readonly leader: { readonly node: NodeId; readonly ageMs: number } | undefined;
   /** Maximum interval between frames from the source. */
@@ -35,7 +35,7 @@ export type FeedSign = {
  * - `diverged`: the source committed a different entry at the subscriber's position.
  */
 export type FeedFrame =
-  | (FeedSign & {
+  | (FeedHeartbeat & {
       readonly kind: "entries";
       readonly previous: EntryId;
       readonly entries: readonly Entry[];
@@ -124,7 +124,7 @@ function checkEntries({
   term,
   commitIndex,
 }: Extract<FeedFrame, { readonly kind: "entries" }>): void {
-  assertEntriesFollow(previous, entries, { maxTerm: term });
+  assertEntriesContiguous(previous, entries, { maxTerm: term });
   const { index } = entries.at(-1) ?? previous;
   if (index > commitIndex) {
     throw new RaftError(

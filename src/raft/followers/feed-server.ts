@@ -20,7 +20,7 @@ export const defaultFeedLimits: FeedLimits = { member: 200, relay: 16 };
 /** Size of the entries in one frame. A single larger entry is still sent. */
 const frameEntryBytes = 2 ** 20;
 /** Election timeouts after which a stalled subscriber is disconnected. */
-const patienceElections = 5;
+const stallElectionTimeouts = 5;
 
 export type FeedServerOptions = {
   readonly self: NodeId;
@@ -29,7 +29,7 @@ export type FeedServerOptions = {
     "term" | "leaderHint" | "commitIndex" | "isMember" | "role" | "readCommitted"
   >;
   /** This node's own source, which it must not serve because that would form a cycle. */
-  readonly feeder: () => NodeId | undefined;
+  readonly source: () => NodeId | undefined;
   readonly snapshot: () => Promise<
     { readonly meta: SnapshotMeta; readonly data: Uint8Array } | undefined
   >;
@@ -41,16 +41,16 @@ export type FeedServerOptions = {
 };
 
 /** One subscriber. However slow it is, it costs only its position and one frame in flight. */
-class Child {
+class Subscriber {
   readonly node: NodeId;
   readonly stream: PeerStream;
   /** Whether it was accepted and so counts towards the limit. */
-  isFed = false;
+  isAccepted = false;
   /** When the current wait for the subscriber began, if there is one. */
   awaitedSinceTick: number | undefined;
   sentAtTick = Number.NEGATIVE_INFINITY;
   /** Term and leader in the last frame. A change is sent immediately. */
-  sentReign = "";
+  sentLeadership = "";
   isEnded = false;
   #change = Promise.withResolvers<void>();
 
@@ -64,7 +64,7 @@ class Child {
     this.#change.resolve();
   }
 
-  async woken(): Promise<void> {
+  async waitForWake(): Promise<void> {
     await this.#change.promise;
     this.#change = Promise.withResolvers<void>();
   }
@@ -77,7 +77,11 @@ class Child {
   }
 }
 
-type Next = { readonly frame: Uint8Array; readonly position: EntryId; readonly isLast: boolean };
+type NextFrame = {
+  readonly frame: Uint8Array;
+  readonly position: EntryId;
+  readonly isLast: boolean;
+};
 
 /**
  * Serves committed entries in order from the index that a follower subscribes at. Any node with the
@@ -85,132 +89,136 @@ type Next = { readonly frame: Uint8Array; readonly position: EntryId; readonly i
  */
 export class FeedServer {
   readonly #options: FeedServerOptions;
-  readonly #children = new Map<NodeId, Child>();
+  readonly #subscribers = new Map<NodeId, Subscriber>();
   readonly #heartbeatTicks: number;
   #tick = 0;
   /** Subscribers are usually at the same position, so they share one encoded frame. */
-  #cached: { readonly key: string; readonly next: Next } | undefined;
+  #cached: { readonly key: string; readonly next: NextFrame } | undefined;
 
   constructor(options: FeedServerOptions) {
     this.#options = options;
     const { heartbeatTicks, electionTicks } = options.timing;
     this.#heartbeatTicks = Math.max(heartbeatTicks, Math.floor(electionTicks / 4));
     options.signal.addEventListener("abort", () => {
-      for (const child of this.#children.values()) child.end(stopped());
+      for (const subscriber of this.#subscribers.values()) subscriber.end(stoppedError());
     });
   }
 
   /** The followers currently being served. */
-  get children(): readonly NodeId[] {
-    return [...this.#children.values()].filter(({ isFed }) => isFed).map(({ node }) => node);
+  get subscribers(): readonly NodeId[] {
+    return [...this.#subscribers.values()]
+      .filter(({ isAccepted }) => isAccepted)
+      .map(({ node }) => node);
   }
 
   /** Must be called after a commit or a leader change. */
   wake(): void {
-    for (const child of this.#children.values()) child.wake();
+    for (const subscriber of this.#subscribers.values()) subscriber.wake();
   }
 
   /** Ticks until the next heartbeat is due. At least 1. */
   get ticksUntilDue(): number {
-    const sentAt = [...this.#children.values()].map(({ sentAtTick }) => sentAtTick);
+    const sentAt = [...this.#subscribers.values()].map(({ sentAtTick }) => sentAtTick);
     return Math.max(1, Math.min(...sentAt) + this.#heartbeatTicks - this.#tick);
   }
 
   tick(): void {
     this.#tick += 1;
-    const patienceTicks = patienceElections * this.#options.timing.electionTicks;
-    for (const child of this.#children.values()) {
-      const { awaitedSinceTick } = child;
-      if (awaitedSinceTick !== undefined && this.#tick - awaitedSinceTick > patienceTicks) {
-        child.end(new RaftError("stopped", `Node ${child.node} stopped reading the log feed.`));
-      } else if (this.#tick - child.sentAtTick >= this.#heartbeatTicks) child.wake();
+    const timeoutTicks = stallElectionTimeouts * this.#options.timing.electionTicks;
+    for (const subscriber of this.#subscribers.values()) {
+      const { awaitedSinceTick } = subscriber;
+      if (awaitedSinceTick !== undefined && this.#tick - awaitedSinceTick > timeoutTicks) {
+        subscriber.end(
+          new RaftError("stopped", `Node ${subscriber.node} stopped reading the log feed.`),
+        );
+      } else if (this.#tick - subscriber.sentAtTick >= this.#heartbeatTicks) subscriber.wake();
     }
   }
 
   /** Serves one stream until either side ends it. Rejects for a malformed subscription. */
   async serve(from: NodeId, stream: PeerStream): Promise<void> {
-    if (this.#options.signal.aborted) throw stopped();
-    this.#children
+    if (this.#options.signal.aborted) throw stoppedError();
+    this.#subscribers
       .get(from)
       ?.end(new RaftError("stopped", `Node ${from} opened a new subscription.`));
-    const child = new Child(from, stream, this.#tick);
-    this.#children.set(from, child);
+    const subscriber = new Subscriber(from, stream, this.#tick);
+    this.#subscribers.set(from, subscriber);
     const frames = stream.frames()[Symbol.asyncIterator]();
     try {
       const first = await frames.next();
       if (first.done === true) return;
       const position = decodeFollow(first.value);
-      child.awaitedSinceTick = undefined;
-      const ending = untilEnd(frames).then(() =>
-        child.end(new RaftError("stopped", `Node ${from} ended its subscription.`)),
+      subscriber.awaitedSinceTick = undefined;
+      const ending = drainFrames(frames).then(() =>
+        subscriber.end(new RaftError("stopped", `Node ${from} ended its subscription.`)),
       );
-      await this.#feed(child, position);
-      child.awaitedSinceTick = this.#tick;
+      await this.#feed(subscriber, position);
+      subscriber.awaitedSinceTick = this.#tick;
       await stream.close();
       await ending;
     } finally {
-      child.end(stopped());
-      if (this.#children.get(from) === child) this.#children.delete(from);
+      subscriber.end(stoppedError());
+      if (this.#subscribers.get(from) === subscriber) this.#subscribers.delete(from);
     }
   }
 
-  async #feed(child: Child, subscribedAt: EntryId): Promise<void> {
+  async #feed(subscriber: Subscriber, subscribedAt: EntryId): Promise<void> {
     const { signal, logger } = this.#options;
-    const refusal = this.#refusal(child, subscribedAt);
+    const refusal = this.#checkSubscription(subscriber, subscribedAt);
     if (refusal === undefined) {
-      child.isFed = true;
+      subscriber.isAccepted = true;
       logger.debug(
-        { node: child.node, index: subscribedAt.index },
+        { node: subscriber.node, index: subscribedAt.index },
         "replicating to a log follower",
       );
     }
     let position = subscribedAt;
-    while (!child.isEnded) {
+    while (!subscriber.isEnded) {
       const next =
         refusal === undefined
-          ? await this.#next(child, position)
+          ? await this.#nextFrame(subscriber, position)
           : { frame: encodeFeed(refusal), position, isLast: true };
       if (next === undefined) {
-        await child.woken();
+        await subscriber.waitForWake();
         continue;
       }
-      child.awaitedSinceTick = this.#tick;
-      await child.stream.send(next.frame, { signal });
-      child.awaitedSinceTick = undefined;
+      subscriber.awaitedSinceTick = this.#tick;
+      await subscriber.stream.send(next.frame, { signal });
+      subscriber.awaitedSinceTick = undefined;
       ({ position } = next);
       if (next.isLast) break;
     }
-    child.isFed = false;
+    subscriber.isAccepted = false;
   }
 
-  #refusal({ node }: Child, { index }: EntryId): FeedFrame | undefined {
-    const { raft, limits, feeder } = this.#options;
+  #checkSubscription({ node }: Subscriber, { index }: EntryId): FeedFrame | undefined {
+    const { raft, limits, source } = this.#options;
     const isRelay = !raft.isMember && raft.role !== "leader";
     const isCutOff = isRelay && raft.leaderHint === undefined;
-    if (index > raft.commitIndex || isCutOff || feeder() === node) return { kind: "behind" };
-    const { children } = this;
-    if (children.length < (isRelay ? limits.relay : limits.member)) return undefined;
-    return { kind: "redirect", nodes: this.#sample(children) };
+    if (index > raft.commitIndex || isCutOff || source() === node) return { kind: "behind" };
+    const { subscribers } = this;
+    if (subscribers.length < (isRelay ? limits.relay : limits.member)) return undefined;
+    return { kind: "redirect", nodes: this.#sample(subscribers) };
   }
 
   /** Returns the next frame, or undefined if none is due. */
-  async #next(child: Child, position: EntryId): Promise<Next | undefined> {
+  async #nextFrame(subscriber: Subscriber, position: EntryId): Promise<NextFrame | undefined> {
     const { raft, timing } = this.#options;
     const read = raft.readCommitted({ after: position, maxBytes: frameEntryBytes });
-    if (read.kind === "compacted") return await this.#offer(position);
-    if (read.kind !== "entries") return last({ kind: read.kind }, position);
+    if (read.kind === "compacted") return await this.#offerSnapshot(position);
+    if (read.kind !== "entries") return finalFrame({ kind: read.kind }, position);
     const { entries } = read;
     const hint = raft.leaderHint;
-    const reign = `${raft.term} ${hint?.node ?? ""}`;
+    const leadership = `${raft.term} ${hint?.node ?? ""}`;
     const isDue =
       entries.length > 0 ||
-      reign !== child.sentReign ||
-      this.#tick - child.sentAtTick >= this.#heartbeatTicks;
+      leadership !== subscriber.sentLeadership ||
+      this.#tick - subscriber.sentAtTick >= this.#heartbeatTicks;
     if (!isDue) return undefined;
-    child.sentAtTick = this.#tick;
-    child.sentReign = reign;
+    subscriber.sentAtTick = this.#tick;
+    subscriber.sentLeadership = leadership;
     const ageTicks = hint?.ageTicks ?? 0;
-    const key = `${position.index} ${position.term} ${raft.commitIndex} ${reign} ${ageTicks}`;
+    const key = `${position.index} ${position.term} ${raft.commitIndex} ${leadership} ${ageTicks}`;
     if (this.#cached?.key === key) return this.#cached.next;
     const frame = encodeFeed({
       kind: "entries",
@@ -227,37 +235,37 @@ export class FeedServer {
     return next;
   }
 
-  async #offer(position: EntryId): Promise<Next> {
+  async #offerSnapshot(position: EntryId): Promise<NextFrame> {
     const { raft, snapshot } = this.#options;
     const newest = await snapshot();
     if (newest === undefined || newest.meta.index <= position.index) {
-      return last({ kind: "behind" }, position);
+      return finalFrame({ kind: "behind" }, position);
     }
     const { meta, data } = newest;
     const { term } = raft;
-    return last({ kind: "snapshot", term, meta, bytes: data.byteLength }, position);
+    return finalFrame({ kind: "snapshot", term, meta, bytes: data.byteLength }, position);
   }
 
   #sample(nodes: readonly NodeId[]): readonly NodeId[] {
-    const left = [...nodes];
+    const remaining = [...nodes];
     const sample: NodeId[] = [];
-    while (left.length > 0 && sample.length < maxRedirects) {
-      sample.push(...left.splice(randomBelow(this.#options.random, left.length), 1));
+    while (remaining.length > 0 && sample.length < maxRedirects) {
+      sample.push(...remaining.splice(randomBelow(this.#options.random, remaining.length), 1));
     }
     return sample;
   }
 }
 
-function last(frame: FeedFrame, position: EntryId): Next {
+function finalFrame(frame: FeedFrame, position: EntryId): NextFrame {
   return { frame: encodeFeed(frame), position, isLast: true };
 }
 
-function stopped(): RaftError {
+function stoppedError(): RaftError {
   return new RaftError("stopped", "The Raft log on this node is closed.");
 }
 
 /** Waits for the stream to end, discarding any frames after the subscription. */
-async function untilEnd(frames: AsyncIterator<Uint8Array>): Promise<void> {
+async function drainFrames(frames: AsyncIterator<Uint8Array>): Promise<void> {
   try {
     while ((await frames.next()).done !== true);
   } catch {

@@ -18,13 +18,13 @@ import { SnapshotReceiver } from "../runner/snapshot-transfer.ts";
 import type { RaftTiming } from "../timing.ts";
 import type { RaftTransport } from "../transport.ts";
 import { decodeFeed, encodeFollow, type FeedFrame } from "./feed-codec.ts";
-import { type FeederCandidates, FeederChoice, maxPauseMs } from "./feeder-choice.ts";
-import type { TakeResult } from "./following.ts";
+import { maxSourceBackoffMs, type SourceCandidates, SourceSelector } from "./feeder-choice.ts";
+import type { AcceptResult } from "./following.ts";
 
 /** Election timeouts to wait for the first response to a subscription. */
-const openElections = 2;
+const openElectionTimeouts = 2;
 /** Election timeouts without a known leader after which the source may be partitioned. */
-const leaderlessElections = 2;
+const leaderlessElectionTimeouts = 2;
 const missedHeartbeats = 3;
 /** How long this node and its source may stay behind the rest of the cluster. */
 const lagMs = 2_000;
@@ -32,16 +32,19 @@ const lagMs = 2_000;
 const attemptPauseMs = 20;
 const leaderlessPauseMs = 500;
 /** Election timeouts after which a follower of a relay or of the leader tries another voter. */
-const betterElections = 2;
+const rebalanceElectionTimeouts = 2;
 /** The rebalance interval doubles up to this limit, because voters may stay full forever. */
-const maxBetterMs = 600_000;
+const maxRebalanceMs = 600_000;
 const idleMs = 60_000;
 
 export type FollowLoopOptions = {
-  readonly raft: Pick<Raft, "commitIndex" | "leader" | "termAt" | "takeCommitted" | "takeSnapshot">;
+  readonly raft: Pick<
+    Raft,
+    "commitIndex" | "leader" | "termAt" | "acceptCommitted" | "acceptSnapshot"
+  >;
   /** Whether this node needs a source, because no leader replicates to it. */
-  readonly isWanted: () => boolean;
-  readonly candidates: () => FeederCandidates;
+  readonly shouldFollow: () => boolean;
+  readonly candidates: () => SourceCandidates;
   /** The highest index that any node reports. */
   readonly knownHead: ReadableCell<number> | undefined;
   readonly open: RaftTransport["openStream"];
@@ -49,7 +52,7 @@ export type FollowLoopOptions = {
   /** Called when entries or a snapshot were accepted, or the source changed. */
   readonly onChange: () => void;
   /** Called when accepting data violated an invariant, which stops the log. */
-  readonly onBroken: (error: unknown) => void;
+  readonly onFatal: (error: unknown) => void;
   readonly timing: RaftTiming;
   readonly clock: Clock;
   readonly random: Random;
@@ -60,32 +63,32 @@ export type FollowLoopOptions = {
 };
 
 /** The reason why a subscription ended. */
-type Leaving =
+type EndReason =
   | { readonly kind: "not_needed" | "resubscribe" | "rebalance" }
   | { readonly kind: "redirect"; readonly nodes: readonly NodeId[] }
   | { readonly kind: "failed"; readonly why: string; readonly pauseMs?: number };
 
-class LeavingError extends Error {
-  readonly leaving: Leaving;
+class SubscriptionEndedError extends Error {
+  readonly endReason: EndReason;
 
-  constructor(leaving: Leaving) {
-    super(`The log subscription ended: ${leaving.kind}.`);
-    this.leaving = leaving;
+  constructor(endReason: EndReason) {
+    super(`The log subscription ended: ${endReason.kind}.`);
+    this.endReason = endReason;
   }
 }
 
 type Attempt = {
-  readonly feeder: NodeId;
+  readonly source: NodeId;
   readonly abort: AbortController;
-  heardAtTick: number;
-  silenceTicks: number;
+  lastFrameTick: number;
+  timeoutTicks: number;
   leaderAtTick: number;
   /** The commit index that the source last reported. */
-  feederCommitIndex: number;
+  sourceCommitIndex: number;
   isServed: boolean;
   isFetching: boolean;
   /** When to try a better source. */
-  readonly betterAtTick: number;
+  readonly rebalanceAtTick: number;
 };
 
 /**
@@ -95,20 +98,20 @@ type Attempt = {
 export class FollowLoop {
   readonly done: Promise<void>;
   readonly #options: FollowLoopOptions;
-  readonly #choice: FeederChoice;
+  readonly #selector: SourceSelector;
   readonly #snapshots: SnapshotReceiver;
   readonly #wakeup = new Wakeup();
   #attempt: Attempt | undefined;
   #tick = 0;
   #lag: { readonly head: number; readonly sinceTick: number } | undefined;
   #fetched: PromiseWithResolvers<void> | undefined;
-  #betterTicks: number;
+  #rebalanceTicks: number;
 
   constructor(options: FollowLoopOptions) {
     const { clock, logger, signal, snapshotAttemptMs, checkSnapshot, request } = options;
     this.#options = options;
-    this.#choice = new FeederChoice(options.random);
-    this.#betterTicks = betterElections * options.timing.electionTicks;
+    this.#selector = new SourceSelector(options.random);
+    this.#rebalanceTicks = rebalanceElectionTimeouts * options.timing.electionTicks;
     this.#snapshots = new SnapshotReceiver({
       clock,
       logger,
@@ -118,7 +121,7 @@ export class FollowLoop {
       ...(checkSnapshot === undefined ? {} : { check: checkSnapshot }),
       onSnapshot: (from, term, snapshot) => {
         try {
-          this.#take(from, (raft) => raft.takeSnapshot({ ...snapshot, term }));
+          this.#accept(from, (raft) => raft.acceptSnapshot({ ...snapshot, term }));
           this.#fetched?.resolve();
         } catch (error) {
           this.#fetched?.reject(error);
@@ -130,8 +133,8 @@ export class FollowLoop {
   }
 
   /** The current replication source. */
-  get feeder(): NodeId | undefined {
-    return this.#attempt?.isServed === true ? this.#attempt.feeder : undefined;
+  get source(): NodeId | undefined {
+    return this.#attempt?.isServed === true ? this.#attempt.source : undefined;
   }
 
   /** Whether a subscription is active or being opened. */
@@ -140,85 +143,92 @@ export class FollowLoop {
   }
 
   /** Starts or ends the subscription according to `shouldFollow`. */
-  look(): void {
-    const isWanted = this.#options.isWanted();
-    if (isWanted && this.#attempt === undefined) this.#wakeup.wake();
-    if (!isWanted) this.#leave({ kind: "not_needed" });
+  reconcile(): void {
+    const shouldFollow = this.#options.shouldFollow();
+    if (shouldFollow && this.#attempt === undefined) this.#wakeup.wake();
+    if (!shouldFollow) this.#unsubscribe({ kind: "not_needed" });
   }
 
   tick(): void {
     this.#tick += 1;
-    this.look();
+    this.reconcile();
     const attempt = this.#attempt;
     if (attempt === undefined || attempt.isFetching) return;
     const { timing } = this.#options;
-    if (this.#tick - attempt.heardAtTick > attempt.silenceTicks) {
-      this.#leave({ kind: "failed", why: "it stopped responding" });
+    if (this.#tick - attempt.lastFrameTick > attempt.timeoutTicks) {
+      this.#unsubscribe({ kind: "failed", why: "it stopped responding" });
     }
     if (this.#options.raft.leader !== undefined) attempt.leaderAtTick = this.#tick;
-    if (this.#tick - attempt.leaderAtTick > leaderlessElections * timing.electionTicks) {
-      this.#leave({ kind: "failed", why: "it knows no leader", pauseMs: leaderlessPauseMs });
+    if (this.#tick - attempt.leaderAtTick > leaderlessElectionTimeouts * timing.electionTicks) {
+      this.#unsubscribe({ kind: "failed", why: "it knows no leader", pauseMs: leaderlessPauseMs });
     }
-    this.#watchLag(attempt);
-    if (attempt.isServed && this.#tick >= attempt.betterAtTick) this.#considerBetter(attempt);
+    this.#checkLag(attempt);
+    if (attempt.isServed && this.#tick >= attempt.rebalanceAtTick) this.#maybeRebalance(attempt);
   }
 
   async #run(): Promise<void> {
-    const { clock, random, signal, isWanted, candidates, logger } = this.#options;
+    const { clock, random, signal, shouldFollow, candidates, logger } = this.#options;
     while (!signal.aborted) {
       this.#wakeup.reset();
-      if (!isWanted()) {
+      if (!shouldFollow()) {
         await this.#wakeup.wait(clock, { atMostMs: idleMs, signal });
         continue;
       }
-      const next = this.#choice.next(candidates(), clock.monotonic());
+      const next = this.#selector.next(candidates(), clock.monotonic());
       if ("waitMs" in next) {
         await clock.sleep(next.waitMs, { signal }).catch(() => undefined);
         continue;
       }
-      const { feeder } = next;
-      let leaving = await this.#follow(feeder);
-      while (leaving.kind === "resubscribe" && isWanted()) leaving = await this.#follow(feeder);
-      if (leaving.kind === "redirect") {
+      const { source } = next;
+      let endReason = await this.#follow(source);
+      while (endReason.kind === "resubscribe" && shouldFollow())
+        endReason = await this.#follow(source);
+      if (endReason.kind === "redirect") {
         // A full source may have capacity later, so it only goes into backoff.
-        this.#choice.failed(feeder, clock.monotonic());
-        this.#choice.suggest(leaving.nodes);
+        this.#selector.recordFailure(source, clock.monotonic());
+        this.#selector.suggest(endReason.nodes);
       }
-      if (leaving.kind !== "failed" || signal.aborted) continue;
-      logger.info({ feeder, why: leaving.why }, "dropped replication source");
-      this.#choice.failed(feeder, clock.monotonic(), leaving.pauseMs ?? maxPauseMs);
+      if (endReason.kind !== "failed" || signal.aborted) continue;
+      logger.info({ feeder: source, why: endReason.why }, "dropped replication source");
+      this.#selector.recordFailure(
+        source,
+        clock.monotonic(),
+        endReason.pauseMs ?? maxSourceBackoffMs,
+      );
       const pauseMs = attemptPauseMs * (0.5 + random.next());
       await clock.sleep(pauseMs, { signal }).catch(() => undefined);
     }
   }
 
   /** Runs one subscription until it ends. */
-  async #follow(feeder: NodeId): Promise<Leaving> {
+  async #follow(source: NodeId): Promise<EndReason> {
     const { signal, open, timing, onChange, random } = this.#options;
     const abort = new AbortController();
     const attempt: Attempt = {
-      feeder,
+      source,
       abort,
-      heardAtTick: this.#tick,
-      silenceTicks: openElections * timing.electionTicks,
+      lastFrameTick: this.#tick,
+      timeoutTicks: openElectionTimeouts * timing.electionTicks,
       leaderAtTick: this.#tick,
-      feederCommitIndex: 0,
+      sourceCommitIndex: 0,
       isServed: false,
       isFetching: false,
-      betterAtTick: this.#tick + this.#betterTicks * (0.5 + random.next()),
+      rebalanceAtTick: this.#tick + this.#rebalanceTicks * (0.5 + random.next()),
     };
     this.#attempt = attempt;
-    const either = AbortSignal.any([signal, abort.signal]);
+    const combined = AbortSignal.any([signal, abort.signal]);
     let stream: PeerStream | undefined;
     try {
-      stream = await open(feeder, { signal: either });
+      stream = await open(source, { signal: combined });
       const { raft } = this.#options;
       const index = raft.commitIndex;
-      await stream.send(encodeFollow({ index, term: raft.termAt(index) ?? 0 }), { signal: either });
-      return await this.#read(stream, attempt, either);
+      await stream.send(encodeFollow({ index, term: raft.termAt(index) ?? 0 }), {
+        signal: combined,
+      });
+      return await this.#read(stream, attempt, combined);
     } catch (error) {
       const cause: unknown = abort.signal.aborted ? abort.signal.reason : error;
-      if (cause instanceof LeavingError) return cause.leaving;
+      if (cause instanceof SubscriptionEndedError) return cause.endReason;
       return { kind: "failed", why: messageOf(error) };
     } finally {
       this.#attempt = undefined;
@@ -227,18 +237,18 @@ export class FollowLoop {
     }
   }
 
-  async #read(stream: PeerStream, attempt: Attempt, signal: AbortSignal): Promise<Leaving> {
+  async #read(stream: PeerStream, attempt: Attempt, signal: AbortSignal): Promise<EndReason> {
     // Reading takes no signal, so abort the stream to end the read.
     const reason: () => Error = () =>
       signal.reason instanceof Error ? signal.reason : new Error("The follower stopped.");
-    const cut = () => stream.abort(reason());
-    signal.addEventListener("abort", cut, { once: true });
+    const abortStream = () => stream.abort(reason());
+    signal.addEventListener("abort", abortStream, { once: true });
     try {
       for await (const frame of stream.frames()) {
         signal.throwIfAborted();
-        attempt.heardAtTick = this.#tick;
-        const leaving = await this.#consider(attempt, decodeFeed(frame), signal);
-        if (leaving !== undefined) return leaving;
+        attempt.lastFrameTick = this.#tick;
+        const endReason = await this.#handleFrame(attempt, decodeFeed(frame), signal);
+        if (endReason !== undefined) return endReason;
       }
       signal.throwIfAborted();
       return { kind: "failed", why: "it closed the stream" };
@@ -246,20 +256,20 @@ export class FollowLoop {
       signal.throwIfAborted();
       throw error;
     } finally {
-      signal.removeEventListener("abort", cut);
+      signal.removeEventListener("abort", abortStream);
     }
   }
 
   /** Handles one frame. Returns a reason if the subscription ends. */
-  async #consider(
+  async #handleFrame(
     attempt: Attempt,
     frame: FeedFrame,
     signal: AbortSignal,
-  ): Promise<Leaving | undefined> {
-    const { feeder } = attempt;
+  ): Promise<EndReason | undefined> {
+    const { source } = attempt;
     switch (frame.kind) {
       case "entries":
-        this.#takeEntries(attempt, frame);
+        this.#acceptEntries(attempt, frame);
         return undefined;
       case "snapshot":
         await this.#fetch(attempt, frame, signal);
@@ -269,16 +279,16 @@ export class FollowLoop {
       case "behind":
         return { kind: "failed", why: "it is behind this node or partitioned" };
       default:
-        throw this.#diverged(feeder);
+        throw this.#reportDivergence(source);
     }
   }
 
-  #takeEntries(attempt: Attempt, frame: Extract<FeedFrame, { readonly kind: "entries" }>): void {
+  #acceptEntries(attempt: Attempt, frame: Extract<FeedFrame, { readonly kind: "entries" }>): void {
     const { timing, onChange } = this.#options;
-    const { feeder } = attempt;
+    const { source } = attempt;
     const { leader } = frame;
-    const result = this.#take(feeder, (raft) =>
-      raft.takeCommitted({
+    const result = this.#accept(source, (raft) =>
+      raft.acceptCommitted({
         ...frame,
         leader: leader && {
           node: leader.node,
@@ -287,16 +297,16 @@ export class FollowLoop {
       }),
     );
     if (result === "gap")
-      throw new RaftError("malformed_message", `Node ${feeder} skipped entries.`);
-    attempt.feederCommitIndex = frame.commitIndex;
+      throw new RaftError("malformed_message", `Node ${source} skipped entries.`);
+    attempt.sourceCommitIndex = frame.commitIndex;
     const allowedTicks = Math.ceil((missedHeartbeats * frame.heartbeatMs) / timing.tickMs);
     // Ticks may be delivered up to one heartbeat interval late.
-    attempt.silenceTicks = allowedTicks + timing.heartbeatTicks;
+    attempt.timeoutTicks = allowedTicks + timing.heartbeatTicks;
     if (attempt.isServed) return;
     attempt.isServed = true;
-    this.#choice.worked(feeder);
+    this.#selector.recordSuccess(source);
     this.#options.logger.info(
-      { feeder, index: frame.previous.index },
+      { feeder: source, index: frame.previous.index },
       "following replication source",
     );
     onChange();
@@ -310,56 +320,56 @@ export class FollowLoop {
     const fetched = Promise.withResolvers<void>();
     this.#fetched = fetched;
     attempt.isFetching = true;
-    this.#snapshots.offer(attempt.feeder, { ...frame, kind: "snapshot_offer" });
+    this.#snapshots.offer(attempt.source, { ...frame, kind: "snapshot_offer" });
     await raceAbort(fetched.promise, signal);
   }
 
   /** Passes data to the Raft core. A violated invariant is fatal to the log. */
-  #take(feeder: NodeId, take: (raft: FollowLoopOptions["raft"]) => TakeResult): TakeResult {
-    const { raft, onBroken, onChange } = this.#options;
-    let result: TakeResult;
+  #accept(source: NodeId, accept: (raft: FollowLoopOptions["raft"]) => AcceptResult): AcceptResult {
+    const { raft, onFatal, onChange } = this.#options;
+    let result: AcceptResult;
     try {
-      result = take(raft);
+      result = accept(raft);
     } catch (error) {
-      onBroken(error);
+      onFatal(error);
       throw error;
     }
-    if (result === "diverged") throw this.#diverged(feeder);
+    if (result === "diverged") throw this.#reportDivergence(source);
     if (result === "refused") {
       const why = "this node is campaigning, or received an implausible term";
-      throw new LeavingError({ kind: "failed", why, pauseMs: leaderlessPauseMs });
+      throw new SubscriptionEndedError({ kind: "failed", why, pauseMs: leaderlessPauseMs });
     }
     onChange();
     return result;
   }
 
-  #diverged(feeder: NodeId): Error {
+  #reportDivergence(source: NodeId): Error {
     const { logger, raft } = this.#options;
     const index = raft.commitIndex;
-    logger.error({ feeder, index }, "log of replication source has diverged");
-    return new LeavingError({
+    logger.error({ feeder: source, index }, "log of replication source has diverged");
+    return new SubscriptionEndedError({
       kind: "failed",
       why: "its log has diverged; if every source reports this, this node must rejoin the cluster",
     });
   }
 
-  #leave(leaving: Leaving): void {
-    this.#attempt?.abort.abort(new LeavingError(leaving));
+  #unsubscribe(endReason: EndReason): void {
+    this.#attempt?.abort.abort(new SubscriptionEndedError(endReason));
   }
 
   /** Moves to a non-leader voter if this node initially knew none or found them full. */
-  #considerBetter({ feeder }: Attempt): void {
+  #maybeRebalance({ source }: Attempt): void {
     const { candidates, clock, timing } = this.#options;
     const { voters, leader } = candidates();
     const better = voters.filter((node) => node !== leader);
-    const isFree = (node: NodeId) => this.#choice.isFree(node, clock.monotonic());
-    if (better.includes(feeder) || !better.some(isFree)) return;
-    this.#betterTicks = Math.min(2 * this.#betterTicks, maxBetterMs / timing.tickMs);
-    this.#leave({ kind: "rebalance" });
+    const isAvailable = (node: NodeId) => this.#selector.isAvailable(node, clock.monotonic());
+    if (better.includes(source) || !better.some(isAvailable)) return;
+    this.#rebalanceTicks = Math.min(2 * this.#rebalanceTicks, maxRebalanceMs / timing.tickMs);
+    this.#unsubscribe({ kind: "rebalance" });
   }
 
   /** Uses gossip to detect a source that responds normally but lags behind the cluster. */
-  #watchLag(attempt: Attempt): void {
+  #checkLag(attempt: Attempt): void {
     const { raft, knownHead, timing } = this.#options;
     const head = knownHead?.get() ?? 0;
     const { commitIndex } = raft;
@@ -367,10 +377,10 @@ export class FollowLoop {
       this.#lag = head > commitIndex ? { head, sinceTick: this.#tick } : undefined;
     } else if (
       this.#tick - this.#lag.sinceTick > lagMs / timing.tickMs &&
-      attempt.feederCommitIndex <= commitIndex
+      attempt.sourceCommitIndex <= commitIndex
     ) {
       this.#lag = undefined;
-      this.#leave({ kind: "failed", why: "it lags behind the cluster" });
+      this.#unsubscribe({ kind: "failed", why: "it lags behind the cluster" });
     }
   }
 }

@@ -5,16 +5,16 @@ import type { NodeId } from "../../lib/index.ts";
 import { allMembers } from "../configuration.ts";
 import { mayCampaign } from "../election.ts";
 import type { Entry, EntryId, SnapshotMeta } from "../log-storage.ts";
-import { becomeFollower, isWithinReach, type RaftState } from "../raft-state.ts";
+import { becomeFollower, isTermPlausible, type RaftState } from "../raft-state.ts";
 
 /** A second-hand report of the leader, and the time since its last contact. */
 export type LeaderHint = { readonly node: NodeId; readonly ageTicks: number };
 
 /** The source's view of the term and leader, sent with every batch. */
-export type FeedHead = { readonly term: number; readonly leader: LeaderHint | undefined };
+export type FeedHeader = { readonly term: number; readonly leader: LeaderHint | undefined };
 
 /** Committed entries directly after `previous`, from a node that need not be the leader. */
-export type CommittedBatch = FeedHead & {
+export type CommittedBatch = FeedHeader & {
   readonly previous: EntryId;
   readonly entries: readonly Entry[];
   readonly commitIndex: number;
@@ -26,7 +26,7 @@ export type CommittedBatch = FeedHead & {
  * - `gap`: the batch starts beyond the local commit index.
  * - `diverged`: two different entries are committed at the same index.
  */
-export type TakeResult = "accepted" | "refused" | "gap" | "diverged";
+export type AcceptResult = "accepted" | "refused" | "gap" | "diverged";
 
 export type CommittedRead =
   | { readonly kind: "entries"; readonly entries: readonly Entry[] }
@@ -41,15 +41,15 @@ export function isMember({ configurations, self }: RaftState): boolean {
  * Accepts committed entries from any node. This is safe even for a voter: a conflicting entry can
  * never commit, so a conflicting tail is replaced. Only locally committed entries must match.
  */
-export function takeCommitted(state: RaftState, batch: CommittedBatch): TakeResult {
+export function acceptCommitted(state: RaftState, batch: CommittedBatch): AcceptResult {
   const { log, rules } = state;
   const { previous, entries } = batch;
   if (state.role.kind === "leader" || state.role.kind === "candidate") return "refused";
   if (previous.index > log.commitIndex) return "gap";
   const settled = [previous, ...entries].filter(({ index }) => index <= log.commitIndex);
-  if (settled.some((id) => log.differs(id))) return "diverged";
-  if (!isWithinReach(state, batch.term)) return "refused";
-  meetTerm(state, batch.term);
+  if (settled.some((id) => log.conflictsWith(id))) return "diverged";
+  if (!isTermPlausible(state, batch.term)) return "refused";
+  adoptTerm(state, batch.term);
   const unseen = entries.slice(settled.length - 1);
   const fresh = rules.newEntries(unseen, (index) => log.term(index));
   if (fresh.length > 0) {
@@ -61,21 +61,21 @@ export function takeCommitted(state: RaftState, batch: CommittedBatch): TakeResu
   }
   const lastIndex = entries.at(-1)?.index ?? previous.index;
   log.commitTo(Math.min(batch.commitIndex, lastIndex));
-  hearOf(state, batch.leader);
+  applyLeaderHint(state, batch.leader);
   return "accepted";
 }
 
 /** Accepts a snapshot at a committed index from any node. */
-export function takeSnapshot(
+export function acceptSnapshot(
   state: RaftState,
   snapshot: { readonly term: number; readonly meta: SnapshotMeta; readonly data: Uint8Array },
-): TakeResult {
+): AcceptResult {
   const { log } = state;
   const { meta, data, term } = snapshot;
   if (state.role.kind === "leader" || state.role.kind === "candidate") return "refused";
   if (meta.index <= log.commitIndex) return "accepted";
-  if (!isWithinReach(state, term)) return "refused";
-  meetTerm(state, term);
+  if (!isTermPlausible(state, term)) return "refused";
+  adoptTerm(state, term);
   if (log.matches(meta)) {
     log.commitTo(meta.index);
     return "accepted";
@@ -116,12 +116,12 @@ export function leaderHint(state: RaftState): LeaderHint | undefined {
  * Returns the ticks without contact after which the leader is forgotten. A log follower uses the
  * maximum election timeout, since it never campaigns and each hop can add a heartbeat of delay.
  */
-export function leaderPatienceTicks(state: RaftState): number {
+export function leaderTimeoutTicks(state: RaftState): number {
   const isInvolved = isMember(state) || mayCampaign(state);
   return isInvolved ? state.electionTimeoutTicks : 2 * state.timing.electionTicks;
 }
 
-function meetTerm(state: RaftState, term: number): void {
+function adoptTerm(state: RaftState, term: number): void {
   if (term > state.term) becomeFollower(state, { term, leader: undefined });
 }
 
@@ -130,10 +130,10 @@ function meetTerm(state: RaftState, term: number): void {
  * that followers cannot keep a dead leader alive by relaying hints to each other. A hint from an
  * older term is acceptable, because safety does not depend on it.
  */
-function hearOf(state: RaftState, leader: LeaderHint | undefined): void {
+function applyLeaderHint(state: RaftState, leader: LeaderHint | undefined): void {
   const { role, self, term } = state;
   if (leader === undefined || leader.node === self || isMember(state)) return;
-  if (leader.ageTicks >= leaderPatienceTicks(state)) return;
+  if (leader.ageTicks >= leaderTimeoutTicks(state)) return;
   const isSame = role.kind === "follower" && role.leader === leader.node;
   const knownTicks = isSame ? state.electionElapsedTicks : Number.POSITIVE_INFINITY;
   if (!isSame) becomeFollower(state, { term, leader: leader.node });

@@ -22,7 +22,7 @@ export function lockDirectory(directory: string): Disposable {
     database.exec("BEGIN EXCLUSIVE");
   } catch (cause) {
     database?.close();
-    throw refusal(cause, directory, path);
+    throw toLockError(cause, directory, path);
   }
   const held = database;
   return {
@@ -42,7 +42,7 @@ export function isDirectoryInUse(directory: string): boolean {
   }
 }
 
-function refusal(cause: unknown, directory: string, path: string): StorageError {
+function toLockError(cause: unknown, directory: string, path: string): StorageError {
   if (codeOf(cause) === "ERR_SQLITE_ERROR" && messageOf(cause).includes("locked")) {
     return new StorageError(
       "directory_in_use",

@@ -18,7 +18,7 @@ export type Disk = {
   lock(directory: string): Disposable;
   /** Durably creates a directory and its missing parents. */
   makeDirectory(directory: string): Promise<void>;
-  names(directory: string): Promise<readonly string[]>;
+  list(directory: string): Promise<readonly string[]>;
   sizeOf(path: string): Promise<number>;
   /**
    * - `read`: an existing file.
@@ -53,10 +53,10 @@ const openFlags = {
 export const nodeDisk: Disk = {
   lock: lockDirectory,
   makeDirectory: async (directory) => {
-    const madeFrom = await mkdir(directory, { recursive: true, mode: 0o700 });
-    if (madeFrom !== undefined) await syncDirectory(dirname(madeFrom));
+    const firstCreated = await mkdir(directory, { recursive: true, mode: 0o700 });
+    if (firstCreated !== undefined) await syncDirectory(dirname(firstCreated));
   },
-  names: readdir,
+  list: readdir,
   sizeOf: async (path) => (await stat(path)).size,
   open: (path, mode) => openSync(path, openFlags[mode], 0o600),
   close: closeSync,

@@ -1,5 +1,5 @@
 import type { Entry } from "../log-storage.ts";
-import { sizeOf } from "../raft-log.ts";
+import { entrySize } from "../raft-log.ts";
 import type { RecordPosition } from "./segment-scan.ts";
 
 export type IndexedEntry = { readonly term: number; readonly position: RecordPosition };
@@ -36,33 +36,33 @@ export class EntryIndex {
   }
 
   /** Returns the entry if it is cached. */
-  recent(index: number): Entry | undefined {
-    const firstRecent = this.#tail[0];
-    return firstRecent === undefined ? undefined : this.#tail[index - firstRecent.index];
+  getCached(index: number): Entry | undefined {
+    const firstCached = this.#tail[0];
+    return firstCached === undefined ? undefined : this.#tail[index - firstCached.index];
   }
 
   /** Indexes an entry, replacing those at and after its index. */
-  note({ index, term }: Entry, position: RecordPosition): void {
+  add({ index, term }: Entry, position: RecordPosition): void {
     if (index < this.#firstIndex || this.isEmpty) this.clear({ nextIndex: index });
     const before = index - this.#firstIndex;
     if (this.#positions.length > before) this.#positions.length = before;
     this.#positions.push({ term, position });
-    const firstRecent = this.#tail[0];
-    if (firstRecent !== undefined && index <= firstRecent.index + this.#tail.length - 1) {
-      this.#cutTail(Math.max(0, index - firstRecent.index));
+    const firstCached = this.#tail[0];
+    if (firstCached !== undefined && index <= firstCached.index + this.#tail.length - 1) {
+      this.#truncateTail(Math.max(0, index - firstCached.index));
     }
   }
 
   /** Caches the entry that was just indexed. */
-  remember(entry: Entry): void {
+  cache(entry: Entry): void {
     this.#tail.push(entry);
-    this.#tailBytes += sizeOf(entry);
+    this.#tailBytes += entrySize(entry);
     if (this.#tailBytes <= this.#maxTailBytes) return;
     // Evict down to half the limit, so that the array is not shifted for every entry.
     let count = 0;
     for (const old of this.#tail) {
       if (this.#tailBytes <= this.#maxTailBytes / 2) break;
-      this.#tailBytes -= sizeOf(old);
+      this.#tailBytes -= entrySize(old);
       count += 1;
     }
     this.#tail.splice(0, count);
@@ -84,8 +84,8 @@ export class EntryIndex {
     this.#firstIndex += count;
   }
 
-  #cutTail(length: number): void {
-    for (const entry of this.#tail.slice(length)) this.#tailBytes -= sizeOf(entry);
+  #truncateTail(length: number): void {
+    for (const entry of this.#tail.slice(length)) this.#tailBytes -= entrySize(entry);
     this.#tail.length = length;
   }
 }

@@ -2,9 +2,9 @@
 
 import { assert, messageOf } from "../../lib/index.ts";
 import type { Entry, HardState, LogStorage, SnapshotMeta } from "../log-storage.ts";
-import { sizeOf } from "../raft-log.ts";
+import { entrySize } from "../raft-log.ts";
 import { type Disk, nodeDisk } from "./disk.ts";
-import { assertComplete, findSnapshot, LogState } from "./log-state.ts";
+import { assertLogComplete, findSnapshot, LogState } from "./log-state.ts";
 import { hasSegments } from "./segment-files.ts";
 import type { LogRecord } from "./segment-frame.ts";
 import { SegmentLog } from "./segment-log.ts";
@@ -14,7 +14,7 @@ import {
   type SnapshotFile,
   writeSnapshotFile,
 } from "./snapshot-file.ts";
-import { corruptLog, StorageError } from "./storage-error.ts";
+import { corruptLogError, StorageError } from "./storage-error.ts";
 
 const defaultSegmentBytes = 16 * 2 ** 20;
 /** The previous snapshot is kept in case the newest becomes unreadable. */
@@ -64,12 +64,12 @@ async function openLocked(
   const files = await listSnapshotFiles(disk, directory);
   if (files[0] !== undefined && !(await hasSegments(disk, directory))) {
     // Without its votes and entries, this node cannot safely act as the same member.
-    throw corruptLog({ path: directory, offset: 0 }, "there are snapshots, but no segments");
+    throw corruptLogError({ path: directory, offset: 0 }, "there are snapshots, but no segments");
   }
   const state = new LogState();
   // A killed process may have left unsynced directory entries. A power loss would drop those files,
   // along with everything that this process writes to them.
-  const naming = disk.syncDirectory(directory);
+  const directorySync = disk.syncDirectory(directory);
   // Run all three concurrently. The log almost always refers to the newest snapshot.
   const newest = files[0] && readSnapshotFile(disk, files[0]);
   const opening = SegmentLog.open({
@@ -77,17 +77,17 @@ async function openLocked(
     directory,
     segmentBytes,
     onRecord: (record, position) => state.replay(record, position),
-    head: () => state.head(),
+    headRecords: () => state.headRecords(),
   });
-  await Promise.allSettled([naming, newest, opening]);
+  await Promise.allSettled([directorySync, newest, opening]);
   const log = await opening;
   try {
-    await naming;
+    await directorySync;
     const read = (file: SnapshotFile) =>
       file === files[0] && newest !== undefined ? newest : readSnapshotFile(disk, file);
     state.snapshot = await findSnapshot(disk, files, { read, state, log });
     if (state.entries.isEmpty) state.entries.clear({ nextIndex: (state.snapshotIndex ?? 0) + 1 });
-    assertComplete(state, log);
+    assertLogComplete(state, log);
     return new FileLogStorage({ disk, directory, log, state, lock, onFatal });
   } catch (error) {
     await log.close();
@@ -152,12 +152,12 @@ class FileLogStorage implements LogStorage {
     let bytes = 0;
     for (let index = from; index <= to; index += 1) {
       // Take one entry from the cache, or a run of adjacent entries in one disk read.
-      const recent = entries.recent(index);
+      const cached = entries.getCached(index);
       const next =
-        recent === undefined ? this.#readRun(index, { to, maxBytes: maxBytes - bytes }) : [recent];
+        cached === undefined ? this.#readRun(index, { to, maxBytes: maxBytes - bytes }) : [cached];
       if (next.length === 0) break;
       for (const entry of next) {
-        bytes += sizeOf(entry);
+        bytes += entrySize(entry);
         if (bytes > maxBytes && found.length > 0) return found;
         found.push(entry);
       }
@@ -181,10 +181,13 @@ class FileLogStorage implements LogStorage {
     this.#assertUsable();
     try {
       return this.#log.read(first, bytes).map((record, position) => {
-        const isRight = record.kind === "entry" && record.entry.index === from + position;
-        if (isRight) return record.entry;
+        const isExpected = record.kind === "entry" && record.entry.index === from + position;
+        if (isExpected) return record.entry;
         const { path } = first.segment;
-        throw corruptLog({ path, offset: first.offset }, `entry ${from + position} is missing`);
+        throw corruptLogError(
+          { path, offset: first.offset },
+          `entry ${from + position} is missing`,
+        );
       });
     } catch (error) {
       throw this.#fail(error);
@@ -200,11 +203,11 @@ class FileLogStorage implements LogStorage {
       if (hardState !== undefined) records.push({ kind: "hard_state", hardState });
       if (records.length === 0) return;
       const positions = await this.#log.append(records);
-      for (const [order, entry] of entries.entries()) {
-        const position = positions[order];
+      for (const [i, entry] of entries.entries()) {
+        const position = positions[i];
         assert(position !== undefined, "every record has a position");
-        this.#state.entries.note(entry, position);
-        this.#state.entries.remember(entry);
+        this.#state.entries.add(entry, position);
+        this.#state.entries.cache(entry);
       }
       if (hardState !== undefined) this.#state.hardState = hardState;
     });
@@ -218,7 +221,7 @@ class FileLogStorage implements LogStorage {
       const file = await writeSnapshotFile(this.#disk, this.#directory, { meta, data });
       const { index, term } = meta;
       await this.#log.append([{ kind: "snapshot", id: { index, term }, replacesLog }]);
-      state.noteSnapshot(meta, { replacesLog });
+      state.recordSnapshot(meta, { replacesLog });
       state.snapshot = { meta, file };
       // Delete old snapshots last: until the record is durable, a restart needs them.
       const files = await listSnapshotFiles(this.#disk, this.#directory);
@@ -274,17 +277,17 @@ class FileLogStorage implements LogStorage {
     const { lastIndex } = this.#state.entries;
     assert(firstIndex <= lastIndex + 1, "entries are consecutive");
     assert(firstIndex >= this.#state.entries.firstIndex, "compacted entries are never rewritten");
-    const isConsecutive = entries.every(({ index }, order) => index === firstIndex + order);
+    const isConsecutive = entries.every(({ index }, i) => index === firstIndex + i);
     assert(isConsecutive, "the entries of a batch are consecutive");
   }
 
   async #write(task: () => Promise<void>): Promise<void> {
     this.#assertUsable();
-    const before = this.#writing;
+    const previous = this.#writing;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#writing = promise;
     try {
-      if (before !== undefined) await before;
+      if (previous !== undefined) await previous;
       if (this.#failure !== undefined) throw this.#failure;
       await task();
     } catch (error) {

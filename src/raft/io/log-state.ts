@@ -9,7 +9,7 @@ import type { LogRecord } from "./segment-frame.ts";
 import type { SegmentLog } from "./segment-log.ts";
 import type { RecordPosition } from "./segment-scan.ts";
 import type { SnapshotFile } from "./snapshot-file.ts";
-import { corruptLog } from "./storage-error.ts";
+import { corruptLogError } from "./storage-error.ts";
 
 /** Size of the entry cache. Members that lag further are served from disk. */
 const maxTailBytes = 8 * 2 ** 20;
@@ -27,16 +27,17 @@ export class LogState {
   hardState: HardState = { term: 0, vote: undefined, commitIndex: 0 };
   snapshot: StoredSnapshot | undefined;
   /** The snapshot that the records refer to. Its file is looked up after the replay. */
-  mark: EntryId | undefined;
+  snapshotId: EntryId | undefined;
 
   get snapshotIndex(): number | undefined {
     return this.snapshot?.meta.index;
   }
 
-  head(): readonly LogRecord[] {
-    const { hardState, mark } = this;
+  headRecords(): readonly LogRecord[] {
+    const { hardState, snapshotId } = this;
     const records: LogRecord[] = [{ kind: "hard_state", hardState }];
-    if (mark !== undefined) records.push({ kind: "snapshot", id: mark, replacesLog: false });
+    if (snapshotId !== undefined)
+      records.push({ kind: "snapshot", id: snapshotId, replacesLog: false });
     return records;
   }
 
@@ -46,25 +47,28 @@ export class LogState {
         const { entry } = record;
         if (!this.entries.isEmpty && entry.index > this.entries.lastIndex + 1) {
           const { path } = position.segment;
-          const problem = `entry ${entry.index} follows entry ${this.entries.lastIndex}`;
-          throw corruptLog({ path, offset: position.offset }, problem);
+          const failure = `entry ${entry.index} follows entry ${this.entries.lastIndex}`;
+          throw corruptLogError({ path, offset: position.offset }, failure);
         }
-        this.entries.note(entry, position);
+        this.entries.add(entry, position);
         return;
       }
       case "hard_state":
         this.hardState = record.hardState;
         return;
       case "snapshot":
-        this.noteSnapshot(record.id, { replacesLog: record.replacesLog });
+        this.recordSnapshot(record.id, { replacesLog: record.replacesLog });
         return;
       default:
         assertNever(record);
     }
   }
 
-  noteSnapshot({ index, term }: EntryId, { replacesLog }: { readonly replacesLog: boolean }): void {
-    this.mark = { index, term };
+  recordSnapshot(
+    { index, term }: EntryId,
+    { replacesLog }: { readonly replacesLog: boolean },
+  ): void {
+    this.snapshotId = { index, term };
     if (replacesLog) this.entries.clear({ nextIndex: index + 1 });
   }
 }
@@ -78,7 +82,7 @@ export async function findSnapshot(
   files: readonly SnapshotFile[],
   {
     read,
-    state: { mark, entries },
+    state: { snapshotId, entries },
     log,
   }: {
     readonly read: (file: SnapshotFile) => Promise<Snapshot>;
@@ -86,41 +90,44 @@ export async function findSnapshot(
     readonly log: SegmentLog;
   },
 ): Promise<StoredSnapshot | undefined> {
-  if (mark === undefined) {
+  if (snapshotId === undefined) {
     // A snapshot without a record was being written when the process died.
     for (const file of files) await disk.remove(file.path);
     return undefined;
   }
-  let problem: unknown;
+  let failure: unknown;
   for (const file of files) {
-    const isNamed = file.index === mark.index && file.term === mark.term;
-    const isOlder = file.index < mark.index && !entries.isEmpty;
-    if (!isNamed && !(isOlder && entries.firstIndex <= file.index + 1)) {
-      if (file.index >= mark.index) await disk.remove(file.path);
+    const isReferenced = file.index === snapshotId.index && file.term === snapshotId.term;
+    const isOlder = file.index < snapshotId.index && !entries.isEmpty;
+    if (!isReferenced && !(isOlder && entries.firstIndex <= file.index + 1)) {
+      if (file.index >= snapshotId.index) await disk.remove(file.path);
       continue;
     }
     try {
       return { ...(await read(file)), file };
     } catch (error) {
-      problem ??= error;
+      failure ??= error;
     }
   }
-  throw problem ?? corruptLog(log.end, `snapshot ${mark.index} of term ${mark.term} is missing`);
+  throw (
+    failure ??
+    corruptLogError(log.end, `snapshot ${snapshotId.index} of term ${snapshotId.term} is missing`)
+  );
 }
 
 /** Detects losses that checksums cannot reveal: a missing file or a truncated log. */
-export function assertComplete(
-  { entries, hardState, mark, snapshotIndex }: LogState,
+export function assertLogComplete(
+  { entries, hardState, snapshotId, snapshotIndex }: LogState,
   log: SegmentLog,
 ): void {
   const { firstIndex, lastIndex } = entries;
   if (firstIndex > (snapshotIndex ?? 0) + 1) {
-    const problem = `the entries from ${(snapshotIndex ?? 0) + 1} to ${firstIndex - 1} are missing`;
-    throw corruptLog(log.end, problem);
+    const failure = `the entries from ${(snapshotIndex ?? 0) + 1} to ${firstIndex - 1} are missing`;
+    throw corruptLogError(log.end, failure);
   }
-  const mustReach = Math.max(hardState.commitIndex, mark?.index ?? 0);
+  const mustReach = Math.max(hardState.commitIndex, snapshotId?.index ?? 0);
   if (lastIndex < mustReach) {
-    const problem = `the log ends at entry ${lastIndex}, but entry ${mustReach} was committed`;
-    throw corruptLog(log.end, problem);
+    const failure = `the log ends at entry ${lastIndex}, but entry ${mustReach} was committed`;
+    throw corruptLogError(log.end, failure);
   }
 }

@@ -10,7 +10,7 @@ export const wordBytes = 8;
  * replaced. It depends on the segment's nonce, which a user who chooses the data does not know. No
  * mask byte is zero or one bit flip away from zero.
  */
-export function maskOf(nonce: number): Buffer {
+export function deriveSegmentMask(nonce: number): Buffer {
   const mask = Buffer.alloc(maskBytes);
   let state = nonce >>> 0;
   let filled = 0;

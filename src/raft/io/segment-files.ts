@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { type Disk, writeFully } from "./disk.ts";
-import { maskOf } from "./mask.ts";
+import { deriveSegmentMask } from "./mask.ts";
 import type { SegmentFormat } from "./segment-frame.ts";
 
 /** Format 2 segments end in `.log`, those of the older format 1 in `.segment`. */
@@ -10,7 +10,7 @@ const segmentPattern = /^(\d{10})-([0-9a-f]{8})(\.full)?\.(log|segment)$/;
 const segmentSuffix = /\.(?:log|segment)$/;
 const sparePattern = /^[0-9a-f]{16}\.blank$/;
 /** Incomplete files, and spares that earlier versions kept without zeroing them. */
-const uselessPattern = /\.(?:tmp|spare)$/;
+const leftoverPattern = /\.(?:tmp|spare)$/;
 
 export function isSegmentName(name: string): boolean {
   return segmentPattern.test(name);
@@ -20,7 +20,7 @@ const maxSpares = 2;
 /** Segments are zeroed in steps, so that a commit never queues behind a whole segment. */
 const fillBytes = 2 ** 22;
 /** A resizable buffer gets its own pages, which use no memory as long as they are only read. */
-const fillStep = new Uint8Array(new ArrayBuffer(fillBytes, { maxByteLength: fillBytes }));
+const zeros = new Uint8Array(new ArrayBuffer(fillBytes, { maxByteLength: fillBytes }));
 
 /** An open segment file. Its length never changes. */
 export type Segment = {
@@ -39,7 +39,7 @@ export type Segment = {
 };
 
 /** Location and size of the segments. */
-export type SegmentPlace = {
+export type SegmentFilesOptions = {
   readonly disk: Disk;
   readonly directory: string;
   readonly segmentBytes: number;
@@ -47,7 +47,7 @@ export type SegmentPlace = {
 
 /** Whether there is a log in the directory. */
 export async function hasSegments(disk: Disk, directory: string): Promise<boolean> {
-  return (await disk.names(directory)).some((name) => segmentPattern.test(name));
+  return (await disk.list(directory)).some((name) => segmentPattern.test(name));
 }
 
 /**
@@ -60,10 +60,10 @@ export class SegmentFiles {
   readonly #segmentBytes: number;
   readonly #spares: string[];
   /** Number of spares being prepared in the background. */
-  #coming = 0;
+  #pendingSpares = 0;
   #preparing: Promise<void> = Promise.resolve();
 
-  private constructor({ disk, directory, segmentBytes }: SegmentPlace, spares: string[]) {
+  private constructor({ disk, directory, segmentBytes }: SegmentFilesOptions, spares: string[]) {
     this.#disk = disk;
     this.#directory = directory;
     this.#segmentBytes = segmentBytes;
@@ -72,14 +72,14 @@ export class SegmentFiles {
 
   /** Opens the existing segments and removes incomplete files left by an earlier process. */
   static async open(
-    place: SegmentPlace,
+    options: SegmentFilesOptions,
   ): Promise<{ readonly files: SegmentFiles; readonly segments: readonly Segment[] }> {
-    const { disk, directory, segmentBytes } = place;
-    const names = (await disk.names(directory)).toSorted();
+    const { disk, directory, segmentBytes } = options;
+    const names = (await disk.list(directory)).toSorted();
     const spares: string[] = [];
     for (const name of names) {
       const path = join(directory, name);
-      if (uselessPattern.test(name)) await disk.remove(path);
+      if (leftoverPattern.test(name)) await disk.remove(path);
       if (!sparePattern.test(name)) continue;
       // This spare was created with a different segment size.
       if ((await disk.sizeOf(path)) !== segmentBytes) await disk.remove(path);
@@ -96,18 +96,18 @@ export class SegmentFiles {
         number: Number(match[1]),
         format: match[4] === "log" ? 2 : 1,
         nonce,
-        mask: maskOf(nonce),
+        mask: deriveSegmentMask(nonce),
         path,
         isFull: match[3] !== undefined,
         bytes,
         descriptor: disk.open(path, "durable"),
       });
     }
-    return { files: new SegmentFiles(place, spares), segments };
+    return { files: new SegmentFiles(options, spares), segments };
   }
 
   /** Durably adds a segment of at least `bytes` to the directory. */
-  async take({
+  async allocate({
     number,
     bytes,
   }: {
@@ -115,9 +115,10 @@ export class SegmentFiles {
     readonly bytes: number;
   }): Promise<Segment> {
     const actualBytes = Math.max(bytes, this.#segmentBytes);
-    const isUsual = actualBytes === this.#segmentBytes;
+    const isDefaultSize = actualBytes === this.#segmentBytes;
     if (this.#spares.length === 0) await this.#preparing;
-    const from = (isUsual ? this.#spares.pop() : undefined) ?? (await this.#make(actualBytes));
+    const from =
+      (isDefaultSize ? this.#spares.pop() : undefined) ?? (await this.#create(actualBytes));
     const nonce = this.#disk.randomBytes(4).readUInt32LE();
     const hex = nonce.toString(16).padStart(8, "0");
     const path = join(this.#directory, `${String(number).padStart(10, "0")}-${hex}.log`);
@@ -125,7 +126,7 @@ export class SegmentFiles {
     await this.#disk.syncDirectory(this.#directory);
     const descriptor = this.#disk.open(path, "durable");
     this.prepare();
-    const mask = maskOf(nonce);
+    const mask = deriveSegmentMask(nonce);
     return { number, format: 2, nonce, mask, path, isFull: false, bytes: actualBytes, descriptor };
   }
 
@@ -142,19 +143,19 @@ export class SegmentFiles {
 
   /** Preallocates the next segment in the background. */
   prepare(): void {
-    if (this.#spares.length + this.#coming > 0) return;
-    this.#addSpare(() => this.#make(this.#segmentBytes));
+    if (this.#spares.length + this.#pendingSpares > 0) return;
+    this.#addSpare(() => this.#create(this.#segmentBytes));
   }
 
   /** Durably removes a segment from the log and recycles its file. */
   async release(segment: Segment): Promise<void> {
     this.#disk.close(segment.descriptor);
-    const isUsual = segment.bytes === this.#segmentBytes;
-    if (isUsual && this.#spares.length + this.#coming < maxSpares) {
+    const isDefaultSize = segment.bytes === this.#segmentBytes;
+    if (isDefaultSize && this.#spares.length + this.#pendingSpares < maxSpares) {
       const path = this.#newPath();
-      await this.#disk.rename(segment.path, temporaryOf(path));
+      await this.#disk.rename(segment.path, temporaryPath(path));
       await this.#disk.syncDirectory(this.#directory);
-      this.#addSpare(() => this.#blank(path, { bytes: segment.bytes, mode: "durable" }));
+      this.#addSpare(() => this.#zeroFill(path, { bytes: segment.bytes, mode: "durable" }));
     } else {
       await this.#disk.remove(segment.path);
       await this.#disk.syncDirectory(this.#directory);
@@ -168,34 +169,34 @@ export class SegmentFiles {
 
   /** Prepares spares in the background, one at a time. */
   #addSpare(make: () => Promise<string>): void {
-    this.#coming += 1;
+    this.#pendingSpares += 1;
     this.#preparing = this.#preparing.then(make).then(
       (path) => {
-        this.#coming -= 1;
+        this.#pendingSpares -= 1;
         this.#spares.push(path);
       },
       // Not fatal yet: space may be free when the segment is needed. If not, `allocate` fails.
       () => {
-        this.#coming -= 1;
+        this.#pendingSpares -= 1;
       },
     );
   }
 
-  #make(bytes: number): Promise<string> {
-    return this.#blank(this.#newPath(), { bytes, mode: "durable_new" });
+  #create(bytes: number): Promise<string> {
+    return this.#zeroFill(this.#newPath(), { bytes, mode: "durable_new" });
   }
 
   /** Zeroes the file under a temporary name, then renames it to a spare. */
-  async #blank(
+  async #zeroFill(
     path: string,
     { bytes, mode }: { readonly bytes: number; readonly mode: "durable" | "durable_new" },
   ): Promise<string> {
-    const temporary = temporaryOf(path);
+    const temporary = temporaryPath(path);
     try {
       const descriptor = this.#disk.open(temporary, mode);
       try {
         for (let offset = 0; offset < bytes; offset += fillBytes) {
-          const data = fillStep.subarray(0, Math.min(fillBytes, bytes - offset));
+          const data = zeros.subarray(0, Math.min(fillBytes, bytes - offset));
           await writeFully(this.#disk, descriptor, { data, offset });
         }
       } finally {
@@ -215,6 +216,6 @@ export class SegmentFiles {
   }
 }
 
-function temporaryOf(path: string): string {
+function temporaryPath(path: string): string {
   return `${path}.tmp`;
 }

@@ -47,21 +47,21 @@ export type LogRecord =
   | { readonly kind: "snapshot"; readonly id: EntryId; readonly replacesLog: boolean };
 
 /** A frame's checksum seeds and its sequence number, which is one above the previous frame's. */
-export type FramePlace = {
+export type FrameContext = {
   readonly format: SegmentFormat;
   readonly nonce: number;
-  readonly previousCheck: number;
+  readonly previousChecksum: number;
   readonly sequence: number;
 };
 
-type Flat = {
+type RawRecord = {
   readonly type: number;
   readonly variant: number;
   readonly id: EntryId;
   readonly data: Uint8Array;
 };
 
-function flatten(record: LogRecord): Flat {
+function toRawRecord(record: LogRecord): RawRecord {
   switch (record.kind) {
     case "entry": {
       const { entry } = record;
@@ -83,46 +83,50 @@ function flatten(record: LogRecord): Flat {
   }
 }
 
-function frameBytesOf(bodyBytes: number, format: SegmentFormat): number {
+function frameSize(bodyBytes: number, format: SegmentFormat): number {
   const bytes = frameHeaderBytes + bodyBytes;
   return format === 1 ? bytes : Math.ceil((bytes + wordBytes) / wordBytes) * wordBytes;
 }
 
 /** Encodes `records` as one frame. Also returns the checksum that seeds the next frame. */
-export function encodeFrame(
+export function encodeSegmentFrame(
   records: readonly LogRecord[],
-  { format, nonce, previousCheck, sequence }: FramePlace,
-): { readonly data: Buffer; readonly check: number; readonly recordBytes: readonly number[] } {
-  const flat = records.map(flatten);
-  const recordBytes = flat.map(({ data }) => recordHeaderBytes + data.byteLength);
+  { format, nonce, previousChecksum, sequence }: FrameContext,
+): { readonly data: Buffer; readonly checksum: number; readonly recordBytes: readonly number[] } {
+  const raw = records.map(toRawRecord);
+  const recordBytes = raw.map(({ data }) => recordHeaderBytes + data.byteLength);
   const bodyBytes = recordBytes.reduce((sum, bytes) => sum + bytes, 0);
   assert(bodyBytes < maxBodyBytes, "a batch fits a frame");
-  const frame = Buffer.allocUnsafe(frameBytesOf(bodyBytes, format));
+  const frame = Buffer.allocUnsafe(frameSize(bodyBytes, format));
   let offset = frameHeaderBytes;
-  for (const each of flat) offset = writeRecord(frame, offset, each);
+  for (const record of raw) offset = writeRecord(frame, offset, record);
   frame.fill(0, offset);
   frame.writeUInt32LE(magics[format].number, 0);
   frame.writeUInt32LE(bodyBytes, 4);
   frame.writeUIntLE(sequence, 8, 6);
   frame.writeUInt16LE(0, 14);
-  frame.writeUInt32LE(headerCheck(frame, nonce), 16);
-  const check = frameCheck(frame, previousCheck);
-  frame.writeUInt32LE(check, 20);
-  return { data: frame, check, recordBytes };
+  frame.writeUInt32LE(headerChecksum(frame, nonce), 16);
+  const checksum = frameChecksum(frame, previousChecksum);
+  frame.writeUInt32LE(checksum, 20);
+  return { data: frame, checksum, recordBytes };
 }
 
 /** Computes the checksum at byte 16 of a frame. */
-function headerCheck(frame: Buffer, nonce: number): number {
+function headerChecksum(frame: Buffer, nonce: number): number {
   return crc32(frame.subarray(0, 16), nonce);
 }
 
 /** Computes the checksum at byte 20 of a frame. */
-function frameCheck(frame: Buffer, previousCheck: number): number {
-  const before = crc32(frame.subarray(0, 20), previousCheck);
+function frameChecksum(frame: Buffer, previousChecksum: number): number {
+  const before = crc32(frame.subarray(0, 20), previousChecksum);
   return crc32(frame.subarray(frameHeaderBytes), before);
 }
 
-function writeRecord(frame: Buffer, offset: number, { type, variant, id, data }: Flat): number {
+function writeRecord(
+  frame: Buffer,
+  offset: number,
+  { type, variant, id, data }: RawRecord,
+): number {
   frame.writeUInt8(type, offset);
   frame.writeUInt8(variant, offset + 1);
   frame.writeUInt16LE(0, offset + 2);
@@ -131,53 +135,56 @@ function writeRecord(frame: Buffer, offset: number, { type, variant, id, data }:
   frame.writeUIntLE(id.term, offset + 14, 6);
   frame.set(data, offset + recordHeaderBytes);
   const end = offset + recordHeaderBytes + data.byteLength;
-  frame.writeUInt32LE(recordCheck(frame.subarray(offset, end)), offset + 20);
+  frame.writeUInt32LE(recordChecksum(frame.subarray(offset, end)), offset + 20);
   return end;
 }
 
-function recordCheck(record: Buffer): number {
+function recordChecksum(record: Buffer): number {
   return crc32(record.subarray(recordHeaderBytes), crc32(record.subarray(0, 20)));
 }
 
 type Header = { readonly sequence: number; readonly bytes: number; readonly bodyBytes: number };
 
 /** Reads and verifies the header at `offset`, ignoring the body. */
-export function readHeader(
+export function readFrameHeader(
   segment: Buffer,
   offset: number,
-  { nonce, format }: Pick<FramePlace, "nonce" | "format">,
+  { nonce, format }: Pick<FrameContext, "nonce" | "format">,
 ): Header | undefined {
   if (offset + frameHeaderBytes > segment.byteLength) return undefined;
   if (segment.readUInt32LE(offset) !== magics[format].number) return undefined;
-  const check = headerCheck(segment.subarray(offset, offset + frameHeaderBytes), nonce);
-  if (segment.readUInt32LE(offset + 16) !== check) return undefined;
+  const checksum = headerChecksum(segment.subarray(offset, offset + frameHeaderBytes), nonce);
+  if (segment.readUInt32LE(offset + 16) !== checksum) return undefined;
   const bodyBytes = segment.readUInt32LE(offset + 4);
-  const bytes = frameBytesOf(bodyBytes, format);
+  const bytes = frameSize(bodyBytes, format);
   return { sequence: segment.readUIntLE(offset + 8, 6), bytes, bodyBytes };
 }
 
 /** Verifies the frame at `offset`. Returns undefined if it is missing, incomplete or corrupt. */
-export function readFrame(
+export function readSegmentFrame(
   segment: Buffer,
   offset: number,
-  place: Omit<FramePlace, "sequence">,
-): (Header & { readonly check: number }) | undefined {
-  const header = readHeader(segment, offset, place);
+  context: Omit<FrameContext, "sequence">,
+): (Header & { readonly checksum: number }) | undefined {
+  const header = readFrameHeader(segment, offset, context);
   if (header === undefined || offset + header.bytes > segment.byteLength) return undefined;
-  const check = frameCheck(segment.subarray(offset, offset + header.bytes), place.previousCheck);
-  return segment.readUInt32LE(offset + 20) === check ? { ...header, check } : undefined;
+  const checksum = frameChecksum(
+    segment.subarray(offset, offset + header.bytes),
+    context.previousChecksum,
+  );
+  return segment.readUInt32LE(offset + 20) === checksum ? { ...header, checksum } : undefined;
 }
 
 /** Finds a frame after `offset` with a higher sequence number, which proves corruption. */
 export function findLaterFrame(
   segment: Buffer,
   offset: number,
-  { sequence, ...place }: Omit<FramePlace, "previousCheck">,
+  { sequence, ...context }: Omit<FrameContext, "previousChecksum">,
 ): number | undefined {
-  const magic = magics[place.format].bytes;
+  const magic = magics[context.format].bytes;
   let found = segment.indexOf(magic, offset);
   while (found !== -1) {
-    const header = readHeader(segment, found, place);
+    const header = readFrameHeader(segment, found, context);
     if (header !== undefined && header.sequence > sequence) return found;
     found = segment.indexOf(magic, found + 1);
   }
@@ -193,7 +200,7 @@ export function readRecord(
   const bytes = recordHeaderBytes + data.readUInt32LE(offset + 4);
   if (offset + bytes > data.byteLength) return undefined;
   const whole = data.subarray(offset, offset + bytes);
-  if (recordCheck(whole) !== whole.readUInt32LE(20)) return undefined;
+  if (recordChecksum(whole) !== whole.readUInt32LE(20)) return undefined;
   const record = parseRecord({
     type: whole.readUInt8(0),
     variant: whole.readUInt8(1),
@@ -203,7 +210,7 @@ export function readRecord(
   return record === undefined ? undefined : { record, bytes };
 }
 
-function parseRecord({ type, variant, id, data }: Flat): LogRecord | undefined {
+function parseRecord({ type, variant, id, data }: RawRecord): LogRecord | undefined {
   switch (type) {
     case recordTypes.entry: {
       const kind = entryKinds[variant];

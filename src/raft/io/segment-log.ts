@@ -2,45 +2,54 @@
 
 import { type Disk, writeFully } from "./disk.ts";
 import { applyMask } from "./mask.ts";
-import { type Segment, SegmentFiles, type SegmentPlace } from "./segment-files.ts";
-import { encodeFrame, frameHeaderBytes, type LogRecord, readRecord } from "./segment-frame.ts";
+import { type Segment, SegmentFiles, type SegmentFilesOptions } from "./segment-files.ts";
 import {
-  type Cursor,
+  encodeSegmentFrame,
+  frameHeaderBytes,
+  type LogRecord,
+  readRecord,
+} from "./segment-frame.ts";
+import {
+  nextFrameContext,
   type OnRecord,
-  placeAfter,
   type RecordPosition,
+  type SegmentCursor,
   scanSegment,
-  startOf,
+  segmentStart,
 } from "./segment-scan.ts";
-import { corruptLog } from "./storage-error.ts";
+import { corruptLogError } from "./storage-error.ts";
 
-export type SegmentLogOptions = SegmentPlace & {
+export type SegmentLogOptions = SegmentFilesOptions & {
   readonly onRecord: OnRecord;
   /** Returns the records that start every segment and make it independent of earlier ones. */
-  readonly head: () => readonly LogRecord[];
+  readonly headRecords: () => readonly LogRecord[];
 };
 
 /** Appends and reads records without interpreting them. The caller must serialize appends. */
 export class SegmentLog {
   readonly #disk: Disk;
   readonly #files: SegmentFiles;
-  readonly #head: () => readonly LogRecord[];
+  readonly #headRecords: () => readonly LogRecord[];
   /** In order. The last one receives appends. */
   readonly #segments: Segment[];
-  #cursor: Cursor;
+  #cursor: SegmentCursor;
   /** The predecessor of an empty last segment, which is not yet marked full. */
   #unmarked: Segment | undefined;
 
   private constructor(
     files: SegmentFiles,
     segments: Segment[],
-    { cursor, disk, head }: { readonly cursor: Cursor } & Pick<SegmentLogOptions, "disk" | "head">,
+    {
+      cursor,
+      disk,
+      headRecords,
+    }: { readonly cursor: SegmentCursor } & Pick<SegmentLogOptions, "disk" | "headRecords">,
   ) {
     this.#disk = disk;
     this.#files = files;
     this.#segments = segments;
     this.#cursor = cursor;
-    this.#head = head;
+    this.#headRecords = headRecords;
   }
 
   /**
@@ -48,16 +57,16 @@ export class SegmentLog {
    * @throws StorageError `corrupt_log` if acknowledged records are corrupt or missing.
    */
   static async open(options: SegmentLogOptions): Promise<SegmentLog> {
-    const { disk, segmentBytes, onRecord, head } = options;
+    const { disk, segmentBytes, onRecord, headRecords } = options;
     const { files, segments: found } = await SegmentFiles.open(options);
     const segments = [...found];
     try {
       let sequence: number | undefined;
-      let cursor: Cursor | undefined;
+      let cursor: SegmentCursor | undefined;
       for (const [position, segment] of segments.entries()) {
         const previous = segments[position - 1];
         assertFollows(previous, segment);
-        assertWhole(segment, segmentBytes);
+        assertNotTruncated(segment, segmentBytes);
         cursor = await scanSegment(segment, sequence, {
           disk,
           isLast: position === segments.length - 1,
@@ -66,26 +75,29 @@ export class SegmentLog {
         const isWritten = cursor.sequence !== sequence;
         if (previous?.isFull === true && !isWritten) {
           const problem = "the segment is empty although it was written to";
-          throw corruptLog({ path: segment.path, offset: 0 }, problem);
+          throw corruptLogError({ path: segment.path, offset: 0 }, problem);
         }
         if (previous?.isFull === false && isWritten) await files.markFull(previous);
         sequence = cursor.sequence;
       }
       const last = segments.at(-1);
       if (last?.isFull === true) {
-        throw corruptLog({ path: last.path, offset: last.bytes }, "the next segment is missing");
+        throw corruptLogError(
+          { path: last.path, offset: last.bytes },
+          "the next segment is missing",
+        );
       }
       if (cursor === undefined) {
-        const segment = await files.take({ number: 1, bytes: segmentBytes });
+        const segment = await files.allocate({ number: 1, bytes: segmentBytes });
         segments.push(segment);
-        cursor = startOf(segment, undefined);
+        cursor = segmentStart(segment, undefined);
       }
       // The first segment is dropped only when a later one holds a frame.
-      const isCutOff = cursor.sequence === undefined && cursor.segment.number > 1;
-      if (isCutOff)
-        throw corruptLog({ path: cursor.segment.path, offset: 0 }, "the segment is empty");
+      const isTruncated = cursor.sequence === undefined && cursor.segment.number > 1;
+      if (isTruncated)
+        throw corruptLogError({ path: cursor.segment.path, offset: 0 }, "the segment is empty");
       files.prepare();
-      const log = new SegmentLog(files, segments, { cursor, disk, head });
+      const log = new SegmentLog(files, segments, { cursor, disk, headRecords });
       if (cursor.offset === 0) log.#unmarked = segments.at(-2);
       return log;
     } catch (error) {
@@ -106,32 +118,35 @@ export class SegmentLog {
     let full = this.#unmarked;
     // Format 1 segments are read-only.
     if (segment.format === 1 || offset + frame.data.byteLength > segment.bytes) {
-      const withHead = encodeFrame([...this.#head(), ...records], placeAfter(this.#cursor));
+      const withHead = encodeSegmentFrame(
+        [...this.#headRecords(), ...records],
+        nextFrameContext(this.#cursor),
+      );
       const bytes = withHead.data.byteLength;
-      const next = await this.#files.take({ number: segment.number + 1, bytes });
+      const next = await this.#files.allocate({ number: segment.number + 1, bytes });
       this.#segments.push(next);
-      this.#cursor = startOf(next, sequence);
+      this.#cursor = segmentStart(next, sequence);
       full = segment;
       ({ all, frame } = this.#encode(records));
     }
     const start = this.#cursor;
-    const { data, check, recordBytes } = frame;
+    const { data, checksum, recordBytes } = frame;
     applyMask(data, start.segment.mask, start.offset);
     await writeFully(this.#disk, start.segment.descriptor, { data, offset: start.offset });
     this.#cursor = {
       segment: start.segment,
       offset: start.offset + data.byteLength,
-      check,
-      sequence: placeAfter(start).sequence,
+      checksum,
+      sequence: nextFrameContext(start).sequence,
     };
     // Acknowledge the write only once the loss of its segment would be detected.
     if (full !== undefined) await this.#files.markFull(full);
     this.#unmarked = undefined;
     let position = start.offset + frameHeaderBytes;
     const positions = recordBytes.map((bytes) => {
-      const placed = { segment: start.segment, offset: position, bytes };
+      const recordPosition = { segment: start.segment, offset: position, bytes };
       position += bytes;
-      return placed;
+      return recordPosition;
     });
     return positions.slice(all.length - records.length);
   }
@@ -147,7 +162,7 @@ export class SegmentLog {
     while (position < bytes) {
       const read = count === bytes ? readRecord(data, position) : undefined;
       if (read === undefined) {
-        throw corruptLog(
+        throw corruptLogError(
           { path: segment.path, offset: offset + position },
           "an entry is unreadable",
         );
@@ -177,24 +192,24 @@ export class SegmentLog {
   }
 
   #encode(records: readonly LogRecord[]) {
-    const all = this.#cursor.offset === 0 ? [...this.#head(), ...records] : records;
-    return { all, frame: encodeFrame(all, placeAfter(this.#cursor)) };
+    const all = this.#cursor.offset === 0 ? [...this.#headRecords(), ...records] : records;
+    return { all, frame: encodeSegmentFrame(all, nextFrameContext(this.#cursor)) };
   }
 }
 
 function assertFollows(previous: Segment | undefined, segment: Segment): void {
   if (previous === undefined || segment.number === previous.number + 1) return;
   const problem = `the next segment is missing, found segment ${segment.number} instead`;
-  throw corruptLog({ path: previous.path, offset: previous.bytes }, problem);
+  throw corruptLogError({ path: previous.path, offset: previous.bytes }, problem);
 }
 
 /**
  * Segments are fully allocated before they are named, so a short one was truncated. The lost part
  * may have been acknowledged, and would otherwise pass for a torn write.
  */
-function assertWhole({ path, bytes }: Segment, segmentBytes: number): void {
+function assertNotTruncated({ path, bytes }: Segment, segmentBytes: number): void {
   if (bytes >= segmentBytes) return;
-  throw corruptLog(
+  throw corruptLogError(
     { path, offset: bytes },
     `the file is truncated here, expected ${segmentBytes} bytes`,
   );

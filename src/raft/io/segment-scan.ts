@@ -8,11 +8,11 @@ import {
   findLaterFrame,
   frameHeaderBytes,
   type LogRecord,
-  readFrame,
-  readHeader,
+  readFrameHeader,
   readRecord,
+  readSegmentFrame,
 } from "./segment-frame.ts";
-import { corruptLog } from "./storage-error.ts";
+import { corruptLogError } from "./storage-error.ts";
 import { mayBeTorn } from "./torn-write.ts";
 
 /** The location of a record on disk. */
@@ -30,23 +30,23 @@ const zeros = Buffer.alloc(2 ** 16);
 const windowBytes = 2 ** 20;
 
 /** A position in the log, with the checksum and sequence number that the next frame chains to. */
-export type Cursor = {
+export type SegmentCursor = {
   readonly segment: Segment;
   readonly offset: number;
-  readonly check: number;
+  readonly checksum: number;
   /** Undefined before the log's first frame, which may have any number. */
   readonly sequence: number | undefined;
 };
 
 /** Returns the cursor before a segment's first frame. */
-export function startOf(segment: Segment, sequence: number | undefined): Cursor {
-  return { segment, offset: 0, check: segment.nonce, sequence };
+export function segmentStart(segment: Segment, sequence: number | undefined): SegmentCursor {
+  return { segment, offset: 0, checksum: segment.nonce, sequence };
 }
 
 /** Returns the checksum seeds and sequence number of the frame after the cursor. */
-export function placeAfter({ segment, check, sequence }: Cursor) {
+export function nextFrameContext({ segment, checksum, sequence }: SegmentCursor) {
   const { format, nonce } = segment;
-  return { format, nonce, previousCheck: check, sequence: (sequence ?? 0) + 1 };
+  return { format, nonce, previousChecksum: checksum, sequence: (sequence ?? 0) + 1 };
 }
 
 /**
@@ -61,23 +61,23 @@ export async function scanSegment(
     isLast,
     onRecord,
   }: { readonly disk: Disk; readonly isLast: boolean; readonly onRecord: OnRecord },
-): Promise<Cursor> {
+): Promise<SegmentCursor> {
   const { path } = segment;
   const window = new SegmentWindow(disk, segment);
-  let cursor = startOf(segment, sequence);
-  let last: Cursor | undefined;
+  let cursor = segmentStart(segment, sequence);
+  let last: SegmentCursor | undefined;
   for (;;) {
     const { offset } = cursor;
-    const place = placeAfter(cursor);
-    let frame = readFrame(window.bytes, offset - window.start, place);
+    const context = nextFrameContext(cursor);
+    let frame = readSegmentFrame(window.bytes, offset - window.start, context);
     if (frame === undefined) {
-      await window.moveTo(offset, place);
-      frame = readFrame(window.bytes, 0, place);
+      await window.moveTo(offset, context);
+      frame = readSegmentFrame(window.bytes, 0, context);
     }
     if (frame === undefined) break;
     if (cursor.sequence !== undefined && frame.sequence !== cursor.sequence + 1) {
       const problem = `write ${frame.sequence} follows write ${cursor.sequence}`;
-      throw corruptLog({ path, offset }, problem);
+      throw corruptLogError({ path, offset }, problem);
     }
     const bodyOffset = offset + frameHeaderBytes;
     replayBody(window, { segment, offset: bodyOffset, bytes: frame.bodyBytes }, onRecord);
@@ -85,13 +85,13 @@ export async function scanSegment(
     cursor = {
       segment,
       offset: offset + frame.bytes,
-      check: frame.check,
+      checksum: frame.checksum,
       sequence: frame.sequence,
     };
   }
-  const usedAt = await window.findUsed(cursor.offset);
-  if (usedAt !== undefined) await assertTorn(disk, cursor);
-  if (isLast) await settleEnd(disk, { last, end: cursor, window, usedAt });
+  const nonZeroAt = await window.findNonZero(cursor.offset);
+  if (nonZeroAt !== undefined) await assertTorn(disk, cursor);
+  if (isLast) await repairTail(disk, { last, end: cursor, window, usedAt: nonZeroAt });
   return cursor;
 }
 
@@ -113,9 +113,9 @@ class SegmentWindow {
   }
 
   /** Moves the window to `offset` and loads the whole frame there, if there is one. */
-  async moveTo(offset: number, place: ReturnType<typeof placeAfter>): Promise<void> {
+  async moveTo(offset: number, context: ReturnType<typeof nextFrameContext>): Promise<void> {
     await this.#read(offset, windowBytes);
-    const frameBytes = readHeader(this.bytes, 0, place)?.bytes ?? 0;
+    const frameBytes = readFrameHeader(this.bytes, 0, context)?.bytes ?? 0;
     if (frameBytes > this.bytes.byteLength) await this.#read(offset, frameBytes);
   }
 
@@ -123,7 +123,7 @@ class SegmentWindow {
    * Returns the offset of the first non-zero block from `offset` on, in blocks the size of {@link
    * zeros}. Overwrites the window's buffer.
    */
-  async findUsed(offset: number): Promise<number | undefined> {
+  async findNonZero(offset: number): Promise<number | undefined> {
     for (let start = offset; start < this.#segment.bytes; start += this.bytes.byteLength) {
       const target = this.#memory.subarray(0, windowBytes);
       this.bytes = await readPart(this.#disk, this.#segment, { target, offset: start });
@@ -151,30 +151,31 @@ async function readPart(
   { path, bytes, descriptor }: Segment,
   { target, offset }: { readonly target: Buffer; readonly offset: number },
 ): Promise<Buffer> {
-  const wanted = target.subarray(0, Math.min(target.byteLength, bytes - offset));
-  const part = await readFully(disk, descriptor, { target: wanted, offset });
-  if (part.byteLength === wanted.byteLength) return part;
-  throw corruptLog({ path, offset: offset + part.byteLength }, "unexpected end of file");
+  const expected = target.subarray(0, Math.min(target.byteLength, bytes - offset));
+  const part = await readFully(disk, descriptor, { target: expected, offset });
+  if (part.byteLength === expected.byteLength) return part;
+  throw corruptLogError({ path, offset: offset + part.byteLength }, "unexpected end of file");
 }
 
 /** @throws StorageError `corrupt_log` if the data at `end` is corrupt instead of torn. */
-async function assertTorn(disk: Disk, end: Cursor): Promise<void> {
+async function assertTorn(disk: Disk, end: SegmentCursor): Promise<void> {
   const { segment, offset } = end;
   const { path, bytes, format, mask } = segment;
-  const place = placeAfter(end);
+  const context = nextFrameContext(end);
   const raw = await readPart(disk, segment, { target: Buffer.allocUnsafeSlow(bytes), offset: 0 });
   const written = Buffer.from(raw);
   if (format === 2) applyMask(written, mask, 0);
-  const later = findLaterFrame(written, offset, place);
+  const later = findLaterFrame(written, offset, context);
   if (later !== undefined) {
-    throw corruptLog(
+    throw corruptLogError(
       { path, offset },
       `a write is corrupt, and a later one follows at offset ${later}`,
     );
   }
   // In format 1, any bytes may follow a torn write.
-  if (format === 1 || mayBeTorn(raw, offset, readHeader(written, offset, place)?.bytes)) return;
-  throw corruptLog({ path, offset }, "the last write is complete but corrupt");
+  if (format === 1 || mayBeTorn(raw, offset, readFrameHeader(written, offset, context)?.bytes))
+    return;
+  throw corruptLogError({ path, offset }, "the last write is complete but corrupt");
 }
 
 /**
@@ -182,16 +183,16 @@ async function assertTorn(disk: Disk, end: Cursor): Promise<void> {
  * died, so it is rewritten. Everything after it is zeroed, because torn writes can only be
  * recognized over zeros. Existing zeros may also be only in the page cache, hence the final sync.
  */
-async function settleEnd(
+async function repairTail(
   disk: Disk,
   {
     last,
     end,
     window,
-    usedAt,
+    usedAt: nonZeroAt,
   }: {
-    readonly last: Cursor | undefined;
-    readonly end: Cursor;
+    readonly last: SegmentCursor | undefined;
+    readonly end: SegmentCursor;
     readonly window: SegmentWindow;
     readonly usedAt: number | undefined;
   },
@@ -204,10 +205,10 @@ async function settleEnd(
   }
   // Format 1 segments receive no more appends.
   if (segment.format === 1) return;
-  for (let offset = usedAt; offset !== undefined; ) {
+  for (let offset = nonZeroAt; offset !== undefined; ) {
     const data = zeros.subarray(0, Math.min(zeros.byteLength, segment.bytes - offset));
     await writeFully(disk, segment.descriptor, { data, offset });
-    offset = await window.findUsed(offset + data.byteLength);
+    offset = await window.findNonZero(offset + data.byteLength);
   }
   await disk.sync(segment.descriptor);
 }
@@ -223,7 +224,7 @@ function replayBody(
   while (position < end) {
     const read = readRecord(body, position - start);
     if (read === undefined) {
-      throw corruptLog({ path: segment.path, offset: position }, "a record is unreadable");
+      throw corruptLogError({ path: segment.path, offset: position }, "a record is unreadable");
     }
     onRecord(read.record, { segment, offset: position, bytes: read.bytes });
     position += read.bytes;

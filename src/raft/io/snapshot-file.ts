@@ -6,7 +6,7 @@ import { decodeConfiguration, encodeConfiguration } from "../configuration.ts";
 import type { EntryId } from "../log-storage.ts";
 import type { Snapshot } from "../raft-log.ts";
 import { type Disk, readFully, writeFully } from "./disk.ts";
-import { corruptLog } from "./storage-error.ts";
+import { corruptLogError } from "./storage-error.ts";
 
 /*
  * magic u32 | configuration bytes u32 | index u48 | term u48 | data bytes u48 | 0 u48
@@ -16,13 +16,13 @@ const magic = 0x31534b53;
 const headerBytes = 32;
 const trailerBytes = 4;
 /** Size of one read. */
-const pieceBytes = 2 ** 22;
+const chunkBytes = 2 ** 22;
 const snapshotPattern = /^(\d{16})-(\d{1,15})\.snapshot$/;
 
 /** A snapshot file, identified by its name and not yet verified. */
 export type SnapshotFile = EntryId & { readonly path: string };
 
-function pathOf(directory: string, { index, term }: EntryId): string {
+function snapshotPath(directory: string, { index, term }: EntryId): string {
   return join(directory, `${String(index).padStart(16, "0")}-${term}.snapshot`);
 }
 
@@ -32,7 +32,7 @@ export async function listSnapshotFiles(
   directory: string,
 ): Promise<readonly SnapshotFile[]> {
   const files: SnapshotFile[] = [];
-  for (const name of await disk.names(directory)) {
+  for (const name of await disk.list(directory)) {
     const match = snapshotPattern.exec(name);
     if (match === null) continue;
     files.push({ index: Number(match[1]), term: Number(match[2]), path: join(directory, name) });
@@ -56,7 +56,7 @@ export async function writeSnapshotFile(
   const trailer = Buffer.alloc(trailerBytes);
   trailer.writeUInt32LE(crc32(data, crc32(configuration, crc32(header))));
 
-  const path = pathOf(directory, meta);
+  const path = snapshotPath(directory, meta);
   const temporary = `${path}.tmp`;
   const descriptor = disk.open(temporary, "new");
   try {
@@ -82,27 +82,28 @@ export async function readSnapshotFile(
   const file = Buffer.allocUnsafeSlow(await disk.sizeOf(path));
   const end = file.byteLength - trailerBytes;
   const descriptor = disk.open(path, "read");
-  let check = 0;
+  let checksum = 0;
   try {
     // Checksum each chunk while it is in the CPU cache.
-    for (let offset = 0; offset < file.byteLength; offset += pieceBytes) {
-      const target = file.subarray(offset, offset + pieceBytes);
-      const piece = await readFully(disk, descriptor, { target, offset });
-      check = crc32(piece.subarray(0, Math.max(0, end - offset)), check);
+    for (let offset = 0; offset < file.byteLength; offset += chunkBytes) {
+      const target = file.subarray(offset, offset + chunkBytes);
+      const chunk = await readFully(disk, descriptor, { target, offset });
+      checksum = crc32(chunk.subarray(0, Math.max(0, end - offset)), checksum);
     }
   } finally {
     disk.close(descriptor);
   }
-  const isWhole =
+  const isIntact =
     end >= headerBytes &&
     file.readUInt32LE(0) === magic &&
-    file.readUInt32LE(end) === check &&
+    file.readUInt32LE(end) === checksum &&
     file.readUIntLE(8, 6) === index &&
     file.readUIntLE(14, 6) === term;
-  if (!isWhole) throw corruptLog({ path, offset: 0 }, "the snapshot does not match its checksum");
+  if (!isIntact)
+    throw corruptLogError({ path, offset: 0 }, "the snapshot does not match its checksum");
   const dataStart = headerBytes + file.readUInt32LE(4);
   if (dataStart + file.readUIntLE(20, 6) !== end) {
-    throw corruptLog({ path, offset: 0 }, "the snapshot's size does not match its header");
+    throw corruptLogError({ path, offset: 0 }, "the snapshot's size does not match its header");
   }
   const configuration = decodeConfiguration(file.subarray(headerBytes, dataStart));
   return { meta: { index, term, configuration }, data: file.subarray(dataStart, end) };

@@ -18,7 +18,7 @@ export type StorageErrorCode =
 export class StorageError extends CodedError<StorageErrorCode> {}
 
 /** Creates the error for corruption at a file offset, including the remedy. */
-export function corruptLog(
+export function corruptLogError(
   { path, offset }: { readonly path: string; readonly offset: number },
   problem: string,
   options?: ErrorOptions,

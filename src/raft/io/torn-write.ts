@@ -14,10 +14,10 @@ import { frameHeaderBytes } from "./segment-frame.ts";
  * @param frameBytes The length from the header, if the header's checksum is valid.
  */
 export function mayBeTorn(raw: Buffer, offset: number, frameBytes: number | undefined): boolean {
-  const room = raw.byteLength - offset;
+  const remainingBytes = raw.byteLength - offset;
   // No write extends past the end of the segment.
-  if (frameBytes !== undefined && frameBytes > room) return false;
-  if (room < frameHeaderBytes + wordBytes) return true;
+  if (frameBytes !== undefined && frameBytes > remainingBytes) return false;
+  if (remainingBytes < frameHeaderBytes + wordBytes) return true;
   // Without a valid header the length is unknown, but every frame has one word after the header.
   const frame = raw.subarray(offset, offset + (frameBytes ?? frameHeaderBytes + wordBytes));
   for (let at = 0; at < frame.byteLength; at += wordBytes) {

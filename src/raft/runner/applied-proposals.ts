@@ -9,13 +9,13 @@ export const maxAppliedProposals = 8_192;
 
 const packr = new Packr({ useRecords: false });
 /** Snapshot version 1, written by earlier releases as a single msgpack value. */
-const firstSchema = z.tuple([
+const v1Schema = z.tuple([
   z.literal(1),
   z.array(z.tuple([z.string(), z.int().nonnegative()])).max(maxAppliedProposals),
   z.instanceof(Uint8Array),
 ]);
 /** First byte of version 1: the msgpack tag of a three-element array. */
-const firstByte = 0x93;
+const v1FirstByte = 0x93;
 
 /*
  * Snapshot layout: version u8 | table bytes u32, little-endian | table | state.
@@ -57,8 +57,8 @@ export class AppliedProposals {
   add(id: string, index: number): void {
     this.#order.push(id);
     this.#indexes.set(id, index);
-    const forgotten = this.#order.at(-1 - maxAppliedProposals);
-    if (forgotten !== undefined) this.#indexes.delete(forgotten);
+    const evicted = this.#order.at(-1 - maxAppliedProposals);
+    if (evicted !== undefined) this.#indexes.delete(evicted);
     // Trim in batches, since shifting the array for every entry would be slow.
     if (this.#order.length >= 2 * maxAppliedProposals) {
       this.#order = this.#order.slice(-maxAppliedProposals);
@@ -79,25 +79,25 @@ export class AppliedProposals {
 
   /** Restores the table from a snapshot and returns the state machine's bytes. */
   restore(snapshot: Uint8Array): Uint8Array {
-    if (snapshot[0] === firstByte) {
-      const first = firstSchema.safeParse(packr.unpack(snapshot));
-      assert(first.success, "a snapshot has a table of proposals and a state");
-      const pairs = first.data[1];
-      this.#hold([pairs.map(([id]) => id), pairs.map(([, index]) => index)]);
-      return first.data[2];
+    if (snapshot[0] === v1FirstByte) {
+      const v1 = v1Schema.safeParse(packr.unpack(snapshot));
+      assert(v1.success, "a snapshot has a table of proposals and a state");
+      const pairs = v1.data[1];
+      this.#load([pairs.map(([id]) => id), pairs.map(([, index]) => index)]);
+      return v1.data[2];
     }
     const view = new DataView(snapshot.buffer, snapshot.byteOffset, snapshot.byteLength);
     assert(snapshot[0] === version, "a snapshot has a known version");
     const end = headerBytes + view.getUint32(1, true);
     const table: unknown = packr.unpack(snapshot.subarray(headerBytes, end));
     assert(isTable(table), "a snapshot has a table of proposals and a state");
-    this.#hold(table);
+    this.#load(table);
     return snapshot.subarray(end);
   }
 
-  #hold([ids, indexes]: Table): void {
+  #load([ids, indexes]: Table): void {
     this.#order = [...ids];
     this.#indexes.clear();
-    for (const [place, id] of ids.entries()) this.#indexes.set(id, indexes[place] ?? 0);
+    for (const [i, id] of ids.entries()) this.#indexes.set(id, indexes[i] ?? 0);
   }
 }

@@ -190,25 +190,25 @@ class PeerLink {
     const reading = watchForEnd(stream).finally(() => {
       closed.abort(new Error("The peer closed the stream."));
     });
-    const either = AbortSignal.any([signal, closed.signal]);
+    const combined = AbortSignal.any([signal, closed.signal]);
     const wake = () => this.#wakeup.wake();
-    either.addEventListener("abort", wake, { once: true });
+    combined.addEventListener("abort", wake, { once: true });
     let isUsed = true;
     let isIdle = false;
-    const watching = repeatEvery(clock, { everyMs: idleMs, signal: either }, () => {
+    const watching = repeatEvery(clock, { everyMs: idleMs, signal: combined }, () => {
       isIdle = !isUsed;
       isUsed = false;
       if (isIdle) wake();
     });
     try {
-      while (!either.aborted && !isIdle) {
+      while (!combined.aborted && !isIdle) {
         this.#wakeup.reset();
         while (this.#queue.length > 0) {
           isUsed = true;
-          await stream.send(this.#nextFrame(), { signal: either });
+          await stream.send(this.#nextFrame(), { signal: combined });
           onSent();
         }
-        if (!either.aborted) await this.#wakeup.next();
+        if (!combined.aborted) await this.#wakeup.next();
       }
       signal.throwIfAborted();
       closed.signal.throwIfAborted();

@@ -2,8 +2,8 @@
 
 import type { Abortable, Clock, NodeId } from "../../lib/index.ts";
 import {
-  decodeLeaderAnswer,
-  encodeExchange,
+  decodeLeaderResponse,
+  encodeLeaderRpc,
   encodeProposal,
   maxForwardBytes,
   maxProposalBytes,
@@ -18,7 +18,7 @@ export const maxPendingProposals = 4_096;
 const retryTicks = 1;
 
 /** A leader and its term. When either changes, proposals sent earlier may be lost. */
-export type Reign = { readonly leader: NodeId; readonly term: number };
+export type Leadership = { readonly leader: NodeId; readonly term: number };
 
 type Pending = {
   readonly id: string;
@@ -26,7 +26,7 @@ type Pending = {
   readonly deadlineMs: number;
   readonly resolve: (index: number) => void;
   readonly reject: (error: unknown) => void;
-  sentUnder: Reign | undefined;
+  sentUnder: Leadership | undefined;
   notBeforeTick: number;
 };
 
@@ -35,7 +35,7 @@ export type PendingProposalsOptions = {
   readonly clock: Clock;
   readonly timeoutMs: number;
   /** Ticks after which an unanswered forwarding request is retried. */
-  readonly answerTicks: number;
+  readonly responseTimeoutTicks: number;
   /** Unique per process across the cluster. */
   readonly session: string;
   readonly propose: (encoded: readonly Uint8Array[]) => ProposeResult;
@@ -53,7 +53,7 @@ export class PendingProposals {
   readonly #options: PendingProposalsOptions;
   readonly #pending = new Map<string, Pending>();
   readonly #requests = new Set<{
-    readonly reign: Reign;
+    readonly leadership: Leadership;
     readonly untilTick: number;
     readonly abort: AbortController;
   }>();
@@ -65,7 +65,7 @@ export class PendingProposals {
   }
 
   /** Resolves with the index at which this node applied it. */
-  propose(data: Uint8Array, { signal, id: named }: ProposeOptions): Promise<number> {
+  propose(data: Uint8Array, { signal, id: givenId }: ProposeOptions): Promise<number> {
     const { clock, session, timeoutMs } = this.#options;
     if (signal.aborted) return Promise.reject(signal.reason);
     if (data.byteLength > maxProposalBytes) {
@@ -76,11 +76,11 @@ export class PendingProposals {
       const text = `This node already has ${maxPendingProposals} pending proposals. Try again later.`;
       return Promise.reject(new RaftError("overloaded", text));
     }
-    if (named !== undefined && this.#pending.has(named)) {
-      return Promise.reject(new RaftError("overloaded", `Proposal ${named} is already pending.`));
+    if (givenId !== undefined && this.#pending.has(givenId)) {
+      return Promise.reject(new RaftError("overloaded", `Proposal ${givenId} is already pending.`));
     }
     this.#count += 1;
-    const id = named ?? `${session}:${this.#count.toString(36)}`;
+    const id = givenId ?? `${session}:${this.#count.toString(36)}`;
     let encoded: Uint8Array;
     try {
       encoded = encodeProposal({ id, data });
@@ -108,20 +108,21 @@ export class PendingProposals {
   }
 
   /** Sends the proposals that the current leader has not received, and aborts stale requests. */
-  flush(reign: Reign | undefined): void {
+  flush(leadership: Leadership | undefined): void {
     for (const request of this.#requests) {
-      const isPast = request.untilTick < this.#tick || !isSameReign(request.reign, reign);
-      if (isPast) request.abort.abort(new RaftError("leadership_lost", "The leader changed."));
+      const isStale =
+        request.untilTick < this.#tick || !isSameLeadership(request.leadership, leadership);
+      if (isStale) request.abort.abort(new RaftError("leadership_lost", "The leader changed."));
     }
-    if (reign === undefined) return;
+    if (leadership === undefined) return;
     const due = [...this.#pending.values()].filter(
       ({ sentUnder, notBeforeTick }) =>
-        notBeforeTick <= this.#tick && !isSameReign(sentUnder, reign),
+        notBeforeTick <= this.#tick && !isSameLeadership(sentUnder, leadership),
     );
-    for (const batch of batchesOf(due)) {
-      for (const proposal of batch) proposal.sentUnder = reign;
-      if (reign.leader === this.#options.self) this.#append(batch);
-      else void this.#forward(batch, reign);
+    for (const batch of splitIntoBatches(due)) {
+      for (const proposal of batch) proposal.sentUnder = leadership;
+      if (leadership.leader === this.#options.self) this.#append(batch);
+      else void this.#forward(batch, leadership);
     }
   }
 
@@ -130,12 +131,13 @@ export class PendingProposals {
     this.#tick += 1;
     const now = this.#options.clock.monotonic();
     for (const { id, deadlineMs } of [...this.#pending.values()]) {
-      if (isLeaderless) this.#fail(id, noQuorum("no leader can be found"));
-      else if (now >= deadlineMs) this.#fail(id, noQuorum("the change was not committed in time"));
+      if (isLeaderless) this.#fail(id, noQuorumError("no leader can be found"));
+      else if (now >= deadlineMs)
+        this.#fail(id, noQuorumError("the change was not committed in time"));
     }
   }
 
-  applied(id: string, index: number): void {
+  markApplied(id: string, index: number): void {
     this.#pending.get(id)?.resolve(index);
     this.#pending.delete(id);
   }
@@ -155,15 +157,21 @@ export class PendingProposals {
     if (result.kind === "dropped") this.#retry(batch);
   }
 
-  async #forward(batch: readonly Pending[], reign: Reign): Promise<void> {
+  async #forward(batch: readonly Pending[], leadership: Leadership): Promise<void> {
     const abort = new AbortController();
-    const request = { reign, untilTick: this.#tick + this.#options.answerTicks, abort };
+    const request = {
+      leadership,
+      untilTick: this.#tick + this.#options.responseTimeoutTicks,
+      abort,
+    };
     this.#requests.add(request);
     const proposals = batch.map(({ encoded }) => encoded);
     try {
-      const body = encodeExchange({ kind: "propose", proposals });
-      const answer = await this.#options.request(reign.leader, body, { signal: abort.signal });
-      if (decodeLeaderAnswer(answer).kind !== "accepted") this.#retry(batch);
+      const body = encodeLeaderRpc({ kind: "propose", proposals });
+      const response = await this.#options.request(leadership.leader, body, {
+        signal: abort.signal,
+      });
+      if (decodeLeaderResponse(response).kind !== "accepted") this.#retry(batch);
     } catch {
       // Retry on any failure: unreachable, refused or timed out.
       this.#retry(batch);
@@ -185,18 +193,21 @@ export class PendingProposals {
   }
 }
 
-export function noQuorum(why: string): RaftError {
+export function noQuorumError(cause: string): RaftError {
   return new RaftError(
     "no_quorum",
-    `No quorum, so the cluster cannot accept changes: ${why}. Running tasks are not affected. Check that a majority of the voters is up and reachable. If they are permanently lost, run: skein recover`,
+    `No quorum, so the cluster cannot accept changes: ${cause}. Running tasks are not affected. Check that a majority of the voters is up and reachable. If they are permanently lost, run: skein recover`,
   );
 }
 
-export function isSameReign(left: Reign | undefined, right: Reign | undefined): boolean {
+export function isSameLeadership(
+  left: Leadership | undefined,
+  right: Leadership | undefined,
+): boolean {
   return left?.leader === right?.leader && left?.term === right?.term;
 }
 
-function batchesOf(proposals: readonly Pending[]): readonly (readonly Pending[])[] {
+function splitIntoBatches(proposals: readonly Pending[]): readonly (readonly Pending[])[] {
   const batches: Pending[][] = [];
   let bytes = Number.POSITIVE_INFINITY;
   for (const proposal of proposals) {

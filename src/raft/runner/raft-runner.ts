@@ -21,30 +21,30 @@ import {
   type TargetConfiguration,
 } from "../configuration.ts";
 import { defaultFeedLimits, FeedServer } from "../followers/feed-server.ts";
-import type { FeederCandidates } from "../followers/feeder-choice.ts";
+import type { SourceCandidates } from "../followers/feeder-choice.ts";
 import { FollowLoop } from "../followers/follow-loop.ts";
 import type { Entry, EntryId, SnapshotMeta } from "../log-storage.ts";
 import type { Outgoing, PeerMessage, SnapshotOffer } from "../message.ts";
 import {
-  decodeLeaderAnswer,
   decodeLeaderRequest,
+  decodeLeaderResponse,
   decodeProposal,
-  encodeExchange,
+  encodeLeaderRpc,
   encodeProposal,
-  type LeaderAnswer,
   type LeaderRequest,
+  type LeaderResponse,
 } from "../proposal.ts";
 import { type MemberProgress, Raft } from "../raft.ts";
 import { RaftError } from "../raft-error.ts";
-import { type Snapshot, sizeOf } from "../raft-log.ts";
+import { entrySize, type Snapshot } from "../raft-log.ts";
 import type { Ready } from "../ready.ts";
-import { electionMsOf } from "../timing.ts";
+import { minElectionTimeoutMs } from "../timing.ts";
 import type { RaftTransport } from "../transport.ts";
 import { AppliedProposals } from "./applied-proposals.ts";
-import { noQuorum, PendingProposals } from "./pending-proposals.ts";
+import { noQuorumError, PendingProposals } from "./pending-proposals.ts";
 import { ReadRounds } from "./read-rounds.ts";
 import {
-  isSameStatus,
+  isSameRaftStatus,
   type ProposeOptions,
   type RaftRunner,
   type RaftRunnerOptions,
@@ -53,26 +53,26 @@ import {
 } from "./runner-contract.ts";
 import { SnapshotReceiver, SnapshotSource } from "./snapshot-transfer.ts";
 import { Ticker } from "./ticker.ts";
-import { WriteWatch } from "./write-watch.ts";
+import { WriteLatencyMonitor } from "./write-watch.ts";
 
 const defaultSnapshotPolicy: SnapshotPolicy = {
   everyEntries: 10_000,
   everyBytes: 8 * 2 ** 20,
   retainedEntries: 2_000,
 };
-const defaultMaxPutOff = 8;
+const defaultMaxDeferredCompactions = 8;
 const minProposalTimeoutMs = 5_000;
 /** Default timeout of a proposal or read, in election timeouts. It outlasts a leader change. */
-const proposalElections = 3;
+const proposalElectionTimeouts = 3;
 /** Election timeouts without a leader after which proposals and reads fail immediately. */
-const leaderlessElections = 4;
+const leaderlessElectionTimeouts = 4;
 /**
  * Election timeouts without a leader after which a member tries a replication source, in case it
  * was removed from the configuration.
  */
-const forgottenElections = 2;
+const orphanedElectionTimeouts = 2;
 /** Election timeouts after which a leader with a hung disk write transfers leadership. */
-const hangingElections = 5;
+const hungWriteElectionTimeouts = 5;
 /** Timeout for one snapshot chunk. */
 const snapshotAttemptMs = 5_000;
 /** Delay before the commit index is sent to members that have no waiting client. */
@@ -90,14 +90,14 @@ export async function startRaft(options: RaftRunnerOptions): Promise<RaftRunner>
   const snapshot = await storage.loadSnapshot();
   const isEmpty =
     snapshot === undefined && storage.lastIndex() === 0 && storage.hardState().term === 0;
-  if (bootstrap === true && isEmpty) await storage.save(firstEntry(self));
+  if (bootstrap === true && isEmpty) await storage.save(createBootstrapBatch(self));
   if (snapshot !== undefined) {
     stateMachine.restore(applied.restore(snapshot.data), snapshot.meta.index);
   }
   return new Runner(options, { applied, appliedIndex: snapshot?.meta.index ?? 0 });
 }
 
-function firstEntry(self: NodeId) {
+function createBootstrapBatch(self: NodeId) {
   const data = encodeConfiguration(simpleConfiguration({ voters: [self], learners: [] }));
   const entry: Entry = { index: 1, term: 1, kind: "configuration", data };
   return { hardState: { term: 1, vote: undefined, commitIndex: 1 }, entries: [entry] };
@@ -111,22 +111,22 @@ class Runner implements RaftRunner {
   readonly #reads: ReadRounds;
   readonly #snapshotSource: SnapshotSource;
   /** The snapshot being fetched that defers compaction, and how often it has done so. */
-  #putOff = { fetchedIndex: 0, count: 0 };
+  #deferredCompactions = { fetchedIndex: 0, count: 0 };
   readonly #snapshotReceiver: SnapshotReceiver;
   readonly #feedServer: FeedServer;
   readonly #followLoop: FollowLoop;
   readonly #status: Cell<RaftStatus>;
-  readonly #heardMs = new Map<NodeId, number>();
+  readonly #lastContactMs = new Map<NodeId, number>();
   readonly #stop = new AbortController();
   readonly #ticker: Ticker;
   readonly #ticking: Promise<void>;
   /** Serializes writes. The chain holds at most one save and a few snapshots. */
   #writes: Promise<void> = Promise.resolve();
-  readonly #writeWatch: WriteWatch;
+  readonly #writeLatency: WriteLatencyMonitor;
   /** Ticks since the current write started, or since it last triggered a leadership transfer. */
   #writingTicks: number | undefined;
   /** Members that sent an implausible term. */
-  readonly #impossibleSenders = new Set<NodeId>();
+  readonly #implausibleSenders = new Set<NodeId>();
   #isPumpDue = false;
   #isSnapshotting = false;
   #isAnnouncing = false;
@@ -151,9 +151,12 @@ class Runner implements RaftRunner {
       announcement: "on_request",
     });
     const {
-      proposalTimeoutMs = Math.max(minProposalTimeoutMs, proposalElections * electionMsOf(timing)),
+      proposalTimeoutMs = Math.max(
+        minProposalTimeoutMs,
+        proposalElectionTimeouts * minElectionTimeoutMs(timing),
+      ),
     } = options;
-    this.#writeWatch = new WriteWatch({ electionMs: electionMsOf(timing) });
+    this.#writeLatency = new WriteLatencyMonitor({ electionMs: minElectionTimeoutMs(timing) });
     const request: RaftTransport["request"] = (to, body, { signal }) =>
       transport.request(to, body, { signal: AbortSignal.any([signal, this.#stop.signal]) });
     this.#proposals = new PendingProposals({
@@ -161,7 +164,7 @@ class Runner implements RaftRunner {
       clock,
       request,
       timeoutMs: proposalTimeoutMs,
-      answerTicks: timing.electionTicks,
+      responseTimeoutTicks: timing.electionTicks,
       session: randomName(random, 16),
       propose: (encoded) => this.#raft.propose(encoded),
       wake: () => this.#wake(),
@@ -170,7 +173,7 @@ class Runner implements RaftRunner {
       self,
       clock,
       timeoutMs: proposalTimeoutMs,
-      answerTicks: timing.electionTicks,
+      responseTimeoutTicks: timing.electionTicks,
       session: randomName(random, 16),
       startRound: () => this.#raft.readIndex(),
       isLeader: () => this.#raft.role === "leader",
@@ -201,10 +204,10 @@ class Runner implements RaftRunner {
       ticksUntilDue: () => this.#ticksUntilDue(),
       lateTicks: () => (this.#raft.role === "leader" ? timing.heartbeatTicks : 0),
     });
-    this.#applyWhatIsKnown();
+    this.#replayCommitted();
     transport.onMessages((from, messages) => this.#receive(from, messages));
-    transport.onDisconnect((from) => this.#disconnected(from));
-    transport.onRequest((from, body) => this.#answer(from, body));
+    transport.onDisconnect((from) => this.#handleDisconnect(from));
+    transport.onRequest((from, body) => this.#serveRequest(from, body));
     transport.onStream((from, stream) => this.#feedServer.serve(from, stream));
     this.#ticking = this.#ticker.run(this.#stop.signal);
   }
@@ -214,16 +217,16 @@ class Runner implements RaftRunner {
   }
 
   propose(data: Uint8Array, options: ProposeOptions): Promise<number> {
-    if (this.#stop.signal.aborted) return Promise.reject(stopped());
+    if (this.#stop.signal.aborted) return Promise.reject(stoppedError());
     const index = options.id === undefined ? undefined : this.#applied.indexOf(options.id);
     if (index !== undefined) return Promise.resolve(index);
-    if (this.#isLeaderless) return Promise.reject(noQuorum("no leader can be found"));
+    if (this.#isLeaderless) return Promise.reject(noQuorumError("no leader can be found"));
     return this.#proposals.propose(data, options);
   }
 
   async barrier({ signal }: Abortable): Promise<number> {
-    if (this.#stop.signal.aborted) throw stopped();
-    if (this.#isLeaderless) throw noQuorum("no leader can be found");
+    if (this.#stop.signal.aborted) throw stoppedError();
+    if (this.#isLeaderless) throw noQuorumError("no leader can be found");
     return await this.#reads.read({ signal });
   }
 
@@ -232,16 +235,16 @@ class Runner implements RaftRunner {
     const { term } = this.#raft;
     const result = this.#raft.proposeConfiguration(target);
     if (result.kind === "invalid") throw new RaftError("invalid_configuration", result.problem);
-    if (result.kind === "dropped") throw changeRefused(result.reason);
+    if (result.kind === "dropped") throw changeRejectedError(result.reason);
     this.#pump(); // Also updates the status that is awaited below.
     const isDone = (status: RaftStatus) =>
       status.isSettled &&
       isSameSet(status.voters, target.voters) &&
       isSameSet(status.learners, target.learners);
     const isLost = (status: RaftStatus) => status.leader !== self || status.term !== term;
-    const either = AbortSignal.any([signal, this.#stop.signal]);
+    const combined = AbortSignal.any([signal, this.#stop.signal]);
     const test = (status: RaftStatus) => isDone(status) || isLost(status);
-    const status = await whenCell(this.#status, test, { signal: either });
+    const status = await whenCell(this.#status, test, { signal: combined });
     if (isDone(status)) return;
     throw new RaftError(
       "leadership_lost",
@@ -259,12 +262,13 @@ class Runner implements RaftRunner {
     { signal }: Abortable,
   ): Promise<ReadonlyMap<NodeId, EntryId>> {
     const found = new Map<NodeId, EntryId>();
-    const body = encodeExchange({ kind: "position" });
+    const body = encodeLeaderRpc({ kind: "position" });
     await Promise.allSettled(
       nodes.map(async (node) => {
-        const answer = await this.#options.transport.request(node, body, { signal });
-        const read = decodeLeaderAnswer(answer);
-        if (read.kind === "position") found.set(node, { index: read.index, term: read.term });
+        const response = await this.#options.transport.request(node, body, { signal });
+        const decoded = decodeLeaderResponse(response);
+        if (decoded.kind === "position")
+          found.set(node, { index: decoded.index, term: decoded.term });
       }),
     );
     return found;
@@ -285,8 +289,8 @@ class Runner implements RaftRunner {
     this.#raft.recover({ learners, data: encodeProposal({ id, data }) });
     this.#options.logger.warn({ index, learners }, "forcing recovery without a quorum");
     this.#pump();
-    const either = AbortSignal.any([signal, this.#stop.signal]);
-    await whenCell(this.#status, ({ appliedIndex }) => appliedIndex >= index, { signal: either });
+    const combined = AbortSignal.any([signal, this.#stop.signal]);
+    await whenCell(this.#status, ({ appliedIndex }) => appliedIndex >= index, { signal: combined });
     return index;
   }
 
@@ -300,15 +304,15 @@ class Runner implements RaftRunner {
     await Promise.resolve();
     const index = this.#raft.appliedIndex;
     while (this.#raft.savedCommitIndex < index) {
-      if (this.#stop.signal.aborted) throw stopped();
+      if (this.#stop.signal.aborted) throw stoppedError();
       this.#raft.saveCommitIndex();
       this.#pump();
       await this.#writes;
     }
   }
 
-  heardMs(node: NodeId): number | undefined {
-    return this.#heardMs.get(node);
+  lastContactMs(node: NodeId): number | undefined {
+    return this.#lastContactMs.get(node);
   }
 
   progress(): readonly MemberProgress[] | undefined {
@@ -317,7 +321,7 @@ class Runner implements RaftRunner {
 
   async transferLeadership({ signal }: Abortable): Promise<NodeId | undefined> {
     const { self, clock, timing } = this.#options;
-    if (this.#raft.role !== "leader") throw changeRefused("not_leader");
+    if (this.#raft.role !== "leader") throw changeRejectedError("not_leader");
     const target = this.#raft.mostAdvancedVoter();
     if (target === undefined || !this.#raft.transferLeadership(target)) return undefined;
     this.#pump();
@@ -325,8 +329,8 @@ class Runner implements RaftRunner {
     const reason = new RaftError("leadership_lost", "The leadership transfer timed out.");
     const hasMoved = ({ leader }: RaftStatus) => leader !== undefined && leader !== self;
     try {
-      const either = AbortSignal.any([signal, this.#stop.signal]);
-      const status = await withTimeout(clock, { timeoutMs, signal: either, reason }, (limited) =>
+      const combined = AbortSignal.any([signal, this.#stop.signal]);
+      const status = await withTimeout(clock, { timeoutMs, signal: combined, reason }, (limited) =>
         whenCell(this.#status, hasMoved, { signal: limited }),
       );
       return status.leader;
@@ -337,7 +341,7 @@ class Runner implements RaftRunner {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#halt(stopped());
+    this.#halt(stoppedError());
     await this.#ticking;
     await this.#followLoop.done;
     await this.#writes;
@@ -345,7 +349,7 @@ class Runner implements RaftRunner {
 
   /** Whether there has been no leader for longer than an election or split vote can explain. */
   get #isLeaderless(): boolean {
-    const limitTicks = leaderlessElections * this.#options.timing.electionTicks;
+    const limitTicks = leaderlessElectionTimeouts * this.#options.timing.electionTicks;
     return this.#raft.leader === undefined && this.#leaderlessTicks > limitTicks;
   }
 
@@ -354,7 +358,7 @@ class Runner implements RaftRunner {
     return new FeedServer({
       self,
       raft: this.#raft,
-      feeder: () => this.#followLoop.feeder,
+      source: () => this.#followLoop.source,
       snapshot: () => this.#offeredSnapshot(),
       timing,
       limits: feedLimits ?? defaultFeedLimits,
@@ -368,13 +372,13 @@ class Runner implements RaftRunner {
     const { transport, knownHead, timing, clock, random, logger } = this.#options;
     return new FollowLoop({
       raft: this.#raft,
-      isWanted: () => this.#isWithoutLog,
-      candidates: () => this.#feederCandidates(),
+      shouldFollow: () => this.#needsSource,
+      candidates: () => this.#sourceCandidates(),
       knownHead,
       open: (to, options) => transport.openStream(to, options),
       request,
       onChange: () => this.#wake(),
-      onBroken: (error) => this.#fail(error),
+      onFatal: (error) => this.#fail(error),
       timing,
       clock,
       random,
@@ -391,18 +395,18 @@ class Runner implements RaftRunner {
   }
 
   /** Whether no leader replicates to this node, possibly because it was removed without notice. */
-  get #isWithoutLog(): boolean {
+  get #needsSource(): boolean {
     if (this.#raft.role === "leader") return false;
-    const forgottenTicks = forgottenElections * this.#options.timing.electionTicks;
-    const isForgotten = this.#raft.leader === undefined && this.#leaderlessTicks > forgottenTicks;
-    return !this.#raft.isMember || isForgotten;
+    const orphanedTicks = orphanedElectionTimeouts * this.#options.timing.electionTicks;
+    const isOrphaned = this.#raft.leader === undefined && this.#leaderlessTicks > orphanedTicks;
+    return !this.#raft.isMember || isOrphaned;
   }
 
-  #feederCandidates(): FeederCandidates {
-    const { self, feeders } = this.#options;
+  #sourceCandidates(): SourceCandidates {
+    const { self, extraSources } = this.#options;
     const { configuration, leader } = this.#raft;
     const voters = allVoters(configuration).filter((node) => node !== self);
-    const known = new Set([...allMembers(configuration), ...(feeders?.() ?? [])]);
+    const known = new Set([...allMembers(configuration), ...(extraSources?.() ?? [])]);
     const others = [...known].filter((node) => node !== self && !voters.includes(node));
     return { voters, leader, others };
   }
@@ -410,7 +414,7 @@ class Runner implements RaftRunner {
   #tick(): void {
     this.#guard(() => {
       this.#raft.tick();
-      this.#considerHandover();
+      this.#maybeTransferLeadership();
     });
     this.#leaderlessTicks = this.#raft.leader === undefined ? this.#leaderlessTicks + 1 : 0;
     this.#proposals.tick({ isLeaderless: this.#isLeaderless });
@@ -425,19 +429,19 @@ class Runner implements RaftRunner {
     if (this.#proposals.isWaiting || this.#reads.isWaiting) return 1;
     const ticks = Math.min(this.#raft.ticksUntilDue, this.#feedServer.ticksUntilDue);
     // Tick regularly while there is no leader or a subscription needs monitoring.
-    const isCalm = this.#raft.leader !== undefined && !this.#followLoop.isFollowing;
-    return isCalm ? ticks : Math.min(ticks, this.#options.timing.heartbeatTicks);
+    const isIdle = this.#raft.leader !== undefined && !this.#followLoop.isFollowing;
+    return isIdle ? ticks : Math.min(ticks, this.#options.timing.heartbeatTicks);
   }
 
   /**
    * Transfers leadership if a write hangs. The others can commit without this disk, but this node
    * would apply nothing and so could neither schedule nor heal.
    */
-  #considerHandover(): void {
+  #maybeTransferLeadership(): void {
     if (this.#writingTicks === undefined) return;
     // Count ticks, so that time in which the process was paused is not blamed on the disk.
     this.#writingTicks += 1;
-    const limitTicks = hangingElections * this.#options.timing.electionTicks;
+    const limitTicks = hungWriteElectionTimeouts * this.#options.timing.electionTicks;
     if (this.#writingTicks <= limitTicks) return;
     const target = this.#raft.mostAdvancedVoter();
     if (target === undefined || !this.#raft.transferLeadership(target)) return;
@@ -447,7 +451,7 @@ class Runner implements RaftRunner {
 
   #receive(from: NodeId, messages: readonly PeerMessage[]): void {
     if (this.#stop.signal.aborted) return;
-    this.#heardMs.set(from, this.#options.clock.monotonic());
+    this.#lastContactMs.set(from, this.#options.clock.monotonic());
     this.#ticker.catchUp();
     this.#guard(() => {
       for (const message of messages) this.#step(from, message);
@@ -455,50 +459,51 @@ class Runner implements RaftRunner {
     this.#wake();
   }
 
-  #disconnected(from: NodeId): void {
+  #handleDisconnect(from: NodeId): void {
     if (this.#stop.signal.aborted) return;
-    this.#heardMs.delete(from);
+    this.#lastContactMs.delete(from);
     this.#ticker.catchUp();
-    this.#guard(() => this.#raft.disconnected(from));
+    this.#guard(() => this.#raft.reportDisconnect(from));
     this.#wake();
   }
 
   #step(from: NodeId, message: PeerMessage): void {
     switch (message.kind) {
       case "snapshot_offer":
-        this.#considerOffer(from, message);
+        this.#handleSnapshotOffer(from, message);
         break;
       case "read_request":
-        this.#reads.asked(from, message);
+        this.#reads.handleRequest(from, message);
         break;
       case "read_answer":
-        this.#reads.answered(from, message);
+        this.#reads.handleResponse(from, message);
         break;
       default:
-        if (!this.#raft.isWithinReach(message.term)) this.#warnOfTerm(from, message.term);
+        if (!this.#raft.isTermPlausible(message.term))
+          this.#warnImplausibleTerm(from, message.term);
         this.#raft.step(from, message);
     }
   }
 
   /** Logs once per sender, since it will keep sending. */
-  #warnOfTerm(from: NodeId, term: number): void {
-    if (this.#impossibleSenders.has(from)) return;
-    this.#impossibleSenders.add(from);
+  #warnImplausibleTerm(from: NodeId, term: number): void {
+    if (this.#implausibleSenders.has(from)) return;
+    this.#implausibleSenders.add(from);
     const { logger } = this.#options;
     logger.warn({ from, term, own: this.#raft.term }, "member sent an implausible term");
   }
 
-  async #answer(from: NodeId, body: Uint8Array): Promise<Uint8Array> {
-    if (this.#stop.signal.aborted) throw stopped();
+  async #serveRequest(from: NodeId, body: Uint8Array): Promise<Uint8Array> {
+    if (this.#stop.signal.aborted) throw stoppedError();
     const request = decodeLeaderRequest(body);
-    const answer = await this.#answerRequest(from, request);
-    if (answer.kind === "refused") {
+    const response = await this.#handleRequest(from, request);
+    if (response.kind === "refused") {
       this.#options.logger.debug({ from, kind: request.kind }, "request to the leader refused");
     }
-    return encodeExchange(answer);
+    return encodeLeaderRpc(response);
   }
 
-  async #answerRequest(from: NodeId, request: LeaderRequest): Promise<LeaderAnswer> {
+  async #handleRequest(from: NodeId, request: LeaderRequest): Promise<LeaderResponse> {
     switch (request.kind) {
       case "propose":
         return this.#appendForwarded(from, request.proposals);
@@ -511,7 +516,7 @@ class Runner implements RaftRunner {
     }
   }
 
-  #appendForwarded(from: NodeId, proposals: readonly Uint8Array[]): LeaderAnswer {
+  #appendForwarded(from: NodeId, proposals: readonly Uint8Array[]): LeaderResponse {
     // Drop proposals that are already applied. They were resent because a response was lost.
     const fresh = proposals.filter((encoded) => {
       const proposal = decodeProposal(encoded);
@@ -539,24 +544,24 @@ class Runner implements RaftRunner {
     this.#ticker.catchUp();
     this.#guard(() => {
       const { leader, term } = this.#raft;
-      const reign = leader === undefined ? undefined : { leader, term };
-      this.#proposals.flush(reign);
-      this.#reads.flush(reign);
+      const leadership = leader === undefined ? undefined : { leader, term };
+      this.#proposals.flush(leadership);
+      this.#reads.flush(leadership);
       for (let count = 0; count < maxReadiesPerTurn; count += 1) {
         const ready = this.#raft.takeReady();
         if (ready === undefined) break;
         this.#perform(ready);
         if (count === maxReadiesPerTurn - 1) this.#wake();
       }
-      this.#considerSnapshot();
-      this.#considerAnnouncement();
+      this.#maybeSnapshot();
+      this.#maybeAnnounceCommit();
       this.#publishStatus();
-      this.#ticker.replan();
+      this.#ticker.reschedule();
     });
   }
 
   /** Under load the next append carries the commit index. It is sent alone only if none follows. */
-  #considerAnnouncement(): void {
+  #maybeAnnounceCommit(): void {
     if (this.#isAnnouncing || !this.#raft.isAnnouncementDue) return;
     this.#isAnnouncing = true;
     this.#options.clock
@@ -600,7 +605,7 @@ class Runner implements RaftRunner {
     this.#enqueueWrite(write, () => {
       if (this.#stop.signal.aborted) return;
       if (snapshot !== undefined) this.#restore(snapshot);
-      this.#raft.persisted();
+      this.#raft.markPersisted();
       this.#send(sendAfterPersist);
       this.#pump();
     });
@@ -623,8 +628,8 @@ class Runner implements RaftRunner {
       }
       const nowMs = clock.monotonic();
       const tookMs = Math.round(nowMs - startMs);
-      if (this.#writeWatch.note(tookMs, nowMs)) {
-        const electionMs = electionMsOf(timing);
+      if (this.#writeLatency.record(tookMs, nowMs)) {
+        const electionMs = minElectionTimeoutMs(timing);
         logger.warn(
           { tookMs, electionMs },
           "raft log write latency is close to the election timeout",
@@ -643,11 +648,11 @@ class Runner implements RaftRunner {
         this.#options.stateMachine.apply({ index, data: proposal.data });
         this.#applied.add(id, index);
       }
-      this.#proposals.applied(id, this.#applied.indexOf(id) ?? index);
+      this.#proposals.markApplied(id, this.#applied.indexOf(id) ?? index);
     }
-    this.#raft.applied(index);
+    this.#raft.markApplied(index);
     this.#entriesSinceSnapshot += 1;
-    this.#bytesSinceSnapshot += sizeOf(entry);
+    this.#bytesSinceSnapshot += entrySize(entry);
   }
 
   #restore({ meta, data }: Snapshot): void {
@@ -656,17 +661,17 @@ class Runner implements RaftRunner {
     this.#bytesSinceSnapshot = 0;
     for (const id of this.#proposals.ids()) {
       const index = this.#applied.indexOf(id);
-      if (index !== undefined) this.#proposals.applied(id, index);
+      if (index !== undefined) this.#proposals.markApplied(id, index);
     }
     this.#options.logger.info({ index: meta.index }, "restored a snapshot from another node");
   }
 
-  #applyWhatIsKnown(): void {
+  #replayCommitted(): void {
     const { commitIndex } = this.#raft;
     while (this.#raft.appliedIndex < commitIndex && !this.#stop.signal.aborted) this.#pump();
   }
 
-  #considerSnapshot(): void {
+  #maybeSnapshot(): void {
     const policy = this.#options.snapshots ?? defaultSnapshotPolicy;
     const isDue =
       this.#entriesSinceSnapshot >= policy.everyEntries ||
@@ -692,20 +697,22 @@ class Runner implements RaftRunner {
 
   /** Returns the index up to which the log can be compacted after a snapshot at `index`. */
   #compactableIndex(index: number, policy: SnapshotPolicy): number {
-    const { retainedEntries, maxPutOff = defaultMaxPutOff } = policy;
-    const usual = Math.max(0, index - retainedEntries);
+    const { retainedEntries, maxDeferredCompactions = defaultMaxDeferredCompactions } = policy;
+    const defaultIndex = Math.max(0, index - retainedEntries);
     const { fetchedIndex } = this.#snapshotSource;
-    if (fetchedIndex === undefined || fetchedIndex > usual) return usual;
-    const { fetchedIndex: before, count } = this.#putOff;
-    this.#putOff = { fetchedIndex, count: before === fetchedIndex ? count + 1 : 1 };
+    if (fetchedIndex === undefined || fetchedIndex > defaultIndex) return defaultIndex;
+    const { fetchedIndex: before, count } = this.#deferredCompactions;
+    this.#deferredCompactions = { fetchedIndex, count: before === fetchedIndex ? count + 1 : 1 };
     // Keep the snapshot's own entry too, since the next append is matched against its term.
-    return this.#putOff.count <= maxPutOff ? fetchedIndex - 1 : usual;
+    return this.#deferredCompactions.count <= maxDeferredCompactions
+      ? fetchedIndex - 1
+      : defaultIndex;
   }
 
   #offeredSnapshot(): Promise<Snapshot | undefined> {
     const { storage } = this.#options;
     const [newest, firstIndex] = [storage.snapshotMeta(), storage.firstIndex()];
-    return this.#snapshotSource.offered({ newest, firstIndex });
+    return this.#snapshotSource.getOffer({ newest, firstIndex });
   }
 
   #sendSnapshot({ to, term }: { readonly to: NodeId; readonly term: number }): void {
@@ -728,7 +735,7 @@ class Runner implements RaftRunner {
     return snapshot;
   }
 
-  #considerOffer(from: NodeId, offer: SnapshotOffer): void {
+  #handleSnapshotOffer(from: NodeId, offer: SnapshotOffer): void {
     const { term, meta } = offer;
     if (meta.index <= this.#raft.commitIndex) {
       // Already caught up, for example from a replication source. Acknowledge, or the leader would
@@ -752,9 +759,9 @@ class Runner implements RaftRunner {
       votersOutgoing: configuration.votersOutgoing,
       learners: [...configuration.learners, ...configuration.learnersNext],
       hasQuorum: leader !== undefined,
-      feeder: this.#followLoop.feeder,
+      feeder: this.#followLoop.source,
       isSettled: this.#raft.isConfigurationSettled,
-      slowWriteMs: this.#writeWatch.slowMs(this.#options.clock.monotonic()),
+      slowWriteMs: this.#writeLatency.slowMs(this.#options.clock.monotonic()),
     };
   }
 
@@ -765,10 +772,10 @@ class Runner implements RaftRunner {
       const { leader, term } = status;
       this.#options.logger.info({ leader, term }, "leader changed");
     }
-    const isNews = old.commitIndex !== status.commitIndex || old.leader !== status.leader;
-    if (isNews || old.term !== status.term) this.#feedServer.wake();
-    this.#followLoop.look();
-    if (!isSameStatus(old, status)) this.#status.set(status);
+    const hasAdvanced = old.commitIndex !== status.commitIndex || old.leader !== status.leader;
+    if (hasAdvanced || old.term !== status.term) this.#feedServer.wake();
+    this.#followLoop.reconcile();
+    if (!isSameRaftStatus(old, status)) this.#status.set(status);
   }
 
   #guard(run: () => void): void {
@@ -795,11 +802,11 @@ class Runner implements RaftRunner {
   }
 }
 
-function stopped(): RaftError {
+function stoppedError(): RaftError {
   return new RaftError("stopped", "The Raft log on this node is closed.");
 }
 
-function changeRefused(reason: "not_leader" | "pending"): RaftError {
+function changeRejectedError(reason: "not_leader" | "pending"): RaftError {
   return reason === "not_leader"
     ? new RaftError("not_leader", "This node is not the leader. Send the request to the leader.")
     : new RaftError(

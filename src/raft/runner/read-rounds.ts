@@ -1,10 +1,10 @@
 // Batches linearizable reads into ReadIndex rounds, on the leader and on other nodes.
 
 import type { Abortable, Clock, NodeId } from "../../lib/index.ts";
-import type { ReadAnswer, ReadRequest } from "../message.ts";
+import type { ReadRequest, ReadResponse } from "../message.ts";
 import { RaftError } from "../raft-error.ts";
 import type { ConfirmedRead } from "../ready.ts";
-import { isSameReign, noQuorum, type Reign } from "./pending-proposals.ts";
+import { isSameLeadership, type Leadership, noQuorumError } from "./pending-proposals.ts";
 
 /** Maximum number of pending reads, local and forwarded. */
 export const maxWaitingReads = 4_096;
@@ -22,7 +22,7 @@ type Waiter = {
 };
 
 type Round = {
-  readonly reign: Reign;
+  readonly leadership: Leadership;
   readonly startTick: number;
   readonly waiters: readonly Waiter[];
 };
@@ -32,7 +32,7 @@ export type ReadRoundsOptions = {
   readonly clock: Clock;
   readonly timeoutMs: number;
   /** Ticks after which an unanswered round is abandoned and its reads are requeued. */
-  readonly answerTicks: number;
+  readonly responseTimeoutTicks: number;
   /**
    * Unique per process across the cluster, so that a late response to an earlier process cannot
    * confirm a later read.
@@ -42,7 +42,7 @@ export type ReadRoundsOptions = {
   readonly startRound: () => number | undefined;
   readonly isLeader: () => boolean;
   readonly appliedIndex: () => number;
-  readonly send: (to: NodeId, message: ReadRequest | ReadAnswer) => void;
+  readonly send: (to: NodeId, message: ReadRequest | ReadResponse) => void;
   /** Schedules a `flush`. */
   readonly wake: () => void;
 };
@@ -77,7 +77,7 @@ export class ReadRounds {
    */
   read({ signal }: Abortable): Promise<number> {
     if (signal.aborted) return Promise.reject(signal.reason);
-    if (this.#isFull) return Promise.reject(overloaded());
+    if (this.#isFull) return Promise.reject(overloadedError());
     const { promise, resolve, reject } = Promise.withResolvers<number>();
     const waiter = this.#add({ isRemote: false, resolve, reject });
     const abort = () => this.#fail(waiter, signal.reason);
@@ -86,23 +86,23 @@ export class ReadRounds {
   }
 
   /** Handles a read that another node forwarded to this node as leader. */
-  asked(from: NodeId, { round }: ReadRequest): void {
+  handleRequest(from: NodeId, { round }: ReadRequest): void {
     const { isLeader, send } = this.#options;
-    const answer = (index: number | null) => send(from, { kind: "read_answer", round, index });
-    if (!isLeader() || this.#isFull) answer(null);
-    else this.#add({ isRemote: true, resolve: answer, reject: () => answer(null) });
+    const respond = (index: number | null) => send(from, { kind: "read_answer", round, index });
+    if (!isLeader() || this.#isFull) respond(null);
+    else this.#add({ isRemote: true, resolve: respond, reject: () => respond(null) });
   }
 
   /** Handles the leader's response. Ignored unless it matches a round in flight. */
-  answered(from: NodeId, { round: name, index }: ReadAnswer): void {
-    const round = this.#rounds.get(name);
-    if (round?.reign.leader !== from) return;
+  handleResponse(from: NodeId, { round: roundId, index }: ReadResponse): void {
+    const round = this.#rounds.get(roundId);
+    if (round?.leadership.leader !== from) return;
     if (index !== null) {
-      this.#confirm(name, index);
+      this.#confirm(roundId, index);
       return;
     }
     this.#notBeforeTick = this.#tick + retryTicks;
-    this.#giveUp(name, round);
+    this.#abandon(roundId, round);
   }
 
   /** Completes the rounds that the local core confirmed as leader. */
@@ -115,25 +115,26 @@ export class ReadRounds {
   }
 
   /** Abandons rounds sent to a former leader, starts a new round, and resolves applied reads. */
-  flush(reign: Reign | undefined): void {
-    for (const [name, round] of this.#rounds) {
-      if (!isSameReign(round.reign, reign)) this.#giveUp(name, round);
+  flush(leadership: Leadership | undefined): void {
+    for (const [roundId, round] of this.#rounds) {
+      if (!isSameLeadership(round.leadership, leadership)) this.#abandon(roundId, round);
     }
-    if (this.#waiting.size > 0 && reign !== undefined && this.#mayStart) this.#start(reign);
+    if (this.#waiting.size > 0 && leadership !== undefined && this.#mayStart)
+      this.#start(leadership);
     this.#settle();
   }
 
   tick({ isLeaderless }: { readonly isLeaderless: boolean }): void {
-    const { clock, answerTicks } = this.#options;
+    const { clock, responseTimeoutTicks } = this.#options;
     this.#tick += 1;
-    for (const [name, round] of this.#rounds) {
-      if (round.startTick + answerTicks < this.#tick) this.#giveUp(name, round);
+    for (const [roundId, round] of this.#rounds) {
+      if (round.startTick + responseTimeoutTicks < this.#tick) this.#abandon(roundId, round);
     }
     const now = clock.monotonic();
     for (const waiter of this.#live) {
-      if (isLeaderless) this.#fail(waiter, noQuorum("no leader can be found"));
+      if (isLeaderless) this.#fail(waiter, noQuorumError("no leader can be found"));
       else if (now >= waiter.deadlineMs) {
-        this.#fail(waiter, noQuorum("the leader did not confirm a read in time"));
+        this.#fail(waiter, noQuorumError("the leader did not confirm a read in time"));
       }
     }
   }
@@ -161,9 +162,9 @@ export class ReadRounds {
     return added;
   }
 
-  #start(reign: Reign): void {
+  #start(leadership: Leadership): void {
     const { self, session, startRound, send } = this.#options;
-    const isOwn = reign.leader === self;
+    const isOwn = leadership.leader === self;
     if (!isOwn) this.#refuseRemote();
     const waiters = [...this.#waiting];
     if (waiters.length === 0) return;
@@ -173,10 +174,10 @@ export class ReadRounds {
       return;
     }
     this.#count += 1;
-    const name = context === undefined ? `${session}:${this.#count}` : String(context);
+    const roundId = context === undefined ? `${session}:${this.#count}` : String(context);
     this.#waiting.clear();
-    this.#rounds.set(name, { reign, startTick: this.#tick, waiters });
-    if (!isOwn) send(reign.leader, { kind: "read_request", round: name });
+    this.#rounds.set(roundId, { leadership, startTick: this.#tick, waiters });
+    if (!isOwn) send(leadership.leader, { kind: "read_request", round: roundId });
   }
 
   /** Rejects forwarded reads after losing leadership. Their senders retry with the new leader. */
@@ -186,10 +187,10 @@ export class ReadRounds {
     }
   }
 
-  #confirm(name: string, index: number): void {
-    const round = this.#rounds.get(name);
+  #confirm(roundId: string, index: number): void {
+    const round = this.#rounds.get(roundId);
     if (round === undefined) return;
-    this.#rounds.delete(name);
+    this.#rounds.delete(roundId);
     for (const waiter of round.waiters) {
       if (this.#live.has(waiter)) this.#confirmed.set(waiter, index);
     }
@@ -197,8 +198,8 @@ export class ReadRounds {
     if (this.#waiting.size > 0) this.#options.wake();
   }
 
-  #giveUp(name: string, { waiters }: Round): void {
-    this.#rounds.delete(name);
+  #abandon(roundId: string, { waiters }: Round): void {
+    this.#rounds.delete(roundId);
     for (const waiter of waiters) {
       if (this.#live.has(waiter)) this.#waiting.add(waiter);
     }
@@ -223,7 +224,7 @@ export class ReadRounds {
   }
 }
 
-function overloaded(): RaftError {
+function overloadedError(): RaftError {
   const text = `This node already has ${maxWaitingReads} pending reads. Try again later.`;
   return new RaftError("overloaded", text);
 }

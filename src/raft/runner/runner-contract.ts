@@ -18,7 +18,7 @@ export type SnapshotPolicy = {
    * While a member fetches an older snapshot, the entries after it are kept for at most this many
    * further snapshots. Defaults to 8.
    */
-  readonly maxPutOff?: number;
+  readonly maxDeferredCompactions?: number;
 };
 
 export type RaftRunnerOptions = {
@@ -40,7 +40,7 @@ export type RaftRunnerOptions = {
   readonly proposalTimeoutMs?: number;
   readonly snapshots?: SnapshotPolicy;
   /** Additional replication sources. A new node's log lists no members yet. */
-  readonly feeders?: () => readonly NodeId[];
+  readonly extraSources?: () => readonly NodeId[];
   /** The highest index that any node reports. A source that stays behind it is dropped. */
   readonly knownHead?: ReadableCell<number>;
   readonly feedLimits?: FeedLimits;
@@ -106,7 +106,7 @@ export interface RaftRunner extends AsyncDisposable {
    * `data` once it is applied here. @throws RaftError `has_quorum`
    */
   recover(
-    wanted: { readonly learners: readonly NodeId[]; readonly data: Uint8Array },
+    request: { readonly learners: readonly NodeId[]; readonly data: Uint8Array },
     options: Abortable,
   ): Promise<number>;
   /**
@@ -120,7 +120,7 @@ export interface RaftRunner extends AsyncDisposable {
    */
   saveApplied(): Promise<void>;
   /** Returns the monotonic time of the last message from the member. */
-  heardMs(node: NodeId): number | undefined;
+  lastContactMs(node: NodeId): number | undefined;
   /** Returns each member's replication progress, or undefined on a non-leader. */
   progress(): readonly MemberProgress[] | undefined;
   /**
@@ -130,7 +130,7 @@ export interface RaftRunner extends AsyncDisposable {
   transferLeadership(options: Abortable): Promise<NodeId | undefined>;
 }
 
-export function isSameStatus(left: RaftStatus, right: RaftStatus): boolean {
+export function isSameRaftStatus(left: RaftStatus, right: RaftStatus): boolean {
   return (
     left.leader === right.leader &&
     left.feeder === right.feeder &&

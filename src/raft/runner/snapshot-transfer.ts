@@ -10,7 +10,7 @@ import {
 } from "../../lib/index.ts";
 import type { EntryId } from "../log-storage.ts";
 import type { SnapshotOffer } from "../message.ts";
-import { decodeLeaderAnswer, encodeExchange, type LeaderAnswer } from "../proposal.ts";
+import { decodeLeaderResponse, encodeLeaderRpc, type LeaderResponse } from "../proposal.ts";
 import { RaftError } from "../raft-error.ts";
 import type { Snapshot } from "../raft-log.ts";
 import type { RaftTransport } from "../transport.ts";
@@ -26,7 +26,7 @@ const maxBackoffMs = 2_000;
 /** Consecutive failures that suspend a transfer. The leader's next offer resumes it. */
 const maxFailures = 10;
 /** An unused snapshot is released from memory after this time. */
-const keptMs = 10_000;
+const cacheTtlMs = 10_000;
 
 /**
  * Serves a snapshot in chunks and loads it once for all receivers. A snapshot being fetched stays
@@ -36,7 +36,7 @@ const keptMs = 10_000;
 export class SnapshotSource {
   readonly #load: () => Promise<Snapshot | undefined>;
   readonly #clock: Clock;
-  #held: Promise<Snapshot | undefined> | undefined;
+  #cached: Promise<Snapshot | undefined> | undefined;
   #usedAtMs = 0;
   #fetched: { readonly index: number; readonly atMs: number } | undefined;
 
@@ -54,50 +54,50 @@ export class SnapshotSource {
   /** Index of the snapshot that is being fetched, if any. */
   get fetchedIndex(): number | undefined {
     const { index, atMs } = this.#fetched ?? { index: undefined, atMs: 0 };
-    return this.#clock.monotonic() - atMs > keptMs ? undefined : index;
+    return this.#clock.monotonic() - atMs > cacheTtlMs ? undefined : index;
   }
 
   /** Returns the snapshot for a node that needs entries before `firstIndex`, usually the newest. */
-  async offered(log: {
+  async getOffer(log: {
     readonly newest: EntryId | undefined;
     readonly firstIndex: number;
   }): Promise<Snapshot | undefined> {
     this.#usedAtMs = this.#clock.monotonic();
-    const pending = this.#held;
+    const pending = this.#cached;
     const index = (await pending)?.meta.index;
     const isFetched = index !== undefined && index === this.fetchedIndex;
     if (isFetched && index >= log.firstIndex) return await pending;
     if (index === log.newest?.index) return await pending;
     // A concurrent caller may have started loading it.
-    return await (this.#held === pending ? this.#newest() : this.offered(log));
+    return await (this.#cached === pending ? this.#loadNewest() : this.getOffer(log));
   }
 
   /** Returns one chunk, or `refused` if that snapshot is no longer offered. A new offer follows. */
-  async chunk(id: EntryId, offset: number): Promise<LeaderAnswer> {
+  async chunk(id: EntryId, offset: number): Promise<LeaderResponse> {
     this.#usedAtMs = this.#clock.monotonic();
     // A chunk request never replaces the cached snapshot, which others may be fetching.
-    const snapshot = await (this.#held ?? this.#newest());
+    const snapshot = await (this.#cached ?? this.#loadNewest());
     if (snapshot?.meta.index !== id.index || snapshot.meta.term !== id.term) {
       return { kind: "refused" };
     }
-    this.#noteFetched(snapshot);
+    this.#markFetched(snapshot);
     return { kind: "chunk", data: snapshot.data.subarray(offset, offset + snapshotChunkBytes) };
   }
 
   tick(): void {
-    if (this.#clock.monotonic() - this.#usedAtMs > keptMs) this.#held = undefined;
+    if (this.#clock.monotonic() - this.#usedAtMs > cacheTtlMs) this.#cached = undefined;
   }
 
-  #newest(): Promise<Snapshot | undefined> {
-    this.#held = this.#load().then((snapshot) => {
+  #loadNewest(): Promise<Snapshot | undefined> {
+    this.#cached = this.#load().then((snapshot) => {
       // It was loaded for a receiver that is about to fetch it.
-      if (snapshot !== undefined) this.#noteFetched(snapshot);
+      if (snapshot !== undefined) this.#markFetched(snapshot);
       return snapshot;
     });
-    return this.#held;
+    return this.#cached;
   }
 
-  #noteFetched({ meta }: Snapshot): void {
+  #markFetched({ meta }: Snapshot): void {
     this.#fetched = { index: meta.index, atMs: this.#clock.monotonic() };
   }
 }
@@ -149,17 +149,17 @@ export class SnapshotReceiver {
       );
       return;
     }
-    const present = this.#transfer;
+    const current = this.#transfer;
     const isSame =
-      present?.from === from &&
-      present.offer.meta.index === offer.meta.index &&
-      present.offer.meta.term === offer.meta.term &&
-      present.offer.bytes === offer.bytes;
+      current?.from === from &&
+      current.offer.meta.index === offer.meta.index &&
+      current.offer.meta.term === offer.meta.term &&
+      current.offer.bytes === offer.bytes;
     if (isSame && this.#isRunning) return;
     this.#running.abort(new RaftError("stopped", "Another snapshot was offered."));
     this.#running = new AbortController();
     const transfer: Transfer = isSame
-      ? { ...present, offer }
+      ? { ...current, offer }
       : { from, offer, data: new Uint8Array(offer.bytes), receivedBytes: 0 };
     this.#transfer = transfer;
     this.#isRunning = true;
@@ -200,7 +200,7 @@ export class SnapshotReceiver {
     const { clock } = this.#options;
     for (let failures = 0; ; failures += 1) {
       try {
-        const chunk = await this.#ask(transfer, signal);
+        const chunk = await this.#requestChunk(transfer, signal);
         transfer.data.set(chunk, transfer.receivedBytes);
         transfer.receivedBytes += chunk.byteLength;
         await clock.sleep((chunk.byteLength / bytesPerSecond) * 1_000, { signal });
@@ -215,27 +215,27 @@ export class SnapshotReceiver {
     }
   }
 
-  async #ask({ from, offer, data, receivedBytes }: Transfer, signal: AbortSignal) {
+  async #requestChunk({ from, offer, data, receivedBytes }: Transfer, signal: AbortSignal) {
     const { clock, request, attemptMs } = this.#options;
     const { index, term } = offer.meta;
-    const body = encodeExchange({ kind: "snapshot_chunk", index, term, offset: receivedBytes });
+    const body = encodeLeaderRpc({ kind: "snapshot_chunk", index, term, offset: receivedBytes });
     const reason = new RaftError("no_quorum", `Node ${from} did not respond in time.`);
     using limit = deadline(clock, { timeoutMs: attemptMs, signal, reason });
-    const answer = await request(from, body, { signal: limit.signal });
-    const read = decodeLeaderAnswer(answer);
-    if (read.kind !== "chunk") {
+    const response = await request(from, body, { signal: limit.signal });
+    const decoded = decodeLeaderResponse(response);
+    if (decoded.kind !== "chunk") {
       throw new RaftError(
         "not_leader",
         `Node ${from} no longer has the snapshot at index ${index}.`,
       );
     }
-    const isFitting =
-      read.data.byteLength > 0 && receivedBytes + read.data.byteLength <= data.byteLength;
-    if (!isFitting)
+    const hasValidSize =
+      decoded.data.byteLength > 0 && receivedBytes + decoded.data.byteLength <= data.byteLength;
+    if (!hasValidSize)
       throw new RaftError(
         "malformed_message",
         `Node ${from} sent a snapshot chunk of invalid size.`,
       );
-    return read.data;
+    return decoded.data;
   }
 }

@@ -3,7 +3,7 @@
 import { type Clock, Wakeup } from "../../lib/index.ts";
 
 /** Fraction of a tick by which a timer may fire early without causing another wakeup. */
-const earlyShare = 0.1;
+const earlyTolerance = 0.1;
 
 export type TickerOptions = {
   readonly clock: Clock;
@@ -20,41 +20,41 @@ export type TickerOptions = {
  */
 export class Ticker {
   readonly #options: TickerOptions;
-  readonly #sooner = new Wakeup();
+  readonly #wakeup = new Wakeup();
   /** Time up to which ticks have been delivered. */
-  #countedMs: number;
+  #deliveredMs: number;
   #wakeMs = Number.POSITIVE_INFINITY;
 
   constructor(options: TickerOptions) {
     const { clock, tickMs } = options;
     this.#options = options;
     // The first tick is immediate, so that a sole voter becomes leader without delay.
-    this.#countedMs = clock.monotonic() - tickMs;
+    this.#deliveredMs = clock.monotonic() - tickMs;
   }
 
   /** Delivers the elapsed idle ticks, so that new timeouts are measured from now. */
   catchUp(): void {
     const { clock, ticksUntilDue, lateTicks } = this.#options;
     const due = ticksUntilDue();
-    const passed = this.#passed;
-    this.#count(Math.min(passed, due - 1));
-    if (passed > due && due > 1 && lateTicks() === 0) this.#countedMs = clock.monotonic();
+    const elapsed = this.#elapsedTicks;
+    this.#deliver(Math.min(elapsed, due - 1));
+    if (elapsed > due && due > 1 && lateTicks() === 0) this.#deliveredMs = clock.monotonic();
   }
 
   /** Wakes the loop if work is now due earlier than planned. */
-  replan(): void {
-    if (this.#nextMs < this.#wakeMs - this.#options.tickMs / 2) this.#sooner.wake();
+  reschedule(): void {
+    if (this.#nextMs < this.#wakeMs - this.#options.tickMs / 2) this.#wakeup.wake();
   }
 
   /** Runs until `signal` aborts. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, tickMs } = this.#options;
     while (!signal.aborted) {
-      this.#sooner.reset();
-      this.#pass();
+      this.#wakeup.reset();
+      this.#advance();
       this.#wakeMs = this.#nextMs;
-      const atMostMs = Math.max(tickMs * earlyShare, this.#wakeMs - clock.monotonic());
-      await this.#sooner.wait(clock, { atMostMs, signal });
+      const atMostMs = Math.max(tickMs * earlyTolerance, this.#wakeMs - clock.monotonic());
+      await this.#wakeup.wait(clock, { atMostMs, signal });
       this.#wakeMs = Number.POSITIVE_INFINITY;
     }
   }
@@ -62,32 +62,32 @@ export class Ticker {
   /**
    * Delivers ticks up to the due one and drops the rest: a paused process could receive nothing.
    */
-  #pass(): void {
+  #advance(): void {
     const { clock, ticksUntilDue, lateTicks } = this.#options;
     const due = ticksUntilDue();
-    const passed = this.#passed;
-    if (passed <= due) {
-      this.#count(passed);
+    const elapsed = this.#elapsedTicks;
+    if (elapsed <= due) {
+      this.#deliver(elapsed);
       return;
     }
     const late = lateTicks();
-    this.#count(Math.min(passed, late === 0 ? Math.max(1, due - 1) : Math.max(due, late)));
-    this.#countedMs = clock.monotonic();
+    this.#deliver(Math.min(elapsed, late === 0 ? Math.max(1, due - 1) : Math.max(due, late)));
+    this.#deliveredMs = clock.monotonic();
   }
 
-  #count(ticks: number): void {
+  #deliver(ticks: number): void {
     const { tickMs, tick } = this.#options;
-    this.#countedMs += ticks * tickMs;
+    this.#deliveredMs += ticks * tickMs;
     for (let count = 0; count < ticks; count += 1) tick();
   }
 
-  get #passed(): number {
+  get #elapsedTicks(): number {
     const { clock, tickMs } = this.#options;
-    return Math.floor((clock.monotonic() - this.#countedMs) / tickMs + earlyShare);
+    return Math.floor((clock.monotonic() - this.#deliveredMs) / tickMs + earlyTolerance);
   }
 
   get #nextMs(): number {
     const { tickMs, ticksUntilDue } = this.#options;
-    return this.#countedMs + ticksUntilDue() * tickMs;
+    return this.#deliveredMs + ticksUntilDue() * tickMs;
   }
 }

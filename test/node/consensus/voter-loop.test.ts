@@ -34,7 +34,7 @@ async function startWorld(t: Test, names: readonly string[], down: readonly stri
   for (const [position, name] of names.entries()) {
     const node = await startNode(network, name, {
       bootstrap: position === 0,
-      feeders: () => all,
+      extraSources: () => all,
     });
     nodes.push(node);
     t.teardown(() => node.runner[Symbol.asyncDispose]());

@@ -46,7 +46,7 @@ class Voter {
       if (ready.persist === undefined) continue;
       const { hardState, entries } = ready.persist;
       this.#storage.saveNow(hardState === undefined ? { entries } : { hardState, entries });
-      this.raft.persisted();
+      this.raft.markPersisted();
     }
   }
 }
@@ -57,7 +57,7 @@ function startServer(overrides: Partial<FeedServerOptions> = {}) {
   const server = new FeedServer({
     self,
     raft: voter.raft,
-    feeder: () => undefined,
+    source: () => undefined,
     snapshot: async () => undefined,
     timing,
     limits: { member: 2, relay: 1 },
@@ -137,12 +137,12 @@ t.test("a stalled subscriber costs one frame and is eventually disconnected", as
   t.equal(index, voter.raft.commitIndex, "other subscribers are not delayed");
   t.ok(slow.sent.bytes < 3 * 4 * entryBytes, `${slow.sent.bytes} bytes wait for the slow one`);
   t.ok(quick.sent.bytes > 40 * entryBytes);
-  t.equal(server.children.length, 2);
+  t.equal(server.subscribers.length, 2);
   for (let tick = 0; tick <= 5 * timing.electionTicks; tick += 1) {
     server.tick();
     await turn();
   }
-  t.strictSame(server.children, ["quick"]);
+  t.strictSame(server.subscribers, ["quick"]);
   await t.rejects(
     (async () => {
       for (;;) await slow.next();
@@ -151,7 +151,7 @@ t.test("a stalled subscriber costs one frame and is eventually disconnected", as
 });
 
 t.test("a rejected subscriber receives the reason in the last frame", async (t) => {
-  const { server, connect } = startServer({ feeder: () => nodeId("above") });
+  const { server, connect } = startServer({ source: () => nodeId("above") });
   const cases = [
     { name: "ahead", at: [9, 1], answer: { kind: "behind" } },
     { name: "other", at: [1, 7], answer: { kind: "diverged" } },
@@ -173,7 +173,7 @@ t.test("a rejected subscriber receives the reason in the last frame", async (t) 
   await late.follow(0, 0);
   const answer = await late.next();
   t.strictSame(answer.kind === "redirect" && [...answer.nodes].sort(), ["f", "g"]);
-  t.strictSame(server.children, ["f", "g"]);
+  t.strictSame(server.subscribers, ["f", "g"]);
 });
 
 t.test("a stream with a missing or malformed subscription is closed", async (t) => {
@@ -184,7 +184,7 @@ t.test("a stream with a missing or malformed subscription is closed", async (t) 
   const broken = connect("broken");
   await broken.stream.send(Buffer.from("hello"), { signal: stop.signal });
   t.match(await broken.served, { code: "malformed_message" });
-  t.strictSame(server.children, []);
+  t.strictSame(server.subscribers, []);
 });
 
 t.test("a new subscription replaces the same node's old one", async (t) => {
@@ -197,7 +197,7 @@ t.test("a new subscription replaces the same node's old one", async (t) => {
   t.match(await fresh.next(), { kind: "entries", entries: { length: 0 } });
   await t.rejects(old.next());
   await turn();
-  t.strictSame(server.children, ["f"]);
+  t.strictSame(server.subscribers, ["f"]);
 });
 
 /** Starts a server on a stub core: a log follower at index 5 that knows a leader. */
@@ -320,7 +320,7 @@ t.test("for compacted entries, a newer snapshot is offered and the feed ends", a
     );
     const { first, next } = await subscribe("f", 4);
     t.strictSame(
-      [first, await outcomeOf(next())(), server.children],
+      [first, await outcomeOf(next())(), server.subscribers],
       [wanted, "the feed ended", []],
     );
   }
@@ -342,7 +342,7 @@ t.test("a peer that closes its stream is dropped, even before subscribing", asyn
   const fed = await subscribe("f");
   await fed.follow(0, 0);
   await turn();
-  t.strictSame(server.children, ["f"], "frames after the subscription are ignored");
+  t.strictSame(server.subscribers, ["f"], "frames after the subscription are ignored");
   for (const { stream, served } of [fed, connect("g")]) {
     await stream.close();
     t.equal(await outcomeOf(served)(), undefined);

@@ -1,6 +1,6 @@
 import t from "tap";
 import { nodeId } from "../../../src/lib/index.ts";
-import { FeederChoice } from "../../../src/raft/followers/feeder-choice.ts";
+import { SourceSelector } from "../../../src/raft/followers/feeder-choice.ts";
 import { a, b, c, d, nodes } from "../builders.ts";
 
 const onlyA = { voters: [a], leader: undefined, others: [] };
@@ -8,43 +8,43 @@ const onlyA = { voters: [a], leader: undefined, others: [] };
 t.test(
   "sources are tried in order: each suggestion once, voters, the leader, other nodes",
   async (t) => {
-    const choice = new FeederChoice({ next: () => 0 });
+    const choice = new SourceSelector({ next: () => 0 });
     const candidates = { voters: [a, b, c], leader: a, others: [d] };
     choice.suggest(nodes("xy"));
-    for (const feeder of "xy") t.strictSame(choice.next(candidates, 0), { feeder });
+    for (const feeder of "xy") t.strictSame(choice.next(candidates, 0), { source: feeder });
     for (const [nowMs, feeder] of [b, c, a, d].entries()) {
-      t.strictSame(choice.next(candidates, nowMs), { feeder });
-      choice.failed(feeder, nowMs);
+      t.strictSame(choice.next(candidates, nowMs), { source: feeder });
+      choice.recordFailure(feeder, nowMs);
     }
     t.strictSame(choice.next(candidates, 99), { waitMs: 1 });
-    t.strictSame(choice.next(candidates, 100), { feeder: b });
+    t.strictSame(choice.next(candidates, 100), { source: b });
   },
 );
 
 t.test("the backoff doubles up to its limit and resets on success", async (t) => {
-  const choice = new FeederChoice({ next: () => 0.75 });
+  const choice = new SourceSelector({ next: () => 0.75 });
   const fail = (atMostMs?: number) => {
-    choice.failed(a, 10, atMostMs);
+    choice.recordFailure(a, 10, atMostMs);
     return choice.next(onlyA, 10);
   };
   for (const waitMs of [250, 500, 1_000, 2_000, 4_000, 6_250, 6_250])
     t.strictSame(fail(), { waitMs });
   t.strictSame(fail(400), { waitMs: 500 });
-  choice.worked(a);
+  choice.recordSuccess(a);
   t.strictSame(fail(), { waitMs: 250 });
 });
 
 t.test("without candidates, the selector retries after a short wait", async (t) => {
-  t.strictSame(new FeederChoice({ next: () => 0 }).next({ ...onlyA, voters: [] }, 0), {
+  t.strictSame(new SourceSelector({ next: () => 0 }).next({ ...onlyA, voters: [] }, 0), {
     waitMs: 200,
   });
 });
 
 t.test("the backoff table holds at most 4,096 sources", async (t) => {
-  const choice = new FeederChoice({ next: () => 0 });
-  for (let count = 1; count < 4_096; count += 1) choice.failed(nodeId(`${count}`), 0);
-  choice.failed(a, 0);
-  t.equal(choice.isFree(nodeId("1"), 0), false);
-  choice.failed(b, 0);
-  t.strictSame([choice.isFree(a, 0), choice.isFree(b, 0)], [true, false]);
+  const choice = new SourceSelector({ next: () => 0 });
+  for (let count = 1; count < 4_096; count += 1) choice.recordFailure(nodeId(`${count}`), 0);
+  choice.recordFailure(a, 0);
+  t.equal(choice.isAvailable(nodeId("1"), 0), false);
+  choice.recordFailure(b, 0);
+  t.strictSame([choice.isAvailable(a, 0), choice.isAvailable(b, 0)], [true, false]);
 });

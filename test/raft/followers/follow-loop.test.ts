@@ -7,7 +7,7 @@ import {
 } from "../../../src/raft/followers/feed-codec.ts";
 import { FollowLoop, type FollowLoopOptions } from "../../../src/raft/followers/follow-loop.ts";
 import { Raft } from "../../../src/raft/index.ts";
-import { encodeExchange } from "../../../src/raft/proposal.ts";
+import { encodeLeaderRpc } from "../../../src/raft/proposal.ts";
 import type { PeerStream } from "../../../src/transport/index.ts";
 import { memoryStreamPair } from "../../../src/transport/memory-stream.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
@@ -73,7 +73,7 @@ async function follow(t: Test, options: Partial<FollowLoopOptions> = {}) {
   const broken: unknown[] = [];
   const loop = new FollowLoop({
     ...{ raft, timing, clock, random, logger },
-    isWanted: () => world.isWanted,
+    shouldFollow: () => world.isWanted,
     candidates: () => ({ voters: world.voters, leader: raft.leader, others: [] }),
     knownHead: undefined,
     open: async (to) => {
@@ -83,11 +83,11 @@ async function follow(t: Test, options: Partial<FollowLoopOptions> = {}) {
       });
       return pair.opener;
     },
-    request: async () => encodeExchange({ kind: "chunk", data: Uint8Array.of(1) }),
+    request: async () => encodeLeaderRpc({ kind: "chunk", data: Uint8Array.of(1) }),
     onChange: () => {
       world.changes += 1;
     },
-    onBroken: (error) => broken.push(error),
+    onFatal: (error) => broken.push(error),
     snapshotAttemptMs: 1_000,
     signal: stop.signal,
     ...options,
@@ -115,11 +115,11 @@ async function follow(t: Test, options: Partial<FollowLoopOptions> = {}) {
 
 t.test("a source is reported from its first frame on, and its entries are accepted", async (t) => {
   const { loop, raft, feed, subscriptions, logged, world } = await follow(t);
-  t.strictSame([subscriptions, loop.isFollowing, loop.feeder], [["a 1@1"], true, undefined]);
+  t.strictSame([subscriptions, loop.isFollowing, loop.source], [["a 1@1"], true, undefined]);
   const leader = { node: c, ageMs: 250 };
   await feed({ ...heartbeat, leader });
   await feed({ ...heartbeat, leader, entries: [entry(2)], commitIndex: 2 });
-  t.strictSame([loop.feeder, raft.commitIndex, raft.leaderHint], [a, 2, { node: c, ageTicks: 3 }]);
+  t.strictSame([loop.source, raft.commitIndex, raft.leaderHint], [a, 2, { node: c, ageTicks: 3 }]);
   t.strictSame(logged("following"), [{ feeder: a, index: 1 }]);
   t.equal(world.changes, 3, "one change per frame, and one for the new source");
 });
@@ -208,7 +208,7 @@ t.test("a source does not time out while its snapshot is fetched", async (t) => 
 t.test("an invariant violation while accepting data is reported as fatal", async (t) => {
   for (const frame of [heartbeat, offer]) {
     const { feed, raft, broken, reasons } = await follow(t);
-    Object.assign(raft, { takeCommitted: unreadable, takeSnapshot: unreadable });
+    Object.assign(raft, { acceptCommitted: unreadable, acceptSnapshot: unreadable });
     await feed(frame);
     t.strictSame([broken.length, reasons()], [1, ["unreadable state"]]);
   }
@@ -230,7 +230,7 @@ t.test("a source that knows no leader is dropped after two election timeouts", a
   const { feed, raft, ticksUntilLeft, reasons } = await follow(t);
   await feed(heartbeat);
   t.equal(await ticksUntilLeft(), undefined);
-  raft.disconnected(c);
+  raft.reportDisconnect(c);
   t.strictSame([await ticksUntilLeft(), reasons()], [21, ["it knows no leader"]]);
 });
 

@@ -27,7 +27,7 @@ async function startWorld(
 ) {
   const network = new MemoryNetwork();
   const all = [...voters, ...followers].map(nodeId);
-  const overrides = { ...options, feeders: () => all };
+  const overrides = { ...options, extraSources: () => all };
   const members = await startCluster(network, voters, overrides);
   const others: TestNode[] = [];
   for (const name of followers) others.push(await startNode(network, name, overrides));
@@ -131,7 +131,7 @@ t.test("a follower behind the compacted log gets a snapshot and continues from i
   const voter = first(members);
   for (const text of numbered("e", 50)) await voter.runner.propose(bytesOf(text), soon());
   t.ok(voter.storage.firstIndex() > 10, "the log was compacted");
-  const late = await startNode(network, "f", { ...overrides, feeders: () => [voter.id] });
+  const late = await startNode(network, "f", { ...overrides, extraSources: () => [voter.id] });
   t.teardown(() => late.runner[Symbol.asyncDispose]());
   await whenEqual([voter, late]);
   t.equal(late.machine.restores, 1);
@@ -168,7 +168,7 @@ t.test("a follower that knew only a relay moves to a voter with capacity", async
   });
   const relay = first(others);
   await whenStatus(relay, ({ feeder }) => feeder !== undefined);
-  const late = await startNode(network, "g", { ...overrides, feeders: () => [relay.id] });
+  const late = await startNode(network, "g", { ...overrides, extraSources: () => [relay.id] });
   t.teardown(() => late.runner[Symbol.asyncDispose]());
   await whenStatus(late, ({ feeder }) => feeder === relay.id);
   await whenFedByVoters([late], leaderAmong(members));
@@ -290,7 +290,7 @@ t.test("a source that lags behind the cluster is dropped", async (t) => {
     ...overrides,
     knownHead,
     // The relay is the only known source at first.
-    feeders: () => [relay.id],
+    extraSources: () => [relay.id],
   });
   t.teardown(() => follower.runner[Symbol.asyncDispose]());
   await whenStatus(follower, ({ feeder }) => feeder !== undefined);

@@ -1,7 +1,7 @@
 import t from "tap";
 import { nodeId, seededRandom } from "../../../src/lib/index.ts";
 import { encodeConfiguration, simpleConfiguration } from "../../../src/raft/configuration.ts";
-import type { CommittedBatch, TakeResult } from "../../../src/raft/followers/following.ts";
+import type { AcceptResult, CommittedBatch } from "../../../src/raft/followers/following.ts";
 import {
   type Entry,
   MemoryLogStorage,
@@ -50,7 +50,7 @@ const cases: readonly {
   readonly name: string;
   readonly node: Raft;
   readonly batch: CommittedBatch;
-  readonly result: TakeResult;
+  readonly result: AcceptResult;
   /** Terms of the log afterwards, and its commit index. */
   readonly terms: string;
   readonly commitIndex: number;
@@ -129,7 +129,7 @@ const cases: readonly {
 t.test("acceptCommitted", async (t) => {
   for (const { name, node, batch, result, terms, commitIndex } of cases) {
     t.test(name, async (t) => {
-      t.equal(node.takeCommitted(batch), result);
+      t.equal(node.acceptCommitted(batch), result);
       t.equal(textOf(node), terms);
       t.equal(node.commitIndex, commitIndex);
     });
@@ -139,14 +139,14 @@ t.test("acceptCommitted", async (t) => {
 t.test("a newer term and a fresh leader hint are adopted", async (t) => {
   const node = nodeWith(log, { commitIndex: 3 });
   const previous = { index: 3, term: 2 };
-  node.takeCommitted(batch({ previous, term: 5, leader: { node: b, ageTicks: 2 } }));
+  node.acceptCommitted(batch({ previous, term: 5, leader: { node: b, ageTicks: 2 } }));
   t.equal(node.term, 5);
   t.strictSame(node.leaderHint, { node: b, ageTicks: 2 });
   node.tick();
   t.strictSame(node.leaderHint, { node: b, ageTicks: 3 });
-  node.takeCommitted(batch({ previous, term: 5, leader: { node: b, ageTicks: 8 } }));
+  node.acceptCommitted(batch({ previous, term: 5, leader: { node: b, ageTicks: 8 } }));
   t.strictSame(node.leaderHint, { node: b, ageTicks: 3 }, "an older hint changes nothing");
-  node.takeCommitted(batch({ previous, term: 5, leader: { node: a, ageTicks: 20 } }));
+  node.acceptCommitted(batch({ previous, term: 5, leader: { node: a, ageTicks: 20 } }));
   t.equal(node.leader, b, "an expired hint changes nothing");
 });
 
@@ -161,9 +161,9 @@ t.test("a leader hint relayed over two hops does not expire between heartbeats",
       for (const node of [relay, follower]) node.tick();
       if (tick % heartbeatTicks === 0) {
         // Worst case: each hop sends just before it receives a fresh hint.
-        follower.takeCommitted(batch({ previous, leader: relay.leaderHint }));
+        follower.acceptCommitted(batch({ previous, leader: relay.leaderHint }));
         const leader = { node: a, ageTicks: heartbeatTicks };
-        relay.takeCommitted(batch({ previous, leader }));
+        relay.acceptCommitted(batch({ previous, leader }));
       }
       if (tick > heartbeatTicks && follower.leader === undefined) lostTicks += 1;
     }
@@ -177,8 +177,8 @@ t.test(
     const [one, two] = [nodeWith(log, { commitIndex: 3 }), nodeWith(log, { commitIndex: 3 })];
     const previous = { index: 3, term: 2 };
     const tell = (from: Raft, to: Raft) =>
-      to.takeCommitted(batch({ previous, leader: from.leaderHint }));
-    one.takeCommitted(batch({ previous, leader: { node: a, ageTicks: 0 } }));
+      to.acceptCommitted(batch({ previous, leader: from.leaderHint }));
+    one.acceptCommitted(batch({ previous, leader: { node: a, ageTicks: 0 } }));
     tell(one, two);
     t.equal(two.leader, a);
     for (let tick = 0; tick < 2 * defaultTiming.electionTicks; tick += 1) {
@@ -194,7 +194,7 @@ t.test("a member accepts entries but ignores leader hints", async (t) => {
   const node = nodeWith([configurationEntry(1, 1, ["a", "b", "self"])], { commitIndex: 1 });
   const previous = { index: 1, term: 1 };
   const leader = { node: a, ageTicks: 0 };
-  t.equal(node.takeCommitted(batch({ previous, entries: [entry(2, 2)], leader })), "accepted");
+  t.equal(node.acceptCommitted(batch({ previous, entries: [entry(2, 2)], leader })), "accepted");
   t.equal(node.commitIndex, 2);
   t.equal(node.leader, undefined);
   const removal = batch({
@@ -202,16 +202,16 @@ t.test("a member accepts entries but ignores leader hints", async (t) => {
     entries: [configurationEntry(3, 3, ["a", "b"])],
     leader,
   });
-  node.takeCommitted(removal);
+  node.acceptCommitted(removal);
   t.equal(node.leader, a, "it uses hints once it is removed");
 });
 
 t.test("a leader refuses committed entries from other nodes", async (t) => {
   const node = nodeWith([configurationEntry(1, 1, ["self"])], { commitIndex: 1, term: 1 });
   node.tick();
-  while (node.takeReady() !== undefined) node.persisted();
+  while (node.takeReady() !== undefined) node.markPersisted();
   t.equal(node.role, "leader");
-  t.equal(node.takeCommitted(batch({ previous: { index: 1, term: 1 }, term: 9 })), "refused");
+  t.equal(node.acceptCommitted(batch({ previous: { index: 1, term: 1 }, term: 9 })), "refused");
   t.equal(node.role, "leader");
 });
 
@@ -223,13 +223,13 @@ t.test("a newer snapshot is accepted, followed by the entries after it", async (
     meta: { index, term, configuration },
     data: Buffer.from("state"),
   });
-  t.equal(node.takeSnapshot(snapshot(3, 2)), "accepted");
+  t.equal(node.acceptSnapshot(snapshot(3, 2)), "accepted");
   t.equal(node.commitIndex, 3, "an old one changes nothing");
-  t.equal(node.takeSnapshot(snapshot(20, 5)), "accepted");
+  t.equal(node.acceptSnapshot(snapshot(20, 5)), "accepted");
   t.strictSame([node.commitIndex, node.term], [20, 6]);
   t.strictSame(node.configuration.voters, [a]);
   const next = batch({ term: 6, previous: { index: 20, term: 5 }, entries: [entry(21, 6)] });
-  t.equal(node.takeCommitted(next), "accepted");
+  t.equal(node.acceptCommitted(next), "accepted");
   t.equal(node.commitIndex, 21);
 });
 
@@ -276,20 +276,20 @@ const asVoter = () =>
 
 t.test("a snapshot whose entry is in the log only commits it", async (t) => {
   const node = asVoter();
-  node.takeSnapshot({ ...snapshotAt(1, 1), term: 9 });
-  t.equal(node.takeSnapshot(snapshotAt(2, 1)), "accepted");
+  node.acceptSnapshot({ ...snapshotAt(1, 1), term: 9 });
+  t.equal(node.acceptSnapshot(snapshotAt(2, 1)), "accepted");
   t.strictSame([textOf(node), node.commitIndex, node.term], ["1 1 1", 2, 3]);
 });
 
 for (const [name, take] of Object.entries({
   entries: (node: Raft) =>
-    node.takeCommitted(batch({ previous: { index: 1, term: 1 }, entries: [entry(2, 2)] })),
-  snapshots: (node: Raft) => node.takeSnapshot(snapshotAt(9, 2)),
+    node.acceptCommitted(batch({ previous: { index: 1, term: 1 }, entries: [entry(2, 2)] })),
+  snapshots: (node: Raft) => node.acceptSnapshot(snapshotAt(9, 2)),
 })) {
   t.test(`new ${name} end a pre-campaign, but a follower keeps its leader`, async (t) => {
     const [asking, following] = [asVoter(), asVoter()];
     for (let tick = 0; tick < 20; tick += 1) asking.tick();
-    asking.takeCommitted(batch({}));
+    asking.acceptCommitted(batch({}));
     t.strictSame([asking.role, asking.leaderHint], ["pre_candidate", undefined]);
     t.strictSame(
       [take(asking), asking.role, asking.leaderHint],
@@ -318,7 +318,7 @@ t.test(
       [b, 19],
       [self, 0],
     ] as const)
-      node.takeCommitted(batch({ leader: { node: named, ageTicks } }));
+      node.acceptCommitted(batch({ leader: { node: named, ageTicks } }));
     t.strictSame(node.leaderHint, { node: b, ageTicks: 19 });
   },
 );

@@ -69,7 +69,7 @@ t.test("five voters and a hundred followers", { timeout: 60_000 }, async (t) => 
   const voterNames = ["a", "b", "c", "d", "e"];
   const followerNames = Array.from({ length: 100 }, (_, number) => `f${number}`);
   const ids = [...voterNames, ...followerNames].map(nodeId);
-  const overrides = { timing, feeders: () => ids };
+  const overrides = { timing, extraSources: () => ids };
   const voters = await startCluster(network, voterNames, overrides);
   const followers: TestNode[] = [];
   for (const name of followerNames) followers.push(await startNode(network, name, overrides));

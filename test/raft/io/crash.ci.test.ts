@@ -4,8 +4,8 @@ import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import t from "tap";
 import { codeOf, randomBelow, seededRandom } from "../../../src/lib/index.ts";
-import { applyMask, maskOf } from "../../../src/raft/io/mask.ts";
-import { encodeFrame } from "../../../src/raft/io/segment-frame.ts";
+import { applyMask, deriveSegmentMask } from "../../../src/raft/io/mask.ts";
+import { encodeSegmentFrame } from "../../../src/raft/io/segment-frame.ts";
 import type { LogStorage } from "../../../src/raft/log-storage.ts";
 import {
   entries,
@@ -232,12 +232,12 @@ t.test(
     const [record] = entries(99, 99);
     t.ok(record);
     if (record === undefined) return;
-    const place = { format: 2, nonce: 0, previousCheck: 0, sequence: 1_000 } as const;
-    const forged = encodeFrame([{ kind: "entry", entry: record }], place).data;
+    const place = { format: 2, nonce: 0, previousChecksum: 0, sequence: 1_000 } as const;
+    const forged = encodeSegmentFrame([{ kind: "entry", entry: record }], place).data;
     const start = ends.at(-2) ?? 0;
     const torn = Buffer.from(good).fill(0, start, start + 24);
     const nonce = Number.parseInt(/-([0-9a-f]{8})/.exec(basename(path))?.[1] ?? "", 16);
-    applyMask(forged, maskOf(nonce), start + 100);
+    applyMask(forged, deriveSegmentMask(nonce), start + 100);
     forged.copy(torn, start + 100);
     writeFileSync(path, torn);
     t.equal(await lastIndexOf(directory), lastOfBatch.at(-2));

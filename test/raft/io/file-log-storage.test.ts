@@ -6,7 +6,7 @@ import t from "tap";
 import { nodeId } from "../../../src/lib/index.ts";
 import { type Disk, nodeDisk } from "../../../src/raft/io/disk.ts";
 import { openFileLogStorage } from "../../../src/raft/io/file-log-storage.ts";
-import { encodeFrame } from "../../../src/raft/io/segment-frame.ts";
+import { encodeSegmentFrame } from "../../../src/raft/io/segment-frame.ts";
 import { MemoryLogStorage } from "../../../src/raft/memory-log-storage.ts";
 import {
   entries,
@@ -339,11 +339,11 @@ t.test("a format 1 log is readable despite trailing garbage, and is not appended
   let offset = 0;
   let previousCheck = nonce;
   for (let index = 1; index <= 20; index += 1) {
-    const place = { format: 1, nonce, previousCheck, sequence: index } as const;
-    const { data, check } = encodeFrame([{ kind: "entry", entry: entry(index) }], place);
+    const place = { format: 1, nonce, previousChecksum: previousCheck, sequence: index } as const;
+    const { data, checksum } = encodeSegmentFrame([{ kind: "entry", entry: entry(index) }], place);
     data.copy(segment, offset);
     offset += data.byteLength;
-    previousCheck = check;
+    previousCheck = checksum;
   }
   const path = join(directory, "0000000001-1f2e3d4c.segment");
   await writeFile(path, segment);

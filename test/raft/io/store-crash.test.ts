@@ -94,7 +94,7 @@ t.test("loss of the newest segment is detected, wherever an earlier process died
       const storage = await killable.open();
       await append(storage);
       await storage[Symbol.asyncDispose]();
-      const names = await killable.disk.names("/raft");
+      const names = await killable.disk.list("/raft");
       const segments = names.filter((name) => name.endsWith(".log")).toSorted();
       const newest = segments.at(-1);
       if (segments.length < 2 || newest === undefined) return;

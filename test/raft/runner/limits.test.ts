@@ -17,7 +17,7 @@ import {
 async function startWorld(t: { teardown(run: () => unknown): void }) {
   const network = new MemoryNetwork();
   const all = ["a", "b", "c", "f"].map(nodeId);
-  const overrides = { feeders: () => all };
+  const overrides = { extraSources: () => all };
   const voters = await startCluster(network, ["a", "b", "c"], overrides);
   const follower = await startNode(network, "f", overrides);
   const nodes = [...voters, follower];

@@ -1,11 +1,15 @@
 import { getEventListeners } from "node:events";
 import t from "tap";
 import { RaftError } from "../../../src/raft/index.ts";
-import { decodeLeaderRequest, decodeProposal, encodeExchange } from "../../../src/raft/proposal.ts";
 import {
+  decodeLeaderRequest,
+  decodeProposal,
+  encodeLeaderRpc,
+} from "../../../src/raft/proposal.ts";
+import {
+  type Leadership,
   PendingProposals,
   type PendingProposalsOptions,
-  type Reign,
 } from "../../../src/raft/runner/pending-proposals.ts";
 import type { ProposeOptions } from "../../../src/raft/runner/runner-contract.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
@@ -15,7 +19,7 @@ const [leading, following] = [
   { leader: a, term: 1 },
   { leader: b, term: 1 },
 ];
-const answering = (kind: "accepted" | "refused") => async () => encodeExchange({ kind });
+const answering = (kind: "accepted" | "refused") => async () => encodeLeaderRpc({ kind });
 
 /** Creates the pending proposals of node `a`. */
 function start({ answer = answering("accepted"), isDropped = false } = {}) {
@@ -28,7 +32,7 @@ function start({ answer = answering("accepted"), isDropped = false } = {}) {
     self: a,
     clock,
     timeoutMs: 100,
-    answerTicks: 2,
+    responseTimeoutTicks: 2,
     session: "s",
     propose: (encoded) => {
       note("own", encoded);
@@ -51,7 +55,7 @@ function start({ answer = answering("accepted"), isDropped = false } = {}) {
     tick: () => pending.tick({ isLeaderless: false }),
     propose: (how: Partial<ProposeOptions> = {}, bytes = 1) =>
       outcomeOf(pending.propose(new Uint8Array(bytes), { ...patiently, ...how })),
-    flush: async (reign: Reign | undefined) => {
+    flush: async (reign: Leadership | undefined) => {
       pending.flush(reign);
       await clock.advance(0);
       return sent.splice(0);
@@ -78,7 +82,7 @@ t.test(
       t.strictSame(await flush(reign), []);
     }
     t.strictSame(await flush(undefined), []);
-    for (const id of ["s:1", "another's"]) pending.applied(id, 7);
+    for (const id of ["s:1", "another's"]) pending.markApplied(id, 7);
     t.strictSame(
       [await first(), pending.ids(), getEventListeners(signal, "abort")],
       [7, ["s:2"], []],

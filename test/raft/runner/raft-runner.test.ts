@@ -3,7 +3,11 @@ import { type Clock, nodeId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import type { RaftError } from "../../../src/raft/index.ts";
 import { MemoryLogStorage } from "../../../src/raft/index.ts";
-import { decodeLeaderRequest, encodeExchange, encodeProposal } from "../../../src/raft/proposal.ts";
+import {
+  decodeLeaderRequest,
+  encodeLeaderRpc,
+  encodeProposal,
+} from "../../../src/raft/proposal.ts";
 import {
   bytesOf,
   leaderAmong,
@@ -459,7 +463,7 @@ t.test("a proposal id that is in the log twice is applied only the first time", 
   const [follower] = others(nodes, leader);
   if (follower === undefined) throw new Error("the test needs three nodes");
   const proposals = ["one", "two"].map((text) => encodeProposal({ id: "x", data: bytesOf(text) }));
-  const body = encodeExchange({ kind: "propose", proposals });
+  const body = encodeLeaderRpc({ kind: "propose", proposals });
   await network.transport(follower.id).request(leader.id, body, soon());
   await leader.runner.propose(bytesOf("after"), soon());
   t.strictSame(leader.machine.texts, ["one", "after"]);

@@ -2,7 +2,7 @@ import { getEventListeners } from "node:events";
 import t from "tap";
 import { nodeId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
-import type { ReadAnswer, ReadRequest } from "../../../src/raft/message.ts";
+import type { ReadRequest, ReadResponse } from "../../../src/raft/message.ts";
 import { maxWaitingReads, ReadRounds } from "../../../src/raft/runner/read-rounds.ts";
 
 const a = nodeId("a");
@@ -13,7 +13,7 @@ const answerTicks = 20;
 
 /** The reads of node `a`, on a stub core. */
 class Reader {
-  readonly sent: { readonly to: string; readonly message: ReadRequest | ReadAnswer }[] = [];
+  readonly sent: { readonly to: string; readonly message: ReadRequest | ReadResponse }[] = [];
   readonly outcomes: (number | string)[] = [];
   started = 0;
   wakes = 0;
@@ -24,7 +24,7 @@ class Reader {
     self: a,
     clock: { ...systemClock, monotonic: () => this.nowMs },
     timeoutMs: 5_000,
-    answerTicks,
+    responseTimeoutTicks: answerTicks,
     session: "session",
     startRound: () => (this.isLeader ? ++this.started : undefined),
     isLeader: () => this.isLeader,
@@ -62,7 +62,7 @@ class Reader {
 
 const led = { leader: a, term: 1 };
 const following = { leader: b, term: 1 };
-const answer = (round: string, index: number | null): ReadAnswer => ({
+const answer = (round: string, index: number | null): ReadResponse => ({
   kind: "read_answer",
   round,
   index,
@@ -93,7 +93,7 @@ t.test("a slow round does not block later reads", async (t) => {
   reader.tick();
   reader.rounds.flush(following);
   t.strictSame(reader.asked(b), ["session:1", "session:2"]);
-  reader.rounds.answered(b, answer("session:2", 8));
+  reader.rounds.handleResponse(b, answer("session:2", 8));
   t.strictSame(await reader.settled(), [8]);
 });
 
@@ -101,7 +101,7 @@ t.test("a read waits until its index is applied", async (t) => {
   const reader = new Reader();
   reader.read();
   reader.rounds.flush(following);
-  reader.rounds.answered(b, answer("session:1", 101));
+  reader.rounds.handleResponse(b, answer("session:1", 101));
   t.strictSame(await reader.settled(), []);
   reader.applied = 101;
   reader.rounds.flush(following);
@@ -112,12 +112,12 @@ t.test("only the leader's response to a round in flight counts", async (t) => {
   const reader = new Reader();
   reader.read();
   reader.rounds.flush(following);
-  reader.rounds.answered(c, answer("session:1", 3));
-  reader.rounds.answered(b, answer("earlier process:1", 3));
-  reader.rounds.answered(b, answer("session:2", 3));
+  reader.rounds.handleResponse(c, answer("session:1", 3));
+  reader.rounds.handleResponse(b, answer("earlier process:1", 3));
+  reader.rounds.handleResponse(b, answer("session:2", 3));
   reader.rounds.confirm([{ context: 1, index: 3 }]);
   t.strictSame(await reader.settled(), []);
-  reader.rounds.answered(b, answer("session:1", 5));
+  reader.rounds.handleResponse(b, answer("session:1", 5));
   t.strictSame(await reader.settled(), [5]);
 });
 
@@ -132,7 +132,7 @@ t.test("an unconfirmed read is sent to a new leader immediately", async (t) => {
   reader.isLeader = true;
   reader.started = 0; // Contexts restart in each term.
   reader.rounds.flush({ leader: a, term: 3 });
-  reader.rounds.answered(c, answer("session:2", 4));
+  reader.rounds.handleResponse(c, answer("session:2", 4));
   t.strictSame(await reader.settled(), [], "the former leader's response is ignored");
   reader.rounds.confirm([{ context: 1, index: 6 }]);
   t.strictSame(await reader.settled(), [6]);
@@ -142,7 +142,7 @@ t.test("a rejected or lost read is retried", async (t) => {
   const reader = new Reader();
   reader.read();
   reader.rounds.flush(following);
-  reader.rounds.answered(b, answer("session:1", null));
+  reader.rounds.handleResponse(b, answer("session:1", null));
   reader.rounds.flush(following);
   t.equal(reader.asked(b).length, 1, "not at once");
   reader.tick(2);
@@ -174,15 +174,15 @@ t.test("a read fails on timeout, without a leader, and when it is cancelled", as
 
 t.test("a forwarded read is confirmed by the leader and rejected by other nodes", async (t) => {
   const reader = new Reader();
-  reader.rounds.asked(c, { kind: "read_request", round: "of c:1" });
+  reader.rounds.handleRequest(c, { kind: "read_request", round: "of c:1" });
   t.strictSame(reader.sent, [{ to: c, message: answer("of c:1", null) }]);
   reader.isLeader = true;
-  reader.rounds.asked(c, { kind: "read_request", round: "of c:2" });
+  reader.rounds.handleRequest(c, { kind: "read_request", round: "of c:2" });
   reader.rounds.flush(led);
   // The requesting node waits for the index to be applied, not the leader.
   reader.rounds.confirm([{ context: 1, index: 1_000 }]);
   t.strictSame(reader.sent[1], { to: c, message: answer("of c:2", 1_000) });
-  reader.rounds.asked(c, { kind: "read_request", round: "of c:3" });
+  reader.rounds.handleRequest(c, { kind: "read_request", round: "of c:3" });
   reader.rounds.flush(led);
   reader.isLeader = false;
   reader.rounds.flush(following);
@@ -253,7 +253,7 @@ t.test("a completed round wakes the waiting reads and leaks no listeners", async
   reader.rounds.flush(following);
   reader.read(caller);
   for (const round of ["session:1", "session:2"]) {
-    reader.rounds.answered(b, answer(round, 5));
+    reader.rounds.handleResponse(b, answer(round, 5));
     t.equal(reader.wakes, 3);
     reader.rounds.flush(following);
   }
@@ -270,7 +270,7 @@ t.test("a forwarded read gets exactly one response, even if confirmed too late",
   ] as const) {
     const reader = new Reader();
     reader.isLeader = true;
-    reader.rounds.asked(c, { kind: "read_request", round: "r" });
+    reader.rounds.handleRequest(c, { kind: "read_request", round: "r" });
     reader.rounds.flush(led);
     reader.nowMs = nowMs;
     reader.tick();

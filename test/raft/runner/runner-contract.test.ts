@@ -1,8 +1,8 @@
 import t from "tap";
 import { decodeFeed, encodeFollow } from "../../../src/raft/followers/feed-codec.ts";
 import { MemoryLogStorage, type RaftStatus } from "../../../src/raft/index.ts";
-import { encodeExchange, encodeProposal } from "../../../src/raft/proposal.ts";
-import { isSameStatus } from "../../../src/raft/runner/runner-contract.ts";
+import { encodeLeaderRpc, encodeProposal } from "../../../src/raft/proposal.ts";
+import { isSameRaftStatus } from "../../../src/raft/runner/runner-contract.ts";
 import {
   a,
   b,
@@ -39,7 +39,7 @@ const leading: RaftStatus = {
 };
 
 t.test("statuses differ if any field differs", async (t) => {
-  t.equal(isSameStatus(leading, { ...leading, voters: [c, b, a] }), true);
+  t.equal(isSameRaftStatus(leading, { ...leading, voters: [c, b, a] }), true);
   const other = {
     leader: b,
     term: 3,
@@ -53,7 +53,7 @@ t.test("statuses differ if any field differs", async (t) => {
     slowWriteMs: 1,
   };
   for (const [key, value] of Object.entries(other))
-    t.equal(isSameStatus(leading, { ...leading, [key]: value }), false, key);
+    t.equal(isSameRaftStatus(leading, { ...leading, [key]: value }), false, key);
 });
 
 t.test(
@@ -179,7 +179,7 @@ t.test(
     const { clock, askedToFeed, hear } = await startLone(t, "", {
       memory,
       timing,
-      feeders: () => nodes("ace"),
+      extraSources: () => nodes("ace"),
     });
     await clock.advance(1_999);
     t.strictSame(askedToFeed, []);
@@ -225,10 +225,10 @@ t.test("a broken connection clears the member's contact time and its leadership"
   await hear(heartbeat(1));
   network.disconnect(c);
   await clock.advance(900);
-  t.strictSame([runner.heardMs(b), status().leader], [250, b]);
+  t.strictSame([runner.lastContactMs(b), status().leader], [250, b]);
   network.disconnect(b);
   await clock.advance(0);
-  t.strictSame([runner.heardMs(b), status().leader], [undefined, undefined]);
+  t.strictSame([runner.lastContactMs(b), status().leader], [undefined, undefined]);
 });
 
 t.test("an implausible term is logged once per sender", async (t) => {
@@ -279,8 +279,8 @@ t.test("the leader serves reads, and other nodes forward them", async (t) => {
 
 t.test("positions includes only the nodes that report one", async (t) => {
   const { runner, peer, network } = await startLone(t, "abc");
-  peer.onRequest(async () => encodeExchange({ kind: "position", index: 7, term: 3 }));
-  network.transport(c).onRequest(async () => encodeExchange({ kind: "refused" }));
+  peer.onRequest(async () => encodeLeaderRpc({ kind: "position", index: 7, term: 3 }));
+  network.transport(c).onRequest(async () => encodeLeaderRpc({ kind: "refused" }));
   t.strictSame([...(await runner.positions([b, c, d], patiently))], [[b, { index: 7, term: 3 }]]);
 });
 
@@ -402,7 +402,7 @@ t.test("stopping fails pending and later calls and ends all messaging", async (t
   ];
   for (const outcome of [...waiting, ...late]) t.equal(await outcome(), "stopped");
   await hear(heartbeat(3), c);
-  t.strictSame([runner.heardMs(c), take("heartbeat_response"), fatal], [undefined, [], []]);
+  t.strictSame([runner.lastContactMs(c), take("heartbeat_response"), fatal], [undefined, [], []]);
 });
 
 t.test("a violated invariant stops the log and is reported once", async (t) => {

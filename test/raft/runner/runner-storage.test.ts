@@ -1,6 +1,6 @@
 import t from "tap";
 import type { MemoryLogStorage } from "../../../src/raft/index.ts";
-import { encodeExchange } from "../../../src/raft/proposal.ts";
+import { encodeLeaderRpc } from "../../../src/raft/proposal.ts";
 import { AppliedProposals } from "../../../src/raft/runner/applied-proposals.ts";
 import {
   b,
@@ -123,7 +123,12 @@ t.test("by default, 8 MiB of entries trigger a snapshot", async (t) => {
 });
 
 t.test("a snapshot being fetched defers only a limited number of compactions", async (t) => {
-  const snapshots = { everyEntries: 1, everyBytes: 1e9, retainedEntries: 2, maxPutOff: 2 };
+  const snapshots = {
+    everyEntries: 1,
+    everyBytes: 1e9,
+    retainedEntries: 2,
+    maxDeferredCompactions: 2,
+  };
   const { propose, storage, ask, clock } = await startLone(t, "a", { snapshots });
   for (const index of [2, 6]) {
     t.equal((await ask({ kind: "snapshot_chunk", index, term: 2, offset: 0 })).kind, "chunk");
@@ -152,7 +157,7 @@ applied.add("x", 7);
 const data = applied.encode(bytesOf('["x"]'));
 const meta = { index: 9, term: 1, configuration: configurationOf("abc") };
 const offer = { kind: "snapshot_offer", term: 2, meta, bytes: data.length } as const;
-const serveSnapshot = async () => encodeExchange({ kind: "chunk", data });
+const serveSnapshot = async () => encodeLeaderRpc({ kind: "chunk", data });
 
 t.test(
   "a leader's snapshot is fetched once and resolves the proposals that it contains",

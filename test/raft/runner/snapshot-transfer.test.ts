@@ -3,8 +3,8 @@ import { codeOf, messageOf } from "../../../src/lib/index.ts";
 import type { SnapshotOffer } from "../../../src/raft/message.ts";
 import {
   decodeLeaderRequest,
-  encodeExchange,
-  type LeaderAnswer,
+  encodeLeaderRpc,
+  type LeaderResponse,
 } from "../../../src/raft/proposal.ts";
 import type { Snapshot } from "../../../src/raft/raft-log.ts";
 import {
@@ -39,14 +39,14 @@ function serve(snapshot: Snapshot | undefined) {
   };
   const source = new SnapshotSource({ clock, load });
   const offered = async (firstIndex: number) =>
-    (await source.offered({ newest: disk.snapshot?.meta, firstIndex }))?.meta.index;
+    (await source.getOffer({ newest: disk.snapshot?.meta, firstIndex }))?.meta.index;
   return { clock, disk, source, offered };
 }
 
 /** Offers a snapshot to a new receiver. `override` may replace the response to the n-th request. */
 function fetching(
   snapshot: Snapshot,
-  fate: (count: number) => LeaderAnswer | "lost" | false = () => false,
+  fate: (count: number) => LeaderResponse | "lost" | false = () => false,
   options: Partial<SnapshotReceiverOptions> = {},
 ) {
   const { clock, source } = serve(snapshot);
@@ -66,7 +66,7 @@ function fetching(
       askedMs.push(clock.monotonic());
       const answer = fate(chunks.length) || (await source.chunk(request, request.offset));
       if (answer === "lost") throw new Error("lost");
-      return encodeExchange(answer);
+      return encodeLeaderRpc(answer);
     },
     onSnapshot: (from, term, { meta, data }) => {
       const isWhole = Buffer.compare(data, snapshotOf(0, data.length).data) === 0;

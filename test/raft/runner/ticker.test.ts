@@ -82,7 +82,7 @@ t.test("reschedule wakes the ticker for an earlier deadline", async (t) => {
   await clock.advance(300);
   ticker.catchUp();
   restart(2);
-  ticker.replan();
+  ticker.reschedule();
   await clock.advance(200);
   t.strictSame(acts, [0, 500]);
 });
@@ -125,7 +125,7 @@ t.test("Ticker makes up for ticks that are each slightly late", async (t) => {
 
 t.test("reschedule does not wake the ticker without an earlier deadline", async (t) => {
   const { clock, ticker, sleeps } = countdown(t, 5);
-  ticker.replan();
+  ticker.reschedule();
   await clock.advance(100);
   t.equal(sleeps(), 1);
 });

@@ -316,7 +316,7 @@ export class ScenarioCluster {
     node.heldWrite = undefined;
     if (node.holdsWrites) this.note(`${id} synced ${showPersist(heldWrite.persist)}`);
     this.#save(node, heldWrite.persist);
-    node.raft.persisted();
+    node.raft.markPersisted();
     this.#showChanges(node);
     for (const { to, message } of heldWrite.sendAfterPersist) this.#send({ from: id, to, message });
   }
@@ -333,7 +333,7 @@ export class ScenarioCluster {
 
   #apply(node: ScenarioNode, { index, kind, data }: Entry): void {
     if (kind === "normal") node.applied.push({ index, text: Buffer.from(data).toString() });
-    node.raft.applied(index);
+    node.raft.markApplied(index);
   }
 
   #send(envelope: Envelope): void {
