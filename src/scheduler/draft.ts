@@ -16,8 +16,8 @@ import type {
   TrafficSwitch,
 } from "../model/state/index.ts";
 import { compareText, templateResources } from "../model/state/index.ts";
-import type { Explanations, Pending } from "./explain/explain.ts";
-import type { Facts } from "./facts.ts";
+import type { Explanations, PendingReplica } from "./explain/explain.ts";
+import type { SchedulerView } from "./facts.ts";
 import { NodeUsages } from "./placement/node-usage.ts";
 import { withVolumesLeft } from "./reasons.ts";
 
@@ -27,8 +27,8 @@ export type UpdateTasks = Extract<Command, { readonly kind: "update_tasks" }>;
 const maxChangesPerPlan = 500;
 
 /** A plan under construction: its changes, and the tasks as they will be once it is applied. */
-export class Draft {
-  readonly facts: Facts;
+export class PlanDraft {
+  readonly view: SchedulerView;
   readonly usages: NodeUsages;
   readonly #newTaskId: () => TaskId;
   readonly #tasksByService = new Map<ServiceKey, Map<TaskId, Task>>();
@@ -46,18 +46,18 @@ export class Draft {
   readonly #touched = new Set<ServiceKey>();
   /** Built lazily, since most plans do not need it. */
   #byNode: Map<NodeId, Map<TaskId, Task>> | undefined;
-  readonly #explanations = new Map<ServiceKey, Pending[]>();
+  readonly #explanations = new Map<ServiceKey, PendingReplica[]>();
   readonly #delayedUntilMs = new Map<ServiceKey, number>();
   readonly #traffic: TrafficSwitch[] = [];
   /** The active task filter, if any. */
-  #isInView: ((task: Task) => boolean) | undefined;
+  #filter: ((task: Task) => boolean) | undefined;
   #nextWakeMs: number | undefined;
 
-  constructor(facts: Facts, newTaskId: () => TaskId) {
-    this.facts = facts;
+  constructor(view: SchedulerView, newTaskId: () => TaskId) {
+    this.view = view;
     this.#newTaskId = newTaskId;
-    this.usages = new NodeUsages(facts);
-    for (const task of facts.state.tasks.values()) this.#put(task);
+    this.usages = new NodeUsages(view);
+    for (const task of view.state.tasks.values()) this.#put(task);
   }
 
   get isFull(): boolean {
@@ -70,24 +70,24 @@ export class Draft {
    * Runs `action` with only the matching tasks visible. A blue-green update uses this to plan each
    * revision as if it were the whole service.
    */
-  within(isInView: (task: Task) => boolean, action: () => void): void {
-    const before = this.#isInView;
-    this.#isInView = isInView;
+  withFilter(filter: (task: Task) => boolean, action: () => void): void {
+    const before = this.#filter;
+    this.#filter = filter;
     try {
       action();
     } finally {
-      this.#isInView = before;
+      this.#filter = before;
     }
   }
 
   /** All tasks of one service, stopped ones included, ordered by slot, then id. */
   tasksOf(service: ServiceKey): readonly Task[] {
-    const tasks = this.everyTaskOf(service);
-    return this.#isInView === undefined ? tasks : tasks.filter(this.#isInView);
+    const tasks = this.allTasksOf(service);
+    return this.#filter === undefined ? tasks : tasks.filter(this.#filter);
   }
 
   /** Like {@link tasksOf}, but ignores the filter. */
-  everyTaskOf(service: ServiceKey): readonly Task[] {
+  allTasksOf(service: ServiceKey): readonly Task[] {
     const known = this.#sorted.get(service);
     if (known !== undefined) return known;
     const tasks = [...(this.#tasksByService.get(service)?.values() ?? [])];
@@ -97,14 +97,14 @@ export class Draft {
   }
 
   /** The stopped tasks of one service, ordered by slot, then id. */
-  stoppedOf(service: ServiceKey): readonly Task[] {
-    const isInView = this.#isInView ?? (() => true);
-    const tasks = [...(this.#stopped.get(service)?.values() ?? [])].filter(isInView);
+  stoppedTasks(service: ServiceKey): readonly Task[] {
+    const filter = this.#filter ?? (() => true);
+    const tasks = [...(this.#stopped.get(service)?.values() ?? [])].filter(filter);
     return tasks.sort((a, b) => a.slot - b.slot || compareText(a.id, b.id));
   }
 
   /** The tasks of all services on a node, stopped ones included. */
-  onNode(nodeId: NodeId): readonly Task[] {
+  tasksOnNode(nodeId: NodeId): readonly Task[] {
     if (this.#byNode === undefined) {
       this.#byNode = new Map();
       for (const tasks of this.#tasksByService.values()) {
@@ -115,23 +115,23 @@ export class Draft {
   }
 
   /** Counts a service's desired-running tasks per node, excluding the `leaving` ones. */
-  siblingsOf(service: ServiceKey, leaving: ReadonlySet<TaskId>): ReadonlyMap<NodeId, number> {
+  countSiblings(service: ServiceKey, leaving: ReadonlySet<TaskId>): ReadonlyMap<NodeId, number> {
     const counts = new Map<NodeId, number>();
     for (const task of this.#tasksByService.get(service)?.values() ?? []) {
       if (task.desired !== "running" || leaving.has(task.id)) continue;
-      if (this.#isInView !== undefined && !this.#isInView(task)) continue;
+      if (this.#filter !== undefined && !this.#filter(task)) continue;
       counts.set(task.nodeId, (counts.get(task.nodeId) ?? 0) + 1);
     }
     return counts;
   }
 
-  runningOf(service: ServiceKey): readonly Task[] {
+  runningTasks(service: ServiceKey): readonly Task[] {
     return this.tasksOf(service).filter((task) => task.desired === "running");
   }
 
   /** The tasks that should run and have no result yet. */
-  activeOf(service: ServiceKey): readonly Task[] {
-    return this.runningOf(service).filter((task) => task.result === undefined);
+  activeTasks(service: ServiceKey): readonly Task[] {
+    return this.runningTasks(service).filter((task) => task.result === undefined);
   }
 
   /** The keys of all services that have tasks, existing or removed. */
@@ -140,14 +140,14 @@ export class Draft {
   }
 
   create(
-    of: Omit<Task, "id" | "desired" | "createdAtMs" | "createdAtIndex" | "result">,
+    fields: Omit<Task, "id" | "desired" | "createdAtMs" | "createdAtIndex" | "result">,
     template: TaskTemplate,
   ): Task {
     const task: Task = {
-      ...of,
+      ...fields,
       id: this.#newTaskId(),
       desired: "running",
-      createdAtMs: this.facts.now,
+      createdAtMs: this.view.now,
     };
     this.#create.push(task);
     this.#put(task);
@@ -157,10 +157,10 @@ export class Draft {
     return task;
   }
 
-  stop(task: Task, why: string): void {
+  stop(task: Task, cause: string): void {
     // A job's anonymous volumes are removed with its task.
-    const leavesVolumes = task.run === undefined && this.facts.status(task)?.holdsVolumes === true;
-    const reason = leavesVolumes ? withVolumesLeft(why) : why;
+    const leavesVolumes = task.run === undefined && this.view.status(task)?.holdsVolumes === true;
+    const reason = leavesVolumes ? withVolumesLeft(cause) : cause;
     this.#stop.push({ id: task.id, reason });
     this.#put({ ...task, desired: "stopped", stopReason: reason });
     this.#touched.add(task.service);
@@ -168,7 +168,7 @@ export class Draft {
 
   /** Stops an unreachable task, which may or may not still be running. */
   stopLost(task: Task): void {
-    this.stop(task, `Its ${this.facts.whatWasLost(task)} was lost.`);
+    this.stop(task, `Its ${this.view.lostComponent(task)} was lost.`);
   }
 
   /** Records the result that a task's node reported. The task never starts again. */
@@ -208,17 +208,17 @@ export class Draft {
     state: RolloutState,
     more: Pick<RolloutChange, "cause" | "promoted" | "forgivenRestarts"> = {},
   ): void {
-    this.#rollouts.push({ service, state, ...more, atMs: this.facts.now });
+    this.#rollouts.push({ service, state, ...more, atMs: this.view.now });
     this.#touched.add(service);
   }
 
   /** Switches all traffic to this revision once the plan is committed. */
-  moveTraffic(service: ServiceKey, revision: number): void {
-    this.#traffic.push({ service, revision, atMs: this.facts.now });
+  switchTraffic(service: ServiceKey, revision: number): void {
+    this.#traffic.push({ service, revision, atMs: this.view.now });
     this.#touched.add(service);
   }
 
-  explain(pending: Pending): void {
+  explain(pending: PendingReplica): void {
     const known = this.#explanations.get(pending.service);
     if (known === undefined) this.#explanations.set(pending.service, [pending]);
     else known.push(pending);
@@ -232,7 +232,7 @@ export class Draft {
 
   /** Requests another pass at that time, even if nothing changes. */
   wakeAt(timeMs: number): void {
-    if (timeMs <= this.facts.now) return;
+    if (timeMs <= this.view.now) return;
     this.#nextWakeMs = Math.min(timeMs, this.#nextWakeMs ?? timeMs);
   }
 
@@ -254,7 +254,7 @@ export class Draft {
     const basedOn: Record<string, number> = {};
     for (const key of [...this.#touched].sort(compareText)) {
       // A removed service has no version to check.
-      const service: Service | undefined = this.facts.state.services.get(key);
+      const service: Service | undefined = this.view.state.services.get(key);
       if (service !== undefined) basedOn[key] = service.version;
     }
     return {

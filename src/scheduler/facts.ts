@@ -17,7 +17,7 @@ import {
   type Task,
   type TaskStatus,
 } from "../model/state/index.ts";
-import type { PlannedReport } from "./planned-report.ts";
+import type { SchedulingReport } from "./planned-report.ts";
 
 export type SchedulerSettings = {
   /** How long a node must be marked failed before its tasks are replaced. */
@@ -52,7 +52,7 @@ export const defaultSchedulerSettings: SchedulerSettings = {
  */
 const upgradeGraceMs = 60_000;
 
-export type FactsInput = {
+export type SchedulerViewInput = {
   readonly state: ClusterState;
   readonly observations: Observations;
   /** Wall clock, ms. */
@@ -67,10 +67,10 @@ export type FactsInput = {
 };
 
 /** The replicated and observed state of one node. */
-export type NodeFacts = {
+export type NodeInfo = {
   readonly node: ClusterNode;
   readonly status: MemberStatus;
-  readonly report: PlannedReport | undefined;
+  readonly report: SchedulingReport | undefined;
   /**
    * The wall-clock time at which its tasks count as lost. Undefined while it is healthy or only
    * suspect.
@@ -84,12 +84,12 @@ export type NodeFacts = {
 };
 
 /** The desired and observed state, indexed for one scheduling pass. */
-export class Facts {
+export class SchedulerView {
   readonly state: ClusterState;
   readonly now: number;
-  readonly nodes: ReadonlyMap<NodeId, NodeFacts>;
+  readonly nodes: ReadonlyMap<NodeId, NodeInfo>;
   /** Sorted by id, so that ties are broken deterministically. */
-  readonly nodesInOrder: readonly NodeFacts[];
+  readonly nodesInOrder: readonly NodeInfo[];
   /** The ports that services publish on every node, which no task can use as host ports. */
   readonly publishedPorts: PortClaims<ServiceKey>;
   /** The lowest priority of any service. A service at this priority cannot preempt. */
@@ -98,17 +98,17 @@ export class Facts {
   readonly #leaderSinceMs: number;
   readonly #stoppedForMs: ReadonlyMap<TaskId, number>;
 
-  constructor(input: FactsInput) {
+  constructor(input: SchedulerViewInput) {
     this.#leaderSinceMs = input.leaderSinceMs;
     this.#stoppedForMs = input.stoppedForMs ?? new Map();
     this.state = input.state;
     this.now = input.now;
     this.nodes = new Map(
-      [...input.state.nodes.values()].map((node) => [node.id, nodeFactsOf(node, input)]),
+      [...input.state.nodes.values()].map((node) => [node.id, buildNodeInfo(node, input)]),
     );
     this.nodesInOrder = [...this.nodes.values()].sort((a, b) => compareText(a.node.id, b.node.id));
-    this.publishedPorts = publishedPortsOf(input.state);
-    this.lowestPriority = lowestPriorityOf(input.state);
+    this.publishedPorts = collectPublishedPorts(input.state);
+    this.lowestPriority = findLowestPriority(input.state);
     this.#statuses = indexStatuses(input);
   }
 
@@ -152,7 +152,7 @@ export class Facts {
   }
 
   /** The component that a lost task was lost with, as worded in its stop reason. */
-  whatWasLost(task: Task): "node" | "node's container engine" {
+  lostComponent(task: Task): "node" | "node's container engine" {
     return this.isAlive(task.nodeId) ? "node's container engine" : "node";
   }
 
@@ -162,21 +162,21 @@ export class Facts {
   }
 
   /** Whether a task is serving or has completed, on a live node. */
-  isSettled(task: Task): boolean {
+  isReady(task: Task): boolean {
     const status = this.status(task);
-    if (status === undefined || !this.#isWithinReach(task)) return false;
+    if (status === undefined || !this.#isReachable(task)) return false;
     return isServing(status) || status.phase === "completed";
   }
 
   /** When a task became ready, capped at `now` because its node's clock may be ahead. */
-  settledSinceMs(task: Task): number | undefined {
+  readySinceMs(task: Task): number | undefined {
     const status = this.status(task);
-    if (status === undefined || !this.isSettled(task)) return undefined;
+    if (status === undefined || !this.isReady(task)) return undefined;
     return Math.min(this.now, Math.max(status.sinceMs, task.createdAtMs));
   }
 
   /** Whether every live node has seen the task serving, and so may route requests to it. */
-  isKnownEverywhere(task: Task): boolean {
+  isRoutedEverywhere(task: Task): boolean {
     const createdAtIndex = task.createdAtIndex ?? 0;
     for (const { status, report } of this.nodes.values()) {
       if (status !== "alive" || report === undefined) continue;
@@ -204,11 +204,11 @@ export class Facts {
   /** Whether the task's container may still exist: it was reported and has not terminated. */
   mayStillRun(task: Task): boolean {
     const status = this.status(task);
-    if (status === undefined || !this.#isWithinReach(task)) return false;
+    if (status === undefined || !this.#isReachable(task)) return false;
     return status.phase !== "completed" && status.phase !== "failed";
   }
 
-  #isWithinReach(task: Task): boolean {
+  #isReachable(task: Task): boolean {
     return this.isAlive(task.nodeId) && !this.isLost(task);
   }
 }
@@ -219,8 +219,8 @@ export class Facts {
  */
 export function isUpToDate(service: Service, revision: number): boolean {
   if (revision === service.revision) return true;
-  const known = upToDate.get(service) ?? new Map<number, boolean>();
-  upToDate.set(service, known);
+  const known = upToDateCache.get(service) ?? new Map<number, boolean>();
+  upToDateCache.set(service, known);
   const before = known.get(revision);
   if (before !== undefined) return before;
   const isSame = areRevisionsEquivalent(service, revision, service.revision);
@@ -229,9 +229,9 @@ export function isUpToDate(service: Service, revision: number): boolean {
 }
 
 /** Memoizes {@link isUpToDate}, so that templates are compared once per version of a service. */
-const upToDate = new WeakMap<Service, Map<number, boolean>>();
+const upToDateCache = new WeakMap<Service, Map<number, boolean>>();
 
-function nodeFactsOf(node: ClusterNode, input: FactsInput): NodeFacts {
+function buildNodeInfo(node: ClusterNode, input: SchedulerViewInput): NodeInfo {
   const member = input.observations.members.get(node.id);
   const report = input.observations.reports.get(node.id);
   if (member === undefined) {
@@ -249,7 +249,7 @@ function nodeFactsOf(node: ClusterNode, input: FactsInput): NodeFacts {
     node,
     status,
     report,
-    lostAtMs: lostAtMsOf(node, member, input),
+    lostAtMs: computeLostAtMs(node, member, input),
     sinceMs: member.sinceMs,
   };
 }
@@ -259,21 +259,24 @@ function nodeFactsOf(node: ClusterNode, input: FactsInput): NodeFacts {
  * delay. If only the daemon exited, its containers keep serving through the proxy, so it gets time
  * to restart even on a busy host.
  */
-function lostAtMsOf(
+function computeLostAtMs(
   { id }: ClusterNode,
   { status, sinceMs, isGone = false }: Member,
-  { settings, silentForMs, now, observations }: FactsInput,
+  { settings, silentForMs, now, observations }: SchedulerViewInput,
 ): number | undefined {
   if (status !== "failed" && status !== "left") return undefined;
   if (observations.reports.get(id)?.isUpgrading) return sinceMs + upgradeGraceMs;
   if (status === "left" || isGone) return sinceMs + settings.replaceEndedAfterMs;
-  const givenUpMs = sinceMs + settings.replaceAfterMs;
+  const deadlineMs = sinceMs + settings.replaceAfterMs;
   const forMs = silentForMs?.get(id);
-  if (forMs === undefined) return givenUpMs;
-  return Math.min(givenUpMs, now - forMs + settings.replaceSilentAfterMs);
+  if (forMs === undefined) return deadlineMs;
+  return Math.min(deadlineMs, now - forMs + settings.replaceSilentAfterMs);
 }
 
-function indexStatuses({ state, observations }: FactsInput): ReadonlyMap<TaskId, TaskStatus> {
+function indexStatuses({
+  state,
+  observations,
+}: SchedulerViewInput): ReadonlyMap<TaskId, TaskStatus> {
   const statuses = new Map<TaskId, TaskStatus>();
   for (const [reporter, report] of observations.reports) {
     for (const status of report.tasks) {
@@ -290,13 +293,13 @@ export function priorityOf(service: Service | undefined): number {
   return service?.spec.placement.priority ?? 0;
 }
 
-function lowestPriorityOf({ services }: ClusterState): number {
+function findLowestPriority({ services }: ClusterState): number {
   let lowest = Number.POSITIVE_INFINITY;
   for (const service of services.values()) lowest = Math.min(lowest, priorityOf(service));
   return lowest;
 }
 
-function publishedPortsOf(state: ClusterState): PortClaims<ServiceKey> {
+function collectPublishedPorts(state: ClusterState): PortClaims<ServiceKey> {
   const ports = new PortClaims<ServiceKey>();
   for (const [key, { spec }] of state.services) {
     for (const port of spec.ports) ports.add(port, key);

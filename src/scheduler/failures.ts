@@ -13,73 +13,73 @@ import {
   tasksOf,
   templateOf,
 } from "../model/state/index.ts";
-import type { Draft } from "./draft.ts";
-import type { Facts } from "./facts.ts";
-import type { Position } from "./positions.ts";
+import type { PlanDraft } from "./draft.ts";
+import type { SchedulerView } from "./facts.ts";
+import type { SlotState } from "./positions.ts";
 import { failedReason, notStartedReason, wasNotStarted } from "./reasons.ts";
 
-const backOffFirstMs = 1_000;
-const backOffMaxMs = 60_000;
+const initialBackoffMs = 1_000;
+const maxBackoffMs = 60_000;
 
 /** More failures would not lengthen the backoff. */
-export const maxRememberedFailures = 7;
+export const maxRetainedFailures = 7;
 
 /**
  * Stops terminally failed tasks and deletes those of removed nodes, so that their slots are
  * refilled. A task that must not restart keeps its result. Also schedules a pass for when a missing
  * node counts as lost.
  */
-export function stopFailedTasks(draft: Draft, key: ServiceKey): void {
-  for (const task of draft.runningOf(key)) {
-    const node = draft.facts.nodes.get(task.nodeId);
+export function stopFailedTasks(draft: PlanDraft, key: ServiceKey): void {
+  for (const task of draft.runningTasks(key)) {
+    const node = draft.view.nodes.get(task.nodeId);
     if (node === undefined) {
       draft.forget(task);
       continue;
     }
-    const lostAtMs = draft.facts.lostAtMs(task);
+    const lostAtMs = draft.view.lostAtMs(task);
     if (lostAtMs !== undefined) draft.wakeAt(lostAtMs);
-    const status = draft.facts.status(task);
-    if (moveToAnother(draft, task)) continue;
+    const status = draft.view.status(task);
+    if (rescheduleFailedStart(draft, task)) continue;
     if (status?.phase !== "failed") continue;
-    if (isReplaceable(draft.facts, task)) draft.stop(task, failedReason(reportedFailure(status)));
+    if (isReplaceable(draft.view, task)) draft.stop(task, failedReason(reportedFailure(status)));
     // Commit the result, or the node would start the task again once its daemon loses track of it.
     else if (task.result === undefined) draft.finish(task, status);
   }
 }
 
 /** The failed tasks of one slot and revision that are still in the state, oldest first. */
-export function rememberedFailures(
-  draft: Draft,
-  { service, slot, only }: Pick<Position, "service" | "slot" | "only">,
+export function recentFailures(
+  draft: PlanDraft,
+  { service, slot, only }: Pick<SlotState, "service" | "slot" | "only">,
   revision: number,
 ): readonly Task[] {
   return draft
-    .stoppedOf(service)
+    .stoppedTasks(service)
     .filter((task) => wasStoppedAsFailed(task) && task.revision === revision)
     .filter((task) => (only === undefined ? task.slot === slot : task.nodeId === only))
-    .sort((a, b) => failedAtMs(draft.facts, a) - failedAtMs(draft.facts, b));
+    .sort((a, b) => failedAtMs(draft.view, a) - failedAtMs(draft.view, b));
 }
 
 /** When a slot may be refilled: 1 s, 2 s, 4 s … after its last failure. */
-export function retryAtMs(facts: Facts, failures: readonly Task[]): number {
+export function retryAtMs(view: SchedulerView, failures: readonly Task[]): number {
   const last = failures.at(-1);
-  if (last === undefined) return facts.now;
-  const pauseMs = backoffMs(failures.length - 1, {
-    initialMs: backOffFirstMs,
-    maxMs: backOffMaxMs,
+  if (last === undefined) return view.now;
+  const delayMs = backoffMs(failures.length - 1, {
+    initialMs: initialBackoffMs,
+    maxMs: maxBackoffMs,
   });
-  return failedAtMs(facts, last) + pauseMs;
+  return failedAtMs(view, last) + delayMs;
 }
 
 /** Counts per node the failures of this slot, and the failed starts of the whole revision. */
-export function failuresAgainst(
-  draft: Draft,
-  position: Pick<Position, "service" | "slot" | "only">,
+export function countPlacementFailures(
+  draft: PlanDraft,
+  slotState: Pick<SlotState, "service" | "slot" | "only">,
   revision: number,
 ): ReadonlyMap<NodeId, number> {
-  const own = rememberedFailures(draft, position, revision);
+  const own = recentFailures(draft, slotState, revision);
   const others = draft
-    .stoppedOf(position.service)
+    .stoppedTasks(slotState.service)
     .filter((task) => task.revision === revision && wasNotStarted(task));
   return failuresByNode([...new Set([...own, ...others])]);
 }
@@ -94,36 +94,35 @@ export function failuresByNode(failures: readonly Task[]): ReadonlyMap<NodeId, n
  * Whether a task of the newest revision is failing: it failed terminally, is unhealthy, or is
  * crash-looping. A single restart may have an external cause.
  */
-export function isFailing(facts: Facts, service: Service, task: Task): boolean {
-  if (isMachinesFault(facts, service, task)) return false;
+export function isFailing(view: SchedulerView, service: Service, task: Task): boolean {
+  if (isNodeFault(view, service, task)) return false;
   if (wasStoppedAsFailed(task)) {
     // A task stopped by this plan has no index yet.
     return (task.stoppedAtIndex ?? Number.POSITIVE_INFINITY) > (service.resumedAtIndex ?? 0);
   }
-  const status = facts.status(task);
+  const status = view.status(task);
   if (task.desired === "stopped" || status === undefined) return false;
   const forgiven = service.forgivenRestarts?.[task.id] ?? 0;
   const restarts = ownRestarts(status);
   if (isDown(service, status) && restarts >= forgiven) return true;
-  const settledSinceMs = facts.settledSinceMs(task);
-  const isProven =
-    settledSinceMs !== undefined &&
-    facts.now - settledSinceMs >= activeRolloutSpec(service).monitorMs;
-  return restarts - forgiven >= 2 && !isProven;
+  const readySinceMs = view.readySinceMs(task);
+  const isStable =
+    readySinceMs !== undefined && view.now - readySinceMs >= activeRolloutSpec(service).monitorMs;
+  return restarts - forgiven >= 2 && !isStable;
 }
 
 /**
  * Counts the restarts of each task of the newest revision. A task that is down counts one more,
  * whether it is about to restart or is kept for debugging.
  */
-export function restartsSoFar(
-  draft: Draft,
+export function countRestarts(
+  draft: PlanDraft,
   key: ServiceKey,
   service: Service,
 ): Readonly<Record<TaskId, number>> {
   const counts: Record<TaskId, number> = {};
-  for (const task of draft.runningOf(key)) {
-    const status = draft.facts.status(task);
+  for (const task of draft.runningTasks(key)) {
+    const status = draft.view.status(task);
     if (task.revision !== service.revision || status === undefined) continue;
     const restarts = ownRestarts(status) + (isDown(service, status) ? 1 : 0);
     if (restarts > 0) counts[task.id] = restarts;
@@ -135,9 +134,9 @@ export function restartsSoFar(
  * Whether a rollout skips a task: it stays down and a user resumed anyway, or it is a global task
  * that its node cannot start.
  */
-export function isPassedOver(facts: Facts, service: Service, task: Task): boolean {
-  if (runsEverywhere(service) && isMachinesFault(facts, service, task)) return true;
-  const status = facts.status(task);
+export function isSkippedByRollout(view: SchedulerView, service: Service, task: Task): boolean {
+  if (runsEverywhere(service) && isNodeFault(view, service, task)) return true;
+  const status = view.status(task);
   const { restart, healthCheck } = service.spec.template;
   const staysDown = restart.condition === "none" || healthCheck?.keepUnhealthy === true;
   const forgiven = service.forgivenRestarts?.[task.id] ?? 0;
@@ -155,15 +154,15 @@ function ownRestarts({ restarts, interruptions = 0 }: TaskStatus): number {
 const startsBeforeMove = 2;
 
 /** Stops a task that its node cannot start, if another node can or has not been tried. */
-export function moveToAnother(draft: Draft, task: Task): boolean {
-  const { facts } = draft;
-  const service = facts.state.services.get(task.service);
-  const status = facts.status(task);
+export function rescheduleFailedStart(draft: PlanDraft, task: Task): boolean {
+  const { view } = draft;
+  const service = view.state.services.get(task.service);
+  const status = view.status(task);
   const { startFailures = 0, phase } = status ?? {};
   const isDue = startFailures >= startsBeforeMove || (phase === "failed" && startFailures > 0);
   if (!isDue || service === undefined || runsEverywhere(service)) return false;
-  if (!hasAnother(facts, service, task) || !isMachinesFault(facts, service, task)) return false;
-  const name = facts.nodes.get(task.nodeId)?.node.name ?? task.nodeId;
+  if (!hasOtherEligibleNode(view, service, task) || !isNodeFault(view, service, task)) return false;
+  const name = view.nodes.get(task.nodeId)?.node.name ?? task.nodeId;
   draft.stop(task, notStartedReason(name, reportedFailure(status)));
   return true;
 }
@@ -172,23 +171,23 @@ export function moveToAnother(draft: Draft, task: Task): boolean {
  * Whether a failed start is the node's fault, such as a full disk, missing driver or broken mount.
  * It is the revision's fault once two nodes fail and none has started it.
  */
-function isMachinesFault(facts: Facts, service: Service, task: Task): boolean {
-  if (!hasStartFailed(facts, task)) return false;
-  const alike = tasksOf(facts.state, task.service).filter(
+function isNodeFault(view: SchedulerView, service: Service, task: Task): boolean {
+  if (!hasStartFailed(view, task)) return false;
+  const sameRevision = tasksOf(view.state, task.service).filter(
     ({ revision }) => revision === task.revision,
   );
-  const failed = alike.filter((each) => hasStartFailed(facts, each));
-  const refusing = new Set(failed.map(({ nodeId }) => nodeId));
+  const failed = sameRevision.filter((each) => hasStartFailed(view, each));
+  const failedNodes = new Set(failed.map(({ nodeId }) => nodeId));
   // It is back on the node where it failed, so no other can take it, for example because of a
   // volume.
   const isBack = failed.some(
     ({ id, slot, nodeId }) => id !== task.id && slot === task.slot && nodeId === task.nodeId,
   );
   if (isBack && !runsEverywhere(service)) return false;
-  const runs = alike.some(
-    (each) => !refusing.has(each.nodeId) && facts.status(each)?.phase === "running",
+  const runs = sameRevision.some(
+    (each) => !failedNodes.has(each.nodeId) && view.status(each)?.phase === "running",
   );
-  return runs || (refusing.size < 2 && hasAnother(facts, service, task));
+  return runs || (failedNodes.size < 2 && hasOtherEligibleNode(view, service, task));
 }
 
 /** Whether the service's tasks are tied to their nodes. */
@@ -196,12 +195,16 @@ function runsEverywhere({ spec: { mode } }: Service): boolean {
   return mode.kind === "global" || mode.kind === "global-job";
 }
 
-function hasStartFailed(facts: Facts, task: Task): boolean {
-  return wasNotStarted(task) || (facts.status(task)?.startFailures ?? 0) > 0;
+function hasStartFailed(view: SchedulerView, task: Task): boolean {
+  return wasNotStarted(task) || (view.status(task)?.startFailures ?? 0) > 0;
 }
 
 /** Whether another node is eligible for the service's tasks. */
-function hasAnother({ nodesInOrder }: Facts, service: Service, { nodeId }: Task): boolean {
+function hasOtherEligibleNode(
+  { nodesInOrder }: SchedulerView,
+  service: Service,
+  { nodeId }: Task,
+): boolean {
   return nodesInOrder.some(
     (each) =>
       each.node.id !== nodeId &&
@@ -222,13 +225,13 @@ function isDown(
 }
 
 /** The time of a failure, clamped because the node's clock may be ahead or its report missing. */
-function failedAtMs(facts: Facts, task: Task): number {
-  const status = facts.status(task);
+function failedAtMs(view: SchedulerView, task: Task): number {
+  const status = view.status(task);
   const reportedMs = status?.phase === "failed" ? status.sinceMs : task.createdAtMs;
-  return Math.min(facts.now, Math.max(task.createdAtMs, reportedMs));
+  return Math.min(view.now, Math.max(task.createdAtMs, reportedMs));
 }
 
 /** A task that must never restart is not replaced either, so that its failure stays visible. */
-function isReplaceable(facts: Facts, task: Task): boolean {
-  return templateOf(facts.state, task)?.restart.condition !== "none";
+function isReplaceable(view: SchedulerView, task: Task): boolean {
+  return templateOf(view.state, task)?.restart.condition !== "none";
 }

@@ -3,8 +3,8 @@
 
 import { leaseMs } from "../model/spec/index.ts";
 import type { Service, Task } from "../model/state/index.ts";
-import type { Draft } from "./draft.ts";
-import type { LeavingCause, Position } from "./positions.ts";
+import type { PlanDraft } from "./draft.ts";
+import type { LeavingCause, SlotState } from "./positions.ts";
 
 /** Whether a slot of the service must never run two tasks, even during a partition. */
 export function isFenced({ spec }: Service): boolean {
@@ -15,22 +15,22 @@ export function isFenced({ spec }: Service): boolean {
  * Whether a stopped fenced task may still be running unobserved. Its node has stopped it once a
  * lease period has passed since the stop was committed.
  */
-export function mayRunUnseen(draft: Draft, { spec }: Service, task: Task): boolean {
+export function mayRunUnobserved(draft: PlanDraft, { spec }: Service, task: Task): boolean {
   const lease = leaseMs(spec);
-  const node = draft.facts.nodes.get(task.nodeId);
+  const node = draft.view.nodes.get(task.nodeId);
   // Removing a node asserts that it is down.
   if (lease === undefined || node === undefined) return false;
   if (node.status === "alive") {
     const { report } = node;
     // Only the engine can confirm that the task has exited.
     if (report?.isEngineSilent === true) return true;
-    const hasHeard = (report?.appliedIndex ?? 0) >= (task.stoppedAtIndex ?? Infinity);
-    const phase = draft.facts.status(task)?.phase;
-    return !hasHeard || (phase !== undefined && phase !== "completed" && phase !== "failed");
+    const hasAppliedStop = (report?.appliedIndex ?? 0) >= (task.stoppedAtIndex ?? Infinity);
+    const phase = draft.view.status(task)?.phase;
+    return !hasAppliedStop || (phase !== undefined && phase !== "completed" && phase !== "failed");
   }
-  const leftMs = lease - draft.facts.stoppedForMs(task);
-  draft.wakeAt(draft.facts.now + leftMs);
-  return leftMs > 0;
+  const remainingMs = lease - draft.view.stoppedForMs(task);
+  draft.wakeAt(draft.view.now + remainingMs);
+  return remainingMs > 0;
 }
 
 /** Whether a lost task keeps its slot in case its node reconnects. */
@@ -43,13 +43,13 @@ export function mayReturn({ spec }: Service, task: Task, cause: LeavingCause): b
 /**
  * Finds a slot's lost task that may return with its node. Other tasks in the slot are temporary.
  */
-export function originalAt(
-  draft: Draft,
+export function findLostOriginal(
+  draft: PlanDraft,
   service: Service,
-  { service: key, slot }: Pick<Position, "service" | "slot">,
+  { service: key, slot }: Pick<SlotState, "service" | "slot">,
 ): Task | undefined {
   return draft
-    .runningOf(key)
-    .filter((task) => task.slot === slot && draft.facts.isLost(task))
+    .runningTasks(key)
+    .filter((task) => task.slot === slot && draft.view.isLost(task))
     .find((task) => mayReturn(service, task, "lost"));
 }

@@ -9,46 +9,50 @@ import {
   type Service,
   type Task,
 } from "../model/state/index.ts";
-import type { Draft } from "./draft.ts";
+import type { PlanDraft } from "./draft.ts";
 import { isUpToDate } from "./facts.ts";
-import { maxRememberedFailures, rememberedFailures } from "./failures.ts";
-import { wasLockedOut, wasPreempted, wasStoppedFirst } from "./reasons.ts";
+import { maxRetainedFailures, recentFailures } from "./failures.ts";
+import { wasPreempted, wasStoppedFirst, wasStoppedForLock } from "./reasons.ts";
 import { wasStoppedForUpdate } from "./rollout/rollout.ts";
-import { lastWithVolumes } from "./rollout/stops-first.ts";
+import { findLastVolumeHolder } from "./rollout/stops-first.ts";
 
 /** Maximum retention of a failed task, for backoff and for display. */
-const rememberFailureMs = 600_000;
+const failureRetentionMs = 600_000;
 
 /** A slot's failure history is cleared after it has been ready for this long. */
-const cleanAfterMs = 60_000;
+const resetAfterMs = 60_000;
 
 /**
  * Deletes stopped tasks whose containers are gone. It keeps what later plans need, such as each
  * slot's recent failures and one outdated task that marks a rollout as unfinished. Nothing is kept
  * for a service without replicas.
  */
-export function forgetEnded(draft: Draft, key: ServiceKey, known: Service | undefined): void {
-  const service = known === undefined || wantsNothing(known) ? undefined : known;
+export function pruneStoppedTasks(
+  draft: PlanDraft,
+  key: ServiceKey,
+  known: Service | undefined,
+): void {
+  const service = known === undefined || hasNoReplicas(known) ? undefined : known;
   const ended = draft
     .tasksOf(key)
-    .filter((task) => task.desired === "stopped" && draft.facts.hasEnded(task));
+    .filter((task) => task.desired === "stopped" && draft.view.hasEnded(task));
   // A job has no rollout: each run has its own revision.
   const hasRollout = service !== undefined && !isJobMode(service.spec.mode);
-  const sign = !hasRollout ? undefined : rolloutSign(draft, key, service, ended);
+  const marker = !hasRollout ? undefined : findRolloutMarker(draft, key, service, ended);
   for (const task of ended) {
     if (draft.isFull) return;
-    if (task === sign) continue;
+    if (task === marker) continue;
     if (service !== undefined && isNeeded(draft, service, task)) continue;
     draft.forget(task);
   }
 }
 
-function isNeeded(draft: Draft, service: Service, task: Task): boolean {
+function isNeeded(draft: PlanDraft, service: Service, task: Task): boolean {
   return (
-    isRememberedFailure(draft, service, task) ||
-    isMissed(draft, service, task) ||
+    isRecentFailure(draft, service, task) ||
+    explainsEmptySlot(draft, service, task) ||
     keepsSlot(draft, service, task) ||
-    showsWhereVolumesLie(draft, service, task)
+    locatesAnonymousVolumes(draft, service, task)
   );
 }
 
@@ -56,85 +60,85 @@ function isNeeded(draft: Draft, service: Service, task: Task): boolean {
  * Keeps the slot number across a volume lock. After a scale-down any slots may remain, and each has
  * its own volumes.
  */
-function keepsSlot(draft: Draft, service: Service, task: Task): boolean {
-  if (service.spec.mode.kind !== "replicated" || !wasLockedOut(task)) return false;
-  const running = draft.runningOf(task.service);
+function keepsSlot(draft: PlanDraft, service: Service, task: Task): boolean {
+  if (service.spec.mode.kind !== "replicated" || !wasStoppedForLock(task)) return false;
+  const running = draft.runningTasks(task.service);
   return (
     running.length < desiredReplicas(service) && !running.some(({ slot }) => slot === task.slot)
   );
 }
 
 /** Until the slot's next task is ready, only this task records where its anonymous volumes are. */
-function showsWhereVolumesLie(draft: Draft, service: Service, task: Task): boolean {
+function locatesAnonymousVolumes(draft: PlanDraft, service: Service, task: Task): boolean {
   if (service.spec.mode.kind !== "replicated" || !hasLeftVolumes(task)) return false;
-  if (lastWithVolumes(draft, task) !== task) return false;
-  const running = draft.runningOf(task.service);
+  if (findLastVolumeHolder(draft, task) !== task) return false;
+  const running = draft.runningTasks(task.service);
   const next = running.filter(({ slot }) => slot === task.slot);
   if (next.length === 0) return running.length < desiredReplicas(service);
-  return !next.some((each) => draft.facts.isSettled(each));
+  return !next.some((each) => draft.view.isReady(each));
 }
 
-function wantsNothing(service: Service): boolean {
+function hasNoReplicas(service: Service): boolean {
   const { isStopped, mode } = service.spec;
   return isStopped === true || (mode.kind === "replicated" && desiredReplicas(service) === 0);
 }
 
-function rolloutSign(
-  draft: Draft,
+function findRolloutMarker(
+  draft: PlanDraft,
   key: ServiceKey,
   service: Service,
   ended: readonly Task[],
 ): Task | undefined {
   const outdated = ended.filter((task) => !isUpToDate(service, task.revision));
   if (outdated.length === 0 || service.rollout === "paused") return undefined;
-  if (isProven(draft, key, service)) return undefined;
+  if (isStable(draft, key, service)) return undefined;
   return outdated.toSorted((a, b) => (b.stoppedAtIndex ?? 0) - (a.stoppedAtIndex ?? 0))[0];
 }
 
 /** Whether all tasks have been serving for the rollout's monitor period. */
-function isProven(draft: Draft, key: ServiceKey, service: Service): boolean {
-  const running = draft.runningOf(key);
-  let isProven = running.length > 0;
+function isStable(draft: PlanDraft, key: ServiceKey, service: Service): boolean {
+  const running = draft.runningTasks(key);
+  let isStable = running.length > 0;
   for (const task of running) {
-    const sinceMs = draft.facts.settledSinceMs(task);
-    const provenAtMs = (sinceMs ?? draft.facts.now) + activeRolloutSpec(service).monitorMs;
-    if (sinceMs !== undefined) draft.wakeAt(provenAtMs);
-    if (sinceMs === undefined || provenAtMs > draft.facts.now) isProven = false;
+    const sinceMs = draft.view.readySinceMs(task);
+    const stableAtMs = (sinceMs ?? draft.view.now) + activeRolloutSpec(service).monitorMs;
+    if (sinceMs !== undefined) draft.wakeAt(stableAtMs);
+    if (sinceMs === undefined || stableAtMs > draft.view.now) isStable = false;
   }
-  return isProven;
+  return isStable;
 }
 
 /**
  * Keeps a preempted task until its slot is refilled, to explain the gap. Likewise for a slot
  * emptied by an update, which counts against its parallelism.
  */
-function isMissed(draft: Draft, service: Service, task: Task): boolean {
+function explainsEmptySlot(draft: PlanDraft, service: Service, task: Task): boolean {
   const { mode } = service.spec;
   if (isJobMode(mode)) return false;
-  const isOfUpdate = wasStoppedForUpdate(draft, service, task);
-  if (!isOfUpdate && (!wasPreempted(task) || task.revision !== service.revision)) return false;
-  const isSamePlace = (other: Task) =>
+  const isForUpdate = wasStoppedForUpdate(draft, service, task);
+  if (!isForUpdate && (!wasPreempted(task) || task.revision !== service.revision)) return false;
+  const isSameSlot = (other: Task) =>
     mode.kind === "global" ? other.nodeId === task.nodeId : other.slot === task.slot;
-  const running = draft.runningOf(task.service);
-  if (running.some(isSamePlace)) return false;
-  const isAlike = isOfUpdate ? wasStoppedFirst : wasPreempted;
-  const newest = draft.stoppedOf(task.service).filter(isSamePlace).filter(isAlike).at(-1);
+  const running = draft.runningTasks(task.service);
+  if (running.some(isSameSlot)) return false;
+  const hasSameCause = isForUpdate ? wasStoppedFirst : wasPreempted;
+  const newest = draft.stoppedTasks(task.service).filter(isSameSlot).filter(hasSameCause).at(-1);
   if (newest !== task) return false;
-  return !isOfUpdate || mode.kind !== "replicated" || running.length < desiredReplicas(service);
+  return !isForUpdate || mode.kind !== "replicated" || running.length < desiredReplicas(service);
 }
 
-function isRememberedFailure(draft: Draft, service: Service, task: Task): boolean {
-  const { facts } = draft;
+function isRecentFailure(draft: PlanDraft, service: Service, task: Task): boolean {
+  const { view } = draft;
   if (!wasStoppedAsFailed(task) || task.revision !== service.revision) return false;
-  if (facts.now - task.createdAtMs > rememberFailureMs) return false;
+  if (view.now - task.createdAtMs > failureRetentionMs) return false;
   const isGlobal = service.spec.mode.kind === "global";
-  const place = { ...task, only: isGlobal ? task.nodeId : undefined };
+  const slot = { ...task, only: isGlobal ? task.nodeId : undefined };
   const isClean = draft
-    .runningOf(task.service)
+    .runningTasks(task.service)
     .filter((other) => (isGlobal ? other.nodeId === task.nodeId : other.slot === task.slot))
     .filter((other) => isUpToDate(service, other.revision))
-    .some((other) => facts.now - (facts.settledSinceMs(other) ?? facts.now) >= cleanAfterMs);
+    .some((other) => view.now - (view.readySinceMs(other) ?? view.now) >= resetAfterMs);
   if (isClean) return false;
-  const last = rememberedFailures(draft, place, service.revision).slice(-maxRememberedFailures);
+  const last = recentFailures(draft, slot, service.revision).slice(-maxRetainedFailures);
   return last.includes(task);
 }

@@ -6,29 +6,29 @@ import {
   maxImagePrefetches,
   type Task,
 } from "../model/state/index.ts";
-import type { Draft } from "./draft.ts";
+import type { PlanDraft } from "./draft.ts";
 import { explainAwaitedImage, explainMissingImage } from "./explain/explain.ts";
-import type { Facts } from "./facts.ts";
-import type { Position } from "./positions.ts";
+import type { SchedulerView } from "./facts.ts";
+import type { SlotState } from "./positions.ts";
 
 /** After this many failed pulls, the revision counts as faulty. */
-const hopelessFailures = 3;
+const maxPullFailures = 3;
 
 /**
  * Whether a slot's leaving task must keep running because its node lacks the successor's image.
  * Otherwise nothing would serve during the pull, or ever again if the image does not exist.
  */
-export function awaitsImage(draft: Draft, position: Position): boolean {
-  const { facts } = draft;
-  for (const { task } of position.leaving) {
-    const missing = missingImages(facts, task)[0];
+export function awaitsImage(draft: PlanDraft, slotState: SlotState): boolean {
+  const { view } = draft;
+  for (const { task } of slotState.leaving) {
+    const missing = missingImages(view, task)[0];
     if (missing === undefined) continue;
     const { image, failures, message = "" } = missing;
-    const nodeName = facts.nodes.get(task.nodeId)?.node.name ?? task.nodeId;
+    const nodeName = view.nodes.get(task.nodeId)?.node.name ?? task.nodeId;
     if (failures === 0) {
-      draft.explain(explainAwaitedImage(position, { image, nodeName }));
+      draft.explain(explainAwaitedImage(slotState, { image, nodeName }));
     } else {
-      draft.explain(explainMissingImage(position, { image, nodeName, message }));
+      draft.explain(explainMissingImage(slotState, { image, nodeName, message }));
     }
     return true;
   }
@@ -36,27 +36,27 @@ export function awaitsImage(draft: Draft, position: Position): boolean {
 }
 
 /** Whether a task's node has repeatedly failed to pull its successor's image. */
-export function hasHopelessImage(facts: Facts, task: Task): boolean {
-  return missingImages(facts, task).some(({ failures }) => failures >= hopelessFailures);
+export function hasFailedPrefetch(view: SchedulerView, task: Task): boolean {
+  return missingImages(view, task).some(({ failures }) => failures >= maxPullFailures);
 }
 
 /** Whether a slot's node is still pulling the successor's image. */
-export function isFetching(facts: Facts, { leaving }: Position): boolean {
+export function isPrefetching(view: SchedulerView, { leaving }: SlotState): boolean {
   return leaving.some(
     ({ task }) =>
       // Without an engine the pull never even fails, and would block all other slots forever.
-      facts.nodes.get(task.nodeId)?.report?.isEngineSilent !== true &&
-      missingImages(facts, task).some(({ failures }) => failures < hopelessFailures),
+      view.nodes.get(task.nodeId)?.report?.isEngineSilent !== true &&
+      missingImages(view, task).some(({ failures }) => failures < maxPullFailures),
   );
 }
 
-function missingImages(facts: Facts, task: Task) {
-  const report = facts.nodes.get(task.nodeId)?.report;
+function missingImages(view: SchedulerView, task: Task) {
+  const report = view.nodes.get(task.nodeId)?.report;
   // Older daemons do not prefetch, and a full list may be incomplete.
   if (report === undefined || clusterVersionOf(report) < 2) return [];
   const known = new Map((report.images ?? []).map((each) => [each.image, each]));
   if (known.size >= maxImagePrefetches) return [];
-  return imagesToPrefetch(facts.state, task, facts.status(task))
+  return imagesToPrefetch(view.state, task, view.status(task))
     .map((image) => known.get(image) ?? { image, isThere: false, failures: 0, message: "" })
     .filter(({ isThere }) => !isThere);
 }

@@ -4,26 +4,26 @@
  */
 export {
   type Explanations,
-  leastShort,
-  type Pending,
-  type Refusal,
+  findSmallestShortfall,
+  type PendingReplica,
+  type PlacementRefusal,
   type RefusalCode,
-  whatWouldHelp,
+  suggestPlacementRemedy,
 } from "./explain/explain.ts";
 export {
   compareOutcome,
   type ServiceOutcome,
-  type Supposition,
-  type WhatIf,
+  type WhatIfResult,
+  type WhatIfScenario,
   whatIf,
-  withoutLost,
+  withoutTasksOn,
 } from "./explain/what-if.ts";
 export {
   explainPending,
   explainService,
+  isSchedulable,
   type NodeVerdict,
   type ServiceExplanation,
-  wouldFindPlace,
 } from "./explain/why.ts";
 export type { SchedulerSettings } from "./facts.ts";
 export type { Plan, PlanInput } from "./plan.ts";

@@ -1,17 +1,20 @@
 import { desiredReplicas, findUnmetConstraint, type Service } from "../model/state/index.ts";
-import type { Facts } from "./facts.ts";
+import type { SchedulerView } from "./facts.ts";
 
 /** The nodes that a service may run on, whether or not they are currently alive. */
-export function eligibleNodes(facts: Facts, { spec }: Service): Facts["nodesInOrder"] {
-  return facts.nodesInOrder.filter(
+export function eligibleNodes(
+  view: SchedulerView,
+  { spec }: Service,
+): SchedulerView["nodesInOrder"] {
+  return view.nodesInOrder.filter(
     (each) => each.node.eligibility === "active" && findUnmetConstraint(spec, each) === undefined,
   );
 }
 
 /** The number of tasks that a service should have. Ratios and percentages are based on it. */
-export function countPlaces(facts: Facts, service: Service): number {
+export function desiredTaskCount(view: SchedulerView, service: Service): number {
   const { mode } = service.spec;
   return mode.kind === "replicated"
     ? desiredReplicas(service)
-    : eligibleNodes(facts, service).length;
+    : eligibleNodes(view, service).length;
 }

@@ -13,19 +13,24 @@ import {
   storageOfTask,
   tasksWithVolumes,
 } from "../model/state/index.ts";
-import { Draft, type UpdateTasks } from "./draft.ts";
+import { PlanDraft, type UpdateTasks } from "./draft.ts";
 import type { Explanations } from "./explain/explain.ts";
-import { defaultSchedulerSettings, Facts, priorityOf, type SchedulerSettings } from "./facts.ts";
+import {
+  defaultSchedulerSettings,
+  priorityOf,
+  type SchedulerSettings,
+  SchedulerView,
+} from "./facts.ts";
 import { stopFailedTasks } from "./failures.ts";
-import { forgetEnded } from "./forget.ts";
+import { pruneStoppedTasks } from "./forget.ts";
 import { planJob } from "./jobs/job.ts";
 import { probeOf } from "./placement/storage-search.ts";
-import { globalPositions, occupiedSlots, type Position } from "./positions.ts";
+import { globalSlots, occupiedSlots, type SlotState } from "./positions.ts";
 import { lockedReason } from "./reasons.ts";
 import { stopExcessReplicas, stopMisplacedGlobals, vacantSlots } from "./replicas.ts";
 import { planBlueGreen } from "./rollout/blue-green.ts";
-import { judgeCanary } from "./rollout/canary.ts";
-import { judgeRollout, settlePositions } from "./rollout/rollout.ts";
+import { evaluateCanary } from "./rollout/canary.ts";
+import { evaluateRollout, reconcileSlots } from "./rollout/rollout.ts";
 
 export type PlanInput = {
   readonly state: ClusterState;
@@ -63,8 +68,8 @@ export type Plan = {
 export function plan(input: PlanInput): Plan {
   const settings = input.settings ?? defaultSchedulerSettings;
   const leaderSinceMs = input.leaderSinceMs ?? Number.NEGATIVE_INFINITY;
-  const facts = new Facts({ ...input, settings, leaderSinceMs });
-  const draft = new Draft(facts, input.newTaskId);
+  const view = new SchedulerView({ ...input, settings, leaderSinceMs });
+  const draft = new PlanDraft(view, input.newTaskId);
   stopLockedOut(draft);
   stopMisplaced(draft);
   // Plan higher priorities first, so that no task is placed only to be preempted.
@@ -79,12 +84,12 @@ export function plan(input: PlanInput): Plan {
   for (const key of draft.serviceKeys()) {
     const service = input.state.services.get(key);
     if (service === undefined) stopOrphans(draft, key);
-    forgetEnded(draft, key, service);
+    pruneStoppedTasks(draft, key, service);
   }
   return draft.outcome();
 }
 
-function planService(draft: Draft, key: ServiceKey, service: Service): void {
+function planService(draft: PlanDraft, key: ServiceKey, service: Service): void {
   const { mode } = service.spec;
   if (isJobMode(mode)) {
     planJob(draft, key, service, mode);
@@ -92,24 +97,24 @@ function planService(draft: Draft, key: ServiceKey, service: Service): void {
   }
   stopRuns(draft, key);
   if (service.spec.isStopped === true) {
-    for (const task of draft.runningOf(key)) draft.stop(task, "The service was stopped.");
+    for (const task of draft.runningTasks(key)) draft.stop(task, "The service was stopped.");
     return;
   }
   stopFailedTasks(draft, key);
-  if (judgeRollout(draft, key, service)) return;
-  judgeCanary(draft, key, service);
-  const settle = (wanted: Service) =>
-    settlePositions(draft, wanted, positionsOf(draft, key, wanted));
+  if (evaluateRollout(draft, key, service)) return;
+  evaluateCanary(draft, key, service);
+  const reconcile = (target: Service) =>
+    reconcileSlots(draft, target, prepareSlots(draft, key, target));
   const { strategy } = activeRolloutSpec(service);
-  if (strategy?.kind !== "blue-green") settle(service);
-  else planBlueGreen(draft, key, { service, keepMs: strategy.keepMs }, settle);
+  if (strategy?.kind !== "blue-green") reconcile(service);
+  else planBlueGreen(draft, key, { service, keepMs: strategy.keepMs }, reconcile);
 }
 
-function positionsOf(draft: Draft, key: ServiceKey, service: Service): readonly Position[] {
+function prepareSlots(draft: PlanDraft, key: ServiceKey, service: Service): readonly SlotState[] {
   if (service.spec.mode.kind === "global") {
-    const positions = globalPositions(draft, key, service);
-    stopMisplacedGlobals(draft, key, positions);
-    return positions;
+    const slots = globalSlots(draft, key, service);
+    stopMisplacedGlobals(draft, key, slots);
+    return slots;
   }
   stopExcessReplicas(draft, key, service);
   const occupied = occupiedSlots(draft, key, service);
@@ -117,8 +122,8 @@ function positionsOf(draft: Draft, key: ServiceKey, service: Service): readonly 
 }
 
 /** Stops tasks whose volumes are locked. Job tasks are left to finish instead. */
-function stopLockedOut(draft: Draft): void {
-  const { state } = draft.facts;
+function stopLockedOut(draft: PlanDraft): void {
+  const { state } = draft.view;
   for (const lock of state.volumeLocks ?? []) {
     for (const task of tasksWithVolumes(state, lock)) {
       if (draft.isFull) return;
@@ -132,15 +137,15 @@ function stopLockedOut(draft: Draft): void {
  * Stops tasks that cannot start because their data is lost or elsewhere, so that they are placed
  * again.
  */
-function stopMisplaced(draft: Draft): void {
-  const { facts } = draft;
-  if (!facts.state.storage?.size) return;
+function stopMisplaced(draft: PlanDraft): void {
+  const { view } = draft;
+  if (!view.state.storage?.size) return;
   for (const key of draft.serviceKeys()) {
-    for (const task of draft.activeOf(key)) {
-      const node = facts.nodes.get(task.nodeId);
-      if (draft.isFull || node === undefined || !facts.status(task)?.startFailures) continue;
-      const isMisplaced = storageOfTask(facts.state, task).some((mount) =>
-        locationProblem(facts.state, mount, task.nodeId, probeOf(node, mount.name)?.shareId),
+    for (const task of draft.activeTasks(key)) {
+      const node = view.nodes.get(task.nodeId);
+      if (draft.isFull || node === undefined || !view.status(task)?.startFailures) continue;
+      const isMisplaced = storageOfTask(view.state, task).some((mount) =>
+        locationProblem(view.state, mount, task.nodeId, probeOf(node, mount.name)?.shareId),
       );
       if (isMisplaced) draft.stop(task, storageStopReason);
     }
@@ -148,13 +153,13 @@ function stopMisplaced(draft: Draft): void {
 }
 
 /** Stops the leftover tasks of a job that became a long-running service. */
-function stopRuns(draft: Draft, key: ServiceKey): void {
-  for (const task of draft.runningOf(key)) {
+function stopRuns(draft: PlanDraft, key: ServiceKey): void {
+  for (const task of draft.runningTasks(key)) {
     if (task.run !== undefined) draft.stop(task, "The service is no job any more.");
   }
 }
 
 /** Stops the tasks of a missing service. This is a safeguard: removal already stops them. */
-function stopOrphans(draft: Draft, key: ServiceKey): void {
-  for (const task of draft.runningOf(key)) draft.stop(task, "The service was removed.");
+function stopOrphans(draft: PlanDraft, key: ServiceKey): void {
+  for (const task of draft.runningTasks(key)) draft.stop(task, "The service was removed.");
 }

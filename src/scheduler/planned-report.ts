@@ -3,7 +3,7 @@
 import { type NodeReport, type Observations, sameValue } from "../model/state/index.ts";
 
 /** Fields that change often and never affect a plan. Any other field may, including future ones. */
-const unread = [
+const ignoredFields = [
   "usage",
   "eventsHead",
   "logIndex",
@@ -16,12 +16,12 @@ const unread = [
 ] as const satisfies readonly (keyof NodeReport)[];
 
 /** The fields of a report that the scheduler may read. */
-export type PlannedReport = Omit<NodeReport, (typeof unread)[number]>;
+export type SchedulingReport = Omit<NodeReport, (typeof ignoredFields)[number]>;
 
-const blanks = Object.fromEntries(unread.map((key) => [key, undefined]));
+const blanks = Object.fromEntries(ignoredFields.map((key) => [key, undefined]));
 
 /** Whether both sets of reports lead to the same plan. */
-export function areReportsAlike(
+export function areReportsEquivalent(
   left: Observations["reports"],
   right: Observations["reports"],
 ): boolean {

@@ -2,18 +2,18 @@
 
 import type { NodeId, ServiceKey } from "../lib/index.ts";
 import { findUnmetConstraint, type Service, type Task } from "../model/state/index.ts";
-import { restartsSince, whatIsWaitedFor } from "./dependencies.ts";
-import type { Draft } from "./draft.ts";
-import { type Facts, isUpToDate } from "./facts.ts";
+import { dependencyRestartIndex, findUnmetDependency } from "./dependencies.ts";
+import type { PlanDraft } from "./draft.ts";
+import { isUpToDate, type SchedulerView } from "./facts.ts";
 import { isApartFromSource } from "./placement/volume-sources.ts";
 import { eligibleNodes } from "./places.ts";
-import { holdsOthers } from "./rollout/canary.ts";
+import { isCanaryFull } from "./rollout/canary.ts";
 
 /** Why a task must be replaced. A `lost` task is not known to be running. */
 export type LeavingCause = "lost" | "drain" | "constraint" | "revision" | "dependency";
 
 /** A slot that needs exactly one task: a replica number, or a node for a global service. */
-export type Position = {
+export type SlotState = {
   readonly service: ServiceKey;
   readonly slot: number;
   /** The slot's node, for a global service. */
@@ -28,27 +28,27 @@ export type Position = {
 
 /** The slots of a replicated service that have a task that should run, in order. */
 export function occupiedSlots(
-  draft: Draft,
+  draft: PlanDraft,
   key: ServiceKey,
   service: Service,
-): readonly Position[] {
-  const sinceIndex = restartsSince(draft, service);
+): readonly SlotState[] {
+  const sinceIndex = dependencyRestartIndex(draft, service);
   const bySlot = new Map<number, Task[]>();
-  for (const task of draft.runningOf(key)) {
+  for (const task of draft.runningTasks(key)) {
     bySlot.set(task.slot, [...(bySlot.get(task.slot) ?? []), task]);
   }
-  const isHeld = holdsOthers(draft, key, service);
-  const isWaiting = whatIsWaitedFor(draft, key, service) !== undefined;
+  const isHeld = isCanaryFull(draft, key, service);
+  const isWaiting = findUnmetDependency(draft, key, service) !== undefined;
   return [...bySlot]
     .sort(([a], [b]) => a - b)
     .map(([slot, tasks]) => {
-      const place = { service: key, slot, only: undefined };
+      const identity = { service: key, slot, only: undefined };
       // The successor then has the old revision, and must stay until the move is complete.
-      const isMoving = isWaiting && tasks.some((task) => misfit(draft.facts, service, task));
+      const isMoving = isWaiting && tasks.some((task) => evictionCause(draft.view, service, task));
       const mayUpdate = !isMoving && (!isHeld || hasNewest(service, tasks));
-      const causeOf = (task: Task) =>
-        leavingCause(draft.facts, service, { task, mayUpdate, sinceIndex });
-      return { ...place, ...sortOut(tasks, causeOf) };
+      const classify = (task: Task) =>
+        leavingCause(draft.view, service, { task, mayUpdate, sinceIndex });
+      return { ...identity, ...partitionTasks(tasks, classify) };
     });
 }
 
@@ -56,38 +56,38 @@ export function occupiedSlots(
  * Returns one slot per eligible node of a global service. A failed node keeps its task: nothing
  * replaces it, so it simply continues when the node returns.
  */
-export function globalPositions(
-  draft: Draft,
+export function globalSlots(
+  draft: PlanDraft,
   key: ServiceKey,
   service: Service,
-): readonly Position[] {
-  const running = draft.runningOf(key);
-  const sinceIndex = restartsSince(draft, service);
-  const isHeld = holdsOthers(draft, key, service);
-  return eligibleNodes(draft.facts, service).map(({ node }) => {
-    const place = { service: key, slot: 1, only: node.id, nodeName: node.name };
+): readonly SlotState[] {
+  const running = draft.runningTasks(key);
+  const sinceIndex = dependencyRestartIndex(draft, service);
+  const isHeld = isCanaryFull(draft, key, service);
+  return eligibleNodes(draft.view, service).map(({ node }) => {
+    const identity = { service: key, slot: 1, only: node.id, nodeName: node.name };
     const tasks = running.filter((task) => task.nodeId === node.id);
     const mayUpdate = !isHeld || hasNewest(service, tasks);
-    const causeOf = (task: Task) => revisionCause(service, { task, mayUpdate, sinceIndex });
-    return { ...place, ...sortOut(tasks, causeOf) };
+    const classify = (task: Task) => revisionCause(service, { task, mayUpdate, sinceIndex });
+    return { ...identity, ...partitionTasks(tasks, classify) };
   });
 }
 
-function sortOut(
+function partitionTasks(
   tasks: readonly Task[],
-  causeOf: (task: Task) => LeavingCause | undefined,
-): Pick<Position, "staying" | "leaving"> {
+  classify: (task: Task) => LeavingCause | undefined,
+): Pick<SlotState, "staying" | "leaving"> {
   const staying: Task[] = [];
   const leaving: { readonly task: Task; readonly cause: LeavingCause }[] = [];
   for (const task of tasks) {
-    const cause = causeOf(task);
+    const cause = classify(task);
     if (cause === undefined) staying.push(task);
     else leaving.push({ task, cause });
   }
   return { staying, leaving };
 }
 
-type Placed = {
+type TaskContext = {
   readonly task: Task;
   /** Whether the slot already has the newest revision or may get it. */
   readonly mayUpdate: boolean;
@@ -99,16 +99,24 @@ function hasNewest(service: Service, tasks: readonly Task[]): boolean {
   return tasks.some((task) => isUpToDate(service, task.revision));
 }
 
-function leavingCause(facts: Facts, service: Service, placed: Placed): LeavingCause | undefined {
-  const { task } = placed;
-  if (facts.isLost(task)) return "lost";
-  const cause = misfit(facts, service, task) ?? revisionCause(service, placed);
-  return cause ?? (isApartFromSource(facts, service, task) ? "dependency" : undefined);
+function leavingCause(
+  view: SchedulerView,
+  service: Service,
+  context: TaskContext,
+): LeavingCause | undefined {
+  const { task } = context;
+  if (view.isLost(task)) return "lost";
+  const cause = evictionCause(view, service, task) ?? revisionCause(service, context);
+  return cause ?? (isApartFromSource(view, service, task) ? "dependency" : undefined);
 }
 
 /** Returns why a task cannot stay on its node, if it cannot. */
-function misfit(facts: Facts, { spec }: Service, task: Task): LeavingCause | undefined {
-  const node = facts.nodes.get(task.nodeId);
+function evictionCause(
+  view: SchedulerView,
+  { spec }: Service,
+  task: Task,
+): LeavingCause | undefined {
+  const node = view.nodes.get(task.nodeId);
   if (node?.node.eligibility === "drain") return "drain";
   return node !== undefined && findUnmetConstraint(spec, node) !== undefined
     ? "constraint"
@@ -121,7 +129,7 @@ function misfit(facts: Facts, { spec }: Service, task: Task): LeavingCause | und
  */
 function revisionCause(
   service: Service,
-  { task, mayUpdate, sinceIndex }: Placed,
+  { task, mayUpdate, sinceIndex }: TaskContext,
 ): LeavingCause | undefined {
   if (service.rollout === "paused") return undefined;
   if (!isUpToDate(service, task.revision)) return mayUpdate ? "revision" : undefined;

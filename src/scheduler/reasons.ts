@@ -6,7 +6,7 @@ import {
 } from "../model/reasons/legacy/state.ts";
 import type { TaskFailure } from "../model/reasons/schemas.ts";
 import type { Task } from "../model/state/index.ts";
-import type { Facts } from "./facts.ts";
+import type { SchedulerView } from "./facts.ts";
 
 /**
  * The stop reasons that later plans read back, on any leader, since the scheduler is stateless. A
@@ -43,9 +43,9 @@ export function updateReason({ revision }: { readonly revision: number }): strin
   return `${stopPrefixes.update}${revision}.`;
 }
 
-export function replacesLostReason(facts: Facts, lost: Task): string {
-  const what = facts.whatWasLost(lost) === "node" ? "which" : "whose container engine";
-  return `Replaces the task on ${facts.nodeNameOf(lost)}, ${what} was lost.`;
+export function replacesLostReason(view: SchedulerView, lost: Task): string {
+  const what = view.lostComponent(lost) === "node" ? "which" : "whose container engine";
+  return `Replaces the task on ${view.nodeNameOf(lost)}, ${what} was lost.`;
 }
 
 export function lockedReason(purpose: string): string {
@@ -56,7 +56,7 @@ export function lockedReason(purpose: string): string {
  * Whether a task was stopped for a volume lock. Its slot must be reused, since the data belongs to
  * it.
  */
-export function wasLockedOut(task: Task): boolean {
+export function wasStoppedForLock(task: Task): boolean {
   return stopCodeOf(task) === "volume_locked";
 }
 

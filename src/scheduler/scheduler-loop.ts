@@ -15,12 +15,12 @@ import {
 import type { ClusterState, Command, Observations, Outcome } from "../model/state/index.ts";
 import type { Explanations } from "./explain/explain.ts";
 import { defaultSchedulerSettings, type SchedulerSettings } from "./facts.ts";
-import { WallTimes } from "./jobs/wall-times.ts";
+import { ClockSkewCorrector } from "./jobs/wall-times.ts";
 import { plan } from "./plan.ts";
-import { areReportsAlike } from "./planned-report.ts";
-import { Pace } from "./rollout/pace.ts";
-import { SilenceWatch } from "./silence-watch.ts";
-import { StopWatch } from "./stop-watch.ts";
+import { areReportsEquivalent } from "./planned-report.ts";
+import { PassThrottle } from "./rollout/pace.ts";
+import { OutageTracker } from "./silence-watch.ts";
+import { FencedStopTracker } from "./stop-watch.ts";
 
 /**
  * The first change of a burst triggers a pass at once. Further ones within this window are
@@ -63,34 +63,34 @@ export async function startSchedulerLoop(options: SchedulerLoopOptions): Promise
 class RunningSchedulerLoop implements SchedulerLoop {
   readonly #options: SchedulerLoopOptions;
   readonly #explanations = new Cell<Explanations>(new Map());
-  readonly #wallTimes = new WallTimes();
+  readonly #skewCorrector = new ClockSkewCorrector();
   readonly #controller: Controller;
   readonly #subscriptions = new DisposableStack();
-  #isGathering = false;
+  #isCoalescing = false;
   /** Whether a change arrived during the current coalescing window. */
-  #hasGathered = false;
+  #hasPendingChange = false;
   /** Set while report changes wait for the throttle. */
-  #resting: AbortController | undefined;
+  #throttleTimer: AbortController | undefined;
   #observed: Observations;
   #leadership: Leadership | undefined;
-  readonly #pace = new Pace();
-  readonly #silences = new SilenceWatch();
-  readonly #stops = new StopWatch();
+  readonly #throttle = new PassThrottle();
+  readonly #outages = new OutageTracker();
+  readonly #stops = new FencedStopTracker();
 
   constructor(options: SchedulerLoopOptions) {
     this.#options = options;
     const { isLeader, state, observations, clock, logger } = options;
     this.#observed = observations.get();
-    this.#noteLeadership();
+    this.#onLeadershipChange();
     // Not in `watch`: changes are rate-limited before they wake the controller.
     this.#subscriptions.defer(
       isLeader.subscribe(() => {
-        this.#noteLeadership();
-        this.#gather();
+        this.#onLeadershipChange();
+        this.#requestPass();
       }),
     );
-    this.#subscriptions.defer(state.subscribe(() => this.#gather()));
-    this.#subscriptions.defer(observations.subscribe(() => this.#noteObserved()));
+    this.#subscriptions.defer(state.subscribe(() => this.#requestPass()));
+    this.#subscriptions.defer(observations.subscribe(() => this.#onObservationsChange()));
     this.#controller = startController({
       reconcile: ({ signal }) => this.#reconcile(signal),
       resyncMs,
@@ -107,14 +107,14 @@ class RunningSchedulerLoop implements SchedulerLoop {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#subscriptions.dispose();
-    this.#resting?.abort();
+    this.#throttleTimer?.abort();
     await this.#controller[Symbol.asyncDispose]();
   }
 
   async #reconcile(signal: AbortSignal): Promise<void> {
     const { state, observations, submit, clock, random, logger } = this.#options;
-    this.#resting?.abort();
-    this.#resting = undefined;
+    this.#throttleTimer?.abort();
+    this.#throttleTimer = undefined;
     const leadership = this.#leadership;
     if (leadership === undefined) {
       if (this.#explanations.get().size > 0) this.#explanations.set(new Map());
@@ -126,18 +126,18 @@ class RunningSchedulerLoop implements SchedulerLoop {
       return;
     }
     const now = { wallMs: clock.now(), monotonicMs: clock.monotonic() };
-    const facts = { state: state.get(), observations: observations.get() };
+    const inputs = { state: state.get(), observations: observations.get() };
     const { command, explanations, nextWakeMs } = plan({
-      ...this.#wallTimes.inThePast(facts, now),
+      ...this.#skewCorrector.correct(inputs, now),
       now: now.wallMs,
       newTaskId: () => taskId(randomName(random, taskIdLength)),
       settings: this.#options.settings ?? defaultSchedulerSettings,
       leaderSinceMs: now.wallMs - (now.monotonicMs - leadership.monotonicMs),
-      silentForMs: this.#silences.ages(facts.observations, now.monotonicMs),
-      stoppedForMs: this.#stops.ages(facts.state, now.monotonicMs),
+      silentForMs: this.#outages.ages(inputs.observations, now.monotonicMs),
+      stoppedForMs: this.#stops.ages(inputs.state, now.monotonicMs),
     });
     this.#explanations.set(explanations);
-    this.#pace.notePass(now.monotonicMs, clock.monotonic());
+    this.#throttle.recordPass(now.monotonicMs, clock.monotonic());
     if (nextWakeMs !== undefined) this.#controller.wakeAfter(nextWakeMs - now.wallMs);
     if (command === undefined) return;
     const outcome = await submit(command, { signal });
@@ -151,42 +151,43 @@ class RunningSchedulerLoop implements SchedulerLoop {
     }
   }
 
-  #noteLeadership(): void {
+  #onLeadershipChange(): void {
     const { isLeader, clock } = this.#options;
     if (!isLeader.get()) {
       this.#leadership = undefined;
-      this.#silences.forget();
-      this.#stops.forget();
+      this.#outages.reset();
+      this.#stops.reset();
     } else this.#leadership ??= { monotonicMs: clock.monotonic() };
   }
 
   /** Only report changes are throttled. Membership changes, commits and deadlines never are. */
-  #noteObserved(): void {
+  #onObservationsChange(): void {
     const { observations, clock } = this.#options;
     const [before, observed] = [this.#observed, observations.get()];
     this.#observed = observed;
     if (this.#leadership === undefined) return;
     if (observed.members !== before.members) {
-      this.#gather();
+      this.#requestPass();
       return;
     }
-    if (this.#resting !== undefined || areReportsAlike(before.reports, observed.reports)) return;
-    const restMs = this.#pace.restsUntilMs - clock.monotonic();
-    if (restMs <= 0) this.#gather();
+    if (this.#throttleTimer !== undefined || areReportsEquivalent(before.reports, observed.reports))
+      return;
+    const waitMs = this.#throttle.nextPassAtMs - clock.monotonic();
+    if (waitMs <= 0) this.#requestPass();
     else {
-      this.#resting = new AbortController();
-      this.#after(restMs, this.#resting.signal, () => this.#gather());
+      this.#throttleTimer = new AbortController();
+      this.#after(waitMs, this.#throttleTimer.signal, () => this.#requestPass());
     }
   }
 
-  #gather(): void {
-    this.#hasGathered = this.#isGathering;
-    if (this.#isGathering) return;
-    this.#isGathering = true;
+  #requestPass(): void {
+    this.#hasPendingChange = this.#isCoalescing;
+    if (this.#isCoalescing) return;
+    this.#isCoalescing = true;
     this.#controller.wake();
     this.#after(coalesceMs, this.#controller.signal, () => {
-      this.#isGathering = false;
-      if (this.#hasGathered) this.#gather();
+      this.#isCoalescing = false;
+      if (this.#hasPendingChange) this.#requestPass();
     });
   }
 

@@ -5,7 +5,7 @@ import type { Observations } from "../model/state/index.ts";
  * Tracks how long this leader has seen each node as suspect or failed, or its engine as
  * unresponsive. It uses the monotonic clock, and a new leader starts from zero.
  */
-export class SilenceWatch {
+export class OutageTracker {
   readonly #sinceMs = new Map<NodeId, number>();
 
   /** Returns the durations in ms. Call it on every change of the observations. */
@@ -22,7 +22,7 @@ export class SilenceWatch {
     return ages;
   }
 
-  forget(): void {
+  reset(): void {
     this.#sinceMs.clear();
   }
 }

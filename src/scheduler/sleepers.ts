@@ -7,7 +7,7 @@ import { isUpToDate } from "./facts.ts";
 const firstStartMs = 300_000;
 
 /** Whether the current revision served before the service scaled to zero. */
-export function hasSlept(service: Service): boolean {
+export function servedBeforeIdle(service: Service): boolean {
   const slept = service.scaling?.slept;
   return slept !== undefined && isUpToDate(service, slept.revision);
 }
@@ -15,9 +15,9 @@ export function hasSlept(service: Service): boolean {
 /**
  * Whether an update recently woke the service. No old task then shows that a rollback is possible.
  */
-export function isUpdatedInSleep(service: Service, nowMs: number): boolean {
+export function wasWokenByUpdate(service: Service, nowMs: number): boolean {
   const { scaling, revisions } = service;
-  if (scaling?.slept === undefined || hasSlept(service)) return false;
+  if (scaling?.slept === undefined || servedBeforeIdle(service)) return false;
   const { index, atMs = 0 } = revisions?.at(-1) ?? {};
   return (
     index === scaling.index && nowMs < atMs + firstStartMs + activeRolloutSpec(service).monitorMs

@@ -6,7 +6,7 @@ import type { ClusterState } from "../model/state/index.ts";
  * overestimated, so it counts on the monotonic clock from when the leader saw the commit. A new
  * leader starts from zero.
  */
-export class StopWatch {
+export class FencedStopTracker {
   readonly #sinceMs = new Map<TaskId, number>();
 
   /** Returns the durations in ms. Call it for every newly committed state. */
@@ -23,7 +23,7 @@ export class StopWatch {
     return ages;
   }
 
-  forget(): void {
+  reset(): void {
     this.#sinceMs.clear();
   }
 }

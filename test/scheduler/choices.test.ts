@@ -250,7 +250,7 @@ t.test("if CPU and memory are both short, victims are weighed by share, not by u
     priority: 0,
     cpuMillis,
     memoryBytes: gib * GiB,
-    isNeeded: false,
+    holdsNeededPort: false,
   }));
   t.strictSame(
     chooseVictims(candidates, { cpuMillis: 1_000, memoryBytes: 10 * GiB }),

@@ -19,14 +19,14 @@ const n1 = nodeId("n1");
 t.test("a draft lists tasks by slot, then id, including its own changes", async (t) => {
   const scene = new Scene({}, { c: gone, a: { ...gone, slot: 2 }, b: gone, d: {} });
   const draft = scene.draft();
-  const lists = () => [draft.tasksOf(web), draft.stoppedOf(web), draft.onNode(n1)].map(ids);
+  const lists = () => [draft.tasksOf(web), draft.stoppedTasks(web), draft.tasksOnNode(n1)].map(ids);
   t.strictSame(lists(), ["b c d a", "b c a", "c a b d"]);
   draft.stop(scene.task("d"), "");
   draft.create(task(), template());
   t.strictSame(lists(), ["b c d new1 a", "b c d a", "c a b d new1"]);
   draft.forget(scene.task("c"));
   t.strictSame(lists(), ["b d new1 a", "b d a", "a b d new1"]);
-  t.strictSame(draft.onNode(nodeId("n2")), []);
+  t.strictSame(draft.tasksOnNode(nodeId("n2")), []);
 });
 
 t.test("a filter hides other tasks only during its action", async (t) => {
@@ -36,11 +36,11 @@ t.test("a filter hides other tasks only during its action", async (t) => {
   ).draft();
   const lists = () => [
     ids(draft.tasksOf(web)),
-    ids(draft.stoppedOf(web)),
-    draft.siblingsOf(web, new Set([taskId("e")])).get(n1),
+    ids(draft.stoppedTasks(web)),
+    draft.countSiblings(web, new Set([taskId("e")])).get(n1),
   ];
   const seen: unknown[] = [];
-  draft.within(
+  draft.withFilter(
     ({ slot }) => slot === 1,
     () => seen.push(lists()),
   );

@@ -1,11 +1,11 @@
 import t from "tap";
 import { nodeId, taskId } from "../../src/lib/index.ts";
-import type { FactsInput } from "../../src/scheduler/facts.ts";
-import { mayRunUnseen } from "../../src/scheduler/fencing.ts";
-import { WallTimes } from "../../src/scheduler/jobs/wall-times.ts";
-import { occupies } from "../../src/scheduler/placement/node-usage.ts";
-import { SilenceWatch } from "../../src/scheduler/silence-watch.ts";
-import { StopWatch } from "../../src/scheduler/stop-watch.ts";
+import type { SchedulerViewInput } from "../../src/scheduler/facts.ts";
+import { mayRunUnobserved } from "../../src/scheduler/fencing.ts";
+import { ClockSkewCorrector } from "../../src/scheduler/jobs/wall-times.ts";
+import { holdsResources } from "../../src/scheduler/placement/node-usage.ts";
+import { OutageTracker } from "../../src/scheduler/silence-watch.ts";
+import { FencedStopTracker } from "../../src/scheduler/stop-watch.ts";
 import {
   fenced,
   gone,
@@ -27,20 +27,20 @@ function seen(
   sketch: TaskSketch,
   node: NodeSketch = {},
   service: ServiceSketch = {},
-  more: Partial<FactsInput> = {},
+  more: Partial<SchedulerViewInput> = {},
 ) {
   const scene = new Scene(service, { a: sketch }, { n1: node });
   const [draft, a] = [scene.draft(more), scene.task("a")];
-  const { facts } = draft;
+  const { view: facts } = draft;
   return {
     lostAtMs: facts.lostAtMs(a),
     isLost: facts.isLost(a),
-    settledSinceMs: facts.settledSinceMs(a),
-    isKnown: facts.isKnownEverywhere(a),
+    settledSinceMs: facts.readySinceMs(a),
+    isKnown: facts.isRoutedEverywhere(a),
     hasEnded: facts.hasEnded(a),
     mayStillRun: facts.mayStillRun(a),
-    holdsRoom: occupies(a, facts),
-    isUnseen: mayRunUnseen(draft, scene.service, a),
+    holdsRoom: holdsResources(a, facts),
+    isUnseen: mayRunUnobserved(draft, scene.service, a),
     nextWakeMs: draft.outcome().nextWakeMs,
   };
 }
@@ -157,7 +157,7 @@ t.test("a node's report is trusted only for its own tasks", async (t) => {
 });
 
 t.test("an outage is timed from when this leader first saw it", async (t) => {
-  const watch = new SilenceWatch();
+  const watch = new OutageTracker();
   const ageAt = (ms: number, node: NodeSketch) =>
     watch.ages(new Scene({}, {}, { n1: node }).observations, ms).get(n1);
   t.strictSame(
@@ -169,30 +169,30 @@ t.test("an outage is timed from when this leader first saw it", async (t) => {
     ],
     [0, 2, undefined, 0],
   );
-  watch.forget();
+  watch.reset();
   t.equal(ageAt(9, lost), 0);
 });
 
 t.test("a fenced task's stop is timed from when this leader first saw it", async (t) => {
-  const watch = new StopWatch();
+  const watch = new FencedStopTracker();
   const ageAt = (ms: number, a: TaskSketch, service: ServiceSketch = fenced) =>
     watch.ages(new Scene(service, { a }).state, ms).get(taskId("a"));
   t.strictSame(
     [ageAt(1, {}), ageAt(2, gone), ageAt(5, gone), ageAt(6, gone, {}), ageAt(7, gone)],
     [undefined, 0, 3, undefined, 0],
   );
-  watch.forget();
+  watch.reset();
   t.equal(ageAt(9, gone), 0);
 });
 
 t.test("a reported time is trusted within a second of this leader's observation", async (t) => {
   const ageOf = (ms: number, before: NodeSketch = {}) => {
-    const times = new WallTimes();
-    times.inThePast(
+    const times = new ClockSkewCorrector();
+    times.correct(
       new Scene({}, { a: { status: { phase: "starting", sinceMs: now - ms } } }, { n1: before }),
       { wallMs: now, monotonicMs: 5 },
     );
-    const { observations } = times.inThePast(new Scene({}, { a: upFor(ms) }), {
+    const { observations } = times.correct(new Scene({}, { a: upFor(ms) }), {
       wallMs: now,
       monotonicMs: 5,
     });
@@ -214,7 +214,7 @@ t.test("future task and membership times are capped at now", async (t) => {
       { n2: { ...lost, sinceMs: ms } },
     );
   const { state, observations } = at(now);
-  t.strictSame(new WallTimes().inThePast(at(now + 1), { wallMs: now, monotonicMs: 5 }), {
+  t.strictSame(new ClockSkewCorrector().correct(at(now + 1), { wallMs: now, monotonicMs: 5 }), {
     state,
     observations,
   });

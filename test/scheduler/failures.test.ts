@@ -1,11 +1,11 @@
 import t from "tap";
 import { hasLeftVolumes, wasStoppedAsFailed } from "../../src/model/reasons/legacy/state.ts";
 import {
-  failuresAgainst,
+  countPlacementFailures,
+  countRestarts,
   isFailing,
-  isPassedOver,
-  moveToAnother,
-  restartsSoFar,
+  isSkippedByRollout,
+  rescheduleFailedStart,
 } from "../../src/scheduler/failures.ts";
 import {
   dependencyReason,
@@ -49,8 +49,8 @@ function judged(a: TaskSketch, service: ServiceSketch = {}, others: Tasks = {}, 
   const scene = new Scene(service, { a, ...others }, nodes);
   return {
     fails: isFailing(scene.facts(), scene.service, scene.task("a")),
-    isPassed: isPassedOver(scene.facts(), scene.service, scene.task("a")),
-    moves: moveToAnother(scene.draft(), scene.task("a")),
+    isPassed: isSkippedByRollout(scene.facts(), scene.service, scene.task("a")),
+    moves: rescheduleFailedStart(scene.draft(), scene.task("a")),
   };
 }
 
@@ -105,7 +105,7 @@ t.test("a failed start counts against its node for every slot of the revision", 
     },
   );
   t.strictSame(
-    [...failuresAgainst(scene.draft(), { service: web, slot: 1, only: undefined }, 1)],
+    [...countPlacementFailures(scene.draft(), { service: web, slot: 1, only: undefined }, 1)],
     [["n1", 2]],
   );
 });
@@ -176,7 +176,7 @@ t.test("failures from before a rollout was resumed are forgiven", async (t) => {
       e: { status: null },
     },
   );
-  t.strictSame(restartsSoFar(scene.draft(), web, scene.service), { a: 1, b: 2 });
+  t.strictSame(countRestarts(scene.draft(), web, scene.service), { a: 1, b: 2 });
 });
 
 t.test("a rollout skips a permanently down task whose failure was forgiven", async (t) => {

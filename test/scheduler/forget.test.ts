@@ -1,5 +1,5 @@
 import t from "tap";
-import { forgetEnded } from "../../src/scheduler/forget.ts";
+import { pruneStoppedTasks } from "../../src/scheduler/forget.ts";
 import { preemptedReason } from "../../src/scheduler/reasons.ts";
 import {
   draining,
@@ -25,7 +25,7 @@ import { web } from "./world.ts";
 function forgotten(...sketches: Parameters<typeof planOf>): readonly string[] {
   const scene = new Scene(...sketches);
   const draft = scene.draft();
-  forgetEnded(draft, web, scene.service);
+  pruneStoppedTasks(draft, web, scene.service);
   return draft.outcome().command?.forget ?? [];
 }
 

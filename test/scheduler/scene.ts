@@ -14,8 +14,12 @@ import {
   type Task,
   type TaskStatus,
 } from "../../src/model/state/index.ts";
-import { Draft } from "../../src/scheduler/draft.ts";
-import { defaultSchedulerSettings, Facts, type FactsInput } from "../../src/scheduler/facts.ts";
+import { PlanDraft } from "../../src/scheduler/draft.ts";
+import {
+  defaultSchedulerSettings,
+  SchedulerView,
+  type SchedulerViewInput,
+} from "../../src/scheduler/facts.ts";
 import { plan } from "../../src/scheduler/plan.ts";
 import { failedReason, updateReason } from "../../src/scheduler/reasons.ts";
 import { clusterNode, clusterOf, serviceSpec, task, template } from "../builders.ts";
@@ -156,12 +160,17 @@ export class Scene {
     return found;
   }
 
-  facts(more: Partial<FactsInput> = {}): Facts {
-    return new Facts({ ...this, settings: defaultSchedulerSettings, leaderSinceMs: 0, ...more });
+  facts(more: Partial<SchedulerViewInput> = {}): SchedulerView {
+    return new SchedulerView({
+      ...this,
+      settings: defaultSchedulerSettings,
+      leaderSinceMs: 0,
+      ...more,
+    });
   }
 
-  draft(more: Partial<FactsInput> = {}): Draft {
-    return new Draft(this.facts(more), newIds());
+  draft(more: Partial<SchedulerViewInput> = {}): PlanDraft {
+    return new PlanDraft(this.facts(more), newIds());
   }
 
   /** Runs one pass. `steps` summarizes its decisions. */

@@ -1,7 +1,7 @@
 import t from "tap";
 import { taskId } from "../../src/lib/index.ts";
 import { withVolumesLeft } from "../../src/scheduler/reasons.ts";
-import { stopsFirst } from "../../src/scheduler/rollout/stops-first.ts";
+import { requiresStopFirst } from "../../src/scheduler/rollout/stops-first.ts";
 import { failedAgo, gone, lost, Scene, sick, stepsOf, stopFirst } from "./scene.ts";
 
 t.test("failed slots are refilled only up to the replica count", async (t) => {
@@ -17,7 +17,7 @@ t.test("a scaled-down slot's task with anonymous volumes is pruned", async (t) =
 t.test("one leaving task with anonymous volumes makes its slot stop first", async (t) => {
   const scene = new Scene({ revision: 2 }, { a: {}, b: { status: { holdsVolumes: true } } });
   const withLeaving = (...ids: string[]) =>
-    stopsFirst(
+    requiresStopFirst(
       scene.draft(),
       scene.service,
       ids.map((id) => ({ task: scene.task(id), cause: "revision" })),

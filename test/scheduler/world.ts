@@ -31,10 +31,10 @@ import {
   type TaskStatus,
   tasksOf,
 } from "../../src/model/state/index.ts";
-import { WallTimes } from "../../src/scheduler/jobs/wall-times.ts";
+import { ClockSkewCorrector } from "../../src/scheduler/jobs/wall-times.ts";
 import { type Plan, plan } from "../../src/scheduler/plan.ts";
-import { SilenceWatch } from "../../src/scheduler/silence-watch.ts";
-import { StopWatch } from "../../src/scheduler/stop-watch.ts";
+import { OutageTracker } from "../../src/scheduler/silence-watch.ts";
+import { FencedStopTracker } from "../../src/scheduler/stop-watch.ts";
 import { clusterNode, clusterOf, serviceSpec } from "../builders.ts";
 
 export const web = serviceKey("shop", "web");
@@ -98,9 +98,9 @@ export class World {
   readonly #bodies = new Map<TaskId, Body>();
   readonly #random: Random;
   readonly #options: WorldOptions;
-  #wallTimes = new WallTimes();
-  readonly #silences = new SilenceWatch();
-  readonly #stops = new StopWatch();
+  #wallTimes = new ClockSkewCorrector();
+  readonly #silences = new OutageTracker();
+  readonly #stops = new FencedStopTracker();
   #ids = 0;
 
   constructor(nodes: readonly string[], options: WorldOptions = {}) {
@@ -185,9 +185,9 @@ export class World {
    * Simulates a new leader, which has the replicated state but none of its predecessor's timers.
    */
   changeLeader(): void {
-    this.#wallTimes = new WallTimes();
-    this.#silences.forget();
-    this.#stops.forget();
+    this.#wallTimes = new ClockSkewCorrector();
+    this.#silences.reset();
+    this.#stops.reset();
   }
 
   /** One pass of the scheduler; returns whether it decided anything. */
@@ -196,7 +196,7 @@ export class World {
     const monotonicMs = this.now - bootedMs;
     const wallMs = this.now + (this.#options.leaderAheadMs?.(this.now) ?? 0);
     this.lastPlan = plan({
-      ...this.#wallTimes.inThePast({ state, observations }, { wallMs, monotonicMs }),
+      ...this.#wallTimes.correct({ state, observations }, { wallMs, monotonicMs }),
       now: wallMs,
       silentForMs: this.#silences.ages(observations, monotonicMs),
       stoppedForMs: this.#stops.ages(state, monotonicMs),

@@ -8,7 +8,7 @@ import {
 } from "../../api/views/rollout/replica-failures.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import { nodeName, type TaskStatus, templateOf } from "../../model/state/index.ts";
-import type { Pending } from "../../scheduler/index.ts";
+import type { PendingReplica } from "../../scheduler/index.ts";
 import { describeFailure, type FailureContext, type FailureDescription } from "./failure.ts";
 import type { AlertContext, EvaluatedService } from "./scene.ts";
 import type { TaskObservation } from "./survey.ts";
@@ -26,7 +26,7 @@ const allHealthyCache = new WeakMap<readonly TaskObservation[], boolean>();
 export function findFailingSlots(
   context: AlertContext,
   { service, taskObservations: tasks, slotCount: slots }: EvaluatedService,
-  unplaced: readonly Pending[],
+  unplaced: readonly PendingReplica[],
 ): readonly FailingSlot[] {
   if (allHealthyCache.getOrInsertComputed(tasks, () => tasks.every(({ isWell }) => isWell)))
     return [];

@@ -7,7 +7,11 @@ import {
   findUnmetConstraint,
   reportedProbe,
 } from "../../model/state/index.ts";
-import { leastShort, type Refusal, type RefusalCode } from "../../scheduler/index.ts";
+import {
+  findSmallestShortfall,
+  type PlacementRefusal,
+  type RefusalCode,
+} from "../../scheduler/index.ts";
 import { type AlertAction, doctorAction, labelNodeAction, resumeNodeAction } from "./actions.ts";
 import { type AlertContext, type EvaluatedService, unreachableSinceMs } from "./scene.ts";
 import { adoptVolumeAction, lostDataRemedy, resetVolumeAction } from "./storage.ts";
@@ -42,7 +46,7 @@ const filterOrder: readonly RefusalCode[] = [
   "no_report",
 ];
 
-type NodeRejection = Refusal & { readonly node: ClusterNode };
+type NodeRejection = PlacementRefusal & { readonly node: ClusterNode };
 
 /**
  * Describes the blocker on the nodes that passed the most filters. Other rejections are irrelevant.
@@ -50,7 +54,7 @@ type NodeRejection = Refusal & { readonly node: ClusterNode };
 export function findSchedulingBlocker(
   context: AlertContext,
   subject: EvaluatedService,
-  refusals: readonly Refusal[],
+  refusals: readonly PlacementRefusal[],
   tasks: number,
 ): SchedulingBlocker {
   const all = refusals
@@ -81,7 +85,7 @@ export function findSchedulingBlocker(
 function resolveRejection(
   { state, observations }: AlertContext,
   { service }: EvaluatedService,
-  refusal: Refusal,
+  refusal: PlacementRefusal,
 ): NodeRejection[] {
   const node = state.nodes.get(refusal.nodeId);
   if (node === undefined) return [];
@@ -259,7 +263,7 @@ function describeShortage(
   { first, nearest, all, volume, tasks }: RejectionSummary,
 ): SchedulingBlocker {
   // The same node that `skein why` names.
-  const best = leastShort(all);
+  const best = findSmallestShortfall(all);
   const { code } = best ?? first;
   const what = code === "insufficient_cpu" ? "cpuMillis" : "memoryBytes";
   const text = what === "cpuMillis" ? formatCpus : formatBytes;

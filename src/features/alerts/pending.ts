@@ -11,7 +11,7 @@ import {
   onsetKeys,
   taskResources,
 } from "../../model/state/index.ts";
-import type { Pending } from "../../scheduler/index.ts";
+import type { PendingReplica } from "../../scheduler/index.ts";
 import { resumeNodeAction, scaleAction, startAction, whyAction } from "./actions.ts";
 import { type AlertCandidate, nodeSubject, serviceSubject } from "./concern.ts";
 import { isQuorumLost } from "./decisions.ts";
@@ -56,8 +56,8 @@ export function mayBePending(
 export function findVacantSlots(
   context: AlertContext,
   subject: EvaluatedService,
-  pending: readonly Pending[],
-): readonly Pending[] {
+  pending: readonly PendingReplica[],
+): readonly PendingReplica[] {
   return pending.filter(
     (each) => each.cause === "unplaceable" && findSlotTasks(context, subject, each).length === 0,
   );
@@ -67,7 +67,7 @@ export function findVacantSlots(
 export function detectPendingAlerts(
   context: AlertContext,
   subject: EvaluatedService,
-  pending: readonly Pending[],
+  pending: readonly PendingReplica[],
 ): readonly AlertCandidate[] {
   // Without a quorum nothing is replaced, and tasks on unreachable nodes may still be running.
   const groups = Map.groupBy(
@@ -180,7 +180,7 @@ function drainBlockedAlert(
 export function detectDependencyAlerts(
   context: AlertContext,
   subject: EvaluatedService,
-  pending: readonly Pending[],
+  pending: readonly PendingReplica[],
   broken: ReadonlySet<string>,
 ): readonly AlertCandidate[] {
   const { key, service, taskObservations } = subject;
@@ -237,7 +237,7 @@ function pendingSinceMs(context: AlertContext, { key }: EvaluatedService): numbe
 function findSlotTasks(
   { state }: AlertContext,
   { taskObservations }: EvaluatedService,
-  { slot, nodeName: only }: Pending,
+  { slot, nodeName: only }: PendingReplica,
 ): readonly TaskObservation[] {
   return taskObservations.filter(
     ({ task }) =>
@@ -249,7 +249,7 @@ function findSlotTasks(
 /** Whether stopping tasks are about to release resources on a node that lacks them. */
 function isCapacityBeingFreed(
   { state, taskObservations }: AlertContext,
-  slot: Pending | undefined,
+  slot: PendingReplica | undefined,
 ): boolean {
   const short = new Set(
     slot?.nodes

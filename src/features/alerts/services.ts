@@ -12,7 +12,7 @@ import {
   nodeName,
   templateOf,
 } from "../../model/state/index.ts";
-import type { Pending } from "../../scheduler/index.ts";
+import type { PendingReplica } from "../../scheduler/index.ts";
 import {
   type AlertAction,
   commandAction,
@@ -48,7 +48,7 @@ const reasonsWithLogs: ReadonlySet<AlertReason> = new Set([
 export function detectServiceAlerts(
   context: AlertContext,
   subject: EvaluatedService,
-  unplaced: readonly Pending[],
+  unplaced: readonly PendingReplica[],
 ): readonly AlertCandidate[] {
   const { service } = subject;
   const failing = findFailingSlots(context, subject, unplaced);

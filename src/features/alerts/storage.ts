@@ -1,6 +1,6 @@
 import { shellQuoteIfNeeded } from "../../lib/index.ts";
 import { allStorageMounts, describeLoss, locationNodeName } from "../../model/state/index.ts";
-import type { Pending } from "../../scheduler/index.ts";
+import type { PendingReplica } from "../../scheduler/index.ts";
 import { type AlertAction, commandAction } from "./actions.ts";
 import { type AlertCandidate, serviceSubject } from "./concern.ts";
 import type { AlertContext } from "./scene.ts";
@@ -55,7 +55,7 @@ export function detectStorageAlerts({ state }: AlertContext): readonly AlertCand
 /** Whether a replica is pending for lost data that has its own alert. */
 export function isCoveredByDataLoss(
   losses: readonly AlertCandidate[],
-  { service, nodes }: Pending,
+  { service, nodes }: PendingReplica,
 ): boolean {
   const { object } = serviceSubject(service, "data_lost");
   return (

@@ -2,7 +2,7 @@
 
 import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
 import { apply, areRevisionsEquivalent, type Service } from "../../model/state/index.ts";
-import { wouldFindPlace } from "../../scheduler/index.ts";
+import { isSchedulable } from "../../scheduler/index.ts";
 import { type AlertAction, rollbackAction } from "./actions.ts";
 import type { AlertContext, AlertInputs, EvaluatedService } from "./scene.ts";
 
@@ -38,7 +38,7 @@ export class RollbackChecker {
     let cached = this.#cache.get(service);
     const isFresh = cached !== undefined && Math.abs(nowMs - cached.atMs) < cacheTtlMs;
     if (!isFresh || cacheKey.some((each, i) => each !== cached?.cacheKey[i])) {
-      const fits = wouldFindPlace({ state: after.state, observations, now: nowMs }, key);
+      const fits = isSchedulable({ state: after.state, observations, now: nowMs }, key);
       cached = { cacheKey, atMs: nowMs, fits };
       this.#cache.set(service, cached);
     }

@@ -21,10 +21,10 @@ import {
 import {
   compareOutcome,
   explainService,
-  type Pending,
+  type PendingReplica,
+  suggestPlacementRemedy,
   whatIf,
-  whatWouldHelp,
-  withoutLost,
+  withoutTasksOn,
 } from "../../scheduler/index.ts";
 import { type SimulatedLoad, simulateLoad } from "../autoscale/index.ts";
 
@@ -121,7 +121,7 @@ function outcomeView(
   if (result.kind === "rejected") throw rejectionError(result);
   const killed = new Set(kill);
   const undecided = explainQuorumLoss(facts, killed);
-  const after = undecided === "" ? result.state : withoutLost(state, killed);
+  const after = undecided === "" ? result.state : withoutTasksOn(state, killed);
   const services = compareOutcome(state, after).map(({ moves, ...counts }) => ({
     ...counts,
     moves: moves.map(({ slot, from, to }) => ({
@@ -156,7 +156,7 @@ function sortByNodeName<Each extends { readonly nodeName: string }>(
   return nodes.toSorted((a, b) => compareText(a.nodeName, b.nodeName));
 }
 
-function pendingView(pending: Pending): PendingView {
+function pendingView(pending: PendingReplica): PendingView {
   const { service, slot, nodeName: node = null, cause, reason, message, details, nodes } = pending;
   return {
     service,
@@ -171,6 +171,6 @@ function pendingView(pending: Pending): PendingView {
       fits: false,
       message: refusal.message,
     })),
-    wouldHelp: cause === "unplaceable" ? whatWouldHelp(nodes) : "",
+    wouldHelp: cause === "unplaceable" ? suggestPlacementRemedy(nodes) : "",
   };
 }

@@ -24,7 +24,7 @@ export type RefusalCode =
 type Amounts = { readonly cpuMillis: number; readonly memoryBytes: number };
 
 /** Why one node cannot take a task: the first predicate that failed, with its numbers. */
-export type Refusal = {
+export type PlacementRefusal = {
   readonly nodeId: NodeId;
   readonly nodeName: string;
   readonly code: RefusalCode;
@@ -44,7 +44,7 @@ export type Refusal = {
 };
 
 /** Why one replica is pending. */
-export type Pending = PendingReason & {
+export type PendingReplica = PendingReason & {
   readonly service: ServiceKey;
   readonly slot: number;
   /** For a global service, the node that lacks its task. */
@@ -56,23 +56,23 @@ export type Pending = PendingReason & {
    * - `waiting_for_dependency`: a dependency is not met, or its image is unavailable.
    */
   readonly cause: "unplaceable" | "backing_off" | "waiting_for_stop" | "waiting_for_dependency";
-  readonly nodes: readonly Refusal[];
+  readonly nodes: readonly PlacementRefusal[];
   /** Wall clock, ms. */
   readonly retryAtMs?: number;
 };
 
 /** The pending replicas of each service that has any. */
-export type Explanations = ReadonlyMap<ServiceKey, readonly Pending[]>;
+export type Explanations = ReadonlyMap<ServiceKey, readonly PendingReplica[]>;
 
-type Replica = Pick<Pending, "service" | "slot" | "nodeName">;
+type Replica = Pick<PendingReplica, "service" | "slot" | "nodeName">;
 
 /** `predicate` continues a sentence that begins with the task's name. */
-function pending(
+function buildPending(
   { service, slot, nodeName }: Replica,
   reason: keyof typeof pendingCauses,
   predicate: string,
   details: PendingReason["details"] = {},
-): Pending {
+): PendingReplica {
   const task = `${service}.${nodeName ?? slot}`;
   return {
     service,
@@ -87,87 +87,93 @@ function pending(
 }
 
 export function explainUnplaceable(
-  place: Replica,
-  refusals: readonly Refusal[],
+  replica: Replica,
+  refusals: readonly PlacementRefusal[],
   /** The stop reason of its last task, if that was preempted. */
   preempted?: string,
-): Pending {
+): PendingReplica {
   const waiting = refusals.find(({ wait }) => wait !== undefined);
-  if (waiting?.wait) return pending(place, waiting.wait, `is waiting: ${waiting.message}.`);
+  if (waiting?.wait) return buildPending(replica, waiting.wait, `is waiting: ${waiting.message}.`);
   const nodes = [...Map.groupBy(refusals.toSorted(byName), ({ message }) => message)]
-    .map(([message, alike]) => `${alike.map(({ nodeName }) => nodeName).join(", ")}: ${message}`)
+    .map(([message, group]) => `${group.map(({ nodeName }) => nodeName).join(", ")}: ${message}`)
     .join("; ");
   const before = preempted === undefined ? "" : ` ${preempted}`;
   const help = refusals.some(({ decision }) => decision)
-    ? ` Resolve it by ${whatWouldHelp(refusals)}.`
+    ? ` Resolve it by ${suggestPlacementRemedy(refusals)}.`
     : "";
   const predicate = `is pending: ${nodes || "the cluster has no eligible node"}.${before}${help}`;
   const volume = refusals.toSorted(byName).find((each) => each.volume !== undefined)?.volume;
-  return { ...pending(place, "unplaceable", predicate, volume ? { volume } : {}), nodes: refusals };
+  return {
+    ...buildPending(replica, "unplaceable", predicate, volume ? { volume } : {}),
+    nodes: refusals,
+  };
 }
 
-export function explainBackOff(
-  place: Replica,
+export function explainBackoff(
+  replica: Replica,
   {
     failures,
     retryAtMs,
     now,
   }: { readonly failures: number; readonly retryAtMs: number; readonly now: number },
-): Pending {
+): PendingReplica {
   // This counts tasks. Each may have been restarted many times.
   const tasks = failures === 1 ? "" : ` with ${failures} tasks in a row`;
   const seconds = Math.max(1, Math.ceil((retryAtMs - now) / 1_000));
   const predicate = `has failed${tasks}; a new task is tried in ${seconds} s.`;
-  return { ...pending(place, "backing_off", predicate), retryAtMs };
+  return { ...buildPending(replica, "backing_off", predicate), retryAtMs };
 }
 
 /** Explains that a replica waits for preempted or already stopping tasks to exit. */
-export function explainMakingRoom(
-  place: Replica,
+export function explainPreempting(
+  replica: Replica,
   { nodeName, victims }: { readonly nodeName: string; readonly victims: readonly string[] },
-): Pending {
-  const whom = victims.length === 0 ? "other tasks" : victims.join(", ");
-  const predicate = `waits for room on ${nodeName}: ${whom} must stop first.`;
-  return pending(place, "preempting", predicate, { node: nodeName });
+): PendingReplica {
+  const blockers = victims.length === 0 ? "other tasks" : victims.join(", ");
+  const predicate = `waits for room on ${nodeName}: ${blockers} must stop first.`;
+  return buildPending(replica, "preempting", predicate, { node: nodeName });
 }
 
-export function explainWaitingForStop(place: Replica, nodeName: string): Pending {
+export function explainWaitingForStop(replica: Replica, nodeName: string): PendingReplica {
   const predicate = `waits until its predecessor on ${nodeName} has stopped.`;
-  return pending(place, "awaiting_stop", predicate, { node: nodeName });
+  return buildPending(replica, "awaiting_stop", predicate, { node: nodeName });
 }
 
 export function explainAwaitedImage(
-  place: Replica,
+  replica: Replica,
   { image, nodeName }: { readonly image: string; readonly nodeName: string },
-): Pending {
+): PendingReplica {
   const predicate = `is updated when ${nodeName} has fetched ${image}.`;
-  return pending(place, "fetching_image", predicate, { node: nodeName, image });
+  return buildPending(replica, "fetching_image", predicate, { node: nodeName, image });
 }
 
 export function explainMissingImage(
-  place: Replica,
+  replica: Replica,
   {
     image,
     nodeName,
     message,
   }: { readonly image: string; readonly nodeName: string; readonly message: string },
-): Pending {
+): PendingReplica {
   const predicate = `is not updated: ${nodeName} cannot fetch ${image}: ${message}`;
-  return pending(place, "image_unavailable", predicate, { node: nodeName, image });
+  return buildPending(replica, "image_unavailable", predicate, { node: nodeName, image });
 }
 
 /** `text` continues "waits for". */
 export type UnmetDependency = { readonly text: string; readonly details: PendingReason["details"] };
 
-export function explainDependency(place: Replica, { text, details }: UnmetDependency): Pending {
-  return pending(place, "dependency", `waits for ${text}.`, details);
+export function explainDependency(
+  replica: Replica,
+  { text, details }: UnmetDependency,
+): PendingReplica {
+  return buildPending(replica, "dependency", `waits for ${text}.`, details);
 }
 
 /**
  * Suggests the smallest change that would make a replica schedulable. Empty if there is no simple
  * one.
  */
-export function whatWouldHelp(refusals: readonly Refusal[]): string {
+export function suggestPlacementRemedy(refusals: readonly PlacementRefusal[]): string {
   const { decision, volume = "" } = refusals.find((each) => each.decision !== undefined) ?? {};
   if (decision === "lost")
     return `restoring the data, or starting empty with \`skein volume reset ${shellQuoteIfNeeded(volume)}\``;
@@ -175,70 +181,75 @@ export function whatWouldHelp(refusals: readonly Refusal[]): string {
     return `choosing a copy with \`skein volume adopt ${volume} --node NODE\``;
   // A task must run where its data is, so no other node helps, not even a new one.
   if (refusals.some(({ code }) => code === "volume_elsewhere")) {
-    const homes = refusals.filter(({ code }) => code !== "volume_elsewhere");
-    const home = leastShort(homes) ?? homes.toSorted(byName)[0];
-    return home === undefined ? "" : whatWouldHelpAtHome(home);
+    const dataNodes = refusals.filter(({ code }) => code !== "volume_elsewhere");
+    const dataNode = findSmallestShortfall(dataNodes) ?? dataNodes.toSorted(byName)[0];
+    return dataNode === undefined ? "" : suggestDataNodeRemedy(dataNode);
   }
-  const least = leastShort(refusals);
+  const least = findSmallestShortfall(refusals);
   const others = "adding a node that fits";
   return least === undefined
-    ? (largerMachine(refusals) ?? others)
-    : `${freeing(least)}, or ${others}`;
+    ? (suggestLargerNode(refusals) ?? others)
+    : `${suggestFreeing(least)}, or ${others}`;
 }
 
 /** Finds the node with the smallest shortfall. Ties are broken by name. */
-export function leastShort(refusals: readonly Refusal[]): Refusal | undefined {
+export function findSmallestShortfall(
+  refusals: readonly PlacementRefusal[],
+): PlacementRefusal | undefined {
   return refusals
     .filter(({ missing, tooSmall }) => missing !== undefined && tooSmall === undefined)
     .sort((a, b) => shortfall(a) - shortfall(b) || byName(a, b))[0];
 }
 
-function byName(a: Refusal, b: Refusal): number {
+function byName(a: PlacementRefusal, b: PlacementRefusal): number {
   return compareText(a.nodeName, b.nodeName);
 }
 
 /** Describes the node that would be needed, if no existing one is large enough even when empty. */
-function largerMachine(refusals: readonly Refusal[]): string | undefined {
+function suggestLargerNode(refusals: readonly PlacementRefusal[]): string | undefined {
   const small = refusals.flatMap(({ tooSmall }) => tooSmall ?? []);
   const needs = small[0]?.needs;
   if (needs === undefined) return undefined;
   const cpuMillis = Math.max(...small.map(({ capacity }) => capacity.cpuMillis));
   const memoryBytes = Math.max(...small.map(({ capacity }) => capacity.memoryBytes));
-  const wantedCpu = formatCpus(needs.cpuMillis);
-  const wantedMemory = `${formatBytes(needs.memoryBytes)} of memory`;
+  const neededCpu = formatCpus(needs.cpuMillis);
+  const neededMemory = `${formatBytes(needs.memoryBytes)} of memory`;
   const short = [
     ...(needs.cpuMillis > cpuMillis
-      ? [{ wanted: wantedCpu, most: formatCpusCompact(cpuMillis) }]
+      ? [{ needed: neededCpu, most: formatCpusCompact(cpuMillis) }]
       : []),
     ...(needs.memoryBytes > memoryBytes
-      ? [{ wanted: wantedMemory, most: formatBytes(memoryBytes) }]
+      ? [{ needed: neededMemory, most: formatBytes(memoryBytes) }]
       : []),
   ];
-  if (short.length === 0) return `a node with ${wantedCpu} and ${wantedMemory}; none has both`;
+  if (short.length === 0) return `a node with ${neededCpu} and ${neededMemory}; none has both`;
   // An ineligible node, such as a drained one, may be larger.
   const largest = small.length === refusals.length ? "the largest" : "the largest eligible one";
-  const [wanted, most] = [short.map((each) => each.wanted), short.map((each) => each.most)];
-  return `a node with ${wanted.join(" and ")}; ${largest} has ${most.join(" and ")}`;
+  const [needed, most] = [short.map((each) => each.needed), short.map((each) => each.most)];
+  return `a node with ${needed.join(" and ")}; ${largest} has ${most.join(" and ")}`;
 }
 
-function whatWouldHelpAtHome(refusal: Refusal): string {
+function suggestDataNodeRemedy(refusal: PlacementRefusal): string {
   const { code, nodeName, missing, tooSmall } = refusal;
   if (tooSmall !== undefined) {
     const { cpuMillis, memoryBytes } = tooSmall.capacity;
     return `reserving no more than ${nodeName} has, where the data is: ${formatCpus(cpuMillis)} and ${formatBytes(memoryBytes)}`;
   }
-  if (missing !== undefined) return freeing(refusal);
+  if (missing !== undefined) return suggestFreeing(refusal);
   if (code === "not_alive") return `bringing back ${nodeName}, which has the data`;
   if (code === "draining") return `resuming ${nodeName}, which has the data`;
   return "";
 }
 
-function freeing({ nodeName, missing: { cpuMillis, memoryBytes = 0 } = {} }: Refusal): string {
+function suggestFreeing({
+  nodeName,
+  missing: { cpuMillis, memoryBytes = 0 } = {},
+}: PlacementRefusal): string {
   const amount = cpuMillis === undefined ? formatBytes(memoryBytes) : formatCpus(cpuMillis);
   return `freeing ${amount} on ${nodeName}`;
 }
 
 /** Combines CPU and memory into one number, counting a core as 4 GiB. */
-function shortfall({ missing }: Refusal): number {
+function shortfall({ missing }: PlacementRefusal): number {
   return (missing?.cpuMillis ?? 0) / 1_000 + (missing?.memoryBytes ?? 0) / (4 * 2 ** 30);
 }

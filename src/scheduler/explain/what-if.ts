@@ -18,7 +18,7 @@ import { plan } from "../plan.ts";
 import type { Explanations } from "./explain.ts";
 
 /** The hypothetical changes to simulate. */
-export type Supposition = {
+export type WhatIfScenario = {
   /** Commands that deploy or scale services. They are never proposed. */
   readonly commands: readonly Command[];
   /** Nodes that fail permanently. */
@@ -27,7 +27,7 @@ export type Supposition = {
   readonly addNodes: readonly { readonly cpuMillis: number; readonly memoryBytes: number }[];
 };
 
-export type WhatIf =
+export type WhatIfResult =
   | {
       readonly kind: "planned";
       /** The final state. It has no tasks on failed nodes, even if they were not replaced. */
@@ -50,24 +50,24 @@ const maxRounds = 500;
 /** Simulated time per round. It outlasts any backoff, but an update's delay may be longer. */
 const roundMs = 120_000;
 /** The failure time of simulated failed nodes, so that all replacement delays have passed. */
-const sinceEverMs = Number.NEGATIVE_INFINITY;
+const infinitePastMs = Number.NEGATIVE_INFINITY;
 
 /**
  * Runs the real scheduler and state machine in a loop until nothing is left to plan, assuming that
  * every started task becomes healthy.
  */
-export function whatIf(input: WhatIfInput, supposition: Supposition): WhatIf {
-  let state = withoutTime(withNodes(input.state, supposition));
-  for (const command of supposition.commands) {
+export function whatIf(input: WhatIfInput, scenario: WhatIfScenario): WhatIfResult {
+  let state = withoutTimeDependence(withNodes(input.state, scenario));
+  for (const command of scenario.commands) {
     const applied = apply(state, state.index + 1, command);
     if (applied.outcome.kind === "rejected") return applied.outcome;
-    state = withoutTime(applied.state);
+    state = withoutTimeDependence(applied.state);
   }
-  const gone = new Set(supposition.kill);
-  const [like] = input.observations.reports.values();
+  const gone = new Set(scenario.kill);
+  const [sample] = input.observations.reports.values();
   const reports = new Map([
     ...input.observations.reports,
-    ...reportsOfNew(supposition.addNodes, like),
+    ...simulateNewReports(scenario.addNodes, sample),
   ]);
   const known: Observations = { members: input.observations.members, reports };
   const settings = input.settings === undefined ? {} : { settings: input.settings };
@@ -75,7 +75,7 @@ export function whatIf(input: WhatIfInput, supposition: Supposition): WhatIf {
   let now = input.now;
   let explanations: Explanations = new Map();
   for (let round = 0; round < maxRounds; round += 1) {
-    const observations = supposed(known, state, { gone, now });
+    const observations = simulateObservations(known, state, { gone, now });
     const newTaskId = () => {
       created += 1;
       return taskId(`supposed-${created}`);
@@ -92,10 +92,15 @@ export function whatIf(input: WhatIfInput, supposition: Supposition): WhatIf {
     } else if (step.nextWakeMs !== undefined && (round === 0 || isUpdating(state))) {
       now = Math.max(now, step.nextWakeMs);
     } else {
-      return { kind: "planned", state: withoutLost(state, gone), explanations, isComplete: true };
+      return {
+        kind: "planned",
+        state: withoutTasksOn(state, gone),
+        explanations,
+        isComplete: true,
+      };
     }
   }
-  return { kind: "planned", state: withoutLost(state, gone), explanations, isComplete: false };
+  return { kind: "planned", state: withoutTasksOn(state, gone), explanations, isComplete: false };
 }
 
 function isUpdating({ tasks, services }: ClusterState): boolean {
@@ -111,12 +116,12 @@ function isUpdating({ tasks, services }: ClusterState): boolean {
  * Drops the tasks on failed nodes. The real state keeps those that cannot move, in case the node
  * returns.
  */
-export function withoutLost(state: ClusterState, gone: ReadonlySet<NodeId>): ClusterState {
+export function withoutTasksOn(state: ClusterState, gone: ReadonlySet<NodeId>): ClusterState {
   const left = [...state.tasks].filter(([, task]) => !gone.has(task.nodeId));
   return { ...state, tasks: new Map(left) };
 }
 
-function withNodes(state: ClusterState, { addNodes }: Supposition): ClusterState {
+function withNodes(state: ClusterState, { addNodes }: WhatIfScenario): ClusterState {
   const nodes = new Map(state.nodes);
   for (const i of addNodes.keys()) {
     const id = nodeId(`new-${i + 1}`);
@@ -130,7 +135,7 @@ function withNodes(state: ClusterState, { addNodes }: Supposition): ClusterState
  * Suspends schedules and drops dependencies. Simulated hours must not trigger jobs, and the result
  * is about where tasks run, not when.
  */
-function withoutTime(state: ClusterState): ClusterState {
+function withoutTimeDependence(state: ClusterState): ClusterState {
   const services = new Map(state.services);
   for (const [key, service] of services) {
     const { schedule, dependsOn } = service.spec;
@@ -142,7 +147,7 @@ function withoutTime(state: ClusterState): ClusterState {
   return { ...state, services };
 }
 
-function supposed(
+function simulateObservations(
   { members, reports }: Observations,
   state: ClusterState,
   { gone, now }: { readonly gone: ReadonlySet<NodeId>; readonly now: number },
@@ -152,15 +157,15 @@ function supposed(
   const nextReports = new Map<NodeId, NodeReport>();
   for (const id of state.nodes.keys()) {
     if (gone.has(id)) {
-      nextMembers.set(id, { status: "failed", sinceMs: sinceEverMs });
+      nextMembers.set(id, { status: "failed", sinceMs: infinitePastMs });
       continue;
     }
     const status = members.get(id)?.status ?? "alive";
     // Nodes that are down stay down. Suspect nodes count as alive.
-    const isAway = status === "failed" || status === "left";
+    const isDown = status === "failed" || status === "left";
     nextMembers.set(
       id,
-      isAway ? { status, sinceMs: sinceEverMs } : { status: "alive", sinceMs: 0 },
+      isDown ? { status, sinceMs: infinitePastMs } : { status: "alive", sinceMs: 0 },
     );
     const report = reports.get(id);
     if (report === undefined) continue;
@@ -168,7 +173,7 @@ function supposed(
     const own = byNode.get(id) ?? [];
     const tasks = own
       .filter(({ desired }) => desired === "running")
-      .map((task) => statusOf(task, statuses.get(task.id), now));
+      .map((task) => simulateStatus(task, statuses.get(task.id), now));
     const images = [
       ...new Set(own.flatMap((task) => imagesToPrefetch(state, task, undefined))),
     ].map((image) => ({ image, isThere: true, failures: 0 }));
@@ -182,7 +187,7 @@ function supposed(
 }
 
 /** Reports a task as running, unless it has already terminated. */
-function statusOf(task: Task, known: TaskStatus | undefined, now: number): TaskStatus {
+function simulateStatus(task: Task, known: TaskStatus | undefined, now: number): TaskStatus {
   if (known?.phase === "completed" || known?.phase === "failed") return known;
   return {
     taskId: task.id,
@@ -197,20 +202,20 @@ function statusOf(task: Task, known: TaskStatus | undefined, now: number): TaskS
 }
 
 /** The reports that the added nodes would send. */
-function reportsOfNew(
-  addNodes: Supposition["addNodes"],
-  like: NodeReport | undefined,
+function simulateNewReports(
+  addNodes: WhatIfScenario["addNodes"],
+  sample: NodeReport | undefined,
 ): readonly (readonly [NodeId, NodeReport])[] {
   return addNodes.map((capacity, i) => {
     const id = nodeId(`new-${i + 1}`);
     const report: NodeReport = {
       nodeId: id,
-      skeinVersion: like?.skeinVersion ?? "",
-      runtime: like?.runtime ?? "docker",
-      runtimeVersion: like?.runtimeVersion ?? "",
-      platform: like?.platform ?? { os: "linux", arch: "amd64" },
+      skeinVersion: sample?.skeinVersion ?? "",
+      runtime: sample?.runtime ?? "docker",
+      runtimeVersion: sample?.runtimeVersion ?? "",
+      platform: sample?.platform ?? { os: "linux", arch: "amd64" },
       capacity,
-      httpPort: like?.httpPort ?? 80,
+      httpPort: sample?.httpPort ?? 80,
       routesIndex: 0,
       appliedIndex: 0,
       tasks: [],
@@ -238,10 +243,10 @@ export type ServiceOutcome = {
 export function compareOutcome(before: ClusterState, after: ClusterState): ServiceOutcome[] {
   const keys = new Set([...before.services.keys(), ...after.services.keys()]);
   return [...keys].sort().flatMap((service) => {
-    const old = placesOf(before, service);
-    const next = placesOf(after, service);
-    const moves = [...new Set([...old.keys(), ...next.keys()])].flatMap((place) => {
-      const [from, to] = [old.get(place), next.get(place)];
+    const old = tasksBySlot(before, service);
+    const next = tasksBySlot(after, service);
+    const moves = [...new Set([...old.keys(), ...next.keys()])].flatMap((slotKey) => {
+      const [from, to] = [old.get(slotKey), next.get(slotKey)];
       if (from?.id === to?.id) return [];
       return [{ slot: to?.slot ?? from?.slot ?? 0, from: from?.nodeId, to: to?.nodeId }];
     });
@@ -250,15 +255,15 @@ export function compareOutcome(before: ClusterState, after: ClusterState): Servi
   });
 }
 
-function placesOf(state: ClusterState, service: ServiceKey): ReadonlyMap<string, Task> {
+function tasksBySlot(state: ClusterState, service: ServiceKey): ReadonlyMap<string, Task> {
   const kind = state.services.get(service)?.spec.mode.kind;
   const perNode = kind === "global" || kind === "global-job";
-  const places = new Map<string, Task>();
+  const slots = new Map<string, Task>();
   for (const task of state.tasks.values()) {
     if (task.service !== service || task.desired !== "running" || task.result !== undefined) {
       continue;
     }
-    places.set(perNode ? task.nodeId : String(task.slot), task);
+    slots.set(perNode ? task.nodeId : String(task.slot), task);
   }
-  return places;
+  return slots;
 }

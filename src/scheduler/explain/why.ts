@@ -4,14 +4,19 @@
 import { type NodeId, type ServiceKey, taskId } from "../../lib/index.ts";
 import { runsPerNode } from "../../model/spec/index.ts";
 import type { ClusterState, Observations } from "../../model/state/index.ts";
-import { countByNode, Draft } from "../draft.ts";
-import { defaultSchedulerSettings, Facts, priorityOf } from "../facts.ts";
+import { countByNode, PlanDraft } from "../draft.ts";
+import { defaultSchedulerSettings, priorityOf, SchedulerView } from "../facts.ts";
 import { NodeUsages } from "../placement/node-usage.ts";
 import { describeLoad } from "../placement/placement.ts";
 import type { PlacementRequest } from "../placement/placement-request.ts";
-import { fitsWhenEmpty, type Needs, needsOf, refusalOf } from "../placement/refusal.ts";
+import {
+  checkFeasibility,
+  fitsWhenEmpty,
+  type TaskRequirements,
+  taskRequirements,
+} from "../placement/refusal.ts";
 import { type Plan, type PlanInput, plan } from "../plan.ts";
-import type { Pending } from "./explain.ts";
+import type { PendingReplica } from "./explain.ts";
 
 /** Whether one node could take another task of a service, and why. */
 export type NodeVerdict = {
@@ -22,7 +27,7 @@ export type NodeVerdict = {
 };
 
 export type ServiceExplanation = {
-  readonly pending: readonly Pending[];
+  readonly pending: readonly PendingReplica[];
   readonly nodes: readonly NodeVerdict[];
   /** The wall-clock time at which an update that waits for its `delay` continues. */
   readonly delayedUntilMs: number | undefined;
@@ -46,10 +51,10 @@ export function explainService(
   const newTaskId = () => taskId("dry-run");
   const { explanations, delayedUntilMs } = plan({ ...input, newTaskId });
   const leaderSinceMs = Number.NEGATIVE_INFINITY;
-  const facts = new Facts({ ...input, settings: defaultSchedulerSettings, leaderSinceMs });
-  const draft = new Draft(facts, newTaskId);
-  const siblings = countByNode(draft.activeOf(key));
-  const slots = draft.runningOf(key).map(({ slot }) => slot);
+  const view = new SchedulerView({ ...input, settings: defaultSchedulerSettings, leaderSinceMs });
+  const draft = new PlanDraft(view, newTaskId);
+  const siblings = countByNode(draft.activeTasks(key));
+  const slots = draft.runningTasks(key).map(({ slot }) => slot);
   const request = {
     service,
     template: service.spec.template,
@@ -60,13 +65,13 @@ export function explainService(
     leaving: new Set<never>(),
   };
   const isPerNode = runsPerNode(service.spec.mode);
-  const needs = lastingNeeds(facts, draft.usages, request);
-  const nodes = facts.nodesInOrder.map((node): NodeVerdict => {
+  const needs = permanentRequirements(view, draft.usages, request);
+  const nodes = view.nodesInOrder.map((node): NodeVerdict => {
     const { id, name } = node.node;
-    if (isPerNode && siblings.has(id) && facts.isAlive(id)) {
+    if (isPerNode && siblings.has(id) && view.isAlive(id)) {
       return { nodeId: id, nodeName: name, fits: false, message: "it already runs its one task" };
     }
-    const refusal = refusalOf(facts, draft.usages, request, node, needs);
+    const refusal = checkFeasibility(view, draft.usages, request, node, needs);
     const message = refusal?.message ?? describeLoad(draft.usages, request, node);
     return { nodeId: id, nodeName: name, fits: refusal === undefined, message };
   });
@@ -74,14 +79,14 @@ export function explainService(
 }
 
 /** Whether any node could take a task of a service if the service's current tasks were gone. */
-export function wouldFindPlace(
+export function isSchedulable(
   input: Pick<PlanInput, "state" | "observations" | "now">,
   key: ServiceKey,
 ): boolean {
   const service = input.state.services.get(key);
   if (service === undefined) return false;
   const tasks = new Map(input.state.tasks.entries().filter(([, task]) => task.service !== key));
-  const facts = new Facts({
+  const view = new SchedulerView({
     ...input,
     state: { ...input.state, tasks },
     settings: defaultSchedulerSettings,
@@ -97,17 +102,21 @@ export function wouldFindPlace(
     leaving: new Set<never>(),
   };
   // It could preempt other services.
-  if (priorityOf(service) > facts.lowestPriority) return fitsWhenEmpty(facts, request);
-  const usages = new NodeUsages(facts);
-  const needs = lastingNeeds(facts, usages, request);
-  return facts.nodesInOrder.some(
-    (node) => refusalOf(facts, usages, request, node, needs) === undefined,
+  if (priorityOf(service) > view.lowestPriority) return fitsWhenEmpty(view, request);
+  const usages = new NodeUsages(view);
+  const needs = permanentRequirements(view, usages, request);
+  return view.nodesInOrder.some(
+    (node) => checkFeasibility(view, usages, request, node, needs) === undefined,
   );
 }
 
 /** Ignores transient waits, since no node probes storage for a hypothetical task. */
-function lastingNeeds(facts: Facts, usages: NodeUsages, request: PlacementRequest): Needs {
-  const needs = needsOf(facts, usages, request);
+function permanentRequirements(
+  view: SchedulerView,
+  usages: NodeUsages,
+  request: PlacementRequest,
+): TaskRequirements {
+  const needs = taskRequirements(view, usages, request);
   const isPerNode = runsPerNode(request.service.spec.mode);
   return { ...needs, volumes: needs.volumes.filter(({ wait }) => !wait && !isPerNode) };
 }

@@ -2,8 +2,8 @@ import type { ServiceKey } from "../../lib/index.ts";
 import { lastDueMs, nextDueMs, parseCron } from "../../model/spec/index.ts";
 import { handledUntilMs } from "../../model/state/fsm/apply-jobs.ts";
 import { countResults, type JobRun, type Service } from "../../model/state/index.ts";
-import { isOfPresent, whatIsWaitedFor } from "../dependencies.ts";
-import type { Draft } from "../draft.ts";
+import { findUnmetDependency, isCurrentRun } from "../dependencies.ts";
+import type { PlanDraft } from "../draft.ts";
 import { explainDependency } from "../explain/explain.ts";
 
 /**
@@ -11,12 +11,16 @@ import { explainDependency } from "../explain/explain.ts";
  * The due time is part of a run's replicated identity, so a new leader never repeats a run,
  * whatever its clock says. Returns the updated runs.
  */
-export function startDueRuns(draft: Draft, key: ServiceKey, service: Service): readonly JobRun[] {
+export function startDueRuns(
+  draft: PlanDraft,
+  key: ServiceKey,
+  service: Service,
+): readonly JobRun[] {
   const runs = service.runs ?? [];
-  const isNew = !runs.some((run) => isOfPresent(service, run));
-  const what = isNew ? whatIsWaitedFor(draft, key, service) : undefined;
-  if (what !== undefined) {
-    draft.explain(explainDependency({ service: key, slot: 1 }, what));
+  const isNew = !runs.some((run) => isCurrentRun(service, run));
+  const unmet = isNew ? findUnmetDependency(draft, key, service) : undefined;
+  if (unmet !== undefined) {
+    draft.explain(explainDependency({ service: key, slot: 1 }, unmet));
     return runs;
   }
   return service.spec.schedule === undefined
@@ -25,7 +29,7 @@ export function startDueRuns(draft: Draft, key: ServiceKey, service: Service): r
 }
 
 function startRevision(
-  draft: Draft,
+  draft: PlanDraft,
   key: ServiceKey,
   service: Service,
   runs: readonly JobRun[],
@@ -33,22 +37,22 @@ function startRevision(
   const { revision } = service;
   if (runs.some((run) => run.revision === revision)) return runs;
   const message = `The job was changed (revision ${revision}).`;
-  const ended = runs.map((run) => replaced(draft, key, run, message));
-  return [...ended, start(draft, key, { ...nextRun(runs, service), trigger: "deploy" })];
+  const ended = runs.map((run) => markReplaced(draft, key, run, message));
+  return [...ended, startRun(draft, key, { ...nextRun(runs, service), trigger: "deploy" })];
 }
 
 function startScheduled(
-  draft: Draft,
+  draft: PlanDraft,
   key: ServiceKey,
   service: Service,
   runs: readonly JobRun[],
 ): readonly JobRun[] {
   const { schedule } = service.spec;
-  const { now } = draft.facts;
+  const { now } = draft.view;
   if (schedule === undefined || schedule.isSuspended) return runs;
   const parsed = parseCron(schedule.cron);
   if (parsed.kind === "invalid") return runs;
-  const afterMs = handledUntilMs(draft.facts.state, service, now);
+  const afterMs = handledUntilMs(draft.view.state, service, now);
   const next = nextDueMs(parsed.cron, schedule.timezone, Math.max(now, afterMs));
   if (next !== undefined) draft.wakeAt(next);
   const due = lastDueMs(parsed.cron, schedule.timezone, { afterMs, untilMs: now });
@@ -62,15 +66,18 @@ function startScheduled(
   };
   const active = runs.find(({ state }) => state === "active");
   if (active === undefined || schedule.overlap === "allow") {
-    return [...runs, start(draft, key, run)];
+    return [...runs, startRun(draft, key, run)];
   }
   if (schedule.overlap === "forbid") {
     const message = `Run ${active.number} was still going on.`;
     const skipped: JobRun = { ...run, state: "skipped", endedAtMs: now, message };
-    return [...runs, start(draft, key, skipped)];
+    return [...runs, startRun(draft, key, skipped)];
   }
   const message = `Run ${run.number} took its place.`;
-  return [...runs.map((each) => replaced(draft, key, each, message)), start(draft, key, run)];
+  return [
+    ...runs.map((each) => markReplaced(draft, key, each, message)),
+    startRun(draft, key, run),
+  ];
 }
 
 function nextRun(runs: readonly JobRun[], { revision }: Service): Omit<JobRun, "trigger"> {
@@ -78,17 +85,17 @@ function nextRun(runs: readonly JobRun[], { revision }: Service): Omit<JobRun, "
   return { number, revision, startedAtMs: 0, state: "active", message: "" };
 }
 
-function start(draft: Draft, key: ServiceKey, run: JobRun): JobRun {
-  const started = { ...run, startedAtMs: draft.facts.now };
+function startRun(draft: PlanDraft, key: ServiceKey, run: JobRun): JobRun {
+  const started = { ...run, startedAtMs: draft.view.now };
   draft.changeRun(key, { kind: "start", run: started });
   return started;
 }
 
-function replaced(draft: Draft, key: ServiceKey, run: JobRun, message: string): JobRun {
+function markReplaced(draft: PlanDraft, key: ServiceKey, run: JobRun, message: string): JobRun {
   if (run.state !== "active") return run;
-  const atMs = draft.facts.now;
+  const atMs = draft.view.now;
   const { number } = run;
-  const counts = countResults(run, draft.runningOf(key));
+  const counts = countResults(run, draft.runningTasks(key));
   draft.changeRun(key, { kind: "end", number, state: "replaced", atMs, message, counts });
   return { ...run, state: "replaced", endedAtMs: atMs, message };
 }

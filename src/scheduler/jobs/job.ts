@@ -11,26 +11,26 @@ import {
   type Service,
   type Task,
 } from "../../model/state/index.ts";
-import { countByNode, type Draft } from "../draft.ts";
-import { explainBackOff, explainUnplaceable } from "../explain/explain.ts";
-import { failuresByNode, moveToAnother } from "../failures.ts";
-import { place } from "../placement/placement.ts";
-import { makeRoom } from "../placement/preemption.ts";
+import { countByNode, type PlanDraft } from "../draft.ts";
+import { explainBackoff, explainUnplaceable } from "../explain/explain.ts";
+import { failuresByNode, rescheduleFailedStart } from "../failures.ts";
+import { placeTask } from "../placement/placement.ts";
+import { preempt } from "../placement/preemption.ts";
 import { replacesLostReason, wasNotStarted } from "../reasons.ts";
 import { startDueRuns } from "./job-schedule.ts";
 
 type JobMode = Extract<ServiceSpec["mode"], { readonly kind: "replicated-job" | "global-job" }>;
 
 /** One completion that a run needs: a slot, or a node for a global job. */
-type Place = {
+type JobSlot = {
   readonly slot: number;
   readonly only: NodeId | undefined;
   readonly nodeName?: string;
 };
 
 /** A slot without an active attempt. */
-type OpenPlace = {
-  readonly place: Place;
+type OpenSlot = {
+  readonly jobSlot: JobSlot;
   readonly failures: readonly Task[];
   /** A task on a lost node, which may still be running. */
   readonly lost: Task | undefined;
@@ -40,54 +40,54 @@ type OpenPlace = {
 const keptRuns = 5;
 /** How long a `removedAtEnd` job is kept after it finishes. */
 const keptAfterEndMs = 10_000;
-const backOffFirstMs = 1_000;
-const backOffMaxMs = 60_000;
+const initialBackoffMs = 1_000;
+const maxBackoffMs = 60_000;
 
 /**
  * Advances a job: records results, starts due runs, retries failures, and ends a run when all its
  * slots have succeeded or one is out of retries.
  */
-export function planJob(draft: Draft, key: ServiceKey, service: Service, mode: JobMode): void {
-  noteResults(draft, key);
+export function planJob(draft: PlanDraft, key: ServiceKey, service: Service, mode: JobMode): void {
+  recordResults(draft, key);
   const runs = startDueRuns(draft, key, service);
   for (const run of runs) {
     if (draft.isFull) return;
-    if (run.state === "active") advance(draft, { key, service, mode, run });
+    if (run.state === "active") advanceRun(draft, { key, service, mode, run });
   }
   dropOldRuns(draft, key, runs);
   if (service.spec.removedAtEnd) removeEnded(draft, key, runs);
 }
 
 /** Removes a finished job after a delay, so that clients can still read its result. */
-function removeEnded(draft: Draft, key: ServiceKey, runs: readonly JobRun[]): void {
+function removeEnded(draft: PlanDraft, key: ServiceKey, runs: readonly JobRun[]): void {
   const last = runs.at(-1);
   if (last === undefined || runs.some(({ state }) => state === "active")) return;
   const removeAtMs = (last.endedAtMs ?? last.startedAtMs) + keptAfterEndMs;
-  if (removeAtMs > draft.facts.now) draft.wakeAt(removeAtMs);
+  if (removeAtMs > draft.view.now) draft.wakeAt(removeAtMs);
   else draft.remove(key);
 }
 
 /** Commits the results that nodes report, and stops tasks on draining nodes. */
-function noteResults(draft: Draft, key: ServiceKey): void {
-  for (const task of draft.runningOf(key)) {
+function recordResults(draft: PlanDraft, key: ServiceKey): void {
+  for (const task of draft.runningTasks(key)) {
     if (task.run === undefined) draft.stop(task, "The service became a job.");
-    else if (task.result === undefined) noteResult(draft, task);
+    else if (task.result === undefined) recordResult(draft, task);
   }
 }
 
-function noteResult(draft: Draft, task: Task): void {
-  const { facts } = draft;
-  const status = facts.status(task);
-  const node = facts.nodes.get(task.nodeId);
-  if (moveToAnother(draft, task)) return;
+function recordResult(draft: PlanDraft, task: Task): void {
+  const { view } = draft;
+  const status = view.status(task);
+  const node = view.nodes.get(task.nodeId);
+  if (rescheduleFailedStart(draft, task)) return;
   if (status !== undefined && isFinal(status)) {
     draft.finish(task, status);
   } else if (node === undefined) {
     draft.forget(task);
-  } else if (node.node.eligibility === "drain" && !facts.isLost(task)) {
+  } else if (node.node.eligibility === "drain" && !view.isLost(task)) {
     draft.stop(task, "Its node is draining.");
   } else {
-    const lostAtMs = facts.lostAtMs(task);
+    const lostAtMs = view.lostAtMs(task);
     if (lostAtMs !== undefined) draft.wakeAt(lostAtMs);
   }
 }
@@ -99,42 +99,42 @@ type RunInput = {
   readonly run: JobRun;
 };
 
-function advance(draft: Draft, input: RunInput): void {
+function advanceRun(draft: PlanDraft, input: RunInput): void {
   const { key, service, mode, run } = input;
   const template = service.templates.get(run.revision);
   if (template === undefined) {
-    end(draft, input, "failed", `Revision ${run.revision} is not known any more.`);
+    endRun(draft, input, "failed", `Revision ${run.revision} is not known any more.`);
     return;
   }
   // Ignore stopped tasks: a recreated service reuses the run numbers of its predecessor.
   const tasks = Map.groupBy(
-    draft.runningOf(key).filter((task) => task.run === run.number),
+    draft.runningTasks(key).filter((task) => task.run === run.number),
     (task) => (mode.kind === "global-job" ? task.nodeId : task.slot),
   );
-  const places = placesOf(draft, input);
-  const open: OpenPlace[] = [];
+  const slots = listSlots(draft, input);
+  const open: OpenSlot[] = [];
   let busy = 0;
-  for (const place of places) {
-    const known = tasks.get(place.only ?? place.slot) ?? [];
-    const done = known.find(({ result }) => result?.outcome === "succeeded");
-    const { atWork, lost } = keepOne(draft, known, done);
+  for (const jobSlot of slots) {
+    const attempts = tasks.get(jobSlot.only ?? jobSlot.slot) ?? [];
+    const done = attempts.find(({ result }) => result?.outcome === "succeeded");
+    const { working, lost } = stopDuplicates(draft, attempts, done);
     if (done !== undefined) continue;
-    const failures = known.filter(({ result }) => result?.outcome === "failed");
-    if (atWork !== undefined || failures.some((task) => isEnding(draft, task))) busy += 1;
+    const failures = attempts.filter(({ result }) => result?.outcome === "failed");
+    if (working !== undefined || failures.some((task) => isTerminating(draft, task))) busy += 1;
     else if (failures.length > mode.retries) {
-      end(draft, input, "failed", whyFailed(place, failures));
+      endRun(draft, input, "failed", describeRunFailure(jobSlot, failures));
       return;
-    } else open.push({ place, failures, lost });
+    } else open.push({ jobSlot, failures, lost });
   }
-  if (open.length === 0 && busy === 0 && places.length > 0) {
-    end(draft, input, "succeeded", "");
+  if (open.length === 0 && busy === 0 && slots.length > 0) {
+    endRun(draft, input, "succeeded", "");
     return;
   }
-  const limit = mode.kind === "global-job" ? places.length : mode.parallelism;
+  const limit = mode.kind === "global-job" ? slots.length : mode.parallelism;
   let started = 0;
-  for (const place of open) {
+  for (const jobSlot of open) {
     if (busy + started >= limit || draft.isFull) return;
-    if (startAttempt(draft, input, template, place)) started += 1;
+    if (startAttempt(draft, input, template, jobSlot)) started += 1;
   }
 }
 
@@ -143,58 +143,59 @@ function advance(draft: Draft, input: RunInput): void {
  * attempt on a lost node may have completed unobserved or may return, so it is stopped only when
  * another has completed.
  */
-function keepOne(
-  draft: Draft,
-  known: readonly Task[],
+function stopDuplicates(
+  draft: PlanDraft,
+  attempts: readonly Task[],
   done: Task | undefined,
-): { readonly atWork: Task | undefined; readonly lost: Task | undefined } {
-  const active = known
+): { readonly working: Task | undefined; readonly lost: Task | undefined } {
+  const active = attempts
     .filter(isActive)
     .toSorted(
-      (a, b) => atWorkSinceMs(draft, a) - atWorkSinceMs(draft, b) || a.createdAtMs - b.createdAtMs,
+      (a, b) =>
+        runningSinceMs(draft, a) - runningSinceMs(draft, b) || a.createdAtMs - b.createdAtMs,
     );
-  const atWork = active.find((task) => !draft.facts.isLost(task));
-  const lost = active.find((task) => draft.facts.isLost(task));
+  const working = active.find((task) => !draft.view.isLost(task));
+  const lost = active.find((task) => draft.view.isLost(task));
   for (const task of active) {
     if (done !== undefined) {
-      draft.stop(task, `The task on ${draft.facts.nodeNameOf(done)} has done its work.`);
-    } else if (task !== atWork && task !== lost) {
+      draft.stop(task, `The task on ${draft.view.nodeNameOf(done)} has done its work.`);
+    } else if (task !== working && task !== lost) {
       draft.stop(task, "Another task does the same work.");
     }
   }
-  return { atWork, lost };
+  return { working, lost };
 }
 
-function placesOf(draft: Draft, { key, service, mode, run }: RunInput): readonly Place[] {
+function listSlots(draft: PlanDraft, { key, service, mode, run }: RunInput): readonly JobSlot[] {
   if (mode.kind === "replicated-job") {
     return Array.from({ length: mode.completions }, (_, i) => ({ slot: i + 1, only: undefined }));
   }
   // A briefly unreachable node may still be running its task. A lost node is skipped.
-  const atWork = new Set(
-    draft.activeOf(key).flatMap((task) => (task.run === run.number ? task.nodeId : [])),
+  const working = new Set(
+    draft.activeTasks(key).flatMap((task) => (task.run === run.number ? task.nodeId : [])),
   );
-  const { now, nodesInOrder } = draft.facts;
+  const { now, nodesInOrder } = draft.view;
   return nodesInOrder
     .filter(({ lostAtMs = Infinity }) => lostAtMs > now)
-    .filter(({ node, status }) => status === "alive" || atWork.has(node.id))
+    .filter(({ node, status }) => status === "alive" || working.has(node.id))
     .filter(({ node }) => node.eligibility === "active")
     .filter((node) => findUnmetConstraint(service.spec, node) === undefined)
     .map(({ node }) => ({ slot: 1, only: node.id, nodeName: node.name }));
 }
 
 function startAttempt(
-  draft: Draft,
+  draft: PlanDraft,
   { key, service, run }: RunInput,
   template: TaskTemplate,
-  { place: where, failures, lost }: OpenPlace,
+  { jobSlot: where, failures, lost }: OpenSlot,
 ): boolean {
-  const { now } = draft.facts;
+  const { now } = draft.view;
   const replica = { service: key, ...where };
   const last = failures.at(-1);
   if (last !== undefined) {
     const retryAtMs = retryAt(template, failures, now);
     if (retryAtMs > now) {
-      draft.explain(explainBackOff(replica, { failures: failures.length, retryAtMs, now }));
+      draft.explain(explainBackoff(replica, { failures: failures.length, retryAtMs, now }));
       draft.wakeAt(retryAtMs);
       return false;
     }
@@ -203,20 +204,20 @@ function startAttempt(
     service,
     template,
     ...where,
-    siblings: countByNode(draft.activeOf(key)),
-    failures: failuresByNode([...failures, ...startsThatFailed(draft, key, run)]),
+    siblings: countByNode(draft.activeTasks(key)),
+    failures: failuresByNode([...failures, ...failedStarts(draft, key, run)]),
     leaving: new Set<never>(),
   };
-  const placement = place(draft.facts, draft.usages, request);
+  const placement = placeTask(draft.view, draft.usages, request);
   if (placement.kind === "unplaceable") {
-    if (makeRoom(draft, request, placement.refusals)) return true;
+    if (preempt(draft, request, placement.refusals)) return true;
     draft.explain(explainUnplaceable(replica, placement.refusals));
     return false;
   }
   const { nodeId, why } = placement;
   const { number, revision } = run;
-  const reason = reasonOf(draft, number, { failures, lost });
-  const instead = lost === undefined ? {} : { replaces: lost.id };
+  const reason = describeAttempt(draft, number, { failures, lost });
+  const replacement = lost === undefined ? {} : { replaces: lost.id };
   draft.create(
     {
       service: key,
@@ -226,7 +227,7 @@ function startAttempt(
       reason,
       placement: why,
       run: number,
-      ...instead,
+      ...replacement,
     },
     template,
   );
@@ -234,59 +235,59 @@ function startAttempt(
 }
 
 /** Failed starts that were rescheduled. They do not count as attempts. */
-function startsThatFailed(draft: Draft, key: ServiceKey, run: JobRun): readonly Task[] {
-  return draft.stoppedOf(key).filter((task) => task.run === run.number && wasNotStarted(task));
+function failedStarts(draft: PlanDraft, key: ServiceKey, run: JobRun): readonly Task[] {
+  return draft.stoppedTasks(key).filter((task) => task.run === run.number && wasNotStarted(task));
 }
 
-function reasonOf(
-  { facts }: Draft,
+function describeAttempt(
+  { view }: PlanDraft,
   run: number,
-  { failures, lost }: Pick<OpenPlace, "failures" | "lost">,
+  { failures, lost }: Pick<OpenSlot, "failures" | "lost">,
 ): string {
-  if (lost !== undefined) return replacesLostReason(facts, lost);
+  if (lost !== undefined) return replacesLostReason(view, lost);
   const last = failures.at(-1);
   return last === undefined
     ? `Run ${run} of the job.`
-    : `Retry in run ${run}: attempt ${failures.length} failed on ${facts.nodeNameOf(last)}.`;
+    : `Retry in run ${run}: attempt ${failures.length} failed on ${view.nodeNameOf(last)}.`;
 }
 
 /** 1 s, 2 s, 4 s … after the last failure, but no sooner than the restart policy's delay. */
 function retryAt(template: TaskTemplate, failures: readonly Task[], now: number): number {
-  const pauseMs = backoffMs(failures.length - 1, {
-    initialMs: backOffFirstMs,
-    maxMs: backOffMaxMs,
+  const delayMs = backoffMs(failures.length - 1, {
+    initialMs: initialBackoffMs,
+    maxMs: maxBackoffMs,
   });
   // A node whose clock is ahead must not extend the backoff.
   const failedAtMs = Math.min(now, Math.max(...failures.map(({ result }) => result?.atMs ?? 0)));
-  return failedAtMs + Math.max(pauseMs, template.restart.delayMs);
+  return failedAtMs + Math.max(delayMs, template.restart.delayMs);
 }
 
-function end(
-  draft: Draft,
+function endRun(
+  draft: PlanDraft,
   { key, run }: RunInput,
   state: "succeeded" | "failed",
   message: string,
 ): void {
   const { number } = run;
-  const counts = countResults(run, draft.runningOf(key));
-  draft.changeRun(key, { kind: "end", number, state, atMs: draft.facts.now, message, counts });
-  for (const task of draft.activeOf(key)) {
+  const counts = countResults(run, draft.runningTasks(key));
+  draft.changeRun(key, { kind: "end", number, state, atMs: draft.view.now, message, counts });
+  for (const task of draft.activeTasks(key)) {
     if (task.run === run.number) draft.stop(task, `Run ${run.number} of the job has ${state}.`);
   }
 }
 
-function whyFailed({ slot, only }: Place, failures: readonly Task[]): string {
+function describeRunFailure({ slot, only }: JobSlot, failures: readonly Task[]): string {
   const last = failures.at(-1)?.result;
   const message = last?.message || `exit code ${last?.exitCode ?? "unknown"}`;
   return encodeRunFailure(only === undefined ? slot : undefined, failures.length, message);
 }
 
 /** Stops active tasks of finished runs, and discards the tasks and logs of old runs. */
-function dropOldRuns(draft: Draft, key: ServiceKey, runs: readonly JobRun[]): void {
+function dropOldRuns(draft: PlanDraft, key: ServiceKey, runs: readonly JobRun[]): void {
   const withTasks = runs.filter(({ state }) => state !== "active" && state !== "skipped");
   const kept = new Set(withTasks.slice(-keptRuns).map(({ number }) => number));
   const active = new Set(runs.flatMap(({ state, number }) => (state === "active" ? number : [])));
-  for (const task of draft.runningOf(key)) {
+  for (const task of draft.runningTasks(key)) {
     if (draft.isFull) return;
     if (task.run === undefined || active.has(task.run)) continue;
     if (isActive(task)) draft.stop(task, `Run ${task.run} of the job is over.`);
@@ -295,8 +296,8 @@ function dropOldRuns(draft: Draft, key: ServiceKey, runs: readonly JobRun[]): vo
 }
 
 /** When the task last started running. After an engine interruption it has started over. */
-function atWorkSinceMs({ facts }: Draft, task: Task): number {
-  const status = facts.status(task);
+function runningSinceMs({ view }: PlanDraft, task: Task): number {
+  const status = view.status(task);
   return status?.phase === "running" ? status.sinceMs : Number.MAX_SAFE_INTEGER;
 }
 
@@ -304,8 +305,8 @@ function atWorkSinceMs({ facts }: Draft, task: Task): number {
  * Whether a finished attempt still has a running container: an unhealthy one, or another in its
  * pod. The next attempt may write to the same volume.
  */
-function isEnding({ facts }: Draft, task: Task): boolean {
-  return facts.status(task)?.containerId !== undefined && facts.isAlive(task.nodeId);
+function isTerminating({ view }: PlanDraft, task: Task): boolean {
+  return view.status(task)?.containerId !== undefined && view.isAlive(task.nodeId);
 }
 
 function isActive({ desired, result }: Task): boolean {

@@ -13,10 +13,10 @@ import type {
 type Now = { readonly wallMs: number; readonly monotonicMs: number };
 
 /** When something entered its current state. */
-type Begun = {
+type Transition = {
   /** The reported time, by the reporter's wall clock. */
-  readonly saidMs: number;
-  readonly what: string;
+  readonly reportedMs: number;
+  readonly state: string;
   /** The same time on this leader's monotonic clock. */
   readonly atMs: number;
 };
@@ -29,49 +29,49 @@ const toleranceMs = 1_000;
  * which could turn a five-second wait into a day, or into none. A change that this leader observed
  * is timed on its monotonic clock. An earlier one keeps its reported time, capped at now.
  */
-export class WallTimes {
-  #tasks = new Map<string, Begun>();
-  #services = new Map<string, Begun>();
-  #statuses = new Map<string, Begun>();
-  #members = new Map<string, Begun>();
+export class ClockSkewCorrector {
+  #tasks = new Map<string, Transition>();
+  #services = new Map<string, Transition>();
+  #statuses = new Map<string, Transition>();
+  #members = new Map<string, Transition>();
   /** The live nodes that had a report in the previous pass. */
-  #heard: ReadonlySet<NodeId> = new Set();
+  #reporting: ReadonlySet<NodeId> = new Set();
 
   /**
    * Returns the input with times comparable to this node's clock. Unchanged objects keep their
    * identity.
    */
-  inThePast(
+  correct(
     { state, observations }: { readonly state: ClusterState; readonly observations: Observations },
     now: Now,
   ): { readonly state: ClusterState; readonly observations: Observations } {
-    const created = new Ages(this.#tasks, now);
-    const tasks = changed(state.tasks, (task) => taskInThePast(task, created));
-    const stamps = new Ages(this.#services, now);
-    const services = changed(state.services, (service, key) =>
-      serviceInThePast(key, service, stamps),
+    const created = new TransitionTable(this.#tasks, now);
+    const tasks = mapValues(state.tasks, (task) => correctTask(task, created));
+    const stamps = new TransitionTable(this.#services, now);
+    const services = mapValues(state.services, (service, key) =>
+      correctService(key, service, stamps),
     );
     this.#services = stamps.after;
-    const changes = new Ages(this.#members, now);
-    const members = changed(observations.members, (member, node): Member => {
-      const sinceMs = changes.begun(node, member.status, member.sinceMs);
+    const changes = new TransitionTable(this.#members, now);
+    const members = mapValues(observations.members, (member, node): Member => {
+      const sinceMs = changes.rebase(node, member.status, member.sinceMs);
       return sinceMs === member.sinceMs ? member : { ...member, sinceMs };
     });
-    const phases = new Ages(this.#statuses, now);
-    const reports = changed(observations.reports, (report, node) => {
-      const isWitnessed = this.#heard.has(node);
-      let hasOther = false;
+    const phases = new TransitionTable(this.#statuses, now);
+    const reports = mapValues(observations.reports, (report, node) => {
+      const wasObserved = this.#reporting.has(node);
+      let hasChanged = false;
       const statuses = report.tasks.map((status) => {
-        const next = statusInThePast(status, phases, isWitnessed);
-        if (next !== status) hasOther = true;
+        const next = correctStatus(status, phases, wasObserved);
+        if (next !== status) hasChanged = true;
         return next;
       });
-      return hasOther ? { ...report, tasks: statuses } : report;
+      return hasChanged ? { ...report, tasks: statuses } : report;
     });
     this.#tasks = created.after;
     this.#members = changes.after;
     this.#statuses = phases.after;
-    this.#heard = new Set(
+    this.#reporting = new Set(
       [...observations.reports.keys()].filter(
         (node) => observations.members.get(node)?.status === "alive",
       ),
@@ -88,70 +88,76 @@ export class WallTimes {
 }
 
 /** Carries the transitions of one kind of object from the previous pass to this one. */
-class Ages {
-  readonly after = new Map<string, Begun>();
-  readonly #before: ReadonlyMap<string, Begun>;
+class TransitionTable {
+  readonly after = new Map<string, Transition>();
+  readonly #before: ReadonlyMap<string, Transition>;
   readonly #now: Now;
 
-  constructor(before: ReadonlyMap<string, Begun>, now: Now) {
+  constructor(before: ReadonlyMap<string, Transition>, now: Now) {
     this.#before = before;
     this.#now = now;
   }
 
   /** Returns the time of a transition by this node's current wall clock. */
-  begun(id: string, what: string, saidMs: number, isWitnessed = false): number {
+  rebase(id: string, state: string, reportedMs: number, wasObserved = false): number {
     const { wallMs, monotonicMs } = this.#now;
     const before = this.#before.get(id);
-    const isKnown = before?.saidMs === saidMs && before.what === what;
-    const ageMs = isWitnessed ? 0 : Math.max(0, wallMs - saidMs);
-    const begun = isKnown ? before : { saidMs, what, atMs: monotonicMs - ageMs };
-    this.after.set(id, begun);
-    const sinceMs = wallMs - (monotonicMs - begun.atMs);
-    const isRight = saidMs <= wallMs && Math.abs(sinceMs - saidMs) <= toleranceMs;
-    return isRight ? saidMs : sinceMs;
+    const isKnown = before?.reportedMs === reportedMs && before.state === state;
+    const ageMs = wasObserved ? 0 : Math.max(0, wallMs - reportedMs);
+    const transition = isKnown ? before : { reportedMs, state, atMs: monotonicMs - ageMs };
+    this.after.set(id, transition);
+    const sinceMs = wallMs - (monotonicMs - transition.atMs);
+    const isAccurate = reportedMs <= wallMs && Math.abs(sinceMs - reportedMs) <= toleranceMs;
+    return isAccurate ? reportedMs : sinceMs;
   }
 }
 
-function taskInThePast(task: Task, ages: Ages): Task {
-  const createdAtMs = ages.begun(task.id, "created", task.createdAtMs);
+function correctTask(task: Task, transitions: TransitionTable): Task {
+  const createdAtMs = transitions.rebase(task.id, "created", task.createdAtMs);
   const { result } = task;
   const atMs =
-    result === undefined ? undefined : ages.begun(`${task.id} ended`, result.outcome, result.atMs);
+    result === undefined
+      ? undefined
+      : transitions.rebase(`${task.id} ended`, result.outcome, result.atMs);
   if (createdAtMs === task.createdAtMs && atMs === result?.atMs) return task;
   const ended = result === undefined || atMs === undefined ? {} : { result: { ...result, atMs } };
   return { ...task, createdAtMs, ...ended };
 }
 
 /** Corrects the times that the scheduler waits from: the last traffic switch, revision and run. */
-function serviceInThePast(key: ServiceKey, service: Service, ages: Ages): Service {
+function correctService(key: ServiceKey, service: Service, transitions: TransitionTable): Service {
   const { traffic, revisions = [], runs = [] } = service;
   const [revision, run] = [revisions.at(-1), runs.at(-1)];
   let next = service;
   if (traffic !== undefined) {
-    const sinceMs = ages.begun(`${key} traffic`, "switched", traffic.sinceMs);
+    const sinceMs = transitions.rebase(`${key} traffic`, "switched", traffic.sinceMs);
     if (sinceMs !== traffic.sinceMs) next = { ...next, traffic: { ...traffic, sinceMs } };
   }
   if (revision?.atMs !== undefined) {
-    const atMs = ages.begun(`${key} revision`, "created", revision.atMs);
+    const atMs = transitions.rebase(`${key} revision`, "created", revision.atMs);
     if (atMs !== revision.atMs)
       next = { ...next, revisions: revisions.with(-1, { ...revision, atMs }) };
   }
   if (run?.endedAtMs !== undefined) {
-    const endedAtMs = ages.begun(`${key} run`, "ended", run.endedAtMs);
+    const endedAtMs = transitions.rebase(`${key} run`, "ended", run.endedAtMs);
     if (endedAtMs !== run.endedAtMs) next = { ...next, runs: runs.with(-1, { ...run, endedAtMs }) };
   }
   return next;
 }
 
-function statusInThePast(status: TaskStatus, ages: Ages, isWitnessed: boolean): TaskStatus {
+function correctStatus(
+  status: TaskStatus,
+  transitions: TransitionTable,
+  wasObserved: boolean,
+): TaskStatus {
   const { taskId, phase, health } = status;
-  const what = `${phase} ${health}`;
-  const sinceMs = ages.begun(taskId, what, status.sinceMs, isWitnessed);
+  const state = `${phase} ${health}`;
+  const sinceMs = transitions.rebase(taskId, state, status.sinceMs, wasObserved);
   return sinceMs === status.sinceMs ? status : { ...status, sinceMs };
 }
 
 /** Maps the values of a map. Returns the same map if no value changes. */
-function changed<Key extends NodeId | ServiceKey | TaskId, Value>(
+function mapValues<Key extends NodeId | ServiceKey | TaskId, Value>(
   map: ReadonlyMap<Key, Value>,
   change: (value: Value, key: Key) => Value,
 ): ReadonlyMap<Key, Value> {

@@ -9,15 +9,15 @@ import {
   type TaskTemplate,
 } from "../../model/spec/index.ts";
 
-export type EquipmentNeeds = {
+export type DeviceRequirements = {
   readonly devices: readonly DeviceRequest[];
   readonly resources: readonly GenericResource[];
 };
 
-const bare: NodeDevices = { drivers: [], resources: [] };
+const noDevices: NodeDevices = { drivers: [], resources: [] };
 const gpuDrivers = ["nvidia", "amd"];
 
-export function equipmentNeedsOf(template: TaskTemplate): EquipmentNeeds {
+export function deviceRequirements(template: TaskTemplate): DeviceRequirements {
   return {
     devices: containersOf(template).flatMap((each) => each.template.deviceRequests ?? []),
     resources: requiredGenericResources(template),
@@ -28,20 +28,20 @@ export function equipmentNeedsOf(template: TaskTemplate): EquipmentNeeds {
  * Describes the GPU, CDI device or generic resource that a node lacks for a task, if any. Devices
  * are shared, as in Compose. Generic resources are exclusive, as in Swarm.
  */
-export function missingEquipment(
-  needs: EquipmentNeeds,
-  equipment: NodeDevices = bare,
+export function checkDevices(
+  needs: DeviceRequirements,
+  available: NodeDevices = noDevices,
   taken: readonly GenericResource[] = [],
 ): string | undefined {
   for (const request of needs.devices) {
     const missing =
       request.driver === "cdi"
-        ? missingByName(request, equipment)
-        : missingGpus(request, equipment);
+        ? checkCdiDevices(request, available)
+        : checkGpus(request, available);
     if (missing !== undefined) return missing;
   }
   for (const { kind, count } of needs.resources) {
-    const all = countResources(equipment.resources, kind);
+    const all = countResources(available.resources, kind);
     if (all === 0) return `its engine has no ${kind} among its node-generic-resources`;
     const free = Math.max(0, all - countResources(taken, kind));
     if (count > free) return `${count} ${kind} needed, ${free} of ${all} free`;
@@ -49,7 +49,7 @@ export function missingEquipment(
   return undefined;
 }
 
-function missingByName(
+function checkCdiDevices(
   { ids = [] }: DeviceRequest,
   { drivers, devices }: NodeDevices,
 ): string | undefined {
@@ -59,7 +59,7 @@ function missingByName(
   return absent === undefined ? undefined : `its engine reports no device ${absent}`;
 }
 
-function missingGpus(
+function checkGpus(
   { driver, count = 1, ids = [] }: DeviceRequest,
   { drivers, devices = [] }: NodeDevices,
 ): string | undefined {

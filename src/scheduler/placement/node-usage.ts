@@ -14,7 +14,7 @@ import {
   taskResources,
   writtenStorage,
 } from "../../model/state/index.ts";
-import type { Facts } from "../facts.ts";
+import type { SchedulerView } from "../facts.ts";
 
 /** The resources reserved on one node by tasks that are running, planned or still stopping. */
 export type NodeUsage = {
@@ -39,18 +39,18 @@ export class NodeUsages {
   readonly #usages = new Map<NodeId, NodeUsage>();
   readonly #counted = new Set<TaskId>();
   readonly #state: ClusterState;
-  readonly #facts: Facts;
+  readonly #view: SchedulerView;
   #claimants: Map<string, NodeId> | undefined;
   #writers: Map<string, Task[]> | undefined;
-  readonly #newPlaces = new Map<string, NodeId>();
+  readonly #plannedNodes = new Map<string, NodeId>();
   /** Built lazily, since most plans do not need it. */
-  #places: ReadonlyMap<string, readonly Task[]> | undefined;
+  #tasksBySlot: ReadonlyMap<string, readonly Task[]> | undefined;
 
-  constructor(facts: Facts) {
-    this.#facts = facts;
-    this.#state = facts.state;
-    for (const task of facts.state.tasks.values()) {
-      if (occupies(task, facts)) this.add(task, taskResources(facts.state, task));
+  constructor(view: SchedulerView) {
+    this.#view = view;
+    this.#state = view.state;
+    for (const task of view.state.tasks.values()) {
+      if (holdsResources(task, view)) this.add(task, taskResources(view.state, task));
     }
   }
 
@@ -59,7 +59,7 @@ export class NodeUsages {
   }
 
   /** The node that has a volume, or will have it once the plan is applied. */
-  homeOf(mount: StorageMount): NodeId | undefined {
+  locationOf(mount: StorageMount): NodeId | undefined {
     return findLocation(this.#state, mount)?.nodeId ?? this.claimantOf(mount);
   }
 
@@ -74,7 +74,7 @@ export class NodeUsages {
       this.#writers = new Map();
       for (const task of this.#state.tasks.values()) {
         const hasAnonymous =
-          this.#facts.status(task)?.holdsVolumes || this.#state.storage?.has(task.service);
+          this.#view.status(task)?.holdsVolumes || this.#state.storage?.has(task.service);
         for (const each of [
           ...writtenStorage(this.#state, task),
           ...(hasAnonymous ? [task.service] : []),
@@ -94,9 +94,9 @@ export class NodeUsages {
     this.#claimants = new Map();
     for (const task of this.#state.storage === undefined ? [] : this.#state.tasks.values()) {
       if (task.desired !== "running" || task.result !== undefined) continue;
-      const { phase = "preparing", holdsVolumes, startFailures } = this.#facts.status(task) ?? {};
+      const { phase = "preparing", holdsVolumes, startFailures } = this.#view.status(task) ?? {};
       // A task that cannot start binds nothing.
-      if (startFailures || (phase === "preparing" && this.#facts.isLost(task))) continue;
+      if (startFailures || (phase === "preparing" && this.#view.isLost(task))) continue;
       for (const mount of storageOfTask(this.#state, task)) {
         const isClaimed = mount.kind === "image" ? holdsVolumes : isClaimedAtStart(mount);
         if (isClaimed) this.#claimants.getOrInsert(this.#claimKey(mount), task.nodeId);
@@ -107,17 +107,17 @@ export class NodeUsages {
 
   /** The node where a replica will run after the plan, or else where it last ran, if known. */
   lastNodeOf(service: ServiceKey, slot: number): NodeId | undefined {
-    const key = placeKey({ service, slot });
-    this.#places ??= Map.groupBy(this.#state.tasks.values(), placeKey);
+    const key = slotKey({ service, slot });
+    this.#tasksBySlot ??= Map.groupBy(this.#state.tasks.values(), slotKey);
     const rank = ({ desired }: Task) => Number(desired === "running");
-    const tasks = this.#places
+    const tasks = this.#tasksBySlot
       .get(key)
       ?.toSorted((a, b) => rank(a) - rank(b) || a.createdAtMs - b.createdAtMs);
-    return this.#newPlaces.get(key) ?? tasks?.at(-1)?.nodeId;
+    return this.#plannedNodes.get(key) ?? tasks?.at(-1)?.nodeId;
   }
 
   addVolumes({ service, slot, nodeId }: Task, template: TaskTemplate): void {
-    this.#newPlaces.set(placeKey({ service, slot }), nodeId);
+    this.#plannedNodes.set(slotKey({ service, slot }), nodeId);
     const spec = this.#state.services.get(service)?.spec;
     for (const mount of spec ? declaredStorage(spec, template, slot) : []) {
       if (isClaimedAtStart(mount)) this.#allClaimants().getOrInsert(this.#claimKey(mount), nodeId);
@@ -151,7 +151,7 @@ function isClaimedAtStart(mount: StorageMount): boolean {
   return isLocalVolume(mount) && !mount.isRoaming;
 }
 
-function placeKey({ service, slot }: Pick<Task, "service" | "slot">): string {
+function slotKey({ service, slot }: Pick<Task, "service" | "slot">): string {
   return `${service}#${slot}`;
 }
 
@@ -159,9 +159,9 @@ function placeKey({ service, slot }: Pick<Task, "service" | "slot">): string {
  * Whether a task holds resources. A stopped task does until its node confirms that the container is
  * gone, since it may be starting just now.
  */
-export function occupies(task: Task, facts: Facts): boolean {
+export function holdsResources(task: Task, view: SchedulerView): boolean {
   if (task.result !== undefined) return false;
-  if (task.desired === "stopped") return facts.isAlive(task.nodeId) && !facts.hasEnded(task);
-  const phase = facts.status(task)?.phase;
+  if (task.desired === "stopped") return view.isAlive(task.nodeId) && !view.hasEnded(task);
+  const phase = view.status(task)?.phase;
   return phase !== "failed" && phase !== "completed";
 }

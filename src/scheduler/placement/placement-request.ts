@@ -14,7 +14,7 @@ export type PlacementRequest = {
   /** The only candidate, for a task of a global service. */
   readonly only: NodeId | undefined;
   /** The predecessor's node, which has the image and possibly the only copy of its data. */
-  readonly home?: NodeId | undefined;
+  readonly preferredNode?: NodeId | undefined;
   /** Tasks whose host ports will be free by then. */
   readonly leaving: ReadonlySet<TaskId>;
 };

@@ -4,13 +4,13 @@ import { type NodeId, pluralize } from "../../lib/index.ts";
 import { formatBytes, formatCpus, formatCpusCompact } from "../../lib/units.ts";
 import { clampCpuLimit, containersOf } from "../../model/spec/index.ts";
 import { getNodeAttribute } from "../../model/state/index.ts";
-import type { Refusal } from "../explain/explain.ts";
-import type { Facts, NodeFacts } from "../facts.ts";
+import type { PlacementRefusal } from "../explain/explain.ts";
+import type { NodeInfo, SchedulerView } from "../facts.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
-import { needsOf, refusalOf } from "./refusal.ts";
-import { pullOfPaths } from "./shared-paths.ts";
-import { distanceFromProject, objectionsOfSharers, unreportedPaths } from "./storage-affinity.ts";
+import { checkFeasibility, taskRequirements } from "./refusal.ts";
+import { pathAffinity } from "./shared-paths.ts";
+import { distanceFromProject, sharerConflicts, unreportedPaths } from "./storage-affinity.ts";
 
 export type Placement =
   | {
@@ -19,10 +19,10 @@ export type Placement =
       /** Human-readable explanation of the choice. */
       readonly why: string;
     }
-  | { readonly kind: "unplaceable"; readonly refusals: readonly Refusal[] };
+  | { readonly kind: "unplaceable"; readonly refusals: readonly PlacementRefusal[] };
 
 /** A node's scores, compared lexicographically. Lower is better. */
-type Ranked = { readonly node: NodeFacts; readonly rank: readonly number[] };
+type Ranked = { readonly node: NodeInfo; readonly rank: readonly number[] };
 
 /**
  * Chooses the node for one replica. Feasible nodes are ranked by, in order:
@@ -37,21 +37,25 @@ type Ranked = { readonly node: NodeFacts; readonly rank: readonly number[] };
  *
  * Ties are broken by node id, so that every leader makes the same choice.
  */
-export function place(facts: Facts, usages: NodeUsages, request: PlacementRequest): Placement {
-  const refusals: Refusal[] = [];
-  const rankOf = ranking(facts, usages, request);
-  const needs = needsOf(facts, usages, request);
+export function placeTask(
+  view: SchedulerView,
+  usages: NodeUsages,
+  request: PlacementRequest,
+): Placement {
+  const refusals: PlacementRefusal[] = [];
+  const rankNode = createRanker(view, usages, request);
+  const needs = taskRequirements(view, usages, request);
   let best: Ranked | undefined;
   let second: Ranked | undefined;
-  let fitting = 0;
-  for (const node of candidatesOf(facts, request.only)) {
-    const refusal = refusalOf(facts, usages, request, node, needs);
+  let feasible = 0;
+  for (const node of listCandidates(view, request.only)) {
+    const refusal = checkFeasibility(view, usages, request, node, needs);
     if (refusal !== undefined) {
       refusals.push(refusal);
       continue;
     }
-    fitting += 1;
-    const ranked = { node, rank: rankOf(node) };
+    feasible += 1;
+    const ranked = { node, rank: rankNode(node) };
     if (best === undefined || compareRanks(ranked.rank, best.rank) < 0) {
       second = best;
       best = ranked;
@@ -60,7 +64,7 @@ export function place(facts: Facts, usages: NodeUsages, request: PlacementReques
     }
   }
   if (best === undefined) return { kind: "unplaceable", refusals };
-  const why = whyChosen(usages, request, { best, second, fitting, refused: refusals.length });
+  const why = describeChoice(usages, request, { best, second, feasible, refused: refusals.length });
   return { kind: "placed", nodeId: best.node.node.id, why };
 }
 
@@ -68,86 +72,90 @@ export function place(facts: Facts, usages: NodeUsages, request: PlacementReques
 export function describeLoad(
   usages: NodeUsages,
   { siblings, template }: PlacementRequest,
-  { node, report }: NodeFacts,
+  { node, report }: NodeInfo,
   siblingsText = "of this service",
 ): string {
   const usage = usages.of(node.id);
   const freeCpu = (report?.capacity.cpuMillis ?? 0) - usage.cpuMillis;
   const freeMemory = (report?.capacity.memoryBytes ?? 0) - usage.memoryBytes;
   const own = siblings.get(node.id) ?? 0;
-  const limits = report === undefined ? "" : changedLimits(template, report.capacity.cpuMillis);
+  const limits =
+    report === undefined ? "" : describeClampedLimits(template, report.capacity.cpuMillis);
   return `${own} ${siblingsText}, ${pluralize(usage.tasks, "task")} in total, ${formatCpus(freeCpu)} and ${formatBytes(freeMemory)} unreserved${limits}`;
 }
 
 /** A CPU limit does not affect placement: a node clamps a limit that it cannot set. */
-function changedLimits(template: PlacementRequest["template"], capacityMillis: number): string {
+function describeClampedLimits(
+  template: PlacementRequest["template"],
+  capacityMillis: number,
+): string {
   return containersOf(template)
     .flatMap((each) => each.template.limits.cpuMillis ?? [])
-    .map((wanted) => {
-      const given = clampCpuLimit(capacityMillis, wanted);
-      return given === wanted
+    .map((requested) => {
+      const clamped = clampCpuLimit(capacityMillis, requested);
+      return clamped === requested
         ? ""
-        : `, and sets a limit of ${formatCpus(given)} instead of ${formatCpusCompact(wanted)}`;
+        : `, and sets a limit of ${formatCpus(clamped)} instead of ${formatCpusCompact(requested)}`;
     })
     .join("");
 }
 
-function whyChosen(
+function describeChoice(
   usages: NodeUsages,
   request: PlacementRequest,
   found: {
     readonly best: Ranked;
     readonly second: Ranked | undefined;
-    readonly fitting: number;
+    readonly feasible: number;
     readonly refused: number;
   },
 ): string {
   if (request.only !== undefined) return "Every node that meets the constraints runs one task.";
-  const { best, second, fitting, refused } = found;
+  const { best, second, feasible, refused } = found;
   // Past tense, since this is read much later. Tasks about to be replaced were not counted.
   const load = ({ node }: Ranked) =>
     `${node.node.name} had ${describeLoad(usages, request, node, "of this service staying")}`;
   if (second === undefined) return `${load(best)}. No other node could take it.`;
-  const able = `${fitting} of ${fitting + refused}`;
+  const able = `${feasible} of ${feasible + refused}`;
   return `${load(best)}; next best: ${load(second)}. ${able} nodes could take it.`;
 }
 
-function candidatesOf(facts: Facts, only: NodeId | undefined): readonly NodeFacts[] {
-  if (only === undefined) return facts.nodesInOrder;
-  const node = facts.nodes.get(only);
+function listCandidates(view: SchedulerView, only: NodeId | undefined): readonly NodeInfo[] {
+  if (only === undefined) return view.nodesInOrder;
+  const node = view.nodes.get(only);
   return node === undefined ? [] : [node];
 }
 
 const noCapacity = { cpuMillis: 0, memoryBytes: 0 };
 
-function ranking(
-  facts: Facts,
+function createRanker(
+  view: SchedulerView,
   usages: NodeUsages,
   request: PlacementRequest,
-): (node: NodeFacts) => readonly number[] {
-  const { service, siblings, failures, home } = request;
-  const doubts = unreportedPaths(request);
-  const distance = distanceFromProject(facts, usages, request);
-  const pull = pullOfPaths(facts, usages, request);
-  const objections = objectionsOfSharers(facts, usages, request);
+): (node: NodeInfo) => readonly number[] {
+  const { service, siblings, failures, preferredNode } = request;
+  const missingPaths = unreportedPaths(request);
+  const distance = distanceFromProject(view, usages, request);
+  const affinity = pathAffinity(view, usages, request);
+  const conflicts = sharerConflicts(view, usages, request);
   const { preferences = [], strategy } = service.spec.placement;
-  const crowds = preferences.map(({ spread }) => crowdsBy(facts, siblings, spread));
+  const spreadCounts = preferences.map(({ spread }) => countByAttribute(view, siblings, spread));
   const isPlain = preferences.length === 0 && strategy === undefined;
   return (candidate) => {
     const { id } = candidate.node;
     const usage = usages.of(id);
     const capacity = candidate.report?.capacity ?? noCapacity;
     const failed = failures.get(id) ?? 0;
-    const away = Number(home !== undefined && id !== home);
+    const notPreferred = Number(preferredNode !== undefined && id !== preferredNode);
     if (isPlain) {
       // Fast path for most services: a large plan builds half a million of these lists.
       const free = usage.memoryBytes - capacity.memoryBytes;
       return [
-        objections(candidate),
+        conflicts(candidate),
         failed,
-        away,
-        doubts(candidate),
-        -pull(candidate),
+        notPreferred,
+        missingPaths(candidate),
+        -affinity(candidate),
         distance(candidate),
         siblings.get(id) ?? 0,
         usage.tasks,
@@ -155,18 +163,18 @@ function ranking(
       ];
     }
     const preferred = preferences.map(
-      ({ spread }, i) => crowds[i]?.get(getNodeAttribute(candidate, spread)) ?? 0,
+      ({ spread }, i) => spreadCounts[i]?.get(getNodeAttribute(candidate, spread)) ?? 0,
     );
     const load =
       strategy === "pack"
-        ? [-shareOf(usage, capacity), -usage.tasks]
+        ? [-dominantShare(usage, capacity), -usage.tasks]
         : [siblings.get(id) ?? 0, usage.tasks, usage.memoryBytes - capacity.memoryBytes];
     return [
-      objections(candidate),
+      conflicts(candidate),
       failed,
-      away,
-      doubts(candidate),
-      -pull(candidate),
+      notPreferred,
+      missingPaths(candidate),
+      -affinity(candidate),
       distance(candidate),
       ...preferred,
       ...load,
@@ -175,23 +183,23 @@ function ranking(
 }
 
 /** Counts siblings per value of a node attribute. */
-function crowdsBy(
-  facts: Facts,
+function countByAttribute(
+  view: SchedulerView,
   siblings: ReadonlyMap<NodeId, number>,
   key: string,
 ): ReadonlyMap<string | undefined, number> {
-  const crowds = new Map<string | undefined, number>();
+  const spreadCounts = new Map<string | undefined, number>();
   for (const [id, count] of siblings) {
-    const node = facts.nodes.get(id);
+    const node = view.nodes.get(id);
     if (node === undefined) continue;
     const value = getNodeAttribute(node, key);
-    crowds.set(value, (crowds.get(value) ?? 0) + count);
+    spreadCounts.set(value, (spreadCounts.get(value) ?? 0) + count);
   }
-  return crowds;
+  return spreadCounts;
 }
 
 /** The utilization of a node's scarcest resource, from 0 to 1. */
-function shareOf(
+function dominantShare(
   used: { readonly cpuMillis: number; readonly memoryBytes: number },
   capacity: { readonly cpuMillis: number; readonly memoryBytes: number },
 ): number {

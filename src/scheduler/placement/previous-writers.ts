@@ -11,10 +11,10 @@ import {
   storageOf,
   type Task,
 } from "../../model/state/index.ts";
-import type { Facts } from "../facts.ts";
+import type { SchedulerView } from "../facts.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
-import type { StorageNeed } from "./storage-search.ts";
+import type { StorageConstraint } from "./storage-search.ts";
 
 /** The storage that a task writes to, unless its file asks for old and new tasks to overlap. */
 export function exclusiveStorage(service: Service, template: TaskTemplate, slot: number) {
@@ -27,11 +27,11 @@ export function exclusiveStorage(service: Service, template: TaskTemplate, slot:
 }
 
 /** Makes a task wait for the writers that it succeeds, whatever their service was called. */
-export function previousWriters(
-  facts: Facts,
+export function awaitPreviousWriters(
+  view: SchedulerView,
   usages: NodeUsages,
   request: PlacementRequest,
-): StorageNeed[] {
+): StorageConstraint[] {
   const { service, template, slot, only } = request;
   // Anonymous volumes never overlap: a container that finds them in use cannot have them.
   const anonymous = storageMounts(service.spec, template, slot).filter(
@@ -42,18 +42,23 @@ export function previousWriters(
       const writer = usages
         .writersOf(name)
         .filter((task) => isShared || only === undefined || task.nodeId === only)
-        .find((task) => isSucceeded(facts, task, name, request) && mayWrite(facts, task, service));
+        .find((task) => isPredecessor(view, task, name, request) && mayWrite(view, task, service));
       if (writer === undefined) return [];
       const what = kind === "image" ? "its anonymous volumes" : name;
-      const why = `${fullTaskName(facts.state, writer)} on ${facts.nodeNameOf(writer)} has to stop writing to ${what} first`;
-      const isStopping = writer.desired === "stopped" && !facts.isLost(writer);
+      const why = `${fullTaskName(view.state, writer)} on ${view.nodeNameOf(writer)} has to stop writing to ${what} first`;
+      const isStopping = writer.desired === "stopped" && !view.isLost(writer);
       return [{ nodes: [], why, ...(isStopping && { wait: "awaiting_stop" as const }) }];
     },
   );
 }
 
 /** Distinguishes a predecessor from a service that shares the storage on purpose. */
-function isSucceeded({ state }: Facts, task: Task, name: string, request: PlacementRequest) {
+function isPredecessor(
+  { state }: SchedulerView,
+  task: Task,
+  name: string,
+  request: PlacementRequest,
+) {
   const spec = state.services.get(task.service)?.spec;
   if (spec === undefined || task.held !== undefined) return true;
   const key = serviceKeyOf(request.service.spec);
@@ -74,10 +79,10 @@ function isSucceeded({ state }: Facts, task: Task, name: string, request: Placem
     ?.locations.some(({ users }) => users.includes(key));
 }
 
-function mayWrite(facts: Facts, task: Task, successor: Service): boolean {
-  if (task.result !== undefined || facts.hasEnded(task)) return false;
-  if (!facts.isLost(task)) return true;
+function mayWrite(view: SchedulerView, task: Task, successor: Service): boolean {
+  if (task.result !== undefined || view.hasEnded(task)) return false;
+  if (!view.isLost(task)) return true;
   // Without fencing, failover takes precedence over exclusion.
   const lease = leaseMs(successor.spec);
-  return lease !== undefined && facts.stoppedForMs(task) < lease;
+  return lease !== undefined && view.stoppedForMs(task) < lease;
 }

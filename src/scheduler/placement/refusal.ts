@@ -9,28 +9,28 @@ import {
   type NodeReport,
   staticHostPorts,
 } from "../../model/state/index.ts";
-import type { Refusal, RefusalCode } from "../explain/explain.ts";
-import type { Facts, NodeFacts } from "../facts.ts";
-import { type EquipmentNeeds, equipmentNeedsOf, missingEquipment } from "./equipment.ts";
+import type { PlacementRefusal, RefusalCode } from "../explain/explain.ts";
+import type { NodeInfo, SchedulerView } from "../facts.ts";
+import { checkDevices, type DeviceRequirements, deviceRequirements } from "./equipment.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
-import { locateMounts, storageNeeds } from "./storage-needs.ts";
-import type { StorageNeed } from "./storage-search.ts";
+import { locateMounts, storageConstraints } from "./storage-needs.ts";
+import type { StorageConstraint } from "./storage-search.ts";
 
-type Shortage = Pick<Refusal, "code" | "message" | "missing" | "tooSmall">;
+type Shortage = Pick<PlacementRefusal, "code" | "message" | "missing" | "tooSmall">;
 
 /**
  * Checks whether a node can take a task. Returns the first predicate that fails, with its numbers.
  */
-export function refusalOf(
-  facts: Facts,
+export function checkFeasibility(
+  view: SchedulerView,
   usages: NodeUsages,
   request: PlacementRequest,
-  candidate: NodeFacts,
-  needs: Needs = needsOf(facts, usages, request),
-): Refusal | undefined {
+  candidate: NodeInfo,
+  needs: TaskRequirements = taskRequirements(view, usages, request),
+): PlacementRefusal | undefined {
   const { node, status, report } = candidate;
-  const refuse = (code: RefusalCode, message: string): Refusal => ({
+  const refuse = (code: RefusalCode, message: string): PlacementRefusal => ({
     nodeId: node.id,
     nodeName: node.name,
     code,
@@ -42,7 +42,7 @@ export function refusalOf(
     const { why, nodes: _nodes, ...details } = elsewhere;
     return { ...refuse("volume_elsewhere", why), ...details };
   }
-  if (status !== "alive") return refuse("not_alive", notAliveMessage(facts, candidate));
+  if (status !== "alive") return refuse("not_alive", notAliveMessage(view, candidate));
   if (node.eligibility !== "active") return refuse("draining", "the node is draining");
   const unmet = findUnmetConstraint(request.service.spec, candidate);
   if (unmet !== undefined) return refuse("constraint", describeUnmetConstraint(unmet, candidate));
@@ -50,7 +50,7 @@ export function refusalOf(
     return refuse("no_report", "the node has not reported its capacity yet");
   if (report.isEngineSilent === true)
     return refuse("engine_silent", "its container engine is not responding");
-  const address = lackingAddress(request, report);
+  const address = findMissingAddress(request, report);
   if (address !== undefined)
     return {
       ...refuse("constraint", `it does not have the address ${address} of a host port`),
@@ -58,23 +58,23 @@ export function refusalOf(
     };
 
   const siblings = request.siblings.get(node.id) ?? 0;
-  const most = request.service.spec.placement.maxReplicasPerNode;
-  if (most !== undefined && siblings >= most) {
+  const limit = request.service.spec.placement.maxReplicasPerNode;
+  if (limit !== undefined && siblings >= limit) {
     return refuse(
       "max_replicas_per_node",
-      `it has ${pluralize(siblings, "replica")} and the limit is ${most}`,
+      `it has ${pluralize(siblings, "replica")} and the limit is ${limit}`,
     );
   }
   // Check devices before the shortages that trigger preemption, which would not help here.
-  const lacking = missingEquipment(needs.equipment, report.equipment, usages.of(node.id).resources);
+  const lacking = checkDevices(needs.devices, report.equipment, usages.of(node.id).resources);
   if (lacking !== undefined) return refuse("equipment", lacking);
-  const shortage = shortageOf(usages, request, candidate);
+  const shortage = findShortage(usages, request, candidate);
   if (shortage !== undefined) {
     const { code, message, ...amounts } = shortage;
     return { ...refuse(code, message), ...amounts };
   }
   if (needs.ports.length === 0) return undefined;
-  const port = takenPort(facts, usages, { ...request, ...needs }, node.id);
+  const port = findPortConflict(view, usages, { ...request, ...needs }, node.id);
   return port === undefined ? undefined : refuse("host_port_in_use", port);
 }
 
@@ -83,17 +83,17 @@ export function refusalOf(
  * is assumed to fit.
  */
 export function fitsWhenEmpty(
-  { nodesInOrder }: Facts,
+  { nodesInOrder }: SchedulerView,
   { service, template, only }: Pick<PlacementRequest, "service" | "template" | "only">,
 ): boolean {
   const { cpuMillis = 0, memoryBytes = 0 } = reservationOf(template);
-  const equipment = equipmentNeedsOf(template);
+  const devices = deviceRequirements(template);
   return nodesInOrder.some((candidate) => {
     const { node, report } = candidate;
     if (only !== undefined && node.id !== only) return false;
     if (findUnmetConstraint(service.spec, candidate) !== undefined) return false;
     if (report === undefined) return true;
-    if (missingEquipment(equipment, report.equipment) !== undefined) return false;
+    if (checkDevices(devices, report.equipment) !== undefined) return false;
     return report.capacity.cpuMillis >= cpuMillis && report.capacity.memoryBytes >= memoryBytes;
   });
 }
@@ -103,40 +103,46 @@ export function fitsWhenEmpty(
  * before it stops a task whose successor could not start.
  */
 export function storageRefusals(
-  facts: Facts,
+  view: SchedulerView,
   usages: NodeUsages,
   request: PlacementRequest,
-): readonly Refusal[] {
+): readonly PlacementRefusal[] {
   const { spec } = request.service;
   const volumes =
-    request.only === undefined ? locateMounts(facts, usages, { ...request, spec }) : [];
-  const hasAll = (candidate: NodeFacts) =>
+    request.only === undefined ? locateMounts(view, usages, { ...request, spec }) : [];
+  const hasAll = (candidate: NodeInfo) =>
     volumes.every(({ nodes }) => nodes.includes(candidate.node.id)) &&
     findUnmetConstraint(spec, candidate) === undefined;
-  if (facts.nodesInOrder.some(hasAll)) return [];
-  const needs = { ...needsOf(facts, usages, request), volumes };
-  return facts.nodesInOrder.flatMap((node) => refusalOf(facts, usages, request, node, needs) ?? []);
+  if (view.nodesInOrder.some(hasAll)) return [];
+  const needs = { ...taskRequirements(view, usages, request), volumes };
+  return view.nodesInOrder.flatMap(
+    (node) => checkFeasibility(view, usages, request, node, needs) ?? [],
+  );
 }
 
 /** The task's node-independent requirements, computed once per placement. */
-export type Needs = {
-  readonly volumes: readonly StorageNeed[];
+export type TaskRequirements = {
+  readonly volumes: readonly StorageConstraint[];
   readonly ports: readonly string[];
-  readonly equipment: EquipmentNeeds;
+  readonly devices: DeviceRequirements;
 };
 
-export function needsOf(facts: Facts, usages: NodeUsages, request: PlacementRequest): Needs {
+export function taskRequirements(
+  view: SchedulerView,
+  usages: NodeUsages,
+  request: PlacementRequest,
+): TaskRequirements {
   return {
-    volumes: storageNeeds(facts, usages, request),
+    volumes: storageConstraints(view, usages, request),
     ports: staticHostPorts(request.template),
-    equipment: equipmentNeedsOf(request.template),
+    devices: deviceRequirements(request.template),
   };
 }
 
 /**
  * Describes a node that is not alive, with how long it has been so and when its tasks are replaced.
  */
-function notAliveMessage({ now }: Facts, { status, lostAtMs, sinceMs }: NodeFacts): string {
+function notAliveMessage({ now }: SchedulerView, { status, lostAtMs, sinceMs }: NodeInfo): string {
   const wait = lostAtMs === undefined ? 0 : lostAtMs - now;
   const outlook = wait > 0 ? `, and its tasks will be replaced in ${seconds(wait)} s` : "";
   // The node is treated as failed, but may just be joining.
@@ -153,10 +159,10 @@ function seconds(ms: number): number {
   return Math.max(0, Math.round(ms / 1_000));
 }
 
-function shortageOf(
+function findShortage(
   usages: NodeUsages,
   { template }: PlacementRequest,
-  { node, report }: NodeFacts,
+  { node, report }: NodeInfo,
 ): Shortage | undefined {
   if (report === undefined) return undefined;
   const usage = usages.of(node.id);
@@ -166,36 +172,46 @@ function shortageOf(
   if (needs.cpuMillis !== undefined && needs.cpuMillis > freeCpu) {
     const numbers = `${formatCpus(needs.cpuMillis)} needed, ${formatCpusCompact(freeCpu)} of ${formatCpusCompact(capacity.cpuMillis)} free`;
     const missing = { cpuMillis: needs.cpuMillis - freeCpu };
-    return { code: "insufficient_cpu", message: numbers, missing, ...tooSmall(needs, capacity) };
+    return {
+      code: "insufficient_cpu",
+      message: numbers,
+      missing,
+      ...checkTotalCapacity(needs, capacity),
+    };
   }
   const freeMemory = capacity.memoryBytes - usage.memoryBytes;
   if (needs.memoryBytes !== undefined && needs.memoryBytes > freeMemory) {
     const numbers = `${formatBytes(needs.memoryBytes)} of memory needed, ${formatBytes(freeMemory)} of ${formatBytes(capacity.memoryBytes)} free`;
     const missing = { memoryBytes: needs.memoryBytes - freeMemory };
-    return { code: "insufficient_memory", message: numbers, missing, ...tooSmall(needs, capacity) };
+    return {
+      code: "insufficient_memory",
+      message: numbers,
+      missing,
+      ...checkTotalCapacity(needs, capacity),
+    };
   }
   return undefined;
 }
 
 /** Sets `tooSmall` if the task would not fit even on the empty node. */
-function tooSmall(
+function checkTotalCapacity(
   { cpuMillis = 0, memoryBytes = 0 }: ReturnType<typeof reservationOf>,
   capacity: NodeReport["capacity"],
-): Pick<Refusal, "tooSmall"> {
+): Pick<PlacementRefusal, "tooSmall"> {
   if (cpuMillis <= capacity.cpuMillis && memoryBytes <= capacity.memoryBytes) return {};
   return { tooSmall: { needs: { cpuMillis, memoryBytes }, capacity } };
 }
 
-function lackingAddress({ template }: PlacementRequest, { portAddresses }: NodeReport) {
+function findMissingAddress({ template }: PlacementRequest, { portAddresses }: NodeReport) {
   return template.hostPorts.find(
     ({ address }) => address !== undefined && !(portAddresses?.[address] ?? isLoopback(address)),
   )?.address;
 }
 
-function takenPort(
-  facts: Facts,
+function findPortConflict(
+  view: SchedulerView,
   usages: NodeUsages,
-  { ports, leaving, template }: Needs & PlacementRequest,
+  { ports, leaving, template }: TaskRequirements & PlacementRequest,
   nodeId: NodeId,
 ): string | undefined {
   for (const key of ports) {
@@ -203,11 +219,11 @@ function takenPort(
       ({ id }) => !leaving.has(id),
     );
     if (holder !== undefined) {
-      return `host port ${key} is in use by ${fullTaskName(facts.state, holder)}`;
+      return `host port ${key} is in use by ${fullTaskName(view.state, holder)}`;
     }
   }
   for (const port of template.hostPorts) {
-    const [publisher] = facts.publishedPorts.findConflicts(port);
+    const [publisher] = view.publishedPorts.findConflicts(port);
     if (publisher !== undefined)
       return `port ${formatPortClaim(port)} is published on every node by ${publisher}`;
   }

@@ -12,10 +12,10 @@ import {
   findUnmetConstraint,
   serviceKeyOf,
 } from "../../model/state/index.ts";
-import type { Facts, NodeFacts } from "../facts.ts";
+import type { NodeInfo, SchedulerView } from "../facts.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
-import { tyingVolumes } from "./shared-volumes.ts";
+import { pinningVolumes } from "./shared-volumes.ts";
 
 type Groups = ReadonlyMap<ServiceSpec, readonly ServiceSpec[]>;
 
@@ -26,19 +26,19 @@ const groupsByServices = new WeakMap<object, Groups>();
  * share a node, and a successor should get its predecessor's directory. This is only a preference,
  * since the directory may be a network mount that all nodes have.
  */
-export function pullOfPaths(
-  { state }: Facts,
+export function pathAffinity(
+  { state }: SchedulerView,
   usages: NodeUsages,
   { service, slot, siblings }: PlacementRequest,
-): (node: NodeFacts) => number {
+): (node: NodeInfo) => number {
   const group = groupsByServices
-    .getOrInsertComputed(state.services, () => groupsOf(state))
+    .getOrInsertComputed(state.services, () => groupServices(state))
     .get(service.spec);
   if (group === undefined) return () => 0;
   const members = group.filter(({ mode }) => slot <= ("replicas" in mode ? mode.replicas : 1));
   const byNode = Map.groupBy(members, (spec) => {
-    const [volume] = tyingVolumes(spec, slot);
-    return (volume && usages.homeOf(volume)) ?? usages.lastNodeOf(serviceKeyOf(spec), slot);
+    const [volume] = pinningVolumes(spec, slot);
+    return (volume && usages.locationOf(volume)) ?? usages.lastNodeOf(serviceKeyOf(spec), slot);
   });
   const unplaced = byNode.get(undefined) ?? [];
   return (candidate) => {
@@ -53,27 +53,27 @@ export function pullOfPaths(
 /**
  * Maps each service with data paths to its connected component, linked by shared paths and volumes.
  */
-function groupsOf({ services }: ClusterState): Groups {
+function groupServices({ services }: ClusterState): Groups {
   const specs = [...services.values()]
     .map(({ spec }) => spec)
     .filter(({ mode }) => !runsPerNode(mode));
   const uses = specs.flatMap(pathUses);
-  const files = tiesBySyncedFiles(specs);
+  const files = linksBySyncedFiles(specs);
   if (uses.length + files.length === 0) return new Map();
   const volumes = specs.flatMap((spec) =>
-    tyingVolumes(spec, 1).map(({ name }) => ({ spec, by: name })),
+    pinningVolumes(spec, 1).map(({ name }) => ({ spec, by: name })),
   );
-  const ties = [...tiesByPaths(uses), ...files, ...volumes];
-  const tiesOf = Map.groupBy(ties, ({ spec }) => spec);
-  const unfollowed = Map.groupBy(ties, ({ by }) => by);
+  const links = [...linksByPaths(uses), ...files, ...volumes];
+  const linksBySpec = Map.groupBy(links, ({ spec }) => spec);
+  const unvisited = Map.groupBy(links, ({ by }) => by);
   const groups = new Map<ServiceSpec, readonly ServiceSpec[]>();
   for (const { spec: first } of [...uses, ...files]) {
     if (groups.has(first)) continue;
     const found = new Set([first]);
     for (const member of found) {
-      for (const { by } of tiesOf.get(member) ?? []) {
-        for (const { spec } of unfollowed.get(by) ?? []) found.add(spec);
-        unfollowed.delete(by);
+      for (const { by } of linksBySpec.get(member) ?? []) {
+        for (const { spec } of unvisited.get(by) ?? []) found.add(spec);
+        unvisited.delete(by);
       }
     }
     const group = [...found];
@@ -83,13 +83,13 @@ function groupsOf({ services }: ClusterState): Groups {
 }
 
 /** A writable synced file has no location until its first write, so its sharers must meet before. */
-function tiesBySyncedFiles(specs: readonly ServiceSpec[]) {
-  const ties = specs.flatMap((spec) =>
+function linksBySyncedFiles(specs: readonly ServiceSpec[]) {
+  const links = specs.flatMap((spec) =>
     declaredStorage(spec, spec.template, 1)
       .filter(({ isRoaming }) => isRoaming)
       .map(({ name }) => ({ spec, by: name })),
   );
-  return [...Map.groupBy(ties, ({ by }) => by).values()].filter(({ length }) => length > 1).flat();
+  return [...Map.groupBy(links, ({ by }) => by).values()].filter(({ length }) => length > 1).flat();
 }
 
 /** Prefixes each path with the namespace, since only services of one namespace are co-located. */
@@ -104,7 +104,7 @@ function pathUses(spec: ServiceSpec) {
 }
 
 /** Links a mount to each mounted directory that equals or contains it, if either is written to. */
-function tiesByPaths(uses: ReturnType<typeof pathUses>) {
+function linksByPaths(uses: ReturnType<typeof pathUses>) {
   const mounted = new Set(uses.map(({ path }) => path));
   const written = new Set(uses.filter(({ isWritten }) => isWritten).map(({ path }) => path));
   const changing = new Set([...written].flatMap(withParents));

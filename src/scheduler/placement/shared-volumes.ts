@@ -13,31 +13,31 @@ const usersByServices = new WeakMap<object, ReadonlyMap<string, readonly Service
  * Finds the services that share local volumes with this one, directly or transitively. Their
  * replicas of the same slot must run on the same node.
  */
-export function sharersOf(
+export function findVolumeSharers(
   state: ClusterState,
   { service, slot }: PlacementRequest,
 ): readonly ServiceSpec[] {
   const group = new Set([service.spec]);
   for (const spec of group) {
-    for (const { name } of tyingVolumes(spec, 1)) {
-      for (const other of usersOf(state).get(name) ?? []) group.add(other);
+    for (const { name } of pinningVolumes(spec, 1)) {
+      for (const other of indexVolumeUsers(state).get(name) ?? []) group.add(other);
     }
   }
   group.delete(service.spec);
   return [...group].filter((each) => slot <= ("replicas" in each.mode ? maxReplicasOf(each) : 1));
 }
 
-export function tyingVolumes(spec: ServiceSpec, slot: number) {
+export function pinningVolumes(spec: ServiceSpec, slot: number) {
   return declaredStorage(spec, spec.template, slot).filter(
     (mount) => isLocalVolume(mount) && !mount.isRoaming,
   );
 }
 
-function usersOf({ services }: ClusterState): ReadonlyMap<string, readonly ServiceSpec[]> {
+function indexVolumeUsers({ services }: ClusterState): ReadonlyMap<string, readonly ServiceSpec[]> {
   return usersByServices.getOrInsertComputed(services, () => {
     const users = new Map<string, ServiceSpec[]>();
     for (const { spec } of services.values()) {
-      for (const { name } of tyingVolumes(spec, 1)) users.getOrInsert(name, []).push(spec);
+      for (const { name } of pinningVolumes(spec, 1)) users.getOrInsert(name, []).push(spec);
     }
     return users;
   });

@@ -2,27 +2,27 @@
 
 import type { NodeId } from "../../lib/index.ts";
 import { findUnmetConstraint, hostPathsOf, slotCount } from "../../model/state/index.ts";
-import type { Facts, NodeFacts } from "../facts.ts";
+import type { NodeInfo, SchedulerView } from "../facts.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
-import { sharersOf, tyingVolumes } from "./shared-volumes.ts";
-import { needsOfSharers } from "./storage-needs.ts";
+import { findVolumeSharers, pinningVolumes } from "./shared-volumes.ts";
+import { sharerConstraints } from "./storage-needs.ts";
 import { probeOf } from "./storage-search.ts";
 
-type Penalty = (node: NodeFacts) => number;
+type Penalty = (node: NodeInfo) => number;
 
 /**
  * The first task of a volume chooses the node for every service that shares it, and for those that
  * share with these in turn. Counts their constraints and mounts that rule a node out.
  */
-export function objectionsOfSharers(
-  facts: Facts,
+export function sharerConflicts(
+  view: SchedulerView,
   usages: NodeUsages,
   request: PlacementRequest,
 ): Penalty {
-  const others = sharersOf(facts.state, request);
+  const others = findVolumeSharers(view.state, request);
   if (others.length === 0) return () => 0;
-  const needs = needsOfSharers(facts, usages, request);
+  const needs = sharerConstraints(view, usages, request);
   return (candidate) =>
     needs.filter(({ nodes }) => !nodes.includes(candidate.node.id)).length +
     others.filter((spec) => findUnmetConstraint(spec, candidate) !== undefined).length;
@@ -41,16 +41,16 @@ export function unreportedPaths({ service, template, slot }: PlacementRequest): 
  * a later service such as a backup can mount them all. A spread preference turns this off.
  */
 export function distanceFromProject(
-  { state }: Facts,
+  { state }: SchedulerView,
   usages: NodeUsages,
   { service: { spec }, slot }: PlacementRequest,
 ): Penalty {
   if (slotCount(spec) > 1 || spec.placement.preferences?.length) return () => 0;
-  if (tyingVolumes(spec, slot).length === 0) return () => 0;
+  if (pinningVolumes(spec, slot).length === 0) return () => 0;
   const nodes = new Set<NodeId | undefined>();
   for (const { spec: other } of state.services.values()) {
     if (other.namespace !== spec.namespace || slotCount(other) > 1) continue;
-    for (const mount of tyingVolumes(other, 1)) nodes.add(usages.homeOf(mount));
+    for (const mount of pinningVolumes(other, 1)) nodes.add(usages.locationOf(mount));
   }
   return ({ node }) => Number(!nodes.has(node.id));
 }

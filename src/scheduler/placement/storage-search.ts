@@ -13,24 +13,28 @@ import {
   storageOf,
   usesOfVolume,
 } from "../../model/state/index.ts";
-import type { Refusal } from "../explain/explain.ts";
-import type { Facts, NodeFacts } from "../facts.ts";
+import type { PlacementRefusal } from "../explain/explain.ts";
+import type { NodeInfo, SchedulerView } from "../facts.ts";
 
 /** Restricts a task to the nodes that its storage allows. */
-export type StorageNeed = Pick<Refusal, "volume" | "wait" | "decision"> & {
+export type StorageConstraint = Pick<PlacementRefusal, "volume" | "wait" | "decision"> & {
   readonly nodes: readonly NodeId[];
   readonly why: string;
 };
 
 type Replica = { readonly spec: ServiceSpec; readonly siblings: ReadonlyMap<NodeId, number> };
 
-export function probeOf({ report }: NodeFacts, name: string) {
+export function probeOf({ report }: NodeInfo, name: string) {
   return report?.volumes?.find((probe) => probe.name === name);
 }
 
 /** Uses the nodes' probes to place a volume that has no location yet, such as one left by Compose. */
-export function findVolume(facts: Facts, replica: Replica, mount: StorageMount): StorageNeed[] {
-  const { state, nodesInOrder } = facts;
+export function findVolume(
+  view: SchedulerView,
+  replica: Replica,
+  mount: StorageMount,
+): StorageConstraint[] {
+  const { state, nodesInOrder } = view;
   const { name } = mount;
   const isExternal = isExternalVolume(replica.spec, name);
   const needsLocation = state.storage !== undefined && !mount.isShared;
@@ -38,30 +42,30 @@ export function findVolume(facts: Facts, replica: Replica, mount: StorageMount):
     return [];
   const record = state.storage?.get(name);
   const fitting = nodesInOrder.filter((node) => fits(replica, node));
-  const asked = isExternal ? fitting : nodesInOrder;
-  const holders = asked.filter((node) => probeOf(node, name)?.isThere);
+  const probed = isExternal ? fitting : nodesInOrder;
+  const holders = probed.filter((node) => probeOf(node, name)?.isThere);
   // An external volume is declared to exist, so a node that is down may have it.
   const mustExist = isExternal && !record?.hasOutdatedCopies;
   const isFound = holders.some((node) => !needsLocation || !probeOf(node, name)?.isEmpty);
-  const waits = awaitProbes(asked, name, { includesDown: mustExist && !isFound });
+  const waits = awaitProbes(probed, name, { includesDown: mustExist && !isFound });
   if (waits.length > 0) return waits;
-  const existing = mustExist && holders.length > 0 ? [dataOn(facts, name, idsOf(holders))] : [];
+  const existing = mustExist && holders.length > 0 ? [pinToData(view, name, idsOf(holders))] : [];
   if (!needsLocation || storageKind(mount.spec?.driver) !== "engine") return existing;
 
-  const copies = unrecordedCopies(facts, name, holders);
+  const copies = unrecordedCopies(view, name, holders);
   if (copies.length === 0) return existing;
   if (record?.hasOutdatedCopies) {
     const nodes = idsOf(nodesInOrder.filter((node) => !copies.includes(node)));
-    const why = `the copy of volume ${name} on ${namesOf(copies)} is outdated`;
+    const why = `the copy of volume ${name} on ${formatNodeNames(copies)} is outdated`;
     return [{ nodes, volume: name, why, decision: "outdated" }];
   }
   const isFirst = !record?.locations.length && replica.siblings.size === 0;
   const free = copies.filter((each) => fits(replica, each) && !replica.siblings.get(each.node.id));
-  if (free.length === 0) return isFirst ? [dataOn(facts, name, idsOf(copies))] : existing;
+  if (free.length === 0) return isFirst ? [pinToData(view, name, idsOf(copies))] : existing;
   const distinct = new Set(free.map((each) => probeOf(each, name)?.shareId ?? each.node.id));
   const slots = Math.max(...usesOfVolume(state, name).map(({ spec }) => slotCount(spec)));
-  if (isExternal || !isFirst || distinct.size <= slots) return [dataOn(facts, name, idsOf(free))];
-  const why = `${namesOf(free)} each have a volume ${name}, and it is not known which is current`;
+  if (isExternal || !isFirst || distinct.size <= slots) return [pinToData(view, name, idsOf(free))];
+  const why = `${formatNodeNames(free)} each have a volume ${name}, and it is not known which is current`;
   return [{ nodes: [], volume: name, why, decision: "ambiguous" }];
 }
 
@@ -76,8 +80,12 @@ type HostPath = {
  * Uses the probes to place a host path. A directory with files beats an empty one, which beats
  * none.
  */
-export function findPath(facts: Facts, replica: Replica, path: HostPath): StorageNeed[] {
-  const { state, nodesInOrder } = facts;
+export function findPath(
+  view: SchedulerView,
+  replica: Replica,
+  path: HostPath,
+): StorageConstraint[] {
+  const { state, nodesInOrder } = view;
   const { name, mount, data } = path;
   const needsLocation = data?.isWritten === true && !data.isShared;
   if (state.storage === undefined) return [];
@@ -94,39 +102,45 @@ export function findPath(facts: Facts, replica: Replica, path: HostPath): Storag
   if (waits.length > 0) return waits;
   const holders = fitting.filter((node) => probeOf(node, name)?.isThere);
   const withFiles = needsLocation
-    ? unrecordedCopies(facts, name, holders).filter(({ node }) => !replica.siblings.get(node.id))
+    ? unrecordedCopies(view, name, holders).filter(({ node }) => !replica.siblings.get(node.id))
     : holders.filter((node) => data?.isShared === false && !probeOf(node, name)?.isEmpty);
-  if (withFiles.length > 0) return [dataOn(facts, name, idsOf(withFiles))];
+  if (withFiles.length > 0) return [pinToData(view, name, idsOf(withFiles))];
   if (holders.length === 0 || mount?.createsSource) return [];
-  return [{ nodes: idsOf(holders), why: `the path ${name} exists only on ${namesOf(holders)}` }];
+  return [
+    { nodes: idsOf(holders), why: `the path ${name} exists only on ${formatNodeNames(holders)}` },
+  ];
 }
 
-export function dataOn(facts: Facts, volume: string, nodes: readonly NodeId[]): StorageNeed {
-  const members = nodes.flatMap((id) => facts.nodes.get(id) ?? []);
+export function pinToData(
+  view: SchedulerView,
+  volume: string,
+  nodes: readonly NodeId[],
+): StorageConstraint {
+  const members = nodes.flatMap((id) => view.nodes.get(id) ?? []);
   return {
     nodes,
     volume,
-    why: `${describeData(volume)} is on ${namesOf(members) || nodes.join(", ")}`,
+    why: `${describeData(volume)} is on ${formatNodeNames(members) || nodes.join(", ")}`,
   };
 }
 
 /** The holders that have files which belong to no location. */
-function unrecordedCopies({ state }: Facts, name: string, holders: readonly NodeFacts[]) {
+function unrecordedCopies({ state }: SchedulerView, name: string, holders: readonly NodeInfo[]) {
   const located = new Set(
     storageOf(state)
       .get(name)
       ?.locations.map(({ nodeId }) => nodeId),
   );
-  const idOf = (each: NodeFacts) => probeOf(each, name)?.shareId ?? each.node.id;
+  const idOf = (each: NodeInfo) => probeOf(each, name)?.shareId ?? each.node.id;
   const recorded = new Set(holders.filter(({ node }) => located.has(node.id)).map(idOf));
   return holders.filter((each) => !probeOf(each, name)?.isEmpty && !recorded.has(idOf(each)));
 }
 
 function awaitProbes(
-  nodes: readonly NodeFacts[],
+  nodes: readonly NodeInfo[],
   name: string,
   { includesDown }: { readonly includesDown: boolean },
-): StorageNeed[] {
+): StorageConstraint[] {
   const silent = nodes.filter((node) => probeOf(node, name) === undefined);
   const reachable = silent.find(
     ({ status, report }) => (status === "alive" || status === "suspect") && !report?.isEngineSilent,
@@ -138,15 +152,15 @@ function awaitProbes(
   return [{ nodes: [], why, ...(reachable && { wait: "locating_storage" }) }];
 }
 
-function fits({ spec }: Replica, node: NodeFacts): boolean {
+function fits({ spec }: Replica, node: NodeInfo): boolean {
   return findUnmetConstraint(spec, node) === undefined;
 }
 
-function idsOf(nodes: readonly NodeFacts[]): NodeId[] {
+function idsOf(nodes: readonly NodeInfo[]): NodeId[] {
   return nodes.map(({ node }) => node.id);
 }
 
-function namesOf(nodes: readonly NodeFacts[]): string {
+function formatNodeNames(nodes: readonly NodeInfo[]): string {
   return nodes
     .map(({ node, status }) => (status === "alive" ? node.name : `${node.name} (${status})`))
     .sort()

@@ -4,13 +4,13 @@ import type { Task } from "../../model/state/index.ts";
 import { compareText } from "../../model/state/index.ts";
 
 /** A task that may be preempted, and the resources that this would free. */
-export type Candidate = {
+export type PreemptionCandidate = {
   readonly task: Task;
   readonly priority: number;
   readonly cpuMillis: number;
   readonly memoryBytes: number;
   /** The task holds a needed host port, so it must be preempted. */
-  readonly isNeeded: boolean;
+  readonly holdsNeededPort: boolean;
 };
 
 /** The resources that a node lacks. Zero or less means enough. */
@@ -22,13 +22,13 @@ export type Shortfall = { readonly cpuMillis: number; readonly memoryBytes: numb
  * with both come first. Returns undefined if all candidates together are not enough.
  */
 export function chooseVictims(
-  candidates: readonly Candidate[],
+  candidates: readonly PreemptionCandidate[],
   shortfall: Shortfall,
-): readonly Candidate[] | undefined {
-  const needed = candidates.filter(({ isNeeded }) => isNeeded);
-  const others = candidates.filter(({ isNeeded }) => !isNeeded);
-  const rest = without(shortfall, needed);
-  let best: readonly Candidate[] | undefined;
+): readonly PreemptionCandidate[] | undefined {
+  const needed = candidates.filter(({ holdsNeededPort }) => holdsNeededPort);
+  const others = candidates.filter(({ holdsNeededPort }) => !holdsNeededPort);
+  const rest = subtract(shortfall, needed);
+  let best: readonly PreemptionCandidate[] | undefined;
   // Higher priorities are used only if that needs fewer victims.
   for (const highest of new Set(others.map(({ priority }) => priority).toSorted((a, b) => a - b))) {
     const chosen = cover(
@@ -42,48 +42,52 @@ export function chooseVictims(
 }
 
 function cover(
-  candidates: readonly Candidate[],
+  candidates: readonly PreemptionCandidate[],
   shortfall: Shortfall,
-): readonly Candidate[] | undefined {
-  if (!isCovered(without(shortfall, candidates))) return undefined;
-  const chosen: Candidate[] = [];
-  let left = [...candidates];
+): readonly PreemptionCandidate[] | undefined {
+  if (!isCovered(subtract(shortfall, candidates))) return undefined;
+  const chosen: PreemptionCandidate[] = [];
+  let remaining = [...candidates];
   let rest = shortfall;
   while (!isCovered(rest)) {
     const missing = rest;
-    const [next] = left.toSorted(
-      (a, b) => helpOf(b, missing, shortfall) - helpOf(a, missing, shortfall) || compareCost(a, b),
+    const [next] = remaining.toSorted(
+      (a, b) =>
+        coverage(b, missing, shortfall) - coverage(a, missing, shortfall) || compareCost(a, b),
     );
     if (next === undefined) return undefined;
     chosen.push(next);
-    left = left.filter((each) => each !== next);
-    rest = without(rest, [next]);
+    remaining = remaining.filter((each) => each !== next);
+    rest = subtract(rest, [next]);
   }
-  return withoutSpare(chosen, shortfall);
+  return dropRedundant(chosen, shortfall);
 }
 
 /** Drops early choices that later ones made redundant. */
-function withoutSpare(chosen: readonly Candidate[], shortfall: Shortfall): readonly Candidate[] {
+function dropRedundant(
+  chosen: readonly PreemptionCandidate[],
+  shortfall: Shortfall,
+): readonly PreemptionCandidate[] {
   return chosen.reduce((kept, each) => {
     const others = kept.filter((other) => other !== each);
-    return isCovered(without(shortfall, others)) ? others : kept;
+    return isCovered(subtract(shortfall, others)) ? others : kept;
   }, chosen);
 }
 
 /** The fraction of the shortfall that a candidate covers. CPU and memory weigh equally. */
-function helpOf(candidate: Candidate, missing: Shortfall, of: Shortfall): number {
+function coverage(candidate: PreemptionCandidate, missing: Shortfall, total: Shortfall): number {
   const part = (amount: number, short: number, whole: number) =>
     short <= 0 ? 0 : Math.min(amount, short) / whole;
   return (
-    part(candidate.cpuMillis, missing.cpuMillis, of.cpuMillis) +
-    part(candidate.memoryBytes, missing.memoryBytes, of.memoryBytes)
+    part(candidate.cpuMillis, missing.cpuMillis, total.cpuMillis) +
+    part(candidate.memoryBytes, missing.memoryBytes, total.memoryBytes)
   );
 }
 
 /**
  * Prefers lower priority, then non-job tasks, since a job's work would be lost, then the youngest.
  */
-function compareCost(a: Candidate, b: Candidate): number {
+function compareCost(a: PreemptionCandidate, b: PreemptionCandidate): number {
   return (
     a.priority - b.priority ||
     Number(a.task.run !== undefined) - Number(b.task.run !== undefined) ||
@@ -92,10 +96,13 @@ function compareCost(a: Candidate, b: Candidate): number {
   );
 }
 
-function without({ cpuMillis, memoryBytes }: Shortfall, freed: readonly Candidate[]): Shortfall {
+function subtract(
+  { cpuMillis, memoryBytes }: Shortfall,
+  freed: readonly PreemptionCandidate[],
+): Shortfall {
   return {
-    cpuMillis: freed.reduce((left, each) => left - each.cpuMillis, cpuMillis),
-    memoryBytes: freed.reduce((left, each) => left - each.memoryBytes, memoryBytes),
+    cpuMillis: freed.reduce((remaining, each) => remaining - each.cpuMillis, cpuMillis),
+    memoryBytes: freed.reduce((remaining, each) => remaining - each.memoryBytes, memoryBytes),
   };
 }
 

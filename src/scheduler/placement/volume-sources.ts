@@ -1,14 +1,14 @@
 import { volumeSourcesOf } from "../../model/spec/index.ts";
 import { type Service, type Task, volumeSourceTasks } from "../../model/state/index.ts";
-import type { Facts } from "../facts.ts";
+import type { SchedulerView } from "../facts.ts";
 import type { PlacementRequest } from "./placement-request.ts";
-import type { StorageNeed } from "./storage-search.ts";
+import type { StorageConstraint } from "./storage-search.ts";
 
 /** A task with `volumes_from` needs a node that has a task of each source. */
-export function volumeSourceNeeds(
-  { state }: Facts,
+export function volumeSourceConstraints(
+  { state }: SchedulerView,
   { service: { spec }, template }: PlacementRequest,
-): StorageNeed[] {
+): StorageConstraint[] {
   return volumeSourcesOf(template).map(({ service }) => ({
     nodes: [
       ...new Set(volumeSourceTasks(state, spec.namespace, service).map(({ nodeId }) => nodeId)),
@@ -18,7 +18,7 @@ export function volumeSourceNeeds(
 }
 
 /** Whether a source of a task has moved to other nodes, so that they no longer share volumes. */
-export function isApartFromSource({ state }: Facts, service: Service, task: Task): boolean {
+export function isApartFromSource({ state }: SchedulerView, service: Service, task: Task): boolean {
   return volumeSourcesOf(service.templates.get(task.revision) ?? {}).some((source) => {
     const tasks = volumeSourceTasks(state, service.spec.namespace, source.service);
     return tasks.length > 0 && tasks.every(({ nodeId }) => nodeId !== task.nodeId);

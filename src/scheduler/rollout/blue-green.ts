@@ -10,13 +10,13 @@ import {
   type Service,
   type Task,
 } from "../../model/state/index.ts";
-import type { Draft } from "../draft.ts";
+import type { PlanDraft } from "../draft.ts";
 import { isUpToDate } from "../facts.ts";
-import { globalPositions, occupiedSlots } from "../positions.ts";
+import { globalSlots, occupiedSlots } from "../positions.ts";
 import { isEstablished } from "./update-watch.ts";
 
 /** Reconciles the tasks that pass the draft's filter with a service. */
-type Settle = (service: Service) => void;
+type Reconcile = (service: Service) => void;
 
 /**
  * Plans a service whose revisions must not mix. The old and new tasks are each reconciled as if
@@ -24,29 +24,29 @@ type Settle = (service: Service) => void;
  * stay on standby.
  */
 export function planBlueGreen(
-  draft: Draft,
+  draft: PlanDraft,
   key: ServiceKey,
   { service, keepMs }: { readonly service: Service; readonly keepMs: number },
-  settle: Settle,
+  reconcile: Reconcile,
 ): void {
   const isNew = (task: Task) => isUpToDate(service, task.revision);
-  draft.within(isNew, () => settle(service));
+  draft.withFilter(isNew, () => reconcile(service));
   if (hasSwitchedTraffic(service)) {
-    dismissOld(draft, key, service, keepMs);
+    retireOldTasks(draft, key, service, keepMs);
     return;
   }
-  for (const task of draft.runningOf(key)) {
+  for (const task of draft.runningTasks(key)) {
     if (isNew(task) || getsTraffic(service, task.revision)) continue;
     draft.stop(task, `Replaced by revision ${service.revision} before it got traffic.`);
   }
-  if (!getsTraffic(service, service.revision)) keepOld(draft, service, settle);
+  if (!getsTraffic(service, service.revision)) maintainOldTasks(draft, service, reconcile);
   if (service.rollout !== "paused" && isComplete(draft, key, service)) {
-    draft.moveTraffic(key, service.revision);
+    draft.switchTraffic(key, service.revision);
   }
 }
 
 /** Keeps the revision that has the traffic at its full replica count until the switch. */
-function keepOld(draft: Draft, service: Service, settle: Settle): void {
+function maintainOldTasks(draft: PlanDraft, service: Service, reconcile: Reconcile): void {
   const serving = [...service.templates.keys()].filter((each) => getsTraffic(service, each));
   const revision = Math.max(...serving);
   const template = service.templates.get(revision);
@@ -59,42 +59,42 @@ function keepOld(draft: Draft, service: Service, settle: Settle): void {
     rollout: "paused",
     spec: { ...service.spec, template },
   };
-  draft.within(isOld, () => settle(old));
+  draft.withFilter(isOld, () => reconcile(old));
 }
 
 /** Stops the old tasks after `keepMs` on standby. Those that never had traffic do not wait. */
-function dismissOld(draft: Draft, key: ServiceKey, service: Service, keepMs: number): void {
-  const { facts } = draft;
-  const old = draft.runningOf(key).filter((task) => !isUpToDate(service, task.revision));
+function retireOldTasks(draft: PlanDraft, key: ServiceKey, service: Service, keepMs: number): void {
+  const { view } = draft;
+  const old = draft.runningTasks(key).filter((task) => !isUpToDate(service, task.revision));
   if (old.length === 0) return;
   const isFailure = service.revisions?.at(-1)?.cause === "failed";
   const untilMs = (service.traffic?.sinceMs ?? 0) + (isFailure ? 0 : keepMs);
   draft.wakeAt(untilMs);
   const isReliable = service.rollout !== "paused" && isComplete(draft, key, service);
   for (const task of old) {
-    const isOver = !hadTraffic(service, task.revision) || untilMs <= facts.now;
-    const isDraining = facts.nodes.get(task.nodeId)?.node.eligibility === "drain";
-    if (facts.isLost(task)) draft.stopLost(task);
+    const isOver = !hadTraffic(service, task.revision) || untilMs <= view.now;
+    const isDraining = view.nodes.get(task.nodeId)?.node.eligibility === "drain";
+    if (view.isLost(task)) draft.stopLost(task);
     else if (isDraining) draft.stop(task, "Its node is draining.");
     else if (isOver && isReliable) draft.stop(task, `Replaced by revision ${service.revision}.`);
   }
 }
 
 /** Whether every slot has an established new task. Global slots on dead nodes are ignored. */
-function isComplete(draft: Draft, key: ServiceKey, service: Service): boolean {
+function isComplete(draft: PlanDraft, key: ServiceKey, service: Service): boolean {
   const { monitorMs } = activeRolloutSpec(service);
   let isComplete = true;
   let served = 0;
-  draft.within(
+  draft.withFilter(
     (task) => isUpToDate(service, task.revision),
     () => {
       const isGlobal = service.spec.mode.kind === "global";
-      const positions = isGlobal
-        ? globalPositions(draft, key, service)
+      const slots = isGlobal
+        ? globalSlots(draft, key, service)
         : occupiedSlots(draft, key, service);
-      for (const { only, staying } of positions) {
+      for (const { only, staying } of slots) {
         if (staying.some((task) => isEstablished(draft, task, monitorMs))) served += 1;
-        else if (only === undefined || draft.facts.isAlive(only)) isComplete = false;
+        else if (only === undefined || draft.view.isAlive(only)) isComplete = false;
       }
     },
   );

@@ -9,28 +9,28 @@ import {
   type Task,
   templateOf,
 } from "../../model/state/index.ts";
-import type { Draft } from "../draft.ts";
+import type { PlanDraft } from "../draft.ts";
 import { isUpToDate } from "../facts.ts";
-import { isFailing, isPassedOver, rememberedFailures, restartsSoFar } from "../failures.ts";
+import { countRestarts, isFailing, isSkippedByRollout, recentFailures } from "../failures.ts";
 import { mayReturn } from "../fencing.ts";
-import { fillPosition, replacePosition } from "../fill.ts";
-import { hasHopelessImage, isFetching } from "../images.ts";
-import { countPlaces } from "../places.ts";
-import type { Position } from "../positions.ts";
+import { fillSlot, replaceSlotTask } from "../fill.ts";
+import { hasFailedPrefetch, isPrefetching } from "../images.ts";
+import { desiredTaskCount } from "../places.ts";
+import type { SlotState } from "../positions.ts";
 import { wasStoppedFirst } from "../reasons.ts";
-import { isUpdatedInSleep } from "../sleepers.ts";
+import { wasWokenByUpdate } from "../sleepers.ts";
 import { canaryQuota } from "./canary.ts";
-import { stopsFirst } from "./stops-first.ts";
+import { requiresStopFirst } from "./stops-first.ts";
 import {
-  hasShown,
-  isProven,
-  type UpdateWatch,
-  wasStartedAgain,
-  watchUpdate,
+  canTakeOver,
+  createUpdateMonitor,
+  hasRestarted,
+  isMonitoringDone,
+  type UpdateMonitor,
 } from "./update-watch.ts";
 
 /** Maximum number of blocked slots that one plan skips. */
-const maxPassedOver = 20;
+const maxSkippedSlots = 20;
 
 /**
  * Pauses or rolls back a rollout that exceeds its failure ratio. A resumed rollout is evaluated
@@ -40,28 +40,29 @@ const maxPassedOver = 20;
  * A rollout is in progress while the state has an outdated task, running or stopped.
  * `prune-tasks.ts` keeps one until the new tasks have served for `monitorMs`.
  */
-export function judgeRollout(draft: Draft, key: ServiceKey, service: Service): boolean {
+export function evaluateRollout(draft: PlanDraft, key: ServiceKey, service: Service): boolean {
   const { failureAction, maxFailureRatio } = activeRolloutSpec(service);
   if (service.rollout === "paused" || failureAction === "continue") return false;
   const tasks = draft.tasksOf(key);
   const areAllNew = tasks.every((task) => isUpToDate(service, task.revision));
-  if (areAllNew && !isUpdatedInSleep(service, draft.facts.now)) return false;
+  if (areAllNew && !wasWokenByUpdate(service, draft.view.now)) return false;
   if (service.resumedAtIndex !== undefined && service.forgivenRestarts === undefined) {
-    draft.setRollout(key, "normal", { forgivenRestarts: restartsSoFar(draft, key, service) });
+    draft.setRollout(key, "normal", { forgivenRestarts: countRestarts(draft, key, service) });
     return true;
   }
   const failing = tasks.filter((task) =>
     task.revision === service.revision
-      ? isFailing(draft.facts, service, task)
-      : hasHopelessImage(draft.facts, task),
+      ? isFailing(draft.view, service, task)
+      : hasFailedPrefetch(draft.view, task),
   );
   const isGlobal = service.spec.mode.kind === "global";
-  const places = new Set(failing.map((task) => (isGlobal ? task.nodeId : task.slot)));
-  const total = canaryQuota(draft, key, service) ?? countPlaces(draft.facts, service);
-  if (places.size === 0 || places.size / Math.max(1, total) <= maxFailureRatio) return false;
+  const failingSlots = new Set(failing.map((task) => (isGlobal ? task.nodeId : task.slot)));
+  const total = canaryQuota(draft, key, service) ?? desiredTaskCount(draft.view, service);
+  if (failingSlots.size === 0 || failingSlots.size / Math.max(1, total) <= maxFailureRatio)
+    return false;
   // Never roll back a rollback, which would loop.
-  const canGoBack = failureAction === "rollback" && service.rollout === "normal";
-  draft.setRollout(key, canGoBack ? "rolled_back" : "paused");
+  const canRollBack = failureAction === "rollback" && service.rollout === "normal";
+  draft.setRollout(key, canRollBack ? "rolled_back" : "paused");
   return true;
 }
 
@@ -70,74 +71,77 @@ export function judgeRollout(draft: Draft, key: ServiceKey, service: Service): b
  * handled at once. Outdated ones are updated `parallelism` at a time, each batch after the previous
  * one serves.
  */
-export function settlePositions(
-  draft: Draft,
+export function reconcileSlots(
+  draft: PlanDraft,
   service: Service,
-  positions: readonly Position[],
+  slots: readonly SlotState[],
 ): void {
-  const watch = watchUpdate(draft, service, positions);
-  const surviving = positions.map((each) => dropSuperfluous(draft, service, each, watch));
+  const monitor = createUpdateMonitor(draft, service, slots);
+  const surviving = slots.map((each) => stopRedundantTasks(draft, service, each, monitor));
   const isUpdating = surviving.some(({ leaving }) =>
     leaving.some(({ cause }) => cause === "revision"),
   );
   let busy = 0;
   const stopped = surviving.flatMap(({ leaving }) => leaving);
-  const isStopping = stopsFirst(draft, service, stopped);
-  for (const position of surviving) {
+  const isStopping = requiresStopFirst(draft, service, stopped);
+  for (const slotState of surviving) {
     if (draft.isFull) return;
     // Otherwise the old task stayed until the new one had passed monitoring.
-    const isWatched =
-      isStopping || position.staying.some((task) => wasStartedAgain(draft, service, task));
-    if (isOnItsWay(draft, service, position, { all: surviving, watch })) busy += 1;
-    else if (isUpdating && isWatched && !hasShown(draft, service, position, watch)) busy += 1;
+    const isMonitored =
+      isStopping || slotState.staying.some((task) => hasRestarted(draft, service, task));
+    if (advanceSlot(draft, service, slotState, { all: surviving, monitor })) busy += 1;
+    else if (isUpdating && isMonitored && !isMonitoringDone(draft, service, slotState, monitor))
+      busy += 1;
   }
-  rollForward(draft, service, surviving, busy);
+  updateNextBatch(draft, service, surviving, busy);
 }
 
 /**
  * Handles urgent work for a slot. Returns whether the slot has, or is about to get, a task that
  * does not serve yet. Such slots count against the rollout's parallelism.
  */
-function isOnItsWay(
-  draft: Draft,
+function advanceSlot(
+  draft: PlanDraft,
   service: Service,
-  position: Position,
-  { all, watch }: { readonly all: readonly Position[]; readonly watch: UpdateWatch },
+  slotState: SlotState,
+  { all, monitor }: { readonly all: readonly SlotState[]; readonly monitor: UpdateMonitor },
 ): boolean {
-  const { staying, leaving } = position;
+  const { staying, leaving } = slotState;
   if (staying.length > 0) {
     // A global task on a lost node may never start, and must not block the rollout.
     return !staying.some(
       (task) =>
-        draft.facts.isLost(task) ||
-        isPassedOver(draft.facts, service, task) ||
-        isProven(draft, service, position, { task, watch }),
+        draft.view.isLost(task) ||
+        isSkippedByRollout(draft.view, service, task) ||
+        canTakeOver(draft, service, slotState, { task, monitor }),
     );
   }
   if (leaving.length === 0) {
-    return fillPosition(draft, service, position, all) || isOwed(draft, service, position);
+    return (
+      fillSlot(draft, service, slotState, all) || wasEmptiedByUpdate(draft, service, slotState)
+    );
   }
   const isUrgent = leaving.some(({ cause }) => cause === "lost" || cause === "drain");
-  return isUrgent && replacePosition(draft, service, position, all);
+  return isUrgent && replaceSlotTask(draft, service, slotState, all);
 }
 
 /**
  * Whether an update emptied the slot and there has been no capacity to refill it. If a successor
  * failed, `failureAction` applies instead.
  */
-function isOwed(draft: Draft, service: Service, position: Position): boolean {
-  const { service: key, slot, only } = position;
-  if (rememberedFailures(draft, position, service.revision).length > 0) return false;
+function wasEmptiedByUpdate(draft: PlanDraft, service: Service, slotState: SlotState): boolean {
+  const { service: key, slot, only } = slotState;
+  if (recentFailures(draft, slotState, service.revision).length > 0) return false;
   return draft
-    .stoppedOf(key)
+    .stoppedTasks(key)
     .filter((task) => (only === undefined ? task.slot === slot : task.nodeId === only))
     .some((task) => wasStoppedForUpdate(draft, service, task));
 }
 
 /** Whether only an update keeps the task from running: its node is up and should run it. */
-export function wasStoppedForUpdate({ facts }: Draft, service: Service, task: Task): boolean {
-  const node = facts.nodes.get(task.nodeId);
-  if (!wasStoppedFirst(task) || node === undefined || facts.isLost(task)) return false;
+export function wasStoppedForUpdate({ view }: PlanDraft, service: Service, task: Task): boolean {
+  const node = view.nodes.get(task.nodeId);
+  if (!wasStoppedFirst(task) || node === undefined || view.isLost(task)) return false;
   if (service.spec.mode.kind !== "global") return true;
   // A global task is not replaced if its node is down, draining or no longer meets the constraints.
   const isFit = findUnmetConstraint(service.spec, node) === undefined;
@@ -149,63 +153,63 @@ export function wasStoppedForUpdate({ facts }: Draft, service: Service, task: Ta
  * revisions count as staying. The new one wins only if it is stable, so that a briefly running
  * crash loop cannot displace a serving task.
  */
-function dropSuperfluous(
-  draft: Draft,
+function stopRedundantTasks(
+  draft: PlanDraft,
   service: Service,
-  position: Position,
-  watch: UpdateWatch,
-): Position {
-  const { facts } = draft;
+  slotState: SlotState,
+  monitor: UpdateMonitor,
+): SlotState {
+  const { view } = draft;
   const isPaused = service.rollout === "paused";
-  const [kept, ...doubles] = position.staying.toSorted(
+  const [kept, ...duplicates] = slotState.staying.toSorted(
     (a, b) =>
-      Number(facts.isSettled(b)) - Number(facts.isSettled(a)) ||
-      Number(hasProven(draft, service, b)) - Number(hasProven(draft, service, a)) ||
+      Number(view.isReady(b)) - Number(view.isReady(a)) ||
+      Number(isStable(draft, service, b)) - Number(isStable(draft, service, a)) ||
       (isPaused ? a.revision - b.revision : b.revision - a.revision) ||
       a.createdAtMs - b.createdAtMs ||
       (a.id < b.id ? -1 : 1),
   );
-  for (const task of doubles) {
-    if (!isLookedAt(draft, task)) draft.stop(task, "Another task does the same work.");
+  for (const task of duplicates) {
+    if (!isKeptForDebugging(draft, task)) draft.stop(task, "Another task does the same work.");
   }
   if (kept === undefined) {
-    return withoutOutdatedDoubles(draft, service, withoutLostDoubles(draft, service, position));
+    return stopOutdatedDuplicates(draft, service, stopLostDuplicates(draft, service, slotState));
   }
-  const isDone = isProven(draft, service, position, { task: kept, watch });
+  const isDone = canTakeOver(draft, service, slotState, { task: kept, monitor });
   // Lost tasks wait too: their node may return with them before the successor serves.
-  const leaving = position.leaving.filter((each) => {
+  const leaving = slotState.leaving.filter((each) => {
     const { task, cause } = each;
     if (mayReturn(service, task, cause) && isUpToDate(service, task.revision)) return true;
-    if (isDone) draft.stop(task, stopReasonOf(draft, service, each, kept));
+    if (isDone) draft.stop(task, formatStopReason(draft, service, each, kept));
     return !isDone;
   });
-  return { ...position, staying: [kept], leaving };
+  return { ...slotState, staying: [kept], leaving };
 }
 
 /** Whether a task has been serving for the monitor period. */
-export function hasProven({ facts }: Draft, service: Service, task: Task): boolean {
-  const sinceMs = facts.settledSinceMs(task);
-  return sinceMs !== undefined && facts.now - sinceMs >= activeRolloutSpec(service).monitorMs;
+export function isStable({ view }: PlanDraft, service: Service, task: Task): boolean {
+  const sinceMs = view.readySinceMs(task);
+  return sinceMs !== undefined && view.now - sinceMs >= activeRolloutSpec(service).monitorMs;
 }
 
 /**
  * Stops redundant lost tasks. One needs no replacement of its own while an older task still serves
  * the slot.
  */
-function withoutLostDoubles(draft: Draft, service: Service, position: Position): Position {
-  const present = position.leaving.filter(({ cause }) => cause !== "lost");
+function stopLostDuplicates(draft: PlanDraft, service: Service, slotState: SlotState): SlotState {
+  const present = slotState.leaving.filter(({ cause }) => cause !== "lost");
   if (present.length === 0) {
-    const [first, ...others] = position.leaving.toSorted(
+    const [first, ...others] = slotState.leaving.toSorted(
       (a, b) => a.task.createdAtMs - b.task.createdAtMs,
     );
     for (const { task } of others) draft.stopLost(task);
-    return { ...position, leaving: first === undefined ? [] : [first] };
+    return { ...slotState, leaving: first === undefined ? [] : [first] };
   }
-  for (const { task, cause } of position.leaving) {
+  for (const { task, cause } of slotState.leaving) {
     if (cause !== "lost" || mayReturn(service, task, cause)) continue;
     draft.stopLost(task);
   }
-  return { ...position, leaving: present };
+  return { ...slotState, leaving: present };
 }
 
 /**
@@ -213,40 +217,44 @@ function withoutLostDoubles(draft: Draft, service: Service, position: Position):
  * newest serves, and both might use the capacity that it needs. The one that has served for
  * `monitorMs` stays, since the other may be between crashes.
  */
-function withoutOutdatedDoubles(draft: Draft, service: Service, position: Position): Position {
-  const { facts } = draft;
-  const [kept, ...doubles] = position.leaving.toSorted(
+function stopOutdatedDuplicates(
+  draft: PlanDraft,
+  service: Service,
+  slotState: SlotState,
+): SlotState {
+  const { view } = draft;
+  const [kept, ...duplicates] = slotState.leaving.toSorted(
     (a, b) =>
-      Number(facts.isSettled(b.task)) - Number(facts.isSettled(a.task)) ||
-      Number(hasProven(draft, service, b.task)) - Number(hasProven(draft, service, a.task)) ||
+      Number(view.isReady(b.task)) - Number(view.isReady(a.task)) ||
+      Number(isStable(draft, service, b.task)) - Number(isStable(draft, service, a.task)) ||
       Number(a.cause === "drain") - Number(b.cause === "drain") ||
       a.task.createdAtMs - b.task.createdAtMs ||
       (a.task.id < b.task.id ? -1 : 1),
   );
-  if (kept === undefined) return position;
-  const isServed = facts.isSettled(kept.task);
-  const superfluous = doubles.filter(({ task, cause }) => {
+  if (kept === undefined) return slotState;
+  const isServed = view.isReady(kept.task);
+  const redundant = duplicates.filter(({ task, cause }) => {
     // A task on an unreachable node may still be serving.
-    const mayStop = cause !== "lost" && (isServed || facts.isAlive(task.nodeId));
-    return mayStop && !isLookedAt(draft, task);
+    const mayStop = cause !== "lost" && (isServed || view.isAlive(task.nodeId));
+    return mayStop && !isKeptForDebugging(draft, task);
   });
-  for (const { task } of superfluous) draft.stop(task, "Another task does the same work.");
-  return { ...position, leaving: position.leaving.filter((each) => !superfluous.includes(each)) };
+  for (const { task } of redundant) draft.stop(task, "Another task does the same work.");
+  return { ...slotState, leaving: slotState.leaving.filter((each) => !redundant.includes(each)) };
 }
 
 /** Whether an unhealthy task is kept for debugging although another has taken over. */
-function isLookedAt(draft: Draft, task: Task): boolean {
-  const isKept = templateOf(draft.facts.state, task)?.healthCheck?.keepUnhealthy === true;
-  return isKept && draft.facts.status(task)?.health === "unhealthy";
+function isKeptForDebugging(draft: PlanDraft, task: Task): boolean {
+  const isKept = templateOf(draft.view.state, task)?.healthCheck?.keepUnhealthy === true;
+  return isKept && draft.view.status(task)?.health === "unhealthy";
 }
 
-function rollForward(
-  draft: Draft,
+function updateNextBatch(
+  draft: PlanDraft,
   service: Service,
-  positions: readonly Position[],
+  slots: readonly SlotState[],
   busy: number,
 ): void {
-  const due = positions.filter(
+  const due = slots.filter(
     ({ staying, leaving }) =>
       staying.length === 0 &&
       leaving.length > 0 &&
@@ -254,56 +262,56 @@ function rollForward(
   );
   if (due.length === 0) return;
   const { parallelism, delayMs } = activeRolloutSpec(service);
-  const [{ service: key } = { service: undefined }] = positions;
+  const [{ service: key } = { service: undefined }] = slots;
   const quota = key === undefined ? undefined : canaryQuota(draft, key, service);
-  const forCanary = quota === undefined ? positions.length : quota - updatedPlaces(positions);
-  const budget = Math.min((parallelism === 0 ? positions.length : parallelism) - busy, forCanary);
-  if (budget <= 0 || isTooSoon(draft, service, positions, delayMs)) return;
+  const forCanary = quota === undefined ? slots.length : quota - countUpdatedSlots(slots);
+  const budget = Math.min((parallelism === 0 ? slots.length : parallelism) - busy, forCanary);
+  if (budget <= 0 || isWithinDelay(draft, service, slots, delayMs)) return;
   // Replace tasks that do not serve first, which costs no availability.
   const order = due.toSorted(
     (a, b) => Number(isServing(draft, a)) - Number(isServing(draft, b)) || a.slot - b.slot,
   );
-  let left = budget;
+  let remaining = budget;
   // A slot that is backing off or lacks capacity must not block the others.
-  for (const position of order.slice(0, budget + maxPassedOver)) {
-    if (draft.isFull || left === 0) return;
-    if (replacePosition(draft, service, position, positions)) left -= 1;
+  for (const slotState of order.slice(0, budget + maxSkippedSlots)) {
+    if (draft.isFull || remaining === 0) return;
+    if (replaceSlotTask(draft, service, slotState, slots)) remaining -= 1;
     // This slot is effectively empty and next in line, so do not take down a serving one instead.
-    else if (!isServing(draft, position) && isFetching(draft.facts, position)) left -= 1;
+    else if (!isServing(draft, slotState) && isPrefetching(draft.view, slotState)) remaining -= 1;
   }
 }
 
 /** Whether the previous batch has served for less than `delayMs`. */
-function isTooSoon(
-  draft: Draft,
+function isWithinDelay(
+  draft: PlanDraft,
   service: Service,
-  positions: readonly Position[],
+  slots: readonly SlotState[],
   delayMs: number,
 ): boolean {
-  const since = positions
+  const since = slots
     .flatMap(({ staying }) => staying)
     .filter((task) => task.revision === service.revision)
-    .map((task) => draft.facts.settledSinceMs(task) ?? 0);
+    .map((task) => draft.view.readySinceMs(task) ?? 0);
   const nextMs = Math.max(0, ...since) + delayMs;
-  if (nextMs <= draft.facts.now) return false;
+  if (nextMs <= draft.view.now) return false;
   draft.delayUpdate(serviceKeyOf(service.spec), nextMs);
   return true;
 }
 
-function isServing(draft: Draft, { leaving }: Position): boolean {
-  return leaving.some(({ task }) => draft.facts.isSettled(task));
+function isServing(draft: PlanDraft, { leaving }: SlotState): boolean {
+  return leaving.some(({ task }) => draft.view.isReady(task));
 }
 
-function stopReasonOf(
-  draft: Draft,
+function formatStopReason(
+  draft: PlanDraft,
   service: Service,
-  { task, cause }: Position["leaving"][number],
+  { task, cause }: SlotState["leaving"][number],
   kept: Task,
 ): string {
-  const successor = `a new task on ${draft.facts.nodeNameOf(kept)}`;
+  const successor = `a new task on ${draft.view.nodeNameOf(kept)}`;
   switch (cause) {
     case "lost":
-      return `Its ${draft.facts.whatWasLost(task)} was lost; ${successor} replaces it.`;
+      return `Its ${draft.view.lostComponent(task)} was lost; ${successor} replaces it.`;
     case "drain":
       return `Its node is draining; ${successor} replaces it.`;
     case "constraint":
@@ -316,7 +324,6 @@ function stopReasonOf(
 }
 
 /** Counts the slots that have an up-to-date task or are empty. */
-function updatedPlaces(positions: readonly Position[]): number {
-  return positions.filter(({ staying, leaving }) => staying.length > 0 || leaving.length === 0)
-    .length;
+function countUpdatedSlots(slots: readonly SlotState[]): number {
+  return slots.filter(({ staying, leaving }) => staying.length > 0 || leaving.length === 0).length;
 }

@@ -5,34 +5,38 @@ import {
   type Task,
   writesSyncedFiles,
 } from "../../model/state/index.ts";
-import type { Draft } from "../draft.ts";
-import type { Position } from "../positions.ts";
+import type { PlanDraft } from "../draft.ts";
+import type { SlotState } from "../positions.ts";
 
 /** Whether a slot's old tasks must exit before the new one starts. */
-export function stopsFirst(draft: Draft, service: Service, leaving: Position["leaving"]): boolean {
+export function requiresStopFirst(
+  draft: PlanDraft,
+  service: Service,
+  leaving: SlotState["leaving"],
+): boolean {
   return (
     activeRolloutSpec(service).order === "stop-first" ||
     // The manifest cannot declare these volumes, so its update order does not account for them.
     leaving.some(
-      ({ task }) => holdsVolumes(draft, task) || writesSyncedFiles(draft.facts.state, task),
+      ({ task }) => holdsVolumes(draft, task) || writesSyncedFiles(draft.view.state, task),
     )
   );
 }
 
 /** Whether a task has anonymous volumes, which its successor inherits. */
-function holdsVolumes(draft: Draft, task: Task): boolean {
-  return draft.facts.status(task)?.holdsVolumes === true;
+function holdsVolumes(draft: PlanDraft, task: Task): boolean {
+  return draft.view.status(task)?.holdsVolumes === true;
 }
 
 /** Finds the stopped task that last used a slot's anonymous volumes. */
-export function lastWithVolumes(
-  draft: Draft,
+export function findLastVolumeHolder(
+  draft: PlanDraft,
   { service, slot }: Pick<Task, "service" | "slot">,
 ): Task | undefined {
   // A task stopped by this plan has no index yet.
   const indexOf = (task: Task) => task.stoppedAtIndex ?? Number.MAX_SAFE_INTEGER;
   return draft
-    .stoppedOf(service)
+    .stoppedTasks(service)
     .filter((task) => task.slot === slot && hasLeftVolumes(task))
     .sort((a, b) => indexOf(a) - indexOf(b))
     .at(-1);

@@ -1,16 +1,16 @@
 // Decides when a new task has served long enough for a rollout to rely on it.
 
 import { activeRolloutSpec, type Service, type Task } from "../../model/state/index.ts";
-import type { Draft } from "../draft.ts";
+import type { PlanDraft } from "../draft.ts";
 import { isUpToDate } from "../facts.ts";
-import { isFailing, isPassedOver } from "../failures.ts";
-import type { Position } from "../positions.ts";
+import { isFailing, isSkippedByRollout } from "../failures.ts";
+import type { SlotState } from "../positions.ts";
 
 /** How long to wait at most for all proxies to confirm a new task. */
 const maxProxyWaitMs = 10_000;
 
 /** Returns how many ms a new task must serve before the rollout relies on it. */
-export type UpdateWatch = (task: Task) => number;
+export type UpdateMonitor = (task: Task) => number;
 
 /**
  * The first batch of an update is monitored for the full `monitor` period while its predecessors
@@ -18,29 +18,33 @@ export type UpdateWatch = (task: Task) => number;
  * within its period still fails the update. A task that has restarted blocks the others for the
  * full period.
  */
-export function watchUpdate(
-  draft: Draft,
+export function createUpdateMonitor(
+  draft: PlanDraft,
   service: Service,
-  positions: readonly Position[],
-): UpdateWatch {
+  slots: readonly SlotState[],
+): UpdateMonitor {
   const { monitorMs } = activeRolloutSpec(service);
-  let hasShown: boolean | undefined;
+  let isMonitoringDone: boolean | undefined;
   return (task) => {
-    hasShown ??= hasFirstShown(draft, service, positions);
-    return hasShown && !wasStartedAgain(draft, service, task) ? 0 : monitorMs;
+    isMonitoringDone ??= hasFirstBatchPassed(draft, service, slots);
+    return isMonitoringDone && !hasRestarted(draft, service, task) ? 0 : monitorMs;
   };
 }
 
-export function wasStartedAgain({ facts }: Draft, service: Service, task: Task): boolean {
+export function hasRestarted({ view }: PlanDraft, service: Service, task: Task): boolean {
   const forgiven = service.forgivenRestarts?.[task.id] ?? 0;
-  return (facts.status(task)?.restarts ?? 0) > forgiven;
+  return (view.status(task)?.restarts ?? 0) > forgiven;
 }
 
 /** Whether one full batch has served for the monitor period. */
-function hasFirstShown(draft: Draft, service: Service, positions: readonly Position[]): boolean {
+function hasFirstBatchPassed(
+  draft: PlanDraft,
+  service: Service,
+  slots: readonly SlotState[],
+): boolean {
   const { parallelism, monitorMs } = activeRolloutSpec(service);
-  let missing = parallelism === 0 ? positions.length : Math.min(parallelism, positions.length);
-  for (const { staying } of positions) {
+  let missing = parallelism === 0 ? slots.length : Math.min(parallelism, slots.length);
+  for (const { staying } of slots) {
     if (missing === 0) break;
     const isNew = (task: Task) => isUpToDate(service, task.revision);
     if (staying.some((task) => isNew(task) && isEstablished(draft, task, monitorMs))) missing -= 1;
@@ -52,20 +56,20 @@ function hasFirstShown(draft: Draft, service: Service, positions: readonly Posit
  * Whether a slot's new tasks have passed their monitor period or already count as failed. This
  * includes tasks that must move meanwhile.
  */
-export function hasShown(
-  draft: Draft,
+export function isMonitoringDone(
+  draft: PlanDraft,
   service: Service,
-  { staying, leaving }: Position,
-  watch: UpdateWatch,
+  { staying, leaving }: SlotState,
+  monitor: UpdateMonitor,
 ): boolean {
   const moving = leaving.filter(({ cause }) => cause === "drain" || cause === "constraint");
   return [...staying, ...moving.map(({ task }) => task)].every(
     (task) =>
       task.revision !== service.revision ||
-      draft.facts.isLost(task) ||
-      isFailing(draft.facts, service, task) ||
-      isPassedOver(draft.facts, service, task) ||
-      isEstablished(draft, task, watch(task)),
+      draft.view.isLost(task) ||
+      isFailing(draft.view, service, task) ||
+      isSkippedByRollout(draft.view, service, task) ||
+      isEstablished(draft, task, monitor(task)),
   );
 }
 
@@ -73,39 +77,39 @@ export function hasShown(
  * Whether a task can take over its slot. In an update it must first serve for its monitor period.
  * Until then the old task stays and the next batch waits.
  */
-export function isProven(
-  draft: Draft,
+export function canTakeOver(
+  draft: PlanDraft,
   service: Service,
-  position: Position,
-  { task, watch }: { readonly task: Task; readonly watch: UpdateWatch },
+  slotState: SlotState,
+  { task, monitor }: { readonly task: Task; readonly monitor: UpdateMonitor },
 ): boolean {
-  const { facts } = draft;
-  if (!facts.isSettled(task)) return false;
+  const { view } = draft;
+  if (!view.isReady(task)) return false;
   // The new revision must pass monitoring even if the old task's node starts draining.
-  const isUpdate = position.leaving.some(
+  const isUpdate = slotState.leaving.some(
     (each) => each.cause !== "lost" && !isUpToDate(service, each.task.revision),
   );
   if (!isUpdate || task.revision !== service.revision) return true;
   // If all have completed there is nothing to monitor, and a rollback must run the old one again.
-  const all = [task, ...position.leaving.map((each) => each.task)];
-  if (all.every((each) => facts.status(each)?.phase === "completed")) return true;
-  return isEstablished(draft, task, watch(task));
+  const all = [task, ...slotState.leaving.map((each) => each.task)];
+  if (all.every((each) => view.status(each)?.phase === "completed")) return true;
+  return isEstablished(draft, task, monitor(task));
 }
 
 /**
  * Whether a task has served for `forMs` and every proxy has seen it. The wait for proxies is
  * bounded, so that one broken node cannot block all rollouts.
  */
-export function isEstablished(draft: Draft, task: Task, forMs: number): boolean {
-  const { facts } = draft;
-  const sinceMs = facts.settledSinceMs(task);
+export function isEstablished(draft: PlanDraft, task: Task, forMs: number): boolean {
+  const { view } = draft;
+  const sinceMs = view.readySinceMs(task);
   if (sinceMs === undefined) return false;
-  const provenAtMs = sinceMs + forMs;
-  if (provenAtMs > facts.now) {
-    draft.wakeAt(provenAtMs);
+  const stableAtMs = sinceMs + forMs;
+  if (stableAtMs > view.now) {
+    draft.wakeAt(stableAtMs);
     return false;
   }
-  if (provenAtMs + maxProxyWaitMs <= facts.now || facts.isKnownEverywhere(task)) return true;
-  draft.wakeAt(provenAtMs + maxProxyWaitMs);
+  if (stableAtMs + maxProxyWaitMs <= view.now || view.isRoutedEverywhere(task)) return true;
+  draft.wakeAt(stableAtMs + maxProxyWaitMs);
   return false;
 }

@@ -3,7 +3,7 @@ import { AlertEvaluator } from "../../../src/features/alerts/index.ts";
 import { Cell } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { DuplicateNodeTracker } from "../../../src/node/identity/twin-watch.ts";
-import { explainService, whatWouldHelp } from "../../../src/scheduler/index.ts";
+import { explainService, suggestPlacementRemedy } from "../../../src/scheduler/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { World, type WorldOptions, web } from "../../scheduler/world.ts";
@@ -124,7 +124,10 @@ t.test("alerts and skein why name the same node for freeing capacity", async (t)
     looking.run(6_000);
     const { state, observations, now } = world;
     const [pending] = explainService({ state, observations, now }, web)?.pending ?? [];
-    const texts = [looking.concerns()[0]?.remedy ?? "", whatWouldHelp(pending?.nodes ?? [])];
+    const texts = [
+      looking.concerns()[0]?.remedy ?? "",
+      suggestPlacementRemedy(pending?.nodes ?? []),
+    ];
     return texts.map((text) => /^free(?:ing)? (.*? on m\d)/i.exec(text)?.[1]);
   };
   t.strictSame(

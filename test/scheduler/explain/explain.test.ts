@@ -5,15 +5,15 @@ import { parseLegacyPending } from "../../../src/model/reasons/legacy/pending.ts
 import type { Member } from "../../../src/model/state/index.ts";
 import {
   explainAwaitedImage,
-  explainBackOff,
+  explainBackoff,
   explainDependency,
-  explainMakingRoom,
   explainMissingImage,
+  explainPreempting,
   explainUnplaceable,
   explainWaitingForStop,
-  type Refusal,
+  type PlacementRefusal,
   type RefusalCode,
-  whatWouldHelp,
+  suggestPlacementRemedy,
 } from "../../../src/scheduler/explain/explain.ts";
 import { explainService } from "../../../src/scheduler/explain/why.ts";
 import {
@@ -43,7 +43,11 @@ const verdictsOf = (scene: Scene) =>
     ({ fits, message }) => `${fits ? "yes" : "no"}: ${message}`,
   );
 
-function refusal(nodeName: string, code: RefusalCode, more: Partial<Refusal> = {}): Refusal {
+function refusal(
+  nodeName: string,
+  code: RefusalCode,
+  more: Partial<PlacementRefusal> = {},
+): PlacementRefusal {
   return { nodeId: nodeId(nodeName), nodeName, code, message: "", ...more };
 }
 
@@ -71,7 +75,7 @@ t.test("each pending reason matches what the legacy parser derives from its mess
       "waits until its predecessor on n1 has stopped.",
     ],
     [
-      explainMakingRoom(replica, { nodeName: "n1", victims: [] }),
+      explainPreempting(replica, { nodeName: "n1", victims: [] }),
       "waiting_for_stop",
       "waits for room on n1: other tasks must stop first.",
     ],
@@ -102,7 +106,7 @@ t.test("each pending reason matches what the legacy parser derives from its mess
     });
   }
   const onNode = { ...replica, nodeName: "n1" };
-  t.strictSame(explainBackOff(onNode, { failures: 2, retryAtMs: now + 2_001, now }), {
+  t.strictSame(explainBackoff(onNode, { failures: 2, retryAtMs: now + 2_001, now }), {
     ...onNode,
     cause: "backing_off",
     reason: "backing_off",
@@ -115,7 +119,7 @@ t.test("each pending reason matches what the legacy parser derives from its mess
 
 t.test("nodes with the same refusal are grouped and sorted by name", async (t) => {
   const refusals = Object.entries({ n3: "full", n2: "away", n1: "full" }).map(
-    ([nodeName, message]): Refusal => ({
+    ([nodeName, message]): PlacementRefusal => ({
       nodeId: nodeId(nodeName),
       nodeName,
       code: "constraint",
@@ -130,19 +134,19 @@ t.test("nodes with the same refusal are grouped and sorted by name", async (t) =
 
 t.test("the remedy names the smallest shortfall, counting a core as 4 GiB", async (t) => {
   const helpOf = (gib: number) =>
-    whatWouldHelp([
+    suggestPlacementRemedy([
       refusal("n0", "draining"),
       refusal("n1", "insufficient_cpu", { missing: { cpuMillis: 500 } }),
       refusal("n2", "insufficient_memory", { missing: { memoryBytes: gib * GiB } }),
     ]);
   t.equal(helpOf(1.9), "freeing 1.9 GiB on n2, or adding a node that fits");
   t.equal(helpOf(2.1), "freeing 0.5 CPUs on n1, or adding a node that fits");
-  t.equal(whatWouldHelp([refusal("n1", "draining")]), "adding a node that fits");
+  t.equal(suggestPlacementRemedy([refusal("n1", "draining")]), "adding a node that fits");
 });
 
 t.test("if all nodes are too small, the remedy gives the size needed", async (t) => {
   const helpOf = (cpuMillis: number, gib: number, more: Nodes = {}) =>
-    whatWouldHelp(
+    suggestPlacementRemedy(
       refusalsOf(
         new Scene(
           needing(cpuMillis, gib * GiB),
@@ -160,8 +164,8 @@ t.test("if all nodes are too small, the remedy gives the size needed", async (t)
 });
 
 t.test("for a task pinned by its data, the remedy is about that node only", async (t) => {
-  const helpOf = (...home: Refusal[]) =>
-    whatWouldHelp([refusal("n1", "volume_elsewhere"), ...home]);
+  const helpOf = (...home: PlacementRefusal[]) =>
+    suggestPlacementRemedy([refusal("n1", "volume_elsewhere"), ...home]);
   const capacity = { cpuMillis: 1_000, memoryBytes: GiB };
   t.strictSame([helpOf(), helpOf(refusal("n2", "constraint"))], ["", ""]);
   t.equal(helpOf(refusal("n2", "not_alive")), "bringing back n2, which has the data");

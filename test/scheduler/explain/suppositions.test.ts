@@ -2,7 +2,7 @@ import t from "tap";
 import { nodeId, taskId } from "../../../src/lib/index.ts";
 import {
   compareOutcome,
-  type Supposition,
+  type WhatIfScenario,
   whatIf,
 } from "../../../src/scheduler/explain/what-if.ts";
 import {
@@ -20,7 +20,7 @@ import {
 } from "../scene.ts";
 import { web } from "../world.ts";
 
-function play(scene: Scene, supposition: Partial<Supposition> = {}) {
+function play(scene: Scene, supposition: Partial<WhatIfScenario> = {}) {
   const result = whatIf(scene, { commands: [], kill: [], addNodes: [], ...supposition });
   if (result.kind === "rejected") throw new Error(result.message);
   return {

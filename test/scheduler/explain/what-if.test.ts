@@ -1,10 +1,13 @@
 import t from "tap";
 import { nodeId, serviceKey } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
-import { type Refusal, whatWouldHelp } from "../../../src/scheduler/explain/explain.ts";
+import {
+  type PlacementRefusal,
+  suggestPlacementRemedy,
+} from "../../../src/scheduler/explain/explain.ts";
 import {
   compareOutcome,
-  type Supposition,
+  type WhatIfScenario,
   whatIf,
 } from "../../../src/scheduler/explain/what-if.ts";
 import { explainService } from "../../../src/scheduler/explain/why.ts";
@@ -12,7 +15,7 @@ import { serviceSpec, template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { World, web } from "../world.ts";
 
-const nothing: Supposition = { commands: [], kill: [], addNodes: [] };
+const nothing: WhatIfScenario = { commands: [], kill: [], addNodes: [] };
 const GiB = 2 ** 30;
 
 function replicas(count: number): ServiceSpec["mode"] {
@@ -23,7 +26,7 @@ function reserving(cpuMillis: number) {
   return template({ reservations: { cpuMillis } });
 }
 
-function suppose(world: World, supposition: Partial<Supposition>) {
+function suppose(world: World, supposition: Partial<WhatIfScenario>) {
   const { state, observations, now } = world;
   const result = whatIf({ state, observations, now }, { ...nothing, ...supposition });
   if (result.kind === "rejected") throw new Error(result.message);
@@ -61,7 +64,7 @@ t.test("what if a node dies: its tasks move, or wait with their reasons", async 
   const refusals = explanations.get(db)?.[0]?.nodes ?? [];
   const own = refusals.find(({ nodeId }) => nodeId === home);
   t.equal(own?.message, "the node has failed", "a simulated failure has no age");
-  t.equal(whatWouldHelp(refusals), `bringing back ${home}, which has the data`);
+  t.equal(suggestPlacementRemedy(refusals), `bringing back ${home}, which has the data`);
 });
 
 t.test("what if a node dies and the others are full: its tasks are lost", async (t) => {
@@ -151,7 +154,7 @@ t.test("why: lists each node's verdict and a remedy", async (t) => {
   ]);
   const [pending] = explained?.pending ?? [];
   t.equal(
-    whatWouldHelp(pending?.nodes ?? []),
+    suggestPlacementRemedy(pending?.nodes ?? []),
     "freeing 0.4 CPUs on n1, or adding a node that fits",
   );
   t.equal(explainService({ state, observations, now }, serviceKey("shop", "missing")), undefined);
@@ -164,7 +167,7 @@ t.test("why: suggests a larger node if freeing resources cannot help", async (t)
     world.run(3_000);
     const { state, observations, now } = world;
     const explained = explainService({ state, observations, now }, web);
-    return whatWouldHelp(explained?.pending[0]?.nodes ?? []);
+    return suggestPlacementRemedy(explained?.pending[0]?.nodes ?? []);
   };
   t.equal(advice({ cpuMillis: 64_000 }), "a node with 64 CPUs; the largest has 2");
   t.equal(
@@ -180,7 +183,7 @@ t.test("why: suggests a larger node if freeing resources cannot help", async (t)
 });
 
 t.test("why: only the node with the data can take a pinned task", async (t) => {
-  const refusal = (name: string, code: Refusal["code"]): Refusal => ({
+  const refusal = (name: string, code: PlacementRefusal["code"]): PlacementRefusal => ({
     nodeId: nodeId(name),
     nodeName: name,
     code,
@@ -188,16 +191,16 @@ t.test("why: only the node with the data can take a pinned task", async (t) => {
   });
   const elsewhere = refusal("n2", "volume_elsewhere");
   const full = { ...refusal("n1", "insufficient_cpu"), missing: { cpuMillis: 400 } };
-  t.equal(whatWouldHelp([full, elsewhere]), "freeing 0.4 CPUs on n1");
+  t.equal(suggestPlacementRemedy([full, elsewhere]), "freeing 0.4 CPUs on n1");
   const needs = { cpuMillis: 64_000, memoryBytes: 0 };
   const small = { ...full, tooSmall: { needs, capacity: { cpuMillis: 2_000, memoryBytes: GiB } } };
   t.match(
-    whatWouldHelp([small, elsewhere]),
+    suggestPlacementRemedy([small, elsewhere]),
     /^reserving no more than n1 has,.*: 2 CPUs and 1 GiB$/,
   );
   const drained = refusal("n1", "draining");
-  t.equal(whatWouldHelp([drained, elsewhere]), "resuming n1, which has the data");
-  t.equal(whatWouldHelp([elsewhere]), "", "the node with the data was removed");
+  t.equal(suggestPlacementRemedy([drained, elsewhere]), "resuming n1, which has the data");
+  t.equal(suggestPlacementRemedy([elsewhere]), "", "the node with the data was removed");
 });
 
 t.test("why: a task records its placement explanation and creation index", async (t) => {

@@ -1,6 +1,6 @@
 import t from "tap";
 import { storageMinVersion } from "../../../src/model/state/fsm/rules.ts";
-import { WallTimes } from "../../../src/scheduler/jobs/wall-times.ts";
+import { ClockSkewCorrector } from "../../../src/scheduler/jobs/wall-times.ts";
 import { template } from "../../builders.ts";
 import { World, web } from "../world.ts";
 
@@ -67,7 +67,7 @@ t.test("before cluster version 7, a due time far in the future is not rewound", 
 t.test("the planner sees no run or revision in the future", async (t) => {
   const { world } = scheduled();
   const wallMs = world.now - yearMs;
-  const { state } = new WallTimes().inThePast(world, { wallMs, monotonicMs: 0 });
+  const { state } = new ClockSkewCorrector().correct(world, { wallMs, monotonicMs: 0 });
   t.equal(state.services.get(web)?.runs?.at(-1)?.endedAtMs, wallMs);
   t.equal(state.services.get(web)?.revisions?.at(-1)?.atMs, wallMs);
 });

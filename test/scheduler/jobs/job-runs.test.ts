@@ -1,7 +1,7 @@
 import t from "tap";
 import type { DependencySpec, ScheduleSpec } from "../../../src/model/spec/index.ts";
 import type { JobRun } from "../../../src/model/state/index.ts";
-import { whatIsWaitedFor } from "../../../src/scheduler/dependencies.ts";
+import { findUnmetDependency } from "../../../src/scheduler/dependencies.ts";
 import { notStartedReason } from "../../../src/scheduler/reasons.ts";
 import {
   draining,
@@ -296,7 +296,7 @@ t.test("a dependent service", async (t) => {
       many(tasks.length, (slot) => ({ of: "db", slot, ...tasks[slot - 1] })),
       { n2: suspect },
     ).beside("db", db);
-    return whatIsWaitedFor(scene.draft(), web, scene.service)?.text;
+    return findUnmetDependency(scene.draft(), web, scene.service)?.text;
   }
 
   t.test("waits for the latest run of a job's current revision", async (t) => {

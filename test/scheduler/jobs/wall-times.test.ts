@@ -1,7 +1,7 @@
 import t from "tap";
 import { nodeId } from "../../../src/lib/index.ts";
 import type { Observations } from "../../../src/model/state/index.ts";
-import { WallTimes } from "../../../src/scheduler/jobs/wall-times.ts";
+import { ClockSkewCorrector } from "../../../src/scheduler/jobs/wall-times.ts";
 import { clusterOf, task } from "../../builders.ts";
 
 const dayMs = 86_400_000;
@@ -17,18 +17,18 @@ function factsAt(sinceMs: number) {
 t.test("input without future times is returned unchanged", async (t) => {
   const facts = factsAt(10 * dayMs);
   const now = { wallMs: 10 * dayMs, monotonicMs: 5_000 };
-  const past = new WallTimes().inThePast(facts, now);
+  const past = new ClockSkewCorrector().correct(facts, now);
   t.equal(past.state, facts.state);
   t.equal(past.observations, facts.observations);
 });
 
 t.test("a future time counts from when it was first seen", async (t) => {
-  const times = new WallTimes();
+  const times = new ClockSkewCorrector();
   const facts = factsAt(10 * dayMs);
   // The clock was set back by a day.
   const at = (ms: number) => {
     const now = { wallMs: 9 * dayMs + ms, monotonicMs: 5_000 + ms };
-    const { state, observations } = times.inThePast(facts, now);
+    const { state, observations } = times.correct(facts, now);
     const created = [...state.tasks.values()][0]?.createdAtMs ?? 0;
     const failed = [...observations.members.values()][0]?.sinceMs ?? 0;
     return [now.wallMs - created, now.wallMs - failed];
@@ -39,18 +39,18 @@ t.test("a future time counts from when it was first seen", async (t) => {
 });
 
 t.test("a changed time starts counting again", async (t) => {
-  const times = new WallTimes();
-  times.inThePast(factsAt(10 * dayMs), { wallMs: 9 * dayMs, monotonicMs: 0 });
+  const times = new ClockSkewCorrector();
+  times.correct(factsAt(10 * dayMs), { wallMs: 9 * dayMs, monotonicMs: 0 });
   const later = { wallMs: 9 * dayMs + 3_000, monotonicMs: 3_000 };
-  const { observations } = times.inThePast(factsAt(10 * dayMs + 1), later);
+  const { observations } = times.correct(factsAt(10 * dayMs + 1), later);
   t.equal([...observations.members.values()][0]?.sinceMs, later.wallMs);
 });
 
 t.test("stepping the leader's clock changes no age", async (t) => {
-  const times = new WallTimes();
+  const times = new ClockSkewCorrector();
   const facts = factsAt(10 * dayMs);
   const ageAt = (wallMs: number, monotonicMs: number) => {
-    const { observations } = times.inThePast(facts, { wallMs, monotonicMs });
+    const { observations } = times.correct(facts, { wallMs, monotonicMs });
     return wallMs - ([...observations.members.values()][0]?.sinceMs ?? 0);
   };
   t.equal(ageAt(10 * dayMs + 2_000, 0), 2_000);

@@ -1,21 +1,27 @@
 import t from "tap";
 import { randomBelow, seededRandom, taskId } from "../../../src/lib/index.ts";
-import { type Candidate, chooseVictims } from "../../../src/scheduler/placement/victims.ts";
+import {
+  chooseVictims,
+  type PreemptionCandidate,
+} from "../../../src/scheduler/placement/victims.ts";
 import { task } from "../../builders.ts";
 
-function candidate(id: string, of: Partial<Candidate> & { readonly run?: number } = {}): Candidate {
+function candidate(
+  id: string,
+  of: Partial<PreemptionCandidate> & { readonly run?: number } = {},
+): PreemptionCandidate {
   const { run, ...rest } = of;
   return {
     task: task({ id: taskId(id), ...(run === undefined ? {} : { run }) }),
     priority: 0,
     cpuMillis: 0,
     memoryBytes: 0,
-    isNeeded: false,
+    holdsNeededPort: false,
     ...rest,
   };
 }
 
-function ids(chosen: readonly Candidate[] | undefined): readonly string[] | undefined {
+function ids(chosen: readonly PreemptionCandidate[] | undefined): readonly string[] | undefined {
   return chosen?.map(({ task: { id } }) => id).toSorted();
 }
 
@@ -53,7 +59,7 @@ for (const [what, candidates, shortfall, chosen] of [
   ],
   [
     "only the holder of a port if it frees enough",
-    [candidate("a", { ...cpu(100), isNeeded: true }), candidate("b", cpu(500))],
+    [candidate("a", { ...cpu(100), holdsNeededPort: true }), candidate("b", cpu(500))],
     cpu(100),
     ["a"],
   ],
@@ -94,7 +100,7 @@ t.test("the victims are never redundant, and minimal for a single resource", asy
       cpuMillis: 100 * (1 + randomBelow(random, 12)),
       memoryBytes: isOneAmount ? 0 : 100 * randomBelow(random, 12),
     };
-    const isEnough = (chosen: readonly Candidate[]) =>
+    const isEnough = (chosen: readonly PreemptionCandidate[]) =>
       sum(chosen, "cpuMillis") >= shortfall.cpuMillis &&
       sum(chosen, "memoryBytes") >= shortfall.memoryBytes;
     const chosen = chooseVictims(candidates, shortfall);
@@ -107,7 +113,8 @@ t.test("the victims are never redundant, and minimal for a single resource", asy
     if (!isOneAmount) continue;
     const fewest = Math.min(...possible.map(({ length }) => length));
     t.equal(chosen.length, fewest, `seed ${seed}: as few as possible`);
-    const highest = (of: readonly Candidate[]) => Math.max(...of.map(({ priority }) => priority));
+    const highest = (of: readonly PreemptionCandidate[]) =>
+      Math.max(...of.map(({ priority }) => priority));
     const lowest = Math.min(
       ...possible.filter(({ length }) => length === fewest).map((each) => highest(each)),
     );
@@ -115,11 +122,13 @@ t.test("the victims are never redundant, and minimal for a single resource", asy
   }
 });
 
-function sum(of: readonly Candidate[], key: "cpuMillis" | "memoryBytes"): number {
+function sum(of: readonly PreemptionCandidate[], key: "cpuMillis" | "memoryBytes"): number {
   return of.reduce((total, each) => total + each[key], 0);
 }
 
-function subsetsOf(all: readonly Candidate[]): readonly (readonly Candidate[])[] {
+function subsetsOf(
+  all: readonly PreemptionCandidate[],
+): readonly (readonly PreemptionCandidate[])[] {
   return Array.from({ length: 2 ** all.length }, (_, bits) =>
     all.filter((_each, i) => (bits & (1 << i)) !== 0),
   );
