@@ -194,8 +194,8 @@ export class Links {
       const stream: Stream = { ends: [machine, served.machine], pair };
       this.#streams.add(stream);
       served.machine.act(() => {
-        served.onStream(from, pair.answerer).catch((error: unknown) => {
-          pair.answerer.abort(error instanceof Error ? error : new Error(String(error)));
+        served.onStream(from, pair.acceptor).catch((error: unknown) => {
+          pair.acceptor.abort(error instanceof Error ? error : new Error(String(error)));
         });
       });
       machine.act(() => resolve(pair.opener));

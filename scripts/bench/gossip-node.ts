@@ -9,7 +9,7 @@ import { systemClock, systemRandom } from "../../src/lib/io/system.ts";
 import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
 import { loadCredentials } from "../../src/transport/io/pki/credentials.ts";
 import { loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
-import { nodeSigner } from "../../src/transport/io/pki/node-signer.ts";
+import { createNodeSigner } from "../../src/transport/io/pki/node-signer.ts";
 
 export type GossipNodeOrders = {
   /** The data directories of the members in this process. */
@@ -50,7 +50,7 @@ async function run(directory: string): Promise<void> {
   const gossip = await startGossip({
     ...parts,
     network,
-    signer: nodeSigner(identity),
+    signer: createNodeSigner(identity),
     admitted: members,
     incarnation: incarnationIn(directory),
     timing: gossipTimings.lan,

@@ -6,7 +6,7 @@ import { proxyCommand } from "../../src/node/start-proxy.ts";
 import type { Endpoint, RoutePlan } from "../../src/proxy/index.ts";
 import { ControlConnection } from "../../src/proxy/io/control/control-connection.ts";
 import { startProxy } from "../../src/proxy/io/control/proxy-client.ts";
-import { createCluster } from "../../src/transport/io/pki/credentials.ts";
+import { createClusterCredentials } from "../../src/transport/io/pki/credentials.ts";
 import { root } from "../run.ts";
 import { UnableToRun } from "./errors.ts";
 import { freePorts, onCore } from "./processes.ts";
@@ -26,7 +26,7 @@ export async function startOurProxy(rig: ProxyRig & Ports): Promise<Contender> {
   const socketPath = join(directory, `proxy-${port}.sock`);
   const self = nodeId("n1");
   const nowMs = systemClock.now();
-  const { tlsKeyPem, tlsCertificatePem, caPem } = await createCluster({
+  const { tlsKeyPem, tlsCertificatePem, caPem } = await createClusterCredentials({
     clusterId: "bench",
     self,
     nowMs,

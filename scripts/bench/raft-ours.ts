@@ -2,9 +2,9 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import {
-  createCluster,
-  issue,
-  newTlsKey,
+  createClusterCredentials,
+  generateTlsKey,
+  issueNodeCertificates,
   saveCredentials,
 } from "../../src/transport/io/pki/credentials.ts";
 import { loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
@@ -84,11 +84,11 @@ export async function makeMembers(
   const [first] = identities;
   if (first === undefined) throw new UnableToRun("A cluster needs a member.");
   const nowMs = Date.now();
-  const cluster = await createCluster({ clusterId: "bench", self: first.nodeId, nowMs });
+  const cluster = await createClusterCredentials({ clusterId: "bench", self: first.nodeId, nowMs });
   for (const [place, directory] of directories.entries()) {
     const { nodeId } = identities[place] ?? first;
-    const { publicKeyPem, privateKeyPem } = newTlsKey();
-    const issued = await issue(cluster, { nodeId, publicKeyPem, nowMs });
+    const { publicKeyPem, privateKeyPem } = generateTlsKey();
+    const issued = await issueNodeCertificates(cluster, { nodeId, publicKeyPem, nowMs });
     saveCredentials(directory, { ...cluster, ...issued, tlsKeyPem: privateKeyPem });
   }
   return identities.map(({ nodeId }, place) => ({ nodeId, port: ports[place] ?? 0 }));

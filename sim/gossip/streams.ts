@@ -1,7 +1,7 @@
 // Simulated TCP streams with retransmission, backpressure and timeouts.
 
 import type { NodeId } from "../../src/lib/index.ts";
-import { NetworkError, orInterrupted, type PeerStream } from "../../src/transport/index.ts";
+import { awaitPeer, NetworkError, type PeerStream } from "../../src/transport/index.ts";
 import type { EventQueue } from "../event-queue.ts";
 import type { Machine } from "./machine.ts";
 
@@ -97,7 +97,7 @@ class SimStream implements PeerStream {
     while (this.#unsent.length + other.#unread.length > maxUnreadFrames) {
       if (this.#failure !== undefined) throw this.#failure;
       const room = Promise.race([this.#change.promise, other.#change.promise]);
-      await orInterrupted(room, { signal, peer: this.#peer.id });
+      await awaitPeer(room, { signal, peer: this.#peer.id });
     }
   }
 

@@ -10,7 +10,7 @@ import { createSubmit } from "../../src/node/consensus/submit.ts";
 import { combineFeatures } from "../../src/node/feature.ts";
 import { startReportLoop } from "../../src/node/report/report-loop.ts";
 import { type SchedulerLoop, startSchedulerLoop } from "../../src/scheduler/index.ts";
-import { Content } from "../../src/transport/blobs/index.ts";
+import { ContentService } from "../../src/transport/blobs/index.ts";
 import type { PeerNetwork } from "../../src/transport/index.ts";
 import { type Machine, never } from "../gossip/machine.ts";
 import type { Context } from "./context.ts";
@@ -36,7 +36,7 @@ export class Daemon {
   readonly observations = new Cell(noObservations);
   readonly isLeader = new Cell(false);
   readonly process: Machine;
-  readonly content: Content;
+  readonly content: ContentService;
   readonly volumes: ReturnType<typeof runVolumes>;
   readonly parts;
   scheduler: SchedulerLoop | undefined;
@@ -57,7 +57,7 @@ export class Daemon {
     const catchUp = (abortable: Abortable) => propose(undefined, abortable);
     store.restore(snapshot.bytes, snapshot.index);
     this.process = process;
-    this.content = new Content({
+    this.content = new ContentService({
       store: memoryPieceStore(),
       network,
       voters: () => [],

@@ -1,10 +1,10 @@
 import { hash } from "node:crypto";
 import type { Bytes } from "../../src/lib/piece.ts";
 import { ContentError } from "../../src/transport/blobs/errors.ts";
-import type { PieceStore } from "../../src/transport/blobs/piece-store.ts";
+import type { BlobStore } from "../../src/transport/blobs/piece-store.ts";
 
 /** Creates an in-memory blob store for the archives of copies and imports. */
-export function memoryPieceStore(): PieceStore {
+export function memoryPieceStore(): BlobStore {
   const pieces = new Map<string, Buffer>();
   async function put(bytes: Bytes) {
     const all = Buffer.concat(await Array.fromAsync(bytes));

@@ -1,12 +1,7 @@
 // Long-lived streams that carry pings to and from watched members.
 
 import { messageOf, type NodeId } from "../lib/index.ts";
-import {
-  NetworkError,
-  orInterrupted,
-  type PeerNetwork,
-  type PeerStream,
-} from "../transport/index.ts";
+import { awaitPeer, NetworkError, type PeerNetwork, type PeerStream } from "../transport/index.ts";
 
 const watchProtocol = "/skein/watch/1";
 /** Generous limit: a ping or ack is a few tens of bytes. */
@@ -137,7 +132,7 @@ class PingStream {
     this.unacked += 1;
     // A send error can be ignored, because a broken stream also ends the wait.
     this.#stream.send(ping, { signal }).catch(() => undefined);
-    return await orInterrupted(promise, { signal, peer: this.#options.peer });
+    return await awaitPeer(promise, { signal, peer: this.#options.peer });
   }
 
   end(reason: Error): void {

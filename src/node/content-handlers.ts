@@ -2,9 +2,9 @@
 
 import type { Handlers } from "../api/server/handler.ts";
 import { anyDeployer } from "../api/server/rbac/checks.ts";
-import type { Content } from "../transport/blobs/index.ts";
+import type { ContentService } from "../transport/blobs/index.ts";
 
-export const contentHandlers: Handlers<"blobs", Content> = {
+export const contentHandlers: Handlers<"blobs", ContentService> = {
   missingContent: {
     // Blobs are addressed by digest and have no effect until a service refers to them.
     permission: anyDeployer,
@@ -15,7 +15,7 @@ export const contentHandlers: Handlers<"blobs", Content> = {
     permission: anyDeployer,
     audit: "none",
     handle: async ({ body, signal }, content) => {
-      await content.spread(body.pieces, { signal });
+      await content.storeOnQuorum(body.pieces, { signal });
       return {};
     },
   },

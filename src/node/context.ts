@@ -18,7 +18,7 @@ import type {
 } from "../model/state/index.ts";
 import type { ProxyClient } from "../proxy/io/control/proxy-client.ts";
 import type { RaftRunner } from "../raft/index.ts";
-import type { Content } from "../transport/blobs/index.ts";
+import type { ContentService } from "../transport/blobs/index.ts";
 import type { PeerNetwork } from "../transport/index.ts";
 import type { Libp2pNetwork } from "../transport/io/libp2p-network.ts";
 import type { ClusterKey } from "../transport/io/pki/cluster-key.ts";
@@ -106,7 +106,7 @@ export type NodeContext = LocalContext & {
   readonly settlingSinceMs: number;
   /** True once `state` and `observations` are recent enough to replace the proxy's routes. */
   readonly isReady: ReadableCell<boolean>;
-  readonly content: Content;
+  readonly content: ContentService;
 };
 
 /** Proposes a command and returns the outcome of `apply`. */

@@ -1,7 +1,7 @@
 // Builds the snapshot of desired, observed and Raft state from which API views are computed.
 
 import type { ClusterFacts } from "../api/views/views-of-state.ts";
-import { validityOf } from "../transport/io/pki/credentials.ts";
+import { readCredentialValidity } from "../transport/io/pki/credentials.ts";
 import type { NodeContext } from "./context.ts";
 import type { Scheduling } from "./start-scheduler.ts";
 
@@ -29,7 +29,7 @@ export function createFacts(
       return sources.warnings();
     },
     nowMs: clock.now(),
-    certificateExpiresAtMs: validityOf(trust.credentials.get()).untilMs,
+    certificateExpiresAtMs: readCredentialValidity(trust.credentials.get()).untilMs,
   });
 }
 

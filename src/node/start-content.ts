@@ -1,8 +1,8 @@
 // Starts the node's blob store, with replication and garbage collection.
 
 import { abortOnDispose, selectChanges, startController } from "../lib/index.ts";
-import { Content } from "../transport/blobs/index.ts";
-import { openFileStore } from "../transport/blobs/io/file-store.ts";
+import { ContentService } from "../transport/blobs/index.ts";
+import { openFileBlobStore } from "../transport/blobs/io/file-store.ts";
 import type { LocalContext, NodeContext } from "./context.ts";
 
 /** No event reports a deleted file. */
@@ -14,12 +14,12 @@ const debounceMs = 2_000;
 /** Opens the blob store and keeps it in line with the desired state. */
 export async function startContent(
   context: LocalContext & Pick<NodeContext, "network" | "raft">,
-): Promise<Content> {
+): Promise<ContentService> {
   const { self, paths, state, network, raft, clock, logger, resources } = context;
   const signal = abortOnDispose(resources);
   const voters = () => raft.status.get().voters;
-  const content = new Content({
-    store: await openFileStore(paths.content),
+  const content = new ContentService({
+    store: await openFileBlobStore(paths.content),
     network,
     voters,
     nameOf: (node) => state.get().nodes.get(node)?.name ?? node,
@@ -29,7 +29,7 @@ export async function startContent(
   // In a two-node cluster only one node votes, and recovery depends on the other.
   const shouldReplicate = () => voters().includes(self) || state.get().nodes.size <= 2;
   const reconcile = async () => {
-    const kept = await content.kept({ signal });
+    const kept = await content.listReferenced({ signal });
     // Without a quorum the state may be stale, so delete nothing.
     await content.sweep((digest) => kept.has(digest) || !raft.status.get().hasQuorum);
     await content.replicate(shouldReplicate() ? [...kept.values()] : [], { signal });

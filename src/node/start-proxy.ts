@@ -4,7 +4,7 @@ import { startPeerRelay } from "../proxy/controller/io/detour.ts";
 import type { ProxyConfiguration } from "../proxy/index.ts";
 import { ProxyClient } from "../proxy/io/control/proxy-client.ts";
 import type { Credentials } from "../transport/io/pki/credentials.ts";
-import { trustAnchor } from "../transport/io/pki/trust-anchor.ts";
+import { toTrustAnchor } from "../transport/io/pki/trust-anchor.ts";
 import type { LocalContext, NodeContext } from "./context.ts";
 import { everyAddress, type Settings } from "./settings.ts";
 
@@ -112,7 +112,7 @@ export function tlsFiles({ tlsKeyPem, tlsCertificatePem, caPem }: Credentials) {
     key: tlsKeyPem,
     // Include the CA, for clients that pin its fingerprint.
     cert: `${tlsCertificatePem}\n${caPem}`,
-    ca: trustAnchor(caPem),
+    ca: toTrustAnchor(caPem),
   };
 }
 

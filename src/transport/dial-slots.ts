@@ -7,57 +7,57 @@ const maxDials = 4;
  * must not block the others. This also reduces load when many nodes start at once and dials time
  * out for lack of CPU.
  */
-const maxDoubtful = 2;
+const maxRetryDials = 2;
 
-type Waiting = { readonly isDoubtful: boolean; isAwaited: boolean; readonly begin: () => void };
+type Waiter = { readonly isRetry: boolean; isAwaited: boolean; readonly begin: () => void };
 
 /** A dial's entry in the queue. */
-export type DialPlace = {
+export type DialTicket = {
   /** Resolves when the dial may start, to the function that releases its permit. */
-  readonly begun: Promise<() => void>;
+  readonly admitted: Promise<() => void>;
   /** Marks the dial as one that a caller is waiting for. */
-  readonly hurry: () => void;
+  readonly prioritize: () => void;
 };
 
 /**
  * Admits a few dials at a time, alternating between awaited and background ones. An awaited dial
  * therefore does not queue behind all dead nodes, and background dials do not starve.
  */
-export class DialSlots {
-  #waiting: readonly Waiting[] = [];
-  #fresh = 0;
-  #doubtful = 0;
+export class DialQueue {
+  #waiting: readonly Waiter[] = [];
+  #firstDials = 0;
+  #retryDials = 0;
   #wasAwaited = false;
 
-  enter(isDoubtful: boolean): DialPlace {
+  enqueue(isRetry: boolean): DialTicket {
     const { promise, resolve } = Promise.withResolvers<() => void>();
     const begin = (): void => {
-      this.#count(isDoubtful, 1);
+      this.#count(isRetry, 1);
       resolve(() => {
-        this.#count(isDoubtful, -1);
+        this.#count(isRetry, -1);
         this.#admit();
       });
     };
-    const waiting: Waiting = { isDoubtful, isAwaited: false, begin };
-    this.#waiting = [...this.#waiting, waiting];
+    const waiter: Waiter = { isRetry, isAwaited: false, begin };
+    this.#waiting = [...this.#waiting, waiter];
     this.#admit();
-    const hurry = (): void => {
-      waiting.isAwaited = true;
+    const prioritize = (): void => {
+      waiter.isAwaited = true;
     };
-    return { begun: promise, hurry };
+    return { admitted: promise, prioritize };
   }
 
-  #count(isDoubtful: boolean, change: 1 | -1): void {
-    if (isDoubtful) this.#doubtful += change;
-    else this.#fresh += change;
+  #count(isRetry: boolean, change: 1 | -1): void {
+    if (isRetry) this.#retryDials += change;
+    else this.#firstDials += change;
   }
 
   #admit(): void {
     for (;;) {
-      const hasRoom = this.#fresh + this.#doubtful < maxDials;
-      const mayDoubt = this.#doubtful < maxDoubtful;
-      const able = this.#waiting.filter(({ isDoubtful }) => hasRoom && (mayDoubt || !isDoubtful));
-      const next = able.find(({ isAwaited }) => isAwaited !== this.#wasAwaited) ?? able[0];
+      const hasCapacity = this.#firstDials + this.#retryDials < maxDials;
+      const mayRetry = this.#retryDials < maxRetryDials;
+      const eligible = this.#waiting.filter(({ isRetry }) => hasCapacity && (mayRetry || !isRetry));
+      const next = eligible.find(({ isAwaited }) => isAwaited !== this.#wasAwaited) ?? eligible[0];
       if (next === undefined) return;
       this.#wasAwaited = next.isAwaited;
       this.#waiting = this.#waiting.filter((each) => each !== next);

@@ -35,16 +35,16 @@ export class NetworkError extends CodedError<NetworkErrorCode> {
 }
 
 /** The error for an aborted call to `peer`: `timed_out` for a timeout, else the signal's reason. */
-export function interruption({ reason }: AbortSignal, peer: NodeId): unknown {
+export function toAbortError({ reason }: AbortSignal, peer: NodeId): unknown {
   return isTimeout(reason)
     ? new NetworkError("timed_out", `Node ${peer} did not respond in time.`, { cause: reason })
     : reason;
 }
 
 /** Like `raceAbort`, but reports the abort through {@link toAbortError}. */
-export function orInterrupted<T>(
+export function awaitPeer<T>(
   promise: Promise<T>,
   { signal, peer }: Abortable & { readonly peer: NodeId },
 ): Promise<T> {
-  return raceAbort(promise, signal, () => interruption(signal, peer));
+  return raceAbort(promise, signal, () => toAbortError(signal, peer));
 }

@@ -1,5 +1,5 @@
 /** The transport for all communication between daemons. Its adapters are under `io/`. */
-export { NetworkError, type NetworkErrorCode, orInterrupted } from "./errors.ts";
+export { awaitPeer, NetworkError, type NetworkErrorCode } from "./errors.ts";
 export { createMemoryNetwork, type MemoryLatency, type MemoryNetwork } from "./memory-network.ts";
 export type { NodeSigner } from "./node-signer.ts";
 export { PeerCodec } from "./peer-codec.ts";

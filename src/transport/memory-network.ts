@@ -1,7 +1,7 @@
 // An in-memory peer network with partitions and latency, for tests and the simulator.
 
 import { type Abortable, Cell, type Clock, codeOf, messageOf, type NodeId } from "../lib/index.ts";
-import { interruption, NetworkError, orInterrupted } from "./errors.ts";
+import { awaitPeer, NetworkError, toAbortError } from "./errors.ts";
 import { checkSize, maxBodyBytes, maxMessageBytes } from "./limits.ts";
 import { type MemoryStreamPair, memoryStreamPair } from "./memory-stream.ts";
 import type { PeerNetwork, PeerStream } from "./peer-network.ts";
@@ -112,9 +112,9 @@ class Hub {
     };
   }
 
-  #failTraffic(isHit: (between: ReadonlySet<NodeId>) => boolean): void {
+  #failTraffic(isAffected: (between: ReadonlySet<NodeId>) => boolean): void {
     for (const traffic of [...this.#traffic]) {
-      if (!isHit(traffic.between)) continue;
+      if (!isAffected(traffic.between)) continue;
       this.#traffic.delete(traffic);
       const names = [...traffic.between].join(" and ");
       traffic.fail(new NetworkError("unreachable", `The connection between ${names} broke.`));
@@ -171,25 +171,25 @@ class MemoryNode implements PeerNetwork {
     { signal }: Abortable,
   ): Promise<Uint8Array> {
     checkSize(body, { what: "request", maxBytes: maxBodyBytes });
-    if (signal.aborted) throw interruption(signal, to);
+    if (signal.aborted) throw toAbortError(signal, to);
     const node = this.#hub.reach(this.self, to);
     const exchange = async (): Promise<Uint8Array> => {
       await this.#hub.transit(this.self, to);
-      const answer = await node.answer(this.self, protocol, body.slice());
+      const response = await node.handleRequest(this.self, protocol, body.slice());
       await this.#hub.transit(to, this.self);
-      return answer;
+      return response;
     };
     const work = this.#hub.overLink(this.self, to, exchange());
-    return await orInterrupted(work, { signal, peer: to });
+    return await awaitPeer(work, { signal, peer: to });
   }
 
-  async answer(from: NodeId, protocol: string, body: Uint8Array): Promise<Uint8Array> {
+  async handleRequest(from: NodeId, protocol: string, body: Uint8Array): Promise<Uint8Array> {
     const handler = this.handlers.get(protocol);
-    if (handler === undefined) throw notServed(this.self, protocol);
+    if (handler === undefined) throw notServedError(this.self, protocol);
     try {
-      const answer = await handler(from, body, { signal: this.#stop.signal });
-      checkSize(answer, { what: "response", maxBytes: maxBodyBytes });
-      return answer.slice();
+      const response = await handler(from, body, { signal: this.#stop.signal });
+      checkSize(response, { what: "response", maxBytes: maxBodyBytes });
+      return response.slice();
     } catch (error) {
       const remoteCode = codeOf(error) ?? "failed";
       throw new NetworkError("refused", messageOf(error), { remoteCode });
@@ -197,24 +197,24 @@ class MemoryNode implements PeerNetwork {
   }
 
   async openStream(to: NodeId, protocol: string, { signal }: Abortable): Promise<PeerStream> {
-    if (signal.aborted) throw interruption(signal, to);
+    if (signal.aborted) throw toAbortError(signal, to);
     const node = this.#hub.reach(this.self, to);
     const handler = node.streamHandlers.get(protocol);
-    if (handler === undefined) throw notServed(to, protocol);
-    const pair = memoryStreamPair(this.self, to, (from, until) => this.#hub.transit(from, until));
-    const forget = this.#hub.track({ between: new Set([this.self, to]), fail: pair.fail });
+    if (handler === undefined) throw notServedError(to, protocol);
+    const pair = memoryStreamPair(this.self, to, (from, target) => this.#hub.transit(from, target));
+    const untrack = this.#hub.track({ between: new Set([this.self, to]), fail: pair.fail });
     const opening = this.#hub.transit(this.self, to).then(() => {
-      void node.serve(this.self, handler, pair).finally(forget);
+      void node.serve(this.self, handler, pair).finally(untrack);
     });
-    await orInterrupted(this.#hub.overLink(this.self, to, opening), { signal, peer: to });
+    await awaitPeer(this.#hub.overLink(this.self, to, opening), { signal, peer: to });
     return pair.opener;
   }
 
   async serve(from: NodeId, handler: StreamHandler, pair: MemoryStreamPair): Promise<void> {
     try {
-      await handler(from, pair.answerer);
+      await handler(from, pair.acceptor);
     } catch (error) {
-      pair.answerer.abort(error instanceof Error ? error : new Error(messageOf(error)));
+      pair.acceptor.abort(error instanceof Error ? error : new Error(messageOf(error)));
     }
   }
 
@@ -261,7 +261,7 @@ class MemoryNode implements PeerNetwork {
   }
 }
 
-function notServed(node: NodeId, protocol: string): NetworkError {
+function notServedError(node: NodeId, protocol: string): NetworkError {
   return new NetworkError("refused", `Node ${node} does not serve ${protocol}.`, {
     remoteCode: "not_served",
   });

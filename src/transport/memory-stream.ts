@@ -1,7 +1,7 @@
 // In-memory peer streams with backpressure, used by the in-memory network.
 
 import type { Abortable, NodeId } from "../lib/index.ts";
-import { interruption, NetworkError, orInterrupted } from "./errors.ts";
+import { awaitPeer, NetworkError, toAbortError } from "./errors.ts";
 import { checkSize, maxFrameBytes } from "./limits.ts";
 import type { PeerStream } from "./peer-network.ts";
 
@@ -12,7 +12,7 @@ const pipeBytes = 256 * 2 ** 10;
 class MemoryPipe {
   readonly #transit: () => Promise<void>;
   #arrived: Uint8Array[] = [];
-  #heldBytes = 0;
+  #bufferedBytes = 0;
   #last: Promise<void> = Promise.resolve();
   #isEnding = false;
   #hasEnded = false;
@@ -29,12 +29,13 @@ class MemoryPipe {
     if (this.#isEnding) throw new NetworkError("unreachable", "The stream is closed for sending.");
     // The sender may reuse its buffer.
     const copy = frame.slice();
-    this.#heldBytes += copy.byteLength;
+    this.#bufferedBytes += copy.byteLength;
     this.#deliver(() => {
-      if (this.#isDiscarding) this.#heldBytes -= copy.byteLength;
+      if (this.#isDiscarding) this.#bufferedBytes -= copy.byteLength;
       else this.#arrived.push(copy);
     });
-    while (this.#heldBytes > pipeBytes && this.#failure === undefined) await this.#change.promise;
+    while (this.#bufferedBytes > pipeBytes && this.#failure === undefined)
+      await this.#change.promise;
     this.#throwFailure();
   }
 
@@ -50,7 +51,7 @@ class MemoryPipe {
   fail(failure: Error): void {
     if (this.#failure !== undefined) return;
     this.#failure = failure;
-    this.#changed();
+    this.#notify();
   }
 
   /** Returns the next frame, or undefined at the end. */
@@ -58,8 +59,8 @@ class MemoryPipe {
     for (;;) {
       const frame = this.#arrived.shift();
       if (frame !== undefined) {
-        this.#heldBytes -= frame.byteLength;
-        this.#changed();
+        this.#bufferedBytes -= frame.byteLength;
+        this.#notify();
         return frame;
       }
       if (this.#hasEnded) return undefined;
@@ -71,8 +72,8 @@ class MemoryPipe {
   /** Drops all frames after the reader has left, so that the writer does not block forever. */
   discard(): void {
     this.#isDiscarding = true;
-    for (const frame of this.#arrived.splice(0)) this.#heldBytes -= frame.byteLength;
-    this.#changed();
+    for (const frame of this.#arrived.splice(0)) this.#bufferedBytes -= frame.byteLength;
+    this.#notify();
   }
 
   #deliver(arrive: () => void): void {
@@ -80,11 +81,11 @@ class MemoryPipe {
     this.#last = Promise.all([this.#last, transit]).then(() => {
       if (this.#failure !== undefined) return;
       arrive();
-      this.#changed();
+      this.#notify();
     });
   }
 
-  #changed(): void {
+  #notify(): void {
     this.#change.resolve();
     this.#change = Promise.withResolvers<void>();
   }
@@ -108,8 +109,8 @@ class MemoryStream implements PeerStream {
 
   async send(frame: Uint8Array, { signal }: Abortable): Promise<void> {
     checkSize(frame, { what: "frame", maxBytes: maxFrameBytes });
-    if (signal.aborted) throw interruption(signal, this.#peer);
-    await orInterrupted(this.#outgoing.write(frame), { signal, peer: this.#peer });
+    if (signal.aborted) throw toAbortError(signal, this.#peer);
+    await awaitPeer(this.#outgoing.write(frame), { signal, peer: this.#peer });
   }
 
   async *frames(): AsyncIterable<Uint8Array> {
@@ -140,24 +141,24 @@ class MemoryStream implements PeerStream {
 
 export type MemoryStreamPair = {
   readonly opener: PeerStream;
-  readonly answerer: PeerStream;
+  readonly acceptor: PeerStream;
   /** Breaks both ends, as a lost connection does. */
   readonly fail: (failure: Error) => void;
 };
 
 export function memoryStreamPair(
   opener: NodeId,
-  answerer: NodeId,
+  acceptor: NodeId,
   transit: (from: NodeId, to: NodeId) => Promise<void>,
 ): MemoryStreamPair {
-  const there = new MemoryPipe(() => transit(opener, answerer));
-  const back = new MemoryPipe(() => transit(answerer, opener));
+  const forward = new MemoryPipe(() => transit(opener, acceptor));
+  const backward = new MemoryPipe(() => transit(acceptor, opener));
   return {
-    opener: new MemoryStream(answerer, back, there),
-    answerer: new MemoryStream(opener, there, back),
+    opener: new MemoryStream(acceptor, backward, forward),
+    acceptor: new MemoryStream(opener, forward, backward),
     fail: (failure) => {
-      there.fail(failure);
-      back.fail(failure);
+      forward.fail(failure);
+      backward.fail(failure);
     },
   };
 }

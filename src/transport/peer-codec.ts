@@ -9,7 +9,7 @@ const defaultMaxValues = 2 ** 17;
 const maxDepth = 16;
 
 /** A decoded msgpack value header, which is `head` bytes long. */
-type Shape =
+type ValueHeader =
   | { readonly kind: "bytes"; readonly head: number; readonly bytes: number }
   | { readonly kind: "list"; readonly head: number; readonly values: number };
 
@@ -45,23 +45,23 @@ function assertBounded(bytes: Uint8Array, maxValues: number): void {
   let offset = 0;
   while (open.length > 0) {
     const last = open.length - 1;
-    const left = open[last] ?? 0;
-    if (left === 0) {
+    const remaining = open[last] ?? 0;
+    if (remaining === 0) {
       open.pop();
       continue;
     }
-    open[last] = left - 1;
-    const shape = shapeAt(view, offset);
-    offset += shape.head;
-    if (shape.kind === "bytes") {
-      offset += shape.bytes;
+    open[last] = remaining - 1;
+    const header = readValueHeader(view, offset);
+    offset += header.head;
+    if (header.kind === "bytes") {
+      offset += header.bytes;
       continue;
     }
-    values += shape.values;
+    values += header.values;
     if (values > maxValues) {
       throw new NetworkError("too_large", `A peer's message has more than ${maxValues} values.`);
     }
-    open.push(shape.values);
+    open.push(header.values);
     if (open.length > maxDepth) {
       throw new NetworkError(
         "too_large",
@@ -72,17 +72,17 @@ function assertBounded(bytes: Uint8Array, maxValues: number): void {
 }
 
 /** @throws RangeError past the end, NetworkError for a type that Skein never sends. */
-function shapeAt(view: DataView, offset: number): Shape {
+function readValueHeader(view: DataView, offset: number): ValueHeader {
   const first = view.getUint8(offset);
   if (first < 0x80 || first >= 0xe0) return scalar(0);
   if (first < 0x90) return { kind: "list", head: 1, values: 2 * (first & 0x0f) };
   if (first < 0xa0) return { kind: "list", head: 1, values: first & 0x0f };
   if (first < 0xc0) return scalar(first & 0x1f);
-  return longShapeAt(view, offset, first);
+  return readLongHeader(view, offset, first);
 }
 
 /** @see https://github.com/msgpack/msgpack/blob/master/spec.md */
-function longShapeAt(view: DataView, offset: number, first: number): Shape {
+function readLongHeader(view: DataView, offset: number, first: number): ValueHeader {
   switch (first) {
     case 0xc0: // nil
     case 0xc2: // false
@@ -128,6 +128,6 @@ function longShapeAt(view: DataView, offset: number, first: number): Shape {
   throw new NetworkError("too_large", `A peer's message has a value of unsupported type ${first}.`);
 }
 
-function scalar(bytes: number): Shape {
+function scalar(bytes: number): ValueHeader {
   return { kind: "bytes", head: 1, bytes };
 }

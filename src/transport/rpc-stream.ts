@@ -147,7 +147,7 @@ export function servePullStream<Request, Response>(
 ): StreamClient<Request, Response> {
   serveDuplex(host, protocol, async (stream, from) => {
     using watch = host.watchPeer(from, host);
-    await answerPulls(stream, watch, (request, signal) =>
+    await servePulls(stream, watch, (request, signal) =>
       handler(decodeMessage(protocol.request, request), { from, signal }),
     );
   });
@@ -187,7 +187,7 @@ async function* pull(
   }
 }
 
-async function answerPulls(
+async function servePulls(
   stream: PeerStream,
   options: Abortable,
   respond: (request: Uint8Array, signal: AbortSignal) => AsyncIterable<unknown>,
@@ -201,8 +201,8 @@ async function answerPulls(
   // A read is always pending, so that the handler is cancelled as soon as the caller leaves.
   let pulled = caller.next();
   try {
-    for await (const answer of respond(request, signal)) {
-      await send({ kind: "answer", answer });
+    for await (const response of respond(request, signal)) {
+      await send({ kind: "answer", answer: response });
       await pulled;
       signal.throwIfAborted();
       pulled = caller.next();
@@ -220,14 +220,14 @@ async function answerPulls(
 /** Reads the caller's frames. Once they end or break, `signal` aborts and `next` returns no bytes. */
 function readCaller(stream: PeerStream): Abortable & { next(): Promise<Uint8Array> } {
   const frames = stream.frames()[Symbol.asyncIterator]();
-  const left = new AbortController();
+  const disconnected = new AbortController();
   const next = async () => {
     const frame = await frames.next().catch(() => undefined);
     if (frame !== undefined && frame.done !== true) return frame.value;
-    left.abort(new NetworkError("unreachable", "The caller has disconnected."));
+    disconnected.abort(new NetworkError("unreachable", "The caller has disconnected."));
     return new Uint8Array();
   };
-  return { signal: left.signal, next };
+  return { signal: disconnected.signal, next };
 }
 
 function resetOnAbort(stream: PeerStream, signal: AbortSignal): Disposable {

@@ -48,22 +48,22 @@ export function encodeToken(token: ClusterToken): string {
 /** @throws NetworkError `bad_token` if the text is not a valid token. */
 export function decodeToken(text: string): ClusterToken {
   const trimmed = text.trim();
-  if (!trimmed.startsWith(prefix) || trimmed.length > maxTokenLength) throw unreadable();
+  if (!trimmed.startsWith(prefix) || trimmed.length > maxTokenLength) throw malformedTokenError();
   let fields: unknown;
   try {
     const bytes = Uint8Array.fromBase64(trimmed.slice(prefix.length), { alphabet: "base64url" });
     fields = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
   } catch (error) {
-    throw unreadable(error);
+    throw malformedTokenError(error);
   }
   const parsed = tokenSchema.safeParse(fields);
-  if (!parsed.success) throw unreadable(parsed.error);
+  if (!parsed.success) throw malformedTokenError(parsed.error);
   const [clusterId, role, tokenId, secret, clusterPublicKey, caFingerprint, expiresAtMs] =
     parsed.data;
   return { clusterId, role, tokenId, secret, clusterPublicKey, caFingerprint, expiresAtMs };
 }
 
-function unreadable(cause?: unknown): NetworkError {
+function malformedTokenError(cause?: unknown): NetworkError {
   return new NetworkError(
     "bad_token",
     "The token cannot be read: it is truncated or altered. Copy it again, or create a new one with: skein token create",

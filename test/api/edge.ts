@@ -3,13 +3,13 @@ import { connect } from "node:net";
 import { createServer } from "node:tls";
 import type { Test } from "tap";
 import { nodeId } from "../../src/lib/index.ts";
-import { caFingerprint, createCluster } from "../../src/transport/io/pki/credentials.ts";
+import { caFingerprint, createClusterCredentials } from "../../src/transport/io/pki/credentials.ts";
 
 export const self = nodeId("n1");
 
 /** Creates the credentials of a new cluster's first node. */
 export async function credentialsOf(clusterId: string) {
-  return await createCluster({ clusterId, self, nowMs: Date.now() });
+  return await createClusterCredentials({ clusterId, self, nowMs: Date.now() });
 }
 
 type Keys = Awaited<ReturnType<typeof credentialsOf>>;

@@ -7,7 +7,7 @@ import { startSecrets } from "../../src/features/secrets/io/start-values.ts";
 import { serviceKey } from "../../src/lib/index.ts";
 import type { NodeContext } from "../../src/node/context.ts";
 import { blobWarnings } from "../../src/node/report/blob-warning.ts";
-import { unusedForMs } from "../../src/transport/blobs/content.ts";
+import { unusedBlobTtlMs } from "../../src/transport/blobs/content.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { pieceOf } from "../transport/blobs/members.ts";
 import { virtualCluster } from "./nodes.ts";
@@ -65,7 +65,7 @@ t.test("garbage collection keeps the blobs of current and past revisions", async
   await put("never used");
   status.set({ ...status.get(), hasQuorum: false });
   await submit({ kind: "remove_services", services: [serviceKey("blog", "web")] });
-  await clock.advance(2 * unusedForMs);
+  await clock.advance(2 * unusedBlobTtlMs);
   t.ok(
     a.content.has(pieceOf(Buffer.from("never used")).digest),
     "nothing is deleted without a quorum",

@@ -46,7 +46,10 @@ import {
   decodeClusterKey,
   encodeClusterKey,
 } from "../../src/transport/io/pki/cluster-key.ts";
-import { createCluster, readMembership } from "../../src/transport/io/pki/credentials.ts";
+import {
+  createClusterCredentials,
+  readMembership,
+} from "../../src/transport/io/pki/credentials.ts";
 import { seal, unseal } from "../../src/transport/io/pki/seal.ts";
 import { peerFrameFormat } from "../../src/transport/limits.ts";
 import { decodeToken, encodeToken } from "../../src/transport/token.ts";
@@ -119,7 +122,7 @@ const token = encodeToken({
   caFingerprint: "0".repeat(64),
   expiresAtMs: 4e12,
 });
-const cluster = await createCluster({ clusterId: "c1", self: nodeId("a"), nowMs: 1e12 });
+const cluster = await createClusterCredentials({ clusterId: "c1", self: nodeId("a"), nowMs: 1e12 });
 const packr = new Packr({ useRecords: false });
 const pack = (value: unknown): Uint8Array => packr.pack(value);
 const unpack = (bytes: Uint8Array): unknown => packr.unpack(bytes);

@@ -71,7 +71,7 @@ export class MemoryNetwork {
           await nextTurn();
           if (isCut(to)) pair.fail(new Error(`the link of ${self} and ${to} broke`));
         });
-        handler(self, pair.answerer).catch((error: Error) => pair.answerer.abort(error));
+        handler(self, pair.acceptor).catch((error: Error) => pair.acceptor.abort(error));
         return pair.opener;
       },
       onStream: (handler) => {

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { loadClusterKey, saveClusterKey } from "../../src/transport/io/pki/cluster-key.ts";
 import {
-  createCluster,
+  createClusterCredentials,
   loadCredentials,
   saveCredentials,
 } from "../../src/transport/io/pki/credentials.ts";
@@ -13,7 +13,7 @@ import { loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
 async function memberDirectory(t: Test): Promise<string> {
   const directory = t.testdir();
   const { nodeId } = await loadOrCreateIdentity(directory);
-  const cluster = await createCluster({ clusterId: "c1", self: nodeId, nowMs: 1e12 });
+  const cluster = await createClusterCredentials({ clusterId: "c1", self: nodeId, nowMs: 1e12 });
   saveCredentials(directory, { ...cluster, seeds: [] });
   saveClusterKey(directory, cluster);
   return directory;

@@ -1,16 +1,16 @@
 import t from "tap";
-import { DialSlots } from "../../src/transport/dial-slots.ts";
+import { DialQueue } from "../../src/transport/dial-slots.ts";
 
 /** Tracks the running dials by name. */
 class Dials {
-  readonly slots = new DialSlots();
+  readonly slots = new DialQueue();
   readonly begun = new Map<string, () => void>();
 
   /** Queues a dial and returns the function that prioritizes it. */
   add(name: string, isDoubtful: boolean): () => void {
-    const { begun, hurry } = this.slots.enter(isDoubtful);
-    void begun.then((leave) => this.begun.set(name, leave));
-    return hurry;
+    const { admitted, prioritize } = this.slots.enqueue(isDoubtful);
+    void admitted.then((leave) => this.begun.set(name, leave));
+    return prioritize;
   }
 
   async names(): Promise<string> {

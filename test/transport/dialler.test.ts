@@ -2,9 +2,9 @@ import { createServer, type Socket } from "node:net";
 import t from "tap";
 import { Cell, type NodeId, nodeId, seededRandom, silentLogger } from "../../src/lib/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
-import { isSilence } from "../../src/transport/io/dialler.ts";
+import { isNoResponse } from "../../src/transport/io/dialler.ts";
 import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
-import { createCluster } from "../../src/transport/io/pki/credentials.ts";
+import { createClusterCredentials } from "../../src/transport/io/pki/credentials.ts";
 import { newIdentity } from "./real-nodes.ts";
 
 /** More than the dial concurrency limit. */
@@ -32,7 +32,7 @@ t.test("a request to a node without an address fails without queueing behind dia
   const muted = new Set(others.map((each) => each.nodeId));
   const network = await startLibp2pNetwork({
     identity,
-    credentials: await createCluster({ clusterId: "c1", self, nowMs: Date.now() }),
+    credentials: await createClusterCredentials({ clusterId: "c1", self, nowMs: Date.now() }),
     listen: { host: "127.0.0.1", port: 0 },
     addressOf: (node) => (muted.has(node) ? `127.0.0.1:${address.port}` : undefined),
     members: new Cell<ReadonlySet<NodeId>>(new Set([self, ...muted])),
@@ -60,7 +60,7 @@ t.test("only errors from the peer's own host count as refusals", async (t) => {
     ["ETIMEDOUT", true],
   ] as const;
   for (const [code, expected] of cases) {
-    t.equal(isSilence(Object.assign(new Error("connection error"), { code })), expected, code);
+    t.equal(isNoResponse(Object.assign(new Error("connection error"), { code })), expected, code);
   }
-  t.equal(isSilence(new DOMException("too late", "TimeoutError")), true);
+  t.equal(isNoResponse(new DOMException("too late", "TimeoutError")), true);
 });

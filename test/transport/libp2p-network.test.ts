@@ -22,7 +22,7 @@ import {
 import {
   type Credentials,
   caFingerprint,
-  createCluster,
+  createClusterCredentials,
   loadCredentials,
   saveCredentials,
 } from "../../src/transport/io/pki/credentials.ts";
@@ -95,7 +95,7 @@ async function newIdentity(t: Test): Promise<Identity> {
 async function firstNode(t: Test) {
   const cluster = new Cluster();
   const identity = await newIdentity(t);
-  const credentials = await createCluster({
+  const credentials = await createClusterCredentials({
     clusterId: "c1",
     self: identity.nodeId,
     nowMs: Date.now(),
@@ -230,7 +230,11 @@ t.test("a peer with a foreign certificate cannot use member protocols", async (t
   const { cluster, network, seed } = await firstNode(t);
   network.handle("/secret/1", async () => new Uint8Array([1]));
   const stranger = await newIdentity(t);
-  const forged = await createCluster({ clusterId: "c1", self: stranger.nodeId, nowMs: Date.now() });
+  const forged = await createClusterCredentials({
+    clusterId: "c1",
+    self: stranger.nodeId,
+    nowMs: Date.now(),
+  });
   const own = new Cluster();
   own.admit(network.self, seed);
   const outside = await own.start(t, stranger, forged);
@@ -250,7 +254,7 @@ t.test("key and credential files are readable only by their owner", async (t) =>
   t.equal(loadCredentials(directory), undefined);
   saveCredentials(
     directory,
-    await createCluster({ clusterId: "c1", self: nodeId, nowMs: Date.now() }),
+    await createClusterCredentials({ clusterId: "c1", self: nodeId, nowMs: Date.now() }),
   );
   t.equal(loadCredentials(directory)?.clusterId, "c1");
   t.notMatch(readFileSync(join(directory, "credentials.json"), "utf8"), /clusterKeyPem/);

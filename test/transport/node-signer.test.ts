@@ -1,11 +1,11 @@
 import t from "tap";
 import { nodeId } from "../../src/lib/index.ts";
-import { nodeSigner } from "../../src/transport/io/pki/node-signer.ts";
+import { createNodeSigner } from "../../src/transport/io/pki/node-signer.ts";
 import { newIdentity } from "./real-nodes.ts";
 
 t.test("a signature verifies only for its author and its exact bytes", async (t) => {
   const [author, other] = [await newIdentity(t), await newIdentity(t)];
-  const [signer, checker] = [nodeSigner(author), nodeSigner(other)];
+  const [signer, checker] = [createNodeSigner(author), createNodeSigner(other)];
   const bytes = Buffer.from("a message");
   const signature = signer.sign(bytes);
   t.equal(checker.verify(author.nodeId, bytes, signature), true);

@@ -5,15 +5,15 @@ import { join } from "node:path";
 import type { Test } from "tap";
 import { Cell, type NodeId, seededRandom, silentLogger } from "../../src/lib/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
-import { createHost } from "../../src/transport/io/host.ts";
-import { AdmissionDesk, type AdmissionOptions } from "../../src/transport/io/join/admission.ts";
+import { createLibp2pHost } from "../../src/transport/io/host.ts";
+import { JoinService, type JoinServiceOptions } from "../../src/transport/io/join/admission.ts";
 import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
 import type { ClusterKey } from "../../src/transport/io/pki/cluster-key.ts";
 import {
   type Credentials,
-  createCluster,
-  issue,
-  newTlsKey,
+  createClusterCredentials,
+  generateTlsKey,
+  issueNodeCertificates,
 } from "../../src/transport/io/pki/credentials.ts";
 import { type Identity, loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
 import type { ContractNetwork } from "./peer-network.contract.ts";
@@ -26,7 +26,7 @@ export async function newIdentity(t: Test): Promise<Identity> {
 
 /** Creates a bare libp2p node that admits every peer. */
 export async function newHost(t: Test) {
-  const host = await createHost({
+  const host = await createLibp2pHost({
     identity: await newIdentity(t),
     listen: { host: "127.0.0.1", port: 0 },
     isAdmitted: () => true,
@@ -41,9 +41,9 @@ export async function memberOf(
   nodeId: NodeId,
   { nowMs = Date.now() }: { readonly nowMs?: number } = {},
 ): Promise<Credentials> {
-  const tls = newTlsKey();
+  const tls = generateTlsKey();
   const { publicKeyPem } = tls;
-  const issued = await issue(cluster, { nodeId, publicKeyPem, nowMs });
+  const issued = await issueNodeCertificates(cluster, { nodeId, publicKeyPem, nowMs });
   const { clusterId, clusterPublicKey, caPem } = cluster;
   const trust = { clusterId, clusterPublicKey, caPem, seeds: [] };
   return { ...trust, ...issued, tlsKeyPem: tls.privateKeyPem };
@@ -52,14 +52,14 @@ export async function memberOf(
 /** Starts a join service. By default this node is the only voter. */
 export function openDesk(
   network: Libp2pNetwork,
-  options: Pick<AdmissionOptions, "identity" | "admit"> &
-    Partial<AdmissionOptions> & { readonly holds: Credentials & Partial<ClusterKey> },
-): AdmissionDesk {
+  options: Pick<JoinServiceOptions, "identity" | "admit"> &
+    Partial<JoinServiceOptions> & { readonly holds: Credentials & Partial<ClusterKey> },
+): JoinService {
   const { holds, ...rest } = options;
   const { clusterKeyPem, caKeyPem } = holds;
   const key =
     clusterKeyPem === undefined || caKeyPem === undefined ? undefined : { clusterKeyPem, caKeyPem };
-  return new AdmissionDesk({
+  return new JoinService({
     network,
     credentials: () => holds,
     clusterKey: () => key,
@@ -87,7 +87,11 @@ export async function startNodes(
   const members = new Cell<ReadonlySet<NodeId>>(new Set(identities.map(({ nodeId }) => nodeId)));
   const [first] = identities;
   if (first === undefined) throw new Error("at least one node is needed");
-  const cluster = await createCluster({ clusterId: "c1", self: first.nodeId, nowMs: Date.now() });
+  const cluster = await createClusterCredentials({
+    clusterId: "c1",
+    self: first.nodeId,
+    nowMs: Date.now(),
+  });
   const relays = new Map<string, Relay>();
   const nodes: Libp2pNetwork[] = [];
   for (const identity of identities) {

@@ -13,12 +13,12 @@ import {
   silentLogger,
 } from "../../src/lib/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
-import { ask } from "../../src/transport/io/exchange.ts";
-import { createHost } from "../../src/transport/io/host.ts";
+import { sendUnaryRequest } from "../../src/transport/io/exchange.ts";
+import { createLibp2pHost } from "../../src/transport/io/host.ts";
 import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
-import { peerAddress } from "../../src/transport/io/peer-address.ts";
-import { createCluster } from "../../src/transport/io/pki/credentials.ts";
-import { strangerAllowanceBytes } from "../../src/transport/io/stranger-allowance.ts";
+import { toMultiaddr } from "../../src/transport/io/peer-address.ts";
+import { createClusterCredentials } from "../../src/transport/io/pki/credentials.ts";
+import { unauthenticatedQuotaBytes } from "../../src/transport/io/stranger-allowance.ts";
 import { newIdentity, openDesk, startNodes } from "./real-nodes.ts";
 
 const hello = "/skein/hello/1";
@@ -26,7 +26,7 @@ const hello = "/skein/hello/1";
 async function startAlone(t: Test): Promise<Libp2pNetwork> {
   const identity = await newIdentity(t);
   const self = identity.nodeId;
-  const credentials = await createCluster({ clusterId: "c1", self, nowMs: Date.now() });
+  const credentials = await createClusterCredentials({ clusterId: "c1", self, nowMs: Date.now() });
   const network = await startLibp2pNetwork({
     identity,
     credentials,
@@ -45,7 +45,7 @@ async function startAlone(t: Test): Promise<Libp2pNetwork> {
 
 async function startStranger(t: Test) {
   const identity = await newIdentity(t);
-  const host = await createHost({ identity, listen: undefined, isAdmitted: () => true });
+  const host = await createLibp2pHost({ identity, listen: undefined, isAdmitted: () => true });
   t.teardown(() => host.stop());
   return { identity, host };
 }
@@ -83,7 +83,7 @@ t.test("an evicted unauthenticated peer is removed from the peer store", async (
     stream.send(withLength(Buffer.concat([key, field(3, Buffer.alloc(7_900, "x"))])));
     void stream.close();
   });
-  const connection = await host.dial(peerAddress(`127.0.0.1:${network.listenPort}`));
+  const connection = await host.dial(toMultiaddr(`127.0.0.1:${network.listenPort}`));
   const closed = new Promise((resolve) => connection.addEventListener("close", resolve));
   await connection.newStream(hello);
   const others = async () => (await network.host.peerStore.all()).length;
@@ -98,7 +98,7 @@ t.test("an evicted unauthenticated peer is removed from the peer store", async (
 t.test("an unauthenticated peer is offered only the admission protocols", async (t) => {
   const network = await startAlone(t);
   const { host } = await startStranger(t);
-  const connection = await host.dial(peerAddress(`127.0.0.1:${network.listenPort}`));
+  const connection = await host.dial(toMultiaddr(`127.0.0.1:${network.listenPort}`));
   for (const { type, protocols } of [
     { type: "identify", protocols: ["/ipfs/id/1.0.0"] },
     { type: "ping", protocols: ["/ipfs/ping/1.0.0"] },
@@ -121,7 +121,7 @@ t.test(
   async (t) => {
     const network = await startAlone(t);
     const { host } = await startStranger(t);
-    const connection = await host.dial(peerAddress(`127.0.0.1:${network.listenPort}`));
+    const connection = await host.dial(toMultiaddr(`127.0.0.1:${network.listenPort}`));
     let sent = 0;
     while (connection.status === "open") {
       const stream = await connection.newStream(hello).catch(() => undefined);
@@ -131,13 +131,13 @@ t.test(
         await sleep(0);
       }
     }
-    t.ok(sent < 2 * strangerAllowanceBytes, `${sent} bytes were sent`);
+    t.ok(sent < 2 * unauthenticatedQuotaBytes, `${sent} bytes were sent`);
 
     const { nodes } = await startNodes(t, 2);
     const [first, second] = nodes;
     if (first === undefined || second === undefined) throw new Error("the test needs two nodes");
     second.handle("/t/1", async (_, body) => body);
-    const body = new Uint8Array(2 * strangerAllowanceBytes);
+    const body = new Uint8Array(2 * unauthenticatedQuotaBytes);
     const { signal } = new AbortController();
     const reply = await first.request(second.self, "/t/1", body, { signal });
     t.equal(reply.length, body.length);
@@ -148,20 +148,20 @@ t.test("repeated identity queries do not use up the join rate limit", async (t) 
   const network = await startAlone(t);
   const { host } = await startStranger(t);
   const { signal } = new AbortController();
-  const dial = () => host.dial(peerAddress(`127.0.0.1:${network.listenPort}`), { force: true });
+  const dial = () => host.dial(toMultiaddr(`127.0.0.1:${network.listenPort}`), { force: true });
   const whoAreYou = pack({ kind: "who_are_you" });
   const join = "/skein/join/2";
   for (let asked = 0; asked < 60; asked += 2) {
     const connection = await dial();
-    await ask(connection, join, whoAreYou, signal);
-    await ask(connection, join, whoAreYou, signal);
+    await sendUnaryRequest(connection, join, whoAreYou, signal);
+    await sendUnaryRequest(connection, join, whoAreYou, signal);
     connection.abort(new Error("the next one"));
   }
   const connection = await dial();
   const admit = pack({ kind: "admit", sealed: new Uint8Array(100) });
   const isRead = { code: "refused", remoteCode: "refused" };
-  await t.rejects(ask(connection, join, admit, signal), isRead);
-  await ask(connection, join, whoAreYou, signal);
-  await t.rejects(ask(connection, join, whoAreYou, signal), { code: "unreachable" });
+  await t.rejects(sendUnaryRequest(connection, join, admit, signal), isRead);
+  await sendUnaryRequest(connection, join, whoAreYou, signal);
+  await t.rejects(sendUnaryRequest(connection, join, whoAreYou, signal), { code: "unreachable" });
   t.not(connection.status, "open");
 });

@@ -8,8 +8,11 @@ import * as x509 from "@peculiar/x509";
 import t from "tap";
 import { nodeId } from "../../src/lib/index.ts";
 import type { ClusterKey } from "../../src/transport/io/pki/cluster-key.ts";
-import { type Credentials, createCluster } from "../../src/transport/io/pki/credentials.ts";
-import { trustAnchor } from "../../src/transport/io/pki/trust-anchor.ts";
+import {
+  type Credentials,
+  createClusterCredentials,
+} from "../../src/transport/io/pki/credentials.ts";
+import { toTrustAnchor } from "../../src/transport/io/pki/trust-anchor.ts";
 import { memberOf } from "./real-nodes.ts";
 
 const self = nodeId("n1");
@@ -19,7 +22,7 @@ const signing = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const
 /** Performs a mutual TLS handshake, as two proxies with these credentials would. */
 async function handshake(
   { tlsKeyPem: key, tlsCertificatePem }: Credentials,
-  { caPem, ca = trustAnchor(caPem) }: { readonly caPem: string; readonly ca?: string },
+  { caPem, ca = toTrustAnchor(caPem) }: { readonly caPem: string; readonly ca?: string },
 ): Promise<"trusted" | "refused"> {
   const identity = { key, cert: `${tlsCertificatePem}\n${caPem}`, ca } as const;
   const server = tls.createServer(
@@ -64,7 +67,11 @@ async function datedAuthority(
 
 t.test("certificates issued by a clock that was ahead are trusted immediately", async (t) => {
   for (const aheadMs of [8 * 3_600_000, 3 * yearMs]) {
-    const cluster = await createCluster({ clusterId: "c1", self, nowMs: Date.now() + aheadMs });
+    const cluster = await createClusterCredentials({
+      clusterId: "c1",
+      self,
+      nowMs: Date.now() + aheadMs,
+    });
     t.equal(await handshake(cluster, cluster), "trusted");
     t.equal(await handshake(cluster, { caPem: cluster.caPem, ca: cluster.caPem }), "trusted");
   }
@@ -73,14 +80,14 @@ t.test("certificates issued by a clock that was ahead are trusted immediately", 
 t.test(
   "a cluster created with a clock in the past works once its certificates are renewed",
   async (t) => {
-    const cluster = await createCluster({ clusterId: "c1", self, nowMs: 0 });
+    const cluster = await createClusterCredentials({ clusterId: "c1", self, nowMs: 0 });
     t.equal(await handshake(cluster, cluster), "refused");
     t.equal(await handshake(await memberOf(cluster, self), cluster), "trusted");
   },
 );
 
 t.test("a trust anchor is matched by name and key, regardless of its dates", async (t) => {
-  const cluster = await createCluster({ clusterId: "c1", self, nowMs: Date.now() });
+  const cluster = await createClusterCredentials({ clusterId: "c1", self, nowMs: Date.now() });
   for (const [from, until] of [
     [2040, 2048],
     [1990, 2010],

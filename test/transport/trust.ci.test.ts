@@ -14,19 +14,19 @@ import {
 import { systemClock } from "../../src/lib/io/system.ts";
 import { isCertificateForNode } from "../../src/proxy/index.ts";
 import { encodeToken, type PeerNetwork } from "../../src/transport/index.ts";
-import { answer, ask } from "../../src/transport/io/exchange.ts";
-import { createHost } from "../../src/transport/io/host.ts";
+import { sendUnaryRequest, serveUnaryRequest } from "../../src/transport/io/exchange.ts";
+import { createLibp2pHost } from "../../src/transport/io/host.ts";
 import { joinCluster } from "../../src/transport/io/join/join.ts";
-import type { Admission } from "../../src/transport/io/join/join-messages.ts";
+import type { NodeAdmission } from "../../src/transport/io/join/join-messages.ts";
 import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
-import { peerAddress } from "../../src/transport/io/peer-address.ts";
+import { toMultiaddr } from "../../src/transport/io/peer-address.ts";
 import { decodeClusterKey, encodeClusterKey } from "../../src/transport/io/pki/cluster-key.ts";
 import {
   type Credentials,
   caFingerprint,
-  createCluster,
-  newTlsKey,
-  validityOf,
+  createClusterCredentials,
+  generateTlsKey,
+  readCredentialValidity,
   verifyMembership,
 } from "../../src/transport/io/pki/credentials.ts";
 import type { Identity } from "../../src/transport/io/pki/identity.ts";
@@ -72,9 +72,9 @@ async function startNode(
 async function startSeed(t: Test, damage: { readonly caKeyPem?: string } = {}) {
   const identity = await newIdentity(t);
   const self = identity.nodeId;
-  const credentials = await createCluster({ clusterId: "c1", self, nowMs: Date.now() });
+  const credentials = await createClusterCredentials({ clusterId: "c1", self, nowMs: Date.now() });
   const seed = await startNode(t, { identity, credentials });
-  const admissions: Admission[] = [];
+  const admissions: NodeAdmission[] = [];
   const keyHolders = new Set<NodeId>();
   const formerMembers = new Set<NodeId>();
   const desk = openDesk(seed.network, {
@@ -230,7 +230,7 @@ t.test("an invalid join is rejected with the reason", async (t) => {
 
 t.test("a seed that presents another node's certificate does not receive the secret", async (t) => {
   const seed = await startSeed(t);
-  const impostor = await createHost({
+  const impostor = await createLibp2pHost({
     identity: await newIdentity(t),
     listen: { host: "127.0.0.1", port: 0 },
     isAdmitted: () => true,
@@ -238,7 +238,7 @@ t.test("a seed that presents another node's certificate does not receive the sec
   t.teardown(() => impostor.stop());
   const asked: unknown[] = [];
   await impostor.handle("/skein/join/2", (stream) =>
-    answer(stream, async (body) => {
+    serveUnaryRequest(stream, async (body) => {
       asked.push(unpack(body));
       return pack({ membership: seed.credentials.membership });
     }),
@@ -258,7 +258,7 @@ t.test("an unauthenticated peer gets no access and is disconnected after a timeo
     isHeard = true;
   });
   const identity = await newIdentity(t);
-  const host = await createHost({
+  const host = await createLibp2pHost({
     identity,
     listen: undefined,
     isAdmitted: () => true,
@@ -267,14 +267,14 @@ t.test("an unauthenticated peer gets no access and is disconnected after a timeo
   const overheard: string[] = [];
   host.services.pubsub.addEventListener("message", ({ detail }) => overheard.push(detail.topic));
   host.services.pubsub.subscribe("news");
-  const connection = await host.dial(peerAddress(seed.address), { signal: soon() });
+  const connection = await host.dial(toMultiaddr(seed.address), { signal: soon() });
   const closed = new Promise((resolve) => connection.addEventListener("close", resolve));
   const startedAt = performance.now();
-  const asked = ask(connection, "/secret/1", new Uint8Array(), soon());
+  const asked = sendUnaryRequest(connection, "/secret/1", new Uint8Array(), soon());
   // The protocol appears not to exist.
   await t.rejects(asked, { code: "refused", message: /does not serve/ });
-  await t.rejects(ask(connection, "/skein/join/2", new Uint8Array(20_000), soon()));
-  await t.rejects(ask(connection, "/skein/hello/1", new Uint8Array([0xc1]), soon()), {
+  await t.rejects(sendUnaryRequest(connection, "/skein/join/2", new Uint8Array(20_000), soon()));
+  await t.rejects(sendUnaryRequest(connection, "/skein/hello/1", new Uint8Array([0xc1]), soon()), {
     code: "refused",
   });
   const gossiping = setInterval(() => {
@@ -344,7 +344,7 @@ t.test("a removed node's certificate is rejected", async (t) => {
 t.test("a non-member's gossip is ignored even if a member relays it", async (t) => {
   const { seed, other } = await startTwo(t);
   const identity = await newIdentity(t);
-  const foreign = await createCluster({
+  const foreign = await createClusterCredentials({
     clusterId: "c1",
     self: identity.nodeId,
     nowMs: Date.now(),
@@ -355,7 +355,7 @@ t.test("a non-member's gossip is ignored even if a member relays it", async (t) 
   other.network.certify(forger.network.self);
   forger.network.certify(other.network.self);
   const { host } = forger.network;
-  await host.dial(peerAddress(other.address), { signal: soon() });
+  await host.dial(toMultiaddr(other.address), { signal: soon() });
   await whenCell(seed.network.connected, (peers) => peers.size === 1, { signal: soon() });
   const authors = new Set<NodeId>();
   const relayed = Promise.withResolvers<void>();
@@ -417,11 +417,16 @@ t.test(
 t.test("a membership certificate verifies only with its cluster's key", async (t) => {
   const { nodeId: self } = await newIdentity(t);
   const nowMs = Date.now();
-  const credentials = await createCluster({ clusterId: "c1", self, nowMs, lifetimeMs: dayMs });
-  const { fromMs, untilMs } = validityOf(credentials);
+  const credentials = await createClusterCredentials({
+    clusterId: "c1",
+    self,
+    nowMs,
+    lifetimeMs: dayMs,
+  });
+  const { fromMs, untilMs } = readCredentialValidity(credentials);
   t.equal(fromMs, nowMs);
   t.ok(Math.abs(untilMs - nowMs - dayMs) < 1_000);
-  const foreign = await createCluster({ clusterId: "c1", self, nowMs });
+  const foreign = await createClusterCredentials({ clusterId: "c1", self, nowMs });
   t.throws(() => verifyMembership(credentials.membership, foreign.clusterPublicKey), {
     code: "not_admitted",
   });
@@ -470,7 +475,7 @@ t.test("a non-voter forwards joins without being able to read their secret", asy
   );
 
   const wanted = { nodeId: joined.identity.nodeId, tokenId: "ab", secret, name: "x", address: "" };
-  const tls = newTlsKey();
+  const tls = generateTlsKey();
   const request = pack({ ...wanted, labels: {}, publicKeyPem: tls.publicKeyPem });
   const clusterKey = Buffer.from(seed.credentials.clusterPublicKey, "base64url");
   const sealed = seal(clusterKey, request, "join c1");
@@ -483,7 +488,7 @@ t.test("a non-voter forwards joins without being able to read their secret", asy
   );
   t.equal(seed.admissions.length, 2);
 
-  const { publicKeyPem } = newTlsKey();
+  const { publicKeyPem } = generateTlsKey();
   const renewed = await desk.renew(publicKeyPem, { signal: soon() });
   t.equal(verifyMembership(renewed.membership, credentials.clusterPublicKey), network.self);
   seed.formerMembers.add(network.self);
@@ -508,10 +513,10 @@ t.test("the cluster key is shared only with voters and is validated on receipt",
   seed.keyHolders.add(network.self);
   const { clusterKeyPem, caKeyPem } = seed.credentials;
   t.same(await desk.fetchClusterKey({ signal: soon() }), { clusterKeyPem, caKeyPem });
-  t.same(await desk.holdersAmong([seed.network.self, network.self], { signal: soon() }), [
+  t.same(await desk.findKeyHolders([seed.network.self, network.self], { signal: soon() }), [
     seed.network.self,
   ]);
-  const foreign = await createCluster({
+  const foreign = await createClusterCredentials({
     clusterId: "c1",
     self: network.self,
     nowMs: Date.now(),

@@ -6,16 +6,20 @@ import { Cell, type NodeId, seededRandom, silentLogger } from "../../src/lib/ind
 import { systemClock } from "../../src/lib/io/system.ts";
 import { assertNoDuplicate, assertNoDuplicateAt } from "../../src/node/identity/twin.ts";
 import { lockDirectory } from "../../src/raft/io/directory-lock.ts";
-import { type CopyLocation, meetsTwin } from "../../src/transport/io/join/twin.ts";
+import { type CopyLocation, isDuplicateRunning } from "../../src/transport/io/join/twin.ts";
 import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
-import { createCluster } from "../../src/transport/io/pki/credentials.ts";
+import { createClusterCredentials } from "../../src/transport/io/pki/credentials.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 import { newIdentity, openDesk } from "./real-nodes.ts";
 
 t.test("a copied node detects the running one and reports its own location to it", async (t) => {
   const identity = await newIdentity(t);
   const { nodeId } = identity;
-  const credentials = await createCluster({ clusterId: "c1", self: nodeId, nowMs: Date.now() });
+  const credentials = await createClusterCredentials({
+    clusterId: "c1",
+    self: nodeId,
+    nowMs: Date.now(),
+  });
   const network = await startLibp2pNetwork({
     identity,
     credentials,
@@ -32,15 +36,15 @@ t.test("a copied node detects the running one and reports its own location to it
     identity,
     holds: credentials,
     admit: () => Promise.reject(new Error("unexpected join")),
-    onTwin: (where) => met.push(where),
+    onDuplicate: (where) => met.push(where),
   });
   const address = `127.0.0.1:${network.listenPort}`;
   const where = { directory: "/copy on disk", host: hostname() };
   const { signal } = new AbortController();
-  t.equal(await meetsTwin(identity, { address, where, signal }), true);
+  t.equal(await isDuplicateRunning(identity, { address, where, signal }), true);
   t.strictSame(met, [where]);
   const stranger = await newIdentity(t);
-  t.equal(await meetsTwin(stranger, { address, where, signal }), false);
+  t.equal(await isDuplicateRunning(stranger, { address, where, signal }), false);
   t.strictSame(met, [where], "a different node is not a duplicate");
   await t.rejects(assertNoDuplicateAt(address, { dataDirectory: "/copy", identity, signal }), {
     code: "forbidden",
@@ -60,7 +64,7 @@ t.test("a copied node detects the running one and reports its own location to it
 
   await network[Symbol.asyncDispose]();
   t.equal(
-    await meetsTwin(identity, { address, where, signal }),
+    await isDuplicateRunning(identity, { address, where, signal }),
     false,
     "not a duplicate once the original has stopped",
   );

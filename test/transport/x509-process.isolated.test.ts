@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { nodeId } from "../../src/lib/index.ts";
-import { newTlsKey } from "../../src/transport/io/pki/credentials.ts";
-import { runApart } from "../../src/transport/io/pki/x509-process.ts";
+import { generateTlsKey } from "../../src/transport/io/pki/credentials.ts";
+import { runX509Job } from "../../src/transport/io/pki/x509-process.ts";
 
 function signers(): readonly number[] {
   const children = readFileSync(`/proc/self/task/${process.pid}/children`, "utf8").match(/\d+/g);
@@ -21,10 +21,10 @@ function startedSigners(): readonly number[] {
   return found;
 }
 
-const authority = await runApart("createAuthority", "CN=ours");
+const authority = await runX509Job("createAuthority", "CN=ours");
 const request = {
   ...authority,
-  publicKeyPem: newTlsKey().publicKeyPem,
+  publicKeyPem: generateTlsKey().publicKeyPem,
   nodeId: nodeId("n1"),
   hostName: "node.test",
   untilMs: Date.now() + 60_000,
@@ -35,7 +35,7 @@ const isSigned = (pem: string) =>
 t.test("one child process serves concurrent requests and then exits", async (t) => {
   const names = ["n1", "n2", "n3"];
   const asked = names.map((name) =>
-    runApart("createNodeCertificate", { ...request, nodeId: nodeId(name) }),
+    runX509Job("createNodeCertificate", { ...request, nodeId: nodeId(name) }),
   );
   t.equal(signers().length, 1);
   const pems = await Promise.all(asked);
@@ -50,13 +50,13 @@ t.test("one child process serves concurrent requests and then exits", async (t) 
 });
 
 t.test("a certificate is still created if the child process is killed", async (t) => {
-  const asked = runApart("createNodeCertificate", request);
+  const asked = runX509Job("createNodeCertificate", request);
   t.equal(startedSigners().length, 1);
   for (const pid of signers()) process.kill(pid, "SIGKILL");
   t.ok(isSigned(await asked));
 });
 
 t.test("a signing failure rejects with its cause", async (t) => {
-  const asked = runApart("createNodeCertificate", { ...request, caKeyPem: "none" });
+  const asked = runX509Job("createNodeCertificate", { ...request, caKeyPem: "none" });
   await t.rejects(asked, { code: /^ERR_OSSL/ });
 });

@@ -26,7 +26,7 @@ import {
 } from "../../transport/io/pki/cluster-key.ts";
 import {
   type Credentials,
-  createCluster,
+  createClusterCredentials,
   loadCredentials,
   saveCredentials,
 } from "../../transport/io/pki/credentials.ts";
@@ -150,7 +150,7 @@ async function create({
   clock,
   random,
 }: EnterOptions): Promise<ClusterMembership> {
-  const { clusterKeyPem, caKeyPem, ...credentials } = await createCluster({
+  const { clusterKeyPem, caKeyPem, ...credentials } = await createClusterCredentials({
     clusterId: randomName(random, 12),
     self: identity.nodeId,
     nowMs: clock.now(),

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { CodedError } from "../../lib/index.ts";
 import { writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
 import { isDirectoryInUse } from "../../raft/io/directory-lock.ts";
-import { meetsTwin } from "../../transport/io/join/twin.ts";
+import { isDuplicateRunning } from "../../transport/io/join/twin.ts";
 import type { Identity } from "../../transport/io/pki/identity.ts";
 import type { NodeContext } from "../context.ts";
 import { resolveNodePaths } from "../paths.ts";
@@ -48,7 +48,7 @@ export async function assertNoDuplicate(
   // This is the running daemon's own directory. Reporting it as a copy would advise deleting its
   // only data.
   const { identity, signal } = options;
-  if (!(await meetsTwin(identity, { address, where: undefined, signal }))) return;
+  if (!(await isDuplicateRunning(identity, { address, where: undefined, signal }))) return;
   throw new CodedError(
     "forbidden",
     `This node's daemon is already running with ${dataDirectory}. To change its flags, stop it and start it with the new ones; for an installed service, pass them to \`install\`.`,
@@ -72,7 +72,7 @@ export async function assertNoDuplicateAt(
   },
 ): Promise<void> {
   const where = { directory: dataDirectory, host: hostname() };
-  if (!(await meetsTwin(identity, { address, where, signal }))) return;
+  if (!(await isDuplicateRunning(identity, { address, where, signal }))) return;
   throw new CodedError(
     "forbidden",
     `This node's daemon is already running at ${address}: ${dataDirectory} is in use there, or is a copy. To add this host to the cluster, start it with another --data-dir, --join and a new token. To move the node here, stop the other daemon first.`,

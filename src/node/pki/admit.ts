@@ -1,6 +1,6 @@
 import { type Abortable, CodedError, type NodeId } from "../../lib/index.ts";
 import { clusterVersionOf } from "../../model/state/index.ts";
-import type { Admission } from "../../transport/io/join/join-messages.ts";
+import type { NodeAdmission } from "../../transport/io/join/join-messages.ts";
 import type { NodeContext } from "../context.ts";
 import { hashSecret, joinRefusal } from "./tokens.ts";
 
@@ -19,7 +19,7 @@ export function createNodeAdmitter(
     /** The wall-clock time against which a token's expiry is checked. */
     readonly now: (tokenId: string) => number;
   },
-): (admission: Admission, options: Abortable) => Promise<readonly Member[]> {
+): (admission: NodeAdmission, options: Abortable) => Promise<readonly Member[]> {
   const { state, submit, now } = options;
   return async ({ nodeId, name, address, labels, tokenId, secret, ...rest }, { signal }) => {
     if (clusterVersionOf(rest) < clusterVersionOf(state.get()))

@@ -11,12 +11,12 @@ import {
 import { timeoutSignal } from "../../lib/io/system.ts";
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
-import type { AdmissionDesk } from "../../transport/io/join/admission.ts";
+import type { JoinService } from "../../transport/io/join/admission.ts";
 import {
   type Credentials,
+  generateTlsKey,
   hasAnyNodeName,
-  newTlsKey,
-  validityOf,
+  readCredentialValidity,
 } from "../../transport/io/pki/credentials.ts";
 
 /** Renew after a third of the lifetime, which leaves two thirds for retries. */
@@ -37,7 +37,7 @@ const attemptTimeoutMs = 30_000;
 
 type CertificateLoopOptions = {
   readonly credentials: Cell<Credentials>;
-  readonly joinService: Pick<AdmissionDesk, "renew">;
+  readonly joinService: Pick<JoinService, "renew">;
   /** Must be durable before it returns. */
   readonly save: (credentials: Credentials) => void;
   /** Passes new certificates to the proxy, which keeps its connections. */
@@ -57,7 +57,7 @@ export function startCertificateLoop(options: CertificateLoopOptions): Certifica
   let renewed: { readonly atMs: number; readonly clockOffsetMs: number } | undefined;
   let isNamed = hasAnyNodeName(inProxy);
   const startedAtMs = clock.monotonic();
-  const { fromMs, untilMs } = validityOf(credentials.get());
+  const { fromMs, untilMs } = readCredentialValidity(credentials.get());
   /** An interval that scales with the certificate lifetime. */
   const scaledIntervalMs = Math.max(1_000, (untilMs - fromMs) / 20);
   const renewAgainMs = Math.min(renewAgainMaxMs, scaledIntervalMs);
@@ -69,14 +69,14 @@ export function startCertificateLoop(options: CertificateLoopOptions): Certifica
    */
   function isDue(): boolean {
     const lacksName = !isNamed && clock.monotonic() - startedAtMs >= startupDelayMs;
-    if (!lacksName && isFresh(validityOf(credentials.get()), clock.now())) return false;
+    if (!lacksName && isFresh(readCredentialValidity(credentials.get()), clock.now())) return false;
     if (renewed === undefined || clock.monotonic() - renewed.atMs >= renewAgainMs) return true;
     return Math.abs(wallClockOffsetMs(clock) - renewed.clockOffsetMs) > clockStepMs;
   }
 
   async function reconcile({ signal }: Abortable): Promise<void> {
     if (isDue()) {
-      const { privateKeyPem, publicKeyPem } = newTlsKey();
+      const { privateKeyPem, publicKeyPem } = generateTlsKey();
       const timeout = timeoutSignal(attemptTimeoutMs, signal);
       const issued = await joinService.renew(publicKeyPem, { signal: timeout });
       const latest = { ...credentials.get(), ...issued, tlsKeyPem: privateKeyPem };
@@ -84,7 +84,7 @@ export function startCertificateLoop(options: CertificateLoopOptions): Certifica
       credentials.set(latest);
       isNamed = hasAnyNodeName(latest);
       renewed = { atMs: clock.monotonic(), clockOffsetMs: wallClockOffsetMs(clock) };
-      const { untilMs } = validityOf(latest);
+      const { untilMs } = readCredentialValidity(latest);
       logger.info({ until: new Date(untilMs).toISOString() }, "certificates renewed");
     }
     if (credentials.get() !== inProxy) {
@@ -109,7 +109,10 @@ export function startCertificateLoop(options: CertificateLoopOptions): Certifica
 }
 
 /** Whether the certificates were issued recently, by a clock that agrees with this one. */
-function isFresh({ fromMs, untilMs }: ReturnType<typeof validityOf>, nowMs: number): boolean {
+function isFresh(
+  { fromMs, untilMs }: ReturnType<typeof readCredentialValidity>,
+  nowMs: number,
+): boolean {
   const dueAtMs = fromMs + (untilMs - fromMs) * renewAfter;
   return fromMs - clockSkewMs <= nowMs && nowMs < dueAtMs;
 }
@@ -124,7 +127,7 @@ function buildExpiryWarnings(
   nowMs: number,
   problem: string | undefined,
 ): readonly NodeWarning[] {
-  const { fromMs, untilMs } = validityOf(credentials.get());
+  const { fromMs, untilMs } = readCredentialValidity(credentials.get());
   if (untilMs - nowMs > (untilMs - fromMs) * warnBelow) return [];
   const when = new Date(untilMs).toISOString();
   const cause = problem === undefined ? "" : ` The last attempt failed: ${problem}`;

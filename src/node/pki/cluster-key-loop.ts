@@ -12,7 +12,7 @@ import {
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
 import type { RaftStatus } from "../../raft/index.ts";
-import type { AdmissionDesk } from "../../transport/io/join/admission.ts";
+import type { JoinService } from "../../transport/io/join/admission.ts";
 import type { ClusterKey } from "../../transport/io/pki/cluster-key.ts";
 
 /** A demoted voter keeps the key for this long, in case it is promoted again. */
@@ -26,7 +26,7 @@ type ClusterKeyLoopOptions = {
   readonly self: NodeId;
   readonly status: ReadableCell<RaftStatus>;
   readonly clusterKey: Cell<ClusterKey | undefined>;
-  readonly joinService: Pick<AdmissionDesk, "fetchClusterKey" | "holdersAmong">;
+  readonly joinService: Pick<JoinService, "fetchClusterKey" | "findKeyHolders">;
   /** Must be durable before it returns. */
   readonly save: (key: ClusterKey) => void;
   readonly drop: () => void;
@@ -64,7 +64,7 @@ export function startClusterKeyLoop(options: ClusterKeyLoopOptions): ClusterKeyL
       return;
     }
     if (voters.length === 0 || clock.monotonic() - sinceMs < retentionMs) return;
-    const holders = await joinService.holdersAmong(voters, { signal });
+    const holders = await joinService.findKeyHolders(voters, { signal });
     if (holders.length <= voters.length / 2) return;
     // This node may have been promoted again in the meantime.
     if (status.get().voters.includes(self) || status.get().learners.includes(self)) return;

@@ -1,6 +1,6 @@
 import { Cell } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
-import { AdmissionDesk } from "../../transport/io/join/admission.ts";
+import { JoinService } from "../../transport/io/join/admission.ts";
 import {
   type ClusterKey,
   dropClusterKey,
@@ -26,8 +26,8 @@ export function startTrust(
   const clusterKey = new Cell<ClusterKey | undefined>(membership.clusterKey);
   resources.defer(credentials.subscribe(() => network.useCredentials(credentials.get())));
   const duplicates = new DuplicateNodeTracker(clock, state);
-  const joinService = new AdmissionDesk({
-    onTwin: duplicates.record,
+  const joinService = new JoinService({
+    onDuplicate: duplicates.record,
     network,
     identity,
     credentials: () => credentials.get(),
@@ -74,7 +74,7 @@ export function startTrust(
       // A leader that has lost the key itself must not block promotions.
       if (clusterKey.get() === undefined) return true;
       const timeout = timeoutSignal(keyCheckTimeoutMs, signal);
-      return (await joinService.holdersAmong(nodes, { signal: timeout })).length === nodes.length;
+      return (await joinService.findKeyHolders(nodes, { signal: timeout })).length === nodes.length;
     },
   };
 }

@@ -3,7 +3,7 @@
 import { gossipTimings, startGossip } from "../../gossip/index.ts";
 import { Cell, type NodeId, nodeId, type ReadableCell } from "../../lib/index.ts";
 import type { Observations } from "../../model/state/index.ts";
-import { nodeSigner } from "../../transport/io/pki/node-signer.ts";
+import { createNodeSigner } from "../../transport/io/pki/node-signer.ts";
 import type { LocalContext, NodeContext } from "../context.ts";
 import { createIncarnationStore } from "./incarnation.ts";
 import { decodeObservations } from "./observe.ts";
@@ -26,7 +26,7 @@ export async function startObserving(
     await openGossip(
       {
         network,
-        signer: nodeSigner(identity),
+        signer: createNodeSigner(identity),
         admitted,
         incarnation: createIncarnationStore(paths.data),
         lastContactMs: (node) => raft.lastContactMs(node),

@@ -5,60 +5,64 @@ import type { Abortable } from "../../lib/async.ts";
 import { codeOf, messageOf, type NodeId } from "../../lib/index.ts";
 import { type BlobRef, type Bytes, blobRefSchema } from "../../lib/piece.ts";
 import { serveUnary, type UnaryClient, unaryProtocol } from "../index.ts";
-import { serveChecks } from "./damage.ts";
+import { serveBlobVerification } from "./damage.ts";
 import { ContentError } from "./errors.ts";
-import { Fetcher, type FetcherOptions, type FetchOptions } from "./fetcher.ts";
-import { servePieces } from "./transfer.ts";
+import { BlobFetcher, type BlobFetcherOptions, type FetchOptions } from "./fetcher.ts";
+import { serveBlobs } from "./transfer.ts";
 
-const piecesPerRequest = 1_000;
+const blobsPerRequest = 1_000;
 
 /**
  * Makes a node fetch blobs (the frozen key `pieces`) from the caller. Responds once it has them.
  */
-export const takeProtocol = unaryProtocol({
+export const blobPullProtocol = unaryProtocol({
   id: "/skein/content-take/1",
-  request: z.object({ pieces: z.array(blobRefSchema).max(piecesPerRequest).readonly() }),
+  request: z.object({ pieces: z.array(blobRefSchema).max(blobsPerRequest).readonly() }),
   response: z.object({}),
   // Requests are limited to 30 s. A longer transfer resumes with the next request.
   timeoutMs: 25_000,
 });
 
 /** Minimum average progress per request. A slower transfer is abandoned. */
-const leastBytesPerTurn = 2 ** 20;
+const minBytesPerAttempt = 2 ** 20;
 
-const fetchesAtOnce = 8;
+const fetchConcurrency = 8;
 /**
  * How long an unreferenced blob is kept. Covers the time between an upload and the change that
  * references it, and between an interrupted transfer and its retry.
  */
-export const unusedForMs = 3_600_000;
+export const unusedBlobTtlMs = 3_600_000;
 
-type Roots = (wanted: Abortable) => Iterable<BlobRef> | Promise<Iterable<BlobRef>>;
+type Roots = (options: Abortable) => Iterable<BlobRef> | Promise<Iterable<BlobRef>>;
 
 /** One node's access to the cluster's blobs. Failures are {@link ContentError}s. */
-export class Content {
-  readonly #options: FetcherOptions;
-  readonly #fetcher: Fetcher;
-  readonly #take: UnaryClient<{ readonly pieces: readonly BlobRef[] }, unknown>;
+export class ContentService {
+  readonly #options: BlobFetcherOptions;
+  readonly #fetcher: BlobFetcher;
+  readonly #requestPull: UnaryClient<{ readonly pieces: readonly BlobRef[] }, unknown>;
   readonly #roots: Roots[] = [];
   readonly #holds = new Map<string, number>();
   #lost: ReadonlySet<string> = new Set();
   /** Monotonic time of each blob's last use. */
   readonly #usedAtMs = new Map<string, number>();
 
-  constructor(options: FetcherOptions) {
+  constructor(options: BlobFetcherOptions) {
     this.#options = options;
-    this.#fetcher = new Fetcher(options);
+    this.#fetcher = new BlobFetcher(options);
     const { store } = options;
-    servePieces(
+    serveBlobs(
       (digest, offset) => (this.has(digest) ? store.readFrom(digest, offset) : undefined),
       options,
     );
-    serveChecks(store, options);
-    this.#take = serveUnary(options, takeProtocol, async ({ pieces }, { from, signal }) => {
-      await this.fetchAll(pieces, { from: [from], signal });
-      return {};
-    });
+    serveBlobVerification(store, options);
+    this.#requestPull = serveUnary(
+      options,
+      blobPullProtocol,
+      async ({ pieces: blobs }, { from, signal }) => {
+        await this.fetchAll(blobs, { from: [from], signal });
+        return {};
+      },
+    );
   }
 
   /** Whether the blob is stored on this node. Counts as a use. */
@@ -69,9 +73,9 @@ export class Content {
   }
 
   async put(bytes: Bytes, options: Abortable & { readonly expected?: BlobRef }): Promise<BlobRef> {
-    const piece = await this.#options.store.put(bytes, options);
-    this.#usedAtMs.set(piece.digest, this.#options.clock.monotonic());
-    return piece;
+    const blob = await this.#options.store.put(bytes, options);
+    this.#usedAtMs.set(blob.digest, this.#options.clock.monotonic());
+    return blob;
   }
 
   /** Reads a local blob. Throws at the end if it is corrupt. */
@@ -81,36 +85,36 @@ export class Content {
   }
 
   /** Resolves once the blob is on this node. An interrupted transfer resumes where it stopped. */
-  async fetch(piece: BlobRef, options: FetchOptions): Promise<void> {
-    using _held = this.hold([piece.digest]);
-    await this.#fetcher.fetch(piece, options);
+  async fetch(blob: BlobRef, options: FetchOptions): Promise<void> {
+    using _held = this.hold([blob.digest]);
+    await this.#fetcher.fetch(blob, options);
   }
 
   /** Fetches blobs concurrently. A missing one is reported only after the others are fetched. */
   async fetchAll(
-    pieces: Iterable<BlobRef>,
+    blobs: Iterable<BlobRef>,
     options: Omit<FetchOptions, "onProgress">,
   ): Promise<void> {
-    const queue = [...pieces].filter(({ digest }) => !this.has(digest)).values();
+    const queue = [...blobs].filter(({ digest }) => !this.has(digest)).values();
     let missing: unknown;
     const work = async () => {
-      for (const piece of queue) {
-        await this.fetch(piece, options).catch((error: unknown) => {
+      for (const blob of queue) {
+        await this.fetch(blob, options).catch((error: unknown) => {
           if (!(error instanceof ContentError && error.code === "not_found")) throw error;
           missing ??= error;
         });
       }
     };
-    await Promise.all(Array.from({ length: fetchesAtOnce }, work));
+    await Promise.all(Array.from({ length: fetchConcurrency }, work));
     if (missing !== undefined) throw missing;
   }
 
   /** Fetches the blobs that this node must keep, and records those that no node has. */
-  async replicate(pieces: readonly BlobRef[], options: Abortable): Promise<void> {
-    await this.fetchAll(pieces, options).catch((error: unknown) => {
+  async replicate(blobs: readonly BlobRef[], options: Abortable): Promise<void> {
+    await this.fetchAll(blobs, options).catch((error: unknown) => {
       if (codeOf(error) !== "not_found") throw error;
     });
-    this.#lost = new Set(pieces.map(({ digest }) => digest).filter((digest) => !this.has(digest)));
+    this.#lost = new Set(blobs.map(({ digest }) => digest).filter((digest) => !this.has(digest)));
   }
 
   /** The digests that the last {@link replicate} found on no reachable node. */
@@ -119,29 +123,29 @@ export class Content {
   }
 
   /** Resolves once a quorum of voters stores the blobs, so they are as durable as a commit. */
-  async spread(pieces: readonly BlobRef[], wanted: Abortable): Promise<void> {
-    await this.fetchAll(pieces, wanted);
+  async storeOnQuorum(blobs: readonly BlobRef[], options: Abortable): Promise<void> {
+    await this.fetchAll(blobs, options);
     const voters = this.#options.voters();
-    const majority = Math.floor(voters.length / 2) + 1;
+    const quorum = Math.floor(voters.length / 2) + 1;
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     const failures: string[] = [];
     let copies = 0;
     const count = () => {
-      if (copies >= majority) resolve();
-      if (voters.length - failures.length >= majority) return;
-      const what = "Cannot store the files on a quorum of voters. See: skein status";
-      reject(new ContentError("no_quorum", [what, ...failures].join("\n")));
+      if (copies >= quorum) resolve();
+      if (voters.length - failures.length >= quorum) return;
+      const message = "Cannot store the files on a quorum of voters. See: skein status";
+      reject(new ContentError("no_quorum", [message, ...failures].join("\n")));
     };
     count();
     for (const voter of voters) {
-      void this.#handTo(voter, pieces, wanted)
+      void this.#copyTo(voter, blobs, options)
         .then(
           () => (copies += 1),
           (error: unknown) => failures.push(`${this.#options.nameOf(voter)}: ${messageOf(error)}`),
         )
         .then(count);
     }
-    await promise.finally(() => wanted.signal.throwIfAborted());
+    await promise.finally(() => options.signal.throwIfAborted());
   }
 
   /** Protects blobs from removal on this node until the result is disposed. */
@@ -155,38 +159,39 @@ export class Content {
       }
     };
     count(1);
-    const undo = new DisposableStack();
-    undo.defer(() => count(-1));
-    return undo;
+    const release = new DisposableStack();
+    release.defer(() => count(-1));
+    return release;
   }
 
   /**
    * Registers blobs that the desired state references. They are never removed, and voters replicate
    * them.
    */
-  keep(roots: Roots): void {
+  addRoots(roots: Roots): void {
     this.#roots.push(roots);
   }
 
-  async kept(wanted: Abortable): Promise<ReadonlyMap<string, BlobRef>> {
-    const kept = new Map<string, BlobRef>();
+  async listReferenced(options: Abortable): Promise<ReadonlyMap<string, BlobRef>> {
+    const referenced = new Map<string, BlobRef>();
     for (const roots of this.#roots) {
-      for (const { digest, size } of await roots(wanted)) kept.set(digest, { digest, size });
+      for (const { digest, size } of await roots(options)) referenced.set(digest, { digest, size });
     }
-    return kept;
+    return referenced;
   }
 
   /** Removes a local blob immediately, unless it is held or referenced. */
   async drop(digest: string): Promise<void> {
-    const kept = await this.kept(this.#options);
-    if (!kept.has(digest) && !this.#holds.has(digest)) await this.#options.store.remove(digest);
+    const referenced = await this.listReferenced(this.#options);
+    if (!referenced.has(digest) && !this.#holds.has(digest))
+      await this.#options.store.remove(digest);
   }
 
   /** Removes blobs that were neither needed nor used for {@link unusedBlobTtlMs}. */
   async sweep(isNeeded: (digest: string) => boolean): Promise<void> {
     const { store, clock } = this.#options;
     const nowMs = clock.monotonic();
-    const isOld = (usedAtMs: number) => nowMs - usedAtMs >= unusedForMs;
+    const isOld = (usedAtMs: number) => nowMs - usedAtMs >= unusedBlobTtlMs;
     for (const digest of store.digests()) {
       if (isNeeded(digest) || this.#holds.has(digest)) this.#usedAtMs.set(digest, nowMs);
       else if (isOld(this.#usedAtMs.getOrInsert(digest, nowMs))) await store.remove(digest);
@@ -194,21 +199,22 @@ export class Content {
     for (const [digest, atMs] of this.#usedAtMs) if (isOld(atMs)) this.#usedAtMs.delete(digest);
   }
 
-  async #handTo(node: NodeId, pieces: readonly BlobRef[], wanted: Abortable): Promise<void> {
+  async #copyTo(node: NodeId, blobs: readonly BlobRef[], options: Abortable): Promise<void> {
     if (node === this.#options.network.self) return;
-    for (let first = 0; first < pieces.length; first += piecesPerRequest) {
-      await this.#askToTake(node, pieces.slice(first, first + piecesPerRequest), wanted);
+    for (let first = 0; first < blobs.length; first += blobsPerRequest) {
+      await this.#copyBatch(node, blobs.slice(first, first + blobsPerRequest), options);
     }
   }
 
-  async #askToTake(node: NodeId, pieces: readonly BlobRef[], wanted: Abortable): Promise<void> {
-    const bytes = pieces.reduce((sum, { size }) => sum + size, 0);
-    for (let turnsLeft = Math.ceil(bytes / leastBytesPerTurn); ; turnsLeft -= 1) {
+  async #copyBatch(node: NodeId, blobs: readonly BlobRef[], options: Abortable): Promise<void> {
+    const bytes = blobs.reduce((sum, { size }) => sum + size, 0);
+    for (let attemptsLeft = Math.ceil(bytes / minBytesPerAttempt); ; attemptsLeft -= 1) {
       try {
-        await this.#take(node, { pieces }, wanted);
+        await this.#requestPull(node, { pieces: blobs }, options);
         return;
       } catch (error) {
-        if (turnsLeft === 0 || wanted.signal.aborted || codeOf(error) !== "timed_out") throw error;
+        if (attemptsLeft === 0 || options.signal.aborted || codeOf(error) !== "timed_out")
+          throw error;
       }
     }
   }

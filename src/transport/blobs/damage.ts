@@ -3,20 +3,20 @@ import type { Abortable } from "../../lib/async.ts";
 import type { NodeId } from "../../lib/index.ts";
 import { digestSchema } from "../../lib/piece.ts";
 import { type RpcHost, serveUnary, unaryClient, unaryProtocol } from "../index.ts";
-import type { PieceStore } from "./piece-store.ts";
+import type { BlobStore } from "./piece-store.ts";
 
 /**
  * Makes a node verify its copy of a blob. Blobs are sent unverified, so the receiver detects
  * corruption. Without this call the holder would keep advertising the blob and never replace it.
  */
-export const checkProtocol = unaryProtocol({
+export const blobVerifyProtocol = unaryProtocol({
   id: "/skein/content-check/1",
   request: digestSchema,
   response: z.object({}),
 });
 
-export function serveChecks(store: PieceStore, host: RpcHost): void {
-  serveUnary(host, checkProtocol, async (digest, { signal }) => {
+export function serveBlobVerification(store: BlobStore, host: RpcHost): void {
+  serveUnary(host, blobVerifyProtocol, async (digest, { signal }) => {
     // The store removes a corrupt blob at the end of the read.
     for await (const _ of store.read(digest)) signal.throwIfAborted();
     return {};
@@ -24,10 +24,10 @@ export function serveChecks(store: PieceStore, host: RpcHost): void {
 }
 
 /** Ignores the outcome, since the caller needs another source either way. */
-export async function askToCheck(
+export async function requestBlobVerification(
   holder: NodeId,
   digest: string,
   options: RpcHost & Abortable,
 ): Promise<void> {
-  await unaryClient(options, checkProtocol)(holder, digest, options).catch(() => undefined);
+  await unaryClient(options, blobVerifyProtocol)(holder, digest, options).catch(() => undefined);
 }

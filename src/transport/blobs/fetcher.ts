@@ -2,18 +2,18 @@
 
 import { backoffMs, Cell, type Clock, codeOf, messageOf, type NodeId } from "../../lib/index.ts";
 import type { BlobRef } from "../../lib/piece.ts";
-import { NetworkError, orInterrupted, type PeerNetwork } from "../index.ts";
-import { askToCheck } from "./damage.ts";
+import { awaitPeer, NetworkError, type PeerNetwork } from "../index.ts";
+import { requestBlobVerification } from "./damage.ts";
 import { ContentError } from "./errors.ts";
-import type { PieceStore } from "./piece-store.ts";
-import { restFrom } from "./transfer.ts";
+import type { BlobStore } from "./piece-store.ts";
+import { downloadBlob } from "./transfer.ts";
 
 /** How long to keep retrying a known holder without receiving any data. */
-const patienceMs = 60_000;
+const stallTimeoutMs = 60_000;
 const retryMaxMs = 4_000;
 
-export type FetcherOptions = {
-  readonly store: PieceStore;
+export type BlobFetcherOptions = {
+  readonly store: BlobStore;
   readonly network: PeerNetwork;
   readonly voters: () => readonly NodeId[];
   readonly nameOf: (node: NodeId) => string;
@@ -29,85 +29,88 @@ export type FetchOptions = {
   readonly signal: AbortSignal;
 };
 
-type Search = {
-  readonly piece: BlobRef;
+type Download = {
+  readonly blob: BlobRef;
   readonly holders: Set<NodeId>;
   readonly progress: Cell<number>;
   readonly signal: AbortSignal;
 };
 
 /** Fetches blobs from any node that has them. Concurrent fetches of one blob share a download. */
-export class Fetcher {
-  readonly #options: FetcherOptions;
-  readonly #searches = new Map<string, Search & { readonly ended: Promise<void> }>();
+export class BlobFetcher {
+  readonly #options: BlobFetcherOptions;
+  readonly #downloads = new Map<string, Download & { readonly ended: Promise<void> }>();
   /** The source of the last blob usually has the next one too. */
   #lastSource: readonly NodeId[] = [];
 
-  constructor(options: FetcherOptions) {
+  constructor(options: BlobFetcherOptions) {
     this.#options = options;
   }
 
-  async fetch(piece: BlobRef, { from = [], onProgress, signal: own }: FetchOptions): Promise<void> {
+  async fetch(blob: BlobRef, { from = [], onProgress, signal: own }: FetchOptions): Promise<void> {
     const signal = AbortSignal.any([own, this.#options.signal]);
     // If the caller that started the download cancels, the next waiter resumes it.
-    while (!this.#options.store.has(piece.digest)) {
+    while (!this.#options.store.has(blob.digest)) {
       signal.throwIfAborted();
-      const search = this.#searches.getOrInsertComputed(piece.digest, () => {
-        const begun = { piece, holders: new Set(from), progress: new Cell(0), signal };
-        const ended = this.#search(begun).finally(() => this.#searches.delete(piece.digest));
-        return { ...begun, ended };
+      const download = this.#downloads.getOrInsertComputed(blob.digest, () => {
+        const started = { blob, holders: new Set(from), progress: new Cell(0), signal };
+        const ended = this.#download(started).finally(() => this.#downloads.delete(blob.digest));
+        return { ...started, ended };
       });
-      for (const node of from) search.holders.add(node);
-      const undo = search.progress.subscribe(() => onProgress?.(search.progress.get()));
+      for (const node of from) download.holders.add(node);
+      const unsubscribe = download.progress.subscribe(() => onProgress?.(download.progress.get()));
       try {
-        await orInterrupted(search.ended, { signal, peer: this.#options.network.self });
+        await awaitPeer(download.ended, { signal, peer: this.#options.network.self });
       } catch (error) {
         signal.throwIfAborted();
-        if (!search.signal.aborted) throw error;
+        if (!download.signal.aborted) throw error;
       } finally {
-        undo();
+        unsubscribe();
       }
     }
-    onProgress?.(piece.size);
+    onProgress?.(blob.size);
   }
 
-  async #search(search: Search): Promise<void> {
+  async #download(download: Download): Promise<void> {
     const { clock, nameOf } = this.#options;
-    const { piece, holders, progress, signal } = search;
+    const { blob, holders, progress, signal } = download;
     let furthest = { bytes: 0, atMs: clock.monotonic() };
     for (let round = 0; ; round += 1) {
-      const failures = await this.#askAround(search);
+      const failures = await this.#tryCandidates(download);
       if (failures === undefined) return;
       if (progress.get() > furthest.bytes) {
         furthest = { bytes: progress.get(), atMs: clock.monotonic() };
       }
-      const told = [...failures].slice(0, 3).map(([node, text]) => ` ${nameOf(node)}: ${text}`);
+      const details = [...failures].slice(0, 3).map(([node, text]) => ` ${nameOf(node)}: ${text}`);
       if (holders.isDisjointFrom(failures)) {
-        const what = `No reachable node has ${piece.digest}.${told.join("")}`;
-        throw new ContentError("not_found", what);
+        const message = `No reachable node has ${blob.digest}.${details.join("")}`;
+        throw new ContentError("not_found", message);
       }
-      if (clock.monotonic() - furthest.atMs > patienceMs) {
-        const what = `The transfer stalled after ${furthest.bytes} of ${piece.size} bytes. Try again to resume it.`;
-        throw new ContentError("unreachable", `${what}${told.join("")}`);
+      if (clock.monotonic() - furthest.atMs > stallTimeoutMs) {
+        const message = `The transfer stalled after ${furthest.bytes} of ${blob.size} bytes. Try again to resume it.`;
+        throw new ContentError("unreachable", `${message}${details.join("")}`);
       }
       await clock.sleep(backoffMs(round, { initialMs: 250, maxMs: retryMaxMs }), { signal });
     }
   }
 
   /** Tries each candidate. Returns undefined on success, or the errors of possible holders. */
-  async #askAround(search: Search): Promise<ReadonlyMap<NodeId, string> | undefined> {
+  async #tryCandidates(download: Download): Promise<ReadonlyMap<NodeId, string> | undefined> {
     const failures = new Map<NodeId, string>();
-    for (const node of this.#candidates(search)) {
+    for (const node of this.#candidates(download)) {
       try {
-        await this.#take(node, search);
+        await this.#fetchFrom(node, download);
         this.#lastSource = [node];
         return undefined;
       } catch (error) {
-        search.signal.throwIfAborted();
+        download.signal.throwIfAborted();
         if (codeOf(error) === "not_found") continue;
         if (codeOf(error) === "invalid") {
-          search.holders.delete(node);
-          await askToCheck(node, search.piece.digest, { ...this.#options, signal: search.signal });
+          download.holders.delete(node);
+          await requestBlobVerification(node, download.blob.digest, {
+            ...this.#options,
+            signal: download.signal,
+          });
         } else if (!(error instanceof NetworkError)) throw error;
         failures.set(node, messageOf(error));
       }
@@ -115,32 +118,36 @@ export class Fetcher {
     return failures;
   }
 
-  #candidates({ holders }: Search): readonly NodeId[] {
+  #candidates({ holders }: Download): readonly NodeId[] {
     const { network, voters } = this.#options;
     const connected = network.connected.get();
     const likely = [...holders, ...this.#lastSource, ...voters()];
-    const near = likely.filter((node) => connected.has(node));
-    const all = new Set([...near, ...holders, ...connected, ...voters()]);
+    const likelyConnected = likely.filter((node) => connected.has(node));
+    const all = new Set([...likelyConnected, ...holders, ...connected, ...voters()]);
     return [...all].filter((node) => node !== network.self);
   }
 
-  async #take(node: NodeId, search: Search): Promise<void> {
+  async #fetchFrom(node: NodeId, download: Download): Promise<void> {
     const { store, network, clock } = this.#options;
-    const { piece, holders, progress, signal } = search;
+    const { blob, holders, progress, signal } = download;
     let isResumed = false;
-    async function* rest(offset: number) {
+    async function* readRemainder(offset: number) {
       isResumed = offset > 0;
       progress.set(offset);
-      for await (const chunk of restFrom(node, { ...piece, offset }, { network, clock, signal })) {
+      for await (const chunk of downloadBlob(
+        node,
+        { ...blob, offset },
+        { network, clock, signal },
+      )) {
         holders.add(node);
         yield chunk;
         progress.set(progress.get() + chunk.byteLength);
       }
     }
-    await store.resume(piece, rest, { signal }).catch(async (error: unknown) => {
+    await store.resume(blob, readRemainder, { signal }).catch(async (error: unknown) => {
       if (!isResumed || codeOf(error) !== "invalid") throw error;
       // The partial file may have been corrupt. It is deleted now, so start over.
-      await store.resume(piece, rest, { signal });
+      await store.resume(blob, readRemainder, { signal });
     });
   }
 }

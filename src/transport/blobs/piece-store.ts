@@ -2,7 +2,7 @@ import type { Abortable } from "../../lib/index.ts";
 import type { BlobRef, Bytes } from "../../lib/piece.ts";
 
 /** One node's blob storage. A blob is either complete and durable, or absent. */
-export interface PieceStore {
+export interface BlobStore {
   has(digest: string): boolean;
   /** Lists all digests, including those of partial downloads. */
   digests(): readonly string[];
@@ -12,7 +12,7 @@ export interface PieceStore {
    * Like `put`, but keeps partial data if `rest` fails, and resumes from it on the next call. Only
    * one call per blob may run at a time.
    */
-  resume(piece: BlobRef, rest: (offset: number) => Bytes, options: Abortable): Promise<void>;
+  resume(blob: BlobRef, rest: (offset: number) => Bytes, options: Abortable): Promise<void>;
   /**
    * @throws ContentError `not_found`, or `invalid` at the end of a corrupt blob, which is removed.
    */

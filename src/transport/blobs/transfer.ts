@@ -5,87 +5,90 @@ import { type BlobRef, type Bytes, digestSchema } from "../../lib/piece.ts";
 import { formatSeconds } from "../../lib/units.ts";
 import { NetworkError, openDuplex, type PeerStream, type RpcHost, serveDuplex } from "../index.ts";
 import { decodeMessage, encodeMessage } from "../rpc.ts";
-import { askToCheck } from "./damage.ts";
+import { requestBlobVerification } from "./damage.ts";
 import { ContentError } from "./errors.ts";
-import { Pace, type Portion } from "./pace.ts";
+import { CongestionWindow, type WindowReservation } from "./pace.ts";
 
 /**
  * Transfers one blob per stream: a request, a response that says whether the blob exists, and then
  * data frames, each of which is acknowledged.
  */
-export const transferProtocol = {
+export const blobTransferProtocol = {
   id: "/skein/content/1",
   request: z.object({ digest: digestSchema, offset: z.int().nonnegative() }),
   response: z.object({ isThere: z.boolean() }),
 };
-const receipt = new Uint8Array(1);
+const ack = new Uint8Array(1);
 
 /** Needed because a broken connection can stay half-open for minutes. */
-const silenceMs = 15_000;
+const idleTimeoutMs = 15_000;
 
-type Line = RpcHost & Abortable;
+type TransferContext = RpcHost & Abortable;
 
 /** Serves blobs to other nodes. `open` returns undefined for a blob that is not stored here. */
-export function servePieces(
+export function serveBlobs(
   open: (digest: string, offset: number) => AsyncIterable<Uint8Array> | undefined,
-  line: Line,
+  context: TransferContext,
 ): void {
-  const paces = new Map<NodeId, { readonly pace: Pace; streams: number }>();
-  serveDuplex(line, transferProtocol, async (stream, to) => {
-    using ending = new DisposableStack();
-    const watch = ending.use(new SilenceWatch(line));
-    watch.guard(stream);
+  const windows = new Map<NodeId, { readonly window: CongestionWindow; streams: number }>();
+  serveDuplex(context, blobTransferProtocol, async (stream, to) => {
+    using cleanup = new DisposableStack();
+    const watchdog = cleanup.use(new IdleWatchdog(context));
+    watchdog.guard(stream);
     const frames = stream.frames()[Symbol.asyncIterator]();
-    const { digest, offset } = decodeMessage(transferProtocol.request, (await frames.next()).value);
+    const { digest, offset } = decodeMessage(
+      blobTransferProtocol.request,
+      (await frames.next()).value,
+    );
     const chunks = open(digest, offset);
-    await stream.send(encodeMessage({ isThere: chunks !== undefined }), watch);
+    await stream.send(encodeMessage({ isThere: chunks !== undefined }), watchdog);
 
-    const shared = paces.getOrInsertComputed(to, () => ({
-      pace: new Pace(line.clock),
+    const shared = windows.getOrInsertComputed(to, () => ({
+      window: new CongestionWindow(context.clock),
       streams: 0,
     }));
     shared.streams += 1;
-    ending.defer(() => {
+    cleanup.defer(() => {
       shared.streams -= 1;
-      if (shared.streams === 0) paces.delete(to);
+      if (shared.streams === 0) windows.delete(to);
     });
-    await sendPaced(chunks ?? [], { stream, receipts: frames, pace: shared.pace, watch });
-    watch.finish();
+    await sendPaced(chunks ?? [], { stream, acks: frames, window: shared.window, watchdog });
+    watchdog.finish();
   });
 }
 
 async function sendPaced(
   chunks: Bytes,
-  over: {
+  options: {
     readonly stream: PeerStream;
-    readonly receipts: AsyncIterator<Uint8Array>;
-    readonly pace: Pace;
-    readonly watch: SilenceWatch;
+    readonly acks: AsyncIterator<Uint8Array>;
+    readonly window: CongestionWindow;
+    readonly watchdog: IdleWatchdog;
   },
 ): Promise<void> {
-  const { stream, receipts, pace, watch } = over;
-  const underWay: Portion[] = [];
-  const hear = async () => {
-    while (!(await receipts.next()).done) {
-      watch.moved();
-      underWay.shift()?.settle("arrived");
+  const { stream, acks, window, watchdog } = options;
+  const inFlight: WindowReservation[] = [];
+  const readAcks = async () => {
+    while (!(await acks.next()).done) {
+      watchdog.recordProgress();
+      inFlight.shift()?.settle("arrived");
     }
   };
   // A broken stream also cancels the wait for window space.
-  const heard = hear().catch(() => watch[Symbol.dispose]());
+  const acksDone = readAcks().catch(() => watchdog[Symbol.dispose]());
   try {
     for await (let rest of chunks) {
       while (rest.byteLength > 0) {
-        const portion = await pace.take(rest.byteLength, watch);
-        underWay.push(portion);
-        await stream.send(rest.subarray(0, portion.bytes), watch);
-        rest = rest.subarray(portion.bytes);
+        const reservation = await window.reserve(rest.byteLength, watchdog);
+        inFlight.push(reservation);
+        await stream.send(rest.subarray(0, reservation.bytes), watchdog);
+        rest = rest.subarray(reservation.bytes);
       }
     }
-    await stream.close(watch);
-    await heard;
+    await stream.close(watchdog);
+    await acksDone;
   } finally {
-    for (const { settle } of underWay.splice(0)) settle("lost");
+    for (const { settle } of inFlight.splice(0)) settle("lost");
   }
 }
 
@@ -93,45 +96,45 @@ async function sendPaced(
  * Downloads a blob from one node, starting at `offset`.
  * @throws ContentError `not_found`, NetworkError
  */
-export async function* restFrom(
+export async function* downloadBlob(
   node: NodeId,
   { digest, size, offset }: BlobRef & { readonly offset: number },
-  line: Line,
+  context: TransferContext,
 ): AsyncIterable<Uint8Array> {
-  using watch = new SilenceWatch(line);
-  const stream = await openDuplex(line, transferProtocol, node, watch);
-  watch.guard(stream);
-  await stream.send(encodeMessage({ digest, offset }), watch);
+  using watchdog = new IdleWatchdog(context);
+  const stream = await openDuplex(context, blobTransferProtocol, node, watchdog);
+  watchdog.guard(stream);
+  await stream.send(encodeMessage({ digest, offset }), watchdog);
   let isThere: boolean | undefined;
-  let left = size - offset;
+  let remaining = size - offset;
   for await (const frame of stream.frames()) {
-    watch.moved();
-    if (isThere === undefined) ({ isThere } = decodeMessage(transferProtocol.response, frame));
+    watchdog.recordProgress();
+    if (isThere === undefined) ({ isThere } = decodeMessage(blobTransferProtocol.response, frame));
     else {
-      left -= frame.byteLength;
-      await stream.send(receipt, watch);
+      remaining -= frame.byteLength;
+      await stream.send(ack, watchdog);
       yield frame;
     }
   }
-  await stream.close(watch);
-  watch.finish();
+  await stream.close(watchdog);
+  watchdog.finish();
   if (isThere === false) throw new ContentError("not_found", "The node does not have the blob.");
-  if (left <= 0) return;
-  await askToCheck(node, digest, line); // Its copy may be truncated.
-  throw new NetworkError("unreachable", `The transfer ended ${left} bytes early.`);
+  if (remaining <= 0) return;
+  await requestBlobVerification(node, digest, context); // Its copy may be truncated.
+  throw new NetworkError("unreachable", `The transfer ended ${remaining} bytes early.`);
 }
 
 /** Aborts a stream that is idle for too long or abandoned before its end. */
-class SilenceWatch implements Disposable {
+class IdleWatchdog implements Disposable {
   readonly signal: AbortSignal;
-  readonly #over = new AbortController();
+  readonly #abort = new AbortController();
   #stream: PeerStream | undefined;
-  #hasMoved = true;
+  #hasProgress = true;
 
-  constructor({ clock, signal }: Line) {
-    this.signal = AbortSignal.any([signal, this.#over.signal]);
+  constructor({ clock, signal }: TransferContext) {
+    this.signal = AbortSignal.any([signal, this.#abort.signal]);
     this.#watch(clock).catch((reason: Error) => {
-      this.#over.abort(reason);
+      this.#abort.abort(reason);
       this.#stream?.abort(reason);
     });
   }
@@ -141,8 +144,8 @@ class SilenceWatch implements Disposable {
     if (this.signal.aborted) stream.abort(this.signal.reason);
   }
 
-  moved(): void {
-    this.#hasMoved = true;
+  recordProgress(): void {
+    this.#hasProgress = true;
   }
 
   finish(): void {
@@ -150,17 +153,17 @@ class SilenceWatch implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#over.abort(new NetworkError("unreachable", "The transfer was cancelled."));
+    this.#abort.abort(new NetworkError("unreachable", "The transfer was cancelled."));
   }
 
   async #watch(clock: Clock): Promise<never> {
-    while (this.#hasMoved) {
-      this.#hasMoved = false;
-      await clock.sleep(silenceMs, { signal: this.signal });
+    while (this.#hasProgress) {
+      this.#hasProgress = false;
+      await clock.sleep(idleTimeoutMs, { signal: this.signal });
     }
     throw new NetworkError(
       "timed_out",
-      `The transfer made no progress for ${formatSeconds(silenceMs)}.`,
+      `The transfer made no progress for ${formatSeconds(idleTimeoutMs)}.`,
     );
   }
 }

@@ -12,15 +12,15 @@ import {
   nodeId,
 } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
-import { type DialPlace, DialSlots } from "../dial-slots.ts";
+import { DialQueue, type DialTicket } from "../dial-slots.ts";
 import { NetworkError } from "../errors.ts";
 import { PeerCodec } from "../peer-codec.ts";
-import type { ConnectionWatch } from "./connection-watch.ts";
-import { answer, ask } from "./exchange.ts";
-import { dialTimeoutMs, type Host } from "./host.ts";
-import { peerAddress } from "./peer-address.ts";
-import { type Credentials, hasEnded, readMembership } from "./pki/credentials.ts";
-import { helloProtocol, strangerLimits } from "./strangers.ts";
+import type { ConnectionMonitor } from "./connection-watch.ts";
+import { sendUnaryRequest, serveUnaryRequest } from "./exchange.ts";
+import { dialTimeoutMs, type Libp2pHost } from "./host.ts";
+import { toMultiaddr } from "./peer-address.ts";
+import { type Credentials, isMembershipExpired, readMembership } from "./pki/credentials.ts";
+import { helloProtocol, unauthenticatedLimits } from "./strangers.ts";
 
 const packr = new PeerCodec();
 
@@ -28,18 +28,18 @@ const packr = new PeerCodec();
 const removedCode = "removed";
 
 const helloSchema = z.object({ membership: z.string().max(2_048) });
-const helloAnswerSchema = helloSchema.extend({ wasKnown: z.boolean() });
+const helloResponseSchema = helloSchema.extend({ wasKnown: z.boolean() });
 
 export type DiallerOptions = {
-  readonly host: Host;
-  readonly watch: ConnectionWatch;
+  readonly host: Libp2pHost;
+  readonly monitor: ConnectionMonitor;
   readonly credentials: Credentials;
   readonly addressOf: (node: NodeId) => string | undefined;
   readonly isRemoved: (peer: string) => boolean;
   /**
    * Whether the replicated state lists the peer, which admits it even with an expired certificate.
    */
-  readonly isAgreed: (peer: string) => boolean;
+  readonly isCommittedMember: (peer: string) => boolean;
   readonly now: () => number;
   readonly onRemoved?: (by: NodeId, message: string) => void;
   /** Called for a peer that is admitted by its certificate. */
@@ -48,24 +48,28 @@ export type DiallerOptions = {
   readonly signal: AbortSignal;
 };
 
-type UnderWay = Pick<DialPlace, "hurry"> & { readonly connection: Promise<Connection> };
+type PendingDial = Pick<DialTicket, "prioritize"> & { readonly connection: Promise<Connection> };
 
 /** Opens connections to members. Both sides present their certificates first. */
 export class Dialler {
   readonly #options: DiallerOptions;
   #credentials: Credentials;
   /** At most one dial per member. */
-  readonly #underWay = new Map<NodeId, UnderWay>();
-  readonly #slots = new DialSlots();
+  readonly #inFlight = new Map<NodeId, PendingDial>();
+  readonly #queue = new DialQueue();
   /** Members whose last dial failed. */
-  readonly #doubtful = new Set<NodeId>();
+  readonly #failedPeers = new Set<NodeId>();
 
   constructor(options: DiallerOptions) {
     this.#options = options;
     this.#credentials = options.credentials;
     const { host, logger } = options;
     const handler = (stream: Stream, connection: Connection): Promise<void> =>
-      answer(stream, (body) => this.#hello(connection, body), strangerLimits);
+      serveUnaryRequest(
+        stream,
+        (body) => this.#handleHello(connection, body),
+        unauthenticatedLimits,
+      );
     host.handle(helloProtocol, handler).catch((error: unknown) => {
       logger.error({ error: messageOf(error) }, "cannot register the hello protocol");
     });
@@ -77,7 +81,7 @@ export class Dialler {
   }
 
   isDialling(node: NodeId): boolean {
-    return this.#underWay.has(node);
+    return this.#inFlight.has(node);
   }
 
   /**
@@ -90,51 +94,53 @@ export class Dialler {
     { isAwaited = false }: { readonly isAwaited?: boolean } = {},
   ): Promise<Connection> {
     // A faulty or malicious member can name any node, so keep unknown ones out of the queue.
-    if (this.#options.addressOf(node) === undefined) return Promise.reject(noAddress(node));
-    const underWay = this.#underWay.get(node) ?? this.#begin(node);
-    if (isAwaited) underWay.hurry();
-    return underWay.connection;
+    if (this.#options.addressOf(node) === undefined) return Promise.reject(noAddressError(node));
+    const inFlight = this.#inFlight.get(node) ?? this.#begin(node);
+    if (isAwaited) inFlight.prioritize();
+    return inFlight.connection;
   }
 
-  #begin(node: NodeId): UnderWay {
-    const { begun, hurry } = this.#slots.enter(this.#doubtful.has(node));
-    const connection = this.#dialInTurn(node, begun).finally(() => this.#underWay.delete(node));
-    const underWay = { connection, hurry };
-    this.#underWay.set(node, underWay);
-    return underWay;
+  #begin(node: NodeId): PendingDial {
+    const { admitted, prioritize } = this.#queue.enqueue(this.#failedPeers.has(node));
+    const connection = this.#dialWhenAdmitted(node, admitted).finally(() =>
+      this.#inFlight.delete(node),
+    );
+    const inFlight = { connection, prioritize };
+    this.#inFlight.set(node, inFlight);
+    return inFlight;
   }
 
-  async #dialInTurn(node: NodeId, begun: DialPlace["begun"]): Promise<Connection> {
-    const leave = await begun;
+  async #dialWhenAdmitted(node: NodeId, admitted: DialTicket["admitted"]): Promise<Connection> {
+    const release = await admitted;
     try {
-      const connection = await this.#dialAnew(node);
-      this.#doubtful.delete(node);
+      const connection = await this.#connect(node);
+      this.#failedPeers.delete(node);
       return connection;
     } catch (error) {
-      if (this.#options.addressOf(node) === undefined) this.#doubtful.delete(node);
-      else this.#doubtful.add(node);
+      if (this.#options.addressOf(node) === undefined) this.#failedPeers.delete(node);
+      else this.#failedPeers.add(node);
       throw error;
     } finally {
-      leave();
+      release();
     }
   }
 
-  async #dialAnew(node: NodeId): Promise<Connection> {
-    const { host, watch, addressOf, signal: closing } = this.#options;
+  async #connect(node: NodeId): Promise<Connection> {
+    const { host, monitor, addressOf, signal: closing } = this.#options;
     const address = addressOf(node);
-    if (address === undefined) throw noAddress(node);
+    if (address === undefined) throw noAddressError(node);
     const signal = timeoutSignal(dialTimeoutMs, closing);
     try {
-      const target = peerAddress(address, node);
+      const target = toMultiaddr(address, node);
       const connection = await host.dial(target, { signal });
-      const wasKnown = await this.#greet(connection, signal);
-      if (wasKnown && watch.wasKnown(connection)) return connection;
+      const wasKnown = await this.#handshake(connection, signal);
+      if (wasKnown && monitor.wasKnown(connection)) return connection;
       // Gossipsub ignores a connection opened before admission on either side, so reconnect.
       await host.hangUp(peerIdFromString(node), { signal });
       return await host.dial(target, { signal });
     } catch (error) {
       if (error instanceof NetworkError) throw error;
-      const code = signal.aborted || isSilence(error) ? "timed_out" : "unreachable";
+      const code = signal.aborted || isNoResponse(error) ? "timed_out" : "unreachable";
       throw new NetworkError(code, `Node ${node} cannot be reached: ${messageOf(error)}`, {
         cause: error,
       });
@@ -142,21 +148,21 @@ export class Dialler {
   }
 
   /** Exchanges certificates. Resolves to whether the peer had already admitted this node. */
-  async #greet(connection: Connection, signal: AbortSignal): Promise<boolean> {
+  async #handshake(connection: Connection, signal: AbortSignal): Promise<boolean> {
     const { membership } = this.#credentials;
-    const reply = await this.#askHello(connection, packr.pack({ membership }), signal);
-    const { membership: theirs, wasKnown } = helloAnswerSchema.parse(packr.unpack(reply));
-    this.#admit(connection.remotePeer.toString(), theirs);
+    const reply = await this.#sendHello(connection, packr.pack({ membership }), signal);
+    const { membership: peerMembership, wasKnown } = helloResponseSchema.parse(packr.unpack(reply));
+    this.#admit(connection.remotePeer.toString(), peerMembership);
     return wasKnown;
   }
 
-  async #askHello(
+  async #sendHello(
     connection: Connection,
     body: Uint8Array,
     signal: AbortSignal,
   ): Promise<Uint8Array> {
     try {
-      return await ask(connection, helloProtocol, body, signal);
+      return await sendUnaryRequest(connection, helloProtocol, body, signal);
     } catch (error) {
       const isRemoval = error instanceof NetworkError && error.remoteCode === removedCode;
       if (!isRemoval) throw error;
@@ -165,18 +171,18 @@ export class Dialler {
     }
   }
 
-  async #hello(connection: Connection, body: Uint8Array): Promise<Uint8Array> {
+  async #handleHello(connection: Connection, body: Uint8Array): Promise<Uint8Array> {
     const { membership } = helloSchema.parse(packr.unpack(body));
     this.#admit(connection.remotePeer.toString(), membership);
     return packr.pack({
       membership: this.#credentials.membership,
-      wasKnown: this.#options.watch.wasKnown(connection),
+      wasKnown: this.#options.monitor.wasKnown(connection),
     });
   }
 
   /** @throws NetworkError `not_admitted`, CodedError {@link removedCode} */
   #admit(peer: string, text: string): void {
-    const { isRemoved, isAgreed, now, certify } = this.#options;
+    const { isRemoved, isCommittedMember, now, certify } = this.#options;
     const membership = readMembership(text, this.#credentials.clusterPublicKey);
     if (membership.nodeId !== peer) {
       throw new NetworkError("not_admitted", "The membership certificate belongs to another node.");
@@ -184,20 +190,20 @@ export class Dialler {
     if (isRemoved(peer)) {
       throw new CodedError(removedCode, `Node ${peer} was removed from the cluster.`);
     }
-    if (isAgreed(peer)) return;
-    if (hasEnded(membership, now())) {
+    if (isCommittedMember(peer)) return;
+    if (isMembershipExpired(membership, now())) {
       throw new NetworkError("not_admitted", `The membership certificate of ${peer} has expired.`);
     }
     certify(nodeId(peer));
   }
 }
 
-function noAddress(node: NodeId): NetworkError {
+function noAddressError(node: NodeId): NetworkError {
   return new NetworkError("unreachable", `The address of node ${node} is unknown.`);
 }
 
 /** Errors that come from this host or a router, not from the peer's host. */
-const silentCodes: ReadonlySet<unknown> = new Set([
+const noResponseCodes: ReadonlySet<unknown> = new Set([
   "EHOSTUNREACH",
   "EHOSTDOWN",
   "ENETUNREACH",
@@ -208,7 +214,7 @@ const silentCodes: ReadonlySet<unknown> = new Set([
 /**
  * Whether the peer's host did not respond. Unlike a refusal, this does not prove that it exited.
  */
-export function isSilence(error: unknown): boolean {
+export function isNoResponse(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
-  return ["AbortError", "TimeoutError"].includes(error.name) || silentCodes.has(codeOf(error));
+  return ["AbortError", "TimeoutError"].includes(error.name) || noResponseCodes.has(codeOf(error));
 }

@@ -5,7 +5,7 @@ import { lpStream } from "@libp2p/utils";
 import { z } from "zod";
 import { codeOf, messageOf, nodeId } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
-import { interruption, NetworkError } from "../errors.ts";
+import { NetworkError, toAbortError } from "../errors.ts";
 import { checkSize, maxBodyBytes } from "../limits.ts";
 import { PeerCodec } from "../peer-codec.ts";
 
@@ -33,7 +33,7 @@ type Envelope =
   | { readonly ok: false; readonly code: string; readonly message: string };
 
 /** Sends one request on a new stream and returns the response. @throws NetworkError */
-export async function ask(
+export async function sendUnaryRequest(
   connection: Connection,
   protocol: string,
   body: Uint8Array,
@@ -41,7 +41,7 @@ export async function ask(
 ): Promise<Uint8Array> {
   checkSize(body, { what: "request", maxBytes: maxBodyBytes });
   const peer = nodeId(connection.remotePeer.toString());
-  if (signal.aborted) throw interruption(signal, peer);
+  if (signal.aborted) throw toAbortError(signal, peer);
   const bounded = timeoutSignal(maxWaitMs, signal);
   let stream: Stream | undefined;
   try {
@@ -61,13 +61,13 @@ export async function ask(
   } catch (error) {
     if (error instanceof NetworkError) throw error;
     stream?.abort(error instanceof Error ? error : new Error(messageOf(error)));
-    if (bounded.aborted) throw interruption(bounded, peer);
-    throw streamFailure(error, { peer, protocol });
+    if (bounded.aborted) throw toAbortError(bounded, peer);
+    throw toStreamError(error, { peer, protocol });
   }
 }
 
 /** Converts a libp2p stream failure to a {@link NetworkError}. */
-export function streamFailure(
+export function toStreamError(
   error: unknown,
   { peer, protocol }: { readonly peer: string; readonly protocol: string },
 ): NetworkError {
@@ -86,19 +86,19 @@ export function streamFailure(
  * Reads one request and sends the handler's result or error. Never rejects. `limits` tightens the
  * defaults for unauthenticated peers.
  */
-export async function answer(
+export async function serveUnaryRequest(
   stream: Stream,
   handler: (body: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>,
   limits?: { readonly maxBytes: number; readonly receiveMs: number },
 ): Promise<void> {
-  const gone = new AbortController();
-  stream.addEventListener("close", () => gone.abort(new Error("the caller disconnected")));
+  const disconnected = new AbortController();
+  stream.addEventListener("close", () => disconnected.abort(new Error("the caller disconnected")));
   const frames = lpStream(stream, { maxDataLength: limits?.maxBytes ?? maxBodyBytes });
-  const signal = timeoutSignal(maxWaitMs, gone.signal);
+  const signal = timeoutSignal(maxWaitMs, disconnected.signal);
   try {
-    const inTime = timeoutSignal(limits?.receiveMs ?? maxReceiveMs);
-    const body = await frames.read({ signal: AbortSignal.any([signal, inTime]) });
-    const envelope = await envelopeOf(() => handler(body.subarray(), signal));
+    const receiveTimeout = timeoutSignal(limits?.receiveMs ?? maxReceiveMs);
+    const body = await frames.read({ signal: AbortSignal.any([signal, receiveTimeout]) });
+    const envelope = await wrapResult(() => handler(body.subarray(), signal));
     await frames.write(packr.pack(envelope), { signal });
     await stream.close({ signal });
   } catch (error) {
@@ -106,7 +106,7 @@ export async function answer(
   }
 }
 
-async function envelopeOf(work: () => Promise<Uint8Array>): Promise<Envelope> {
+async function wrapResult(work: () => Promise<Uint8Array>): Promise<Envelope> {
   try {
     const body = await work();
     checkSize(body, { what: "response", maxBytes: maxBodyBytes });

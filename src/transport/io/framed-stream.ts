@@ -4,7 +4,7 @@ import type { Stream } from "@libp2p/interface";
 import { encodeFrame, FrameReader } from "../../lib/frames.ts";
 import { type Abortable, messageOf, type NodeId } from "../../lib/index.ts";
 import { fireSlackTimers, timeoutSignal } from "../../lib/io/system.ts";
-import { interruption, NetworkError, orInterrupted } from "../errors.ts";
+import { awaitPeer, NetworkError, toAbortError } from "../errors.ts";
 import { checkSize, maxFrameBytes, peerFrameFormat } from "../limits.ts";
 import type { PeerStream } from "../peer-network.ts";
 
@@ -40,35 +40,36 @@ export class FramedStream implements PeerStream {
     this.#peer = peer;
     this.#isClosedByPeer = stream.status === "open" && stream.remoteWriteStatus === "closed";
     // If it ended while being opened, no event will report that.
-    if (stream.status !== "open") this.#failure = broken(peer, `it is ${stream.status}`);
-    const changed = () => this.#changed();
+    if (stream.status !== "open") this.#failure = brokenStreamError(peer, `it is ${stream.status}`);
+    const notify = () => this.#notify();
     stream.addEventListener("message", ({ data }) => {
-      this.#take(data.subarray());
+      this.#receive(data.subarray());
       fireSlackTimers();
     });
     stream.addEventListener("remoteCloseWrite", () => {
       this.#isClosedByPeer = true;
-      this.#changed();
+      this.#notify();
     });
-    stream.addEventListener("drain", changed);
-    stream.addEventListener("idle", changed);
+    stream.addEventListener("drain", notify);
+    stream.addEventListener("idle", notify);
     stream.addEventListener("close", ({ error }) => {
-      if (error !== undefined) this.#failure ??= broken(peer, error);
-      else if (!this.#isClosedByPeer) this.#failure ??= broken(peer, "the connection was lost");
-      this.#changed();
+      if (error !== undefined) this.#failure ??= brokenStreamError(peer, error);
+      else if (!this.#isClosedByPeer)
+        this.#failure ??= brokenStreamError(peer, "the connection was lost");
+      this.#notify();
     });
   }
 
   async send(frame: Uint8Array, { signal }: Abortable): Promise<void> {
     checkSize(frame, { what: "frame", maxBytes: maxFrameBytes });
-    if (signal.aborted) throw interruption(signal, this.#peer);
+    if (signal.aborted) throw toAbortError(signal, this.#peer);
     try {
       this.#stream.send(encodeFrame(peerFrameFormat, frame));
     } catch (error) {
-      throw this.#failure ?? broken(this.#peer, error);
+      throw this.#failure ?? brokenStreamError(this.#peer, error);
     }
     while (this.#stream.writeBufferLength > maxUnsentBytes && this.#stream.status === "open") {
-      await orInterrupted(this.#change.promise, { signal, peer: this.#peer });
+      await awaitPeer(this.#change.promise, { signal, peer: this.#peer });
     }
     if (this.#failure !== undefined) throw this.#failure;
   }
@@ -84,7 +85,7 @@ export class FramedStream implements PeerStream {
       // The reader has left. Discard further data, so that the peer does not block forever.
       this.#isDiscarding = true;
       this.#dropUnread();
-      this.#letFlow();
+      this.#resumeIfDrained();
     }
   }
 
@@ -96,7 +97,7 @@ export class FramedStream implements PeerStream {
     try {
       await this.#stream.close({ signal });
     } catch (error) {
-      this.#stream.abort(broken(this.#peer, error));
+      this.#stream.abort(brokenStreamError(this.#peer, error));
     }
   }
 
@@ -104,7 +105,7 @@ export class FramedStream implements PeerStream {
     this.#failure ??= reason;
     this.#dropUnread();
     this.#stream.abort(reason);
-    this.#changed();
+    this.#notify();
   }
 
   /**
@@ -115,13 +116,13 @@ export class FramedStream implements PeerStream {
       const frame = this.#unread.shift();
       if (frame !== undefined) {
         this.#unreadBytes -= frame.byteLength;
-        this.#letFlow();
+        this.#resumeIfDrained();
         return frame;
       }
       if (this.#hasEnded()) return undefined;
       if (this.#failure !== undefined) throw this.#failure;
       if (this.#isClosedByPeer && this.#stream.readBufferLength === 0) {
-        throw broken(this.#peer, "it ended within a frame");
+        throw brokenStreamError(this.#peer, "it ended within a frame");
       }
       await this.#change.promise;
     }
@@ -132,7 +133,7 @@ export class FramedStream implements PeerStream {
     return this.#isClosedByPeer && isAllRead && this.#failure === undefined;
   }
 
-  #take(chunk: Uint8Array): void {
+  #receive(chunk: Uint8Array): void {
     if (this.#isDiscarding || this.#failure !== undefined) return;
     try {
       for (const { payload } of this.#reader.push(chunk)) {
@@ -143,16 +144,16 @@ export class FramedStream implements PeerStream {
       this.abort(error instanceof Error ? error : new Error(messageOf(error)));
       return;
     }
-    this.#stopFlow();
-    this.#changed();
+    this.#pauseIfFull();
+    this.#notify();
   }
 
-  #stopFlow(): void {
+  #pauseIfFull(): void {
     if (this.#isResuming || this.#unreadBytes <= maxUnreadBytes) return;
     if (this.#stream.readStatus === "readable") this.#stream.pause();
   }
 
-  #letFlow(): void {
+  #resumeIfDrained(): void {
     if (this.#unreadBytes > maxUnreadBytes || this.#stream.readStatus !== "paused") return;
     this.#isResuming = true;
     try {
@@ -160,7 +161,7 @@ export class FramedStream implements PeerStream {
     } finally {
       this.#isResuming = false;
     }
-    this.#stopFlow();
+    this.#pauseIfFull();
   }
 
   #dropUnread(): void {
@@ -168,13 +169,13 @@ export class FramedStream implements PeerStream {
     this.#unreadBytes = 0;
   }
 
-  #changed(): void {
+  #notify(): void {
     this.#change.resolve();
     this.#change = Promise.withResolvers<void>();
   }
 }
 
-function broken(peer: NodeId, cause: unknown): NetworkError {
+function brokenStreamError(peer: NodeId, cause: unknown): NetworkError {
   return new NetworkError(
     "unreachable",
     `The stream with node ${peer} broke: ${messageOf(cause).replace(/\.$/, "")}.`,

@@ -8,14 +8,14 @@ import type { Connection } from "@libp2p/interface";
  * A low peer score would have a similar effect, but scores are cached for a second, so gossipsub
  * would keep ignoring a peer that was just admitted.
  */
-export function amongAdmitted(
-  make: (components: GossipSubComponents) => GossipSub,
+export function restrictGossipToMembers(
+  create: (components: GossipSubComponents) => GossipSub,
   isAdmitted: (peer: string) => boolean,
 ): (components: GossipSubComponents) => GossipSub {
-  const isStranger = ({ remotePeer }: Connection) => !isAdmitted(remotePeer.toString());
+  const isUnauthenticated = ({ remotePeer }: Connection) => !isAdmitted(remotePeer.toString());
   return (components) => {
     const { privateKey, peerId, peerStore, connectionManager, logger, registrar } = components;
-    return make({
+    return create({
       privateKey,
       peerId,
       peerStore,
@@ -34,7 +34,7 @@ export function amongAdmitted(
           registrar.handle(
             protocol,
             (stream, connection) => {
-              if (isStranger(connection))
+              if (isUnauthenticated(connection))
                 stream.abort(new Error("gossip is restricted to members"));
               else return handler(stream, connection);
             },
@@ -46,7 +46,7 @@ export function amongAdmitted(
             {
               ...topology,
               onConnect: (peer, connection) => {
-                if (!isStranger(connection)) return topology.onConnect?.(peer, connection);
+                if (!isUnauthenticated(connection)) return topology.onConnect?.(peer, connection);
               },
             },
             options,

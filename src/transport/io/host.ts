@@ -5,12 +5,12 @@ import { identify } from "@libp2p/identify";
 import { ping } from "@libp2p/ping";
 import { tcp } from "@libp2p/tcp";
 import { createLibp2p } from "libp2p";
-import { amongAdmitted } from "./gossip-gate.ts";
-import { leanNoise } from "./lean-noise.ts";
+import { restrictGossipToMembers } from "./gossip-gate.ts";
+import { optimizedNoise } from "./lean-noise.ts";
 import type { Identity } from "./pki/identity.ts";
-import { hidingProtocols } from "./protocol-gate.ts";
-import { steadyYamux } from "./steady-yamux.ts";
-import { limitingStrangers } from "./stranger-allowance.ts";
+import { createProtocolGate } from "./protocol-gate.ts";
+import { patchedYamux } from "./steady-yamux.ts";
+import { withUnauthenticatedQuota } from "./stranger-allowance.ts";
 
 /**
  * Timeout of one dial, including the certificate exchange. It allows for a host under startup load.
@@ -18,7 +18,7 @@ import { limitingStrangers } from "./stranger-allowance.ts";
  */
 export const dialTimeoutMs = 8_000;
 
-const sockets = { noDelay: true, keepAlive: true };
+const socketOptions = { noDelay: true, keepAlive: true };
 
 /**
  * Receive window per stream, which bounds what an unread stream buffers. It must stay below
@@ -26,7 +26,7 @@ const sockets = { noDelay: true, keepAlive: true };
  */
 const streamWindowBytes = 2 * 2 ** 20;
 
-export type HostOptions = {
+export type Libp2pHostOptions = {
   readonly identity: Identity;
   readonly listen: { readonly host: string; readonly port: number } | undefined;
   /** Peers that are not admitted learn nothing, are excluded from gossip, and may send little. */
@@ -37,15 +37,15 @@ export type HostOptions = {
  * Creates a libp2p node for a cluster's few, permanent connections. All inbound connections come
  * through the local proxy, so no limit may apply per address.
  */
-export function createHost({ identity, listen, isAdmitted }: HostOptions) {
+export function createLibp2pHost({ identity, listen, isAdmitted }: Libp2pHostOptions) {
   return createLibp2p({
     privateKey: identity.privateKey,
     addresses: {
       listen: listen === undefined ? [] : [`/ip4/${listen.host}/tcp/${listen.port}`],
     },
-    transports: [tcp({ dialOpts: sockets, listenOpts: sockets })],
-    connectionEncrypters: [limitingStrangers(leanNoise(), isAdmitted)],
-    streamMuxers: [steadyYamux({ streamOptions: { maxStreamWindowSize: streamWindowBytes } })],
+    transports: [tcp({ dialOpts: socketOptions, listenOpts: socketOptions })],
+    connectionEncrypters: [withUnauthenticatedQuota(optimizedNoise(), isAdmitted)],
+    streamMuxers: [patchedYamux({ streamOptions: { maxStreamWindowSize: streamWindowBytes } })],
     connectionGater: {
       // Clusters commonly use private and loopback addresses.
       denyDialMultiaddr: () => false,
@@ -63,16 +63,16 @@ export function createHost({ identity, listen, isAdmitted }: HostOptions) {
     // The failure detector does this without pinging every peer.
     connectionMonitor: { enabled: false },
     services: {
-      gate: hidingProtocols(isAdmitted),
+      gate: createProtocolGate(isAdmitted),
       // Identify results are stored permanently, so only members are identified.
       identify: identify({ runOnConnectionOpen: false }),
       ping: ping(),
-      pubsub: amongAdmitted(gossipsub(gossipOptions), isAdmitted),
+      pubsub: restrictGossipToMembers(gossipsub(gossipOptions), isAdmitted),
     },
   });
 }
 
-export type Host = Awaited<ReturnType<typeof createHost>>;
+export type Libp2pHost = Awaited<ReturnType<typeof createLibp2pHost>>;
 
 const gossipOptions: Parameters<typeof gossipsub>[0] = {
   globalSignaturePolicy: StrictSign,

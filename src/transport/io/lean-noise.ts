@@ -14,15 +14,15 @@ type RawConnection = Parameters<Encrypter["secureOutbound"]>[0];
  * It also avoids the exception that the decoder throws and catches at the end of every read. Its
  * stack trace costs as much as decrypting the message.
  */
-export function leanNoise(): Encrypters {
+export function optimizedNoise(): Encrypters {
   return (components) => {
     const encrypter = noise()(components);
     const outbound = encrypter.secureOutbound.bind(encrypter);
     const inbound = encrypter.secureInbound.bind(encrypter);
     encrypter.secureOutbound = async (connection, options) =>
-      withoutExceptions(await outbound(batched(connection), options));
+      patchLengthDecoder(await outbound(batchWrites(connection), options));
     encrypter.secureInbound = async (connection, options) =>
-      withoutExceptions(await inbound(batched(connection), options));
+      patchLengthDecoder(await inbound(batchWrites(connection), options));
     return encrypter;
   };
 }
@@ -32,7 +32,7 @@ const lengthBytes = 2;
 const maxLength = 2 ** 16 - 1;
 
 /** Patches a private field. A connection without that field is left unchanged. */
-function withoutExceptions<Secured extends { readonly connection: object }>(
+function patchLengthDecoder<Secured extends { readonly connection: object }>(
   secured: Secured,
 ): Secured {
   const { connection } = secured;
@@ -42,16 +42,16 @@ function withoutExceptions<Secured extends { readonly connection: object }>(
     return secured;
   }
   // Reporting a length beyond the buffered data makes the decoder wait for more.
-  decoder.lengthDecoder = (arrived: Arrived) =>
-    arrived.byteLength < lengthBytes ? maxLength : (arrived.get(0) << 8) | arrived.get(1);
+  decoder.lengthDecoder = (buffered: BufferedBytes) =>
+    buffered.byteLength < lengthBytes ? maxLength : (buffered.get(0) << 8) | buffered.get(1);
   return secured;
 }
 
 /** Received bytes that do not yet form a complete frame. */
-type Arrived = { readonly byteLength: number; get(index: number): number };
+type BufferedBytes = { readonly byteLength: number; get(index: number): number };
 
 /** Patches private fields. A connection without them is left unchanged. */
-function batched<Connection extends RawConnection>(connection: Connection): Connection {
+function batchWrites<Connection extends RawConnection>(connection: Connection): Connection {
   if (!("socket" in connection) || !(connection.socket instanceof Socket)) return connection;
   if (!("sendData" in connection) || typeof connection.sendData !== "function") return connection;
   const { socket } = connection;

@@ -15,27 +15,27 @@ import {
   type ReadableCell,
 } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
-import { interruption, NetworkError, orInterrupted } from "../errors.ts";
+import { awaitPeer, NetworkError, toAbortError } from "../errors.ts";
 import { checkSize, maxMessageBytes } from "../limits.ts";
 import type { PeerNetwork, PeerStream } from "../peer-network.ts";
-import { ConnectionWatch } from "./connection-watch.ts";
+import { ConnectionMonitor } from "./connection-watch.ts";
 import { Dialler } from "./dialler.ts";
-import { answer, ask, streamFailure } from "./exchange.ts";
+import { sendUnaryRequest, serveUnaryRequest, toStreamError } from "./exchange.ts";
 import { FramedStream } from "./framed-stream.ts";
-import { createHost, type Host } from "./host.ts";
-import { Links } from "./links.ts";
+import { createLibp2pHost, type Libp2pHost } from "./host.ts";
+import { PeerConnector } from "./links.ts";
 import type { Credentials } from "./pki/credentials.ts";
 import type { Identity } from "./pki/identity.ts";
-import { admittingProtocols } from "./strangers.ts";
+import { admissionProtocols } from "./strangers.ts";
 
 /** Timeout for negotiating a stream's protocol. */
 const negotiationMs = 4_000;
 /** Connections opened within this time count as simultaneous dials, and both are kept. */
-const crossedDialsMs = 5_000;
+const simultaneousDialMs = 5_000;
 const streamLimits = { maxInboundStreams: 1_000, maxOutboundStreams: 1_000 };
 
 /** Timeout for a ping on an open connection. */
-const answerMs = 1_500;
+const pingTimeoutMs = 1_500;
 
 export type NetworkOptions = {
   readonly identity: Identity;
@@ -61,12 +61,12 @@ export async function startLibp2pNetwork(options: NetworkOptions): Promise<Libp2
   const isRemoved = (peer: string) => removed?.get().has(nodeId(peer)) ?? false;
   const isAdmitted = (peer: string) =>
     !isRemoved(peer) && (certified.has(peer) || members.get().has(nodeId(peer)));
-  const host = await createHost({ identity, listen, isAdmitted });
+  const host = await createLibp2pHost({ identity, listen, isAdmitted });
   return new Libp2pNetwork(options, { host, certified, isAdmitted, isRemoved });
 }
 
 type Parts = {
-  readonly host: Host;
+  readonly host: Libp2pHost;
   /** Peers that presented a valid membership certificate. */
   readonly certified: Set<string>;
   readonly isAdmitted: (peer: string) => boolean;
@@ -77,13 +77,13 @@ export class Libp2pNetwork implements PeerNetwork {
   readonly self: NodeId;
   readonly #options: NetworkOptions;
   readonly #parts: Parts;
-  readonly #host: Host;
+  readonly #host: Libp2pHost;
   readonly #connected = new Cell<ReadonlySet<NodeId>>(new Set());
   readonly #topics = new Map<string, Set<(from: NodeId, body: Uint8Array) => void>>();
   readonly #closing = new AbortController();
-  readonly #watch: ConnectionWatch;
+  readonly #monitor: ConnectionMonitor;
   readonly #dialler: Dialler;
-  readonly #links: Links;
+  readonly #connector: PeerConnector;
   readonly #unsubscribe: readonly (() => void)[];
 
   constructor(options: NetworkOptions, parts: Parts) {
@@ -93,10 +93,10 @@ export class Libp2pNetwork implements PeerNetwork {
     this.#host = parts.host;
     const { clock, random, logger, members, removed } = options;
     const { signal } = this.#closing;
-    this.#watch = new ConnectionWatch({
+    this.#monitor = new ConnectionMonitor({
       isAdmitted: parts.isAdmitted,
-      admitting: admittingProtocols,
-      onShownOut: (peer) => this.#forget(peer),
+      admissionProtocols,
+      onEvicted: (peer) => this.#forget(peer),
       clock,
       signal,
     });
@@ -104,9 +104,9 @@ export class Libp2pNetwork implements PeerNetwork {
     this.#host.addEventListener("peer:connect", update);
     this.#host.addEventListener("peer:disconnect", update);
     this.#host.addEventListener("connection:open", ({ detail }) => {
-      this.#watch.opened(detail);
+      this.#monitor.track(detail);
       this.#identify(detail);
-      this.#dropLost(detail);
+      this.#dropStaleConnections(detail);
     });
     this.#host.services.pubsub.addEventListener("message", ({ detail }) => {
       if (detail.type !== "signed") return;
@@ -116,21 +116,21 @@ export class Libp2pNetwork implements PeerNetwork {
     this.#dialler = new Dialler({
       ...options,
       host: this.#host,
-      watch: this.#watch,
+      monitor: this.#monitor,
       isRemoved: parts.isRemoved,
-      isAgreed: (peer) => members.get().has(nodeId(peer)),
+      isCommittedMember: (peer) => members.get().has(nodeId(peer)),
       now: () => clock.now(),
       certify: (node) => this.certify(node),
       signal,
     });
-    this.#links = new Links({
+    this.#connector = new PeerConnector({
       others: () =>
         [...members.get()].filter((node) => node !== this.self && !parts.isRemoved(node)),
       isConnected: (node) => this.#connected.get().has(node),
       dial: (node) => this.#dialler.dial(node),
-      onLook: () => {
+      onReconcile: () => {
         this.#update();
-        this.#hangUpDeaf();
+        this.#hangUpWithoutGossip();
       },
       clock,
       random,
@@ -138,7 +138,9 @@ export class Libp2pNetwork implements PeerNetwork {
       signal,
     });
     // Reconcile on gossipsub's heartbeat, which saves an idle node a separate wakeup.
-    this.#host.services.pubsub.addEventListener("gossipsub:heartbeat", () => this.#links.wake());
+    this.#host.services.pubsub.addEventListener("gossipsub:heartbeat", () =>
+      this.#connector.wake(),
+    );
     this.#unsubscribe = [
       members.subscribe(update),
       removed?.subscribe(update) ?? (() => undefined),
@@ -159,7 +161,7 @@ export class Libp2pNetwork implements PeerNetwork {
   }
 
   /** The underlying libp2p node. The join protocol uses it to serve unauthenticated peers. */
-  get host(): Host {
+  get host(): Libp2pHost {
     return this.#host;
   }
 
@@ -180,7 +182,7 @@ export class Libp2pNetwork implements PeerNetwork {
     body: Uint8Array,
     { signal }: Abortable,
   ): Promise<Uint8Array> {
-    return await ask(await this.#connectionTo(to, signal), protocol, body, signal);
+    return await sendUnaryRequest(await this.#connectionTo(to, signal), protocol, body, signal);
   }
 
   handle(
@@ -188,7 +190,7 @@ export class Libp2pNetwork implements PeerNetwork {
     handler: (from: NodeId, body: Uint8Array, options: Abortable) => Promise<Uint8Array>,
   ): void {
     this.#register(protocol, (stream, from) =>
-      answer(stream, (body, signal) => handler(from, body, { signal })),
+      serveUnaryRequest(stream, (body, signal) => handler(from, body, { signal })),
     );
   }
 
@@ -204,8 +206,8 @@ export class Libp2pNetwork implements PeerNetwork {
       return new FramedStream(stream, to);
     } catch (error) {
       throw bounded.aborted
-        ? interruption(bounded, to)
-        : streamFailure(error, { peer: to, protocol });
+        ? toAbortError(bounded, to)
+        : toStreamError(error, { peer: to, protocol });
     }
   }
 
@@ -244,11 +246,11 @@ export class Libp2pNetwork implements PeerNetwork {
     this.#topics.set(topic, new Set([listener]));
     const { pubsub } = this.#host.services;
     pubsub.topicValidators.set(topic, (_, message) => {
-      const isFine =
+      const isValid =
         message.type === "signed" &&
         this.#parts.isAdmitted(message.from.toString()) &&
         message.data.length <= maxMessageBytes;
-      return isFine ? TopicValidatorResult.Accept : TopicValidatorResult.Ignore;
+      return isValid ? TopicValidatorResult.Accept : TopicValidatorResult.Ignore;
     });
     pubsub.subscribe(topic);
   }
@@ -256,7 +258,7 @@ export class Libp2pNetwork implements PeerNetwork {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closing.abort(new NetworkError("unreachable", "This node is stopping."));
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
-    await this.#links.done;
+    await this.#connector.done;
     await this.#host.stop();
     this.#update();
   }
@@ -276,8 +278,8 @@ export class Libp2pNetwork implements PeerNetwork {
   #update(): void {
     const peers = new Set<NodeId>();
     // This runs every second, so avoid `getPeers()`, which decodes every peer id again.
-    const names = this.#host.getConnections().map(({ remotePeer }) => remotePeer.toString());
-    for (const peer of new Set(names)) {
+    const peerIds = this.#host.getConnections().map(({ remotePeer }) => remotePeer.toString());
+    for (const peer of new Set(peerIds)) {
       const wasMember = this.#connected.get().has(nodeId(peer));
       if (this.#parts.isRemoved(peer)) {
         // A removed node may reconnect unauthenticated, so that it can learn of its removal.
@@ -286,11 +288,11 @@ export class Libp2pNetwork implements PeerNetwork {
     }
     if (peers.symmetricDifference(this.#connected.get()).size === 0) return;
     this.#connected.set(peers);
-    this.#links?.wake();
+    this.#connector?.wake();
   }
 
   async #connectionTo(to: NodeId, signal: AbortSignal): Promise<Connection> {
-    if (signal.aborted) throw interruption(signal, to);
+    if (signal.aborted) throw toAbortError(signal, to);
     const open = this.#host
       .getConnections()
       .find(({ status, remotePeer }) => status === "open" && remotePeer.toString() === to);
@@ -299,13 +301,16 @@ export class Libp2pNetwork implements PeerNetwork {
       if (!this.#dialler.isDialling(to) || open.direction === "inbound") return open;
     }
     const connection = this.#dialler.dial(to, { isAwaited: true });
-    return await orInterrupted(connection, { signal, peer: to });
+    return await awaitPeer(connection, { signal, peer: to });
   }
 
   /** Disconnects peers that gossipsub dropped, since only a new connection restores them. */
-  #hangUpDeaf(): void {
+  #hangUpWithoutGossip(): void {
     const connections = this.#host.getConnections();
-    for (const { remotePeer } of this.#watch.deaf(connections, this.#host.services.pubsub)) {
+    for (const { remotePeer } of this.#monitor.findWithoutGossip(
+      connections,
+      this.#host.services.pubsub,
+    )) {
       const peer = remotePeer.toString();
       this.#options.logger.debug({ peer }, "peer dropped by gossipsub, reconnecting");
       this.#hangUp(peer);
@@ -318,16 +323,16 @@ export class Libp2pNetwork implements PeerNetwork {
    */
   async reconnect(): Promise<void> {
     const { ping } = this.#host.services;
-    this.#links.dialNow();
-    const tried = [...this.#connected.get()].map(async (peer) => {
-      const signal = timeoutSignal(answerMs, this.#closing.signal);
+    this.#connector.dialNow();
+    const pings = [...this.#connected.get()].map(async (peer) => {
+      const signal = timeoutSignal(pingTimeoutMs, this.#closing.signal);
       await ping.ping(peerIdFromString(peer), { signal }).catch(() => this.drop(peer));
     });
-    await Promise.all(tried);
+    await Promise.all(pings);
   }
 
-  drop(peer: NodeId, why = "The peer does not respond."): void {
-    const reason = new NetworkError("unreachable", why);
+  drop(peer: NodeId, message = "The peer does not respond."): void {
+    const reason = new NetworkError("unreachable", message);
     for (const connection of this.#host.getConnections(peerIdFromString(peer))) {
       // Abort, because a graceful close would wait for the peer.
       connection.abort(reason);
@@ -338,11 +343,11 @@ export class Libp2pNetwork implements PeerNetwork {
    * Closes a peer's older connections when it dials in. It dials only when it has none, so they are
    * dead, even if a firewall that drops their packets hides this.
    */
-  #dropLost({ id, direction, remotePeer, timeline }: Connection): void {
+  #dropStaleConnections({ id, direction, remotePeer, timeline }: Connection): void {
     if (direction !== "inbound") return;
     const reason = new NetworkError("unreachable", "The peer has reconnected.");
     for (const other of this.#host.getConnections(remotePeer)) {
-      const isOld = timeline.open - other.timeline.open > crossedDialsMs;
+      const isOld = timeline.open - other.timeline.open > simultaneousDialMs;
       if (other.id !== id && isOld) other.abort(reason);
     }
   }

@@ -19,13 +19,13 @@ const redialMaxMs = 10_000;
 /** Maximum interval between reconciliations. */
 const resyncMs = 5_000;
 
-export type LinkOptions = {
+export type PeerConnectorOptions = {
   /** Returns the other members. */
   readonly others: () => readonly NodeId[];
   readonly isConnected: (node: NodeId) => boolean;
   readonly dial: (node: NodeId) => Promise<unknown>;
   /** Called on every reconciliation, for other periodic work. */
-  readonly onLook: () => void;
+  readonly onReconcile: () => void;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -38,13 +38,13 @@ type Attempt = { failures: number; nextDialMs: number; isDialling: boolean };
  * Redials disconnected members with backoff for as long as they are members. This is also how a
  * partition heals.
  */
-export class Links {
+export class PeerConnector {
   readonly done: Promise<void>;
-  readonly #options: LinkOptions;
+  readonly #options: PeerConnectorOptions;
   readonly #attempts = new Map<NodeId, Attempt>();
   readonly #wakeup = new Wakeup();
 
-  constructor(options: LinkOptions) {
+  constructor(options: PeerConnectorOptions) {
     this.#options = options;
     this.done = this.#run();
   }
@@ -64,10 +64,10 @@ export class Links {
   }
 
   async #run(): Promise<void> {
-    const { clock, signal, onLook } = this.#options;
+    const { clock, signal, onReconcile } = this.#options;
     while (!signal.aborted) {
       this.#wakeup.reset();
-      onLook();
+      onReconcile();
       this.#dialMissing();
       await this.#wakeup.wait(clock, { atMostMs: this.#pauseMs(), signal });
     }
@@ -76,9 +76,9 @@ export class Links {
   #dialMissing(): void {
     const { others, isConnected, clock } = this.#options;
     const all = others();
-    const isMember = new Set(all);
+    const members = new Set(all);
     for (const [node, { isDialling }] of this.#attempts) {
-      if (!isDialling && (isConnected(node) || !isMember.has(node))) this.#attempts.delete(node);
+      if (!isDialling && (isConnected(node) || !members.has(node))) this.#attempts.delete(node);
     }
     const now = clock.monotonic();
     const missing = all.filter((node) => {
@@ -97,9 +97,9 @@ export class Links {
     if (all.length < fullMeshNodes) return missing;
     const dialling = [...this.#attempts.values()].filter(({ isDialling }) => isDialling).length;
     const linked = all.filter((node) => this.#options.isConnected(node)).length;
-    const lacking = Math.max(0, maxLinks - linked - dialling);
+    const needed = Math.max(0, maxLinks - linked - dialling);
     const start = missing.length === 0 ? 0 : randomBelow(this.#options.random, missing.length);
-    return [...missing.slice(start), ...missing.slice(0, start)].slice(0, lacking);
+    return [...missing.slice(start), ...missing.slice(0, start)].slice(0, needed);
   }
 
   #dial(node: NodeId): void {

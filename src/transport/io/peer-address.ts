@@ -13,7 +13,7 @@ export function splitAddress(address: string): { readonly host: string; readonly
 }
 
 /** Converts `HOST:PORT` or `[V6]:PORT` to a multiaddr, with the expected peer id if given. */
-export function peerAddress(address: string, peer?: string): Multiaddr {
+export function toMultiaddr(address: string, peer?: string): Multiaddr {
   const { host, port } = splitAddress(address);
   const kind = isIPv4(host) ? "ip4" : isIPv6(host) ? "ip6" : "dns";
   const suffix = peer === undefined ? "" : `/p2p/${peer}`;

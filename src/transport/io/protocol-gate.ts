@@ -1,6 +1,6 @@
 import type { IdentifyComponents } from "@libp2p/identify";
 import type { Connection } from "@libp2p/interface";
-import { admittingProtocols } from "./strangers.ts";
+import { admissionProtocols } from "./strangers.ts";
 
 type Components = Pick<IdentifyComponents, "events" | "registrar">;
 
@@ -8,7 +8,7 @@ type Components = Pick<IdentifyComponents, "events" | "registrar">;
  * A libp2p service that offers unauthenticated peers only the admission protocols. By default
  * libp2p reveals all protocols, its own and Node's version, and its listen addresses.
  */
-export function hidingProtocols(
+export function createProtocolGate(
   isAdmitted: (peer: string) => boolean,
 ): (components: Components) => object {
   return ({ events, registrar }) => {
@@ -17,9 +17,12 @@ export function hidingProtocols(
       const getProtocols = () => {
         const all = registrar.getProtocols();
         const isMember = isAdmitted(connection.remotePeer.toString());
-        return isMember ? all : all.filter((protocol) => admittingProtocols.has(protocol));
+        return isMember ? all : all.filter((protocol) => admissionProtocols.has(protocol));
       };
-      offer(connection, Object.create(registrar, { getProtocols: { value: getProtocols } }));
+      overrideRegistrar(
+        connection,
+        Object.create(registrar, { getProtocols: { value: getProtocols } }),
+      );
     });
     return {};
   };
@@ -28,7 +31,7 @@ export function hidingProtocols(
 /**
  * Patches a private field. `test/transport/unauthenticated-peers.test.ts` fails if it disappears.
  */
-function offer(connection: Connection, registrar: Components["registrar"]): void {
+function overrideRegistrar(connection: Connection, registrar: Components["registrar"]): void {
   if (!("components" in connection) || typeof connection.components !== "object") return;
   connection.components = Object.create(connection.components, { registrar: { value: registrar } });
 }

@@ -4,25 +4,25 @@
 import { readFileSync } from "node:fs";
 import { CodedError } from "../../lib/index.ts";
 
-const rejoin =
+const rejoinRemedy =
   "Restore the file, or move the whole data directory away and join again under a new name (--name), with a new token.";
 
 /** Reads and parses a file. @throws CodedError `damaged_file`, with the path and a remedy. */
-export function readWhole<Value>(
+export function readStateFile<Value>(
   file: string,
   parse: (content: Buffer) => Value,
-  remedy: string = rejoin,
+  remedy: string = rejoinRemedy,
 ): Value {
   const content = readFileSync(file);
   try {
     return parse(content);
   } catch (cause) {
-    const why = content.byteLength === 0 ? "it is empty" : "its content is unreadable";
-    throw new CodedError("damaged_file", `${file} is corrupt: ${why}. ${remedy}`, { cause });
+    const problem = content.byteLength === 0 ? "it is empty" : "its content is unreadable";
+    throw new CodedError("damaged_file", `${file} is corrupt: ${problem}. ${remedy}`, { cause });
   }
 }
 
 /** Creates the error for a file that is missing although its related files exist. */
-export function lostFile(file: string): CodedError<"damaged_file"> {
-  return new CodedError("damaged_file", `${file} is missing. ${rejoin}`);
+export function missingFileError(file: string): CodedError<"damaged_file"> {
+  return new CodedError("damaged_file", `${file} is missing. ${rejoinRemedy}`);
 }

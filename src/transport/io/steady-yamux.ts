@@ -12,16 +12,16 @@ type Frame = Parameters<Muxer["send"]>[0];
  * it throws an uncaught exception. The patch drops the frame instead, since the streams are
  * notified of the lost connection anyway.
  */
-export function steadyYamux(init: Parameters<typeof yamux>[0]): Muxers {
+export function patchedYamux(init: Parameters<typeof yamux>[0]): Muxers {
   return () => {
     const factory = yamux(init)();
     const create = factory.createStreamMuxer.bind(factory);
     factory.createStreamMuxer = (connection) => {
       const muxer = create(connection);
       const send: Muxer["send"] = muxer.send.bind(muxer);
-      const credit = new WithheldCredit(() => muxer.streams.map(({ id }) => Number(id)));
+      const batcher = new WindowUpdateBatcher(() => muxer.streams.map(({ id }) => Number(id)));
       muxer.send = (frame) => {
-        const due = credit.pass(frame);
+        const due = batcher.filter(frame);
         if (due === undefined) return true;
         try {
           return send(due);
@@ -41,24 +41,24 @@ const withheldMaxBytes = 64 * 2 ** 10;
 const headerBytes = 12;
 const windowUpdateType = 1;
 /** Number of entries at which those of ended streams are pruned. */
-const maxForgotten = 256;
+const pruneThreshold = 256;
 
 /**
  * Batches window updates. The library sends one per received message, which doubles the traffic of
  * small messages. Frame layout, from the Yamux specification:
  * version u8 | type u8 | flags u16 | stream id u32 | length u32
  */
-class WithheldCredit {
+class WindowUpdateBatcher {
   readonly #liveStreams: () => readonly number[];
   readonly #withheld = new Map<number, number>();
-  #lookAtSize = maxForgotten;
+  #pruneAtSize = pruneThreshold;
 
   constructor(liveStreams: () => readonly number[]) {
     this.#liveStreams = liveStreams;
   }
 
   /** Returns the frame to send instead, or undefined if it is withheld. */
-  pass(frame: Frame): Frame | undefined {
+  filter(frame: Frame): Frame | undefined {
     if (frame.byteLength !== headerBytes) return frame;
     const header = Buffer.from(frame.subarray());
     const isPlainUpdate = header[1] === windowUpdateType && header.readUInt16BE(2) === 0;
@@ -67,7 +67,7 @@ class WithheldCredit {
     const bytes = header.readUInt32BE(8) + (this.#withheld.get(stream) ?? 0);
     if (bytes < withheldMaxBytes) {
       this.#withheld.set(stream, bytes);
-      this.#forgetEnded();
+      this.#pruneEnded();
       return undefined;
     }
     this.#withheld.delete(stream);
@@ -75,12 +75,12 @@ class WithheldCredit {
     return header;
   }
 
-  #forgetEnded(): void {
-    if (this.#withheld.size < this.#lookAtSize) return;
+  #pruneEnded(): void {
+    if (this.#withheld.size < this.#pruneAtSize) return;
     const live = new Set(this.#liveStreams());
     for (const stream of this.#withheld.keys()) {
       if (!live.has(stream)) this.#withheld.delete(stream);
     }
-    this.#lookAtSize = 2 * this.#withheld.size + maxForgotten;
+    this.#pruneAtSize = 2 * this.#withheld.size + pruneThreshold;
   }
 }

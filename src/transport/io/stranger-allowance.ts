@@ -1,20 +1,20 @@
-import type { leanNoise } from "./lean-noise.ts";
+import type { optimizedNoise } from "./lean-noise.ts";
 
-type Encrypters = ReturnType<typeof leanNoise>;
+type Encrypters = ReturnType<typeof optimizedNoise>;
 
 /**
  * Total bytes that a peer may send on one connection before it is admitted. A join needs only a few
  * kilobytes.
  */
-export const strangerAllowanceBytes = 128 * 2 ** 10;
+export const unauthenticatedQuotaBytes = 128 * 2 ** 10;
 
 /** Aborts inbound connections that exceed the quota before they are admitted. */
-export function limitingStrangers(
-  make: Encrypters,
+export function withUnauthenticatedQuota(
+  create: Encrypters,
   isAdmitted: (peer: string) => boolean,
 ): Encrypters {
   return (components) => {
-    const encrypter = make(components);
+    const encrypter = create(components);
     const inbound = encrypter.secureInbound.bind(encrypter);
     encrypter.secureInbound = async (connection, options) => {
       // Start counting only after the handshake, which must receive the earlier data.
@@ -24,7 +24,7 @@ export function limitingStrangers(
       let bytes = 0;
       const count = ({ data }: { readonly data: { readonly byteLength: number } }): void => {
         bytes += data.byteLength;
-        if (bytes <= strangerAllowanceBytes) return;
+        if (bytes <= unauthenticatedQuotaBytes) return;
         connection.removeEventListener("message", count);
         if (!isAdmitted(peer))
           connection.abort(new Error("unauthenticated peer exceeded its quota"));

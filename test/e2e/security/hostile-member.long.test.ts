@@ -19,7 +19,7 @@ import {
   startLibp2pNetwork,
 } from "../../../src/transport/io/libp2p-network.ts";
 import { loadOrCreateIdentity } from "../../../src/transport/io/pki/identity.ts";
-import { nodeSigner } from "../../../src/transport/io/pki/node-signer.ts";
+import { createNodeSigner } from "../../../src/transport/io/pki/node-signer.ts";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 
@@ -33,7 +33,7 @@ const seenMs = 120_000;
 type Member = {
   readonly id: NodeId;
   readonly network: Libp2pNetwork;
-  readonly signer: ReturnType<typeof nodeSigner>;
+  readonly signer: ReturnType<typeof createNodeSigner>;
   readonly members: Cell<ReadonlySet<NodeId>>;
 };
 
@@ -104,7 +104,7 @@ t.test("a member that forges another's records", { timeout: 390_000 }, async (t)
       logger: silentLogger,
     });
     cleanup.use(network);
-    return { id: identity.nodeId, network, signer: nodeSigner(identity), members };
+    return { id: identity.nodeId, network, signer: createNodeSigner(identity), members };
   };
   const victim = await enter("victim", 0);
   const liar = await enter("liar", 1);

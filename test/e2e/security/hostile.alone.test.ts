@@ -8,10 +8,10 @@ import { residentMib } from "../../../scripts/bench/processes.ts";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import type { CreatedToken, NodeView } from "../../../src/api/contract/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
-import { ask } from "../../../src/transport/io/exchange.ts";
-import { createHost } from "../../../src/transport/io/host.ts";
-import { peerAddress } from "../../../src/transport/io/peer-address.ts";
-import { createCluster } from "../../../src/transport/io/pki/credentials.ts";
+import { sendUnaryRequest } from "../../../src/transport/io/exchange.ts";
+import { createLibp2pHost } from "../../../src/transport/io/host.ts";
+import { toMultiaddr } from "../../../src/transport/io/peer-address.ts";
+import { createClusterCredentials } from "../../../src/transport/io/pki/credentials.ts";
 import { loadOrCreateIdentity } from "../../../src/transport/io/pki/identity.ts";
 import { isLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
@@ -171,11 +171,11 @@ t.test("unauthenticated peers on the cluster port", { timeout: 400_000 }, async 
 
   await t.test("an unauthenticated libp2p peer can use only the join protocol", async (t) => {
     const identity = await loadOrCreateIdentity(shortDirectory(t));
-    const host = await createHost({ identity, listen: undefined, isAdmitted: () => true });
+    const host = await createLibp2pHost({ identity, listen: undefined, isAdmitted: () => true });
     t.teardown(() => host.stop());
     const soon = () => AbortSignal.timeout(10_000);
-    const dial = () => host.dial(peerAddress(`${n1.address}:7946`), { signal: soon() });
-    const foreign = await createCluster({
+    const dial = () => host.dial(toMultiaddr(`${n1.address}:7946`), { signal: soon() });
+    const foreign = await createClusterCredentials({
       clusterId: "c1",
       self: identity.nodeId,
       nowMs: systemClock.now(),
@@ -204,7 +204,7 @@ t.test("unauthenticated peers on the cluster port", { timeout: 400_000 }, async 
       ];
       for (const [name, protocol, body] of refused) {
         const open = connection.status === "open" ? connection : await dial();
-        await t.rejects(ask(open, protocol, body, soon()), name);
+        await t.rejects(sendUnaryRequest(open, protocol, body, soon()), name);
       }
       const again = await dial();
       const isClosed = new Promise<boolean>((resolve) => {

@@ -33,7 +33,7 @@ t.test("[D8] data piped through a command on another node returns intact", async
   const client = new ExecLink(pair.opener, clock);
   const serving = consolesOf(near).consoles.open(
     { kind: "exec", taskId: web.id, command: ["cat"], stdin: true, tty: false, environment: {} },
-    new ExecLink(pair.answerer, clock),
+    new ExecLink(pair.acceptor, clock),
     { signal },
   );
   const sent = Buffer.alloc(20_000_000, "0123456789abcdef\n");

@@ -57,7 +57,7 @@ async function start(
     const pair = memoryStreamPair(nodeId("client"), nodeId("n1"), async () => undefined);
     const link = (stream: ExecStream) => new ExecLink(stream, clock, options.timing);
     const done = (wanted: ExecSessionRequest) =>
-      to.consoles.open(wanted, link(pair.answerer), { signal });
+      to.consoles.open(wanted, link(pair.acceptor), { signal });
     return { client: link(pair.opener), done, pair };
   };
   return { hub, state, machine, container, web, n1, n2, connect };
@@ -194,7 +194,7 @@ t.test("close waits for a slow reader only while it sends heartbeats", async (t)
   const timing = { heartbeatIntervalMs: 20, heartbeatTimeoutMs: 1_500 };
   for (const isThere of [true, false]) {
     const pair = memoryStreamPair(nodeId("client"), nodeId("n2"), async () => undefined);
-    const server = new ExecLink(pair.answerer, clock, timing);
+    const server = new ExecLink(pair.acceptor, clock, timing);
     const client = new ExecLink(pair.opener, clock, {
       ...timing,
       ...(isThere ? {} : { heartbeatIntervalMs: 3_600_000 }),
@@ -229,7 +229,7 @@ t.test("a client without heartbeats times out", async (t) => {
   });
   // The client sends nothing more, as after a power loss.
   const pair = memoryStreamPair(nodeId("client"), nodeId("n2"), async () => undefined);
-  const link = new ExecLink(pair.answerer, clock, {
+  const link = new ExecLink(pair.acceptor, clock, {
     heartbeatIntervalMs: 20,
     heartbeatTimeoutMs: 100,
   });

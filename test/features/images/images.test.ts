@@ -13,7 +13,7 @@ import {
   selectExpiredImages,
 } from "../../../src/features/images/index.ts";
 import { readImageArchive, writeImageArchive } from "../../../src/features/images/io/archive.ts";
-import { openFileStore } from "../../../src/transport/blobs/io/file-store.ts";
+import { openFileBlobStore } from "../../../src/transport/blobs/io/file-store.ts";
 import { matchWhole } from "../../match-whole.ts";
 
 const wanted = { signal: new AbortController().signal };
@@ -80,7 +80,7 @@ t.test("planLayers skips layers that the node has, or copies them from local ima
 t.test(
   "an image archive round-trips through blobs, with linked and compressed layers",
   async (t) => {
-    const pieces = await openFileStore(t.testdir());
+    const pieces = await openFileBlobStore(t.testdir());
     const saved = pack();
     saved.entry({ name: "2/layer.tar", type: "symlink", linkname: "../1/layer.tar" });
     saved.entry({ name: "1/layer.tar" }, "lowest");

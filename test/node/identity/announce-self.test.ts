@@ -3,7 +3,7 @@ import { Cell, nodeId, silentLogger, whenCell } from "../../../src/lib/index.ts"
 import { apply, type ClusterState, type Command } from "../../../src/model/state/index.ts";
 import { announceSelf } from "../../../src/node/identity/announce-self.ts";
 import { readSettings } from "../../../src/node/settings.ts";
-import { createCluster } from "../../../src/transport/io/pki/credentials.ts";
+import { createClusterCredentials } from "../../../src/transport/io/pki/credentials.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { clusterNode, clusterOf } from "../../builders.ts";
 
@@ -23,7 +23,7 @@ async function startAnnouncing(address: string) {
   };
   const told: Command[] = [];
   const ending = new AbortController();
-  const credentials = await createCluster({ clusterId: "c1", self, nowMs: clock.now() });
+  const credentials = await createClusterCredentials({ clusterId: "c1", self, nowMs: clock.now() });
   const done = announceSelf({
     settings: readSettings({ name: "n1", dataDir: "/d" }, {}),
     membership: {

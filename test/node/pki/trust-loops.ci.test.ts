@@ -6,11 +6,11 @@ import type { RaftStatus } from "../../../src/raft/index.ts";
 import type { ClusterKey } from "../../../src/transport/io/pki/cluster-key.ts";
 import {
   type Credentials,
-  createCluster,
+  createClusterCredentials,
+  generateTlsKey,
   hasAnyNodeName,
-  issue,
-  newTlsKey,
-  validityOf,
+  issueNodeCertificates,
+  readCredentialValidity,
 } from "../../../src/transport/io/pki/credentials.ts";
 import { createAuthority, createNodeCertificate } from "../../../src/transport/io/pki/x509.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
@@ -46,7 +46,7 @@ function startKeyLoop(options: {
         if (!others.isKeyThere) throw new CodedError("no_quorum", "Nobody has it.");
         return key;
       },
-      holdersAmong: async (nodes) => others.holders.filter((node) => nodes.includes(node)),
+      findKeyHolders: async (nodes) => others.holders.filter((node) => nodes.includes(node)),
     },
     save: () => events.push("saved"),
     drop: () => events.push("dropped"),
@@ -134,7 +134,7 @@ async function startCertificates(aheadMs = 0, own: Partial<Credentials> = {}) {
     sleep: real.sleep.bind(real),
     advance: real.advance.bind(real),
   };
-  const cluster = await createCluster({
+  const cluster = await createClusterCredentials({
     clusterId: "c1",
     self: n1,
     nowMs: clock.now(),
@@ -157,7 +157,12 @@ async function startCertificates(aheadMs = 0, own: Partial<Credentials> = {}) {
         voters.asked += 1;
         if (!voters.answer) throw new CodedError("no_quorum", "No voter answers.");
         const nowMs = real.now() + (voters.aheadMs ?? wall.aheadMs);
-        const issued = issue(cluster, { nodeId: n1, publicKeyPem, nowMs, lifetimeMs });
+        const issued = issueNodeCertificates(cluster, {
+          nodeId: n1,
+          publicKeyPem,
+          nowMs,
+          lifetimeMs,
+        });
         voters.underWay = issued;
         return await issued;
       },
@@ -190,7 +195,7 @@ async function startCertificates(aheadMs = 0, own: Partial<Credentials> = {}) {
 t.test("a certificate without the name for Prometheus is renewed after a minute", async (t) => {
   const { caPem, caKeyPem } = await createAuthority("CN=earlier");
   const tlsCertificatePem = await createNodeCertificate({
-    ...{ caPem, caKeyPem, nodeId: n1, publicKeyPem: newTlsKey().publicKeyPem },
+    ...{ caPem, caKeyPem, nodeId: n1, publicKeyPem: generateTlsKey().publicKeyPem },
     hostName: "other.invalid",
     untilMs: Date.UTC(2027, 0, 1),
   });
@@ -218,7 +223,7 @@ t.test("certificates and the TLS key are renewed after a third of their lifetime
   t.equal(credentials.get(), saved[0]);
   t.not(credentials.get().tlsKeyPem, first.tlsKeyPem);
   t.not(credentials.get().membership, first.membership);
-  t.ok(validityOf(credentials.get()).untilMs - clock.now() > 88 * hourMs);
+  t.ok(readCredentialValidity(credentials.get()).untilMs - clock.now() > 88 * hourMs);
   t.strictSame(loop.warnings(), []);
   await loop[Symbol.asyncDispose]();
 });
@@ -238,7 +243,7 @@ t.test("a failed renewal is retried, and raises a warning before expiry", async 
   voters.answer = true;
   await hours(1);
   t.strictSame(loop.warnings(), [], "renewal also works after expiry");
-  t.ok(validityOf(credentials.get()));
+  t.ok(readCredentialValidity(credentials.get()));
   await loop[Symbol.asyncDispose]();
 });
 
@@ -264,7 +269,7 @@ t.test("certificates issued under a wrong clock are renewed once it is corrected
     wall.aheadMs = 0;
     await moment();
     t.equal(voters.asked, 1, `${aheadMs / hourMs} h ahead`);
-    const { fromMs, untilMs } = validityOf(credentials.get());
+    const { fromMs, untilMs } = readCredentialValidity(credentials.get());
     t.ok(fromMs <= clock.now() && untilMs > clock.now());
     t.strictSame(inProxy, [credentials.get()]);
     await moment();

@@ -75,14 +75,14 @@ function startServer(overrides: Partial<FeedServerOptions> = {}) {
       send: async (frame, options) => {
         sent.frames += 1;
         sent.bytes += frame.byteLength;
-        await pair.answerer.send(frame, options);
+        await pair.acceptor.send(frame, options);
       },
-      frames: () => pair.answerer.frames(),
-      close: () => pair.answerer.close(),
-      abort: (reason) => pair.answerer.abort(reason),
+      frames: () => pair.acceptor.frames(),
+      close: () => pair.acceptor.close(),
+      abort: (reason) => pair.acceptor.abort(reason),
     };
     const served = server.serve(node, counted).catch((error: Error) => {
-      pair.answerer.abort(error);
+      pair.acceptor.abort(error);
       return error;
     });
     const frames = pair.opener.frames()[Symbol.asyncIterator]();

@@ -78,7 +78,7 @@ async function follow(t: Test, options: Partial<FollowLoopOptions> = {}) {
     knownHead: undefined,
     open: async (to) => {
       const pair = memoryStreamPair(self, to, () => Promise.resolve());
-      serve(to, pair.answerer).catch(() => {
+      serve(to, pair.acceptor).catch(() => {
         world.openStreams -= 1;
       });
       return pair.opener;

@@ -2,8 +2,8 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import t from "tap";
 import { systemClock } from "../../../src/lib/io/system.ts";
-import { unusedForMs } from "../../../src/transport/blobs/content.ts";
-import { openFileStore } from "../../../src/transport/blobs/io/file-store.ts";
+import { unusedBlobTtlMs } from "../../../src/transport/blobs/content.ts";
+import { openFileBlobStore } from "../../../src/transport/blobs/io/file-store.ts";
 import { NetworkError } from "../../../src/transport/index.ts";
 import { pieceOf, threeMembers } from "./members.ts";
 
@@ -17,7 +17,7 @@ await t.test("concurrent fetches download a blob once from any node that has it"
     t.same(piece, pieceOf(bytes));
     await Promise.all([1, 2, 3].map(() => a.content.fetch(piece, { signal })));
     t.ok(bytes.equals(await buffer(a.content.read(piece.digest))));
-    t.ok((await openFileStore(a.directory)).has(piece.digest), "also after a restart");
+    t.ok((await openFileBlobStore(a.directory)).has(piece.digest), "also after a restart");
   }
   t.same(c.served, [0, 0]);
   await t.rejects(a.content.fetch(pieceOf(small), { signal }), { code: "not_found" });
@@ -87,9 +87,9 @@ await t.test("storeOnQuorum needs exactly a quorum", async (t) => {
   const piece = await a.content.put([small], { signal });
   hub.cut(a.id, b.id);
   hub.cut(a.id, c.id);
-  await t.rejects(a.content.spread([piece], { signal }), { code: "no_quorum" });
+  await t.rejects(a.content.storeOnQuorum([piece], { signal }), { code: "no_quorum" });
   hub.heal(a.id, c.id);
-  await a.content.spread([piece], { signal });
+  await a.content.storeOnQuorum([piece], { signal });
   t.ok(c.store.has(piece.digest));
 });
 
@@ -103,9 +103,9 @@ await t.test("storeOnQuorum retries a timed-out request a limited number of time
     if (to === b.id && slow-- > 0) throw new NetworkError("timed_out", "No response in time.");
     return await request(to, ...rest);
   };
-  await t.rejects(a.content.spread([piece], { signal }), /b: No response in time/);
+  await t.rejects(a.content.storeOnQuorum([piece], { signal }), /b: No response in time/);
   slow = 1;
-  await a.content.spread([piece], { signal });
+  await a.content.storeOnQuorum([piece], { signal });
   t.ok(b.store.has(piece.digest));
 });
 
@@ -118,10 +118,10 @@ await t.test("only blobs that are not referenced, held or recently used are remo
       .map((name) => readFileSync(`${a.directory}/${name}`, "utf8"))
       .sort();
   const [kept, held, used] = await Promise.all([put("kept"), put("held"), put("used"), put("old")]);
-  a.content.keep(() => [kept]);
+  a.content.addRoots(() => [kept]);
   const hold = a.content.hold([held.digest]);
   const sweep = () => a.content.sweep((digest) => digest === kept.digest);
-  nowMs = unusedForMs - 1;
+  nowMs = unusedBlobTtlMs - 1;
   a.content.has(used.digest);
   await sweep();
   t.same(left(), ["held", "kept", "old", "used"]);
@@ -131,7 +131,7 @@ await t.test("only blobs that are not referenced, held or recently used are remo
   for (const { digest } of [kept, held, used]) await a.content.drop(digest);
   t.same(left(), ["held", "kept"]);
   hold[Symbol.dispose]();
-  nowMs += unusedForMs;
+  nowMs += unusedBlobTtlMs;
   await sweep();
   t.same(left(), ["kept"]);
 });

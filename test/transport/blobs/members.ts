@@ -5,8 +5,8 @@ import { join } from "node:path";
 import type { Test } from "tap";
 import { type Clock, nodeId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
-import { Content } from "../../../src/transport/blobs/index.ts";
-import { openFileStore } from "../../../src/transport/blobs/io/file-store.ts";
+import { ContentService } from "../../../src/transport/blobs/index.ts";
+import { openFileBlobStore } from "../../../src/transport/blobs/io/file-store.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
 
 export function pieceOf(bytes: Uint8Array) {
@@ -30,7 +30,7 @@ export async function threeMembers(t: Test, clock: Clock = systemClock) {
   async function member(name: string) {
     const id = nodeId(name);
     const directory = join(root, name);
-    const store = await openFileStore(directory);
+    const store = await openFileBlobStore(directory);
     const served: number[] = [];
     const readFrom = store.readFrom.bind(store);
     store.readFrom = (digest, offset) => {
@@ -38,7 +38,7 @@ export async function threeMembers(t: Test, clock: Clock = systemClock) {
       return readFrom(digest, offset);
     };
     const network = hub.join(id);
-    const content = new Content({ store, network, voters, nameOf: String, clock, signal });
+    const content = new ContentService({ store, network, voters, nameOf: String, clock, signal });
     const fileOf = ({ digest }: { digest: string }) => join(directory, digest.slice(7));
     return { id, network, content, store, served, directory, fileOf };
   }

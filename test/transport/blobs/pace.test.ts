@@ -1,5 +1,5 @@
 import t from "tap";
-import { Pace } from "../../../src/transport/blobs/pace.ts";
+import { CongestionWindow } from "../../../src/transport/blobs/pace.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 
 const { signal } = new AbortController();
@@ -13,12 +13,12 @@ for (const [megabits, roundTripMs, transfers] of [
   const name = `${transfers} concurrent transfers saturate ${megabits} Mbit/s (${roundTripMs} ms) without delaying heartbeats`;
   await t.test(name, async (t) => {
     const clock = new VirtualClock();
-    const pace = new Pace(clock);
+    const pace = new CongestionWindow(clock);
     const line = { freeAtMs: 0, busyMs: 0, longestWaitMs: 0 };
     const forMs = 100 * roundTripMs + 500;
     async function transfer() {
       for (;;) {
-        const { bytes, settle } = await pace.take(2 ** 19, { signal });
+        const { bytes, settle } = await pace.reserve(2 ** 19, { signal });
         const takesMs = bytes / (megabits * 125);
         line.busyMs += takesMs;
         line.freeAtMs = Math.max(line.freeAtMs, clock.monotonic()) + takesMs;

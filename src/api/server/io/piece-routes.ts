@@ -2,7 +2,7 @@ import { Readable } from "node:stream";
 import type { FastifyInstance } from "fastify";
 import { z } from "zod";
 import { digestSchema } from "../../../lib/piece.ts";
-import type { Content } from "../../../transport/blobs/index.ts";
+import type { ContentService } from "../../../transport/blobs/index.ts";
 import { blobsPath } from "../../contract/http.ts";
 import { rawEndpoints } from "../rbac/checks.ts";
 import type { RequestSignalFactory } from "./console-upgrade.ts";
@@ -13,7 +13,7 @@ const query = z.object({ size: z.coerce.number().int().nonnegative() });
 /** Serves blob uploads and downloads as streams, so that their size does not affect memory. */
 export function serveBlobRoutes(
   app: FastifyInstance,
-  content: Content,
+  content: ContentService,
   requestSignal: RequestSignalFactory,
 ): void {
   const url = `${blobsPath}/:digest`;

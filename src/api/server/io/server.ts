@@ -10,7 +10,7 @@ import { type Clock, codeOf, type Logger, messageOf } from "../../../lib/index.t
 import { listenPrivately } from "../../../lib/io/private-socket.ts";
 import { longestTimerMs } from "../../../lib/io/system.ts";
 import type { ErrorFields } from "../../../model/reasons/codes.ts";
-import type { Content } from "../../../transport/blobs/index.ts";
+import type { ContentService } from "../../../transport/blobs/index.ts";
 import { maxRequestBytes } from "../../contract/http.ts";
 import { endpoints, loadContract } from "../../contract/io/route-index.ts";
 import {
@@ -77,7 +77,7 @@ type ServerOptions = {
   readonly shutdownSignal?: AbortSignal;
   /** Absent if the server has no containers to exec into. */
   readonly exec?: { readonly open: OpenExecSession; readonly clock: Clock };
-  readonly content?: Content;
+  readonly content?: ContentService;
   readonly metrics?: PrometheusSource;
   readonly interceptor?: RequestInterceptor;
   readonly logger: Logger;

@@ -3,16 +3,16 @@
 import { buffer } from "node:stream/consumers";
 import type { Abortable } from "../../../lib/index.ts";
 import type { BlobRef } from "../../../lib/piece.ts";
-import type { Content } from "../../../transport/blobs/index.ts";
+import type { ContentService } from "../../../transport/blobs/index.ts";
 import { decodeListing, type FileEntry, FileSyncError } from "../index.ts";
 
-export async function readListing(content: Content, blob: BlobRef, options: Abortable) {
+export async function readListing(content: ContentService, blob: BlobRef, options: Abortable) {
   return decodeListing(await readBlob(content, blob, options));
 }
 
 /** Returns the packs that hold these files and are not on this node yet. */
 export function missingPacks(
-  content: Content,
+  content: ContentService,
   packs: readonly BlobRef[],
   files: readonly FileEntry[],
 ) {
@@ -21,7 +21,11 @@ export function missingPacks(
 }
 
 /** Returns a function that reads a file's content, fetching packs on demand. */
-export function createPackReader(content: Content, packs: readonly BlobRef[], options: Abortable) {
+export function createPackReader(
+  content: ContentService,
+  packs: readonly BlobRef[],
+  options: Abortable,
+) {
   const cache = new Map<BlobRef, Promise<Uint8Array>>();
   return async ({ path, bytes }: FileEntry): Promise<Uint8Array> => {
     if (bytes === undefined) return new Uint8Array();
@@ -38,7 +42,11 @@ export function createPackReader(content: Content, packs: readonly BlobRef[], op
   };
 }
 
-async function readBlob(content: Content, blob: BlobRef, options: Abortable): Promise<Uint8Array> {
+async function readBlob(
+  content: ContentService,
+  blob: BlobRef,
+  options: Abortable,
+): Promise<Uint8Array> {
   await content.fetch(blob, options);
   return await buffer(content.read(blob.digest));
 }

@@ -31,7 +31,7 @@ const maxListedPaths = 10;
 export function startFileSync(context: NodeContext, events: EventRecorder) {
   const { self, paths, state, content, network, observations } = context;
   const { volumes } = context.runtime;
-  content.keep(() => referencedBlobs(state.get()));
+  content.addRoots(() => referencedBlobs(state.get()));
   const liveNodes = () =>
     [...state.get().nodes.keys()].filter(
       (id) => id === self || observations.get().members.get(id)?.status !== "failed",

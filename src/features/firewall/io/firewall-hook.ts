@@ -7,7 +7,7 @@ import type { OpenPort } from "../../../api/contract/index.ts";
 import { openPortSchema } from "../../../api/contract/network/firewall.ts";
 import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { sameValue } from "../../../model/state/index.ts";
-import { readWhole } from "../../../transport/io/state-file.ts";
+import { readStateFile } from "../../../transport/io/state-file.ts";
 
 const timeoutMs = 60_000;
 
@@ -33,7 +33,7 @@ export class FirewallHook {
     this.#file = file;
     if (!existsSync(file)) return;
     const parse = (content: Buffer) => z.array(openPortSchema).parse(JSON.parse(`${content}`));
-    this.#mayBeOpen = readWhole(file, parse, "Remove it.");
+    this.#mayBeOpen = readStateFile(file, parse, "Remove it.");
   }
 
   /** Rejects if the program fails. The next call then sends the changes again. */

@@ -7,7 +7,7 @@ import { type Clock, messageOf } from "../../../lib/index.ts";
 import { removeFileSync, writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { sameValue } from "../../../model/state/index.ts";
 import { diffNftTables, formatTableRemoval } from "../../../proxy/discovery/index.ts";
-import { readWhole } from "../../../transport/io/state-file.ts";
+import { readStateFile } from "../../../transport/io/state-file.ts";
 import { type FirewallExceptions, firewallExceptionsSchema } from "../exceptions.ts";
 import { buildFirewallTable, type FirewallRules, firewallTableName } from "../firewall-rules.ts";
 
@@ -40,7 +40,7 @@ export class HostFirewall {
     this.#options = options;
     this.#isManaged = existsSync(options.file);
     if (!this.#isManaged) return;
-    this.#confirmed = readWhole(
+    this.#confirmed = readStateFile(
       options.file,
       (content) => fileSchema.parse(JSON.parse(content.toString())),
       "Remove it, start the daemon, then: skein firewall enable",

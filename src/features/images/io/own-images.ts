@@ -11,7 +11,7 @@ import {
   withoutPin,
 } from "../../../model/spec/index.ts";
 import { type ImageLayer, type ImageManifest, listImageBlobs } from "../../../model/spec/parcel.ts";
-import type { Content } from "../../../transport/blobs/index.ts";
+import type { ContentService } from "../../../transport/blobs/index.ts";
 import { type ImageRecord, planLayers } from "../index.ts";
 import { readImageArchive, readJsonBlob, writeImageArchive } from "./archive.ts";
 import type { ImageLedger } from "./ledger.ts";
@@ -32,7 +32,7 @@ type LoadPlan = {
 type Options = Abortable & {
   /** Undefined if the runtime has no images. */
   readonly store: ImageStore | undefined;
-  readonly content: Content;
+  readonly content: ContentService;
   readonly ledger: ImageLedger;
 };
 

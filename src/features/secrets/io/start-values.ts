@@ -42,7 +42,7 @@ export function startSecrets(context: NodeContext) {
   const keyService = startKeyService(context, grants);
   const memory = new MemoryFiles(memoryDirectory(context));
   startCleanup(context, { grants, memory });
-  content.keep(() =>
+  content.addRoots(() =>
     [...(state.get().values?.values() ?? [])]
       .flatMap(({ versions }) => versions)
       .flatMap(({ body }) => (body?.kind === "piece" ? body : [])),

@@ -24,12 +24,12 @@ import {
   type ValueBody,
 } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import type { Content } from "../../../transport/blobs/index.ts";
+import type { ContentService } from "../../../transport/blobs/index.ts";
 import type { KeyService } from "./key-desk.ts";
 
 export type SecretsDeps = Pick<NodeContext, "state" | "submit"> & {
   readonly keyService: KeyService;
-  readonly content: Pick<Content, "put" | "spread">;
+  readonly content: Pick<ContentService, "put" | "storeOnQuorum">;
   readonly now: () => number;
 };
 
@@ -74,7 +74,7 @@ export async function putStoredValue(
     findStoredValue(simulated.state, value),
   );
   if (input.dryRun || (isUnchanged && changes.length === 0)) return { ...result, changes };
-  if (blob !== undefined) await deps.content.spread([blob], { signal });
+  if (blob !== undefined) await deps.content.storeOnQuorum([blob], { signal });
   const outcome = await deps.submit(command, { author, from, signal });
   if (outcome.kind === "rejected") throw rejectionError(outcome);
   const at = { index: outcome.index, services: deps.state.get().services };

@@ -7,7 +7,7 @@ import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import type { Abortable } from "../../../lib/index.ts";
 import { batchChunks } from "../../../lib/portions.ts";
-import { lookForRoomEveryBytes, requireRoom } from "../../../transport/blobs/io/disk-room.ts";
+import { freeSpaceCheckBytes, requireFreeSpace } from "../../../transport/blobs/io/disk-room.ts";
 import type { ExportArchive } from "../export-retention.ts";
 import { hasEntries } from "./inventory.ts";
 import type { VolumeDeps } from "./volume-parts.ts";
@@ -70,8 +70,8 @@ export async function writeArchiveFile(
     let bytesUntilSpaceCheck = 0;
     for await (const chunk of read({ signal })) {
       if (isOnDataDisk && bytesUntilSpaceCheck <= 0) {
-        await requireRoom(dataDirectory);
-        bytesUntilSpaceCheck = lookForRoomEveryBytes;
+        await requireFreeSpace(dataDirectory);
+        bytesUntilSpaceCheck = freeSpaceCheckBytes;
       }
       bytesUntilSpaceCheck -= chunk.byteLength;
       progressedAtMs = clock.monotonic();

@@ -2,10 +2,10 @@
 
 /** Smaller transfers finish before they cause a collection. */
 const bulkBytes = 8 * 2 ** 20;
-const quietMs = 5_000;
+const idleMs = 5_000;
 
-let movedBytes = 0;
-let quiet: NodeJS.Timeout | undefined;
+let transferredBytes = 0;
+let idleTimer: NodeJS.Timeout | undefined;
 
 /**
  * Records transferred bytes, and lets the heap grow faster during a bulk transfer. V8 counts
@@ -13,14 +13,14 @@ let quiet: NodeJS.Timeout | undefined;
  * ninety full collections per 500 MB, half of a transfer's CPU time. With more headroom, the
  * buffers die young.
  */
-export function noteMoved(bytes: number): void {
-  if (movedBytes < bulkBytes && movedBytes + bytes >= bulkBytes) setGrowth(200);
-  movedBytes += bytes;
-  quiet ??= setTimeout(() => {
-    if (movedBytes >= bulkBytes) setGrowth(0);
-    movedBytes = 0;
-  }, quietMs).unref();
-  quiet.refresh();
+export function recordBulkTransfer(bytes: number): void {
+  if (transferredBytes < bulkBytes && transferredBytes + bytes >= bulkBytes) setGrowth(200);
+  transferredBytes += bytes;
+  idleTimer ??= setTimeout(() => {
+    if (transferredBytes >= bulkBytes) setGrowth(0);
+    transferredBytes = 0;
+  }, idleMs).unref();
+  idleTimer.refresh();
 }
 
 /** V8 reads the flag after each full collection. 0 restores its default. */

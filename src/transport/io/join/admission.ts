@@ -16,7 +16,7 @@ import { timeoutSignal } from "../../../lib/io/system.ts";
 import { NetworkError } from "../../errors.ts";
 import type { NodeSigner } from "../../node-signer.ts";
 import { PeerCodec } from "../../peer-codec.ts";
-import { answer } from "../exchange.ts";
+import { serveUnaryRequest } from "../exchange.ts";
 import type { Libp2pNetwork } from "../libp2p-network.ts";
 import {
   type ClusterKey,
@@ -24,21 +24,21 @@ import {
   decodeClusterKey,
   encodeClusterKey,
 } from "../pki/cluster-key.ts";
-import { type Credentials, checkTlsKey, issue } from "../pki/credentials.ts";
+import { type Credentials, checkTlsKey, issueNodeCertificates } from "../pki/credentials.ts";
 import type { Identity } from "../pki/identity.ts";
-import { nodeSigner } from "../pki/node-signer.ts";
+import { createNodeSigner } from "../pki/node-signer.ts";
 import { seal, unseal } from "../pki/seal.ts";
-import { joinProtocol, strangerLimits } from "../strangers.ts";
-import { JoinGate } from "./join-gate.ts";
+import { joinProtocol, unauthenticatedLimits } from "../strangers.ts";
+import { JoinLimiter } from "./join-gate.ts";
 import {
-  type Admission,
-  type Issued,
+  type IssuedCertificates,
   issuedSchema,
   joinPurpose,
   joinRequestSchema,
+  type NodeAdmission,
   sealedJoinSchema,
 } from "./join-messages.ts";
-import { type CopyLocation, decodeLocation, isTwin } from "./twin.ts";
+import { type CopyLocation, decodeLocation, verifyDuplicateClaim } from "./twin.ts";
 
 /** Forwards a join request from a non-voter to a voter. */
 const admitProtocol = "/skein/admit/1";
@@ -46,7 +46,7 @@ const renewProtocol = "/skein/renew/1";
 const clusterKeyProtocol = "/skein/cluster-key/1";
 
 /** Timeout for one voter, including the Raft commit. */
-const voterMs = 10_000;
+const voterTimeoutMs = 10_000;
 
 /**
  * A join takes two requests: identify the seed, then ask for admission. Together with the
@@ -56,17 +56,20 @@ const maxRequestsPerConnection = 2;
 
 const packr = new PeerCodec();
 
-const handedOnSchema = z.object({ nodeId: z.string().max(128), sealed: z.instanceof(Uint8Array) });
+const forwardedJoinSchema = z.object({
+  nodeId: z.string().max(128),
+  sealed: z.instanceof(Uint8Array),
+});
 const renewSchema = z.object({ publicKeyPem: z.string().max(1_024) });
 const keyRequestSchema = z.object({ kind: z.enum(["get", "has"]) });
-const keyAnswerSchema = z.object({
+const keyResponseSchema = z.object({
   hasKey: z.boolean(),
   sealed: z.instanceof(Uint8Array).optional(),
 });
 
 type Member = { readonly nodeId: NodeId; readonly address: string };
 
-export type AdmissionOptions = {
+export type JoinServiceOptions = {
   readonly network: Libp2pNetwork;
   readonly identity: Identity;
   readonly credentials: () => Credentials;
@@ -81,9 +84,9 @@ export type AdmissionOptions = {
    * Commits the admission and returns the members. Rejects with a CodedError such as
    * `token_invalid`.
    */
-  readonly admit: (admission: Admission, options: Abortable) => Promise<readonly Member[]>;
+  readonly admit: (admission: NodeAdmission, options: Abortable) => Promise<readonly Member[]>;
   /** Called when a daemon with a copy of this node's key reports where it was started. */
-  readonly onTwin?: (where: CopyLocation) => void;
+  readonly onDuplicate?: (where: CopyLocation) => void;
   readonly now: () => number;
   readonly lifetimeMs: number;
 };
@@ -92,19 +95,19 @@ export type AdmissionOptions = {
  * Any member accepts join requests, but only one that holds the cluster key can decrypt them and
  * issue certificates.
  */
-export class AdmissionDesk {
-  readonly #options: AdmissionOptions;
-  readonly #gate: JoinGate;
+export class JoinService {
+  readonly #options: JoinServiceOptions;
+  readonly #limiter: JoinLimiter;
   readonly #signer: NodeSigner;
 
-  constructor(options: AdmissionOptions) {
+  constructor(options: JoinServiceOptions) {
     this.#options = options;
-    this.#signer = nodeSigner(options.identity);
-    this.#gate = new JoinGate(options.now);
+    this.#signer = createNodeSigner(options.identity);
+    this.#limiter = new JoinLimiter(options.now);
     const { network, isMember } = options;
     network.handle(admitProtocol, async (_, body, { signal }) => {
-      using _place = this.#gate.enter();
-      const { nodeId: joiner, sealed } = handedOnSchema.parse(packr.unpack(body));
+      using _permit = this.#limiter.acquire();
+      const { nodeId: joiner, sealed } = forwardedJoinSchema.parse(packr.unpack(body));
       return packr.pack(await this.#admit(nodeId(joiner), sealed, signal));
     });
     network.handle(renewProtocol, async (from, body) => {
@@ -113,67 +116,70 @@ export class AdmissionDesk {
       const { publicKeyPem } = renewSchema.parse(packr.unpack(body));
       return packr.pack(await this.#issue(from, publicKeyPem));
     });
-    network.handle(clusterKeyProtocol, async (from, body) => this.#giveKey(from, body));
-    this.#handleStrangers();
+    network.handle(clusterKeyProtocol, async (from, body) => this.#handleKeyRequest(from, body));
+    this.#serveJoinProtocol();
   }
 
   /** Obtains new certificates for this node. @throws NetworkError, CodedError `no_quorum` */
-  async renew(publicKeyPem: string, { signal }: Abortable): Promise<Issued> {
+  async renew(publicKeyPem: string, { signal }: Abortable): Promise<IssuedCertificates> {
     const { identity, clusterKey } = this.#options;
     if (clusterKey() !== undefined) return await this.#issue(identity.nodeId, publicKeyPem);
     const body = packr.pack({ publicKeyPem });
-    return await this.#askVoters(renewProtocol, body, { signal, schema: issuedSchema });
+    return await this.#requestFromVoters(renewProtocol, body, { signal, schema: issuedSchema });
   }
 
   /** Fetches the cluster key from a voter. @throws CodedError `no_quorum` */
   async fetchClusterKey({ signal }: Abortable): Promise<ClusterKey> {
     const { identity, credentials } = this.#options;
-    const schema = keyAnswerSchema.required({ sealed: true });
+    const schema = keyResponseSchema.required({ sealed: true });
     const body = packr.pack({ kind: "get" });
-    const { sealed } = await this.#askVoters(clusterKeyProtocol, body, { signal, schema });
+    const { sealed } = await this.#requestFromVoters(clusterKeyProtocol, body, { signal, schema });
     const seed = identity.privateKey.raw.subarray(0, 32);
     const { clusterId } = credentials();
     return decodeClusterKey(unseal(seed, sealed, keyPurpose(clusterId)), credentials());
   }
 
   /** Returns the nodes that report holding the cluster key. */
-  async holdersAmong(nodes: readonly NodeId[], { signal }: Abortable): Promise<readonly NodeId[]> {
-    const bounded = timeoutSignal(voterMs, signal);
-    const asked = nodes.map(async (node): Promise<NodeId | undefined> => {
+  async findKeyHolders(
+    nodes: readonly NodeId[],
+    { signal }: Abortable,
+  ): Promise<readonly NodeId[]> {
+    const bounded = timeoutSignal(voterTimeoutMs, signal);
+    const requests = nodes.map(async (node): Promise<NodeId | undefined> => {
       const body = packr.pack({ kind: "has" });
       const reply = await this.#options.network.request(node, clusterKeyProtocol, body, {
         signal: bounded,
       });
-      return keyAnswerSchema.parse(packr.unpack(reply)).hasKey ? node : undefined;
+      return keyResponseSchema.parse(packr.unpack(reply)).hasKey ? node : undefined;
     });
-    const answers = await Promise.all(asked.map((each) => each.catch(() => undefined)));
-    return answers.filter((node) => node !== undefined);
+    const responses = await Promise.all(requests.map((each) => each.catch(() => undefined)));
+    return responses.filter((node) => node !== undefined);
   }
 
-  #handleStrangers(): void {
+  #serveJoinProtocol(): void {
     const { network } = this.#options;
-    const asked = new WeakMap<Connection, number>();
+    const requests = new WeakMap<Connection, number>();
     const handler = (stream: Stream, connection: Connection): Promise<void> => {
-      const count = (asked.get(connection) ?? 0) + 1;
-      asked.set(connection, count);
+      const count = (requests.get(connection) ?? 0) + 1;
+      requests.set(connection, count);
       if (count > maxRequestsPerConnection) {
         connection.abort(
           new NetworkError("not_admitted", "Too many join requests on one connection."),
         );
         return Promise.resolve();
       }
-      const stranger = nodeId(connection.remotePeer.toString());
-      return answer(
+      const joiner = nodeId(connection.remotePeer.toString());
+      return serveUnaryRequest(
         stream,
-        (body, signal) => this.#answerStranger(stranger, body, signal),
-        strangerLimits,
+        (body, signal) => this.#handleJoinRequest(joiner, body, signal),
+        unauthenticatedLimits,
       );
     };
     network.host.handle(joinProtocol, handler, { maxInboundStreams: 4 }).catch(() => undefined);
   }
 
-  async #answerStranger(
-    stranger: NodeId,
+  async #handleJoinRequest(
+    joiner: NodeId,
     body: Uint8Array,
     signal: AbortSignal,
   ): Promise<Uint8Array> {
@@ -183,56 +189,61 @@ export class AdmissionDesk {
       return packr.pack({ membership: credentials().membership });
     }
     if (request.kind === "twin") {
-      if (isTwin(this.#signer, network.self, { speaker: stranger, ...request })) {
-        this.#options.onTwin?.(decodeLocation(request.where));
+      if (verifyDuplicateClaim(this.#signer, network.self, { sender: joiner, ...request })) {
+        this.#options.onDuplicate?.(decodeLocation(request.where));
       }
       return packr.pack({});
     }
     // Limit only admissions, so that identity queries cannot lock out nodes with a token.
-    using _place = this.#gate.enter();
+    using _permit = this.#limiter.acquire();
     const { sealed } = request;
     const admitted =
       clusterKey() === undefined
-        ? await this.#handOn(stranger, sealed, signal)
-        : await this.#admit(stranger, sealed, signal);
-    network.certify(stranger);
+        ? await this.#forward(joiner, sealed, signal)
+        : await this.#admit(joiner, sealed, signal);
+    network.certify(joiner);
     return packr.pack(admitted);
   }
 
-  async #handOn(stranger: NodeId, sealed: Uint8Array, signal: AbortSignal): Promise<unknown> {
-    const body = packr.pack({ nodeId: stranger, sealed });
-    return await this.#askVoters(admitProtocol, body, { signal, schema: z.unknown() });
+  async #forward(joiner: NodeId, sealed: Uint8Array, signal: AbortSignal): Promise<unknown> {
+    const body = packr.pack({ nodeId: joiner, sealed });
+    return await this.#requestFromVoters(admitProtocol, body, { signal, schema: z.unknown() });
   }
 
   /** Decrypts and admits a request. Requires the cluster key. */
-  async #admit(stranger: NodeId, sealed: Uint8Array, signal: AbortSignal): Promise<unknown> {
+  async #admit(joiner: NodeId, sealed: Uint8Array, signal: AbortSignal): Promise<unknown> {
     const { admit, credentials, clusterKey } = this.#options;
     const key = clusterKey();
-    if (key === undefined) throw noKey();
+    if (key === undefined) throw noKeyError();
     const { clusterId, caPem } = credentials();
     const opened = unseal(clusterKeySeed(key), sealed, joinPurpose(clusterId));
-    const { publicKeyPem, ...wanted } = sealedJoinSchema.parse(packr.unpack(opened));
+    const { publicKeyPem, ...admission } = sealedJoinSchema.parse(packr.unpack(opened));
     // Prevents a forwarding member from substituting another node for the request's author.
-    if (wanted.nodeId !== stranger) {
+    if (admission.nodeId !== joiner) {
       throw new CodedError("not_admitted", "The join request belongs to another node.");
     }
     // Sign before committing, since signing may fail or be slow. The commit spends a use of the
     // token, and the new member is then disconnected if it does not respond to pings.
-    const issued = await this.#issue(stranger, publicKeyPem);
-    const members = await admit({ ...wanted, nodeId: stranger }, { signal });
+    const issued = await this.#issue(joiner, publicKeyPem);
+    const members = await admit({ ...admission, nodeId: joiner }, { signal });
     return { ...issued, clusterId, caPem, members };
   }
 
-  async #issue(node: NodeId, publicKeyPem: string): Promise<Issued> {
+  async #issue(node: NodeId, publicKeyPem: string): Promise<IssuedCertificates> {
     const { credentials, clusterKey, now, lifetimeMs } = this.#options;
     const key = clusterKey();
-    if (key === undefined) throw noKey();
+    if (key === undefined) throw noKeyError();
     checkTlsKey(publicKeyPem);
     const trust = { ...credentials(), ...key };
-    return await issue(trust, { nodeId: node, publicKeyPem, nowMs: now(), lifetimeMs });
+    return await issueNodeCertificates(trust, {
+      nodeId: node,
+      publicKeyPem,
+      nowMs: now(),
+      lifetimeMs,
+    });
   }
 
-  #giveKey(from: NodeId, body: Uint8Array): Uint8Array {
+  #handleKeyRequest(from: NodeId, body: Uint8Array): Uint8Array {
     const { clusterKey, keyHolders, credentials } = this.#options;
     const { kind } = keyRequestSchema.parse(packr.unpack(body));
     const key = clusterKey();
@@ -240,7 +251,7 @@ export class AdmissionDesk {
     if (!keyHolders().includes(from)) {
       throw new CodedError("not_admitted", "Only voters hold the cluster key.");
     }
-    if (key === undefined) throw noKey();
+    if (key === undefined) throw noKeyError();
     const { publicKey } = peerIdFromString(from);
     if (publicKey?.type !== "Ed25519") throw new Error(`node ${from} has no Ed25519 identity`);
     const purpose = keyPurpose(credentials().clusterId);
@@ -251,7 +262,7 @@ export class AdmissionDesk {
   }
 
   /** Tries the voters in turn. The first success or definitive rejection is final. */
-  async #askVoters<T>(
+  async #requestFromVoters<T>(
     protocol: string,
     body: Uint8Array,
     { signal, schema }: Abortable & { readonly schema: z.ZodType<T> },
@@ -260,14 +271,15 @@ export class AdmissionDesk {
     const problems: string[] = [];
     for (const voter of voters()) {
       if (voter === identity.nodeId) continue;
-      const bounded = timeoutSignal(voterMs, signal);
+      const bounded = timeoutSignal(voterTimeoutMs, signal);
       try {
         const reply = await network.request(voter, protocol, body, { signal: bounded });
         return schema.parse(packr.unpack(reply));
       } catch (error) {
         signal.throwIfAborted();
         const code = error instanceof NetworkError ? error.remoteCode : codeOf(error);
-        if (code !== undefined && !passing.has(code)) throw new CodedError(code, messageOf(error));
+        if (code !== undefined && !retryableCodes.has(code))
+          throw new CodedError(code, messageOf(error));
         problems.push(messageOf(error));
       }
     }
@@ -280,9 +292,14 @@ export class AdmissionDesk {
 }
 
 /** Errors that are specific to one voter, so another may succeed. */
-const passing: ReadonlySet<string> = new Set(["no_cluster_key", "not_served", "busy", "failed"]);
+const retryableCodes: ReadonlySet<string> = new Set([
+  "no_cluster_key",
+  "not_served",
+  "busy",
+  "failed",
+]);
 
-function noKey(): CodedError<string> {
+function noKeyError(): CodedError<string> {
   return new CodedError("no_cluster_key", "This node does not hold the cluster key.");
 }
 

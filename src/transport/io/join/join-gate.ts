@@ -7,9 +7,9 @@ const maxJoinRequestsPerSecond = 50;
 /**
  * Limits the concurrency and rate of joins, so that unauthenticated peers cannot overload a node.
  */
-export class JoinGate {
+export class JoinLimiter {
   readonly #now: () => number;
-  #underWay = 0;
+  #inFlight = 0;
   #second = 0;
   #inThisSecond = 0;
 
@@ -18,21 +18,21 @@ export class JoinGate {
   }
 
   /** @throws CodedError `busy` */
-  enter(): Disposable {
+  acquire(): Disposable {
     const second = Math.floor(this.#now() / 1_000);
     if (second !== this.#second) this.#inThisSecond = 0;
     this.#second = second;
-    if (this.#underWay >= maxParallelJoins || this.#inThisSecond >= maxJoinRequestsPerSecond) {
+    if (this.#inFlight >= maxParallelJoins || this.#inThisSecond >= maxJoinRequestsPerSecond) {
       throw new CodedError(
         "busy",
         "Too many nodes are joining at once. Try again in a few seconds.",
       );
     }
     this.#inThisSecond += 1;
-    this.#underWay += 1;
+    this.#inFlight += 1;
     return {
       [Symbol.dispose]: () => {
-        this.#underWay -= 1;
+        this.#inFlight -= 1;
       },
     };
   }

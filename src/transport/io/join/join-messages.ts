@@ -42,7 +42,7 @@ export const seedSchema = z.object({ membership: z.string().max(2_048) });
 /** A node's certificates. */
 export const issuedSchema = z.object({ membership: z.string(), tlsCertificatePem: z.string() });
 
-export type Issued = Readonly<z.infer<typeof issuedSchema>>;
+export type IssuedCertificates = Readonly<z.infer<typeof issuedSchema>>;
 
 export const admittedSchema = issuedSchema.extend({
   clusterId: z.string(),
@@ -51,7 +51,7 @@ export const admittedSchema = issuedSchema.extend({
 });
 
 /** A node's request to join. The receiver verifies the secret. */
-export type Admission = {
+export type NodeAdmission = {
   readonly nodeId: NodeId;
   readonly name: string;
   readonly address: string;

@@ -8,13 +8,13 @@ import { timeoutSignal } from "../../../lib/io/system.ts";
 import { NetworkError, type NetworkErrorCode } from "../../errors.ts";
 import { PeerCodec } from "../../peer-codec.ts";
 import { type ClusterToken, decodeToken } from "../../token.ts";
-import { ask } from "../exchange.ts";
-import { createHost } from "../host.ts";
-import { peerAddress, splitAddress } from "../peer-address.ts";
+import { sendUnaryRequest } from "../exchange.ts";
+import { createLibp2pHost } from "../host.ts";
+import { splitAddress, toMultiaddr } from "../peer-address.ts";
 import {
   type Credentials,
   caFingerprint,
-  newTlsKey,
+  generateTlsKey,
   verifyMembership,
 } from "../pki/credentials.ts";
 import type { Identity } from "../pki/identity.ts";
@@ -47,16 +47,16 @@ export type JoinOptions = {
   readonly signal: AbortSignal;
 };
 
-const decisive: ReadonlySet<NetworkErrorCode> = new Set(["bad_token", "not_admitted", "refused"]);
+const finalCodes: ReadonlySet<NetworkErrorCode> = new Set(["bad_token", "not_admitted", "refused"]);
 
-export type Joined = { readonly credentials: Credentials; readonly address: string };
+export type JoinResult = { readonly credentials: Credentials; readonly address: string };
 
 /**
  * Joins this node to a cluster.
  * @throws NetworkError `unreachable` with every address tried, `no_quorum`, `bad_token` with the
  * seed's reason, or `not_admitted` if a seed does not belong to the token's cluster.
  */
-export async function joinCluster(options: JoinOptions): Promise<Joined> {
+export async function joinCluster(options: JoinOptions): Promise<JoinResult> {
   const token = decodeToken(options.token);
   if (token.role !== "node") {
     throw new NetworkError(
@@ -64,31 +64,31 @@ export async function joinCluster(options: JoinOptions): Promise<Joined> {
       "This token is for API clients and cannot join a node. Create a join token with: skein token create",
     );
   }
-  const host = await createHost({
+  const host = await createLibp2pHost({
     identity: options.identity,
     listen: undefined,
     isAdmitted: () => false,
   });
   const problems: string[] = [];
-  let isUndecided = false;
+  let lacksQuorum = false;
   try {
     for (const seed of options.seeds) {
       const signal = timeoutSignal(seedTimeoutMs, options.signal);
       try {
-        const connection = await host.dial(peerAddress(seed), { signal });
+        const connection = await host.dial(toMultiaddr(seed), { signal });
         return await joinThrough(connection, { ...options, signal, seed, token });
       } catch (error) {
         options.signal.throwIfAborted();
         // A rejection is final. After any other failure, try the next seed.
-        if (error instanceof NetworkError && decisive.has(error.code)) throw error;
-        if (error instanceof NetworkError && error.code === "no_quorum") isUndecided = true;
+        if (error instanceof NetworkError && finalCodes.has(error.code)) throw error;
+        if (error instanceof NetworkError && error.code === "no_quorum") lacksQuorum = true;
         problems.push(`${seed} (${messageOf(error)})`);
       }
     }
   } finally {
     await host.stop();
   }
-  if (isUndecided) {
+  if (lacksQuorum) {
     throw new NetworkError(
       "no_quorum",
       `Cannot join, because the cluster has no quorum: ${problems.join(", ")}. Start its other voters, then try again; or see: skein recover`,
@@ -103,26 +103,26 @@ export async function joinCluster(options: JoinOptions): Promise<Joined> {
 async function joinThrough(
   connection: Connection,
   options: Omit<JoinOptions, "token"> & { readonly seed: string; readonly token: ClusterToken },
-): Promise<Joined> {
+): Promise<JoinResult> {
   const { identity, token, seed, signal, name, labels, rules } = options;
-  const askSeed = async (request: JoinRequest): Promise<unknown> =>
-    packr.unpack(await ask(connection, joinProtocol, packr.pack(request), signal));
+  const callSeed = async (request: JoinRequest): Promise<unknown> =>
+    packr.unpack(await sendUnaryRequest(connection, joinProtocol, packr.pack(request), signal));
   try {
-    const { membership } = seedSchema.parse(await askSeed({ kind: "who_are_you" }));
+    const { membership } = seedSchema.parse(await callSeed({ kind: "who_are_you" }));
     if (verifyMembership(membership, token.clusterPublicKey) !== connection.remotePeer.toString()) {
       throw new NetworkError("not_admitted", "It presented another node's certificate.");
     }
     const address = options.advertise ?? (await localAddressTowards(seed, options.port, signal));
-    const tls = newTlsKey();
+    const tls = generateTlsKey();
     const { tokenId, secret } = token;
     const { publicKeyPem } = tls;
-    const wanted: SealedJoin = {
+    const joinRequest: SealedJoin = {
       nodeId: identity.nodeId,
       ...{ tokenId, secret, name, address, labels: { ...labels }, publicKeyPem, rules },
     };
     const clusterKey = Buffer.from(token.clusterPublicKey, "base64url");
-    const sealed = seal(clusterKey, packr.pack(wanted), joinPurpose(token.clusterId));
-    const reply = admittedSchema.parse(await askSeed({ kind: "admit", sealed }));
+    const sealed = seal(clusterKey, packr.pack(joinRequest), joinPurpose(token.clusterId));
+    const reply = admittedSchema.parse(await callSeed({ kind: "admit", sealed }));
     const { members, ...admitted } = reply;
     if (caFingerprint(admitted.caPem) !== token.caFingerprint) {
       throw new NetworkError("not_admitted", "Its CA certificate does not match the token.");
@@ -134,14 +134,14 @@ async function joinThrough(
     const own = { clusterPublicKey, tlsKeyPem: tls.privateKeyPem, seeds: members };
     return { credentials: { ...admitted, ...own }, address };
   } catch (error) {
-    throw failed(seed, error);
+    throw toJoinError(seed, error);
   }
 }
 
 /** Errors unrelated to this node or its token, so another seed may succeed. */
-const passing: ReadonlySet<string | undefined> = new Set(["not_served", "busy"]);
+const retryableCodes: ReadonlySet<string | undefined> = new Set(["not_served", "busy"]);
 
-function failed(seed: string, error: unknown): unknown {
+function toJoinError(seed: string, error: unknown): unknown {
   if (error instanceof z.ZodError) {
     return new NetworkError(
       "not_admitted",
@@ -159,12 +159,12 @@ function failed(seed: string, error: unknown): unknown {
   }
   if (code !== "refused") return error;
   if (remoteCode === "no_quorum") return new NetworkError("no_quorum", message, { cause: error });
-  const meaning = passing.has(remoteCode)
+  const mappedCode = retryableCodes.has(remoteCode)
     ? "unreachable"
     : remoteCode === "token_invalid"
       ? "bad_token"
       : "not_admitted";
-  return new NetworkError(meaning, `${seed} rejected the join request: ${message}`, {
+  return new NetworkError(mappedCode, `${seed} rejected the join request: ${message}`, {
     cause: error,
   });
 }

@@ -8,17 +8,17 @@ import { type NodeId, nodeId } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { NodeSigner } from "../../node-signer.ts";
 import { PeerCodec } from "../../peer-codec.ts";
-import { ask } from "../exchange.ts";
-import { createHost } from "../host.ts";
-import { peerAddress, splitAddress } from "../peer-address.ts";
+import { sendUnaryRequest } from "../exchange.ts";
+import { createLibp2pHost } from "../host.ts";
+import { splitAddress, toMultiaddr } from "../peer-address.ts";
 import type { Identity } from "../pki/identity.ts";
-import { nodeSigner } from "../pki/node-signer.ts";
+import { createNodeSigner } from "../pki/node-signer.ts";
 import { joinProtocol } from "../strangers.ts";
 import type { JoinRequest } from "./join-messages.ts";
 
 /** Timeouts for the first response from the address, and for the rest of the check. */
-const greetingMs = 2_000;
-const meetingMs = 8_000;
+const probeTimeoutMs = 2_000;
+const checkTimeoutMs = 8_000;
 
 const packr = new PeerCodec();
 const multistream = "/multistream/1.0.0\n";
@@ -37,31 +37,31 @@ export function decodeLocation(where: string): CopyLocation {
 }
 
 /** Returns the bytes that a duplicate signs, bound to the peer id of its connection. */
-function twinWords(speaker: NodeId, where: string): Uint8Array {
-  return Buffer.from(`skein-twin 1\n${speaker}\n${where}`);
+function duplicateSigningBytes(sender: NodeId, where: string): Uint8Array {
+  return Buffer.from(`skein-twin 1\n${sender}\n${where}`);
 }
 
-export function isTwin(
+export function verifyDuplicateClaim(
   signer: NodeSigner,
   self: NodeId,
   {
-    speaker,
+    sender,
     where,
     signature,
   }: {
-    readonly speaker: NodeId;
+    readonly sender: NodeId;
     readonly where: string;
     readonly signature: Uint8Array;
   },
 ): boolean {
-  return signer.verify(self, twinWords(speaker, where), signature);
+  return signer.verify(self, duplicateSigningBytes(sender, where), signature);
 }
 
 /**
  * Whether a daemon with this identity already runs at the address. If `where` is given, reports the
  * copy's location to it. Dials with a temporary identity, since libp2p cannot dial itself.
  */
-export async function meetsTwin(
+export async function isDuplicateRunning(
   identity: Identity,
   {
     address,
@@ -76,22 +76,24 @@ export async function meetsTwin(
   // After a normal restart only the proxy listens there, and it does not respond.
   if (!(await speaksLibp2p(address))) return false;
   const privateKey = await generateKeyPair("Ed25519");
-  const speaker = nodeId(peerIdFromPrivateKey(privateKey).toString());
-  const bounded = timeoutSignal(meetingMs, signal);
-  const host = await createHost({
-    identity: { nodeId: speaker, privateKey },
+  const sender = nodeId(peerIdFromPrivateKey(privateKey).toString());
+  const bounded = timeoutSignal(checkTimeoutMs, signal);
+  const host = await createLibp2pHost({
+    identity: { nodeId: sender, privateKey },
     listen: undefined,
     isAdmitted: () => false,
   });
   try {
-    const connection = await host.dial(peerAddress(address), { signal: bounded });
+    const connection = await host.dial(toMultiaddr(address), { signal: bounded });
     if (connection.remotePeer.toString() !== identity.nodeId) return false;
     if (where === undefined) return true;
     const encoded = encodeLocation(where);
-    const signature = nodeSigner(identity).sign(twinWords(speaker, encoded));
+    const signature = createNodeSigner(identity).sign(duplicateSigningBytes(sender, encoded));
     const request: JoinRequest = { kind: "twin", where: encoded, signature };
     // An older daemon rejects this request, but its presence is all that matters.
-    await ask(connection, joinProtocol, packr.pack(request), bounded).catch(() => undefined);
+    await sendUnaryRequest(connection, joinProtocol, packr.pack(request), bounded).catch(
+      () => undefined,
+    );
     return true;
   } catch {
     return false;
@@ -102,10 +104,10 @@ export async function meetsTwin(
 
 async function speaksLibp2p(address: string): Promise<boolean> {
   const { host, port } = splitAddress(address);
-  const socket = connect({ host, port, timeout: greetingMs });
+  const socket = connect({ host, port, timeout: probeTimeoutMs });
   socket.on("timeout", () => socket.destroy());
   socket.write(`${String.fromCharCode(multistream.length)}${multistream}`);
-  const hasSpoken = once(socket, "data").then(
+  const hasResponded = once(socket, "data").then(
     () => true,
     () => false,
   );
@@ -113,5 +115,5 @@ async function speaksLibp2p(address: string): Promise<boolean> {
     () => false,
     () => false,
   );
-  return await Promise.race([hasSpoken, hasClosed]).finally(() => socket.destroy());
+  return await Promise.race([hasResponded, hasClosed]).finally(() => socket.destroy());
 }

@@ -5,7 +5,7 @@ import { Packr } from "msgpackr";
 import { z } from "zod";
 import { removeFileSync, writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { NetworkError } from "../../errors.ts";
-import { readWhole } from "../state-file.ts";
+import { readStateFile } from "../state-file.ts";
 
 const packr = new Packr({ useRecords: false });
 
@@ -24,21 +24,21 @@ export const clusterKeyFileName = "cluster-key.json";
 const remedy =
   "If the cluster has other voters, delete the file and restart the node, which fetches the key from them. Otherwise restore the file.";
 /** Earlier versions stored the key in this file, on every member. */
-const formerFileName = "credentials.json";
+const legacyFileName = "credentials.json";
 
 /** Loads the key from a data directory, if it has one. */
 export function loadClusterKey(directory: string): ClusterKey | undefined {
   const file = join(directory, clusterKeyFileName);
   if (existsSync(file)) {
-    return readWhole(
+    return readStateFile(
       file,
       (content) => clusterKeySchema.parse(JSON.parse(content.toString("utf8"))),
       remedy,
     );
   }
-  const former = join(directory, formerFileName);
-  if (!existsSync(former)) return undefined;
-  const parsed = clusterKeySchema.safeParse(JSON.parse(readFileSync(former, "utf8")));
+  const legacyFile = join(directory, legacyFileName);
+  if (!existsSync(legacyFile)) return undefined;
+  const parsed = clusterKeySchema.safeParse(JSON.parse(readFileSync(legacyFile, "utf8")));
   return parsed.success ? parsed.data : undefined;
 }
 
@@ -61,8 +61,10 @@ export function decodeClusterKey(
 ): ClusterKey {
   try {
     const key = clusterKeySchema.parse(packr.unpack(bytes));
-    const own = createPublicKey(createPrivateKey(key.clusterKeyPem)).export({ format: "jwk" }).x;
-    if (own !== clusterPublicKey) throw new Error("it signs for another cluster");
+    const publicKey = createPublicKey(createPrivateKey(key.clusterKeyPem)).export({
+      format: "jwk",
+    }).x;
+    if (publicKey !== clusterPublicKey) throw new Error("it signs for another cluster");
     if (!new X509Certificate(caPem).checkPrivateKey(createPrivateKey(key.caKeyPem))) {
       throw new Error("its CA key does not match");
     }

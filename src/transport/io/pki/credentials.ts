@@ -16,7 +16,7 @@ import { z } from "zod";
 import { type NodeId, nodeId } from "../../../lib/index.ts";
 import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { NetworkError } from "../../errors.ts";
-import { readWhole } from "../state-file.ts";
+import { readStateFile } from "../state-file.ts";
 import type { ClusterKey } from "./cluster-key.ts";
 
 const packr = new Packr({ useRecords: false });
@@ -25,7 +25,7 @@ const dayMs = 86_400_000;
 /** Default lifetime of a node's certificates. */
 export const certificateLifetimeMs = 90 * dayMs;
 /** Lifetime of older membership certificates, which have no expiry field. */
-const formerLifetimeMs = 365 * dayMs;
+const legacyLifetimeMs = 365 * dayMs;
 /** Grace period after expiry, to allow for clock skew. */
 const clockSkewMs = 3_600_000;
 
@@ -54,7 +54,7 @@ export const credentialsFileName = "credentials.json";
 export function loadCredentials(directory: string): Credentials | undefined {
   const file = join(directory, credentialsFileName);
   if (!existsSync(file)) return undefined;
-  return readWhole(file, (content) =>
+  return readStateFile(file, (content) =>
     credentialsSchema.parse(JSON.parse(content.toString("utf8"))),
   );
 }
@@ -69,7 +69,7 @@ export function saveCredentials(directory: string, credentials: Credentials): vo
 }
 
 /** Creates a new cluster's keys and the credentials of its first node. */
-export async function createCluster(options: {
+export async function createClusterCredentials(options: {
   readonly clusterId: string;
   readonly self: NodeId;
   readonly nowMs: number;
@@ -77,8 +77,8 @@ export async function createCluster(options: {
 }): Promise<Credentials & ClusterKey> {
   const { clusterId, self, nowMs, lifetimeMs = certificateLifetimeMs } = options;
   const cluster = generateKeyPairSync("ed25519");
-  const { runApart } = await loadX509();
-  const { caPem, caKeyPem } = await runApart("createAuthority", `CN=skein cluster ${clusterId}`);
+  const { runX509Job } = await loadX509();
+  const { caPem, caKeyPem } = await runX509Job("createAuthority", `CN=skein cluster ${clusterId}`);
   const trust = {
     clusterId,
     clusterPublicKey: cluster.publicKey.export({ format: "jwk" }).x ?? "",
@@ -86,9 +86,14 @@ export async function createCluster(options: {
     caPem,
     caKeyPem,
   };
-  const tls = newTlsKey();
+  const tls = generateTlsKey();
   const { publicKeyPem } = tls;
-  const issued = await issue(trust, { nodeId: self, publicKeyPem, nowMs, lifetimeMs });
+  const issued = await issueNodeCertificates(trust, {
+    nodeId: self,
+    publicKeyPem,
+    nowMs,
+    lifetimeMs,
+  });
   return { ...trust, ...issued, tlsKeyPem: tls.privateKeyPem, seeds: [] };
 }
 
@@ -100,29 +105,29 @@ async function loadX509() {
 type Trust = Pick<Credentials, "clusterId" | "clusterPublicKey" | "caPem"> & ClusterKey;
 
 /** Issues a membership certificate for a node, and an X.509 certificate for its TLS key. */
-export async function issue(
+export async function issueNodeCertificates(
   trust: Trust,
-  of: {
+  subject: {
     readonly nodeId: NodeId;
     readonly publicKeyPem: string;
     readonly nowMs: number;
     readonly lifetimeMs?: number;
   },
 ): Promise<{ readonly membership: string; readonly tlsCertificatePem: string }> {
-  const expiresAtMs = of.nowMs + (of.lifetimeMs ?? certificateLifetimeMs);
+  const expiresAtMs = subject.nowMs + (subject.lifetimeMs ?? certificateLifetimeMs);
   const body = packr.pack({
-    nodeId: of.nodeId,
+    nodeId: subject.nodeId,
     clusterId: trust.clusterId,
-    issuedAtMs: of.nowMs,
+    issuedAtMs: subject.nowMs,
     expiresAtMs,
   });
   const signature = sign(null, body, createPrivateKey(trust.clusterKeyPem));
-  const { runApart } = await loadX509();
-  const tlsCertificatePem = await runApart("createNodeCertificate", {
+  const { runX509Job } = await loadX509();
+  const tlsCertificatePem = await runX509Job("createNodeCertificate", {
     caPem: trust.caPem,
     caKeyPem: trust.caKeyPem,
-    publicKeyPem: of.publicKeyPem,
-    nodeId: of.nodeId,
+    publicKeyPem: subject.publicKeyPem,
+    nodeId: subject.nodeId,
     hostName: anyNodeName,
     untilMs: expiresAtMs,
   });
@@ -135,17 +140,17 @@ export async function issue(
 type Validity = { readonly fromMs: number; readonly untilMs: number };
 
 /** Cached because every API response needs it, and verifying the signature would dominate. */
-const validities = new WeakMap<Credentials, Validity>();
+const validityCache = new WeakMap<Credentials, Validity>();
 
 /** Returns when a node's certificates were issued and when the first of them expires. */
-export function validityOf(credentials: Credentials): Validity {
-  const known = validities.get(credentials);
+export function readCredentialValidity(credentials: Credentials): Validity {
+  const known = validityCache.get(credentials);
   if (known !== undefined) return known;
   const { membership, clusterPublicKey, tlsCertificatePem } = credentials;
   const { issuedAtMs, expiresAtMs } = readMembership(membership, clusterPublicKey);
   const tlsUntilMs = Date.parse(new NodeX509(tlsCertificatePem).validTo);
   const validity = { fromMs: issuedAtMs, untilMs: Math.min(expiresAtMs, tlsUntilMs) };
-  validities.set(credentials, validity);
+  validityCache.set(credentials, validity);
   return validity;
 }
 
@@ -155,7 +160,10 @@ export function hasAnyNodeName({ tlsCertificatePem }: Credentials): boolean {
 }
 
 /** Generates a TLS key pair. Only the public key leaves the node. */
-export function newTlsKey(): { readonly privateKeyPem: string; readonly publicKeyPem: string } {
+export function generateTlsKey(): {
+  readonly privateKeyPem: string;
+  readonly publicKeyPem: string;
+} {
   const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   return {
     privateKeyPem: privateKey.export({ format: "pem", type: "pkcs8" }).toString(),
@@ -204,7 +212,7 @@ export function readMembership(text: string, clusterPublicKey: string): Membersh
     });
     if (!verify(null, body, key, signature)) throw new Error("the signature is invalid");
     const { nodeId: node, issuedAtMs, expiresAtMs } = membershipSchema.parse(packr.unpack(body));
-    return { nodeId: node, issuedAtMs, expiresAtMs: expiresAtMs ?? issuedAtMs + formerLifetimeMs };
+    return { nodeId: node, issuedAtMs, expiresAtMs: expiresAtMs ?? issuedAtMs + legacyLifetimeMs };
   } catch (error) {
     throw new NetworkError(
       "not_admitted",
@@ -225,7 +233,7 @@ export function verifyMembership(text: string, clusterPublicKey: string): NodeId
 }
 
 /** Whether the certificate has expired, allowing for clock skew. */
-export function hasEnded({ expiresAtMs }: Membership, nowMs: number): boolean {
+export function isMembershipExpired({ expiresAtMs }: Membership, nowMs: number): boolean {
   return expiresAtMs + clockSkewMs < nowMs;
 }
 

@@ -32,12 +32,19 @@ const publicPrefix = Buffer.from("302a300506032b656e032100", "hex");
  */
 export function seal(publicKey: Uint8Array, plain: Uint8Array, purpose: string): Uint8Array {
   const recipient = ed25519.utils.toMontgomery(publicKey);
-  const once = generateKeyPairSync("x25519");
-  const onceRaw = rawOf(once.publicKey);
-  const shared = diffieHellman({ privateKey: once.privateKey, publicKey: importPublic(recipient) });
-  const cipher = createCipheriv(cipherName, keyOf({ shared, onceRaw, recipient, purpose }), nonce);
+  const ephemeral = generateKeyPairSync("x25519");
+  const ephemeralRaw = exportRaw(ephemeral.publicKey);
+  const shared = diffieHellman({
+    privateKey: ephemeral.privateKey,
+    publicKey: importPublic(recipient),
+  });
+  const cipher = createCipheriv(
+    cipherName,
+    deriveKey({ shared, ephemeralRaw, recipient, purpose }),
+    nonce,
+  );
   const body = Buffer.concat([cipher.update(plain), cipher.final()]);
-  return Buffer.concat([onceRaw, cipher.getAuthTag(), body]);
+  return Buffer.concat([ephemeralRaw, cipher.getAuthTag(), body]);
 }
 
 /**
@@ -47,11 +54,11 @@ export function seal(publicKey: Uint8Array, plain: Uint8Array, purpose: string):
 export function unseal(seed: Uint8Array, sealed: Uint8Array, purpose: string): Uint8Array {
   try {
     if (sealed.length < keyBytes + tagBytes) throw new Error("it is too short");
-    const onceRaw = sealed.subarray(0, keyBytes);
+    const ephemeralRaw = sealed.subarray(0, keyBytes);
     const privateKey = exchangePrivateKey(seed);
-    const recipient = rawOf(createPublicKey(privateKey));
-    const shared = diffieHellman({ privateKey, publicKey: importPublic(onceRaw) });
-    const key = keyOf({ shared, onceRaw, recipient, purpose });
+    const recipient = exportRaw(createPublicKey(privateKey));
+    const shared = diffieHellman({ privateKey, publicKey: importPublic(ephemeralRaw) });
+    const key = deriveKey({ shared, ephemeralRaw, recipient, purpose });
     const decipher = createDecipheriv(cipherName, key, nonce);
     decipher.setAuthTag(sealed.subarray(keyBytes, keyBytes + tagBytes));
     const body = sealed.subarray(keyBytes + tagBytes);
@@ -62,14 +69,14 @@ export function unseal(seed: Uint8Array, sealed: Uint8Array, purpose: string): U
   }
 }
 
-function keyOf(parts: {
+function deriveKey(parts: {
   readonly shared: Uint8Array;
-  readonly onceRaw: Uint8Array;
+  readonly ephemeralRaw: Uint8Array;
   readonly recipient: Uint8Array;
   readonly purpose: string;
 }): Uint8Array {
-  const { shared, onceRaw, recipient, purpose } = parts;
-  const salt = Buffer.concat([onceRaw, recipient]);
+  const { shared, ephemeralRaw, recipient, purpose } = parts;
+  const salt = Buffer.concat([ephemeralRaw, recipient]);
   return new Uint8Array(hkdfSync("sha256", shared, salt, `skein seal 1: ${purpose}`, 32));
 }
 
@@ -83,6 +90,6 @@ function importPublic(raw: Uint8Array): KeyObject {
   return createPublicKey({ key, format: "der", type: "spki" });
 }
 
-function rawOf(publicKey: KeyObject): Uint8Array {
+function exportRaw(publicKey: KeyObject): Uint8Array {
   return publicKey.export({ format: "der", type: "spki" }).subarray(-keyBytes);
 }

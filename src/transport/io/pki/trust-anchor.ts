@@ -15,15 +15,15 @@ const fieldsBefore = 4;
  * anchor is only a name and a key (RFC 5280 §6.1.1), and TLS does not verify its signature, so it
  * need not be signed again.
  */
-export function trustAnchor(caPem: string): string {
+export function toTrustAnchor(caPem: string): string {
   const der = Buffer.from(new X509Certificate(caPem).raw);
-  const certificate = elementAt(der, 0);
-  let { contentAt } = elementAt(der, certificate.contentAt);
+  const certificate = readElement(der, 0);
+  let { contentAt } = readElement(der, certificate.contentAt);
   for (let field = 0; field < fieldsBefore; field += 1)
-    contentAt = elementAt(der, contentAt).endsAt;
-  const validity = elementAt(der, contentAt);
-  const from = elementAt(der, validity.contentAt);
-  const until = elementAt(der, from.endsAt);
+    contentAt = readElement(der, contentAt).endsAt;
+  const validity = readElement(der, contentAt);
+  const from = readElement(der, validity.contentAt);
+  const until = readElement(der, from.endsAt);
   for (const [index, { tag, contentAt: at }] of [from, until].entries()) {
     der.write(spans[tag]?.[index] ?? "", at, "latin1");
   }
@@ -31,14 +31,14 @@ export function trustAnchor(caPem: string): string {
   return `-----BEGIN CERTIFICATE-----\n${lines.join("\n")}\n-----END CERTIFICATE-----\n`;
 }
 
-type Element = { readonly tag: number; readonly contentAt: number; readonly endsAt: number };
+type DerElement = { readonly tag: number; readonly contentAt: number; readonly endsAt: number };
 
-function elementAt(der: Buffer, at: number): Element {
+function readElement(der: Buffer, at: number): DerElement {
   const tag = der.readUInt8(at);
   const first = der.readUInt8(at + 1);
   // Long form: the low bits of the first byte give the number of length bytes.
-  const octets = first < 0x80 ? 0 : first - 0x80;
-  const length = octets === 0 ? first : der.readUIntBE(at + 2, octets);
-  const contentAt = at + 2 + octets;
+  const lengthBytes = first < 0x80 ? 0 : first - 0x80;
+  const length = lengthBytes === 0 ? first : der.readUIntBE(at + 2, lengthBytes);
+  const contentAt = at + 2 + lengthBytes;
   return { tag, contentAt, endsAt: contentAt + length };
 }

@@ -16,7 +16,7 @@ const signing = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const
  */
 const notBefore = new Date(0);
 /** No well-defined expiry (RFC 5280 §4.1.2.5). Tokens pin the CA, so it cannot be renewed. */
-const never = new Date(Date.UTC(9999, 11, 31, 23, 59, 59));
+const noExpiry = new Date(Date.UTC(9999, 11, 31, 23, 59, 59));
 
 /** Creates a P-256 key and a self-signed CA certificate (RFC 5280). */
 export async function createAuthority(name: string): Promise<{
@@ -25,10 +25,10 @@ export async function createAuthority(name: string): Promise<{
 }> {
   const keys = await webcrypto.subtle.generateKey(signing, true, ["sign", "verify"]);
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
-    serialNumber: serial(),
+    serialNumber: randomSerial(),
     name,
     notBefore,
-    notAfter: never,
+    notAfter: noExpiry,
     keys,
     signingAlgorithm: signing,
     extensions: [
@@ -43,7 +43,7 @@ export async function createAuthority(name: string): Promise<{
 }
 
 /** Creates a node's PEM certificate for TLS client and server use, valid only for its own names. */
-export async function createNodeCertificate(of: {
+export async function createNodeCertificate(options: {
   readonly caPem: string;
   readonly caKeyPem: string;
   readonly publicKeyPem: string;
@@ -53,24 +53,24 @@ export async function createNodeCertificate(of: {
 }): Promise<string> {
   const signingKey = await webcrypto.subtle.importKey(
     "pkcs8",
-    createPrivateKey(of.caKeyPem).export({ format: "der", type: "pkcs8" }),
+    createPrivateKey(options.caKeyPem).export({ format: "der", type: "pkcs8" }),
     signing,
     false,
     ["sign"],
   );
   const publicKey = await webcrypto.subtle.importKey(
     "spki",
-    createPublicKey(of.publicKeyPem).export({ format: "der", type: "spki" }),
+    createPublicKey(options.publicKeyPem).export({ format: "der", type: "spki" }),
     signing,
     true,
     ["verify"],
   );
   const certificate = await x509.X509CertificateGenerator.create({
-    serialNumber: serial(),
-    subject: `CN=${of.nodeId}`,
-    issuer: new x509.X509Certificate(of.caPem).subject,
+    serialNumber: randomSerial(),
+    subject: `CN=${options.nodeId}`,
+    issuer: new x509.X509Certificate(options.caPem).subject,
     notBefore,
-    notAfter: new Date(of.untilMs),
+    notAfter: new Date(options.untilMs),
     publicKey,
     signingKey,
     signingAlgorithm: signing,
@@ -82,8 +82,8 @@ export async function createNodeCertificate(of: {
         x509.ExtendedKeyUsage.clientAuth,
       ]),
       new x509.SubjectAlternativeNameExtension([
-        { type: "url", value: `skein://node/${of.nodeId}` },
-        { type: "dns", value: of.hostName },
+        { type: "url", value: `skein://node/${options.nodeId}` },
+        { type: "dns", value: options.hostName },
       ]),
     ],
   });
@@ -97,7 +97,7 @@ async function exportPem(key: webcrypto.CryptoKey): Promise<string> {
     .toString();
 }
 
-function serial(): string {
+function randomSerial(): string {
   const bytes = webcrypto.getRandomValues(new Uint8Array(16));
   return `01${Buffer.from(bytes).toString("hex")}`;
 }

@@ -6,7 +6,7 @@ import { type DeployContext, DeployError } from "../../../../api/client/deploy-c
 import { codeOf } from "../../../../lib/index.ts";
 import { formatBytes } from "../../../../lib/units.ts";
 import { pinByContent, withoutPin } from "../../../../model/spec/index.ts";
-import { openFileStore } from "../../../../transport/blobs/io/file-store.ts";
+import { openFileBlobStore } from "../../../../transport/blobs/io/file-store.ts";
 import { readImageArchive } from "../archive.ts";
 import { readDocker } from "./docker-command.ts";
 
@@ -38,7 +38,7 @@ async function upload(context: DeployContext, image: string, id: string): Promis
   const report = (text: string) => context.note(`${withoutPin(image)}: ${text}\n`);
   report("packing for upload");
   await using directory = await mkdtempDisposable(join(tmpdir(), "skein-image-"));
-  const blobs = await openFileStore(directory.path);
+  const blobs = await openFileBlobStore(directory.path);
   const manifest = await readDocker(context, ["image", "save", id], (archive) =>
     readImageArchive(archive, blobs, { signal }),
   );
