@@ -7,7 +7,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { startRelay as startOwnRelay } from "../../src/ui/server/io/relay.ts";
+import { startDashboardRelay as startOwnRelay } from "../../src/ui/server/io/relay.ts";
 import { BareTab } from "../page/bare-tab.ts";
 import {
   launchBrowser,

@@ -1,6 +1,6 @@
 // Fits a table to the width of the terminal.
 
-import { widestWord, widthOf, wrapped } from "../../ui/tui/text-width.ts";
+import { displayWidth, widestWord, wordWrap } from "../../ui/tui/text-width.ts";
 
 /** The first cell is the heading. */
 type Column = { readonly cells: readonly string[]; readonly width: number };
@@ -21,7 +21,7 @@ export function fitTable(
 ): string {
   const all = (rows[0] ?? []).map((_, index): Column => {
     const cells = rows.map((row) => row[index] ?? "");
-    return { cells, width: largest(cells.map(widthOf)) };
+    return { cells, width: largest(cells.map(displayWidth)) };
   });
   const messages = all.slice(-1).find(({ cells }) => cells[0] === "MESSAGE");
   let columns = all.filter((column) => column !== messages);
@@ -37,7 +37,7 @@ export function fitTable(
   const below = (messages?.cells ?? []).map((text, row) =>
     row === 0 || text === ""
       ? []
-      : wrapped(text, width - gap).map((line) => " ".repeat(gap) + line),
+      : wordWrap(text, width - gap).map((line) => " ".repeat(gap) + line),
   );
   return splitColumns(columns, width)
     .map((part, index) => renderTable(part, index === 0 ? below : []))
@@ -95,12 +95,13 @@ function renderTable(columns: readonly Column[], below: readonly (readonly strin
 function renderRow(columns: readonly Column[], row: number): readonly string[] {
   const parts = columns.map(({ cells, width }) => ({
     width,
-    lines: wrapped(cells[row] ?? "", width),
+    lines: wordWrap(cells[row] ?? "", width),
   }));
   return Array.from({ length: largest(parts.map(({ lines }) => lines.length)) }, (_, line) =>
     parts
       .map(
-        ({ width, lines: { [line]: text = "" } }) => text + " ".repeat(width + gap - widthOf(text)),
+        ({ width, lines: { [line]: text = "" } }) =>
+          text + " ".repeat(width + gap - displayWidth(text)),
       )
       .join("")
       .trimEnd(),

@@ -1,9 +1,9 @@
 // Converts between UI routes and dashboard URLs.
 
-import type { Place } from "../model/index.ts";
+import type { UiRoute } from "../model/index.ts";
 
 /** The field of each route that goes in the path. The others go in the query. */
-const inPath: Readonly<Record<Place["kind"], string>> = {
+const pathFields: Readonly<Record<UiRoute["kind"], string>> = {
   overview: "",
   namespaces: "",
   services: "namespace",
@@ -23,9 +23,9 @@ const inPath: Readonly<Record<Place["kind"], string>> = {
 /**
  * Formats a URL such as `#/service/shop/web`. It is a fragment, so the server serves a single page.
  */
-export function addressOf({ kind, ...fields }: Place): string {
+export function formatRouteUrl({ kind, ...fields }: UiRoute): string {
   if (kind === "overview") return "#/";
-  const { [inPath[kind]]: main = "", ...others } = fields as Record<string, string>;
+  const { [pathFields[kind]]: main = "", ...others } = fields as Record<string, string>;
   const path = encodeURIComponent(String(main)).replace(/%2[FC]/g, decodeURIComponent);
   const query = Object.entries(others)
     .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
@@ -34,10 +34,10 @@ export function addressOf({ kind, ...fields }: Place): string {
 }
 
 /** An invalid URL leads to the overview. */
-export function placeOf(address: string): Place {
-  const [, kind = "", path = "", query] = /^#\/(\w+)\/?([^?]*)\??(.*)$/.exec(address) ?? [];
-  if (!Object.hasOwn(inPath, kind)) return { kind: "overview" };
-  const field = inPath[kind as Place["kind"]];
+export function parseRouteUrl(url: string): UiRoute {
+  const [, kind = "", path = "", query] = /^#\/(\w+)\/?([^?]*)\??(.*)$/.exec(url) ?? [];
+  if (!Object.hasOwn(pathFields, kind)) return { kind: "overview" };
+  const field = pathFields[kind as UiRoute["kind"]];
   // Decoded as a query value, which leaves invalid escapes as they are instead of throwing.
   const main = new URLSearchParams(`main=${path}`).get("main") ?? "";
   const given = [...new URLSearchParams(query)].filter(([name]) =>
@@ -47,5 +47,5 @@ export function placeOf(address: string): Place {
   const needed = [field === "service" && field, /^(task|machine)$/.test(kind) && "name"];
   if (needed.some((name) => name && !(name in fields))) return { kind: "overview" };
   const objects = main.split(",").filter((object) => object !== "");
-  return (kind === "logs" ? { ...fields, objects } : fields) as Place;
+  return (kind === "logs" ? { ...fields, objects } : fields) as UiRoute;
 }

@@ -1,12 +1,18 @@
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { clusterName, linkText, type Place, pollFigures, titleOf } from "../model/index.ts";
-import { addressOf } from "./address.ts";
+import {
+  clusterName,
+  describeConnection,
+  pollMetrics,
+  summarizeHealth,
+  type UiRoute,
+} from "../model/index.ts";
+import { formatRouteUrl } from "./address.ts";
 import { Overlays } from "./dialogs/overlays.tsx";
-import { useCell, useLive, useWhileSeen } from "./hooks.ts";
+import { useCell, useLive, useWhileVisible } from "./hooks.ts";
 import { onKey } from "./keyboard.ts";
-import { noFigures, update, usePage } from "./page.ts";
-import { Icon, Key, Link } from "./parts/bits.tsx";
-import { View } from "./places/view.tsx";
+import { emptyMetrics, updateUi, useDashboard } from "./page.ts";
+import { Icon, KeyHint, Link } from "./parts/bits.tsx";
+import { Router } from "./places/view.tsx";
 import { ShellPanel } from "./shell-panel.tsx";
 
 /**
@@ -14,19 +20,24 @@ import { ShellPanel } from "./shell-panel.tsx";
  * re-renders only the components that selected it with `useLive`.
  */
 export function App() {
-  const page = usePage();
-  const { live } = page;
-  const answer = () => titleOf(live, page.figures.get()).text;
-  const { place, shell, said } = useCell(page.screen);
-  useKeptCurrent();
-  useLive(({ mirror }) => [mirror.cluster, live.condition, answer(), linkText(live).text]);
+  const dashboard = useDashboard();
+  const { live } = dashboard;
+  const headline = () => summarizeHealth(live, dashboard.metrics.get()).text;
+  const { route, shell, toast } = useCell(dashboard.uiState);
+  useBackgroundUpdates();
+  useLive(({ mirror }) => [
+    mirror.cluster,
+    live.condition,
+    headline(),
+    describeConnection(live).text,
+  ]);
   const main = useRef<HTMLElement>(null);
-  const address = addressOf(place);
+  const url = formatRouteUrl(route);
   useLayoutEffect(() => {
     // Moves screen reader focus to the new screen.
     if (history.state === "inner") main.current?.focus({ preventScroll: true });
-  }, [address]);
-  const title = `${answer()} · ${clusterName(live.mirror)}`;
+  }, [url]);
+  const title = `${headline()} · ${clusterName(live.mirror)}`;
   useLayoutEffect(() => {
     document.title = title;
   }, [title]);
@@ -35,78 +46,79 @@ export function App() {
       <button type="button" class="skip" onClick={() => main.current?.focus()}>
         Skip to content
       </button>
-      <Top place={place} />
+      <TopBar route={route} />
       <main
         ref={main}
         tabIndex={-1}
-        class={[live.condition, place.kind === "logs" && "filled", shell && "over-shell"]
+        class={[live.condition, route.kind === "logs" && "filled", shell && "over-shell"]
           .filter(Boolean)
           .join(" ")}
       >
         <Banner />
         {live.mirror.cluster === undefined ? (
-          <h1>{answer()}</h1>
+          <h1>{headline()}</h1>
         ) : (
-          <View key={address} place={place} />
+          <Router key={url} route={route} />
         )}
       </main>
       {shell && <ShellPanel key={`${shell.task.id} ${shell.container}`} shell={shell} />}
       <Overlays />
       <div role="status" class="toast">
-        {said && <p>{said}</p>}
-        <span class="sr-only">{answer()}</span>
+        {toast && <p>{toast}</p>}
+        <span class="sr-only">{headline()}</span>
       </div>
     </>
   );
 }
 
 /** Polls metrics, ticks the clock for ages, and installs the keyboard handler. */
-function useKeptCurrent(): void {
-  const page = usePage();
-  const { live, client, figures, seconds } = page;
-  const { said } = page.screen.get();
-  useWhileSeen(async ({ clock, signal }) => {
+function useBackgroundUpdates(): void {
+  const dashboard = useDashboard();
+  const { live, client, metrics, seconds } = dashboard;
+  const { toast } = dashboard.uiState.get();
+  useWhileVisible(async ({ clock, signal }) => {
     for (;;) {
       seconds.set(seconds.get() + 1);
       await clock.sleep(1_000, { signal });
     }
   }, []);
-  const wanted = figuresFor(page.screen.get().place);
-  useWhileSeen(
-    async (lasting) => {
+  const query = metricsQueryFor(dashboard.uiState.get().route);
+  useWhileVisible(
+    async (lifetime) => {
       // Drop the previous screen's metrics, which may be thousands, after this render.
-      await lasting.clock.sleep(0, lasting);
-      figures.set(noFigures);
-      await pollFigures(
-        (signal) => client.call("listFigures", { query: wanted, signal }),
-        (index) => figures.set(index),
-        lasting,
+      await lifetime.clock.sleep(0, lifetime);
+      metrics.set(emptyMetrics);
+      await pollMetrics(
+        (signal) => client.call("listFigures", { query, signal }),
+        (index) => metrics.set(index),
+        lifetime,
       );
     },
-    [JSON.stringify(wanted), live.link.kind === "disconnected"],
+    [JSON.stringify(query), live.connection.kind === "disconnected"],
   );
-  useWhileSeen(
-    ({ clock, signal }) => clock.sleep(6_000, { signal }).then(() => update(page, { said: "" })),
-    [said],
+  useWhileVisible(
+    ({ clock, signal }) =>
+      clock.sleep(6_000, { signal }).then(() => updateUi(dashboard, { toast: "" })),
+    [toast],
   );
   useLayoutEffect(() => {
-    const listener = (event: KeyboardEvent) => onKey(page, event);
+    const listener = (event: KeyboardEvent) => onKey(dashboard, event);
     addEventListener("keydown", listener);
     return () => removeEventListener("keydown", listener);
   }, []);
 }
 
 /** Task metrics can be thousands of rows, so only screens that show them request them. */
-function figuresFor(place: Place) {
-  if ("service" in place) {
-    const [namespace, service] = place.service.split("/");
+function metricsQueryFor(route: UiRoute) {
+  if ("service" in route) {
+    const [namespace, service] = route.service.split("/");
     return { of: "tasks,services", namespace, service };
   }
-  if (place.kind === "machine") return { of: "tasks,nodes", node: place.name };
-  return { of: place.kind === "tasks" ? "tasks" : "services,nodes" };
+  if (route.kind === "machine") return { of: "tasks,nodes", node: route.name };
+  return { of: route.kind === "tasks" ? "tasks" : "services,nodes" };
 }
 
-const tabs: readonly (readonly [string, Place, ...Place["kind"][]])[] = [
+const tabs: readonly (readonly [string, UiRoute, ...UiRoute["kind"][]])[] = [
   ["Overview", { kind: "overview" }],
   ["Services", { kind: "services" }, "service", "task", "why", "history", "namespaces"],
   ["Tasks", { kind: "tasks" }],
@@ -115,13 +127,13 @@ const tabs: readonly (readonly [string, Place, ...Place["kind"][]])[] = [
   ["Logs", { kind: "logs", objects: [] }],
 ];
 
-function Top({ place }: { readonly place: Place }) {
-  const page = usePage();
-  const { mirror, condition } = page.live;
-  const link = linkText(page.live);
-  const [{ length: needs, 0: worst }, waiting] = useLive(() => [
-    mirror.attention.all,
-    mirror.intents.all.length,
+function TopBar({ route }: { readonly route: UiRoute }) {
+  const dashboard = useDashboard();
+  const { mirror, condition } = dashboard.live;
+  const link = describeConnection(dashboard.live);
+  const [{ length: alertCount, 0: worst }, queuedCount] = useLive(() => [
+    mirror.alerts.all,
+    mirror.queuedChanges.all.length,
   ]);
   return (
     <header class="top">
@@ -131,36 +143,36 @@ function Top({ place }: { readonly place: Place }) {
       </Link>
       <nav aria-label="Views">
         {tabs.map(([label, to, ...below]) => (
-          <Link key={label} to={to} isCurrent={[to.kind, ...below].includes(place.kind)}>
+          <Link key={label} to={to} isCurrent={[to.kind, ...below].includes(route.kind)}>
             {label}
             {to.kind === "overview" && worst && (
-              <span class={`count ${worst.severity}`}>{needs}</span>
+              <span class={`count ${worst.severity}`}>{alertCount}</span>
             )}
           </Link>
         ))}
       </nav>
-      {(waiting > 0 || place.kind === "waiting") && (
-        <Link to={{ kind: "waiting" }} class="waiting" isCurrent={place.kind === "waiting"}>
-          Queued{waiting > 0 && <span class="count warning">{waiting}</span>}
+      {(queuedCount > 0 || route.kind === "waiting") && (
+        <Link to={{ kind: "waiting" }} class="waiting" isCurrent={route.kind === "waiting"}>
+          Queued{queuedCount > 0 && <span class="count warning">{queuedCount}</span>}
         </Link>
       )}
       <button
         type="button"
         class="find"
-        onClick={() => update(page, { overlay: { kind: "goTo" } })}
+        onClick={() => updateUi(dashboard, { overlay: { kind: "goTo" } })}
       >
         <Icon name="find" />
         <span>Go to…</span>
-        <Key>:</Key>
+        <KeyHint>:</KeyHint>
       </button>
       <span class={`link ${link.tone} ${condition}`}>{link.text}</span>
       <details class="menu">
-        <summary>{page.role}</summary>
+        <summary>{dashboard.role}</summary>
         <div>
-          <button type="button" onClick={() => update(page, { overlay: { kind: "keys" } })}>
-            Shortcuts <Key>?</Key>
+          <button type="button" onClick={() => updateUi(dashboard, { overlay: { kind: "keys" } })}>
+            Shortcuts <KeyHint>?</KeyHint>
           </button>
-          <button type="button" onClick={page.signOut}>
+          <button type="button" onClick={dashboard.signOut}>
             Sign out
           </button>
         </div>
@@ -171,25 +183,25 @@ function Top({ place }: { readonly place: Place }) {
 
 /** Warns that the data below may be stale: the connection or the quorum is lost. */
 function Banner() {
-  const { live, screen } = usePage();
-  const { link, mirror, condition } = live;
-  useLive(() => [live.link.kind === "disconnected" && live.link.reason]);
-  if (link.kind === "disconnected") {
+  const { live, uiState } = useDashboard();
+  const { connection, mirror, condition } = live;
+  useLive(() => [live.connection.kind === "disconnected" && live.connection.reason]);
+  if (connection.kind === "disconnected") {
     return (
       <div class="banner" role="alert">
         <Icon name="warning" />
         <details>
           <summary>
-            <b>Disconnected: {linkText(live).text}.</b> <u>Why</u>
+            <b>Disconnected: {describeConnection(live).text}.</b> <u>Why</u>
           </summary>
-          {link.reason}
+          {connection.reason}
         </details>
       </div>
     );
   }
   // These screens already show it as an alert.
-  const isTold = ["overview", "machines"].includes(screen.get().place.kind);
-  if (condition !== "no_quorum" || isTold) return null;
+  const hasAlert = ["overview", "machines"].includes(uiState.get().route.kind);
+  if (condition !== "no_quorum" || hasAlert) return null;
   const { voters, votersAlive } = mirror.cluster?.quorum ?? {};
   return (
     <p class="banner">

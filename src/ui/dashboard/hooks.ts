@@ -2,32 +2,35 @@
 
 import { useLayoutEffect, useReducer, useRef, useState } from "preact/hooks";
 import type { ReadableCell } from "../../lib/index.ts";
-import { type Lasting, type Live, type Polled, poll } from "../model/index.ts";
-import { type Page, usePage } from "./page.ts";
+import { type Lifetime, type Polled, poll, type WatchClient } from "../model/index.ts";
+import { type Dashboard, useDashboard } from "./page.ts";
 
 /** Returns a function that schedules a re-render. Repeated calls are batched. */
-export function useRedraw(): () => void {
-  const [, redraw] = useReducer<number, void>((count) => count + 1, 0);
-  return redraw;
+export function useRerender(): () => void {
+  const [, rerender] = useReducer<number, void>((count) => count + 1, 0);
+  return rerender;
 }
 
 export function useCell<T>(cell: ReadableCell<T>): T {
-  const redraw = useRedraw();
-  useLayoutEffect(() => cell.subscribe(redraw), [cell]);
+  const rerender = useRerender();
+  useLayoutEffect(() => cell.subscribe(rerender), [cell]);
   return cell.get();
 }
 
 /** Runs the selector `read` on each change of `cell`, and re-renders only if an element differs. */
-export function useParts<const Parts extends readonly unknown[]>(
+export function useSelector<const Parts extends readonly unknown[]>(
   cell: ReadableCell<unknown>,
   read: () => Parts,
 ): Parts {
-  const redraw = useRedraw();
+  const rerender = useRerender();
   const parts = read();
-  const drawn = useRef({ parts, read });
-  drawn.current = { parts, read };
+  const rendered = useRef({ parts, read });
+  rendered.current = { parts, read };
   useLayoutEffect(
-    () => cell.subscribe(() => areSame(drawn.current.parts, drawn.current.read()) || redraw()),
+    () =>
+      cell.subscribe(
+        () => shallowEqual(rendered.current.parts, rendered.current.read()) || rerender(),
+      ),
     [cell],
   );
   return parts;
@@ -35,28 +38,28 @@ export function useParts<const Parts extends readonly unknown[]>(
 
 /** Selects the cluster data that a component shows. Other changes do not re-render it. */
 export function useLive<const Parts extends readonly unknown[]>(
-  read: (live: Live) => Parts,
+  read: (live: WatchClient) => Parts,
 ): Parts {
-  const { live } = usePage();
-  return useParts(live.changes, () => read(live));
+  const { live } = useDashboard();
+  return useSelector(live.changes, () => read(live));
 }
 
 /**
  * Like {@link useLive}, but updates at most once a second, so that a scrolling list stays readable.
  */
-export function usePaced<Row>(read: (live: Live) => readonly Row[]): readonly Row[] {
-  const { live } = usePage();
+export function useThrottledLive<Row>(read: (live: WatchClient) => readonly Row[]): readonly Row[] {
+  const { live } = useDashboard();
   const [rows, setRows] = useState(() => read(live));
-  useWhileSeen(async ({ clock, signal }) => {
+  useWhileVisible(async ({ clock, signal }) => {
     let [shown, freeAtMs, isWaiting] = [rows, 0, false];
     const show = (next: readonly Row[]) => {
       [shown, freeAtMs, isWaiting] = [next, clock.monotonic() + 1_000, false];
       setRows(next);
     };
-    const look = () => {
+    const check = () => {
       if (isWaiting) return;
       const next = read(live);
-      if (areSame(shown, next)) return;
+      if (shallowEqual(shown, next)) return;
       const earlyMs = freeAtMs - clock.monotonic();
       if (earlyMs <= 0) return show(next);
       isWaiting = true;
@@ -66,13 +69,13 @@ export function usePaced<Row>(read: (live: Live) => readonly Row[]): readonly Ro
         () => undefined,
       );
     };
-    signal.addEventListener("abort", live.changes.subscribe(look));
-    look();
+    signal.addEventListener("abort", live.changes.subscribe(check));
+    check();
   }, []);
   return rows;
 }
 
-export function areSame(a: readonly unknown[], b: readonly unknown[]): boolean {
+export function shallowEqual(a: readonly unknown[], b: readonly unknown[]): boolean {
   return a.length === b.length && a.every((part, at) => part === b[at]);
 }
 
@@ -80,46 +83,46 @@ export function areSame(a: readonly unknown[], b: readonly unknown[]): boolean {
  * Runs `work` while the component is mounted and the tab is visible. Restarts it when `keys`
  * change.
  */
-export function useWhileSeen(
-  work: (lasting: Lasting) => Promise<unknown>,
+export function useWhileVisible(
+  work: (lifetime: Lifetime) => Promise<unknown>,
   keys: readonly unknown[],
 ): void {
-  const { isSeen, clock } = usePage();
-  const seen = useCell(isSeen);
+  const { isVisible, clock } = useDashboard();
+  const visible = useCell(isVisible);
   useLayoutEffect(() => {
-    if (!seen) return;
-    const over = new AbortController();
-    work({ clock, signal: over.signal }).catch((error: unknown) => {
-      if (!over.signal.aborted) reportError(error);
+    if (!visible) return;
+    const controller = new AbortController();
+    work({ clock, signal: controller.signal }).catch((error: unknown) => {
+      if (!controller.signal.aborted) reportError(error);
     });
-    return () => over.abort();
-  }, [seen, ...keys]);
+    return () => controller.abort();
+  }, [visible, ...keys]);
 }
 
 /** Polls the API, and refetches when `keys` change. Undefined until the first response. */
-export function useAnswer<T>(
-  ask: (client: Page["client"], signal: AbortSignal) => Promise<T>,
+export function usePolled<T>(
+  load: (client: Dashboard["client"], signal: AbortSignal) => Promise<T>,
   keys: readonly unknown[],
   everyMs: number,
 ): Polled<T> | undefined {
-  const { client } = usePage();
-  const [answer, setAnswer] = useState<Polled<T>>();
-  useWhileSeen(
-    (lasting) => poll((signal) => ask(client, signal), setAnswer, { ...lasting, everyMs }),
+  const { client } = useDashboard();
+  const [result, setResult] = useState<Polled<T>>();
+  useWhileVisible(
+    (lifetime) => poll((signal) => load(client, signal), setResult, { ...lifetime, everyMs }),
     keys,
   );
-  return answer;
+  return result;
 }
 
 /** The `usePolled` interval for data that does not change on its own. */
-export const seldomMs = 3_600_000;
+export const rarePollMs = 3_600_000;
 
 /** Debounces a value, such as typed input. */
-export function useSettled<T>(value: T): T {
-  const [settled, setSettled] = useState(value);
-  useWhileSeen(
-    ({ clock, signal }) => clock.sleep(250, { signal }).then(() => setSettled(value)),
+export function useDebounced<T>(value: T): T {
+  const [debounced, setDebounced] = useState(value);
+  useWhileVisible(
+    ({ clock, signal }) => clock.sleep(250, { signal }).then(() => setDebounced(value)),
     [value],
   );
-  return settled;
+  return debounced;
 }

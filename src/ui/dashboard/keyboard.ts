@@ -1,7 +1,7 @@
-import { type Verb, verbOf } from "../model/index.ts";
-import { placeOf } from "./address.ts";
-import { type Page, update } from "./page.ts";
-import { perform, type Subject } from "./verbs.ts";
+import { findKeyAction, type KeyAction } from "../model/index.ts";
+import { parseRouteUrl } from "./address.ts";
+import { type Dashboard, updateUi } from "./page.ts";
+import { type ActionTarget, performAction } from "./verbs.ts";
 
 /**
  * Keyboard shortcuts, shared with the terminal UI. They act on the focused row, which keeps them
@@ -9,19 +9,19 @@ import { perform, type Subject } from "./verbs.ts";
  */
 
 /** Left to the browser, for search and scrolling. */
-export const browsersOwn = ["ctrl-f", "ctrl-b", "pagedown", "pageup"];
+export const browserKeys = ["ctrl-f", "ctrl-b", "pagedown", "pageup"];
 
-const names: Readonly<Record<string, string>> = {
+const keyNames: Readonly<Record<string, string>> = {
   " ": "space",
   Escape: "esc",
   ArrowDown: "down",
   ArrowUp: "up",
 };
 
-export function onKey(page: Page, event: KeyboardEvent): void {
-  const { place, overlay, hasShortcuts } = page.screen.get();
+export function onKey(dashboard: Dashboard, event: KeyboardEvent): void {
+  const { route, overlay, hasShortcuts } = dashboard.uiState.get();
   const target = event.target as HTMLElement;
-  const key = nameOf(event);
+  const key = toKeyName(event);
   if (overlay !== undefined || key === undefined || target.closest(".shell")) return;
   const isTyping = target.matches("input:not([type=checkbox]), select");
   if (isTyping && !(target.id === "filter" && (key === "esc" || key === "down"))) return;
@@ -30,44 +30,46 @@ export function onKey(page: Page, event: KeyboardEvent): void {
     (key === "space" && (row === undefined || !target.matches("a"))) ||
     (/^(home|end)$/.test(key) && target.matches(".log")) ||
     (/^(up|down)$/.test(key) && row === undefined && !isTyping);
-  const verb = (hasShortcuts || key.length > 1) && !isNative ? verbOf(key, place) : undefined;
-  if (verb === undefined || browsersOwn.includes(key)) return;
-  if (move(page, verb, row) || perform(page, verb, subjectOf(row) ?? place)) event.preventDefault();
+  const action =
+    (hasShortcuts || key.length > 1) && !isNative ? findKeyAction(key, route) : undefined;
+  if (action === undefined || browserKeys.includes(key)) return;
+  if (move(dashboard, action, row) || performAction(dashboard, action, findRowTarget(row) ?? route))
+    event.preventDefault();
 }
 
-function nameOf(event: KeyboardEvent): string | undefined {
+function toKeyName(event: KeyboardEvent): string | undefined {
   const { key, ctrlKey, altKey, metaKey } = event;
   // Many layouts type symbols with AltGr, which some systems report as Ctrl+Alt.
   if (event.getModifierState("AltGraph")) return key;
   if (altKey || metaKey) return undefined;
-  return (ctrlKey ? "ctrl-" : "") + (names[key] ?? (key.length > 1 ? key.toLowerCase() : key));
+  return (ctrlKey ? "ctrl-" : "") + (keyNames[key] ?? (key.length > 1 ? key.toLowerCase() : key));
 }
 
-function subjectOf(row: Element | undefined): Subject | undefined {
-  const waiting = row?.getAttribute("data-queued");
-  if (waiting) return Number(waiting);
-  const address = row?.querySelector("a")?.hash;
-  return address === undefined ? undefined : placeOf(address);
+function findRowTarget(row: Element | undefined): ActionTarget | undefined {
+  const queued = row?.getAttribute("data-queued");
+  if (queued) return Number(queued);
+  const url = row?.querySelector("a")?.hash;
+  return url === undefined ? undefined : parseRouteUrl(url);
 }
 
-function move(page: Page, verb: Verb, row: Element | undefined): boolean {
+function move(dashboard: Dashboard, action: KeyAction, row: Element | undefined): boolean {
   const log = document.querySelector(".full-height .log");
-  switch (verb) {
+  switch (action) {
     case "down":
     case "up":
-      if (log === null) step(row, verb === "down" ? 1 : -1);
-      else log.scrollBy(0, verb === "down" ? 60 : -60);
+      if (log === null) step(row, action === "down" ? 1 : -1);
+      else log.scrollBy(0, action === "down" ? 60 : -60);
       return true;
     case "first":
     case "last":
-      if (log === null) void toEnd(verb === "last");
-      else log.scrollTo(0, verb === "last" ? log.scrollHeight : 0);
+      if (log === null) void scrollToEnd(action === "last");
+      else log.scrollTo(0, action === "last" ? log.scrollHeight : 0);
       return true;
     case "filter":
       document.getElementById("filter")?.focus();
       return true;
     case "back":
-      back(page);
+      back(dashboard);
       return true;
     default:
       return false;
@@ -85,12 +87,12 @@ function focus(row: Element | undefined): void {
 
 function step(from: Element | undefined, by: number): void {
   const all = rows();
-  const firstSeen = () => all.find((row) => row.getBoundingClientRect().top > 48);
-  focus(from === undefined ? firstSeen() : all[all.indexOf(from) + by]);
+  const firstVisible = () => all.find((row) => row.getBoundingClientRect().top > 48);
+  focus(from === undefined ? firstVisible() : all[all.indexOf(from) + by]);
 }
 
 /** A long list is virtualized, so its end is in the DOM only after scrolling there. */
-async function toEnd(isLast: boolean): Promise<void> {
+async function scrollToEnd(isLast: boolean): Promise<void> {
   for (let frames = 0; frames < 4; frames += 1) {
     scrollTo(0, isLast ? document.body.scrollHeight : 0);
     await new Promise(requestAnimationFrame);
@@ -99,14 +101,14 @@ async function toEnd(isLast: boolean): Promise<void> {
 }
 
 /** Clears filters and the selection first, and navigates back only if there are none. */
-function back(page: Page): void {
-  const { filter, isProblemsOnly, chosen, place } = page.screen.get();
+function back(dashboard: Dashboard): void {
+  const { filter, isProblemsOnly, selected, route } = dashboard.uiState.get();
   const isTyping = document.activeElement?.id === "filter";
   if (isTyping) focusView();
-  if (isTyping || filter !== "" || isProblemsOnly || chosen.length > 0) {
-    update(page, { filter: "", isProblemsOnly: false, chosen: [] });
+  if (isTyping || filter !== "" || isProblemsOnly || selected.length > 0) {
+    updateUi(dashboard, { filter: "", isProblemsOnly: false, selected: [] });
   } else if (history.state === "inner") history.back();
-  else if (place.kind !== "overview") page.go({ kind: "overview" });
+  else if (route.kind !== "overview") dashboard.navigate({ kind: "overview" });
 }
 
 /** Focuses the main content, for when the focused element has been removed. */

@@ -1,7 +1,7 @@
 // Flattens a service spec into name and value rows for the details dialog.
 
 import { durationLiteral } from "../../lib/units.ts";
-import { coresText, sizeText } from "../model/index.ts";
+import { formatCoresCell, formatSizeCell } from "../model/index.ts";
 
 /** Fields with user-defined values, which may be secret. */
 const freeText =
@@ -10,20 +10,28 @@ const freeText =
 type Setting = readonly [name: string, value: string];
 
 /** Returns one row per leaf, such as `resources limits memory`, `512M`. */
-export function settingsOf(value: object, hasValues: boolean): readonly Setting[] {
+export function flattenSettings(value: object, showsValues: boolean): readonly Setting[] {
   const walk = (part: unknown, words: readonly string[], isFree: boolean): readonly Setting[] => {
     const name = words.join(" ");
     if (typeof part === "object" && part !== null && !isList(part)) {
       return Object.entries(part).flatMap(([key, inner]) => {
-        const word = Array.isArray(part) ? `${Number(key) + 1}` : isFree ? key : wordsOf(key);
+        const word = Array.isArray(part)
+          ? `${Number(key) + 1}`
+          : isFree
+            ? key
+            : splitCamelCase(key);
         return walk(inner, [...words, word], isFree || freeText.test(key));
       });
     }
     if (part === false || part === null) return [];
-    if (isFree) return [[name, hasValues ? textOf(part) : "••••••"]];
+    if (isFree) return [[name, showsValues ? formatValue(part) : "••••••"]];
     const [, bare = name, unit] = /^(.*) (ms|bytes|millis)$/.exec(name) ?? [];
-    if (unit === undefined || typeof part !== "number") return [[name, textOf(part)]];
-    const amounts = { ms: durationLiteral(part), bytes: sizeText(part), millis: coresText(part) };
+    if (unit === undefined || typeof part !== "number") return [[name, formatValue(part)]];
+    const amounts = {
+      ms: durationLiteral(part),
+      bytes: formatSizeCell(part),
+      millis: formatCoresCell(part),
+    };
     return [[bare, amounts[unit as keyof typeof amounts]]];
   };
   return walk(value, [], false);
@@ -33,10 +41,10 @@ function isList(part: object): boolean {
   return Array.isArray(part) && part.length > 0 && part.every((item) => typeof item !== "object");
 }
 
-function textOf(part: unknown): string {
+function formatValue(part: unknown): string {
   return Array.isArray(part) ? JSON.stringify(part) : String(part);
 }
 
-function wordsOf(key: string): string {
+function splitCamelCase(key: string): string {
   return key.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
 }

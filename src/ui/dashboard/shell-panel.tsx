@@ -1,30 +1,30 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Cell, messageOf } from "../../lib/index.ts";
-import { type Shell, update, usePage } from "./page.ts";
+import { type Shell, updateUi, useDashboard } from "./page.ts";
 
 /** The shell panel at the bottom of the dashboard. It stays open across navigation. */
 export function ShellPanel({ shell }: { readonly shell: Shell }) {
-  const page = usePage();
+  const dashboard = useDashboard();
   const { task, container } = shell;
-  const holder = useRef<HTMLDivElement>(null);
-  const closer = useRef<HTMLButtonElement>(null);
+  const terminalRef = useRef<HTMLDivElement>(null);
+  const closeButton = useRef<HTMLButtonElement>(null);
   const [isLarge, setLarge] = useState(false);
-  const [isSpoken] = useState(() => new Cell(false));
+  const [screenReaderMode] = useState(() => new Cell(false));
   const [end, setEnd] = useState("");
   const [hasOutput, setHasOutput] = useState(false);
   // A shell that failed to open shows only the error.
   const isRefused = end !== "" && !hasOutput;
   useLayoutEffect(() => {
-    const over = new AbortController();
-    const onLeave = () => closer.current?.focus();
+    const controller = new AbortController();
+    const onLeave = () => closeButton.current?.focus();
     const onOutput = () => setHasOutput(true);
-    const element = holder.current as HTMLElement;
-    void page
-      .runShell(shell, { element, onLeave, onOutput, isSpoken }, over.signal)
+    const element = terminalRef.current as HTMLElement;
+    void dashboard
+      .runShell(shell, { element, onLeave, onOutput, screenReaderMode }, controller.signal)
       .catch(messageOf)
       .then(setEnd)
       .then(onLeave);
-    return () => over.abort();
+    return () => controller.abort();
   }, []);
   return (
     <section
@@ -40,7 +40,10 @@ export function ShellPanel({ shell }: { readonly shell: Shell }) {
           {end || "Ctrl-] releases the keyboard"}
         </p>
         <label class="toggle">
-          <input type="checkbox" onChange={(event) => isSpoken.set(event.currentTarget.checked)} />
+          <input
+            type="checkbox"
+            onChange={(event) => screenReaderMode.set(event.currentTarget.checked)}
+          />
           Screen reader
         </label>
         <button type="button" class="button size" onClick={() => setLarge(!isLarge)}>
@@ -49,13 +52,13 @@ export function ShellPanel({ shell }: { readonly shell: Shell }) {
         <button
           type="button"
           class="button"
-          ref={closer}
-          onClick={() => update(page, { shell: undefined })}
+          ref={closeButton}
+          onClick={() => updateUi(dashboard, { shell: undefined })}
         >
           Close
         </button>
       </div>
-      <div class="shell-screen" ref={holder} />
+      <div class="shell-screen" ref={terminalRef} />
     </section>
   );
 }

@@ -2,7 +2,7 @@
 
 import { useState } from "preact/hooks";
 import { messageOf } from "../../lib/index.ts";
-import { Command, Icon } from "./parts/bits.tsx";
+import { CopyableCommand, Icon } from "./parts/bits.tsx";
 
 type SignInProps = {
   /** Why the user is not signed in. Empty before the first attempt. */
@@ -31,7 +31,7 @@ export function SignIn({ reason, signIn }: SignInProps) {
       {signIn === undefined ? (
         <>
           <p>Each URL that this command prints signs in one browser. Open the newest:</p>
-          <Command text="skein ui --web" />
+          <CopyableCommand text="skein ui --web" />
         </>
       ) : (
         <form onSubmit={submit}>
@@ -48,7 +48,7 @@ export function SignIn({ reason, signIn }: SignInProps) {
             Sign in
           </button>
           <p class="quiet">The token is not stored. To create one, run on a cluster node:</p>
-          <Command text="skein token create --role viewer" />
+          <CopyableCommand text="skein token create --role viewer" />
         </form>
       )}
     </main>

@@ -2,117 +2,149 @@
 
 import type { LiveTask } from "../../api/contract/index.ts";
 import {
-  asRemedied,
-  bindings,
-  type Change,
   changeKinds,
-  changesOfMachine,
-  changesOfService,
-  changesOfWaiting,
+  type KeyAction,
+  keyBindings,
+  listNodeChanges,
+  listQueueChanges,
+  listServiceChanges,
   logObject,
   mayChange,
-  type Place,
-  paramsOf,
-  taskAt,
-  type Verb,
+  resolveTaskRoute,
+  toServiceParams,
+  type UiChange,
+  type UiRoute,
+  withSuggestedReplicas,
 } from "../model/index.ts";
-import { type Page, type Screen, update } from "./page.ts";
+import { type Dashboard, type UiState, updateUi } from "./page.ts";
 
 /** The target of an action: a route, or the number of a queued change. */
-export type Subject = Place | number;
+export type ActionTarget = UiRoute | number;
 
 /** Performs an action. Returns false if it does not apply to the target. */
-export function perform(page: Page, verb: Verb, subject: Subject): boolean {
-  const place = bindings[verb].place ?? placeFor(page, verb, subject);
-  const part = place === undefined ? screenAfter(page, verb, subject) : undefined;
-  if (place !== undefined) page.go(place);
-  if (part !== undefined) update(page, part);
-  return (place ?? part) !== undefined;
+export function performAction(
+  dashboard: Dashboard,
+  action: KeyAction,
+  target: ActionTarget,
+): boolean {
+  const route = keyBindings[action].route ?? routeForAction(dashboard, action, target);
+  const patch = route === undefined ? statePatchFor(dashboard, action, target) : undefined;
+  if (route !== undefined) dashboard.navigate(route);
+  if (patch !== undefined) updateUi(dashboard, patch);
+  return (route ?? patch) !== undefined;
 }
 
 /** Returns the changes that currently apply to the target, and that the user may make. */
-export function changesOf(page: Page, subject: Subject): readonly Change[] {
-  return possibleChanges(page, subject).filter((change) => mayChange(page, change));
+export function listAllowedChanges(
+  dashboard: Dashboard,
+  target: ActionTarget,
+): readonly UiChange[] {
+  return possibleChanges(dashboard, target).filter((change) => mayChange(dashboard, change));
 }
 
-function possibleChanges({ live: { mirror } }: Page, subject: Subject): readonly Change[] {
-  if (typeof subject === "number") {
-    return mirror.intents.all.filter(({ number }) => number === subject).flatMap(changesOfWaiting);
+function possibleChanges(
+  { live: { mirror } }: Dashboard,
+  target: ActionTarget,
+): readonly UiChange[] {
+  if (typeof target === "number") {
+    return mirror.queuedChanges.all
+      .filter(({ number }) => number === target)
+      .flatMap(listQueueChanges);
   }
-  const node = subject.kind === "machine" ? mirror.nodeNamed(subject.name) : undefined;
-  if (node !== undefined) return changesOfMachine(node);
+  const node = target.kind === "machine" ? mirror.nodeNamed(target.name) : undefined;
+  if (node !== undefined) return listNodeChanges(node);
   // A shortcut on a task's row must not change its whole service.
-  const isOfService = "service" in subject && subject.kind !== "task";
-  const service = isOfService ? mirror.services.get(subject.service) : undefined;
-  return service === undefined ? [] : changesOfService(service);
+  const isService = "service" in target && target.kind !== "task";
+  const service = isService ? mirror.services.get(target.service) : undefined;
+  return service === undefined ? [] : listServiceChanges(service);
 }
 
 /** Returns the task to open a shell in: the target itself, or a service's first running task. */
-export function shellTask({ live, role }: Page, subject: Subject): LiveTask | undefined {
-  if (typeof subject === "number" || !("service" in subject)) return undefined;
+export function findShellTask(
+  { live, role }: Dashboard,
+  target: ActionTarget,
+): LiveTask | undefined {
+  if (typeof target === "number" || !("service" in target)) return undefined;
   if (role === "viewer") return undefined;
-  const tasks = live.mirror.tasksOf(subject.service);
-  return (subject.kind === "task" ? [taskAt(subject, tasks)] : tasks).find(
+  const tasks = live.mirror.tasksOf(target.service);
+  return (target.kind === "task" ? [resolveTaskRoute(target, tasks)] : tasks).find(
     (task) => task?.status === "running" && task.desired === "running",
   );
 }
 
-function whyNoShell({ role }: Page, of: Extract<Place, { readonly service: string }>): string {
+function explainNoShell(
+  { role }: Dashboard,
+  target: Extract<UiRoute, { readonly service: string }>,
+): string {
   if (role === "viewer") return "Cannot open a shell: the viewer role does not allow it.";
-  if (of.kind === "task") return `Cannot open a shell: ${of.name} is not reported as running.`;
-  return `Cannot open a shell: no task of ${of.service} is reported as running.`;
+  if (target.kind === "task")
+    return `Cannot open a shell: ${target.name} is not reported as running.`;
+  return `Cannot open a shell: no task of ${target.service} is reported as running.`;
 }
 
-export function placeFor(page: Page, verb: Verb, subject: Subject): Place | undefined {
-  const { chosen } = page.screen.get();
-  if (verb === "logs" && chosen.length > 0) return { kind: "logs", objects: chosen };
-  if (typeof subject === "number") return undefined;
-  if (subject.kind === "machine") {
-    const objects = [...new Set(page.live.mirror.tasksOn(subject.name).map(logObject))];
-    if (verb === "logs" && objects.length > 0) return { kind: "logs", objects };
-    if (verb === "why" || verb === "details") return subject;
-    return verb === "events" ? { kind: "events", object: `node/${subject.name}` } : undefined;
+export function routeForAction(
+  dashboard: Dashboard,
+  action: KeyAction,
+  target: ActionTarget,
+): UiRoute | undefined {
+  const { selected } = dashboard.uiState.get();
+  if (action === "logs" && selected.length > 0) return { kind: "logs", objects: selected };
+  if (typeof target === "number") return undefined;
+  if (target.kind === "machine") {
+    const objects = [...new Set(dashboard.live.mirror.tasksOn(target.name).map(logObject))];
+    if (action === "logs" && objects.length > 0) return { kind: "logs", objects };
+    if (action === "why" || action === "details") return target;
+    return action === "events" ? { kind: "events", object: `node/${target.name}` } : undefined;
   }
-  if (!("service" in subject)) {
-    if (verb === "events") return { kind: "events" };
-    const { namespace } = subject as { readonly namespace?: string };
-    return verb === "logs"
-      ? { kind: verb, objects: [], ...(namespace && { namespace }) }
+  if (!("service" in target)) {
+    if (action === "events") return { kind: "events" };
+    const { namespace } = target as { readonly namespace?: string };
+    return action === "logs"
+      ? { kind: action, objects: [], ...(namespace && { namespace }) }
       : undefined;
   }
-  const { service } = subject;
-  const task = subject.kind === "task" ? subject.name : undefined;
-  switch (verb) {
+  const { service } = target;
+  const task = target.kind === "task" ? target.name : undefined;
+  switch (action) {
     case "why":
-      return { kind: verb, service, ...(task && { task }) };
+      return { kind: action, service, ...(task && { task }) };
     case "history":
-      return { kind: verb, service };
+      return { kind: action, service };
     case "events":
-      return { kind: verb, object: task ? `${paramsOf(service).namespace}/${task}` : service };
+      return {
+        kind: action,
+        object: task ? `${toServiceParams(service).namespace}/${task}` : service,
+      };
     case "logs":
-      return { kind: verb, objects: [logsOf(subject)] };
+      return { kind: action, objects: [toLogTarget(target)] };
     default:
       return undefined;
   }
 }
 
 /** Returns `shop/web`, or `shop/web/2` for a task. */
-export function logsOf(place: Extract<Place, { readonly service: string }>): string {
-  if (place.kind !== "task") return place.service;
-  const { namespace, name: service } = paramsOf(place.service);
-  return logObject({ namespace, service, name: place.name });
+export function toLogTarget(route: Extract<UiRoute, { readonly service: string }>): string {
+  if (route.kind !== "task") return route.service;
+  const { namespace, name: service } = toServiceParams(route.service);
+  return logObject({ namespace, service, name: route.name });
 }
 
-export function toggled(all: readonly string[], one: string): readonly string[] {
+export function toggleItem(all: readonly string[], one: string): readonly string[] {
   return all.includes(one) ? all.filter((each) => each !== one) : [...all, one];
 }
 
-function screenAfter(page: Page, verb: Verb, subject: Subject): Partial<Screen> | undefined {
-  const { isProblemsOnly, wraps, hasTimes, chosen } = page.screen.get();
-  const ofService = typeof subject !== "number" && "service" in subject ? subject : undefined;
-  const task = shellTask(page, subject);
-  const change = changesOf(page, subject).find(({ kind }) => changeKinds[kind].verb === verb);
-  const after: Partial<Record<Verb, Partial<Screen> | undefined>> = {
+function statePatchFor(
+  dashboard: Dashboard,
+  action: KeyAction,
+  target: ActionTarget,
+): Partial<UiState> | undefined {
+  const { isProblemsOnly, wraps, hasTimes, selected } = dashboard.uiState.get();
+  const serviceRoute = typeof target !== "number" && "service" in target ? target : undefined;
+  const task = findShellTask(dashboard, target);
+  const change = listAllowedChanges(dashboard, target).find(
+    ({ kind }) => changeKinds[kind].action === action,
+  );
+  const patches: Partial<Record<KeyAction, Partial<UiState> | undefined>> = {
     goTo: { overlay: { kind: "goTo" } },
     help: { overlay: { kind: "keys" } },
     problems: { isProblemsOnly: !isProblemsOnly },
@@ -121,10 +153,17 @@ function screenAfter(page: Page, verb: Verb, subject: Subject): Partial<Screen> 
     byName: { order: "name" },
     wrap: { wraps: !wraps },
     times: { hasTimes: !hasTimes },
-    shell: task ? { shell: { task } } : ofService && { said: whyNoShell(page, ofService) },
-    details: ofService && { overlay: { kind: "details", service: ofService.service } },
-    mark: ofService?.kind === "task" ? { chosen: toggled(chosen, logsOf(ofService)) } : undefined,
+    shell: task
+      ? { shell: { task } }
+      : serviceRoute && { toast: explainNoShell(dashboard, serviceRoute) },
+    details: serviceRoute && { overlay: { kind: "details", service: serviceRoute.service } },
+    mark:
+      serviceRoute?.kind === "task"
+        ? { selected: toggleItem(selected, toLogTarget(serviceRoute)) }
+        : undefined,
   };
-  if (change === undefined) return after[verb];
-  return { overlay: { kind: "confirm", change: asRemedied(change, page.live.mirror) } };
+  if (change === undefined) return patches[action];
+  return {
+    overlay: { kind: "confirm", change: withSuggestedReplicas(change, dashboard.live.mirror) },
+  };
 }

@@ -5,12 +5,12 @@ import type {
   LiveService,
   Whoami,
 } from "../../api/contract/index.ts";
-import type { Verb } from "./keys.ts";
+import type { KeyAction } from "./keys.ts";
 import type { Mirror } from "./mirror.ts";
-import type { Place } from "./places.ts";
+import type { UiRoute } from "./places.ts";
 
 /** A change that the UIs can submit. `service` is a key such as `shop/web`, and `node` a name. */
-export type Change =
+export type UiChange =
   | { readonly kind: "scale"; readonly service: string; readonly replicas: number }
   /** Defaults to the newest revision that did not fail and has a different template. */
   | { readonly kind: "rollback"; readonly service: string; readonly revision?: number }
@@ -21,35 +21,35 @@ export type Change =
   | { readonly kind: "drain" | "resume_node" | "remove_node"; readonly node: string }
   | { readonly kind: "cancel_queued" | "apply_queued"; readonly number: number };
 
-export const mostReplicas = 10_000;
+export const maxUiReplicas = 10_000;
 
 /** The button label and shortcut action of each change. */
 export const changeKinds: Readonly<
-  Record<Change["kind"], { readonly label: string; readonly verb: Verb }>
+  Record<UiChange["kind"], { readonly label: string; readonly action: KeyAction }>
 > = {
-  scale: { label: "Scale", verb: "scale" },
-  rollback: { label: "Roll back", verb: "undo" },
-  restart: { label: "Restart", verb: "restart" },
-  stop: { label: "Stop", verb: "stop" },
-  start: { label: "Start", verb: "stop" },
-  resume_rollout: { label: "Resume", verb: "resume" },
-  remove: { label: "Remove", verb: "remove" },
-  drain: { label: "Drain", verb: "restart" },
-  resume_node: { label: "Resume", verb: "undo" },
-  remove_node: { label: "Remove", verb: "remove" },
-  cancel_queued: { label: "Discard", verb: "remove" },
-  apply_queued: { label: "Apply", verb: "resume" },
+  scale: { label: "Scale", action: "scale" },
+  rollback: { label: "Roll back", action: "undo" },
+  restart: { label: "Restart", action: "restart" },
+  stop: { label: "Stop", action: "stop" },
+  start: { label: "Start", action: "stop" },
+  resume_rollout: { label: "Resume", action: "resume" },
+  remove: { label: "Remove", action: "remove" },
+  drain: { label: "Drain", action: "restart" },
+  resume_node: { label: "Resume", action: "undo" },
+  remove_node: { label: "Remove", action: "remove" },
+  cancel_queued: { label: "Discard", action: "remove" },
+  apply_queued: { label: "Apply", action: "resume" },
 };
 
 /** Checks only the role, since a user sees only the namespaces of their token. */
-export function mayChange({ role }: Pick<Whoami, "role">, change: Change): boolean {
+export function mayChange({ role }: Pick<Whoami, "role">, change: UiChange): boolean {
   return role === "admin" || (role === "deploy" && !("node" in change));
 }
 
 /** Returns the changes that apply to a service now. Scaling starts from the current count. */
-export function changesOfService(live: LiveService): readonly Change[] {
+export function listServiceChanges(live: LiveService): readonly UiChange[] {
   const { id: service, mode, isStopped, rollout, revision, desired, completed } = live;
-  const offered: readonly (Change | false)[] = [
+  const offered: readonly (UiChange | false)[] = [
     rollout === "paused" && { kind: "resume_rollout", service },
     mode === "replicated" &&
       !isStopped && { kind: "scale", service, replicas: desired + completed },
@@ -62,38 +62,38 @@ export function changesOfService(live: LiveService): readonly Change[] {
 }
 
 /** Presets a scale change to the replica count that an alert suggests, if any. */
-export function asRemedied(change: Change, mirror: Mirror): Change {
+export function withSuggestedReplicas(change: UiChange, mirror: Mirror): UiChange {
   if (change.kind !== "scale") return change;
-  const actions = mirror.attentionOf(`service/${change.service}`).flatMap((it) => it.actions);
+  const actions = mirror.alertsOf(`service/${change.service}`).flatMap((it) => it.actions);
   const own = actions.find(({ kind, target }) => kind === "scale" && target === change.service);
   return { ...change, replicas: own?.replicas ?? change.replicas };
 }
 
-export function changesOfMachine({ name: node, eligibility }: LiveNode): readonly Change[] {
+export function listNodeChanges({ name: node, eligibility }: LiveNode): readonly UiChange[] {
   return [
     { kind: eligibility === "drain" ? "resume_node" : "drain", node },
     { kind: "remove_node", node },
   ];
 }
 
-export function changesOfWaiting({ number, state }: LiveQueuedChange): readonly Change[] {
-  const cancel: Change = { kind: "cancel_queued", number };
+export function listQueueChanges({ number, state }: LiveQueuedChange): readonly UiChange[] {
+  const cancel: UiChange = { kind: "cancel_queued", number };
   return state === "refused" ? [{ kind: "apply_queued", number }, cancel] : [cancel];
 }
 
 /** Maps an alert action to a change or a route. With neither, the UI shows its command. */
-export function meaningOf({ kind, target, replicas }: AlertAction): {
-  readonly change?: Change;
-  readonly place?: Place;
+export function resolveAlertAction({ kind, target, replicas }: AlertAction): {
+  readonly change?: UiChange;
+  readonly route?: UiRoute;
 } {
   switch (kind) {
     case "why":
-      if (target.includes("/")) return { place: { kind, service: target } };
-      return { place: target === "" ? { kind: "machines" } : { kind: "machine", name: target } };
+      if (target.includes("/")) return { route: { kind, service: target } };
+      return { route: target === "" ? { kind: "machines" } : { kind: "machine", name: target } };
     case "logs":
-      return { place: { kind, objects: [target] } };
+      return { route: { kind, objects: [target] } };
     case "doctor":
-      return { place: { kind } };
+      return { route: { kind } };
     case "scale":
       return replicas === undefined ? {} : { change: { kind, service: target, replicas } };
     case "rollback":

@@ -2,16 +2,16 @@
 
 import type { LogEntry } from "../../api/contract/index.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
-import type { LogLines } from "./log-lines.ts";
-import { keepTrying, type Lasting } from "./retry.ts";
+import type { LogBuffer } from "./log-lines.ts";
+import { type Lifetime, reconnectForever } from "./retry.ts";
 
 /** Opens a log stream, starting with the last lines or at `since`. */
-export type LogsPort = (asked: {
+export type OpenLogStream = (request: {
   readonly since: string | undefined;
   readonly signal: AbortSignal;
 }) => AsyncIterable<LogEntry>;
 
-export type LogsBreak = {
+export type LogInterruption = {
   readonly reason: string;
   /** Access was denied, so there is no retry. */
   readonly isRefused: boolean;
@@ -22,25 +22,25 @@ export type LogsBreak = {
  * Never rejects.
  */
 export function followLogs(
-  open: LogsPort,
-  lines: LogLines,
-  tell: (broken?: LogsBreak) => void,
-  lasting: Lasting,
+  open: OpenLogStream,
+  lines: LogBuffer,
+  onUpdate: (interruption?: LogInterruption) => void,
+  lifetime: Lifetime,
 ): Promise<void> {
   const attempt = async () => {
     const newest = new Map(lines.all.map((line) => [sourceOf(line), line.time]));
-    for await (const entry of open({ since: lines.all.at(-1)?.time, signal: lasting.signal })) {
+    for await (const entry of open({ since: lines.all.at(-1)?.time, signal: lifetime.signal })) {
       if (entry.time > (newest.get(sourceOf(entry)) ?? "")) lines.add(entry);
-      tell();
+      onUpdate();
     }
   };
   const refused = new AbortController();
   const onEnd = (error: unknown) => {
     if (codeOf(error) === "forbidden") refused.abort();
-    tell({ reason: messageOf(error), isRefused: refused.signal.aborted });
+    onUpdate({ reason: messageOf(error), isRefused: refused.signal.aborted });
   };
-  const signal = AbortSignal.any([lasting.signal, refused.signal]);
-  return keepTrying(attempt, onEnd, { ...lasting, signal });
+  const signal = AbortSignal.any([lifetime.signal, refused.signal]);
+  return reconnectForever(attempt, onEnd, { ...lifetime, signal });
 }
 
 function sourceOf({ namespace, task, node }: LogEntry): string {

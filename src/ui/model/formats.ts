@@ -12,60 +12,60 @@ import {
 } from "../../lib/units.ts";
 
 /** The placeholder for a missing value, which must not be shown as 0. */
-export const unknown = "-";
+export const missingValue = "-";
 
-type Figure = number | null | undefined;
+type MaybeNumber = number | null | undefined;
 
-function known(format: (figure: number) => string): (figure: Figure) => string {
-  return (figure) => (figure === null || figure === undefined ? unknown : format(figure));
+function orPlaceholder(format: (value: number) => string): (value: MaybeNumber) => string {
+  return (value) => (value === null || value === undefined ? missingValue : format(value));
 }
 
 /** Binary units: `96M`, `1.5G`. */
-export const sizeText: (bytes: Figure) => string = known(formatBytesCompact);
+export const formatSizeCell: (bytes: MaybeNumber) => string = orPlaceholder(formatBytesCompact);
 
 /** Formats millicores as cores: `0.02`, `1.50`, `12.0`. */
-export const cpuText: (millis: Figure) => string = known(formatCpuUsage);
+export const formatCpuCell: (millis: MaybeNumber) => string = orPlaceholder(formatCpuUsage);
 
 /** Shows `<0.01` instead of `0.00`, which would suggest that nothing is running. */
-export const cpuUseText: (millis: Figure) => string = known((millis) =>
-  millis < 5 ? "<0.01" : cpuText(millis),
+export const formatCpuUseCell: (millis: MaybeNumber) => string = orPlaceholder((millis) =>
+  millis < 5 ? "<0.01" : formatCpuCell(millis),
 );
 
 /** For reservations and capacities: `0.5`, `4`. */
-export const coresText: (millis: Figure) => string = known(formatCpusCompact);
+export const formatCoresCell: (millis: MaybeNumber) => string = orPlaceholder(formatCpusCompact);
 
 /** A per-second rate without its unit: `0.4`, `182`, `1.2k`. A nonzero rate never rounds to 0. */
-export const rateText: (perSecond: Figure) => string = known((rate) => {
+export const formatRateCell: (perSecond: MaybeNumber) => string = orPlaceholder((rate) => {
   if (rate > 0 && rate < 0.05) return "<0.1";
   return rate < 999.5 ? formatNumber(rate) : `${formatNumber(rate / 1_000)}k`;
 });
 
-export const throughputText: (bytesPerSecond: Figure) => string = known(
-  (bytes) => `${sizeText(bytes)}/s`,
+export const formatThroughputCell: (bytesPerSecond: MaybeNumber) => string = orPlaceholder(
+  (bytes) => `${formatSizeCell(bytes)}/s`,
 );
 
 /** `38ms`, `1.2s`. */
-export const latencyText: (ms: Figure) => string = known(formatLatency);
+export const formatLatencyCell: (ms: MaybeNumber) => string = orPlaceholder(formatLatency);
 
-export const percentText: (percent: Figure) => string = known((percent) =>
+export const formatPercentCell: (percent: MaybeNumber) => string = orPlaceholder((percent) =>
   percent > 0 && percent < 0.05 ? "<0.1%" : `${formatNumber(percent)}%`,
 );
 
-export function ageText(since: string | null, nowMs: number): string {
-  return since === null ? unknown : formatDurationCompact(nowMs - msOf(since));
+export function formatAgeCell(since: string | null, nowMs: number): string {
+  return since === null ? missingValue : formatDurationCompact(nowMs - parseTimeMs(since));
 }
 
 /** Parses an RFC 3339 time. */
-export function msOf(time: string): number {
+export function parseTimeMs(time: string): number {
   return Date.parse(time);
 }
 
 /** Shortens the digest to 12 characters. */
-export function shortImage(image: string): string {
+export function shortenImageDigest(image: string): string {
   return image.replace(/(@(?:sha256|content):[a-f0-9]{12})[a-f0-9]+$/, "$1");
 }
 
 /** Drops the digest if there is a tag. */
-export function imageText(image: string): string {
-  return shortImage(image.replace(/(:[^/:@]+)@.*$/, "$1"));
+export function formatImageCell(image: string): string {
+  return shortenImageDigest(image.replace(/(:[^/:@]+)@.*$/, "$1"));
 }

@@ -3,76 +3,82 @@
  * It also runs in browsers, so it imports only types from the API.
  */
 
-export { mergedFindings, needsOf } from "./causes.ts";
+export { findServiceAlerts, mergeFindings } from "./causes.ts";
 export {
-  asRemedied,
-  type Change,
   changeKinds,
-  changesOfMachine,
-  changesOfService,
-  changesOfWaiting,
+  listNodeChanges,
+  listQueueChanges,
+  listServiceChanges,
+  maxUiReplicas,
   mayChange,
-  meaningOf,
-  mostReplicas,
+  resolveAlertAction,
+  type UiChange,
+  withSuggestedReplicas,
 } from "./changes.ts";
-export { filterOf, searched } from "./filter.ts";
-export { followLogs, type LogsBreak, type LogsPort } from "./follow-logs.ts";
+export { compileFilter, searchableText } from "./filter.ts";
+export { followLogs, type LogInterruption, type OpenLogStream } from "./follow-logs.ts";
 export {
-  ageText,
-  coresText,
-  cpuText,
-  cpuUseText,
-  imageText,
-  latencyText,
-  msOf,
-  percentText,
-  rateText,
-  shortImage,
-  sizeText,
-  throughputText,
-  unknown,
+  formatAgeCell,
+  formatCoresCell,
+  formatCpuCell,
+  formatCpuUseCell,
+  formatImageCell,
+  formatLatencyCell,
+  formatPercentCell,
+  formatRateCell,
+  formatSizeCell,
+  formatThroughputCell,
+  missingValue,
+  parseTimeMs,
+  shortenImageDigest,
 } from "./formats.ts";
-export { type Destination, destinations, namespacesOf } from "./go-to.ts";
-export { bindings, type Verb, verbOf, verbs } from "./keys.ts";
-export { type Condition, type Link, Live, type WatchPort } from "./live.ts";
-export { type LogLine, LogLines } from "./log-lines.ts";
+export { type Destination, findDestinations, listMirrorNamespaces } from "./go-to.ts";
+export { findKeyAction, type KeyAction, keyActions, keyBindings } from "./keys.ts";
+export { type Condition, type ConnectionState, type OpenWatch, WatchClient } from "./live.ts";
+export { LogBuffer, type LogLine } from "./log-lines.ts";
 export { Mirror, newestFirst } from "./mirror.ts";
 export { type NamespaceRow, namespaceRows } from "./namespaces.ts";
-export { logObject, objectName, paramsOf, serviceOf, taskObject } from "./objects.ts";
-export { crumbsOf, type Place, placeOfObject, placeOfTask, taskAt } from "./places.ts";
+export { logObject, objectName, serviceOf, taskObject, toServiceParams } from "./objects.ts";
 export {
-  FigureIndex,
-  failedShare,
-  figuresEveryMs,
+  listBreadcrumbs,
+  resolveTaskRoute,
+  routeToObject,
+  routeToTask,
+  type UiRoute,
+} from "./places.ts";
+export {
+  failurePercent,
+  MetricsIndex,
+  metricsIntervalMs,
   type Polled,
   poll,
-  pollFigures,
+  pollMetrics,
 } from "./polling.ts";
-export { type Question, questionOf } from "./questions.ts";
-export { keepTrying, type Lasting } from "./retry.ts";
+export { type Confirmation, prepareConfirmation } from "./questions.ts";
+export { type Lifetime, reconnectForever } from "./retry.ts";
 export { byName, SortedRows } from "./sorted-rows.ts";
 export {
   clusterName,
-  firstService,
-  isMachineTroubled,
-  isServiceTroubled,
-  isTaskTroubled,
-  linkText,
+  computeTotals,
+  describeConnection,
+  describeNodeState,
+  describeServiceState,
+  describeTaskState,
+  describeTaskWithAlerts,
+  firstServiceHint,
+  formatPendingCount,
+  formatSortedNames,
+  formatTaskCounts,
+  hasNodeProblem,
+  hasServiceProblem,
+  hasTaskProblem,
+  listTaskMarks,
   type Mark,
-  machineState,
-  marks,
-  marksOf,
-  mostMarks,
-  namesText,
+  maxMarks,
   type Phrase,
-  serviceState,
-  shownState,
+  problemsFirst,
+  summarizeHealth,
   type TaskState,
   type Tone,
-  taskState,
-  tasksText,
-  titleOf,
-  totalsOf,
-  troubleFirst,
-  unplacedText,
+  taskMarks,
 } from "./words.ts";

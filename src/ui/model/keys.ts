@@ -1,6 +1,6 @@
 // The key bindings of the dashboard and the terminal UI.
 
-import type { Place } from "./places.ts";
+import type { UiRoute } from "./places.ts";
 
 type Binding = {
   /** The first is displayed. Characters are literal, and other keys are named, as `ctrl-d`. */
@@ -8,7 +8,7 @@ type Binding = {
   readonly label: string;
   readonly group: "move" | "inspect" | "views" | "logs" | "change";
   /** Set for keys that navigate. */
-  readonly place?: Place;
+  readonly route?: UiRoute;
 };
 
 const table = {
@@ -36,12 +36,12 @@ const table = {
   byMemory: { keys: ["M"], label: "sort by memory", group: "inspect" },
   byName: { keys: ["N"], label: "sort by name", group: "inspect" },
 
-  overview: { keys: ["1"], label: "overview", group: "views", place: { kind: "overview" } },
-  services: { keys: ["2"], label: "services", group: "views", place: { kind: "services" } },
-  tasks: { keys: ["3"], label: "tasks", group: "views", place: { kind: "tasks" } },
-  nodes: { keys: ["4"], label: "nodes", group: "views", place: { kind: "machines" } },
-  allEvents: { keys: ["5"], label: "events", group: "views", place: { kind: "events" } },
-  allLogs: { keys: ["6"], label: "logs", group: "views", place: { kind: "logs", objects: [] } },
+  overview: { keys: ["1"], label: "overview", group: "views", route: { kind: "overview" } },
+  services: { keys: ["2"], label: "services", group: "views", route: { kind: "services" } },
+  tasks: { keys: ["3"], label: "tasks", group: "views", route: { kind: "tasks" } },
+  nodes: { keys: ["4"], label: "nodes", group: "views", route: { kind: "machines" } },
+  allEvents: { keys: ["5"], label: "events", group: "views", route: { kind: "events" } },
+  allLogs: { keys: ["6"], label: "logs", group: "views", route: { kind: "logs", objects: [] } },
 
   wrap: { keys: ["w"], label: "wrap", group: "logs" },
   times: { keys: ["t"], label: "times", group: "logs" },
@@ -54,16 +54,18 @@ const table = {
   remove: { keys: ["ctrl-d"], label: "remove", group: "change" },
 } as const satisfies Readonly<Record<string, Binding>>;
 
-export type Verb = keyof typeof table;
+export type KeyAction = keyof typeof table;
 
 /** Follows k9s where it has a binding. A key of the `change` group only opens a confirmation. */
-export const bindings: Readonly<Record<Verb, Binding>> = table;
+export const keyBindings: Readonly<Record<KeyAction, Binding>> = table;
 
-export const verbs: readonly Verb[] = Object.keys(table) as Verb[];
+export const keyActions: readonly KeyAction[] = Object.keys(table) as KeyAction[];
 
 /** In logs, `w` toggles wrapping, as in k9s. */
-export function verbOf(key: string, place: Place): Verb | undefined {
-  const bound = verbs.filter((verb) => bindings[verb].keys.includes(key));
-  const ofLogs = bound.find((verb) => bindings[verb].group === "logs");
-  return place.kind === "logs" ? (ofLogs ?? bound[0]) : bound.find((verb) => verb !== ofLogs);
+export function findKeyAction(key: string, route: UiRoute): KeyAction | undefined {
+  const bound = keyActions.filter((action) => keyBindings[action].keys.includes(key));
+  const logAction = bound.find((action) => keyBindings[action].group === "logs");
+  return route.kind === "logs"
+    ? (logAction ?? bound[0])
+    : bound.find((action) => action !== logAction);
 }

@@ -5,26 +5,26 @@ import type { LogEntry } from "../../api/contract/index.ts";
 /** `id` increases in arrival order. */
 export type LogLine = LogEntry & { readonly id: number };
 
-const mostLines = 10_000;
-const longestLine = 4_096;
+const defaultCapacity = 10_000;
+const maxLineLength = 4_096;
 
 /** ANSI escape sequences for colours, cursor movement, titles and links. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern matches escape sequences
 const escapes = /\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[()][0-9A-Z])/g;
 
 /** Holds at most about 40 MB. */
-export class LogLines {
+export class LogBuffer {
   /** Oldest first. Mutated in place. */
   readonly all: LogLine[] = [];
   /** The number of evicted lines. */
   dropped = 0;
   /** Unreachable nodes, whose lines are missing. */
   readonly missing: Set<string> = new Set();
-  readonly #most: number;
+  readonly #capacity: number;
   #count = 0;
 
-  constructor(most: number = mostLines) {
-    this.#most = most;
+  constructor(capacity: number = defaultCapacity) {
+    this.#capacity = capacity;
   }
 
   add(entry: LogEntry): void {
@@ -35,16 +35,16 @@ export class LogLines {
     }
     this.missing.delete(entry.node);
     this.#count += 1;
-    const line = { ...entry, text: textOf(entry.text), id: this.#count };
-    this.all.splice(this.placeAfter(entry.time), 0, line);
+    const line = { ...entry, text: sanitize(entry.text), id: this.#count };
+    this.all.splice(this.indexAfter(entry.time), 0, line);
     // Evict a tenth at a time, since removing from the front shifts the whole array.
-    if (this.all.length > this.#most) {
-      this.dropped += this.all.splice(0, Math.ceil(this.#most / 10)).length;
+    if (this.all.length > this.#capacity) {
+      this.dropped += this.all.splice(0, Math.ceil(this.#capacity / 10)).length;
     }
   }
 
   /** The index of the first line that is later than `time`. */
-  placeAfter(time: string): number {
+  indexAfter(time: string): number {
     let [low, high] = [0, this.all.length];
     while (low < high) {
       const middle = (low + high) >>> 1;
@@ -55,10 +55,10 @@ export class LogLines {
   }
 }
 
-function textOf(printed: string): string {
+function sanitize(printed: string): string {
   const text = printed.replace(escapes, "").replace(/\r$/, "");
-  if (text.length <= longestLine) return text;
+  if (text.length <= maxLineLength) return text;
   // Copied, because a slice would keep the whole string in memory.
-  const kept = [...text.slice(0, longestLine).toWellFormed()].join("");
-  return `${kept} [${text.length - longestLine} more characters]`;
+  const kept = [...text.slice(0, maxLineLength).toWellFormed()].join("");
+  return `${kept} [${text.length - maxLineLength} more characters]`;
 }

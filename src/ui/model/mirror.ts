@@ -10,12 +10,12 @@ import type {
   LiveTask,
   WatchDocument,
 } from "../../api/contract/index.ts";
-import { isGivenUp, serviceOf } from "./objects.ts";
+import { isTaskLost, serviceOf } from "./objects.ts";
 import { byName, byText, GroupedRows, type Order, type Rows, SortedRows } from "./sorted-rows.ts";
 
 /** Stopping tasks sort last within their service, and lost tasks last overall. */
 const taskOrder: Order<LiveTask> = (a, b) =>
-  Number(isGivenUp(a)) - Number(isGivenUp(b)) ||
+  Number(isTaskLost(a)) - Number(isTaskLost(b)) ||
   byName(a.namespace, b.namespace) ||
   byName(a.service, b.service) ||
   byText(a.desired, b.desired) ||
@@ -23,7 +23,7 @@ const taskOrder: Order<LiveTask> = (a, b) =>
   byName(a.name, b.name) ||
   byText(a.createdAt, b.createdAt);
 
-const attentionOrder: Order<Alert> = (a, b) =>
+const alertOrder: Order<Alert> = (a, b) =>
   byText(a.severity, b.severity) || byName(a.object, b.object);
 
 /**
@@ -36,40 +36,40 @@ export class Mirror {
   /** The index from which the watch resumes. */
   index: string | undefined;
 
-  readonly #attention = new SortedRows(attentionOrder);
+  readonly #alerts = new SortedRows(alertOrder);
   readonly #services = new SortedRows<LiveService>(
     (a, b) => byName(a.namespace, b.namespace) || byName(a.name, b.name),
   );
   readonly #tasks = new SortedRows(taskOrder);
   readonly #nodes = new SortedRows<LiveNode>((a, b) => byName(a.name, b.name));
-  readonly #intents = new SortedRows<LiveQueuedChange>((a, b) => a.number - b.number);
+  readonly #queuedChanges = new SortedRows<LiveQueuedChange>((a, b) => a.number - b.number);
   readonly #events = new SortedRows<EventView>(newestFirst);
-  readonly #attentionByObject = new GroupedRows(({ object }) => object, attentionOrder);
+  readonly #alertsByObject = new GroupedRows(({ object }) => object, alertOrder);
   readonly #tasksByService = new GroupedRows(serviceOf, taskOrder);
   readonly #tasksByNode = new GroupedRows(({ node }) => node, taskOrder);
 
   /** Sorted by severity, worst first. */
-  readonly attention: Rows<Alert> = this.#attention;
+  readonly alerts: Rows<Alert> = this.#alerts;
   readonly services: Rows<LiveService> = this.#services;
   readonly tasks: Rows<LiveTask> = this.#tasks;
   readonly nodes: Rows<LiveNode> = this.#nodes;
-  readonly intents: Rows<LiveQueuedChange> = this.#intents;
+  readonly queuedChanges: Rows<LiveQueuedChange> = this.#queuedChanges;
   /** Newest first. */
   readonly events: Rows<EventView> = this.#events;
 
   /** Takes a key such as `shop/web`. */
   tasksOf(service: string): readonly LiveTask[] {
-    return this.#tasksByService.of(service);
+    return this.#tasksByService.get(service);
   }
 
   /** Takes a node name. */
   tasksOn(node: string): readonly LiveTask[] {
-    return this.#tasksByNode.of(node);
+    return this.#tasksByNode.get(node);
   }
 
   /** Takes `service/shop/web`, `node/n1` or `cluster`. */
-  attentionOf(object: string): readonly Alert[] {
-    return this.#attentionByObject.of(object);
+  alertsOf(object: string): readonly Alert[] {
+    return this.#alertsByObject.get(object);
   }
 
   nodeNamed(name: string): LiveNode | undefined {
@@ -77,15 +77,18 @@ export class Mirror {
   }
 
   apply(document: WatchDocument): void {
-    const isWhole = document.kind === "snapshot";
+    const isSnapshot = document.kind === "snapshot";
     this.index = document.index;
     this.cluster = document.cluster ?? this.cluster;
-    change(this.#attention, document.attention, isWhole, [this.#attentionByObject]);
-    change(this.#services, document.services, isWhole);
-    change(this.#tasks, document.tasks, isWhole, [this.#tasksByService, this.#tasksByNode]);
-    change(this.#nodes, document.nodes, isWhole);
-    change(this.#intents, document.intents, isWhole);
-    change(this.#events, document.events, isWhole);
+    applyChanges(this.#alerts, document.attention, isSnapshot, [this.#alertsByObject]);
+    applyChanges(this.#services, document.services, isSnapshot);
+    applyChanges(this.#tasks, document.tasks, isSnapshot, [
+      this.#tasksByService,
+      this.#tasksByNode,
+    ]);
+    applyChanges(this.#nodes, document.nodes, isSnapshot);
+    applyChanges(this.#queuedChanges, document.intents, isSnapshot);
+    applyChanges(this.#events, document.events, isSnapshot);
   }
 }
 
@@ -93,13 +96,13 @@ export function newestFirst(a: EventView, b: EventView): number {
   return byText(b.time, a.time) || b.index - a.index;
 }
 
-function change<T extends { readonly id: string }>(
+function applyChanges<T extends { readonly id: string }>(
   rows: SortedRows<T>,
   changes: { readonly put: readonly T[]; readonly gone: readonly string[] } | undefined,
-  isWhole: boolean,
+  isSnapshot: boolean,
   indexes: readonly GroupedRows<T>[] = [],
 ): void {
-  if (isWhole) for (const each of [rows, ...indexes]) each.clear();
+  if (isSnapshot) for (const each of [rows, ...indexes]) each.clear();
   for (const id of changes?.gone ?? []) {
     for (const index of indexes) index.replace(rows.get(id), undefined);
     rows.remove(id);

@@ -14,16 +14,16 @@ export type NamespaceRow = {
   readonly running: number;
   readonly desired: number;
   /** Worst first. */
-  readonly needs: readonly Alert[];
+  readonly alerts: readonly Alert[];
 };
 
-export function namespaceRows({ services, attention }: Mirror): readonly NamespaceRow[] {
-  const needs = Map.groupBy(attention.all, ({ namespace }) => namespace);
+export function namespaceRows({ services, alerts }: Mirror): readonly NamespaceRow[] {
+  const byNamespace = Map.groupBy(alerts.all, ({ namespace }) => namespace);
   return [...Map.groupBy(services.all, ({ namespace }) => namespace)].map(([id, own]) => ({
     id,
     services: own,
     running: own.reduce((sum, { running, desired }) => sum + Math.min(running, desired), 0),
     desired: own.reduce((sum, { desired }) => sum + desired, 0),
-    needs: needs.get(id) ?? [],
+    alerts: byNamespace.get(id) ?? [],
   }));
 }

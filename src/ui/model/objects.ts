@@ -8,17 +8,20 @@ export function serviceOf({ namespace, service }: Pick<LiveTask, "namespace" | "
 }
 
 /** The task should run, but its node does not report on it. */
-export function isUnheard({ desired, status }: LiveTask): boolean {
+export function isTaskUnreachable({ desired, status }: LiveTask): boolean {
   return desired === "running" && status === "unknown";
 }
 
 /** The task was stopped, but its node cannot confirm that it has ended. */
-export function isGivenUp({ desired, status }: LiveTask): boolean {
+export function isTaskLost({ desired, status }: LiveTask): boolean {
   return desired === "stopped" && status === "unknown";
 }
 
 /** Splits a service key into API path parameters. */
-export function paramsOf(service: string): { readonly namespace: string; readonly name: string } {
+export function toServiceParams(service: string): {
+  readonly namespace: string;
+  readonly name: string;
+} {
   const [namespace = "", name = ""] = service.split("/");
   return { namespace, name };
 }

@@ -5,7 +5,7 @@ import { objectName, serviceOf } from "./objects.ts";
  * A screen of the UIs, with its parameters. `service` is a key such as `shop/web`. The kinds appear
  * in dashboard URLs: `machine` is a node, and `waiting` the change queue.
  */
-export type Place =
+export type UiRoute =
   | { readonly kind: "overview" }
   | { readonly kind: "namespaces" }
   | { readonly kind: "services"; readonly namespace?: string }
@@ -36,26 +36,26 @@ export type Place =
   | { readonly kind: "waiting" }
   | { readonly kind: "doctor" };
 
-export function placeOfTask(task: LiveTask): Place {
+export function routeToTask(task: LiveTask): UiRoute {
   return { kind: "task", service: serviceOf(task), name: task.name, id: task.id };
 }
 
 /** Resolves a task route to that task, or to its replacement. */
-export function taskAt(
+export function resolveTaskRoute(
   { name, id }: { readonly name: string; readonly id?: string },
-  ofService: readonly LiveTask[],
+  serviceTasks: readonly LiveTask[],
 ): LiveTask | undefined {
   return (
-    ofService.find((task) => task.id === id) ??
-    ofService.findLast((task) => task.name === name && task.desired === "running") ??
-    ofService.findLast((task) => task.name === name)
+    serviceTasks.find((task) => task.id === id) ??
+    serviceTasks.findLast((task) => task.name === name && task.desired === "running") ??
+    serviceTasks.findLast((task) => task.name === name)
   );
 }
 
 /**
  * Takes `service/shop/web`, `task/shop/web.2` or `node/n1`. Anything else leads to the node list.
  */
-export function placeOfObject(object: string): Place {
+export function routeToObject(object: string): UiRoute {
   const rest = objectName(object);
   if (object.startsWith("service/")) return { kind: "service", service: rest };
   if (object.startsWith("node/")) return { kind: "machine", name: rest };
@@ -64,31 +64,31 @@ export function placeOfObject(object: string): Place {
 }
 
 /** Returns breadcrumbs such as `services`, `shop/web`, `why`. */
-export function crumbsOf(place: Place): readonly string[] {
-  const some = (...words: (string | undefined)[]) => words.filter((word) => word !== undefined);
-  switch (place.kind) {
+export function listBreadcrumbs(route: UiRoute): readonly string[] {
+  const defined = (...words: (string | undefined)[]) => words.filter((word) => word !== undefined);
+  switch (route.kind) {
     case "services":
     case "tasks":
-      return some(place.kind, place.namespace);
+      return defined(route.kind, route.namespace);
     case "service":
-      return ["services", place.service];
+      return ["services", route.service];
     case "task":
-      return ["services", place.service, place.name];
+      return ["services", route.service, route.name];
     case "machines":
       return ["nodes"];
     case "machine":
-      return ["nodes", place.name];
+      return ["nodes", route.name];
     case "events":
-      return some("events", place.object);
+      return defined("events", route.object);
     case "logs":
-      return some("logs", place.objects.join(", ") || place.namespace, place.container);
+      return defined("logs", route.objects.join(", ") || route.namespace, route.container);
     case "history":
-      return ["services", place.service, "history"];
+      return ["services", route.service, "history"];
     case "why":
-      return some("services", place.service, place.task, "why");
+      return defined("services", route.service, route.task, "why");
     case "waiting":
       return ["queued changes"];
     default:
-      return [place.kind];
+      return [route.kind];
   }
 }

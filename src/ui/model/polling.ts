@@ -2,25 +2,25 @@
 
 import type { LiveTask, MetricsView, MetricValues } from "../../api/contract/index.ts";
 import { backoffMs, messageOf } from "../../lib/index.ts";
-import { msOf, percentText } from "./formats.ts";
+import { formatPercentCell, parseTimeMs } from "./formats.ts";
 import { objectName } from "./objects.ts";
-import type { Lasting } from "./retry.ts";
+import type { Lifetime } from "./retry.ts";
 
 /** The nodes' sampling interval. */
-export const figuresEveryMs = 10_000;
+export const metricsIntervalMs = 10_000;
 /** Nodes sample at multiples of ten seconds, and all have finished this much later. */
-const measuredMs = 800;
+const samplingDelayMs = 800;
 /** Keeps a timer that fires early from polling twice. */
-const spareMs = 200;
+const marginMs = 200;
 
 export type Polled<T> =
   | { readonly value: T; readonly error?: undefined }
   | { readonly value?: undefined; readonly error: string };
 
-type Pace<T> = Lasting & {
+type PollOptions<T> = Lifetime & {
   readonly everyMs: number;
   /** Overrides `everyMs`, for a response that indicates when new data is due. */
-  readonly pauseAfter?: (answer: T) => number;
+  readonly pauseAfter?: (response: T) => number;
 };
 
 /**
@@ -28,18 +28,18 @@ type Pace<T> = Lasting & {
  * aborts, and never rejects.
  */
 export async function poll<T>(
-  ask: (signal: AbortSignal) => Promise<T>,
-  tell: (polled: Polled<T>) => void,
-  { clock, signal, everyMs, pauseAfter = () => everyMs }: Pace<T>,
+  load: (signal: AbortSignal) => Promise<T>,
+  onResult: (polled: Polled<T>) => void,
+  { clock, signal, everyMs, pauseAfter = () => everyMs }: PollOptions<T>,
 ): Promise<void> {
   let failures = 0;
   while (!signal.aborted) {
-    const polled: Polled<T> = await ask(signal).then(
+    const polled: Polled<T> = await load(signal).then(
       (value) => ({ value }),
       (error: unknown) => ({ error: messageOf(error) }),
     );
     if (signal.aborted) return;
-    tell(polled);
+    onResult(polled);
     failures = polled.error === undefined ? 0 : failures + 1;
     const pauseMs =
       polled.error === undefined
@@ -50,12 +50,12 @@ export async function poll<T>(
 }
 
 /** Null if there are no requests. */
-export function failedShare(failures?: number | null, requests?: number | null): number | null {
+export function failurePercent(failures?: number | null, requests?: number | null): number | null {
   return requests && typeof failures === "number" ? (100 * failures) / requests : null;
 }
 
 /** The latest metrics by object. Empty if there is no response. */
-export class FigureIndex {
+export class MetricsIndex {
   readonly #rows: ReadonlyMap<string, MetricValues>;
   /** Nodes whose metrics are missing. */
   readonly unreachable: readonly string[];
@@ -72,21 +72,21 @@ export class FigureIndex {
         .filter(({ object }) => object.startsWith("service/"))
         .map(({ object, failuresPerSecond, requestsPerSecond }) => ({
           service: objectName(object),
-          share: failedShare(failuresPerSecond, requestsPerSecond) ?? 0,
+          share: failurePercent(failuresPerSecond, requestsPerSecond) ?? 0,
         }))
         .filter(({ share }) => share >= 1)
         .sort((a, b) => b.share - a.share)
-        .map(({ service, share }) => [service, `${percentText(share)} of requests fail`]),
+        .map(({ service, share }) => [service, `${formatPercentCell(share)} of requests fail`]),
     );
   }
 
   /** `service/shop/web`, `node/n1` or `route/shop.example/api`. */
-  of(object: string): MetricValues | undefined {
+  get(object: string): MetricValues | undefined {
     return this.#rows.get(object);
   }
 
   /** Looks up by id, since two tasks share a name during an update. */
-  ofTask({ id }: Pick<LiveTask, "id">): MetricValues | undefined {
+  forTask({ id }: Pick<LiveTask, "id">): MetricValues | undefined {
     return this.#rows.get(id);
   }
 }
@@ -95,15 +95,15 @@ export class FigureIndex {
  * Polls just after each sample. A failed poll yields an empty index, so stale metrics are never
  * shown.
  */
-export function pollFigures(
-  ask: (signal: AbortSignal) => Promise<MetricsView>,
-  tell: (figures: FigureIndex) => void,
-  lasting: Lasting,
+export function pollMetrics(
+  load: (signal: AbortSignal) => Promise<MetricsView>,
+  onResult: (metrics: MetricsIndex) => void,
+  lifetime: Lifetime,
 ): Promise<void> {
-  return poll(ask, ({ value }) => tell(new FigureIndex(value)), {
-    ...lasting,
-    everyMs: figuresEveryMs,
+  return poll(load, ({ value }) => onResult(new MetricsIndex(value)), {
+    ...lifetime,
+    everyMs: metricsIntervalMs,
     pauseAfter: ({ time }) =>
-      figuresEveryMs - ((msOf(time) - measuredMs) % figuresEveryMs) + spareMs,
+      metricsIntervalMs - ((parseTimeMs(time) - samplingDelayMs) % metricsIntervalMs) + marginMs,
   });
 }

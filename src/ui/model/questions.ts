@@ -2,14 +2,20 @@ import type { ApiClient } from "../../api/client/client.ts";
 import type { LiveService, WhatIfView } from "../../api/contract/index.ts";
 import { CodedError, codeOf, messageOf, pluralize } from "../../lib/index.ts";
 import { type ChangeLine, pairChangeLines } from "../../model/reasons/legacy/change-lines.ts";
-import { type Change, changeKinds, mostReplicas } from "./changes.ts";
-import { effectOf, ownPart, plain, some, warning } from "./effects.ts";
+import { changeKinds, maxUiReplicas, type UiChange } from "./changes.ts";
+import {
+  describePlanEffect,
+  formatDistinctNames,
+  plainPhrase,
+  subtractBaseline,
+  warningPhrase,
+} from "./effects.ts";
 import type { Mirror } from "./mirror.ts";
-import { paramsOf, serviceOf } from "./objects.ts";
+import { serviceOf, toServiceParams } from "./objects.ts";
 import type { Phrase } from "./words.ts";
 
 /** The content of a confirmation dialog: a change, its predicted effect, and how to submit it. */
-export type Question = {
+export type Confirmation = {
   /** Names the object: `Scale shop/web from 3 to 5?` */
   readonly title: string;
   /** The label of the confirm button. */
@@ -26,36 +32,39 @@ export type Question = {
   perform(signal: AbortSignal): Promise<string>;
 };
 
-type Asking = {
+type Context = {
   readonly client: Pick<ApiClient, "call">;
   readonly mirror: Mirror;
   readonly signal: AbortSignal;
 };
 
-type Draft = Omit<Question, "label" | "perform"> & {
+type Draft = Omit<Confirmation, "label" | "perform"> & {
   readonly done: string;
   readonly send: (signal: AbortSignal) => Promise<unknown>;
 };
 
 const query = { queue: "true" } as const;
-const nothingSupposed = { services: [], scale: [], kill: [], addNodes: [] };
+const emptyScenario = { services: [], scale: [], kill: [], addNodes: [] };
 
 /**
  * Previews a change without making it. `perform` is conditional on the service's current version,
  * so the cluster rejects it after a concurrent change.
  * @throws CodedError if the change is not possible
  */
-export async function questionOf(change: Change, asking: Asking): Promise<Question> {
-  const { done, send, ...question } = await draftOf(change, asking);
-  const isKept = "service" in change && change.kind !== "resume_rollout";
-  const waits = isKept && asking.mirror.cluster?.quorum.hasQuorum === false;
+export async function prepareConfirmation(
+  change: UiChange,
+  context: Context,
+): Promise<Confirmation> {
+  const { done, send, ...confirmation } = await draftChange(change, context);
+  const canQueue = "service" in change && change.kind !== "resume_rollout";
+  const willQueue = canQueue && context.mirror.cluster?.quorum.hasQuorum === false;
   return {
-    ...question,
+    ...confirmation,
     label: changeKinds[change.kind].label,
     effect: [
-      ...(waits ? [warning("It will be queued until there is a quorum.")] : []),
-      ...("service" in change ? queuedFor(change.service, asking.mirror) : []),
-      ...question.effect,
+      ...(willQueue ? [warningPhrase("It will be queued until there is a quorum.")] : []),
+      ...("service" in change ? warnOfQueuedChanges(change.service, context.mirror) : []),
+      ...confirmation.effect,
     ],
     perform: (signal) =>
       send(signal).then(
@@ -66,76 +75,83 @@ export async function questionOf(change: Change, asking: Asking): Promise<Questi
 }
 
 /** The preview uses the committed state, which queued changes will modify first. */
-function queuedFor(service: string, { intents }: Mirror): readonly Phrase[] {
-  return intents.all
+function warnOfQueuedChanges(service: string, { queuedChanges }: Mirror): readonly Phrase[] {
+  return queuedChanges.all
     .filter(({ state, services }) => state === "waiting" && services.includes(service))
     .map(({ change }) =>
-      warning(`"${change}" is already queued, and is not included in this preview.`),
+      warningPhrase(`"${change}" is already queued, and is not included in this preview.`),
     );
 }
 
-async function draftOf(change: Change, asking: Asking): Promise<Draft> {
-  if ("node" in change) return await aboutMachine(change, asking);
-  if ("number" in change) return aboutWaiting(change, asking);
-  const service = asking.mirror.services.get(change.service) ?? gone(`service ${change.service}`);
-  if (change.kind === "scale") return await scaling(service, change.replicas, asking);
-  if (change.kind === "rollback") return await goingBack(service, change.revision, asking);
-  return steering(service, change.kind, asking);
+async function draftChange(change: UiChange, context: Context): Promise<Draft> {
+  if ("node" in change) return await draftNodeChange(change, context);
+  if ("number" in change) return draftQueueChange(change, context);
+  const service =
+    context.mirror.services.get(change.service) ?? throwNotFound(`service ${change.service}`);
+  if (change.kind === "scale") return await draftScale(service, change.replicas, context);
+  if (change.kind === "rollback") return await draftRollback(service, change.revision, context);
+  return draftServiceAction(service, change.kind, context);
 }
 
-function gone(what: string): never {
+function throwNotFound(what: string): never {
   throw new CodedError("not_found", `The ${what} no longer exists.`);
 }
 
 /** Plans a scenario, without the moves that would happen anyway. */
-async function planOf(
-  supposed: object,
-  { client, signal }: Asking,
-  emptied?: string,
+async function planScenario(
+  scenario: object,
+  { client, signal }: Context,
+  drainedNode?: string,
 ): Promise<WhatIfView> {
-  const plan = await client.call("whatIf", { body: { ...nothingSupposed, ...supposed }, signal });
+  const plan = await client.call("whatIf", { body: { ...emptyScenario, ...scenario }, signal });
   if (plan.services.length === 0) return plan;
-  return ownPart(plan, await client.call("whatIf", { body: nothingSupposed, signal }), emptied);
+  return subtractBaseline(
+    plan,
+    await client.call("whatIf", { body: emptyScenario, signal }),
+    drainedNode,
+  );
 }
 
-async function scaling(
+async function draftScale(
   { id, desired, completed, version }: LiveService,
   replicas: number,
-  asking: Asking,
+  context: Context,
 ): Promise<Draft> {
-  if (!Number.isInteger(replicas) || replicas < 0 || replicas > mostReplicas) {
+  if (!Number.isInteger(replicas) || replicas < 0 || replicas > maxUiReplicas) {
     throw new CodedError(
       "invalid",
-      `The replica count must be a whole number from 0 to ${mostReplicas}.`,
+      `The replica count must be a whole number from 0 to ${maxUiReplicas}.`,
     );
   }
-  const params = paramsOf(id);
-  const plan = await planOf({ scale: [{ ...params, replicas }] }, asking);
-  const effect = effectOf(plan, (each) => each === id);
+  const params = toServiceParams(id);
+  const plan = await planScenario({ scale: [{ ...params, replicas }] }, context);
+  const effect = describePlanEffect(plan, (each) => each === id);
   return {
     title: `Scale ${id} from ${desired + completed} to ${replicas}?`,
-    effect: effect.length > 0 ? effect : [plain("No task starts or stops.")],
+    effect: effect.length > 0 ? effect : [plainPhrase("No task starts or stops.")],
     command: `skein scale ${id}=${replicas}`,
     done: `Scaled ${id} to ${replicas}.`,
     send: (signal) =>
-      asking.client.call("scaleService", { params, query, body: { replicas, version }, signal }),
+      context.client.call("scaleService", { params, query, body: { replicas, version }, signal }),
   };
 }
 
-async function goingBack(
+async function draftRollback(
   { id, revision: current, version }: LiveService,
-  wanted: number | undefined,
-  { client, signal }: Asking,
+  requested: number | undefined,
+  { client, signal }: Context,
 ): Promise<Draft> {
-  const params = paramsOf(id);
+  const params = toServiceParams(id);
   const history = await client.call("serviceHistory", { params, signal });
   const target = history.find(({ revision, hasFailed, hasNotRun, changesBack = [] }) =>
-    wanted === undefined ? !hasFailed && !hasNotRun && changesBack.length > 0 : revision === wanted,
+    requested === undefined
+      ? !hasFailed && !hasNotRun && changesBack.length > 0
+      : revision === requested,
   );
   if (target === undefined || target.status === "forgotten") {
-    const which = wanted === undefined ? "earlier revision" : `revision ${wanted}`;
+    const which = requested === undefined ? "earlier revision" : `revision ${requested}`;
     const why =
-      wanted === undefined && history.length > 1
+      requested === undefined && history.length > 1
         ? ": each has failed, has never run, is no longer stored, or matches the current one"
         : "";
     throw new CodedError("not_found", `${id} has no ${which} to roll back to${why}.`);
@@ -147,8 +163,11 @@ async function goingBack(
   return {
     title: `Roll ${id} back from revision ${current} to ${revision}?`,
     effect: [
-      ...(hasFailed ? [warning(`Revision ${revision} has failed before.`)] : []),
-      ...pairChangeLines(changesBack, fieldsBack).map((line) => ({ ...line, ...plain(line.text) })),
+      ...(hasFailed ? [warningPhrase(`Revision ${revision} has failed before.`)] : []),
+      ...pairChangeLines(changesBack, fieldsBack).map((line) => ({
+        ...line,
+        ...plainPhrase(line.text),
+      })),
     ],
     command: `skein rollback ${id} --to ${revision}`,
     done: `Rolling ${id} back to revision ${revision}.`,
@@ -157,19 +176,23 @@ async function goingBack(
   };
 }
 
-function steering(
+function draftServiceAction(
   { id, name, running, revision, updated, endpoints, version }: LiveService,
   kind: "restart" | "stop" | "start" | "resume_rollout" | "remove",
-  { client }: Asking,
+  { client }: Context,
 ): Draft {
-  const params = paramsOf(id);
+  const params = toServiceParams(id);
   const tasks = running === 0 ? "its tasks (none is running)" : pluralize(running, "running task");
-  const silent =
-    endpoints.length === 0 ? [] : [warning(`${some(endpoints)} will stop responding.`)];
+  const outage =
+    endpoints.length === 0
+      ? []
+      : [warningPhrase(`${formatDistinctNames(endpoints)} will stop responding.`)];
   if (kind === "resume_rollout") {
     return {
       title: `Resume the rollout of ${id} to revision ${revision}?`,
-      effect: [plain(`It replaces ${pluralize(running - updated, "task")} of older revisions.`)],
+      effect: [
+        plainPhrase(`It replaces ${pluralize(running - updated, "task")} of older revisions.`),
+      ],
       command: `skein rollout resume ${id}`,
       done: `Resumed the rollout of ${id}.`,
       send: (signal) =>
@@ -180,8 +203,8 @@ function steering(
     return {
       title: `Remove ${id}?`,
       effect: [
-        warning(`It stops ${tasks} and deletes the revisions. Volumes are kept.`),
-        ...silent,
+        warningPhrase(`It stops ${tasks} and deletes the revisions. Volumes are kept.`),
+        ...outage,
       ],
       command: `skein rm ${id}`,
       nameToType: name,
@@ -192,20 +215,20 @@ function steering(
   }
   const steps = {
     restart: {
-      effect: [plain(`It replaces ${tasks} with new ones, like an update.`)],
+      effect: [plainPhrase(`It replaces ${tasks} with new ones, like an update.`)],
       command: `skein restart ${id}`,
       done: `Restarting ${id}.`,
     },
     stop: {
       effect: [
-        warning(`It stops ${tasks}. The service is kept, and can be started again.`),
-        ...silent,
+        warningPhrase(`It stops ${tasks}. The service is kept, and can be started again.`),
+        ...outage,
       ],
       command: `skein stop ${id}`,
       done: `Stopping ${id}.`,
     },
     start: {
-      effect: [plain(`It starts the tasks of revision ${revision}.`)],
+      effect: [plainPhrase(`It starts the tasks of revision ${revision}.`)],
       command: `skein start ${id}`,
       done: `Starting ${id}.`,
     },
@@ -218,21 +241,21 @@ function steering(
   };
 }
 
-async function aboutMachine(
-  { kind, node }: Extract<Change, { readonly node: string }>,
-  asking: Asking,
+async function draftNodeChange(
+  { kind, node }: Extract<UiChange, { readonly node: string }>,
+  context: Context,
 ): Promise<Draft> {
-  const { client, mirror } = asking;
+  const { client, mirror } = context;
   // Use the id, since another node may have the name by the time the user confirms.
-  const { id, status } = mirror.nodeNamed(node) ?? gone(`node ${node}`);
+  const { id, status } = mirror.nodeNamed(node) ?? throwNotFound(`node ${node}`);
   const params = { node: id };
   if (kind === "remove_node") {
     // The API refuses a live node that is not drained, and any node with a volume's only copy.
     return {
       title: `Permanently remove node ${node}?`,
       effect: [
-        warning("It can return only by joining with a token. Its volume data is not moved."),
-        ...(status === "ready" ? [plain("It must be drained first.")] : []),
+        warningPhrase("It can return only by joining with a token. Its volume data is not moved."),
+        ...(status === "ready" ? [plainPhrase("It must be drained first.")] : []),
       ],
       command: `skein node rm ${node}`,
       nameToType: node,
@@ -243,34 +266,35 @@ async function aboutMachine(
   const eligibility = kind === "drain" ? "drain" : "active";
   const plan =
     kind === "drain"
-      ? await planOf({ drain: [id] }, asking, node)
-      : await planOf({ resume: [id] }, asking);
-  const there = new Set(mirror.tasksOn(node).map(serviceOf));
-  const effect = effectOf(plan, (each) => there.has(each));
-  const then =
+      ? await planScenario({ drain: [id] }, context, node)
+      : await planScenario({ resume: [id] }, context);
+  const hosted = new Set(mirror.tasksOn(node).map(serviceOf));
+  const effect = describePlanEffect(plan, (each) => hosted.has(each));
+  const outcome =
     kind === "drain"
       ? `${node} accepts no tasks until it is resumed.`
       : `${node} accepts tasks again.`;
   return {
     title: `${changeKinds[kind].label} node ${node}?`,
-    effect: [...effect, plain(then)],
+    effect: [...effect, plainPhrase(outcome)],
     command: kind === "drain" ? `skein node drain ${node}` : `skein node resume ${node}`,
-    done: kind === "drain" ? `Draining ${node}.` : then,
+    done: kind === "drain" ? `Draining ${node}.` : outcome,
     send: (signal) => client.call("setEligibility", { params, body: { eligibility }, signal }),
   };
 }
 
-function aboutWaiting(
-  { kind, number }: Extract<Change, { readonly number: number }>,
-  { client, mirror }: Asking,
+function draftQueueChange(
+  { kind, number }: Extract<UiChange, { readonly number: number }>,
+  { client, mirror }: Context,
 ): Draft {
   const { change, message } =
-    mirror.intents.all.find((each) => each.number === number) ?? gone(`queued change ${number}`);
+    mirror.queuedChanges.all.find((each) => each.number === number) ??
+    throwNotFound(`queued change ${number}`);
   const params = { number };
   if (kind === "cancel_queued") {
     return {
       title: `Discard "${change}"?`,
-      effect: [plain("It will not be applied.")],
+      effect: [plainPhrase("It will not be applied.")],
       command: `skein queue cancel ${number}`,
       done: `Discarded "${change}".`,
       send: (signal) => client.call("cancelIntent", { params, signal }),
@@ -278,7 +302,10 @@ function aboutWaiting(
   }
   return {
     title: `Apply "${change}"?`,
-    effect: [plain(message), warning("It overwrites changes made since it was queued.")],
+    effect: [
+      plainPhrase(message),
+      warningPhrase("It overwrites changes made since it was queued."),
+    ],
     command: `skein queue apply ${number}`,
     done: `Applied "${change}".`,
     send: async (signal) => {

@@ -1,6 +1,6 @@
 import { backoffMs, type Clock } from "../../lib/index.ts";
 
-export type Lasting = { readonly clock: Clock; readonly signal: AbortSignal };
+export type Lifetime = { readonly clock: Clock; readonly signal: AbortSignal };
 
 const backoff = { initialMs: 250, maxMs: 8_000 };
 
@@ -8,10 +8,10 @@ const backoff = { initialMs: 250, maxMs: 8_000 };
  * Reconnects a stream with exponential backoff until `signal` aborts. The backoff resets only after
  * a long-lived attempt, since a stream that opens and breaks at once is a failure too.
  */
-export async function keepTrying(
+export async function reconnectForever(
   attempt: () => Promise<void>,
   onEnd: (error: unknown) => void,
-  { clock, signal }: Lasting,
+  { clock, signal }: Lifetime,
 ): Promise<void> {
   for (let retry = 0; !signal.aborted; retry += 1) {
     const startedMs = clock.monotonic();

@@ -38,10 +38,10 @@ export class SortedRows<T extends Row> implements Rows<T> {
 
   put(row: T): void {
     const old = this.#byId.get(row.id);
-    if (old !== undefined && this.#order(old, row) === 0) this.#rows[this.#placeOf(old)] = row;
+    if (old !== undefined && this.#order(old, row) === 0) this.#rows[this.#indexOf(old)] = row;
     else {
       this.remove(row.id);
-      this.#rows.splice(this.#placeOf(row), 0, row);
+      this.#rows.splice(this.#indexOf(row), 0, row);
     }
     this.#byId.set(row.id, row);
     this.#all = undefined;
@@ -50,7 +50,7 @@ export class SortedRows<T extends Row> implements Rows<T> {
   remove(id: string): void {
     const old = this.#byId.get(id);
     if (old === undefined) return;
-    this.#rows.splice(this.#placeOf(old), 1);
+    this.#rows.splice(this.#indexOf(old), 1);
     this.#byId.delete(id);
     this.#all = undefined;
   }
@@ -61,7 +61,7 @@ export class SortedRows<T extends Row> implements Rows<T> {
     this.#all = undefined;
   }
 
-  #placeOf(row: T): number {
+  #indexOf(row: T): number {
     let [low, high] = [0, this.#rows.length];
     while (low < high) {
       const middle = (low + high) >>> 1;
@@ -85,7 +85,7 @@ export class GroupedRows<T extends Row> {
     this.#order = order;
   }
 
-  of(key: string): readonly T[] {
+  get(key: string): readonly T[] {
     return this.#groups.get(key)?.all ?? none;
   }
 
@@ -128,6 +128,6 @@ function endOfNumber(text: string, from: number): number {
   return end;
 }
 
-function isDigit(sign = ""): boolean {
-  return sign >= "0" && sign <= "9";
+function isDigit(char = ""): boolean {
+  return char >= "0" && char <= "9";
 }

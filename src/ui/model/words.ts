@@ -3,11 +3,11 @@
 import type { Alert, LiveNode, LiveService, LiveTask } from "../../api/contract/index.ts";
 import { pluralize } from "../../lib/index.ts";
 import { formatLocalTime } from "../../lib/time-text.ts";
-import { closedPortsOf, isNotListening, loopingTasks } from "./causes.ts";
-import type { Live } from "./live.ts";
+import { findCrashLoopingTasks, findPortAlerts, isNotListening } from "./causes.ts";
+import type { WatchClient } from "./live.ts";
 import type { Mirror } from "./mirror.ts";
-import { isGivenUp, isUnheard, serviceOf } from "./objects.ts";
-import type { FigureIndex } from "./polling.ts";
+import { isTaskLost, isTaskUnreachable, serviceOf } from "./objects.ts";
+import type { MetricsIndex } from "./polling.ts";
 import { byName } from "./sorted-rows.ts";
 
 /** Colour only draws attention: every state also has a label. */
@@ -17,12 +17,18 @@ export type Phrase = { readonly text: string; readonly tone: Tone };
 /**
  * Summarizes the cluster's health. While disconnected, it does not present stale state as current.
  */
-export function titleOf({ condition, mirror, link }: Live, figures?: FigureIndex): Phrase {
+export function summarizeHealth(
+  { condition, mirror, connection }: WatchClient,
+  metrics?: MetricsIndex,
+): Phrase {
   if (condition === "connecting") return { text: "Connecting", tone: "quiet" };
-  if (link.kind === "disconnected") {
-    return { text: link.asOfMs === undefined ? "No response" : "Disconnected", tone: "warning" };
+  if (connection.kind === "disconnected") {
+    return {
+      text: connection.asOfMs === undefined ? "No response" : "Disconnected",
+      tone: "warning",
+    };
   }
-  const { length, 0: worst } = mirror.attention.all;
+  const { length, 0: worst } = mirror.alerts.all;
   if (worst !== undefined) {
     const text = length === 1 ? "1 alert" : `${length} alerts`;
     return { text, tone: worst.severity };
@@ -30,17 +36,19 @@ export function titleOf({ condition, mirror, link }: Live, figures?: FigureIndex
   if (condition === "no_quorum") return { text: "No quorum", tone: "warning" };
   if (condition === "empty") return { text: "No services yet", tone: "plain" };
   // Alerts do not consider metrics.
-  if (figures?.failing.size) return { text: "Requests failing", tone: "warning" };
+  if (metrics?.failing.size) return { text: "Requests failing", tone: "warning" };
   return { text: "All healthy", tone: "good" };
 }
 
 /** Describes how current the displayed data is. */
-export function linkText(live: Live): Phrase {
-  const { link, mirror, condition } = live;
-  if (link.kind === "connecting") return { text: "connecting", tone: "quiet" };
-  if (link.kind === "disconnected") {
+export function describeConnection(live: WatchClient): Phrase {
+  const { connection, mirror, condition } = live;
+  if (connection.kind === "connecting") return { text: "connecting", tone: "quiet" };
+  if (connection.kind === "disconnected") {
     const asOf =
-      link.asOfMs === undefined ? "" : `as of ${formatLocalTime(link.asOfMs, live.now())}, `;
+      connection.asOfMs === undefined
+        ? ""
+        : `as of ${formatLocalTime(connection.asOfMs, live.now())}, `;
     return { text: `${asOf}reconnecting`, tone: "warning" };
   }
   if (condition === "no_quorum")
@@ -49,7 +57,10 @@ export function linkText(live: Live): Phrase {
 }
 
 /** The hint for a cluster without services. */
-export const firstService = { text: "In a directory with a Compose file:", command: "skein up" };
+export const firstServiceHint = {
+  text: "In a directory with a Compose file:",
+  command: "skein up",
+};
 
 /** Falls back to the cluster's id. */
 export function clusterName({ cluster }: Mirror): string {
@@ -57,26 +68,28 @@ export function clusterName({ cluster }: Mirror): string {
 }
 
 /** Returns the totals below the title, such as `33 of 36` `tasks running`. */
-export function totalsOf(
+export function computeTotals(
   mirror: Mirror,
-): readonly { readonly figure: string; readonly what: string }[] {
+): readonly { readonly value: string; readonly label: string }[] {
   const { services, nodes, cluster } = mirror;
   if (cluster === undefined) return [];
   const sum = (of: (service: LiveService) => number) =>
     services.all.reduce((total, service) => total + of(service), 0);
-  const running = sum((service) => Math.min(steadyOf(service, mirror), service.desired));
-  const wanted = sum(({ desired }) => desired);
+  const running = sum((service) => Math.min(countStableTasks(service, mirror), service.desired));
+  const desiredCount = sum(({ desired }) => desired);
   const ready = nodes.all.filter(({ status }) => status === "ready").length;
   return [
-    ...(wanted === 0 ? [] : [{ figure: `${running} of ${wanted}`, what: "tasks running" }]),
-    { figure: `${ready} of ${nodes.all.length}`, what: "nodes ready" },
-    { figure: `${cluster.quorum.votersAlive} of ${cluster.quorum.voters}`, what: "voters" },
+    ...(desiredCount === 0
+      ? []
+      : [{ value: `${running} of ${desiredCount}`, label: "tasks running" }]),
+    { value: `${ready} of ${nodes.all.length}`, label: "nodes ready" },
+    { value: `${cluster.quorum.votersAlive} of ${cluster.quorum.voters}`, label: "voters" },
   ];
 }
 
 /** Formats `19 tasks, 4 lost, 2 pending`. The tasks must be in the mirror's order. */
-export function tasksText(tasks: readonly LiveTask[], unplaced: number): string {
-  const kept = tasks.findLastIndex((task) => !isGivenUp(task)) + 1;
+export function formatTaskCounts(tasks: readonly LiveTask[], unplaced: number): string {
+  const kept = tasks.findLastIndex((task) => !isTaskLost(task)) + 1;
   return [
     pluralize(kept, "task"),
     ...(kept < tasks.length ? [`${tasks.length - kept} lost`] : []),
@@ -84,17 +97,17 @@ export function tasksText(tasks: readonly LiveTask[], unplaced: number): string 
   ].join(", ");
 }
 
-export function unplacedText(count: number): string {
+export function formatPendingCount(count: number): string {
   return `${count} pending`;
 }
 
 /** `n2, n10`. */
-export function namesText(names: Iterable<string>): string {
+export function formatSortedNames(names: Iterable<string>): string {
   return [...names].sort(byName).join(", ");
 }
 
 /** The status marks of tasks, with their legend text. */
-export const marks = {
+export const taskMarks = {
   running: { text: "running", tone: "good" },
   older: { text: "older revision", tone: "good" },
   starting: { text: "starting", tone: "good" },
@@ -103,26 +116,26 @@ export const marks = {
   idle: { text: "idle or finished", tone: "quiet" },
 } as const satisfies Readonly<Record<string, Phrase>>;
 
-export type Mark = keyof typeof marks;
+export type Mark = keyof typeof taskMarks;
 export type TaskState = Phrase & { readonly mark: Mark };
 
-export function taskState(task: LiveTask, service: LiveService | undefined): TaskState {
+export function describeTaskState(task: LiveTask, service: LiveService | undefined): TaskState {
   const { status, health, desired } = task;
-  const fails = (text: string): TaskState => ({ mark: "failed", text, tone: "broken" });
-  const rests = (text: string): TaskState => ({ mark: "idle", text, tone: "quiet" });
-  if (status === "completed") return rests(task.run === null ? "completed" : "succeeded");
-  if (isGivenUp(task)) return rests("lost");
-  if (task.hasStopped) return rests("stopped");
-  if (desired === "stopped") return rests(status === "running" ? "draining" : status);
-  if (status === "failed" || status === "unknown") return fails(status);
-  if (status === "stopping") return rests(status);
-  if (task.isPaused) return fails("paused");
-  if (health === "unhealthy") return fails(health);
-  if (status !== "running" && task.restarts > 0) return fails("restarting");
+  const failing = (text: string): TaskState => ({ mark: "failed", text, tone: "broken" });
+  const idle = (text: string): TaskState => ({ mark: "idle", text, tone: "quiet" });
+  if (status === "completed") return idle(task.run === null ? "completed" : "succeeded");
+  if (isTaskLost(task)) return idle("lost");
+  if (task.hasStopped) return idle("stopped");
+  if (desired === "stopped") return idle(status === "running" ? "draining" : status);
+  if (status === "failed" || status === "unknown") return failing(status);
+  if (status === "stopping") return idle(status);
+  if (task.isPaused) return failing("paused");
+  if (health === "unhealthy") return failing(health);
+  if (status !== "running" && task.restarts > 0) return failing("restarting");
   if (status !== "running" || health === "starting") {
     return { mark: "starting", text: status === "running" ? "starting" : status, tone: "plain" };
   }
-  if (task.isStandby) return rests("standby");
+  if (task.isStandby) return idle("standby");
   // After a rollback, tasks with an earlier revision number can be up to date.
   const isOlder =
     service !== undefined && task.revision < service.revision && service.updated < service.running;
@@ -130,33 +143,33 @@ export function taskState(task: LiveTask, service: LiveService | undefined): Tas
 }
 
 /** Also considers alerts: a starting task with a `not_listening` alert is shown as failing. */
-export function shownState(task: LiveTask, mirror: Mirror): TaskState {
-  const state = taskState(task, mirror.services.get(serviceOf(task)));
+export function describeTaskWithAlerts(task: LiveTask, mirror: Mirror): TaskState {
+  const state = describeTaskState(task, mirror.services.get(serviceOf(task)));
   if (state.mark !== "starting" || !isNotListening(task, mirror)) return state;
   return { mark: "failed", text: "not listening", tone: "broken" };
 }
 
 /** Beyond this, tasks are shown as a bar with counts. */
-export const mostMarks = 24;
+export const maxMarks = 24;
 
 /** Returns a mark for each desired task and each pending one. */
-export function marksOf(service: LiveService, mirror: Mirror): readonly Mark[] {
-  const looping = new Set(loopingTasks(service, mirror));
+export function listTaskMarks(service: LiveService, mirror: Mirror): readonly Mark[] {
+  const looping = new Set(findCrashLoopingTasks(service, mirror));
   const shown = mirror
     .tasksOf(service.id)
     .filter(({ desired, run, status }) => {
       const isPast = run !== null && (status === "completed" || status === "failed");
       return desired === "running" && !isPast;
     })
-    .map((task) => (looping.has(task) ? "failed" : shownState(task, mirror).mark));
+    .map((task) => (looping.has(task) ? "failed" : describeTaskWithAlerts(task, mirror).mark));
   const all = [...shown, ...Array<Mark>(service.unplaced).fill("pending")];
   return all.length === 0 ? ["idle"] : all;
 }
 
 /** Counts the running tasks that are not in a crash loop. */
-function steadyOf(service: LiveService, mirror: Mirror): number {
-  const brief = loopingTasks(service, mirror).filter(
-    (task) => taskState(task, undefined).mark === "running",
+function countStableTasks(service: LiveService, mirror: Mirror): number {
+  const brief = findCrashLoopingTasks(service, mirror).filter(
+    (task) => describeTaskState(task, undefined).mark === "running",
   );
   return Math.max(0, service.running - brief.length);
 }
@@ -164,14 +177,14 @@ function steadyOf(service: LiveService, mirror: Mirror): number {
 /**
  * Returns a count, such as `4` or `1 of 3`, and a note, such as `2 pending`. Either may be empty.
  */
-export function serviceState(
+export function describeServiceState(
   service: LiveService,
   mirror: Mirror,
   nowMs: number,
 ): { readonly count: Phrase; readonly note: Phrase } {
   const { desired } = service;
-  const running = steadyOf(service, mirror);
-  const note = noteOf(service, mirror, nowMs);
+  const running = countStableTasks(service, mirror);
+  const note = serviceNote(service, mirror, nowMs);
   if (desired === 0 && running === 0) return { count: { text: "", tone: "quiet" }, note };
   if (running >= desired) return { count: { text: String(running), tone: "plain" }, note };
   const tone = note.tone === "broken" || isDown(service, mirror) ? "broken" : "warning";
@@ -180,11 +193,11 @@ export function serviceState(
 
 /** No task is running, and at least one is failing. */
 function isDown(service: LiveService, mirror: Mirror): boolean {
-  return service.running === 0 && marksOf(service, mirror).includes("failed");
+  return service.running === 0 && listTaskMarks(service, mirror).includes("failed");
 }
 
 /** Short labels by alert reason. A newer daemon may send other reasons. */
-const briefly: Readonly<Record<string, string>> = {
+const alertLabels: Readonly<Record<string, string>> = {
   engine_silent: "engine down",
   disk_full: "disk full",
   port_closed: "port closed",
@@ -203,82 +216,85 @@ const briefly: Readonly<Record<string, string>> = {
   job_failed: "last run failed",
 };
 
-function inBrief({ reason, severity }: Alert): Phrase {
-  return { text: briefly[reason] ?? "has an alert", tone: severity };
+function toAlertLabel({ reason, severity }: Alert): Phrase {
+  return { text: alertLabels[reason] ?? "has an alert", tone: severity };
 }
 
-function noteOf(service: LiveService, mirror: Mirror, nowMs: number): Phrase {
+function serviceNote(service: LiveService, mirror: Mirror, nowMs: number): Phrase {
   const { unplaced, rollout, pauseCause, running, updated, desired, mode, nextDueAt } = service;
   const quiet = (text: string): Phrase => ({ text, tone: "quiet" });
-  if (unplaced > 0) return { text: unplacedText(unplaced), tone: "broken" };
+  if (unplaced > 0) return { text: formatPendingCount(unplaced), tone: "broken" };
   if (service.isStopped) return quiet(service.stopping > 0 ? "stopping" : "stopped");
   if (rollout === "paused") {
     return { text: pauseCause === "canary" ? "canary waiting" : "update paused", tone: "warning" };
   }
-  const [worst] = mirror.attentionOf(`service/${service.id}`);
-  if (worst?.severity === "broken") return inBrief(worst);
-  const [closed] = closedPortsOf(service.id, mirror);
-  if (closed !== undefined) return inBrief(closed);
+  const [worst] = mirror.alertsOf(`service/${service.id}`);
+  if (worst?.severity === "broken") return toAlertLabel(worst);
+  const [closed] = findPortAlerts(service.id, mirror);
+  if (closed !== undefined) return toAlertLabel(closed);
   if (updated < running) return { text: `updating, ${updated} of ${desired} new`, tone: "plain" };
   if (rollout === "rolled_back") return { text: "update rolled back", tone: "warning" };
   if (service.isAsleep) return quiet("asleep");
   if (nextDueAt !== null)
     return quiet(`next run ${formatLocalTime(nextDueAt, nowMs).slice(0, -3)}`);
   if (mode.endsWith("-job")) return quiet(desired === 0 ? "job, not running" : "job");
-  if (running < desired) return shortfallOf(service, mirror);
+  if (running < desired) return describeShortfall(service, mirror);
   if (service.completed > 0) return quiet(`${service.completed} completed`);
   if (mode === "global") return quiet("one per node");
   return quiet(desired === 0 ? "no replicas" : "");
 }
 
 /** Counts tasks on unreachable nodes separately, since they may still be running. */
-function shortfallOf(service: LiveService, mirror: Mirror): Phrase {
+function describeShortfall(service: LiveService, mirror: Mirror): Phrase {
   const missing = service.desired - service.running;
-  const unheard = Math.min(missing, mirror.tasksOf(service.id).filter(isUnheard).length);
+  const unreachable = Math.min(
+    missing,
+    mirror.tasksOf(service.id).filter(isTaskUnreachable).length,
+  );
   const parts = [
-    ...(unheard > 0 ? [`${unheard} unreachable`] : []),
-    ...(unheard < missing ? [`${missing - unheard} not running`] : []),
+    ...(unreachable > 0 ? [`${unreachable} unreachable`] : []),
+    ...(unreachable < missing ? [`${missing - unreachable} not running`] : []),
   ];
   return { text: parts.join(", "), tone: isDown(service, mirror) ? "broken" : "warning" };
 }
 
-export function machineState(node: LiveNode, mirror: Mirror): Phrase {
+export function describeNodeState(node: LiveNode, mirror: Mirror): Phrase {
   const { status, eligibility, tasks } = node;
   if (status === "failed") return { text: "unreachable", tone: "broken" };
   if (status !== "ready") return { text: status, tone: "warning" };
   if (eligibility === "active") {
-    const [worst] = mirror.attentionOf(`node/${node.name}`);
-    return worst === undefined ? { text: "ready", tone: "plain" } : inBrief(worst);
+    const [worst] = mirror.alertsOf(`node/${node.name}`);
+    return worst === undefined ? { text: "ready", tone: "plain" } : toAlertLabel(worst);
   }
   const text = tasks === 0 ? "drained" : `draining, ${pluralize(tasks, "task")} left`;
   return { text, tone: "warning" };
 }
 
 /** For the "problems only" filter. */
-export function isServiceTroubled(
+export function hasServiceProblem(
   service: LiveService,
   mirror: Mirror,
-  figures: FigureIndex,
+  metrics: MetricsIndex,
 ): boolean {
   return (
     service.running < service.desired ||
-    figures.failing.has(service.id) ||
-    closedPortsOf(service.id, mirror).length > 0 ||
-    mirror.attentionOf(`service/${service.id}`).length > 0
+    metrics.failing.has(service.id) ||
+    findPortAlerts(service.id, mirror).length > 0 ||
+    mirror.alertsOf(`service/${service.id}`).length > 0
   );
 }
 
-export function isTaskTroubled(task: LiveTask): boolean {
-  const { mark } = taskState(task, undefined);
+export function hasTaskProblem(task: LiveTask): boolean {
+  const { mark } = describeTaskState(task, undefined);
   return mark === "failed" || mark === "starting";
 }
 
 /** Sorts tasks with problems first, and stopping tasks last. */
-export function troubleFirst(a: LiveTask, b: LiveTask): number {
-  const rank = (task: LiveTask) => (task.desired === "stopped" ? 2 : Number(!isTaskTroubled(task)));
+export function problemsFirst(a: LiveTask, b: LiveTask): number {
+  const rank = (task: LiveTask) => (task.desired === "stopped" ? 2 : Number(!hasTaskProblem(task)));
   return rank(a) - rank(b);
 }
 
-export function isMachineTroubled(node: LiveNode, mirror: Mirror): boolean {
-  return machineState(node, mirror).tone !== "plain";
+export function hasNodeProblem(node: LiveNode, mirror: Mirror): boolean {
+  return describeNodeState(node, mirror).tone !== "plain";
 }

@@ -12,17 +12,21 @@ export type Session = {
 const maxPerBearer = 16;
 
 /** Sessions by the digest of their secrets. Kept in memory, so a restart signs everyone out. */
-export class Sessions {
-  readonly #open = new Map<string, Session & { readonly over: AbortController }>();
+export class SessionStore {
+  readonly #open = new Map<string, Session & { readonly controller: AbortController }>();
 
   /** Also ends the sessions of invalid tokens, which bounds their number. */
-  begin(digest: string, of: Omit<Session, "signal">, isGood: (bearer: string) => boolean): void {
+  begin(
+    digest: string,
+    session: Omit<Session, "signal">,
+    isValid: (bearer: string) => boolean,
+  ): void {
     const all = [...this.#open];
-    const stale = all.filter(([, { bearer }]) => !isGood(bearer));
-    const own = all.filter(([, { bearer }]) => bearer === of.bearer);
+    const stale = all.filter(([, { bearer }]) => !isValid(bearer));
+    const own = all.filter(([, { bearer }]) => bearer === session.bearer);
     for (const [each] of [...stale, ...own.slice(0, 1 - maxPerBearer)]) this.end(each);
-    const over = new AbortController();
-    this.#open.set(digest, { ...of, over, signal: over.signal });
+    const controller = new AbortController();
+    this.#open.set(digest, { ...session, controller, signal: controller.signal });
   }
 
   find(digest: string): Session | undefined {
@@ -30,7 +34,7 @@ export class Sessions {
   }
 
   end(digest: string): void {
-    this.#open.get(digest)?.over.abort();
+    this.#open.get(digest)?.controller.abort();
     this.#open.delete(digest);
   }
 }

@@ -3,34 +3,34 @@
 
 import type { Clock } from "../../lib/index.ts";
 import {
-  bindings,
-  type Change,
   type Destination,
-  destinations,
-  type Live,
+  findDestinations,
+  findKeyAction,
+  type KeyAction,
+  keyBindings,
   type Phrase,
-  questionOf,
-  type Verb,
-  verbOf,
+  prepareConfirmation,
+  type UiChange,
+  type WatchClient,
 } from "../model/index.ts";
-import { bodyOf } from "./body.ts";
-import { hintsOf, offersAt, type Rights, refusalOf } from "./choices.ts";
-import { keysLine, placeLine, rule, titleLine } from "./chrome.ts";
-import { Dialog } from "./dialog.ts";
+import { renderBody } from "./body.ts";
+import { checkKeyCommand, listKeyCommands, listKeyHints, type TuiPermissions } from "./choices.ts";
+import { breadcrumbLine, horizontalRule, keysLine, titleLine } from "./chrome.ts";
+import { ConfirmPrompt } from "./dialog.ts";
 import type { FeedsOptions } from "./feeds.ts";
 import type { Input } from "./key-reader.ts";
-import { flowed, type Line, restyled, span } from "./line.ts";
+import { type Line, restyle, span, wrapHanging } from "./line.ts";
 import { filterPrompt, goToPrompt, type Prompt } from "./prompts.ts";
 import type { Size } from "./screen.ts";
-import type { Offer, Row, Sheet, ShellTarget } from "./sheet.ts";
-import { sheetOf } from "./sheets/index.ts";
+import type { KeyCommand, Row, ScreenContent, ShellTarget } from "./sheet.ts";
+import { buildScreen } from "./sheets/index.ts";
 import { moveInLogs } from "./sheets/logs.ts";
-import { Trail } from "./trail.ts";
-import type { Scene } from "./visit.ts";
+import { NavigationStack } from "./trail.ts";
+import type { RenderContext } from "./visit.ts";
 
-export type AppOptions = Pick<Scene, "typedHere" | "report"> &
+export type TuiAppOptions = Pick<RenderContext, "qualifyCommands" | "report"> &
   FeedsOptions & {
-    readonly live: Live;
+    readonly live: WatchClient;
     readonly clock: Clock;
     readonly isReadOnly: boolean;
     /** The initial screen, in the syntax of the `:` prompt. */
@@ -42,35 +42,35 @@ export type AppOptions = Pick<Scene, "typedHere" | "report"> &
 const noticeMs = 8_000;
 const quitWords = new Set(["q", "q!", "quit", "exit"]);
 
-export class App {
+export class TuiApp {
   /** The user's role. Actions that it does not allow are hidden. */
-  role: Rights["role"] = "admin";
-  readonly #options: AppOptions;
-  readonly #trail: Trail;
+  role: TuiPermissions["role"] = "admin";
+  readonly #options: TuiAppOptions;
+  readonly #navigation: NavigationStack;
   #start: string;
   #prompt: Prompt | undefined;
   #notice: { readonly phrase: Phrase; readonly untilMs: number } | undefined;
   /** The size of the content area in the last frame. */
-  #window = { width: 80, height: 20 };
+  #viewport = { width: 80, height: 20 };
 
-  constructor(options: AppOptions) {
+  constructor(options: TuiAppOptions) {
     this.#options = options;
-    this.#trail = new Trail(options);
+    this.#navigation = new NavigationStack(options);
     this.#start = options.start;
   }
 
-  get #rights(): Rights {
+  get #permissions(): TuiPermissions {
     return { role: this.role, isReadOnly: this.#options.isReadOnly };
   }
 
   /** Cancels all requests. */
   stop(): void {
-    this.#trail.here.feeds.stop();
+    this.#navigation.current.feeds.stop();
     this.#prompt?.stop?.();
   }
 
   /** Shows a notice until the next key. All but errors also expire after a few seconds. */
-  say(phrase: Phrase): void {
+  notify(phrase: Phrase): void {
     const lastsMs = phrase.tone === "broken" ? Number.POSITIVE_INFINITY : noticeMs;
     this.#notice = { phrase, untilMs: this.#options.clock.monotonic() + lastsMs };
     this.#options.onChange();
@@ -78,37 +78,40 @@ export class App {
 
   frame({ columns: width, rows }: Size): readonly Line[] {
     const { live, namespace } = this.#options;
-    this.#begin();
-    const { here, hasWayBack } = this.#trail;
-    const room = rows - (rows < 12 ? 2 : 3);
-    const foot = this.#prompted(width, room) ?? [...this.#told(width).slice(0, room - 2), []];
-    this.#window = { width, height: Math.max(0, room - foot.length) };
-    const sheet = sheetOf(this.#scene(), live);
-    let body = bodyOf(sheet, here, this.#window);
+    this.#openStart();
+    const { current, canGoBack } = this.#navigation;
+    const available = rows - (rows < 12 ? 2 : 3);
+    const footer = this.#promptLines(width, available) ?? [
+      ...this.#noticeLines(width).slice(0, available - 2),
+      [],
+    ];
+    this.#viewport = { width, height: Math.max(0, available - footer.length) };
+    const screen = buildScreen(this.#context(), live);
+    let body = renderBody(screen, current, this.#viewport);
     if (this.#prompt === undefined) {
-      const selected = this.#selected(sheet);
-      const offers = offersAt(here, sheet, selected).filter(
-        (each) => !refusalOf(each, this.#rights),
+      const selected = this.#selected(screen);
+      const commands = listKeyCommands(current, screen, selected).filter(
+        (each) => !checkKeyCommand(each, this.#permissions),
       );
-      const where = { isLogs: here.stop.kind === "logs", isList: !!sheet.count, hasWayBack };
-      foot.splice(-1, 1, keysLine(hintsOf(offers, where), width));
-      const rest = foot.length === 1 && room > 10 ? selected?.rest?.() : undefined;
+      const state = { isLogs: current.stop.kind === "logs", isList: !!screen.count, canGoBack };
+      footer.splice(-1, 1, keysLine(listKeyHints(commands, state), width));
+      const rest = footer.length === 1 && available > 10 ? selected?.overflow?.() : undefined;
       if (rest !== undefined) {
-        foot.unshift(rule(width), ...flowed([], span(rest), width).slice(0, 4));
-        this.#window = { width, height: room - foot.length };
-        body = bodyOf(sheet, here, this.#window);
+        footer.unshift(horizontalRule(width), ...wrapHanging([], span(rest), width).slice(0, 4));
+        this.#viewport = { width, height: available - footer.length };
+        body = renderBody(screen, current, this.#viewport);
       }
     }
-    const isOld = live.link.kind === "disconnected" && live.link.asOfMs !== undefined;
-    const isReadOnly = this.#rights.isReadOnly || this.role === "viewer";
+    const isStale = live.connection.kind === "disconnected" && live.connection.asOfMs !== undefined;
+    const isReadOnly = this.#permissions.isReadOnly || this.role === "viewer";
     return [
-      titleLine(live, { namespace, isReadOnly, figures: here.feeds.knownFigures }, width),
-      placeLine(here, sheet.count, width),
+      titleLine(live, { namespace, isReadOnly, metrics: current.feeds.latestMetrics }, width),
+      breadcrumbLine(current, screen.count, width),
       ...(rows < 12 ? [] : [[]]),
-      ...Array.from({ length: this.#window.height }, (_, y) =>
-        restyled(body[y] ?? [], isOld ? { colour: "quiet" } : {}),
+      ...Array.from({ length: this.#viewport.height }, (_, y) =>
+        restyle(body[y] ?? [], isStale ? { colour: "quiet" } : {}),
       ),
-      ...foot,
+      ...footer,
     ];
   }
 
@@ -118,89 +121,100 @@ export class App {
     if (key === "ctrl-c" || (key === "q" && this.#prompt === undefined)) this.#options.onQuit();
     else if (this.#prompt !== undefined) this.#prompt.press(input);
     else if (key !== undefined) {
-      const { stop } = this.#trail.here;
-      const verb = verbOf(key, stop.kind === "logs" ? stop : { kind: "overview" });
-      if (verb !== undefined && !this.#leave(verb)) this.#obey(verb, key);
+      const { stop } = this.#navigation.current;
+      const action = findKeyAction(key, stop.kind === "logs" ? stop : { kind: "overview" });
+      if (action !== undefined && !this.#navigate(action)) this.#perform(action, key);
     }
   }
 
-  #prompted(width: number, room: number): Line[] | undefined {
-    const lines = this.#prompt?.draw(width, room - 1);
-    return lines && (lines.length > 1 ? [rule(width), ...lines] : [...lines]);
+  #promptLines(width: number, available: number): Line[] | undefined {
+    const lines = this.#prompt?.draw(width, available - 1);
+    return lines && (lines.length > 1 ? [horizontalRule(width), ...lines] : [...lines]);
   }
 
   /** Renders the notice, or else the connection error. */
-  #told(width: number): readonly Line[] {
-    const { live, clock, typedHere } = this.#options;
+  #noticeLines(width: number): readonly Line[] {
+    const { live, clock, qualifyCommands } = this.#options;
     const notice = clock.monotonic() < (this.#notice?.untilMs ?? 0) && this.#notice?.phrase;
-    if (notice) return flowed([], span(typedHere(notice.text), notice.tone), width);
-    const { link } = live;
-    const isBroken = link.kind === "disconnected" && link.asOfMs !== undefined;
-    return isBroken ? flowed([], span(typedHere(link.reason), "warning"), width) : [];
+    if (notice) return wrapHanging([], span(qualifyCommands(notice.text), notice.tone), width);
+    const { connection } = live;
+    const isBroken = connection.kind === "disconnected" && connection.asOfMs !== undefined;
+    return isBroken
+      ? wrapHanging([], span(qualifyCommands(connection.reason), "warning"), width)
+      : [];
   }
 
-  #scene(): Scene {
-    const { live, typedHere, report } = this.#options;
+  #context(): RenderContext {
+    const { live, qualifyCommands, report } = this.#options;
     return {
-      ...{ mirror: live.mirror, nowMs: live.now(), visit: this.#trail.here, typedHere, report },
-      ...this.#window,
-      allows: (offer) => refusalOf(offer, this.#rights) === undefined,
+      ...{
+        mirror: live.mirror,
+        nowMs: live.now(),
+        screenState: this.#navigation.current,
+        qualifyCommands,
+        report,
+      },
+      ...this.#viewport,
+      allows: (command) => checkKeyCommand(command, this.#permissions) === undefined,
     };
   }
 
-  #selected({ rows }: Sheet): Row | undefined {
-    return rows[this.#trail.here.cursor.settle(rows, this.#window.height) ?? -1];
+  #selected({ rows }: ScreenContent): Row | undefined {
+    return rows[this.#navigation.current.cursor.settle(rows, this.#viewport.height) ?? -1];
   }
 
   /** Handles the navigation keys that work on every screen. Returns false for other keys. */
-  #leave(verb: Verb): boolean {
-    const { place } = bindings[verb];
-    const isAtKeys = this.#trail.here.stop.kind === "keys";
-    if (place !== undefined) this.#trail.goTo(place);
-    else if (verb === "back" || (verb === "help" && isAtKeys)) this.#trail.back();
-    else if (verb === "help") this.#trail.open({ kind: "keys" });
-    else if (verb === "goTo") this.#prompt = goToPrompt(this.#options.live.mirror, this.#arrive);
+  #navigate(action: KeyAction): boolean {
+    const { route } = keyBindings[action];
+    const isAtKeys = this.#navigation.current.stop.kind === "keys";
+    if (route !== undefined) this.#navigation.goTo(route);
+    else if (action === "back" || (action === "help" && isAtKeys)) this.#navigation.back();
+    else if (action === "help") this.#navigation.open({ kind: "keys" });
+    else if (action === "goTo") this.#prompt = goToPrompt(this.#options.live.mirror, this.#onGoTo);
     else return false;
     return true;
   }
 
-  #obey(verb: Verb, key: string): void {
-    const { here } = this.#trail;
-    if (moveInLogs(verb, this.#scene())) return;
-    const sheet = sheetOf(this.#scene(), this.#options.live);
-    const selected = this.#selected(sheet);
-    const move = (by: Verb) => here.cursor.move(by, sheet.rows, this.#window.height);
-    if (move(verb) || (sheet.count && here.arrange(verb))) return;
-    if (verb === "filter" && (sheet.count || here.stop.kind === "logs")) {
-      this.#prompt = filterPrompt(here, this.#close);
-    } else if (verb === "mark" && selected?.logs !== undefined) {
-      if (!here.chosen.delete(selected.logs)) here.chosen.add(selected.logs);
+  #perform(action: KeyAction, key: string): void {
+    const { current } = this.#navigation;
+    if (moveInLogs(action, this.#context())) return;
+    const screen = buildScreen(this.#context(), this.#options.live);
+    const selected = this.#selected(screen);
+    const move = (by: KeyAction) => current.cursor.move(by, screen.rows, this.#viewport.height);
+    if (move(action) || (screen.count && current.arrange(action))) return;
+    if (action === "filter" && (screen.count || current.stop.kind === "logs")) {
+      this.#prompt = filterPrompt(current, this.#close);
+    } else if (action === "mark" && selected?.logs !== undefined) {
+      if (!current.marked.delete(selected.logs)) current.marked.add(selected.logs);
       move("down");
     } else {
-      const offer = offersAt(here, sheet, selected).find((each) => each.verb === verb);
-      if (offer !== undefined) this.#take(offer);
-      else this.say({ text: `${key} does nothing here.`, tone: "quiet" });
+      const command = listKeyCommands(current, screen, selected).find(
+        (each) => each.action === action,
+      );
+      if (command !== undefined) this.#run(command);
+      else this.notify({ text: `${key} does nothing here.`, tone: "quiet" });
     }
   }
 
-  #take(offer: Offer): void {
-    const refusal = refusalOf(offer, this.#rights);
-    if (refusal !== undefined) this.say({ text: refusal, tone: "warning" });
-    else if ("stop" in offer) this.#trail.open(offer.stop);
-    else if ("shell" in offer) this.#options.onShell(offer.shell);
-    else if ("change" in offer) this.#askAbout(offer.change);
+  #run(command: KeyCommand): void {
+    const refusal = checkKeyCommand(command, this.#permissions);
+    if (refusal !== undefined) this.notify({ text: refusal, tone: "warning" });
+    else if ("stop" in command) this.#navigation.open(command.stop);
+    else if ("shell" in command) this.#options.onShell(command.shell);
+    else if ("change" in command) this.#confirm(command.change);
   }
 
-  #askAbout(change: Change): void {
-    const { client, live, onChange, typedHere } = this.#options;
-    this.#prompt = new Dialog(change, {
-      ask: (asked, signal) => questionOf(asked, { client, mirror: live.mirror, signal }),
+  #confirm(change: UiChange): void {
+    const { client, live, onChange, qualifyCommands } = this.#options;
+    this.#prompt = new ConfirmPrompt(change, {
+      prepare: (requested, signal) =>
+        prepareConfirmation(requested, { client, mirror: live.mirror, signal }),
       onEnd: (outcome) => {
         this.#close();
-        if (outcome !== undefined) this.say(outcome);
+        if (outcome !== undefined) this.notify(outcome);
       },
       onChange,
-      typedHere,
+      typedHere: qualifyCommands,
     });
   }
 
@@ -208,19 +222,19 @@ export class App {
     this.#prompt = undefined;
   };
 
-  readonly #arrive = (typed?: string, destination?: Destination): void => {
+  readonly #onGoTo = (typed?: string, destination?: Destination): void => {
     this.#close();
     if (typed === undefined) return;
     if (quitWords.has(typed)) this.#options.onQuit();
-    else if (destination !== undefined) this.#trail.goTo(destination.place);
-    else this.say({ text: `No match for "${typed}".`, tone: "warning" });
+    else if (destination !== undefined) this.#navigation.goTo(destination.route);
+    else this.notify({ text: `No match for "${typed}".`, tone: "warning" });
   };
 
   /** Resolves the initial screen once the first snapshot has arrived. */
-  #begin(): void {
+  #openStart(): void {
     const { mirror } = this.#options.live;
     if (this.#start === "" || mirror.cluster === undefined) return;
-    this.#arrive(this.#start, destinations(this.#start, mirror)[0]);
+    this.#onGoTo(this.#start, findDestinations(this.#start, mirror)[0]);
     this.#start = "";
   }
 }

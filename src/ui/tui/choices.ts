@@ -1,56 +1,66 @@
 import type { Whoami } from "../../api/contract/index.ts";
-import { bindings, mayChange, type Verb } from "../model/index.ts";
-import { leadsTo } from "./offers.ts";
-import type { Offer, Row, Sheet } from "./sheet.ts";
-import type { Visit } from "./visit.ts";
+import { type KeyAction, keyBindings, mayChange } from "../model/index.ts";
+import { navigateCommand } from "./offers.ts";
+import type { KeyCommand, Row, ScreenContent } from "./sheet.ts";
+import type { ScreenState } from "./visit.ts";
 
 /**
  * Decides which key commands are available on a screen, given the selection and the user's role.
  */
 
-export type Rights = Pick<Whoami, "role"> & { readonly isReadOnly: boolean };
-export type Hint = Pick<Offer, "verb" | "label">;
+export type TuiPermissions = Pick<Whoami, "role"> & { readonly isReadOnly: boolean };
+export type Hint = Pick<KeyCommand, "action" | "label">;
 
 /** Returns why a command is not allowed, or undefined if it is. */
-export function refusalOf(offer: Offer, rights: Rights): string | undefined {
-  if ("stop" in offer) return undefined;
-  if (rights.isReadOnly) return "This view is read-only.";
-  const isAllowed = "change" in offer ? mayChange(rights, offer.change) : rights.role !== "viewer";
-  if (!isAllowed) return `The ${rights.role} role does not allow that.`;
-  return "refusal" in offer ? offer.refusal : undefined;
+export function checkKeyCommand(
+  command: KeyCommand,
+  permissions: TuiPermissions,
+): string | undefined {
+  if ("stop" in command) return undefined;
+  if (permissions.isReadOnly) return "This view is read-only.";
+  const isAllowed =
+    "change" in command ? mayChange(permissions, command.change) : permissions.role !== "viewer";
+  if (!isAllowed) return `The ${permissions.role} role does not allow that.`;
+  return "refusal" in command ? command.refusal : undefined;
 }
 
 /**
  * Returns one command per key. Marked tasks take precedence over the selected row, and that over
  * the screen.
  */
-export function offersAt(visit: Visit, sheet: Sheet, selected: Row | undefined): readonly Offer[] {
-  const objects = [...visit.chosen];
+export function listKeyCommands(
+  state: ScreenState,
+  screen: ScreenContent,
+  selected: Row | undefined,
+): readonly KeyCommand[] {
+  const objects = [...state.marked];
   const all = [
-    ...(objects.length > 0 ? [leadsTo("logs", { kind: "logs", objects })] : []),
-    ...(selected?.offers?.() ?? []),
-    ...(sheet.offers ?? []),
+    ...(objects.length > 0 ? [navigateCommand("logs", { kind: "logs", objects })] : []),
+    ...(selected?.commands?.() ?? []),
+    ...(screen.commands ?? []),
   ];
   return all
-    .filter((offer, index) => all.findIndex(({ verb }) => verb === offer.verb) === index)
-    .filter((offer) => !visit.isAt(offer));
+    .filter((command, index) => all.findIndex(({ action }) => action === command.action) === index)
+    .filter((command) => !state.isAt(command));
 }
 
-const hint = (verb: Verb, label = bindings[verb].label): Hint => ({ verb, label });
+const hint = (action: KeyAction, label = keyBindings[action].label): Hint => ({ action, label });
 
 /** Returns the hints for the last line, most useful first. */
-export function hintsOf(
-  offers: readonly Offer[],
-  where: { readonly isLogs: boolean; readonly isList: boolean; readonly hasWayBack: boolean },
+export function listKeyHints(
+  commands: readonly KeyCommand[],
+  state: { readonly isLogs: boolean; readonly isList: boolean; readonly canGoBack: boolean },
 ): readonly Hint[] {
-  const back = where.hasWayBack ? [hint("back")] : [];
-  if (where.isLogs) {
+  const back = state.canGoBack ? [hint("back")] : [];
+  if (state.isLogs) {
     const moves = [hint("first", "oldest"), hint("last", "follow")];
     return [hint("filter", "search"), ...moves, hint("wrap"), hint("times"), ...back];
   }
   return [
-    ...offers.filter(({ label }, at) => offers.findIndex((each) => each.label === label) === at),
-    ...(where.isList ? [hint("filter")] : []),
+    ...commands.filter(
+      ({ label }, at) => commands.findIndex((each) => each.label === label) === at,
+    ),
+    ...(state.isList ? [hint("filter")] : []),
     hint("goTo"),
     ...back,
   ];

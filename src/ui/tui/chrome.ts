@@ -1,37 +1,47 @@
 import {
-  bindings,
   clusterName,
-  crumbsOf,
-  type FigureIndex,
-  type Live,
-  linkText,
-  titleOf,
-  totalsOf,
-  verbs,
+  computeTotals,
+  describeConnection,
+  keyActions,
+  keyBindings,
+  listBreadcrumbs,
+  type MetricsIndex,
+  summarizeHealth,
+  type WatchClient,
 } from "../model/index.ts";
 import type { Hint } from "./choices.ts";
-import { apart, asManyAs, blank, bold, type Line, lengthOf, quiet, said, span } from "./line.ts";
-import { hintOf } from "./offers.ts";
-import type { Sheet, Stop } from "./sheet.ts";
-import type { Visit } from "./visit.ts";
+import {
+  blank,
+  bold,
+  joinFitting,
+  justify,
+  type Line,
+  lineWidth,
+  phraseSpan,
+  quiet,
+  span,
+} from "./line.ts";
+import { formatKeyHint } from "./offers.ts";
+import type { ScreenContent, TuiRoute } from "./sheet.ts";
+import type { ScreenState } from "./visit.ts";
 
 /** The title, breadcrumb and key hint lines around a screen. */
 
 /** Shows the cluster's health. A narrow terminal drops the totals, but never the summary. */
 export function titleLine(
-  live: Live,
+  live: WatchClient,
   {
     namespace,
     isReadOnly,
-    figures,
+    metrics,
   }: {
     readonly namespace: string | undefined;
     readonly isReadOnly: boolean;
-    readonly figures: FigureIndex | undefined;
+    readonly metrics: MetricsIndex | undefined;
   },
   width: number,
 ): Line {
-  const { text, tone } = titleOf(live, figures);
+  const { text, tone } = summarizeHealth(live, metrics);
   const left = [
     bold(clusterName(live.mirror)),
     span(namespace ? ` (only ${namespace})` : ""),
@@ -39,31 +49,40 @@ export function titleLine(
     bold(text, tone),
     blank(3),
   ];
-  const right = [quiet(isReadOnly ? "read-only, " : ""), said(linkText(live))];
-  const totals = totalsOf(live.mirror).map(({ figure, what }) => [span(figure), quiet(` ${what}`)]);
-  const [worst] = figures?.failing ?? [];
+  const right = [quiet(isReadOnly ? "read-only, " : ""), phraseSpan(describeConnection(live))];
+  const totals = computeTotals(live.mirror).map(({ value, label }) => [
+    span(value),
+    quiet(` ${label}`),
+  ]);
+  const [worst] = metrics?.failing ?? [];
   const failing = worst ? [[span(worst.join(": "), "broken")]] : [];
-  const room = width - lengthOf(left) - lengthOf(right) - 2;
-  if (room < -3) return left;
-  return apart(
-    room < 0 ? left.slice(0, -1) : [...left, ...asManyAs([...failing, ...totals], room, 3)],
+  const available = width - lineWidth(left) - lineWidth(right) - 2;
+  if (available < -3) return left;
+  return justify(
+    available < 0
+      ? left.slice(0, -1)
+      : [...left, ...joinFitting([...failing, ...totals], available, 3)],
     right,
     width,
   );
 }
 
 /** Shows the breadcrumbs, the active filters and, if they fit, the view shortcuts. */
-export function placeLine(visit: Visit, count: Sheet["count"], width: number): Line {
-  const { stop, filter, isProblemsOnly, order, chosen } = visit;
-  const crumbs = crumbsAt(stop);
+export function breadcrumbLine(
+  screenState: ScreenState,
+  count: ScreenContent["count"],
+  width: number,
+): Line {
+  const { stop, filter, isProblemsOnly, order, marked } = screenState;
+  const crumbs = breadcrumbsFor(stop);
   const states = [
     count && count.shown < count.all && quiet(`${count.shown} of ${count.all}`),
     filter !== "" && span(`/${filter}`, "warning"),
     isProblemsOnly && span("problems only", "warning"),
     order !== "byName" && quiet(order === "byCpu" ? "by CPU" : "by memory"),
-    chosen.size > 0 && span(`${chosen.size} marked`),
+    marked.size > 0 && span(`${marked.size} marked`),
     stop.kind === "logs" &&
-      (visit.pane.isFollowing ? quiet("following") : span("paused", "warning")),
+      (screenState.pane.isFollowing ? quiet("following") : span("paused", "warning")),
   ];
   const left = [
     quiet(
@@ -75,24 +94,24 @@ export function placeLine(visit: Visit, count: Sheet["count"], width: number): L
     bold(crumbs.at(-1) ?? ""),
     ...states.flatMap((state) => (state ? [blank(2), state] : [])),
   ];
-  const views = verbs
-    .filter((verb) => bindings[verb].group === "views")
-    .map((verb) => [quiet(`${bindings[verb].keys[0]} ${bindings[verb].label}`)]);
-  const right = asManyAs(views, width);
-  return lengthOf(left) + lengthOf(right) + 2 > width ? left : apart(left, right, width);
+  const views = keyActions
+    .filter((action) => keyBindings[action].group === "views")
+    .map((action) => [quiet(`${keyBindings[action].keys[0]} ${keyBindings[action].label}`)]);
+  const right = joinFitting(views, width);
+  return lineWidth(left) + lineWidth(right) + 2 > width ? left : justify(left, right, width);
 }
 
 /** Shows as many key hints as fit, then `? keys`. */
 export function keysLine(hints: readonly Hint[], width: number): Line {
-  const help = hintOf({ verb: "help", label: bindings.help.label });
-  return apart(asManyAs(hints.map(hintOf), width - lengthOf(help) - 2), help, width);
+  const help = formatKeyHint({ action: "help", label: keyBindings.help.label });
+  return justify(joinFitting(hints.map(formatKeyHint), width - lineWidth(help) - 2), help, width);
 }
 
-export function rule(width: number): Line {
+export function horizontalRule(width: number): Line {
   return [quiet("─".repeat(width))];
 }
 
-function crumbsAt(stop: Stop): readonly string[] {
+function breadcrumbsFor(stop: TuiRoute): readonly string[] {
   if (stop.kind === "details") return ["details", stop.object];
-  return stop.kind === "keys" ? ["keys"] : crumbsOf(stop);
+  return stop.kind === "keys" ? ["keys"] : listBreadcrumbs(stop);
 }

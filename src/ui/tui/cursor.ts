@@ -1,10 +1,10 @@
 // Scrolling and row selection in the terminal UI.
 
-import type { Verb } from "../model/index.ts";
+import type { KeyAction } from "../model/index.ts";
 import type { Row } from "./sheet.ts";
 
 /** How far beyond the viewport the selection may jump in one step. Longer text scrolls instead. */
-const reach = 4;
+const maxJump = 4;
 
 /** Tracks the selected row by key, so that it stays selected when it moves. */
 export class Cursor {
@@ -33,14 +33,14 @@ export class Cursor {
   }
 
   /** Returns false if the action is not a movement. */
-  move(verb: Verb, rows: readonly Row[], height: number): boolean {
+  move(action: KeyAction, rows: readonly Row[], height: number): boolean {
     const at = this.settle(rows, height);
-    if (verb === "down") this.#step(rows, height, at, 1);
-    else if (verb === "up") this.#step(rows, height, at, -1);
-    else if (verb === "pageDown") this.#jump(rows, height, at, height - 1);
-    else if (verb === "pageUp") this.#jump(rows, height, at, 1 - height);
-    else if (verb === "last") this.#jump(rows, height, at, rows.length);
-    else if (verb === "first") this.reset();
+    if (action === "down") this.#step(rows, height, at, 1);
+    else if (action === "up") this.#step(rows, height, at, -1);
+    else if (action === "pageDown") this.#jump(rows, height, at, height - 1);
+    else if (action === "pageUp") this.#jump(rows, height, at, 1 - height);
+    else if (action === "last") this.#jump(rows, height, at, rows.length);
+    else if (action === "first") this.reset();
     else return false;
     return true;
   }
@@ -53,18 +53,18 @@ export class Cursor {
     const from = at ?? (by > 0 ? this.top : this.top + height);
     const isNext = (_: Row, index: number) => (index - from) * by > 0 && isStart(rows, index);
     const next = by > 0 ? rows.findIndex(isNext) : rows.findLastIndex(isNext);
-    const isNear = next >= 0 && next >= this.top - reach && next < this.top + height + reach;
+    const isNear = next >= 0 && next >= this.top - maxJump && next < this.top + height + maxJump;
     if (isNear) this.#select(rows, next);
     else [this.top, this.#hasScrolled] = [this.top + by, true];
   }
 
   #jump(rows: readonly Row[], height: number, at: number | undefined, by: number): void {
-    const wanted = (at ?? this.top) + by;
+    const target = (at ?? this.top) + by;
     this.top = Math.max(0, Math.min(this.top + by, rows.length - height));
-    const seen = [...rows.keys()]
+    const visible = [...rows.keys()]
       .slice(this.top === 0 ? 0 : this.top + 1, this.top + height)
       .filter((index) => isStart(rows, index));
-    const index = seen.find((each) => each >= wanted) ?? seen.at(-1);
+    const index = visible.find((each) => each >= target) ?? visible.at(-1);
     if (index !== undefined) this.#select(rows, index);
     this.#hasScrolled = true;
   }

@@ -4,22 +4,22 @@ import type { ApiClient } from "../../api/client/client.ts";
 import type { EventView, MetricHistory } from "../../api/contract/index.ts";
 import { type Clock, messageOf } from "../../lib/index.ts";
 import {
-  FigureIndex,
-  figuresEveryMs,
   followLogs,
-  keepTrying,
-  LogLines,
+  LogBuffer,
+  MetricsIndex,
+  metricsIntervalMs,
   newestFirst,
-  type Place,
   type Polled,
   poll,
-  pollFigures,
+  pollMetrics,
+  reconnectForever,
   SortedRows,
+  type UiRoute,
 } from "../model/index.ts";
 
 export type Client = Pick<ApiClient, "call" | "stream">;
-export type LogsPlace = Extract<Place, { readonly kind: "logs" }>;
-export type Logs = { readonly lines: LogLines; readonly broken?: string | undefined };
+export type LogsRoute = Extract<UiRoute, { readonly kind: "logs" }>;
+export type Logs = { readonly lines: LogBuffer; readonly error?: string | undefined };
 export type Events = {
   readonly all: readonly EventView[];
   readonly unreachable: readonly string[];
@@ -34,7 +34,7 @@ export type FeedsOptions = {
   readonly onChange: () => void;
 };
 
-type Feed = { readonly stamp: string; readonly over: AbortController; value: unknown };
+type Feed = { readonly stamp: string; readonly controller: AbortController; value: unknown };
 
 /** Each feed starts when it is first drawn, and stops when the user leaves the screen. */
 export class Feeds {
@@ -46,107 +46,116 @@ export class Feeds {
   }
 
   stop(): void {
-    for (const { over } of this.#feeds.values()) over.abort();
+    for (const { controller } of this.#feeds.values()) controller.abort();
     this.#feeds.clear();
   }
 
   /** Undefined until the first response. A new `stamp` refetches at once. */
   polled<T>(
     name: string,
-    ask: (client: Client, signal: AbortSignal) => Promise<T>,
+    load: (client: Client, signal: AbortSignal) => Promise<T>,
     { everyMs, stamp = "" }: { readonly everyMs: number; readonly stamp?: string },
   ): Polled<T> | undefined {
     const { client, clock } = this.#options;
-    return this.#feed<Polled<T>>(name, stamp, (tell, signal) =>
-      poll(() => ask(client, signal), tell, { clock, signal, everyMs }),
+    return this.#feed<Polled<T>>(name, stamp, (publish, signal) =>
+      poll(() => load(client, signal), publish, { clock, signal, everyMs }),
     );
   }
 
-  figures(query: {
+  metrics(query: {
     readonly of: readonly ("tasks" | "services" | "nodes")[];
     readonly namespace?: string | undefined;
     readonly service?: string;
     readonly node?: string;
-  }): FigureIndex {
+  }): MetricsIndex {
     const { client, clock } = this.#options;
-    const ask = (signal: AbortSignal) =>
+    const load = (signal: AbortSignal) =>
       client.call("listFigures", { query: { ...query, of: query.of.join(",") }, signal });
-    const told = this.#feed<FigureIndex>("metrics", "", (tell, signal) =>
-      pollFigures(ask, tell, { clock, signal }),
+    const latest = this.#feed<MetricsIndex>("metrics", "", (publish, signal) =>
+      pollMetrics(load, publish, { clock, signal }),
     );
-    return told ?? new FigureIndex();
+    return latest ?? new MetricsIndex();
   }
 
   /** The latest metrics, if this screen requests any. */
-  get knownFigures(): FigureIndex | undefined {
-    return this.#feeds.get("metrics")?.value as FigureIndex | undefined;
+  get latestMetrics(): MetricsIndex | undefined {
+    return this.#feeds.get("metrics")?.value as MetricsIndex | undefined;
   }
 
   history(object: string): MetricHistory | undefined {
     return this.polled(
       "metric history",
       (client, signal) => client.call("figureHistory", { query: { object }, signal }),
-      { everyMs: figuresEveryMs },
+      { everyMs: metricsIntervalMs },
     )?.value;
   }
 
   /** Newest first. */
   events(object: string, limit: number): Polled<Events> | undefined {
     const { client, clock } = this.#options;
-    return this.#feed<Polled<Events>>("events", "", (tell, signal) => {
+    return this.#feed<Polled<Events>>("events", "", (publish, signal) => {
       const events = new SortedRows(newestFirst);
       const namespace = object === "" ? this.#options.namespace : undefined;
       const query = { object, namespace, reason: "", limit };
       const attempt = async () => {
-        for await (const parcel of client.stream("watchEvents", { query, signal })) {
-          for (const event of parcel.events) events.put(event);
+        for await (const batch of client.stream("watchEvents", { query, signal })) {
+          for (const event of batch.events) events.put(event);
           for (const { id } of events.all.slice(limit)) events.remove(id);
-          tell({ value: { all: events.all, unreachable: parcel.unreachable } });
+          publish({ value: { all: events.all, unreachable: batch.unreachable } });
         }
       };
       // Keep the events already received. The title line shows the lost connection.
       const onEnd = (error: unknown) =>
-        events.all.length === 0 && tell({ error: messageOf(error) });
-      return keepTrying(attempt, onEnd, { clock, signal });
+        events.all.length === 0 && publish({ error: messageOf(error) });
+      return reconnectForever(attempt, onEnd, { clock, signal });
     });
   }
 
   /** Follows the lines that contain `match`, starting with the last `tail` of each task. */
-  logs(place: LogsPlace, tail: number, match = ""): Logs {
+  logs(route: LogsRoute, tail: number, match = ""): Logs {
     const { client, clock } = this.#options;
-    const { objects, namespace = this.#options.namespace, container } = place;
-    const told = this.#feed<Logs>("logs", match, (tell, signal) => {
-      const lines = new LogLines();
-      tell({ lines });
-      const chosen = { object: objects.join(","), namespace, container, match: match || undefined };
+    const { objects, namespace = this.#options.namespace, container } = route;
+    const latest = this.#feed<Logs>("logs", match, (publish, signal) => {
+      const lines = new LogBuffer();
+      publish({ lines });
+      const selection = {
+        object: objects.join(","),
+        namespace,
+        container,
+        match: match || undefined,
+      };
       return followLogs(
         ({ since }) => {
-          const query = { ...chosen, follow: "true", ...(since ? { since } : { tail }) } as const;
-          tell({ lines });
+          const query = {
+            ...selection,
+            follow: "true",
+            ...(since ? { since } : { tail }),
+          } as const;
+          publish({ lines });
           return client.stream("logs", { query, signal });
         },
         lines,
-        (broken) => tell({ lines, broken: broken?.reason }),
+        (interruption) => publish({ lines, error: interruption?.reason }),
         { clock, signal },
       );
     });
-    return told ?? { lines: new LogLines() };
+    return latest ?? { lines: new LogBuffer() };
   }
 
   #feed<T>(
     name: string,
     stamp: string,
-    run: (tell: (value: T) => void, signal: AbortSignal) => Promise<void>,
+    run: (publish: (value: T) => void, signal: AbortSignal) => Promise<void>,
   ): T | undefined {
     const known = this.#feeds.get(name);
     if (known?.stamp === stamp) return known.value as T | undefined;
-    known?.over.abort();
-    const feed: Feed = { stamp, over: new AbortController(), value: known?.value };
+    known?.controller.abort();
+    const feed: Feed = { stamp, controller: new AbortController(), value: known?.value };
     this.#feeds.set(name, feed);
     void run((value) => {
       feed.value = value;
       this.#options.onChange();
-    }, feed.over.signal);
+    }, feed.controller.signal);
     return feed.value as T | undefined;
   }
 }

@@ -1,6 +1,6 @@
 // The terminal UI's status marks, bars and sparklines, with ASCII fallbacks.
 
-import { type Mark, marks, mostMarks } from "../model/index.ts";
+import { type Mark, maxMarks, taskMarks } from "../model/index.ts";
 import { type Line, quiet, type Span, span } from "./line.ts";
 
 /** Each state has its own shape, so that none depends on colour. */
@@ -16,26 +16,26 @@ const shapes: Readonly<Record<Mark, string>> = {
 const heights = "▁▂▃▄▅▆▇█";
 
 /** Used if the locale is not UTF-8. */
-const standIns: ReadonlyMap<string, string> = new Map(
+const asciiFallbacks: ReadonlyMap<string, string> = new Map(
   ["■#", "□o", "◧~", "✗X", "◌?", "·.", "▲!", "…~", "›>", "→>", "↑^", "─-", "│|", "▒=", "▸>"]
     .concat(["▁_", "▂.", "▃-", "▄:", "▅=", "▆+", "▇*", "█#"])
-    .map(([sign = "", standIn = ""]) => [sign, standIn]),
+    .map(([glyph = "", fallback = ""]) => [glyph, fallback]),
 );
 
-export function inAscii(sign: string, columns: number): string {
-  return /^[ -~]$/.test(sign) ? sign : (standIns.get(sign) ?? "?".repeat(columns));
+export function toAsciiGlyph(glyph: string, columns: number): string {
+  return /^[ -~]$/.test(glyph) ? glyph : (asciiFallbacks.get(glyph) ?? "?".repeat(columns));
 }
 
-export function markOf(mark: Mark): Span {
-  return span(shapes[mark], marks[mark].tone);
+export function markGlyph(mark: Mark): Span {
+  return span(shapes[mark], taskMarks[mark].tone);
 }
 
 /** One mark per task, or a count per kind if there are more than `limit`. */
-export function marksLine(all: readonly Mark[], room: number = mostMarks): Line {
-  if (all.length <= room) return all.map(markOf);
+export function marksLine(all: readonly Mark[], limit: number = maxMarks): Line {
+  if (all.length <= limit) return all.map(markGlyph);
   return [...Map.groupBy(all, (mark) => mark)].flatMap(([mark, { length }], index) => [
     span(`${index === 0 ? "" : " "}${length}`),
-    markOf(mark),
+    markGlyph(mark),
   ]);
 }
 

@@ -3,6 +3,6 @@
  * is in `io/`.
  */
 
-export { runView } from "./run.ts";
+export { runTui } from "./run.ts";
 export type { ShellTarget } from "./sheet.ts";
-export type { Report } from "./visit.ts";
+export type { CliReport } from "./visit.ts";

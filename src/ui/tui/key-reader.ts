@@ -25,7 +25,7 @@ const sequences: Readonly<Record<string, string>> = {
 };
 
 const [pasteStart, pasteEnd] = ["\x1b[200~", "\x1b[201~"];
-const longestPaste = 1_000;
+const maxPasteLength = 1_000;
 
 /** An incremental decoder: input may be split anywhere. */
 export class KeyReader {
@@ -65,10 +65,10 @@ export class KeyReader {
       const [sequence] = /^(?:\[[0-?]*[ -/]*[@-~]|O[@-~])/.exec(after) ?? [];
       if (sequence !== undefined) return this.#sequence(sequence);
     }
-    const sign = String.fromCodePoint(this.#rest.codePointAt(0) ?? 0);
-    this.#rest = this.#rest.slice(sign.length);
-    const control = `ctrl-${String.fromCharCode(sign.charCodeAt(0) + 96)}`;
-    return { kind: "key", key: named[sign] ?? (sign < " " ? control : sign) };
+    const char = String.fromCodePoint(this.#rest.codePointAt(0) ?? 0);
+    this.#rest = this.#rest.slice(char.length);
+    const control = `ctrl-${String.fromCharCode(char.charCodeAt(0) + 96)}`;
+    return { kind: "key", key: named[char] ?? (char < " " ? control : char) };
   }
 
   /** Drops unknown sequences, such as mouse reports. */
@@ -84,25 +84,25 @@ export class KeyReader {
     const end = this.#rest.indexOf(pasteEnd);
     // The end marker may have arrived only in part.
     const taken = end < 0 ? Math.max(0, this.#rest.length - pasteEnd.length) : end;
-    const text = (before + this.#rest.slice(0, taken)).slice(0, longestPaste);
+    const text = (before + this.#rest.slice(0, taken)).slice(0, maxPasteLength);
     this.#rest = this.#rest.slice(end < 0 ? taken : end + pasteEnd.length);
     this.#pasted = end < 0 ? text : undefined;
     return end < 0 ? undefined : { kind: "paste", text };
   }
 }
 
-const longestText = 200;
+const maxTextLength = 200;
 
 /** Applies an input to a prompt's text, with the usual shell keys for erasing. */
-export function edited(text: string, input: Input): string {
+export function editText(text: string, input: Input): string {
   if (input.kind === "ack") return text;
   if (input.kind === "paste") {
-    return (text + input.text.replace(/\s+/g, " ").trim()).slice(0, longestText).toWellFormed();
+    return (text + input.text.replace(/\s+/g, " ").trim()).slice(0, maxTextLength).toWellFormed();
   }
   const { key } = input;
   if (key === "backspace") return [...text].slice(0, -1).join("");
   if (key === "ctrl-u") return "";
   if (key === "ctrl-w") return text.replace(/\S*\s*$/, "");
-  const sign = key === "space" ? " " : key;
-  return [...sign].length === 1 && text.length + sign.length <= longestText ? text + sign : text;
+  const char = key === "space" ? " " : key;
+  return [...char].length === 1 && text.length + char.length <= maxTextLength ? text + char : text;
 }

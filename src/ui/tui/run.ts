@@ -2,16 +2,16 @@
 
 import type { Whoami } from "../../api/contract/index.ts";
 import { codeOf, messageOf, Wakeup } from "../../lib/index.ts";
-import { Live } from "../model/index.ts";
-import { App, type AppOptions } from "./app.ts";
+import { WatchClient } from "../model/index.ts";
+import { TuiApp, type TuiAppOptions } from "./app.ts";
 import type { Client } from "./feeds.ts";
 import type { Input } from "./key-reader.ts";
-import { type Abilities, Screen, type Size } from "./screen.ts";
+import { FrameRenderer, type Size, type TerminalCapabilities } from "./screen.ts";
 import type { ShellTarget } from "./sheet.ts";
 
 /** The terminal, as the main loop uses it. */
 export interface Display {
-  readonly abilities: Abilities;
+  readonly capabilities: TerminalCapabilities;
   size(): Size;
   /** Whether earlier frames have been displayed, so that a new one would not queue. */
   isReady(): boolean;
@@ -20,7 +20,7 @@ export interface Display {
   listen(listener: { onInput(input: Input): void; onLost(): void }): void;
 }
 
-export type ViewOptions = Omit<AppOptions, "live" | "onChange" | "onShell" | "onQuit"> & {
+export type TuiOptions = Omit<TuiAppOptions, "live" | "onChange" | "onShell" | "onQuit"> & {
   readonly display: Display;
   /** Takes over the terminal until the shell exits. Resolves with an error message, if any. */
   readonly shell: (target: ShellTarget, signal: AbortSignal) => Promise<string | undefined>;
@@ -33,48 +33,48 @@ const frameMs = 100;
 const tickMs = 1_000;
 
 /** Runs until the user quits or `signal` aborts. */
-export async function runView(options: ViewOptions): Promise<void> {
+export async function runTui(options: TuiOptions): Promise<void> {
   const { client, clock, display } = options;
-  const over = new AbortController();
-  const signal = AbortSignal.any([options.signal, over.signal]);
+  const controller = new AbortController();
+  const signal = AbortSignal.any([options.signal, controller.signal]);
   const [changed, pressed] = [new Wakeup(), new Wakeup()];
-  const screen = new Screen(display.abilities);
-  const live = new Live(async function* ({ after, signal }) {
-    app.role = await roleOf(client, signal);
+  const renderer = new FrameRenderer(display.capabilities);
+  const live = new WatchClient(async function* ({ after, signal }) {
+    app.role = await fetchRole(client, signal);
     yield* client.stream("watch", { query: { after, namespace: options.namespace }, signal });
   }, clock);
-  let wanted: ShellTarget | undefined;
-  const app: App = new App({
+  let requestedShell: ShellTarget | undefined;
+  const app: TuiApp = new TuiApp({
     ...options,
     live,
     onChange: () => changed.wake(),
-    onQuit: () => over.abort(),
+    onQuit: () => controller.abort(),
     onShell: (target) => {
-      wanted = target;
+      requestedShell = target;
     },
   });
-  const hurry = () => {
+  const drawSoon = () => {
     changed.wake();
     pressed.wake();
   };
   const redraw = () => {
-    screen.forget();
-    hurry();
+    renderer.invalidate();
+    drawSoon();
   };
   display.listen({
     onLost: redraw,
     onInput: (input) => {
-      if (input.kind === "ack") return isBehind ? hurry() : undefined;
+      if (input.kind === "ack") return isBehind ? drawSoon() : undefined;
       if (input.kind === "key" && input.key === "ctrl-l") return redraw();
-      if (wanted === undefined) app.press(input);
-      hurry();
+      if (requestedShell === undefined) app.press(input);
+      drawSoon();
     },
   });
   let isBehind = false;
   const draw = () => {
     // Skip frames while a slow link is still busy.
     isBehind = !display.isReady();
-    if (!isBehind) display.show(screen.update(app.frame(display.size()), display.size()));
+    if (!isBehind) display.show(renderer.update(app.frame(display.size()), display.size()));
   };
   live.changes.subscribe(() => changed.wake());
   try {
@@ -83,23 +83,23 @@ export async function runView(options: ViewOptions): Promise<void> {
     while (!signal.aborted) {
       await pressed.wait(clock, { atMostMs: frameMs, signal });
       await changed.wait(clock, { atMostMs: tickMs - frameMs, signal });
-      if (wanted !== undefined) {
-        const text = await options.shell(wanted, signal).catch(messageOf);
-        if (text !== undefined) app.say({ text, tone: "broken" });
-        wanted = undefined;
-        screen.forget();
+      if (requestedShell !== undefined) {
+        const text = await options.shell(requestedShell, signal).catch(messageOf);
+        if (text !== undefined) app.notify({ text, tone: "broken" });
+        requestedShell = undefined;
+        renderer.invalidate();
       }
       changed.reset();
       pressed.reset();
       if (!signal.aborted) draw();
     }
   } finally {
-    over.abort();
+    controller.abort();
     app.stop();
   }
 }
 
-async function roleOf(client: Client, signal: AbortSignal): Promise<Whoami["role"]> {
+async function fetchRole(client: Client, signal: AbortSignal): Promise<Whoami["role"]> {
   try {
     return (await client.call("whoami", { signal })).role;
   } catch (error) {

@@ -1,14 +1,14 @@
 // Turns frames into terminal output, writing only the cells that changed.
 
-import { inAscii } from "./glyphs.ts";
+import { toAsciiGlyph } from "./glyphs.ts";
 import type { Colour, Line, Span } from "./line.ts";
-import { signsOf, widthOf } from "./text-width.ts";
+import { displayWidth, splitGraphemes } from "./text-width.ts";
 
 export type Size = { readonly columns: number; readonly rows: number };
-export type Abilities = { readonly hasColour: boolean; readonly hasUnicode: boolean };
+export type TerminalCapabilities = { readonly hasColour: boolean; readonly hasUnicode: boolean };
 
 /** `glyph` is empty in the second column of a wide character. */
-type Cell = { readonly sign: string; readonly style: string };
+type Cell = { readonly glyph: string; readonly style: string };
 
 /** Uses the terminal's palette, which the user has matched to the background. */
 const colours: Readonly<Record<Colour, string>> = {
@@ -27,56 +27,56 @@ const emphases: Readonly<Record<Span["emphasis"], string>> = {
   reverse: ";7",
 };
 
-const empty: Cell = { sign: " ", style: "" };
+const empty: Cell = { glyph: " ", style: "" };
 /** Rewriting fewer cells than this is cheaper than moving the cursor. */
 const shortestJump = 6;
 
-export class Screen {
-  readonly #abilities: Abilities;
+export class FrameRenderer {
+  readonly #capabilities: TerminalCapabilities;
   #shown: readonly (readonly Cell[])[] | undefined;
   #style = "";
 
-  constructor(abilities: Abilities) {
-    this.#abilities = abilities;
+  constructor(capabilities: TerminalCapabilities) {
+    this.#capabilities = capabilities;
   }
 
   /** Forces the next frame to be written in full. */
-  forget(): void {
+  invalidate(): void {
     this.#shown = undefined;
   }
 
   /** Returns the output for a frame as one synchronized update, or "" if nothing changed. */
   update(lines: readonly Line[], { columns, rows }: Size): string {
-    const next = Array.from({ length: rows }, (_, y) => this.#cellsOf(lines[y] ?? [], columns));
+    const next = Array.from({ length: rows }, (_, y) => this.#toCells(lines[y] ?? [], columns));
     const shown = this.#shown?.length === rows && this.#shown[0]?.length === columns && this.#shown;
     if (!shown) this.#style = "";
-    const changes = next.map((cells, y) => this.#changesOf(cells, (shown || [])[y] ?? [], y));
+    const changes = next.map((cells, y) => this.#diffRow(cells, (shown || [])[y] ?? [], y));
     const text = (shown ? "" : "\x1b[0m\x1b[2J") + changes.join("");
     this.#shown = next;
     return text === "" ? "" : `\x1b[?2026h${text}\x1b[?2026l`;
   }
 
-  #cellsOf(line: Line, columns: number): readonly Cell[] {
-    const { hasColour, hasUnicode } = this.#abilities;
+  #toCells(line: Line, columns: number): readonly Cell[] {
+    const { hasColour, hasUnicode } = this.#capabilities;
     const cells: Cell[] = [];
     for (const { text, colour, emphasis } of line) {
       const style = (hasColour || colour === "quiet" ? colours[colour] : "") + emphases[emphasis];
-      for (const sign of signsOf(text)) {
-        const width = widthOf(sign);
-        if (cells.length + width > columns) return filled(cells, columns);
+      for (const glyph of splitGraphemes(text)) {
+        const width = displayWidth(glyph);
+        if (cells.length + width > columns) return padCells(cells, columns);
         if (width === 0) continue;
-        if (sign === " " && emphasis !== "reverse") cells.push(empty);
-        else cells.push({ sign: hasUnicode ? sign : inAscii(sign, width), style });
-        if (width === 2) cells.push({ sign: "", style });
+        if (glyph === " " && emphasis !== "reverse") cells.push(empty);
+        else cells.push({ glyph: hasUnicode ? glyph : toAsciiGlyph(glyph, width), style });
+        if (width === 2) cells.push({ glyph: "", style });
       }
     }
-    return filled(cells, columns);
+    return padCells(cells, columns);
   }
 
-  #changesOf(cells: readonly Cell[], before: readonly Cell[], y: number): string {
+  #diffRow(cells: readonly Cell[], before: readonly Cell[], y: number): string {
     const differs = (x: number) => {
       const [cell, old] = [cells[x] ?? empty, before[x] ?? empty];
-      return cell.sign !== old.sign || cell.style !== old.style;
+      return cell.glyph !== old.glyph || cell.style !== old.style;
     };
     const end = cells.findLastIndex((cell) => cell !== empty) + 1;
     let text = "";
@@ -85,14 +85,14 @@ export class Screen {
     const moveTo = (x: number) => (at === x ? "" : `\x1b[${y + 1};${x + 1}H`);
     for (let x = 0; x < end; x += 1) {
       const cell = cells[x] ?? empty;
-      const isOnTheWay =
+      const isShortGap =
         at === x && Array.from({ length: shortestJump }, (_, i) => x + i).some(differs);
-      if (cell.sign === "" || !(differs(x) || isOnTheWay)) continue;
+      if (cell.glyph === "" || !(differs(x) || isShortGap)) continue;
       // A space looks the same in any colour.
       const style = cell === empty && !this.#style.endsWith(";7") ? this.#style : cell.style;
-      text += moveTo(x) + this.#switchTo(style) + cell.sign;
+      text += moveTo(x) + this.#switchTo(style) + cell.glyph;
       // Terminals disagree on the width of emoji, so reposition the cursor after one.
-      at = cell.sign.length === 1 && cells[x + 1]?.sign !== "" ? x + 1 : undefined;
+      at = cell.glyph.length === 1 && cells[x + 1]?.glyph !== "" ? x + 1 : undefined;
     }
     const isLonger = before.some((cell, x) => x >= end && cell !== empty);
     return isLonger ? `${text}${moveTo(end)}${this.#switchTo("")}\x1b[K` : text;
@@ -105,6 +105,6 @@ export class Screen {
   }
 }
 
-function filled(cells: readonly Cell[], columns: number): readonly Cell[] {
+function padCells(cells: readonly Cell[], columns: number): readonly Cell[] {
   return [...cells, ...Array<Cell>(columns - cells.length).fill(empty)];
 }

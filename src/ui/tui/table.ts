@@ -1,6 +1,6 @@
 // Lays out tables for the terminal UI, shrinking and dropping columns to fit.
 
-import { blank, cut, fitted, type Line, lengthOf, quiet, textOf } from "./line.ts";
+import { blank, fitLine, type Line, lineText, lineWidth, quiet, truncateLine } from "./line.ts";
 import type { Row } from "./sheet.ts";
 
 export type Column<T> = {
@@ -8,11 +8,11 @@ export type Column<T> = {
   readonly cell: (item: T) => Line;
   readonly side?: "right";
   /** A narrow terminal drops columns in ascending order of this number, and equal ones together. */
-  readonly spare?: number;
+  readonly dropOrder?: number;
   /** The column shrinks to this width before any column is dropped. */
-  readonly least?: number;
+  readonly minWidth?: number;
   /** Custom truncation, for cells whose end matters. */
-  readonly cut?: typeof cut;
+  readonly truncate?: typeof truncateLine;
 };
 
 type TableOptions<T> = {
@@ -20,7 +20,7 @@ type TableOptions<T> = {
   readonly width: number;
   /** The widest cell so far, by heading. Columns never shrink, which keeps the layout stable. */
   readonly widths: Map<string, number>;
-  readonly about?: (item: T) => Omit<Row, "draw">;
+  readonly rowOptions?: (item: T) => Omit<Row, "draw">;
 };
 
 const gap = 2;
@@ -29,10 +29,10 @@ const measuredAhead = 100;
 
 /** Returns a heading row, and one row per item. */
 export function table<T>(items: readonly T[], options: TableOptions<T>): readonly Row[] {
-  const { columns, width, widths, about } = options;
+  const { columns, width, widths, rowOptions } = options;
   const measure = (item: T) => {
     for (const { heading, cell } of columns) {
-      widths.set(heading, Math.max(widths.get(heading) ?? 0, lengthOf(cell(item))));
+      widths.set(heading, Math.max(widths.get(heading) ?? 0, lineWidth(cell(item))));
     }
   };
   for (const item of items.slice(0, measuredAhead)) measure(item);
@@ -41,49 +41,52 @@ export function table<T>(items: readonly T[], options: TableOptions<T>): readonl
     laidOut ??= layOut(options);
     return laidOut;
   };
-  const lineOf = (cell: (column: Column<T>) => Line): Line =>
-    [...layout()].flatMap(([column, room], index) => [
+  const renderLine = (cell: (column: Column<T>) => Line): Line =>
+    [...layout()].flatMap(([column, size], index) => [
       blank(index === 0 ? 0 : gap),
-      ...fitted((column.cut ?? cut)(cell(column), room), room, column.side),
+      ...fitLine((column.truncate ?? truncateLine)(cell(column), size), size, column.side),
     ]);
-  const restOf = (item: T) => {
+  const overflowOf = (item: T) => {
     const last = columns.at(-1);
     const cell = last?.cell(item) ?? [];
-    return last && lengthOf(cell) > (layout().get(last) ?? width) ? textOf(cell) : undefined;
+    return last && lineWidth(cell) > (layout().get(last) ?? width) ? lineText(cell) : undefined;
   };
-  const heading: Row = { draw: () => lineOf((column) => [quiet(column.heading)]) };
+  const heading: Row = { draw: () => renderLine((column) => [quiet(column.heading)]) };
   return [
     heading,
     ...items.map((item) => ({
-      draw: () => lineOf(({ cell }) => cell(item)),
+      draw: () => renderLine(({ cell }) => cell(item)),
       measure: () => measure(item),
-      rest: () => restOf(item),
+      overflow: () => overflowOf(item),
       heading,
-      ...about?.(item),
+      ...rowOptions?.(item),
     })),
   ];
 }
 
 /** Returns the visible columns with their widths. Columns that were always empty are omitted. */
 function layOut<T>({ columns, width, widths }: TableOptions<T>): ReadonlyMap<Column<T>, number> {
-  const wanted = ({ heading }: Column<T>) => Math.max(heading.length, widths.get(heading) ?? 0);
-  const least = (column: Column<T>) => Math.min(wanted(column), column.least ?? width);
-  const spanOf = (rooms: Iterable<number>) =>
-    [...rooms].reduce((sum, room) => sum + room + gap, -gap);
+  const preferred = ({ heading }: Column<T>) => Math.max(heading.length, widths.get(heading) ?? 0);
+  const minimum = (column: Column<T>) => Math.min(preferred(column), column.minWidth ?? width);
+  const totalWidth = (sizes: Iterable<number>) =>
+    [...sizes].reduce((sum, size) => sum + size + gap, -gap);
   let shown = columns.filter(({ heading }) => widths.get(heading) !== 0);
-  const spare = shown.filter((column) => column.spare !== undefined);
-  for (const column of spare.sort((a, b) => (a.spare ?? 0) - (b.spare ?? 0))) {
-    if (spanOf(shown.map(least)) > width)
-      shown = shown.filter((each) => each.spare !== column.spare);
+  const droppable = shown.filter((column) => column.dropOrder !== undefined);
+  for (const column of droppable.sort((a, b) => (a.dropOrder ?? 0) - (b.dropOrder ?? 0))) {
+    if (totalWidth(shown.map(minimum)) > width)
+      shown = shown.filter((each) => each.dropOrder !== column.dropOrder);
   }
-  const rooms = new Map(shown.map((column) => [column, least(column)]));
-  for (const [column, room] of rooms) {
-    rooms.set(column, Math.min(wanted(column), room + Math.max(0, width - spanOf(rooms.values()))));
+  const sizes = new Map(shown.map((column) => [column, minimum(column)]));
+  for (const [column, size] of sizes) {
+    sizes.set(
+      column,
+      Math.min(preferred(column), size + Math.max(0, width - totalWidth(sizes.values()))),
+    );
   }
   // Still too wide: shrink the widest column.
-  for (let over = spanOf(rooms.values()) - width; over > 0; over -= 1) {
-    const [widest, room] = [...rooms].reduce((most, each) => (each[1] > most[1] ? each : most));
-    rooms.set(widest, Math.max(0, room - 1));
+  for (let excess = totalWidth(sizes.values()) - width; excess > 0; excess -= 1) {
+    const [widest, size] = [...sizes].reduce((most, each) => (each[1] > most[1] ? each : most));
+    sizes.set(widest, Math.max(0, size - 1));
   }
-  return rooms;
+  return sizes;
 }

@@ -12,37 +12,37 @@ const words = /\(?skein [a-z-](?:(?![,;.)] ).)*\S? *|.[^ ,@]*,* */g;
 
 let segmenter: Intl.Segmenter | undefined;
 
-export function signsOf(text: string): readonly string[] {
+export function splitGraphemes(text: string): readonly string[] {
   if (plain.test(text)) return [...text];
   segmenter ??= new Intl.Segmenter();
   return Array.from(segmenter.segment(text), ({ segment }) => segment);
 }
 
 /** Returns the width in terminal columns. */
-export function widthOf(text: string): number {
+export function displayWidth(text: string): number {
   if (plain.test(text)) return text.length;
-  return signsOf(text).reduce((sum, sign) => sum + widthOfSign(sign), 0);
+  return splitGraphemes(text).reduce((sum, grapheme) => sum + graphemeWidth(grapheme), 0);
 }
 
-function widthOfSign(sign: string): number {
-  if (/^[\p{Mark}\p{Cf}]+$/u.test(sign)) return 0;
-  if (/\p{Emoji_Presentation}|\p{Emoji}\ufe0f/u.test(sign)) return 2;
-  return eastAsianWidth(sign.codePointAt(0) ?? 0);
+function graphemeWidth(grapheme: string): number {
+  if (/^[\p{Mark}\p{Cf}]+$/u.test(grapheme)) return 0;
+  if (/\p{Emoji_Presentation}|\p{Emoji}\ufe0f/u.test(grapheme)) return 2;
+  return eastAsianWidth(grapheme.codePointAt(0) ?? 0);
 }
 
 export function widestWord(text: string): number {
-  return Math.max(0, ...(text.match(words) ?? []).map((word) => widthOf(word.trimEnd())));
+  return Math.max(0, ...(text.match(words) ?? []).map((word) => displayWidth(word.trimEnd())));
 }
 
 /** Wraps to `width`, keeping the indentation. A word is broken only if it exceeds a line. */
-export function wrapped(text: string, width: number): readonly string[] {
-  const fits = (part: string) => widthOf(part.trimEnd()) <= width;
+export function wordWrap(text: string, width: number): readonly string[] {
+  const fits = (part: string) => displayWidth(part.trimEnd()) <= width;
   if (fits(text)) return [text.trimEnd()];
   if (text.startsWith(" ") && width > 2)
-    return wrapped(text.slice(1), width - 1).map((line) => ` ${line}`);
+    return wordWrap(text.slice(1), width - 1).map((line) => ` ${line}`);
   const parts = (text.match(words) ?? [])
     .flatMap((word) => (fits(word) ? word : word.split(/(?<= )/)))
-    .flatMap((word) => (fits(word) ? word : signsOf(word)));
+    .flatMap((word) => (fits(word) ? word : splitGraphemes(word)));
   const lines: string[] = [];
   let line = "";
   for (const part of parts) {

@@ -1,47 +1,47 @@
 // The terminal UI's stack of open screens.
 
 import type { FeedsOptions } from "./feeds.ts";
-import type { Stop } from "./sheet.ts";
-import { Visit } from "./visit.ts";
+import type { TuiRoute } from "./sheet.ts";
+import { ScreenState } from "./visit.ts";
 
 /** How many screens Esc can go back through. */
-const mostVisits = 30;
+const maxDepth = 30;
 
 /** The overview is always at the bottom. Only the top screen fetches data. */
-export class Trail {
+export class NavigationStack {
   readonly #options: FeedsOptions;
-  readonly #visits: [Visit, ...Visit[]];
+  readonly #screens: [ScreenState, ...ScreenState[]];
 
   constructor(options: FeedsOptions) {
     this.#options = options;
-    this.#visits = [new Visit({ kind: "overview" }, options)];
+    this.#screens = [new ScreenState({ kind: "overview" }, options)];
   }
 
-  get here(): Visit {
-    return this.#visits.at(-1) as Visit;
+  get current(): ScreenState {
+    return this.#screens.at(-1) as ScreenState;
   }
 
-  get hasWayBack(): boolean {
-    return this.#visits.length > 1;
+  get canGoBack(): boolean {
+    return this.#screens.length > 1;
   }
 
-  open(stop: Stop): void {
-    this.here.feeds.stop();
-    this.#visits.push(new Visit(stop, this.#options));
-    if (this.#visits.length > mostVisits) this.#visits.splice(1, 1);
+  open(route: TuiRoute): void {
+    this.current.feeds.stop();
+    this.#screens.push(new ScreenState(route, this.#options));
+    if (this.#screens.length > maxDepth) this.#screens.splice(1, 1);
   }
 
   /** Replaces the stack, so that Esc returns to the overview. */
-  goTo(stop: Stop): void {
-    while (this.hasWayBack) this.#visits.pop()?.feeds.stop();
-    if (stop.kind !== "overview") this.open(stop);
+  goTo(route: TuiRoute): void {
+    while (this.canGoBack) this.#screens.pop()?.feeds.stop();
+    if (route.kind !== "overview") this.open(route);
   }
 
   /** Clears the filter, then the marks, and only then leaves the screen. */
   back(): void {
-    const { here } = this;
-    if (here.filter !== "") here.narrow("");
-    else if (here.chosen.size > 0) here.chosen.clear();
-    else if (this.hasWayBack) this.#visits.pop()?.feeds.stop();
+    const { current } = this;
+    if (current.filter !== "") current.setFilter("");
+    else if (current.marked.size > 0) current.marked.clear();
+    else if (this.canGoBack) this.#screens.pop()?.feeds.stop();
   }
 }

@@ -1,31 +1,31 @@
-import { filterOf, type Mirror, type Verb } from "../model/index.ts";
+import { compileFilter, type KeyAction, type Mirror } from "../model/index.ts";
 import { Cursor } from "./cursor.ts";
 import { Feeds, type FeedsOptions } from "./feeds.ts";
 import { LogPane } from "./log-pane.ts";
-import type { Offer, Stop } from "./sheet.ts";
+import type { KeyCommand, TuiRoute } from "./sheet.ts";
 
 /**
  * The state of one open screen: cursor, filter, sort order and feeds. It is kept for when the user
  * returns.
  */
-export class Visit {
-  readonly stop: Stop;
+export class ScreenState {
+  readonly stop: TuiRoute;
   readonly feeds: Feeds;
   readonly cursor: Cursor = new Cursor();
   readonly pane: LogPane = new LogPane();
   /** The objects marked for logs. */
-  readonly chosen: Set<string> = new Set();
+  readonly marked: Set<string> = new Set();
   filter = "";
   isProblemsOnly = false;
   order: "byName" | "byCpu" | "byMemory" = "byName";
   readonly #widths = new Map<string, Map<string, number>>();
 
-  constructor(stop: Stop, options: FeedsOptions) {
+  constructor(stop: TuiRoute, options: FeedsOptions) {
     this.stop = stop;
     this.feeds = new Feeds(options);
   }
 
-  narrow(filter: string): void {
+  setFilter(filter: string): void {
     if (filter === this.filter) return;
     this.filter = filter;
     this.pane.follow();
@@ -34,19 +34,19 @@ export class Visit {
   }
 
   /** Handles the sort and "problems only" actions. Returns false for others. */
-  arrange(verb: Verb): boolean {
-    const hasFigures = this.stop.kind !== "events" && this.stop.kind !== "namespaces";
-    if (verb === "problems") this.isProblemsOnly = !this.isProblemsOnly;
-    else if (hasFigures && (verb === "byCpu" || verb === "byMemory" || verb === "byName")) {
-      this.order = verb;
+  arrange(action: KeyAction): boolean {
+    const hasMetrics = this.stop.kind !== "events" && this.stop.kind !== "namespaces";
+    if (action === "problems") this.isProblemsOnly = !this.isProblemsOnly;
+    else if (hasMetrics && (action === "byCpu" || action === "byMemory" || action === "byName")) {
+      this.order = action;
     } else return false;
     this.cursor.reset();
     return true;
   }
 
   /** Whether the command would navigate to this screen. */
-  isAt(offer: Offer): boolean {
-    return "stop" in offer && JSON.stringify(offer.stop) === JSON.stringify(this.stop);
+  isAt(command: KeyCommand): boolean {
+    return "stop" in command && JSON.stringify(command.stop) === JSON.stringify(this.stop);
   }
 
   widthsOf(table: string): Map<string, number> {
@@ -56,45 +56,45 @@ export class Visit {
   }
 
   /** Applies the text filter and "problems only". */
-  kept<T>(
+  filterItems<T>(
     items: readonly T[],
     textOf: (item: T) => string,
-    isTroubled: (item: T) => boolean = () => true,
+    hasProblem: (item: T) => boolean = () => true,
   ): readonly T[] {
-    const troubled = this.isProblemsOnly ? items.filter(isTroubled) : items;
-    const isSought = filterOf(this.filter);
-    return this.filter === "" ? troubled : troubled.filter((item) => isSought(textOf(item)));
+    const candidates = this.isProblemsOnly ? items.filter(hasProblem) : items;
+    const matches = compileFilter(this.filter);
+    return this.filter === "" ? candidates : candidates.filter((item) => matches(textOf(item)));
   }
 
   /** Sorts by the chosen metric, highest first. */
-  sorted<T>(
+  sortItems<T>(
     items: readonly T[],
-    figuresOf: (item: T) => Record<"cpuMillis" | "memoryBytes", number | null> | undefined,
+    metricsFor: (item: T) => Record<"cpuMillis" | "memoryBytes", number | null> | undefined,
   ): readonly T[] {
     if (this.order === "byName") return items;
-    const figure = this.order === "byCpu" ? "cpuMillis" : "memoryBytes";
+    const metric = this.order === "byCpu" ? "cpuMillis" : "memoryBytes";
     return items.toSorted(
-      (a, b) => (figuresOf(b)?.[figure] ?? -1) - (figuresOf(a)?.[figure] ?? -1),
+      (a, b) => (metricsFor(b)?.[metric] ?? -1) - (metricsFor(a)?.[metric] ?? -1),
     );
   }
 }
 
 /** A screen that shows the output of a CLI command. */
-export type Report =
+export type CliReport =
   | { readonly kind: "details"; readonly object: string }
   | { readonly kind: "then"; readonly object: string; readonly at: string }
   | { readonly kind: "doctor" };
 
 /** The inputs for rendering a screen. */
-export type Scene = {
+export type RenderContext = {
   readonly mirror: Mirror;
-  readonly visit: Visit;
+  readonly screenState: ScreenState;
   readonly nowMs: number;
   readonly width: number;
   readonly height: number;
   /** Whether the user may run the command. */
-  readonly allows: (offer: Offer) => boolean;
+  readonly allows: (command: KeyCommand) => boolean;
   /** Adds this invocation's connection flags to the `skein` commands in a message. */
-  readonly typedHere: (text: string) => string;
-  readonly report: (report: Report, signal: AbortSignal) => Promise<string>;
+  readonly qualifyCommands: (text: string) => string;
+  readonly report: (report: CliReport, signal: AbortSignal) => Promise<string>;
 };

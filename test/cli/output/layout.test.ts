@@ -2,7 +2,7 @@ import t from "tap";
 import { fitTable } from "../../../src/cli/output/fit-table.ts";
 import { formatTable } from "../../../src/cli/output/table.ts";
 import { seededRandom } from "../../../src/lib/index.ts";
-import { widthOf, wrapped } from "../../../src/ui/tui/text-width.ts";
+import { displayWidth, wordWrap } from "../../../src/ui/tui/text-width.ts";
 
 const reason = "It finds no place on any machine (skein why shop/web)";
 const headings = ["TASK", "ADDRESS", "NODE", "MESSAGE"];
@@ -14,7 +14,7 @@ const at = (width: number) =>
 
 t.test("character widths match those of a terminal", async (t) => {
   t.strictSame(
-    ["ab", "東京", "e\u0301", "👩‍👩‍👧", "❤️", "🇯🇵", "\u200b"].map(widthOf),
+    ["ab", "東京", "e\u0301", "👩‍👩‍👧", "❤️", "🇯🇵", "\u200b"].map(displayWidth),
     [2, 4, 1, 2, 2, 2, 0],
   );
 });
@@ -38,7 +38,7 @@ t.test(
 );
 
 t.test("lines keep their indent, and break between the parts of lists and images", async (t) => {
-  t.strictSame(wrapped("  web:1@sha256:ab,:80,:443", 13), [
+  t.strictSame(wordWrap("  web:1@sha256:ab,:80,:443", 13), [
     "  web:1",
     "  @sha256:ab,",
     "  :80,:443",
@@ -63,7 +63,7 @@ t.test("random tables fit the width and lose no text", async (t) => {
       { width, spare: [] },
     );
     return (
-      text.split("\n").some((line) => widthOf(line) > width) ||
+      text.split("\n").some((line) => displayWidth(line) > width) ||
       count(text) !== count(cells.join(""))
     );
   });

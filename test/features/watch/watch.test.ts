@@ -10,7 +10,7 @@ import { feedLingerMs, WatchService } from "../../../src/features/watch/live.ts"
 import { Cell, nodeId, randomBelow, seededRandom, silentLogger } from "../../../src/lib/index.ts";
 import { formatIsoTime } from "../../../src/lib/time-text.ts";
 import { type NodeReport, type Observations, sameValue } from "../../../src/model/state/index.ts";
-import { changesOfService } from "../../../src/ui/model/index.ts";
+import { listServiceChanges } from "../../../src/ui/model/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { uncoded } from "../../model/reasons/uncoded.ts";
@@ -183,7 +183,7 @@ t.test("a rollback is offered only if there is a revision to restore", async (t)
     await rig.pass(60_000);
     return mirror
       .rows("services")
-      .flatMap(changesOfService)
+      .flatMap(listServiceChanges)
       .some(({ kind }) => kind === "rollback");
   };
   t.notOk(await isOfferedAfter("web:1"));

@@ -1,10 +1,10 @@
 import t from "tap";
-import { addressOf, placeOf } from "../../../src/ui/dashboard/address.ts";
-import type { Place } from "../../../src/ui/model/index.ts";
+import { formatRouteUrl, parseRouteUrl } from "../../../src/ui/dashboard/address.ts";
+import type { UiRoute } from "../../../src/ui/model/index.ts";
 
 t.test("every route survives a round trip through its URL", async (t) => {
   const odd = "a b+c?d#e%f&g=<h>ü";
-  const places: readonly Place[] = [
+  const places: readonly UiRoute[] = [
     { kind: "overview" },
     { kind: "services" },
     { kind: "tasks", namespace: "shop" },
@@ -19,10 +19,10 @@ t.test("every route survives a round trip through its URL", async (t) => {
   ];
   for (const place of places) {
     // Normalized as a browser would.
-    const { hash } = new URL(addressOf(place), "http://127.0.0.1/");
-    t.strictSame(placeOf(hash), place, hash);
+    const { hash } = new URL(formatRouteUrl(place), "http://127.0.0.1/");
+    t.strictSame(parseRouteUrl(hash), place, hash);
   }
-  t.equal(addressOf({ kind: "service", service: "shop/web" }), "#/service/shop/web");
+  t.equal(formatRouteUrl({ kind: "service", service: "shop/web" }), "#/service/shop/web");
 });
 
 t.test("a mistyped or truncated URL falls back to a valid route", async (t) => {
@@ -35,6 +35,9 @@ t.test("a mistyped or truncated URL falls back to a valid route", async (t) => {
     "#/task/shop/web",
     "#/machine/",
   ];
-  for (const address of lost) t.strictSame(placeOf(address), { kind: "overview" }, address);
-  t.strictSame(placeOf("#/machine/50%?kind=logs&service=x"), { kind: "machine", name: "50%" });
+  for (const address of lost) t.strictSame(parseRouteUrl(address), { kind: "overview" }, address);
+  t.strictSame(parseRouteUrl("#/machine/50%?kind=logs&service=x"), {
+    kind: "machine",
+    name: "50%",
+  });
 });

@@ -1,5 +1,5 @@
 import t from "tap";
-import { settingsOf } from "../../../src/ui/dashboard/settings.ts";
+import { flattenSettings } from "../../../src/ui/dashboard/settings.ts";
 
 const spec = {
   image: "web:1",
@@ -13,7 +13,7 @@ const spec = {
 };
 
 t.test("settings are flattened with readable names and units, omitting unset ones", async (t) => {
-  t.strictSame(settingsOf(spec, true), [
+  t.strictSame(flattenSettings(spec, true), [
     ["image", "web:1"],
     ["limits memory", "512M"],
     ["limits cpu", "1.5"],
@@ -26,7 +26,7 @@ t.test("settings are flattened with readable names and units, omitting unset one
 });
 
 t.test("free-text values are masked by default, at any depth", async (t) => {
-  const hidden = JSON.stringify(settingsOf(spec, false));
+  const hidden = JSON.stringify(flattenSettings(spec, false));
   t.notMatch(hidden, /first|second|third/);
   t.match(hidden, "environment timeoutMs");
 });

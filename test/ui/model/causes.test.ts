@@ -1,7 +1,12 @@
 import t from "tap";
 import type { Alert } from "../../../src/api/contract/index.ts";
 import { scaleAction } from "../../../src/features/alerts/actions.ts";
-import { asRemedied, mergedFindings, needsOf, shownState } from "../../../src/ui/model/index.ts";
+import {
+  describeTaskWithAlerts,
+  findServiceAlerts,
+  mergeFindings,
+  withSuggestedReplicas,
+} from "../../../src/ui/model/index.ts";
 import { attention, mirrorOf, put, task } from "./rows.ts";
 
 t.test("a service's alerts include those of its tasks' unreachable nodes", async (t) => {
@@ -12,7 +17,9 @@ t.test("a service's alerts include those of its tasks' unreachable nodes", async
     task("web.4", { node: "n4", status: "unknown", desired: "stopped" }),
   );
   const told = (...all: Alert[]) =>
-    needsOf("shop/web", mirrorOf({ tasks, attention: put(...all) })).map(({ object }) => object);
+    findServiceAlerts("shop/web", mirrorOf({ tasks, attention: put(...all) })).map(
+      ({ object }) => object,
+    );
   const objects = ["node/n1", "node/n2", "node/n4", "service/shop/web"];
   t.strictSame(told(...objects.map((each) => attention(each))), ["service/shop/web", "node/n2"]);
   t.strictSame(told(attention("cluster", { reason: "no_quorum" })), ["cluster"]);
@@ -23,7 +30,10 @@ t.test("a service's alerts include its closed ports", async (t) => {
   const closed = (node: string, service: string) =>
     attention(node, { reason: "port_closed", id: `${node}:port_closed:port:80/tcp:${service}` });
   const all = [closed("node/n1", "shop/web"), closed("node/n2", "workshop/web")];
-  t.strictSame(needsOf("shop/web", mirrorOf({ attention: put(...all) })), all.slice(0, 1));
+  t.strictSame(
+    findServiceAlerts("shop/web", mirrorOf({ attention: put(...all) })),
+    all.slice(0, 1),
+  );
 });
 
 t.test("findings that differ only by node are merged", async (t) => {
@@ -34,7 +44,7 @@ t.test("findings that differ only by node are merged", async (t) => {
     "n1 cannot reach n2.",
     "n10 cannot reach n2.",
   ].map((message) => ({ severity: "warning", message, remedy: "" }) as const);
-  const merged = mergedFindings(findings, ["n1", "n2", "n10"]);
+  const merged = mergeFindings(findings, ["n1", "n2", "n10"]);
   t.strictSame(merged[0], { ...findings[0], alsoOn: ["n2", "n10"] });
   t.strictSame(
     merged.slice(1),
@@ -46,7 +56,7 @@ t.test("a task that awaits its port is starting, and failing once it has an aler
   const waiting = task("web.1", { health: "starting", message: "Nothing listens on port 80." });
   const all = [waiting, task("web.2"), { ...waiting, service: "db" }];
   const marksWith = (...needs: Alert[]) =>
-    all.map((each) => shownState(each, mirrorOf({ attention: put(...needs) })).mark);
+    all.map((each) => describeTaskWithAlerts(each, mirrorOf({ attention: put(...needs) })).mark);
   t.strictSame(marksWith(), ["starting", "running", "starting"]);
   const notListening = attention("service/shop/web", { reason: "not_listening" });
   t.strictSame(marksWith(notListening), ["failed", "running", "starting"]);
@@ -55,7 +65,10 @@ t.test("a task that awaits its port is starting, and failing once it has an aler
 t.test("scaling presets the count that the service's own alert suggests", async (t) => {
   const change = { kind: "scale", service: "shop/web", replicas: 4 } as const;
   const proposed = (...actions: Alert["actions"]) =>
-    asRemedied(change, mirrorOf({ attention: put(attention("service/shop/web", { actions })) }));
+    withSuggestedReplicas(
+      change,
+      mirrorOf({ attention: put(attention("service/shop/web", { actions })) }),
+    );
   const action = (service: string) => scaleAction(service as Parameters<typeof scaleAction>[0], 3);
   t.match(proposed(action("shop/web")), { replicas: 3 });
   t.strictSame([proposed(), proposed(action("shop/db"))], [change, change]);

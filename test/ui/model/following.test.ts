@@ -6,13 +6,13 @@ import {
   type WatchDocument,
 } from "../../../src/api/contract/index.ts";
 import {
+  describeConnection,
   followLogs,
-  Live,
-  LogLines,
-  type LogsPort,
-  linkText,
-  pollFigures,
-  titleOf,
+  LogBuffer,
+  type OpenLogStream,
+  pollMetrics,
+  summarizeHealth,
+  WatchClient,
 } from "../../../src/ui/model/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { ago, attention, cluster, document, logged, now, Pipe, put, service } from "./rows.ts";
@@ -27,7 +27,7 @@ function watching(t: Test, startMs?: number) {
   const { clock, signal } = lasting(t, startMs);
   const opened: { after: string | undefined; atMs: number; signal: AbortSignal }[] = [];
   const pipe = new Pipe<WatchDocument>();
-  const live = new Live((asked) => {
+  const live = new WatchClient((asked) => {
     opened.push({ ...asked, atMs: clock.monotonic() });
     return pipe.read(asked.signal);
   }, clock);
@@ -39,11 +39,11 @@ function watching(t: Test, startMs?: number) {
   return { live, clock, opened, send };
 }
 
-const textsOf = ({ all }: LogLines) => all.map(({ text }) => text);
+const textsOf = ({ all }: LogBuffer) => all.map(({ text }) => text);
 
 t.test("the title summarizes the current health, never a stale one", async (t) => {
   const { live, send } = watching(t);
-  const said = () => `${live.condition}: ${titleOf(live).text}`;
+  const said = () => `${live.condition}: ${summarizeHealth(live).text}`;
   t.equal(said(), "connecting: Connecting");
   await send(document("snapshot"));
   t.equal(said(), "empty: No services yet");
@@ -54,7 +54,7 @@ t.test("the title summarizes the current health, never a stale one", async (t) =
   const quorum = { ...cluster.quorum, hasQuorum: false };
   await send(document("changes", { cluster: { ...cluster, quorum } }));
   t.equal(live.condition, "no_quorum");
-  t.equal(linkText(live).text, "changes blocked; tasks keep running");
+  t.equal(describeConnection(live).text, "changes blocked; tasks keep running");
   await send(new Error("reset"));
   t.equal(said(), "disconnected: Disconnected");
   t.equal(live.mirror.services.all.length, 1, "the last rows are kept");
@@ -68,7 +68,7 @@ t.test("a broken watch resumes from its index, with exponential backoff", async 
   t.strictSame(pauses, [250, 500, 1_000, 2_000, 4_000, 8_000, 8_000]);
   t.strictSame([...new Set(opened.map(({ after }) => after))], [undefined, "41"]);
   await send(document("alive"));
-  t.equal(live.link.kind, "live");
+  t.equal(live.connection.kind, "live");
 });
 
 t.test("a watch times out without heartbeats, and not with them", async (t) => {
@@ -79,9 +79,9 @@ t.test("a watch times out without heartbeats, and not with them", async (t) => {
     await send(document("alive"));
   }
   await clock.advance(24_999);
-  t.equal(live.link.kind, "live");
+  t.equal(live.connection.kind, "live");
   await clock.advance(1);
-  t.match(live.link, { kind: "disconnected", reason: "No heartbeat for 25 seconds." });
+  t.match(live.connection, { kind: "disconnected", reason: "No heartbeat for 25 seconds." });
   t.ok(opened[0]?.signal.aborted);
 });
 
@@ -95,9 +95,9 @@ t.test("a failed poll clears the metrics", async (t) => {
   const { clock, signal } = lasting(t);
   const view: unknown = { time: now, rows: [{ object: "node/n1", cpuMillis: 5 }], unreachable: [] };
   const told: unknown[] = [];
-  void pollFigures(
+  void pollMetrics(
     async () => (told.length === 1 ? Promise.reject(new Error("no")) : (view as MetricsView)),
-    (figures) => told.push(figures.of("node/n1")?.cpuMillis),
+    (figures) => told.push(figures.get("node/n1")?.cpuMillis),
     { clock, signal },
   );
   await clock.advance(11_000);
@@ -112,15 +112,15 @@ t.test("metrics are polled one second after each sample", async (t) => {
     asked.push(time.slice(17, 21));
     return { time, rows: [], unreachable: [] };
   };
-  void pollFigures(ask, () => undefined, { clock, signal });
+  void pollMetrics(ask, () => undefined, { clock, signal });
   await clock.advance(30_000);
   t.strictSame(asked, ["03.5", "11.0", "21.0", "31.0"], "by the cluster's clock, not the client's");
 });
 
 t.test("logs resume after an interruption, without duplicates", async (t) => {
   const { clock, signal } = lasting(t);
-  const [pipe, lines, asked] = [new Pipe<LogEntry>(), new LogLines(), [] as unknown[]];
-  const open: LogsPort = ({ since }) => {
+  const [pipe, lines, asked] = [new Pipe<LogEntry>(), new LogBuffer(), [] as unknown[]];
+  const open: OpenLogStream = ({ since }) => {
     asked.push(since);
     return pipe.read(signal);
   };
@@ -137,7 +137,7 @@ t.test("forbidden logs are not retried", async (t) => {
   const [pipe, told] = [new Pipe<LogEntry>(), [] as unknown[]];
   void followLogs(
     () => pipe.read(signal),
-    new LogLines(),
+    new LogBuffer(),
     (it) => told.push(it),
     { clock, signal },
   );
@@ -150,7 +150,7 @@ t.test("forbidden logs are not retried", async (t) => {
 });
 
 t.test("the log buffer sorts by time, strips escapes and is bounded", async (t) => {
-  const lines = new LogLines(100);
+  const lines = new LogBuffer(100);
   lines.add(logged("\x1b[1;31mlate\x1b[0m\x1b]0;title\x07\r", 2));
   lines.add(logged("x".repeat(5_000), 1));
   t.strictSame(textsOf(lines), [`${"x".repeat(4_096)} [904 more characters]`, "late"]);

@@ -74,7 +74,7 @@ t.test("rows are in natural order, and alerts by severity", async (t) => {
     tasks: put(task("web.10"), task("web.2")),
     attention: put(attention("node/a", { severity: "warning" }), attention("node/z")),
   });
-  const ids = [mirror.nodes, mirror.tasks, mirror.attention].map(({ all }) =>
+  const ids = [mirror.nodes, mirror.tasks, mirror.alerts].map(({ all }) =>
     all.map(({ id }) => id).join(" "),
   );
   t.strictSame(ids, ["id-n2 id-n10", "id-web.2 id-web.10", "node/z node/a"]);

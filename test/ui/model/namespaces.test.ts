@@ -12,11 +12,11 @@ t.test("a namespace row counts its own services, tasks and alerts", async (t) =>
     attention: put(attention("service/shop/db"), attention("node/n1", { namespace: null })),
   });
   t.strictSame(
-    namespaceRows(mirror).map(({ id, services, running, desired, needs }) => [
+    namespaceRows(mirror).map(({ id, services, running, desired, alerts }) => [
       id,
       services.length,
       `${running} of ${desired}`,
-      needs.map(({ object }) => object),
+      alerts.map(({ object }) => object),
     ]),
     [
       ["ops", 1, "2 of 2", []],

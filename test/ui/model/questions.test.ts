@@ -1,6 +1,6 @@
 import t from "tap";
 import { ApiError } from "../../../src/api/contract/index.ts";
-import { type Change, questionOf } from "../../../src/ui/model/index.ts";
+import { prepareConfirmation, type UiChange } from "../../../src/ui/model/index.ts";
 import {
   mirrorOf,
   node,
@@ -24,7 +24,8 @@ function asking(answers: Readonly<Record<string, unknown>>) {
   Object.assign(daemon.answers, answers);
   return {
     daemon,
-    ask: (change: Change) => questionOf(change, { client: daemon.client, mirror, signal }),
+    ask: (change: UiChange) =>
+      prepareConfirmation(change, { client: daemon.client, mirror, signal }),
   };
 }
 
@@ -37,7 +38,7 @@ const history = [
 
 t.test("a preview changes nothing, and confirming sends the previewed version", async (t) => {
   const web = { service: "shop/web" };
-  const cases: readonly [Change, string, string][] = [
+  const cases: readonly [UiChange, string, string][] = [
     [{ kind: "scale", ...web, replicas: 5 }, "scaleService", "skein scale shop/web=5"],
     [{ kind: "rollback", ...web }, "rollBackService", "skein rollback shop/web --to 1"],
     [{ kind: "restart", ...web }, "steerService", "skein restart shop/web"],
@@ -94,9 +95,9 @@ t.test("the effect omits moves that would happen anyway", async (t) => {
   const changed = planWith([move(3, "n5", null)], "n2", [move(1, null, "n3")]);
   const call = async (_: string, { body }: { body: { scale: object[] } }) =>
     body.scale.length > 0 ? changed : anyway;
-  const client = { call } as Parameters<typeof questionOf>[1]["client"];
+  const client = { call } as Parameters<typeof prepareConfirmation>[1]["client"];
   const change = { kind: "scale", service: "shop/web", replicas: 2 } as const;
-  const { effect } = await questionOf(change, { client, mirror, signal });
+  const { effect } = await prepareConfirmation(change, { client, mirror, signal });
   t.strictSame(
     effect.map(({ text }) => text),
     ["shop/jobs: 1 task starts on n3.", "shop/web: 1 task stops on n5."],
@@ -111,7 +112,7 @@ t.test("a preview warns of a queued change to the same service", async (t) => {
   });
   const { client } = asking({ whatIf: nothingWouldChange }).daemon;
   const intents = put(waiting(1, "shop/api"), waiting(2, "shop/web"));
-  const { effect } = await questionOf(
+  const { effect } = await prepareConfirmation(
     { kind: "scale", service: "shop/web", replicas: 2 },
     { client, mirror: mirrorOf({ services: put(service("web")), intents }), signal },
   );

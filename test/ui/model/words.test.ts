@@ -1,38 +1,38 @@
 import t from "tap";
 import type { LiveService, LiveTask } from "../../../src/api/contract/index.ts";
 import {
-  bindings,
-  cpuText,
-  cpuUseText,
-  destinations,
-  filterOf,
-  imageText,
-  machineState,
-  marksOf,
-  namesText,
-  placeOfObject,
-  rateText,
-  serviceState,
-  sizeText,
-  taskAt,
-  taskState,
-  tasksText,
-  totalsOf,
-  troubleFirst,
-  verbOf,
+  compileFilter,
+  computeTotals,
+  describeNodeState,
+  describeServiceState,
+  describeTaskState,
+  findDestinations,
+  findKeyAction,
+  formatCpuCell,
+  formatCpuUseCell,
+  formatImageCell,
+  formatRateCell,
+  formatSizeCell,
+  formatSortedNames,
+  formatTaskCounts,
+  keyBindings,
+  listTaskMarks,
+  problemsFirst,
+  resolveTaskRoute,
+  routeToObject,
 } from "../../../src/ui/model/index.ts";
 import { attention, mirrorOf, node, put, service, task } from "./rows.ts";
 
 t.test("metrics are formatted compactly, and missing values as a dash", async (t) => {
   const sizes = [null, 0, 999, 1_000, 1_536, 96 * 2 ** 20, 1_023 * 2 ** 20, 2 ** 42];
-  t.equal(sizes.map(sizeText).join(" "), "- 0B 999B 1000B 1.5K 96M 1023M 4T");
-  t.equal([undefined, 0, 20, 1_500, 12_000].map(cpuText).join(" "), "- 0.00 0.02 1.50 12.0");
-  t.equal([null, 0, 4, 20].map(cpuUseText).join(" "), "- <0.01 <0.01 0.02");
-  t.equal(namesText(["n10", "n3", "n2"]), "n2, n3, n10");
-  t.equal([0, 0.01, 0.44, 182.4, 1_234].map(rateText).join(" "), "0 <0.1 0.4 182 1.2k");
+  t.equal(sizes.map(formatSizeCell).join(" "), "- 0B 999B 1000B 1.5K 96M 1023M 4T");
+  t.equal([undefined, 0, 20, 1_500, 12_000].map(formatCpuCell).join(" "), "- 0.00 0.02 1.50 12.0");
+  t.equal([null, 0, 4, 20].map(formatCpuUseCell).join(" "), "- <0.01 <0.01 0.02");
+  t.equal(formatSortedNames(["n10", "n3", "n2"]), "n2, n3, n10");
+  t.equal([0, 0.01, 0.44, 182.4, 1_234].map(formatRateCell).join(" "), "0 <0.1 0.4 182 1.2k");
   const digest = `@sha256:${"a".repeat(64)}`;
-  t.equal(imageText(`host:5000/web:2${digest}`), "host:5000/web:2");
-  t.equal(imageText(`host:5000/web${digest}`), "host:5000/web@sha256:aaaaaaaaaaaa");
+  t.equal(formatImageCell(`host:5000/web:2${digest}`), "host:5000/web:2");
+  t.equal(formatImageCell(`host:5000/web${digest}`), "host:5000/web@sha256:aaaaaaaaaaaa");
 });
 
 t.test("each task state has a mark and a label", async (t) => {
@@ -51,17 +51,17 @@ t.test("each task state has a mark and a label", async (t) => {
     [{ status: "completed", run: 4 }, "idle succeeded"],
   ];
   for (const [more, expected] of cases) {
-    const { mark, text } = taskState(task("web.1", more), updating);
+    const { mark, text } = describeTaskState(task("web.1", more), updating);
     t.equal(`${mark} ${text}`, expected);
   }
   const rolledBack = service("web", { revision: 3 });
   t.equal(
-    taskState(task("web.1"), rolledBack).mark,
+    describeTaskState(task("web.1"), rolledBack).mark,
     "running",
     "a rollback makes the task current again",
   );
   const tasks = [task("web.1"), task("web.2", { desired: "stopped" })];
-  t.strictSame(marksOf(service("web", { unplaced: 2 }), mirrorOf({ tasks: put(...tasks) })), [
+  t.strictSame(listTaskMarks(service("web", { unplaced: 2 }), mirrorOf({ tasks: put(...tasks) })), [
     "running",
     "pending",
     "pending",
@@ -79,7 +79,7 @@ t.test("a service's state is a count and a note", async (t) => {
     [{ desired: 0, isAsleep: true }, "|asleep"],
   ];
   for (const [more, expected] of cases) {
-    const { count, note } = serviceState(service("web", more), mirrorOf({}), 0);
+    const { count, note } = describeServiceState(service("web", more), mirrorOf({}), 0);
     t.equal(`${count.text}|${note.text}`, expected);
   }
 });
@@ -89,7 +89,7 @@ t.test("tasks on unreachable nodes are not labelled as not running", async (t) =
     const tasks = statuses.map((status, at) => task(`web.${at + 1}`, { status }));
     const running = statuses.filter((status) => status === "running").length;
     const web = service("web", { running, updated: running });
-    const { count, note } = serviceState(web, mirrorOf({ tasks: put(...tasks) }), 0);
+    const { count, note } = describeServiceState(web, mirrorOf({ tasks: put(...tasks) }), 0);
     return `${count.tone}: ${note.text}`;
   };
   t.equal(said("running", "unknown"), "warning: 1 unreachable");
@@ -108,18 +108,18 @@ t.test("a service with an alert is shown as broken even while its tasks run", as
       tasks: put(task("web.1", { restarts: 1 }), task("web.2", { restarts: 6 })),
     });
   const looping = broken("crash_loop");
-  t.strictSame(marksOf(web, looping), ["running", "failed"]);
-  t.strictSame(serviceState(web, looping, 0), {
+  t.strictSame(listTaskMarks(web, looping), ["running", "failed"]);
+  t.strictSame(describeServiceState(web, looping, 0), {
     count: { text: "1 of 2", tone: "broken" },
     note: { text: "crash loop", tone: "broken" },
   });
-  t.strictSame(totalsOf(looping)[0], { figure: "1 of 2", what: "tasks running" });
-  t.match(serviceState(web, broken("certificate"), 0), {
+  t.strictSame(computeTotals(looping)[0], { value: "1 of 2", label: "tasks running" });
+  t.match(describeServiceState(web, broken("certificate"), 0), {
     count: { text: /^2$/ },
     note: { text: "has an alert", tone: "broken" },
   });
   t.equal(
-    totalsOf(mirrorOf({}))[0]?.what,
+    computeTotals(mirrorOf({}))[0]?.label,
     "nodes ready",
     "the task total is omitted without tasks",
   );
@@ -137,15 +137,15 @@ t.test("stopping tasks sort last, and lost tasks are counted separately", async 
   });
   const ids = (tasks: readonly LiveTask[]) => tasks.map(({ id }) => id).join(" ");
   t.equal(ids(mirror.tasks.all), "id-api.1 id-web.2 id-web.3 id-web.1 lost");
-  t.equal(tasksText(mirror.tasks.all, 2), "4 tasks, 1 lost, 2 pending");
-  t.equal(tasksText(mirror.tasksOf("shop/web"), 0), "3 tasks");
-  t.equal(taskAt({ name: "api.1" }, mirror.tasksOf("shop/api"))?.id, "id-api.1");
-  t.equal(ids(mirror.tasksOf("shop/web").toSorted(troubleFirst)), "id-web.3 id-web.2 id-web.1");
+  t.equal(formatTaskCounts(mirror.tasks.all, 2), "4 tasks, 1 lost, 2 pending");
+  t.equal(formatTaskCounts(mirror.tasksOf("shop/web"), 0), "3 tasks");
+  t.equal(resolveTaskRoute({ name: "api.1" }, mirror.tasksOf("shop/api"))?.id, "id-api.1");
+  t.equal(ids(mirror.tasksOf("shop/web").toSorted(problemsFirst)), "id-web.3 id-web.2 id-web.1");
 });
 
 t.test("a filter requires every word, ignores case, and excludes words with !", async (t) => {
   const rows = ["shop/web n1", "shop/api n2", "blog/web (n2)"];
-  const kept = (typed: string) => rows.filter(filterOf(typed)).join(", ");
+  const kept = (typed: string) => rows.filter(compileFilter(typed)).join(", ");
   t.equal(kept("WEB n2"), "blog/web (n2)");
   t.equal(kept("!web"), "shop/api n2");
   t.equal(kept("api|blog"), "shop/api n2, blog/web (n2)");
@@ -174,9 +174,9 @@ t.test("the go-to prompt accepts k9s aliases and object names", async (t) => {
     nothing: undefined,
   };
   for (const [typed, place] of Object.entries(cases)) {
-    t.strictSame(destinations(typed, mirror)[0]?.place, place, typed);
+    t.strictSame(findDestinations(typed, mirror)[0]?.route, place, typed);
   }
-  t.strictSame(placeOfObject("task/shop/a.b.2"), {
+  t.strictSame(routeToObject("task/shop/a.b.2"), {
     kind: "task",
     service: "shop/a.b",
     name: "a.b.2",
@@ -184,13 +184,13 @@ t.test("the go-to prompt accepts k9s aliases and object names", async (t) => {
 });
 
 t.test("no key is bound twice, except w in logs", async (t) => {
-  const keys = Object.values(bindings).flatMap((binding) => binding.keys);
+  const keys = Object.values(keyBindings).flatMap((binding) => binding.keys);
   t.strictSame(
     keys.filter((key, index) => keys.indexOf(key) !== index),
     ["w"],
   );
-  t.equal(verbOf("w", { kind: "tasks" }), "why");
-  t.equal(verbOf("w", { kind: "logs", objects: [] }), "wrap");
+  t.equal(findKeyAction("w", { kind: "tasks" }), "why");
+  t.equal(findKeyAction("w", { kind: "logs", objects: [] }), "wrap");
 });
 
 t.test("an alert shows in the rows of its node and its service", async (t) => {
@@ -203,8 +203,8 @@ t.test("an alert shows in the rows of its node and its service", async (t) => {
     ),
   });
   const closed = { text: "port closed", tone: "broken" };
-  t.strictSame(machineState(node("n3"), mirror), closed);
-  t.strictSame(machineState(node("n1"), mirror), { text: "ready", tone: "plain" });
-  t.strictSame(serviceState(web, mirror, 0).note, closed);
-  t.equal(serviceState(db, mirror, 0).note.text, "out of memory");
+  t.strictSame(describeNodeState(node("n3"), mirror), closed);
+  t.strictSame(describeNodeState(node("n1"), mirror), { text: "ready", tone: "plain" });
+  t.strictSame(describeServiceState(web, mirror, 0).note, closed);
+  t.equal(describeServiceState(db, mirror, 0).note.text, "out of memory");
 });

@@ -14,8 +14,8 @@ import { startApiServer } from "../../../src/api/server/io/server.ts";
 import type { ClusterFacts } from "../../../src/api/views/views-of-state.ts";
 import { silentLogger, taskId } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
-import { BrowserDoor } from "../../../src/ui/server/io/browser-door.ts";
-import { startRelay } from "../../../src/ui/server/io/relay.ts";
+import { BrowserAuth } from "../../../src/ui/server/io/browser-door.ts";
+import { startDashboardRelay } from "../../../src/ui/server/io/relay.ts";
 import { fakeHandlers } from "../../api/handlers.ts";
 
 type Headers = Readonly<Record<string, string>>;
@@ -41,9 +41,9 @@ async function startApi(t: Test, { hasDoor }: { readonly hasDoor: boolean }) {
     facts: () => ({}) as ClusterFacts,
     ...(hasDoor && {
       access: { checkToken, findGrant: () => ({ role: "admin" }), watch: () => () => undefined },
-      interceptor: new BrowserDoor({
-        door: { takes: "token", nodeId: "n1" },
-        refusalOf: (bearer) => checkToken(bearer)?.summary,
+      interceptor: new BrowserAuth({
+        authMethod: { takes: "token", nodeId: "n1" },
+        validate: (bearer) => checkToken(bearer)?.summary,
       }),
     }),
     exec: {
@@ -115,7 +115,7 @@ async function atRelay(t: Test, { isReadOnly = false, isRefused = false } = {}) 
   const addresses: URL[] = [];
   const onAddress = (address: string) => addresses.push(new URL(address));
   const transport = socketTransport(socketPath);
-  const relay = await startRelay({ transport, port: 0, isReadOnly, onAddress, onRefused });
+  const relay = await startDashboardRelay({ transport, port: 0, isReadOnly, onAddress, onRefused });
   t.teardown(() => relay[Symbol.asyncDispose]());
   const [{ origin, port, host }] = addresses as [URL];
   const pass = () => addresses.at(-1)?.hash.slice("#ticket=".length) ?? "";

@@ -1,8 +1,8 @@
 import t, { type Test } from "tap";
 import { ApiError } from "../../../src/api/contract/index.ts";
 import { randomBelow, seededRandom } from "../../../src/lib/index.ts";
-import type { AppOptions } from "../../../src/ui/tui/app.ts";
-import { lengthOf } from "../../../src/ui/tui/line.ts";
+import type { TuiAppOptions } from "../../../src/ui/tui/app.ts";
+import { lineWidth } from "../../../src/ui/tui/line.ts";
 import {
   ago,
   attention,
@@ -65,7 +65,7 @@ const figures = [
   { object: "node/n1", cpuMillis: 1_300, memoryBytes: 2 ** 32 },
 ];
 
-async function before(t: Test, options: Partial<AppOptions> = {}): Promise<Viewer> {
+async function before(t: Test, options: Partial<TuiAppOptions> = {}): Promise<Viewer> {
   const viewer = new Viewer(t, options);
   Object.assign(viewer.daemon.answers, {
     listFigures: { rows: figures, unreachable: [] },
@@ -297,7 +297,7 @@ t.test("random keys and sizes give frames that fit, and submit no change", async
     const { columns, rows } = viewer.size;
     const isUsual = columns >= 80 && rows >= 12;
     const fits =
-      viewer.lines.length === rows && viewer.lines.every((line) => lengthOf(line) <= columns);
+      viewer.lines.length === rows && viewer.lines.every((line) => lineWidth(line) <= columns);
     if (isUsual && !fits) unfit.push(`${columns}x${rows}\n${frame}`);
   }
   t.strictSame(unfit.slice(0, 1), []);

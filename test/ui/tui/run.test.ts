@@ -1,6 +1,6 @@
 import t from "tap";
 import { ApiError } from "../../../src/api/contract/index.ts";
-import { type Display, runView } from "../../../src/ui/tui/run.ts";
+import { type Display, runTui } from "../../../src/ui/tui/run.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { document, now, put, ScriptedDaemon, service } from "../model/rows.ts";
 
@@ -9,10 +9,10 @@ function running(whoami: unknown) {
   daemon.answers["whoami"] = whoami;
   const line = { frames: [] as string[], isFree: true };
   let listener: Parameters<Display["listen"]>[0] | undefined;
-  const ended = runView({
+  const ended = runTui({
     ...{ client: daemon.client, clock, isReadOnly: false, namespace: undefined, start: "" },
     display: {
-      abilities: { hasColour: false, hasUnicode: true },
+      capabilities: { hasColour: false, hasUnicode: true },
       size: () => ({ columns: 80, rows: 24 }),
       isReady: () => line.isFree,
       show: (frame) => void (frame !== "" && line.frames.push(frame)),
@@ -20,7 +20,7 @@ function running(whoami: unknown) {
         listener = given;
       },
     },
-    typedHere: (text) => text,
+    qualifyCommands: (text) => text,
     report: async () => "",
     shell: async () => undefined,
     signal: new AbortController().signal,

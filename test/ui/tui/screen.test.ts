@@ -1,16 +1,16 @@
 import t from "tap";
 import { sparkline } from "../../../src/ui/tui/glyphs.ts";
-import { abilitiesOf } from "../../../src/ui/tui/io/tty.ts";
+import { detectCapabilities } from "../../../src/ui/tui/io/tty.ts";
 import { KeyReader } from "../../../src/ui/tui/key-reader.ts";
-import { cut, lengthOf, span, textOf } from "../../../src/ui/tui/line.ts";
-import { Screen } from "../../../src/ui/tui/screen.ts";
+import { lineText, lineWidth, span, truncateLine } from "../../../src/ui/tui/line.ts";
+import { FrameRenderer } from "../../../src/ui/tui/screen.ts";
 
 const size = { columns: 20, rows: 2 };
 const able = { hasColour: true, hasUnicode: true };
 const update = (text: string) => `\x1b[?2026h${text}\x1b[?2026l`;
 
 t.test("only changed cells are written, as one synchronized update", async (t) => {
-  const screen = new Screen(able);
+  const screen = new FrameRenderer(able);
   const frame = (age: string) => [[span("web")], [span("db running for "), span(age, "broken")]];
   t.equal(
     screen.update(frame("19s"), size),
@@ -28,12 +28,12 @@ t.test("only changed cells are written, as one synchronized update", async (t) =
 
 t.test("a wide character takes two columns, and is never cut in half", async (t) => {
   const line = [span("注文 ✅ e\u0301")];
-  t.equal(lengthOf(line), 9);
+  t.equal(lineWidth(line), 9);
   t.strictSame(
-    [2, 4, 5].map((width) => textOf(cut(line, width))),
+    [2, 4, 5].map((width) => lineText(truncateLine(line, width))),
     ["…", "注…", "注文…"],
   );
-  const written = new Screen(able).update([[span("a注b文")]], { columns: 5, rows: 1 });
+  const written = new FrameRenderer(able).update([[span("a注b文")]], { columns: 5, rows: 1 });
   t.equal(written, update("\x1b[0m\x1b[2J\x1b[1;1Ha注\x1b[1;4Hb"));
 });
 
@@ -43,10 +43,10 @@ t.test("control characters are escaped", async (t) => {
 });
 
 t.test("without colour and UTF-8, glyphs fall back to ASCII", async (t) => {
-  const abilities = abilitiesOf({ NO_COLOR: "1", LANG: "en_US.UTF-8", LC_ALL: "C" });
-  const written = new Screen(abilities).update([[span("✗◌ é注…", "broken", "bold")]], size);
+  const abilities = detectCapabilities({ NO_COLOR: "1", LANG: "en_US.UTF-8", LC_ALL: "C" });
+  const written = new FrameRenderer(abilities).update([[span("✗◌ é注…", "broken", "bold")]], size);
   t.equal(written, update("\x1b[0m\x1b[2J\x1b[1;1H\x1b[0;1mX? ???\x1b[1;7H~"));
-  t.strictSame(abilitiesOf({ NO_COLOR: "", LANG: "de_DE.utf8" }), able);
+  t.strictSame(detectCapabilities({ NO_COLOR: "", LANG: "de_DE.utf8" }), able);
 });
 
 t.test("a sparkline has gaps for null, and the lowest bar only for 0", async (t) => {

@@ -1,9 +1,9 @@
 import type { Test } from "tap";
 import type { WatchDocument } from "../../../src/api/contract/index.ts";
-import { Live } from "../../../src/ui/model/index.ts";
-import { App, type AppOptions } from "../../../src/ui/tui/app.ts";
+import { WatchClient } from "../../../src/ui/model/index.ts";
+import { TuiApp, type TuiAppOptions } from "../../../src/ui/tui/app.ts";
 import { KeyReader } from "../../../src/ui/tui/key-reader.ts";
-import { type Line, textOf } from "../../../src/ui/tui/line.ts";
+import { type Line, lineText } from "../../../src/ui/tui/line.ts";
 import type { ShellTarget } from "../../../src/ui/tui/sheet.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { document, now, ScriptedDaemon } from "../model/rows.ts";
@@ -16,17 +16,17 @@ export class Viewer {
   readonly daemon = new ScriptedDaemon();
   readonly clock = new VirtualClock(Date.parse(now));
   readonly shells: ShellTarget[] = [];
-  readonly app: App;
+  readonly app: TuiApp;
   size = { columns: 80, rows: 24 };
   lines: readonly Line[] = [];
   hasQuit = false;
 
-  constructor(t: Test, options: Partial<AppOptions> = {}) {
+  constructor(t: Test, options: Partial<TuiAppOptions> = {}) {
     const { client } = this.daemon;
-    const live = new Live(({ signal }) => client.stream("watch", { signal }), this.clock);
-    this.app = new App({
+    const live = new WatchClient(({ signal }) => client.stream("watch", { signal }), this.clock);
+    this.app = new TuiApp({
       ...{ live, client, clock: this.clock, isReadOnly: false, namespace: undefined, start: "" },
-      typedHere: (text) => text,
+      qualifyCommands: (text) => text,
       report: async (report) => JSON.stringify(report),
       onChange: () => undefined,
       onShell: (target) => this.shells.push(target),
@@ -61,7 +61,7 @@ export class Viewer {
     this.app.frame(this.size);
     await this.clock.advance(0);
     this.lines = this.app.frame(this.size);
-    const text = this.lines.map((line) => textOf(line).trimEnd()).join("\n");
+    const text = this.lines.map((line) => lineText(line).trimEnd()).join("\n");
     return text.replace(/\n{3,}/g, "\n\n");
   }
 
@@ -69,6 +69,6 @@ export class Viewer {
     const line = this.lines.find(
       (each) => each.length > 0 && each.every((part) => part.emphasis === "reverse"),
     );
-    return textOf(line ?? []).trim();
+    return lineText(line ?? []).trim();
   }
 }

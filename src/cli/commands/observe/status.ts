@@ -34,8 +34,8 @@ async function fetchFailingServices(session: Session): Promise<Failing> {
     .call("listFigures", { query: { of: "services" }, signal })
     .catch(() => undefined);
   if (!metrics?.rows.some(({ failuresPerSecond }) => failuresPerSecond)) return [];
-  const { FigureIndex } = await import("../../../ui/model/index.ts");
-  return [...new FigureIndex(metrics).failing];
+  const { MetricsIndex } = await import("../../../ui/model/index.ts");
+  return [...new MetricsIndex(metrics).failing];
 }
 
 function formatStatus(

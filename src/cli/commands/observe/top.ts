@@ -4,7 +4,7 @@ import { hasReason } from "../../../api/contract/problem.ts";
 import { backoffMs, codeOf, messageOf } from "../../../lib/index.ts";
 import { systemClock } from "../../../lib/io/system.ts";
 import { formatLocalTime } from "../../../lib/time-text.ts";
-import { wrapped } from "../../../ui/tui/text-width.ts";
+import { wordWrap } from "../../../ui/tui/text-width.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
 import { resolveTopSelection, type TopSelection } from "./top/choice.ts";
@@ -110,7 +110,7 @@ async function showLive(session: Session, selection: TopSelection, poll: () => P
     const notes = [...last.notes, ...(problem === undefined ? [] : [problem])];
     const footer = (hidden: number) =>
       `${hidden > 0 ? `and ${hidden} more; ` : ""}as of ${formatLocalTime(last.time, session.now())}; Ctrl-C quits`;
-    const below = notes.flatMap((note) => wrapped(note, width || 80));
+    const below = notes.flatMap((note) => wordWrap(note, width || 80));
     const maxLines = Math.max(2, (height || 24) - below.length - 2);
     let shown = Math.min(last.rows.length, maxLines - 1);
     const renderLines = () =>

@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { codeOf } from "../../../lib/index.ts";
-import { startRelay } from "../../../ui/server/io/relay.ts";
+import { startDashboardRelay } from "../../../ui/server/io/relay.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
 
@@ -35,11 +35,13 @@ export async function uiWeb(
     isReported = true;
   };
   const options = { transport: client.transport, port, isReadOnly: flags.readOnly === true };
-  await using _ = await startRelay({ ...options, onAddress, onRefused }).catch((error: unknown) => {
-    const reason = { EADDRINUSE: "is in use", EACCES: "requires root" }[codeOf(error) ?? ""];
-    if (reason === undefined) throw error;
-    throw new CliError("usage", `--port: ${port} ${reason}. Name another, or leave --port out`);
-  });
+  await using _ = await startDashboardRelay({ ...options, onAddress, onRefused }).catch(
+    (error: unknown) => {
+      const reason = { EADDRINUSE: "is in use", EACCES: "requires root" }[codeOf(error) ?? ""];
+      if (reason === undefined) throw error;
+      throw new CliError("usage", `--port: ${port} ${reason}. Name another, or leave --port out`);
+    },
+  );
   if (!signal.aborted) await once(signal, "abort");
 }
 

@@ -1,7 +1,7 @@
 import { constants } from "node:os";
 import { isatty } from "node:tty";
 import { systemClock } from "../../../lib/io/system.ts";
-import { type Report, runView } from "../../../ui/tui/index.ts";
+import { type CliReport, runTui } from "../../../ui/tui/index.ts";
 import { Tty } from "../../../ui/tui/io/tty.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
@@ -22,10 +22,10 @@ export async function ui(
   const { client, namespace } = session;
   const tty = new Tty();
   try {
-    await runView({
+    await runTui({
       ...{ client, namespace, clock: systemClock, display: tty },
       ...{ isReadOnly: readOnly, start: screen.join(" ") },
-      typedHere: (text) => qualifyCommands(text, targetFlags),
+      qualifyCommands: (text) => qualifyCommands(text, targetFlags),
       report: (report, signal) => captureReport(report, { ...session, signal }),
       shell: async (target, signal) =>
         (await import("../../exec/ui-shell.ts")).openShell(target, { client, tty, signal }),
@@ -39,7 +39,7 @@ export async function ui(
 }
 
 /** Captures the output of `inspect`, `why --at` or `doctor`. */
-async function captureReport(report: Report, outer: Session): Promise<string> {
+async function captureReport(report: CliReport, outer: Session): Promise<string> {
   let printed = "";
   const print = (text: string) => {
     printed += text;

@@ -1,22 +1,22 @@
 import { useState } from "preact/hooks";
-import { paramsOf } from "../../model/index.ts";
-import { seldomMs, useAnswer } from "../hooks.ts";
-import { usePage } from "../page.ts";
-import { Answered, Facts } from "../parts/bits.tsx";
-import { settingsOf } from "../settings.ts";
+import { toServiceParams } from "../../model/index.ts";
+import { rarePollMs, usePolled } from "../hooks.ts";
+import { useDashboard } from "../page.ts";
+import { PolledResult, PropertyList } from "../parts/bits.tsx";
+import { flattenSettings } from "../settings.ts";
 import { CloseButton, Dialog } from "./dialog.tsx";
 
 /**
  * A dialog with a service's full spec. Values are masked until requested, since others may see the
  * screen.
  */
-export function Details({ service }: { readonly service: string }) {
-  const { role } = usePage();
+export function DetailsDialog({ service }: { readonly service: string }) {
+  const { role } = useDashboard();
   const [hasValues, setValues] = useState(false);
-  const answer = useAnswer(
-    (client, signal) => client.call("getService", { params: paramsOf(service), signal }),
+  const result = usePolled(
+    (client, signal) => client.call("getService", { params: toServiceParams(service), signal }),
     [],
-    seldomMs,
+    rarePollMs,
   );
   return (
     <Dialog title={`Details of ${service}`} class="broad">
@@ -28,16 +28,16 @@ export function Details({ service }: { readonly service: string }) {
         )}
         <CloseButton />
       </div>
-      <Answered answer={answer}>
+      <PolledResult result={result}>
         {({ spec: { template, namespace: _, name: __, ...rest } }) => (
-          <Facts
-            of={settingsOf({ ...template, ...rest }, hasValues).map(([name, value]) => [
+          <PropertyList
+            of={flattenSettings({ ...template, ...rest }, hasValues).map(([name, value]) => [
               name,
               <code key={name}>{value}</code>,
             ])}
           />
         )}
-      </Answered>
+      </PolledResult>
     </Dialog>
   );
 }

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { focusView } from "../keyboard.ts";
-import { update, usePage } from "../page.ts";
+import { updateUi, useDashboard } from "../page.ts";
 
 type DialogProps = {
   readonly title: string;
@@ -11,7 +11,7 @@ type DialogProps = {
 
 /** A native modal dialog, which traps the focus, closes on Esc and then restores the focus. */
 export function Dialog(props: DialogProps) {
-  const page = usePage();
+  const dashboard = useDashboard();
   const element = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => {
     const dialog = element.current;
@@ -28,7 +28,7 @@ export function Dialog(props: DialogProps) {
       class={props.class}
       aria-labelledby="dialog-title"
       closedby="any"
-      onCancel={() => update(page, { overlay: undefined })}
+      onCancel={() => updateUi(dashboard, { overlay: undefined })}
     >
       <h2 id="dialog-title" class="title">
         {props.title}
@@ -40,13 +40,13 @@ export function Dialog(props: DialogProps) {
 
 /** Focused by default in dialogs without input, so that a stray key press is harmless. */
 export function CloseButton({ label }: { readonly label?: string }) {
-  const page = usePage();
+  const dashboard = useDashboard();
   return (
     <button
       type="button"
       class="button"
       autofocus={label === undefined}
-      onClick={() => update(page, { overlay: undefined })}
+      onClick={() => updateUi(dashboard, { overlay: undefined })}
     >
       {label ?? "Close"}
     </button>

@@ -1,26 +1,26 @@
 // The "Go to" dialog, which searches screens, services, tasks and nodes by name.
 
 import { useState } from "preact/hooks";
-import { destinations, type Place } from "../../model/index.ts";
+import { findDestinations, type UiRoute } from "../../model/index.ts";
 import { useLive } from "../hooks.ts";
-import { update, usePage } from "../page.ts";
-import { Nothing } from "../parts/bits.tsx";
+import { updateUi, useDashboard } from "../page.ts";
+import { Placeholder } from "../parts/bits.tsx";
 import { Dialog } from "./dialog.tsx";
 
-export function GoTo() {
-  const page = usePage();
+export function GoToDialog() {
+  const dashboard = useDashboard();
   const [{ typed, at }, setState] = useState({ typed: "", at: 0 });
   useLive(({ mirror }) => [mirror.services.all, mirror.nodes.all, mirror.tasks.all.length]);
-  const found = destinations(typed, page.live.mirror);
-  const go = (place: Place | undefined) => {
-    if (place === undefined) return;
-    update(page, { overlay: undefined });
-    page.go(place);
+  const found = findDestinations(typed, dashboard.live.mirror);
+  const go = (route: UiRoute | undefined) => {
+    if (route === undefined) return;
+    updateUi(dashboard, { overlay: undefined });
+    dashboard.navigate(route);
   };
   const onKeyDown = (event: KeyboardEvent) => {
     const by = { ArrowDown: 1, ArrowUp: found.length - 1 }[event.key];
     if (by !== undefined) setState({ typed, at: (at + by) % found.length || 0 });
-    else if (event.key === "Enter") go(found[at]?.place);
+    else if (event.key === "Enter") go(found[at]?.route);
     else return;
     event.preventDefault();
   };
@@ -41,21 +41,21 @@ export function GoTo() {
         onKeyDown={onKeyDown}
       />
       <div id="destinations" role="listbox" aria-label="Results" hidden={found.length === 0}>
-        {found.map(({ text, what, place }, index) => (
+        {found.map(({ text, category, route }, index) => (
           <button
-            key={`${what} ${text} ${index}`}
+            key={`${category} ${text} ${index}`}
             type="button"
             role="option"
             id={`destination-${index}`}
             tabIndex={-1}
             aria-selected={index === at}
-            onClick={() => go(place)}
+            onClick={() => go(route)}
           >
-            {text} <span class="quiet">{what}</span>
+            {text} <span class="quiet">{category}</span>
           </button>
         ))}
       </div>
-      {found.length === 0 && <Nothing>No matches.</Nothing>}
+      {found.length === 0 && <Placeholder>No matches.</Placeholder>}
     </Dialog>
   );
 }

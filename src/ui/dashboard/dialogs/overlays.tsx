@@ -1,33 +1,33 @@
 // Renders the dialog that is currently open, including the list of shortcuts.
 
-import { bindings } from "../../model/index.ts";
-import { browsersOwn } from "../keyboard.ts";
-import { usePage } from "../page.ts";
-import { Command } from "../parts/bits.tsx";
+import { keyBindings } from "../../model/index.ts";
+import { browserKeys } from "../keyboard.ts";
+import { useDashboard } from "../page.ts";
+import { CopyableCommand } from "../parts/bits.tsx";
 import { Toggle } from "../parts/table.tsx";
-import { Details } from "./details.tsx";
+import { DetailsDialog } from "./details.tsx";
 import { CloseButton, Dialog } from "./dialog.tsx";
-import { GoTo } from "./go-to.tsx";
-import { Ask } from "./question.tsx";
+import { GoToDialog } from "./go-to.tsx";
+import { ConfirmDialog } from "./question.tsx";
 
 export function Overlays() {
-  const { overlay } = usePage().screen.get();
+  const { overlay } = useDashboard().uiState.get();
   switch (overlay?.kind) {
     case undefined:
       return null;
     case "confirm":
-      return <Ask change={overlay.change} />;
+      return <ConfirmDialog change={overlay.change} />;
     case "details":
-      return <Details service={overlay.service} />;
+      return <DetailsDialog service={overlay.service} />;
     case "goTo":
-      return <GoTo />;
+      return <GoToDialog />;
     case "keys":
-      return <Keys />;
+      return <ShortcutsDialog />;
     case "command":
       return (
         <Dialog title={overlay.label}>
           <p>Run this in a terminal:</p>
-          <Command text={overlay.command} />
+          <CopyableCommand text={overlay.command} />
           <div class="actions">
             <CloseButton />
           </div>
@@ -44,12 +44,12 @@ const groupTitles = {
   change: "Change (with confirmation)",
 };
 
-function Keys() {
-  const isViewer = usePage().role === "viewer";
-  const offered = Object.entries(bindings).filter(
-    ([verb, { keys, group }]) =>
-      !browsersOwn.includes(keys[0] ?? "") &&
-      !(isViewer && (group === "change" || verb === "shell")),
+function ShortcutsDialog() {
+  const isViewer = useDashboard().role === "viewer";
+  const offered = Object.entries(keyBindings).filter(
+    ([action, { keys, group }]) =>
+      !browserKeys.includes(keys[0] ?? "") &&
+      !(isViewer && (group === "change" || action === "shell")),
   );
   return (
     <Dialog title="Shortcuts" class="broad">
@@ -58,8 +58,8 @@ function Keys() {
           <section key={group}>
             <h3>{groupTitles[group]}</h3>
             <dl>
-              {all.map(([verb, { keys, label }]) => (
-                <div key={verb}>
+              {all.map(([action, { keys, label }]) => (
+                <div key={action}>
                   <dt>
                     <kbd>{keys[0]}</kbd>
                   </dt>

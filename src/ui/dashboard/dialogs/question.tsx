@@ -1,68 +1,73 @@
 import { useState } from "preact/hooks";
 import { messageOf } from "../../../lib/index.ts";
 import {
-  type Change,
+  type Confirmation,
   changeKinds,
-  mostReplicas,
-  type Question,
-  questionOf,
+  maxUiReplicas,
+  prepareConfirmation,
+  type UiChange,
 } from "../../model/index.ts";
-import { seldomMs, useAnswer, useSettled } from "../hooks.ts";
-import { update, usePage } from "../page.ts";
-import { Answered, Command, Difference } from "../parts/bits.tsx";
+import { rarePollMs, useDebounced, usePolled } from "../hooks.ts";
+import { updateUi, useDashboard } from "../page.ts";
+import { CopyableCommand, DiffLine, PolledResult } from "../parts/bits.tsx";
 import { CloseButton, Dialog } from "./dialog.tsx";
 
 /** The confirmation dialog for every change. Shows its effect and the equivalent CLI command. */
-export function Ask({ change }: { readonly change: Change }) {
-  const page = usePage();
+export function ConfirmDialog({ change }: { readonly change: UiChange }) {
+  const dashboard = useDashboard();
   const [replicas, setReplicas] = useState(change.kind === "scale" ? change.replicas : 0);
   const [name, setName] = useState("");
   const [sending, setSending] = useState<{ readonly failure?: string }>();
-  const [refusals, setRefusals] = useState(0);
-  const settled = useSettled(replicas);
-  const answer = useAnswer(
+  const [rejections, setRejections] = useState(0);
+  const settled = useDebounced(replicas);
+  const result = usePolled(
     async (client, signal) => {
-      const wanted = change.kind === "scale" ? { ...change, replicas: settled } : change;
+      const requested = change.kind === "scale" ? { ...change, replicas: settled } : change;
       return {
-        ...(await questionOf(wanted, { client, mirror: page.live.mirror, signal })),
+        ...(await prepareConfirmation(requested, {
+          client,
+          mirror: dashboard.live.mirror,
+          signal,
+        })),
         settled,
       };
     },
     // Refetch the preview after a rejection, since the service may have changed.
-    [settled, refusals],
-    seldomMs,
+    [settled, rejections],
+    rarePollMs,
   );
-  const question = answer?.value;
+  const confirmation = result?.value;
   // Submit only what the preview shows.
   const isReady =
-    question?.settled === replicas &&
-    name === (question.nameToType ?? "") &&
+    confirmation?.settled === replicas &&
+    name === (confirmation.nameToType ?? "") &&
     (sending === undefined || sending.failure !== undefined);
   const submit = (event: Event) => {
     event.preventDefault();
     if (!isReady) return;
     setSending({});
-    question.perform(AbortSignal.timeout(60_000)).then(
-      (said) => update(page, { overlay: undefined, said }),
+    confirmation.perform(AbortSignal.timeout(60_000)).then(
+      (toast) => updateUi(dashboard, { overlay: undefined, toast }),
       (error: unknown) => {
         setSending({ failure: messageOf(error) });
-        setRefusals(refusals + 1);
-        if (page.screen.get().overlay === undefined) update(page, { said: messageOf(error) });
+        setRejections(rejections + 1);
+        if (dashboard.uiState.get().overlay === undefined)
+          updateUi(dashboard, { toast: messageOf(error) });
       },
     );
   };
   const { label } = changeKinds[change.kind];
   return (
-    <Dialog title={question?.title ?? label}>
+    <Dialog title={confirmation?.title ?? label}>
       <form onSubmit={submit}>
-        {change.kind === "scale" && <Replicas first={change.replicas} onChange={setReplicas} />}
+        {change.kind === "scale" && <Replicas initial={change.replicas} onChange={setReplicas} />}
         <div aria-live="polite">
-          <Answered answer={answer}>{(it) => <Effect question={it} />}</Answered>
+          <PolledResult result={result}>{(it) => <Effect confirmation={it} />}</PolledResult>
         </div>
-        {question?.nameToType && (
+        {confirmation?.nameToType && (
           <label class="field">
             <span>
-              To confirm, type <b>{question.nameToType}</b>
+              To confirm, type <b>{confirmation.nameToType}</b>
             </span>
             <input
               autocomplete="off"
@@ -78,7 +83,7 @@ export function Ask({ change }: { readonly change: Change }) {
           <CloseButton label="Cancel" />
           <button
             type="submit"
-            class={question?.nameToType ? "button main danger" : "button main"}
+            class={confirmation?.nameToType ? "button main danger" : "button main"}
             disabled={!isReady}
           >
             {label}
@@ -90,7 +95,7 @@ export function Ask({ change }: { readonly change: Change }) {
 }
 
 function Replicas(props: {
-  readonly first: number;
+  readonly initial: number;
   readonly onChange: (replicas: number) => void;
 }) {
   return (
@@ -99,8 +104,8 @@ function Replicas(props: {
       <input
         type="number"
         min={0}
-        max={mostReplicas}
-        defaultValue={props.first}
+        max={maxUiReplicas}
+        defaultValue={props.initial}
         onFocus={(event) => event.currentTarget.select()}
         onInput={(event) => props.onChange(event.currentTarget.valueAsNumber)}
       />
@@ -108,19 +113,19 @@ function Replicas(props: {
   );
 }
 
-function Effect({ question }: { readonly question: Question }) {
+function Effect({ confirmation }: { readonly confirmation: Confirmation }) {
   return (
     <>
       <h3>What will happen</h3>
       <ul class="effect">
-        {question.effect.map(({ text, tone, change }) => (
+        {confirmation.effect.map(({ text, tone, change }) => (
           <li key={text} class={tone}>
-            <Difference text={text} change={change} />
+            <DiffLine text={text} change={change} />
           </li>
         ))}
       </ul>
       <h3>CLI equivalent</h3>
-      <Command text={question.command} />
+      <CopyableCommand text={confirmation.command} />
     </>
   );
 }

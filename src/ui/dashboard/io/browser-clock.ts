@@ -3,7 +3,7 @@
 import type { Clock } from "../../../lib/index.ts";
 
 /** A longer timeout would overflow and fire immediately. */
-const longestMs = 2 ** 31 - 1;
+const maxTimeoutMs = 2 ** 31 - 1;
 
 export const browserClock: Clock = {
   now: () => Date.now(),
@@ -11,7 +11,7 @@ export const browserClock: Clock = {
   sleep: async (ms, { signal }) => {
     signal.throwIfAborted();
     const { promise, resolve } = Promise.withResolvers<unknown>();
-    const timer = setTimeout(resolve, Math.min(ms, longestMs));
+    const timer = setTimeout(resolve, Math.min(ms, maxTimeoutMs));
     signal.addEventListener("abort", resolve);
     await promise;
     clearTimeout(timer);

@@ -1,8 +1,8 @@
 import type { ApiTransport } from "../../../api/client/client.ts";
 import { ApiError, keyHeader } from "../../../api/contract/index.ts";
-import type { AskedAhead } from "./head-start.ts";
+import type { PrefetchedRequest } from "./head-start.ts";
 
-type Asked = {
+type FetchRequest = {
   readonly method: string;
   readonly path: string;
   readonly body?: unknown;
@@ -10,25 +10,28 @@ type Asked = {
 };
 
 /** An API transport over `fetch`, to the server that served the dashboard. */
-export function fetchTransport(key: string, ahead = new Map<string, AskedAhead>()): ApiTransport {
-  const takeAhead = ({ method, path, signal }: Asked) => {
-    const asked = ahead.get(path);
-    if (method !== "GET" || asked === undefined || signal.aborted) return undefined;
-    ahead.delete(path);
-    signal.addEventListener("abort", () => asked.over.abort(), { once: true });
-    return asked.answer;
+export function fetchTransport(
+  key: string,
+  prefetched = new Map<string, PrefetchedRequest>(),
+): ApiTransport {
+  const takePrefetched = ({ method, path, signal }: FetchRequest) => {
+    const entry = prefetched.get(path);
+    if (method !== "GET" || entry === undefined || signal.aborted) return undefined;
+    prefetched.delete(path);
+    signal.addEventListener("abort", () => entry.over.abort(), { once: true });
+    return entry.answer;
   };
   return {
     send: async (request) => {
       const { signal } = request;
-      const answer = takeAhead(request) ?? fetchWithKey(key, request);
-      const response = await answer.catch(failure(signal));
-      return { status: response.status, lines: linesOf(response, signal) };
+      const pending = takePrefetched(request) ?? fetchWithKey(key, request);
+      const response = await pending.catch(throwUnreachable(signal));
+      return { status: response.status, lines: readLines(response, signal) };
     },
   };
 }
 
-export function fetchWithKey(key: string, request: Asked): Promise<Response> {
+export function fetchWithKey(key: string, request: FetchRequest): Promise<Response> {
   const { method, path, body, signal } = request;
   const isJson = typeof body === "string";
   return fetch(path, {
@@ -37,21 +40,21 @@ export function fetchWithKey(key: string, request: Asked): Promise<Response> {
   });
 }
 
-function failure(signal: AbortSignal): (cause: unknown) => never {
+function throwUnreachable(signal: AbortSignal): (cause: unknown) => never {
   return (cause) => {
     signal.throwIfAborted();
     throw new ApiError("unreachable", `${location.host} is not responding.`, { cause });
   };
 }
 
-async function* linesOf({ body }: Response, signal: AbortSignal): AsyncIterable<string> {
+async function* readLines({ body }: Response, signal: AbortSignal): AsyncIterable<string> {
   if (body === null) return;
   const reader = body.getReader();
   const decoder = new TextDecoder();
   let rest = "";
   try {
     for (;;) {
-      const { done, value } = await reader.read().catch(failure(signal));
+      const { done, value } = await reader.read().catch(throwUnreachable(signal));
       if (done) break;
       const lines = decoder.decode(value, { stream: true }).split("\n");
       lines[0] = rest + lines[0];

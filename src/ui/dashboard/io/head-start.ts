@@ -3,19 +3,22 @@
 import type { SignInMethod } from "../../../api/contract/index.ts";
 
 /** A request that was started before the main bundle loaded. */
-export type AskedAhead = { readonly answer: Promise<Response>; readonly over: AbortController };
+export type PrefetchedRequest = {
+  readonly answer: Promise<Response>;
+  readonly over: AbortController;
+};
 
 /** Passed through a global, because `bootstrap.ts` and the main bundle share no module. */
-export type HeadStart = {
+export type Preload = {
   /** The session key, if there is a session. */
   readonly key: string | undefined;
   /** Why the ticket in the URL was rejected, or empty. */
-  readonly refusal: string;
-  readonly door: Promise<SignInMethod>;
+  readonly signInError: string;
+  readonly authMethod: Promise<SignInMethod>;
   /** GET requests made with that key, by path. Each is consumed once. */
-  readonly asked: Map<string, AskedAhead>;
+  readonly prefetched: Map<string, PrefetchedRequest>;
 };
 
 declare global {
-  var skeinPreload: Promise<HeadStart>;
+  var skeinPreload: Promise<Preload>;
 }

@@ -2,32 +2,39 @@ import { render, type VNode } from "preact";
 import { ApiClient } from "../../../api/client/client.ts";
 import { endpoints } from "../../../api/contract/io/route-index.ts";
 import { Cell, codeOf, messageOf, whenCell } from "../../../lib/index.ts";
-import { Live } from "../../model/index.ts";
-import { addressOf, placeOf } from "../address.ts";
+import { WatchClient } from "../../model/index.ts";
+import { formatRouteUrl, parseRouteUrl } from "../address.ts";
 import { App } from "../app.tsx";
-import { noteRow, returnToRow } from "../left-rows.ts";
-import { noFigures, type Page, PageContext, type Screen, unchosen, update } from "../page.ts";
+import { rememberFocusedRow, restoreRowFocus } from "../left-rows.ts";
+import {
+  type Dashboard,
+  DashboardContext,
+  defaultScreenState,
+  emptyMetrics,
+  type UiState,
+  updateUi,
+} from "../page.ts";
 import { SignIn } from "../sign-in.tsx";
 import { browserClock as clock } from "./browser-clock.ts";
 import { fetchTransport } from "./fetch-transport.ts";
-import type { HeadStart } from "./head-start.ts";
-import { findDoor, signInWithToken, signOut } from "./session.ts";
+import type { Preload } from "./head-start.ts";
+import { fetchAuthMethod, signInWithToken, signOut } from "./session.ts";
 
 /** The dashboard's entry point: signs in, connects to the cluster and renders the app. */
 
-const isSeen = new Cell(!document.hidden);
-document.addEventListener("visibilitychange", () => isSeen.set(!document.hidden));
+const isVisible = new Cell(!document.hidden);
+document.addEventListener("visibilitychange", () => isVisible.set(!document.hidden));
 
-const screen = new Cell<Screen>({
-  ...unchosen,
-  place: placeOf(location.hash),
+const uiState = new Cell<UiState>({
+  ...defaultScreenState,
+  route: parseRouteUrl(location.hash),
   shell: undefined,
   wraps: true,
   hasTimes: true,
   hasShortcuts: localStorage.getItem("skein-keys") !== "off",
 });
-screen.subscribe(() =>
-  localStorage.setItem("skein-keys", screen.get().hasShortcuts ? "on" : "off"),
+uiState.subscribe(() =>
+  localStorage.setItem("skein-keys", uiState.get().hasShortcuts ? "on" : "off"),
 );
 
 history.replaceState(history.state ?? "first", "");
@@ -36,10 +43,13 @@ addEventListener("hashchange", () => {
   if (history.state === null) {
     history.replaceState("inner", "");
     scrollTo(0, 0);
-  } else void returnToRow();
-  update({ screen }, { ...unchosen, place: placeOf(location.hash) });
+  } else void restoreRowFocus();
+  updateUi({ uiState }, { ...defaultScreenState, route: parseRouteUrl(location.hash) });
 });
-addEventListener("focusin", ({ target }) => target instanceof Element && noteRow(target));
+addEventListener(
+  "focusin",
+  ({ target }) => target instanceof Element && rememberFocusedRow(target),
+);
 addEventListener("click", ({ target }) => {
   for (const menu of document.querySelectorAll("details.menu[open]")) {
     if (!menu.firstElementChild?.contains(target as Node)) menu.removeAttribute("open");
@@ -48,88 +58,88 @@ addEventListener("click", ({ target }) => {
 // Another tab signed in or out.
 addEventListener("storage", ({ key }) => key === "skein-key" && location.reload());
 
-async function start(key: string, ahead?: HeadStart): Promise<void> {
-  const client = new ApiClient(fetchTransport(key, ahead?.asked), { endpoints });
-  const live = new Live(
+async function start(key: string, preload?: Preload): Promise<void> {
+  const client = new ApiClient(fetchTransport(key, preload?.prefetched), { endpoints });
+  const live = new WatchClient(
     ({ after, signal }) => client.stream("watch", { query: { after }, signal }),
     clock,
   );
   // Started first, because the snapshot is the slowest dependency of the first render.
-  const unfollow = followWhileSeen(live);
+  const unfollow = followWhileVisible(live);
   const failed = new AbortController();
-  const [door, { role: granted, namespaces }] = await Promise.all([
-    ahead?.door ?? findDoor(),
+  const [authMethod, { role: granted, namespaces }] = await Promise.all([
+    preload?.authMethod ?? fetchAuthMethod(),
     client.call("whoami", { signal: AbortSignal.timeout(30_000) }),
     // Rendering an empty frame first would only delay the real one.
-    whenCell(live.changes, () => live.link.kind !== "connecting", failed),
+    whenCell(live.changes, () => live.connection.kind !== "connecting", failed),
   ]).catch((error: unknown) => {
     failed.abort();
     unfollow();
     throw error;
   });
   const stop = live.changes.subscribe(() => {
-    if (live.link.kind !== "disconnected" || live.link.code !== "unauthorized") return;
+    if (live.connection.kind !== "disconnected" || live.connection.code !== "unauthorized") return;
     stop();
     unfollow();
-    askToSignIn(sessionEnded).catch(showFailure);
+    showSignIn(sessionEnded).catch(showFailure);
   });
-  const role = door.takes === "ticket" && door.isReadOnly ? "viewer" : granted;
-  const page: Page = {
-    ...{ client, clock, live, isSeen, screen, role },
-    figures: new Cell(noFigures),
+  const role = authMethod.takes === "ticket" && authMethod.isReadOnly ? "viewer" : granted;
+  const dashboard: Dashboard = {
+    ...{ client, clock, live, isVisible, uiState, role },
+    metrics: new Cell(emptyMetrics),
     seconds: new Cell(0),
-    seesAll: namespaces === null,
-    go: (place) => {
-      location.hash = addressOf(place);
+    isClusterWide: namespaces === null,
+    navigate: (route) => {
+      location.hash = formatRouteUrl(route);
     },
-    runShell: async (...asked) => await (await import("./terminal.ts")).runShell(key, ...asked),
+    runShell: async (...args) => await (await import("./terminal.ts")).runShell(key, ...args),
     signOut: () => void signOut().then(() => location.reload()),
   };
   const draw = () =>
     show(
-      <PageContext.Provider value={page}>
+      <DashboardContext.Provider value={dashboard}>
         <App />
-      </PageContext.Provider>,
+      </DashboardContext.Provider>,
     );
   // Render from the root, since Preact retains the last root tree and all the rows in it.
-  page.figures.subscribe(draw);
+  dashboard.metrics.subscribe(draw);
   draw();
 }
 
 /** Replaces the placeholder text, which has made the browser load its fonts. */
-function show(all: VNode): void {
+function show(root: VNode): void {
   document.getElementById("before")?.remove();
-  render(all, document.body);
+  render(root, document.body);
 }
 
 /** Keeps one watch open while the tab is visible. Returns a function that stops it. */
-function followWhileSeen(live: Live): () => void {
-  let over = new AbortController();
+function followWhileVisible(live: WatchClient): () => void {
+  let controller = new AbortController();
   const follow = () => {
-    over.abort();
-    over = new AbortController();
-    if (isSeen.get()) void live.follow(over.signal);
+    controller.abort();
+    controller = new AbortController();
+    if (isVisible.get()) void live.follow(controller.signal);
   };
-  const unsubscribe = isSeen.subscribe(follow);
+  const unsubscribe = isVisible.subscribe(follow);
   follow();
   return () => {
     unsubscribe();
-    over.abort();
+    controller.abort();
   };
 }
 
 const sessionEnded =
   "The session has ended: its token is no longer valid, or the server was restarted.";
 
-async function askToSignIn(reason: string): Promise<void> {
+async function showSignIn(reason: string): Promise<void> {
   document.title = "Sign in · Skein";
-  update({ screen }, { overlay: undefined, shell: undefined });
-  const door = await findDoor();
+  updateUi({ uiState }, { overlay: undefined, shell: undefined });
+  const authMethod = await fetchAuthMethod();
   // The session may have ended in an upgrade, so reload to get the new bundle.
-  const goOn = reason === "" ? start : () => location.reload();
+  const proceed = reason === "" ? start : () => location.reload();
   const signIn =
-    door.takes === "token"
-      ? (token: string) => signInWithToken(token, door.nodeId).then(goOn)
+    authMethod.takes === "token"
+      ? (token: string) => signInWithToken(token, authMethod.nodeId).then(proceed)
       : undefined;
   show(<SignIn reason={reason} signIn={signIn} />);
 }
@@ -147,8 +157,10 @@ function showFailure(error: unknown): void {
 }
 
 skeinPreload
-  .then((ahead) => (ahead.key === undefined ? askToSignIn(ahead.refusal) : start(ahead.key, ahead)))
+  .then((preload) =>
+    preload.key === undefined ? showSignIn(preload.signInError) : start(preload.key, preload),
+  )
   .catch((error) =>
-    codeOf(error) === "unauthorized" ? askToSignIn(sessionEnded) : Promise.reject(error),
+    codeOf(error) === "unauthorized" ? showSignIn(sessionEnded) : Promise.reject(error),
   )
   .catch(showFailure);

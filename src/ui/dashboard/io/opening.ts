@@ -1,48 +1,55 @@
 import { messageOf } from "../../../lib/index.ts";
 import { fetchWithKey } from "./fetch-transport.ts";
-import type { AskedAhead, HeadStart } from "./head-start.ts";
-import { findDoor, signInWithTicket, storedKey } from "./session.ts";
+import type { PrefetchedRequest, Preload } from "./head-start.ts";
+import { fetchAuthMethod, signInWithTicket, storedKey } from "./session.ts";
 
 /**
  * The inline bootstrap script. It signs in and prefetches the first screen's data, two round trips,
  * while the browser downloads and compiles the main bundle.
  */
 
-async function open(): Promise<HeadStart> {
+async function bootstrap(): Promise<Preload> {
   const signingIn = signInWithTicket().then(
     (key) => ({ key, refusal: "" }),
     (error: unknown) => ({ key: undefined, refusal: messageOf(error) }),
   );
-  const door = forLater(findDoor());
+  const authMethod = markHandled(fetchAuthMethod());
   // Opening a used ticket URL again keeps the existing session.
   const before = storedKey();
   const { key = before, refusal } = await signingIn;
-  return { key, refusal, door, asked: key === undefined ? new Map() : askAhead(key) };
+  return {
+    key,
+    signInError: refusal,
+    authMethod,
+    prefetched: key === undefined ? new Map() : prefetch(key),
+  };
 }
 
-function askAhead(key: string): Map<string, AskedAhead> {
-  const asked = new Map<string, AskedAhead>();
-  const ask = (path: string) => {
-    const over = new AbortController();
-    const answer = forLater(fetchWithKey(key, { method: "GET", path, signal: over.signal }));
-    asked.set(path, { answer, over });
+function prefetch(key: string): Map<string, PrefetchedRequest> {
+  const prefetched = new Map<string, PrefetchedRequest>();
+  const start = (path: string) => {
+    const controller = new AbortController();
+    const response = markHandled(
+      fetchWithKey(key, { method: "GET", path, signal: controller.signal }),
+    );
+    prefetched.set(path, { answer: response, over: controller });
   };
   // A hidden tab opens no watch.
   const watch = "/v1/watch";
-  if (!document.hidden) ask(watch);
-  const giveUp = () => {
-    asked.get(watch)?.over.abort();
-    asked.delete(watch);
+  if (!document.hidden) start(watch);
+  const cancelWatch = () => {
+    prefetched.get(watch)?.over.abort();
+    prefetched.delete(watch);
   };
-  document.addEventListener("visibilitychange", giveUp, { once: true });
-  ask("/v1/whoami");
-  return asked;
+  document.addEventListener("visibilitychange", cancelWatch, { once: true });
+  start("/v1/whoami");
+  return prefetched;
 }
 
 /** Prevents an unhandled rejection. The eventual consumer still gets the error. */
-function forLater<T>(answer: Promise<T>): Promise<T> {
-  answer.catch(() => undefined);
-  return answer;
+function markHandled<T>(response: Promise<T>): Promise<T> {
+  response.catch(() => undefined);
+  return response;
 }
 
-globalThis.skeinPreload = open();
+globalThis.skeinPreload = bootstrap();

@@ -18,8 +18,8 @@ export function storedKey(): string | undefined {
   return localStorage.getItem(keyName) ?? undefined;
 }
 
-export async function findDoor(): Promise<SignInMethod> {
-  return await ask<SignInMethod>("GET", {});
+export async function fetchAuthMethod(): Promise<SignInMethod> {
+  return await requestSession<SignInMethod>("GET", {});
 }
 
 /**
@@ -37,7 +37,7 @@ export async function signInWithTicket(): Promise<string | undefined> {
  * The token is neither sent nor stored: the node receives a signature made with it (decision 16).
  */
 export async function signInWithToken(text: string, nodeId: string): Promise<string> {
-  const { tokenId, secret } = read(text.trim());
+  const { tokenId, secret } = parseToken(text.trim());
   // Older clusters know a token only by its hash, so its secret has to be sent.
   const isKey = secret.length === 43;
   const proof = isKey ? await sign(secret, tokenProofPayload(tokenId, nodeId)) : secret;
@@ -48,28 +48,33 @@ export async function signOut(): Promise<void> {
   const key = storedKey() ?? "";
   localStorage.removeItem(keyName);
   // The cookie is useless without the key, so the session ends even if this request fails.
-  await ask("DELETE", { [keyHeader]: key }).catch(() => undefined);
+  await requestSession("DELETE", { [keyHeader]: key }).catch(() => undefined);
 }
 
 async function signIn(bearer: string): Promise<string> {
-  const { key } = await ask<{ key: string }>("POST", { authorization: `Bearer ${bearer}` });
+  const { key } = await requestSession<{ key: string }>("POST", {
+    authorization: `Bearer ${bearer}`,
+  });
   localStorage.setItem(keyName, key);
   return key;
 }
 
-async function ask<Answer>(method: string, headers: Record<string, string>): Promise<Answer> {
+async function requestSession<Result>(
+  method: string,
+  headers: Record<string, string>,
+): Promise<Result> {
   const response = await fetch(sessionPath, { method, headers }).catch((cause: unknown) => {
     throw new ApiError("unreachable", `${location.host} is not responding.`, { cause });
   });
   if (!response.ok) throw parseProblem(response.status, await response.text());
-  return (await response.json()) as Answer;
+  return (await response.json()) as Result;
 }
 
 /** Parses the format of `transport/token.ts`. */
-function read(text: string): { readonly tokenId: string; readonly secret: string } {
+function parseToken(text: string): { readonly tokenId: string; readonly secret: string } {
   try {
     const [, encoded = ""] = /^skein1_([\w-]+)$/.exec(text) ?? [];
-    const [, , tokenId, secret] = JSON.parse(decoded(encoded)) as readonly unknown[];
+    const [, , tokenId, secret] = JSON.parse(decodeBase64Url(encoded)) as readonly unknown[];
     if (typeof tokenId === "string" && typeof secret === "string") return { tokenId, secret };
   } catch {
     // Reported below.
@@ -83,7 +88,7 @@ function read(text: string): { readonly tokenId: string; readonly secret: string
 async function sign(secret: string, text: string): Promise<string> {
   const { subtle } = crypto;
   // The PKCS #8 prefix of an Ed25519 private key (RFC 8410).
-  const pkcs8 = decoded("MC4CAQAwBQYDK2VwBCIEIA") + decoded(secret);
+  const pkcs8 = decodeBase64Url("MC4CAQAwBQYDK2VwBCIEIA") + decodeBase64Url(secret);
   const bytes = Uint8Array.from(pkcs8, (each) => each.charCodeAt(0));
   const key = await subtle.importKey("pkcs8", bytes, "Ed25519", false, ["sign"]);
   const signature = await subtle.sign("Ed25519", key, new TextEncoder().encode(text));
@@ -92,6 +97,6 @@ async function sign(secret: string, text: string): Promise<string> {
 }
 
 /** Returns one character per byte. */
-function decoded(base64url: string): string {
+function decodeBase64Url(base64url: string): string {
   return atob(base64url.replaceAll("-", "+").replaceAll("_", "/"));
 }

@@ -16,21 +16,21 @@ import type { RunShell, Shell } from "../page.ts";
  * larger than the rest of the dashboard.
  */
 
-const bestShell = ["sh", "-c", "command -v bash >/dev/null && exec bash; exec sh"];
+const shellCommand = ["sh", "-c", "command -v bash >/dev/null && exec bash; exec sh"];
 
 /** Browser WebSockets have no backpressure, so output is dropped beyond this backlog. */
-const maxUnshownBytes = 8 * 1024 * 1024;
+const maxBacklogBytes = 8 * 1024 * 1024;
 
 export async function runShell(
   key: string,
-  ...[shell, { element, onLeave, onOutput, isSpoken }, signal]: Parameters<RunShell>
+  ...[shell, { element, onLeave, onOutput, screenReaderMode }, signal]: Parameters<RunShell>
 ): Promise<string> {
   signal.throwIfAborted();
   const terminal = new Terminal({
     fontFamily: getComputedStyle(element).fontFamily,
     fontSize: 13,
     minimumContrastRatio: 4.5,
-    screenReaderMode: isSpoken.get(),
+    screenReaderMode: screenReaderMode.get(),
     scrollback: 5_000,
     theme: { background: "#101216", foreground: "#e8eaed" },
   });
@@ -44,8 +44,8 @@ export async function runShell(
     if (ctrlKey && pressed === "]") onLeave();
     return !(ctrlKey && pressed === "]");
   });
-  isSpoken.subscribe(() => {
-    terminal.options.screenReaderMode = isSpoken.get();
+  screenReaderMode.subscribe(() => {
+    terminal.options.screenReaderMode = screenReaderMode.get();
   });
   terminal.onWriteParsed(onOutput);
   terminal.focus();
@@ -57,11 +57,15 @@ export async function runShell(
     terminal.dispose();
     document.adoptedStyleSheets = document.adoptedStyleSheets.filter((each) => !sheets.has(each));
   });
-  return await join(socket, terminal, shell).finally(() => socket.close());
+  return await pipeSession(socket, terminal, shell).finally(() => socket.close());
 }
 
 /** Pipes data both ways until the shell ends. Resolves with a status message. */
-function join(socket: WebSocket, terminal: Terminal, { task, container }: Shell): Promise<string> {
+function pipeSession(
+  socket: WebSocket,
+  terminal: Terminal,
+  { task, container }: Shell,
+): Promise<string> {
   const { promise, resolve } = Promise.withResolvers<string>();
   const send = (frame: ExecFrame) => {
     if (socket.readyState === WebSocket.OPEN) socket.send(encodeExecFrame(frame));
@@ -76,33 +80,35 @@ function join(socket: WebSocket, terminal: Terminal, { task, container }: Shell)
   socket.binaryType = "arraybuffer";
   socket.onopen = () => {
     const target = { taskId: taskId(task.id), container, stdin: true, size: size() };
-    const how = { command: bestShell, environment: { TERM: "xterm-256color" }, tty: true };
-    send({ kind: "request", request: { kind: "exec", ...target, ...how } });
+    const exec = { command: shellCommand, environment: { TERM: "xterm-256color" }, tty: true };
+    send({ kind: "request", request: { kind: "exec", ...target, ...exec } });
   };
   socket.onclose = () => resolve("The connection was refused or lost.");
 
-  let unshownBytes = 0;
-  let saidAliveMs = 0;
+  let backlogBytes = 0;
+  let lastHeartbeatMs = 0;
   socket.onmessage = ({ data, timeStamp }: MessageEvent<ArrayBuffer>) => {
     // Heartbeats are sent on receipt, because a hidden tab's timers run only once a minute.
-    if (timeStamp - saidAliveMs > defaultExecTiming.heartbeatIntervalMs / 2) {
-      saidAliveMs = timeStamp;
+    if (timeStamp - lastHeartbeatMs > defaultExecTiming.heartbeatIntervalMs / 2) {
+      lastHeartbeatMs = timeStamp;
       send({ kind: "alive" });
     }
     const view = new DataView(data);
-    const octet = view.getUint8(0);
+    const frameType = view.getUint8(0);
     const body = new Uint8Array(data, 1);
-    if (octet === execFrameTypes.exited) resolve(`The shell exited with code ${view.getInt32(1)}.`);
-    if (octet === execFrameTypes.error) resolve(JSON.parse(new TextDecoder().decode(body)).message);
+    if (frameType === execFrameTypes.exited)
+      resolve(`The shell exited with code ${view.getInt32(1)}.`);
+    if (frameType === execFrameTypes.error)
+      resolve(JSON.parse(new TextDecoder().decode(body)).message);
     if (
-      (octet === execFrameTypes.stdout || octet === execFrameTypes.stderr) &&
-      unshownBytes < maxUnshownBytes
+      (frameType === execFrameTypes.stdout || frameType === execFrameTypes.stderr) &&
+      backlogBytes < maxBacklogBytes
     ) {
-      unshownBytes += body.byteLength;
+      backlogBytes += body.byteLength;
       terminal.write(body, () => {
-        unshownBytes -= body.byteLength;
+        backlogBytes -= body.byteLength;
       });
-      if (unshownBytes >= maxUnshownBytes)
+      if (backlogBytes >= maxBacklogBytes)
         terminal.write("\r\n[output too fast: some was dropped]\r\n");
     }
   };
@@ -118,9 +124,9 @@ function withoutStyleElements(work: () => void): ReadonlySet<CSSStyleSheet> {
   const create = document.createElement.bind(document);
   document.createElement = (name: string) => {
     if (name !== "style") return create(name);
-    const sheet = new CSSStyleSheet();
-    sheets.add(sheet);
-    const set = (text: string) => sheet.replaceSync(text);
+    const styleSheet = new CSSStyleSheet();
+    sheets.add(styleSheet);
+    const set = (text: string) => styleSheet.replaceSync(text);
     return Object.defineProperty(create("template"), "textContent", { set });
   };
   try {

@@ -2,10 +2,16 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { formatLocalTime } from "../../../lib/time-text.ts";
 import type { ChangeLine } from "../../../model/reasons/legacy/change-lines.ts";
-import { ageText, namesText, type Phrase, type Place, type Polled } from "../../model/index.ts";
-import { addressOf } from "../address.ts";
-import { useParts } from "../hooks.ts";
-import { usePage } from "../page.ts";
+import {
+  formatAgeCell,
+  formatSortedNames,
+  type Phrase,
+  type Polled,
+  type UiRoute,
+} from "../../model/index.ts";
+import { formatRouteUrl } from "../address.ts";
+import { useSelector } from "../hooks.ts";
+import { useDashboard } from "../page.ts";
 
 /** Small components shared by all screens: icons, links, times, sections and placeholders. */
 
@@ -35,7 +41,7 @@ export function Icon({ name }: { readonly name: keyof typeof icons }) {
 
 export function Link(
   props: Parent & {
-    readonly to: Place;
+    readonly to: UiRoute;
     readonly class?: string;
     readonly isCurrent?: boolean;
     /** The accessible name, for text that a screen reader would read in fragments. */
@@ -44,7 +50,7 @@ export function Link(
 ) {
   return (
     <a
-      href={addressOf(props.to)}
+      href={formatRouteUrl(props.to)}
       class={props.class}
       aria-current={props.isCurrent && "page"}
       aria-label={props.label}
@@ -55,7 +61,7 @@ export function Link(
 }
 
 /** Renders `shop/web` with the namespace dimmed. */
-export function Name({ of }: { readonly of: string }) {
+export function QualifiedName({ of }: { readonly of: string }) {
   const at = of.indexOf("/") + 1;
   return (
     <>
@@ -65,23 +71,23 @@ export function Name({ of }: { readonly of: string }) {
   );
 }
 
-export function Said({ phrase }: { readonly phrase: Phrase }) {
+export function StatusText({ phrase }: { readonly phrase: Phrase }) {
   return <span class={phrase.tone}>{phrase.text}</span>;
 }
 
 export function Time({ of }: { readonly of: string }) {
-  return <time dateTime={of}>{formatLocalTime(of, usePage().live.now())}</time>;
+  return <time dateTime={of}>{formatLocalTime(of, useDashboard().live.now())}</time>;
 }
 
 /** An age that updates every second. */
 export function Age({ since }: { readonly since: string | null }) {
-  const { live, seconds } = usePage();
-  const [text] = useParts(seconds, () => [ageText(since, live.now())]);
+  const { live, seconds } = useDashboard();
+  const [text] = useSelector(seconds, () => [formatAgeCell(since, live.now())]);
   return text;
 }
 
 /** A keyboard shortcut hint. */
-export function Key({ children }: Parent) {
+export function KeyHint({ children }: Parent) {
   return (
     <span class="key" aria-hidden="true">
       {children}
@@ -104,7 +110,11 @@ export function Section(
 }
 
 /** A definition list that omits empty values. */
-export function Facts({ of }: { readonly of: readonly (readonly [string, ComponentChildren])[] }) {
+export function PropertyList({
+  of,
+}: {
+  readonly of: readonly (readonly [string, ComponentChildren])[];
+}) {
   return (
     <dl class="facts">
       {of
@@ -119,7 +129,7 @@ export function Facts({ of }: { readonly of: readonly (readonly [string, Compone
   );
 }
 
-export function Command({ text }: { readonly text: string }) {
+export function CopyableCommand({ text }: { readonly text: string }) {
   const [copied, setCopied] = useState("");
   const copy = () =>
     navigator.clipboard.writeText(text).then(
@@ -136,34 +146,34 @@ export function Command({ text }: { readonly text: string }) {
   );
 }
 
-export function Nothing({ children, isAsking }: Parent & { readonly isAsking?: boolean }) {
+export function Placeholder({ children, isLoading }: Parent & { readonly isLoading?: boolean }) {
   return (
-    <p class="placeholder" aria-busy={isAsking}>
-      {isAsking ? "Loading…" : children}
+    <p class="placeholder" aria-busy={isLoading}>
+      {isLoading ? "Loading…" : children}
     </p>
   );
 }
 
 /** Renders a polled value, or its loading or error state. */
-export function Answered<T>(props: {
-  readonly answer: Polled<T> | undefined;
+export function PolledResult<T>(props: {
+  readonly result: Polled<T> | undefined;
   readonly children: (value: T) => ComponentChildren;
 }) {
-  const { answer } = props;
-  if (answer?.value !== undefined) return <>{props.children(answer.value)}</>;
-  return <Nothing isAsking={answer === undefined}>{answer?.error}</Nothing>;
+  const { result } = props;
+  if (result?.value !== undefined) return <>{props.children(result.value)}</>;
+  return <Placeholder isLoading={result === undefined}>{result?.error}</Placeholder>;
 }
 
 /** Warns that the data of unreachable nodes is missing. */
-export function Silent({ nodes }: { readonly nodes: Iterable<string> }) {
-  const names = namesText(nodes);
+export function UnreachableNote({ nodes }: { readonly nodes: Iterable<string> }) {
+  const names = formatSortedNames(nodes);
   return names ? (
     <p class="warning note">No response from {names}: the data shown is incomplete.</p>
   ) : null;
 }
 
 /** Renders `image web:1 -> web:2` with the old and new values highlighted. */
-export function Difference({ text, change }: ChangeLine) {
+export function DiffLine({ text, change }: ChangeLine) {
   if (change === undefined) return <>{text}</>;
   const { field, kind, before, after } = change;
   switch (kind) {

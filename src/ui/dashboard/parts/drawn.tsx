@@ -1,25 +1,25 @@
 import { Fragment, type VNode } from "preact";
 import { useRef } from "preact/hooks";
-import { areSame } from "../hooks.ts";
+import { shallowEqual } from "../hooks.ts";
 
 /** Reuses a row's element while its keys are unchanged, so that Preact skips it. */
-export function useDrawn<Row extends { readonly id: string }>(
+export function useMemoizedRows<Row extends { readonly id: string }>(
   rows: readonly Row[],
   keysOf: (row: Row, at: number) => readonly unknown[],
-  draw: (row: Row, at: number) => VNode,
+  renderRow: (row: Row, at: number) => VNode,
 ): readonly VNode[] {
-  const kept = useRef(
+  const cache = useRef(
     new Map<string, { readonly keys: readonly unknown[]; readonly element: VNode }>(),
   );
-  const before = kept.current;
-  kept.current = new Map();
+  const before = cache.current;
+  cache.current = new Map();
   return rows.map((row, at) => {
     const [old, keys] = [before.get(row.id), keysOf(row, at)];
-    const drawn =
-      old && areSame(old.keys, keys)
+    const entry =
+      old && shallowEqual(old.keys, keys)
         ? old
-        : { keys, element: <Fragment key={row.id}>{draw(row, at)}</Fragment> };
-    kept.current.set(row.id, drawn);
-    return drawn.element;
+        : { keys, element: <Fragment key={row.id}>{renderRow(row, at)}</Fragment> };
+    cache.current.set(row.id, entry);
+    return entry.element;
   });
 }

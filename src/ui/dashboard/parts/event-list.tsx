@@ -1,27 +1,34 @@
 import type { EventView } from "../../../api/contract/index.ts";
 import { formatLocalTime } from "../../../lib/time-text.ts";
-import { objectName, placeOfObject } from "../../model/index.ts";
-import { addressOf } from "../address.ts";
-import { usePage } from "../page.ts";
-import { Name, Nothing } from "./bits.tsx";
-import { useDrawn } from "./drawn.tsx";
-import { useWindow } from "./window.ts";
+import { objectName, routeToObject } from "../../model/index.ts";
+import { formatRouteUrl } from "../address.ts";
+import { useDashboard } from "../page.ts";
+import { Placeholder, QualifiedName } from "./bits.tsx";
+import { useMemoizedRows } from "./drawn.tsx";
+import { useVirtualList } from "./window.ts";
 
 type EventsProps = { readonly events: readonly EventView[] };
 
 /** A virtualized list of events. Each timestamp links to the service's state at that time. */
 export function EventList({ events }: EventsProps) {
-  const nowMs = usePage().live.now();
-  const { holder, shown, first, before, after } = useWindow<EventView, HTMLOListElement>(events, {
-    leastPx: 33,
-  });
-  if (events.length === 0) return <Nothing>None.</Nothing>;
+  const nowMs = useDashboard().live.now();
+  const { containerRef, shown, first, before, after } = useVirtualList<EventView, HTMLOListElement>(
+    events,
+    {
+      minRowPx: 33,
+    },
+  );
+  if (events.length === 0) return <Placeholder>None.</Placeholder>;
   return (
     <div class="events">
-      <ol ref={holder} style={{ paddingTop: before, paddingBottom: after }}>
+      <ol ref={containerRef} style={{ paddingTop: before, paddingBottom: after }}>
         {shown.map((event, at) => (
           <li key={event.id} aria-posinset={first + at + 1} aria-setsize={events.length} data-row>
-            <Told event={event} text={event.message} when={formatLocalTime(event.time, nowMs)} />
+            <EventRow
+              event={event}
+              text={event.message}
+              when={formatLocalTime(event.time, nowMs)}
+            />
           </li>
         ))}
       </ol>
@@ -31,46 +38,46 @@ export function EventList({ events }: EventsProps) {
 
 /** A short event list for a narrow column. */
 export function BriefEvents({ events }: EventsProps) {
-  const nowMs = usePage().live.now();
-  const drawn = useDrawn(
+  const nowMs = useDashboard().live.now();
+  const items = useMemoizedRows(
     events,
     // Re-render every minute, because old timestamps gain a date.
     () => [Math.floor(nowMs / 60_000)],
     (event) => {
-      const text = inShort(event.message);
+      const text = truncate(event.message);
       return (
         <li title={text === event.message ? undefined : event.message} data-row>
-          <Told event={event} text={text} when={formatLocalTime(event.time, nowMs)} />
+          <EventRow event={event} text={text} when={formatLocalTime(event.time, nowMs)} />
         </li>
       );
     },
   );
-  return events.length === 0 ? <Nothing>None.</Nothing> : <ol class="brief">{drawn}</ol>;
+  return events.length === 0 ? <Placeholder>None.</Placeholder> : <ol class="brief">{items}</ol>;
 }
 
 /** About three lines of a narrow column. */
-const mostBrief = 150;
+const maxBriefLength = 150;
 
 /** Truncates at a word boundary, if there is one near the limit. */
-function inShort(message: string): string {
-  if (message.length <= mostBrief) return message;
-  return `${message.slice(0, mostBrief).replace(/\s\S{0,20}$|\p{Surrogate}$/u, "")}…`;
+function truncate(message: string): string {
+  if (message.length <= maxBriefLength) return message;
+  return `${message.slice(0, maxBriefLength).replace(/\s\S{0,20}$|\p{Surrogate}$/u, "")}…`;
 }
 
-type ToldProps = { readonly event: EventView; readonly text: string; readonly when: string };
+type EventRowProps = { readonly event: EventView; readonly text: string; readonly when: string };
 
 /** Uses plain elements, since nested components add to the cost of every new event. */
-function Told({ event, text, when }: ToldProps) {
+function EventRow({ event, text, when }: EventRowProps) {
   const { object, time, type, reason } = event;
-  const place = placeOfObject(object);
+  const route = routeToObject(object);
   const clock = <time dateTime={time}>{when}</time>;
   return (
     <>
-      <a href={addressOf(place)} class="object">
-        <Name of={objectName(object)} />
+      <a href={formatRouteUrl(route)} class="object">
+        <QualifiedName of={objectName(object)} />
       </a>
-      {"service" in place ? (
-        <a href={addressOf({ kind: "why", service: place.service, at: time })} class="when">
+      {"service" in route ? (
+        <a href={formatRouteUrl({ kind: "why", service: route.service, at: time })} class="when">
           {clock}
         </a>
       ) : (
@@ -82,18 +89,18 @@ function Told({ event, text, when }: ToldProps) {
   );
 }
 
-const mostLately = 6;
+const maxNotable = 6;
 const routine = new Set(["Placed", "Started", "Healthy", "Stopping", "Stopped"]);
 
 /** Picks the first few events that are not routine, one per object and reason. */
-export function notable(events: readonly EventView[]): readonly EventView[] {
+export function pickNotableEvents(events: readonly EventView[]): readonly EventView[] {
   const hasOthers = events.some(({ reason }) => !routine.has(reason));
   const found: EventView[] = [];
   for (const event of events) {
     const { object, reason } = event;
     if (hasOthers && routine.has(reason)) continue;
     if (found.some((each) => each.object === object && each.reason === reason)) continue;
-    if (found.push(event) === mostLately) break;
+    if (found.push(event) === maxNotable) break;
   }
   return found;
 }

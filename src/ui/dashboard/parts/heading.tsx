@@ -1,13 +1,13 @@
 // The header of a screen: breadcrumbs, title, status line and action buttons.
 
 import type { ComponentChildren } from "preact";
-import { bindings, type Change, changeKinds, type Place } from "../../model/index.ts";
-import { update, usePage } from "../page.ts";
-import { changesOf, perform, shellTask } from "../verbs.ts";
-import { Key, Link, Nothing } from "./bits.tsx";
+import { changeKinds, keyBindings, type UiChange, type UiRoute } from "../../model/index.ts";
+import { updateUi, useDashboard } from "../page.ts";
+import { findShellTask, listAllowedChanges, performAction } from "../verbs.ts";
+import { KeyHint, Link, Placeholder } from "./bits.tsx";
 
 type HeadingProps = {
-  readonly above?: readonly (readonly [string, Place])[];
+  readonly breadcrumbs?: readonly (readonly [string, UiRoute])[];
   readonly title: ComponentChildren;
   /** A one-line status. */
   readonly line?: ComponentChildren;
@@ -15,13 +15,13 @@ type HeadingProps = {
   readonly children?: ComponentChildren;
 };
 
-export function Heading({ above, title, line, children }: HeadingProps) {
+export function Heading({ breadcrumbs, title, line, children }: HeadingProps) {
   return (
     <div class="heading">
       <div>
-        {above && (
+        {breadcrumbs && (
           <nav aria-label="Breadcrumbs" class="crumbs">
-            {above.map(([text, to]) => (
+            {breadcrumbs.map(([text, to]) => (
               <Link key={`${to.kind} ${text}`} to={to}>
                 {text}
               </Link>
@@ -37,35 +37,41 @@ export function Heading({ above, title, line, children }: HeadingProps) {
 }
 
 /** Shown when the URL names an object that does not exist. */
-export function Gone({ what, among }: { readonly what: string; readonly among: Place }) {
+export function NotFound({
+  what,
+  listRoute,
+}: {
+  readonly what: string;
+  readonly listRoute: UiRoute;
+}) {
   return (
     <>
       <Heading title="Not found" />
-      <Nothing>
-        The {what} does not exist. <Link to={among}>Back to the list.</Link>
-      </Nothing>
+      <Placeholder>
+        The {what} does not exist. <Link to={listRoute}>Back to the list.</Link>
+      </Placeholder>
     </>
   );
 }
 
-const inMenu: readonly Change["kind"][] = ["restart", "stop", "remove"];
+const inMenu: readonly UiChange["kind"][] = ["restart", "stop", "remove"];
 
 /** Buttons for the shell and the allowed changes. Rare changes are in a menu. */
-export function Actions({ of }: { readonly of: Place }) {
-  const page = usePage();
-  const changes = changesOf(page, of);
+export function Actions({ of }: { readonly of: UiRoute }) {
+  const dashboard = useDashboard();
+  const changes = listAllowedChanges(dashboard, of);
   const rare = changes.filter(({ kind }) => inMenu.includes(kind));
-  const button = (change: Change) => <ChangeButton key={change.kind} change={change} />;
+  const button = (change: UiChange) => <ChangeButton key={change.kind} change={change} />;
   return (
     <div class="actions">
-      {shellTask(page, of) && (
+      {findShellTask(dashboard, of) && (
         <button
           type="button"
           class="button"
-          disabled={page.live.condition === "disconnected"}
-          onClick={() => perform(page, "shell", of)}
+          disabled={dashboard.live.condition === "disconnected"}
+          onClick={() => performAction(dashboard, "shell", of)}
         >
-          Shell <Key>s</Key>
+          Shell <KeyHint>s</KeyHint>
         </button>
       )}
       {changes.filter((change) => !rare.includes(change)).map(button)}
@@ -80,19 +86,20 @@ export function Actions({ of }: { readonly of: Place }) {
 }
 
 /** The ellipsis signals that a confirmation follows. */
-export function ChangeButton(props: { readonly change: Change; readonly label?: string }) {
-  const page = usePage();
+export function ChangeButton(props: { readonly change: UiChange; readonly label?: string }) {
+  const dashboard = useDashboard();
   const { change } = props;
-  const { label, verb } = changeKinds[change.kind];
-  const ask = () => update(page, { overlay: { kind: "confirm", change } });
+  const { label, action } = changeKinds[change.kind];
+  const confirm = () => updateUi(dashboard, { overlay: { kind: "confirm", change } });
   return (
     <button
       type="button"
       class="button"
-      disabled={page.live.condition === "disconnected"}
-      onClick={ask}
+      disabled={dashboard.live.condition === "disconnected"}
+      onClick={confirm}
     >
-      {props.label ?? label}… {props.label === undefined && <Key>{bindings[verb].keys[0]}</Key>}
+      {props.label ?? label}…{" "}
+      {props.label === undefined && <KeyHint>{keyBindings[action].keys[0]}</KeyHint>}
     </button>
   );
 }

@@ -4,16 +4,16 @@ import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { pluralize } from "../../../lib/index.ts";
 import {
   followLogs,
+  formatSortedNames,
+  LogBuffer,
+  type LogInterruption,
   type LogLine,
-  LogLines,
-  type LogsBreak,
-  type LogsPort,
-  namesText,
+  type OpenLogStream,
 } from "../../model/index.ts";
-import { useRedraw, useWhileSeen } from "../hooks.ts";
-import { usePage } from "../page.ts";
-import { Silent, Time } from "./bits.tsx";
-import { useWindow } from "./window.ts";
+import { useRerender, useWhileVisible } from "../hooks.ts";
+import { useDashboard } from "../page.ts";
+import { Time, UnreachableNote } from "./bits.tsx";
+import { useVirtualList } from "./window.ts";
 
 type LogBoxProps = {
   readonly objects: readonly string[];
@@ -22,38 +22,42 @@ type LogBoxProps = {
   readonly match?: string;
   readonly container?: string | undefined;
   /** A node that is already known to be unreachable. */
-  readonly silent?: string | undefined;
+  readonly unreachableNode?: string | undefined;
   /** The initial number of lines per task. */
   readonly tail: number;
 };
 
 /** Merges the logs of many tasks, and follows them until the user scrolls up. */
 export function LogBox(props: LogBoxProps) {
-  const { wraps, hasTimes } = usePage().screen.get();
-  const { lines, broken } = useLines(props);
-  const [held, setHeld] = useState<{
-    readonly of: LogLines;
+  const { wraps, hasTimes } = useDashboard().uiState.get();
+  const { lines, interruption } = useLines(props);
+  const [paused, setPaused] = useState<{
+    readonly of: LogBuffer;
     readonly all: readonly LogLine[];
     readonly count: number;
   }>();
-  const isHeld = held?.of === lines;
-  const all = isHeld ? held.all : lines.all;
+  const isPaused = paused?.of === lines;
+  const all = isPaused ? paused.all : lines.all;
   const count = lines.dropped + lines.all.length;
-  const { holder, shown, before, after, widthPx } = useWindow<LogLine, HTMLOListElement>(all, {
-    leastPx: 20,
-    isAtEnd: !isHeld,
-  });
+  const { containerRef, shown, before, after, widthPx } = useVirtualList<LogLine, HTMLOListElement>(
+    all,
+    {
+      minRowPx: 20,
+      isAtEnd: !isPaused,
+    },
+  );
   const box = useRef<HTMLDivElement>(null);
   const lastTop = useRef(0);
   useLayoutEffect(() => {
-    if (isHeld || box.current === null) return;
+    if (isPaused || box.current === null) return;
     box.current.scrollTop = box.current.scrollHeight;
     lastTop.current = box.current.scrollTop;
-  }, [isHeld, count, lines, wraps, hasTimes, before, widthPx]);
+  }, [isPaused, count, lines, wraps, hasTimes, before, widthPx]);
   const onScroll = ({ target }: Event) => {
     const { scrollTop, scrollHeight, clientHeight } = target as HTMLElement;
-    if (scrollHeight - scrollTop - clientHeight < 4) setHeld(undefined);
-    else if (!isHeld && scrollTop < lastTop.current) setHeld({ of: lines, all: [...all], count });
+    if (scrollHeight - scrollTop - clientHeight < 4) setPaused(undefined);
+    else if (!isPaused && scrollTop < lastTop.current)
+      setPaused({ of: lines, all: [...all], count });
   };
   const hasNamespaces =
     all[0]?.namespace !== all.at(-1)?.namespace ||
@@ -78,7 +82,7 @@ export function LogBox(props: LogBoxProps) {
         onScroll={onScroll}
       >
         <ol
-          ref={holder}
+          ref={containerRef}
           style={{ paddingTop: before, paddingBottom: after, "--source": `${widest.current}ch` }}
         >
           {shown.map((line) => (
@@ -87,65 +91,65 @@ export function LogBox(props: LogBoxProps) {
               <span class={`source hue${hueOf(line.task)}`} title={`${line.task} on ${line.node}`}>
                 {sourceOf(line)}
               </span>
-              <p>{marked(line.text, props.match ?? "")}</p>
+              <p>{highlight(line.text, props.match ?? "")}</p>
             </li>
           ))}
         </ol>
-        {all.length === 0 && <p class="placeholder">{whyNone(props, lines, broken)}</p>}
+        {all.length === 0 && <p class="placeholder">{emptyMessage(props, lines, interruption)}</p>}
       </div>
-      {isHeld && (
-        <button type="button" class="button main follow" onClick={() => setHeld(undefined)}>
-          Follow{count > held.count && `: ${pluralize(count - held.count, "new line")}`}
+      {isPaused && (
+        <button type="button" class="button main follow" onClick={() => setPaused(undefined)}>
+          Follow{count > paused.count && `: ${pluralize(count - paused.count, "new line")}`}
         </button>
       )}
-      {broken && (
+      {interruption && (
         <p class="warning note">
-          {broken.reason} {!broken.isRefused && "Retrying."}
+          {interruption.reason} {!interruption.isRefused && "Retrying."}
         </p>
       )}
-      {all.length > 0 && <Silent nodes={lines.missing} />}
+      {all.length > 0 && <UnreachableNote nodes={lines.missing} />}
     </div>
   );
 }
 
-function whyNone(
-  { match, silent }: LogBoxProps,
-  { missing }: LogLines,
-  broken?: LogsBreak,
+function emptyMessage(
+  { match, unreachableNode }: LogBoxProps,
+  { missing }: LogBuffer,
+  interruption?: LogInterruption,
 ): string {
-  if (broken?.isRefused) return "You are not allowed to read these logs.";
-  const names = namesText(missing) || silent;
+  if (interruption?.isRefused) return "You are not allowed to read these logs.";
+  const names = formatSortedNames(missing) || unreachableNode;
   if (names) return `No response from ${names}: the logs there are unavailable.`;
-  if (broken) return "The logs are unavailable.";
+  if (interruption) return "The logs are unavailable.";
   return match ? "No matching lines yet." : "No log lines yet.";
 }
 
 function useLines({ objects, namespace, match, container, tail }: LogBoxProps) {
-  const { client } = usePage();
-  const redraw = useRedraw();
-  const asked = { object: objects.join(","), namespace, match: match || undefined, container };
-  const state = useMemo<{ readonly lines: LogLines; broken?: LogsBreak | undefined }>(
-    () => ({ lines: new LogLines() }),
-    [JSON.stringify(asked)],
+  const { client } = useDashboard();
+  const rerender = useRerender();
+  const selection = { object: objects.join(","), namespace, match: match || undefined, container };
+  const state = useMemo<{ readonly lines: LogBuffer; interruption?: LogInterruption | undefined }>(
+    () => ({ lines: new LogBuffer() }),
+    [JSON.stringify(selection)],
   );
-  useWhileSeen(
-    (lasting) => {
-      const open: LogsPort = ({ since, signal }) => {
-        const query = { ...asked, since, tail: since ? 10_000 : tail, follow: "true" } as const;
+  useWhileVisible(
+    (lifetime) => {
+      const open: OpenLogStream = ({ since, signal }) => {
+        const query = { ...selection, since, tail: since ? 10_000 : tail, follow: "true" } as const;
         return client.stream("logs", { query, signal });
       };
       // Re-render at most once per frame.
       let isDue = false;
-      const tell = (broken?: LogsBreak) => {
-        state.broken = broken;
+      const onUpdate = (interruption?: LogInterruption) => {
+        state.interruption = interruption;
         if (isDue) return;
         isDue = true;
         requestAnimationFrame(() => {
           isDue = false;
-          redraw();
+          rerender();
         });
       };
-      return followLogs(open, state.lines, tell, lasting);
+      return followLogs(open, state.lines, onUpdate, lifetime);
     },
     [state],
   );
@@ -154,11 +158,13 @@ function useLines({ objects, namespace, match, container, tail }: LogBoxProps) {
 
 /** Gives adjacent slots different colours. */
 function hueOf(task: string): number {
-  return [...task].reduce((sum, sign) => sum + sign.charCodeAt(0), 0) % 6;
+  return [...task].reduce((sum, char) => sum + char.charCodeAt(0), 0) % 6;
 }
 
-function marked(text: string, match: string) {
+function highlight(text: string, match: string) {
   if (match === "") return text;
-  const sought = new RegExp(`(${match.replace(/[$()*+.?[\\\]^{|}]/g, "\\$&")})`, "i");
-  return text.split(sought).map((part, at) => (at % 2 === 0 ? part : <mark key={at}>{part}</mark>));
+  const pattern = new RegExp(`(${match.replace(/[$()*+.?[\\\]^{|}]/g, "\\$&")})`, "i");
+  return text
+    .split(pattern)
+    .map((part, at) => (at % 2 === 0 ? part : <mark key={at}>{part}</mark>));
 }

@@ -1,26 +1,37 @@
 // The table of nodes, with their status and their CPU and memory gauges.
 
 import type { LiveNode } from "../../../api/contract/index.ts";
-import { coresText, cpuUseText, machineState, sizeText, unknown } from "../../model/index.ts";
-import { usePage } from "../page.ts";
-import { Link, Said } from "./bits.tsx";
+import {
+  describeNodeState,
+  formatCoresCell,
+  formatCpuUseCell,
+  formatSizeCell,
+  missingValue,
+} from "../../model/index.ts";
+import { useDashboard } from "../page.ts";
+import { Link, StatusText } from "./bits.tsx";
 import { Table } from "./table.tsx";
 
-export function MachineTable({ nodes }: { readonly nodes: readonly LiveNode[] }) {
-  const { live, figures } = usePage();
-  const stateOf = (node: LiveNode) => machineState(node, live.mirror);
-  const figuresOf = ({ name }: LiveNode) => figures.get().of(`node/${name}`);
+export function NodeTable({ nodes }: { readonly nodes: readonly LiveNode[] }) {
+  const { live, metrics } = useDashboard();
+  const stateOf = (node: LiveNode) => describeNodeState(node, live.mirror);
+  const metricsFor = ({ name }: LiveNode) => metrics.get().get(`node/${name}`);
   return (
     <div class="nodes">
       <Table
         label="Nodes"
         rows={nodes}
-        besideOf={(node) => [figuresOf(node), live.mirror.attentionOf(`node/${node.name}`)]}
+        depsOf={(node) => [metricsFor(node), live.mirror.alertsOf(`node/${node.name}`)]}
         columns={[
-          { title: "Name", class: "short", order: "name", cell: (node) => <Named node={node} /> },
+          {
+            title: "Name",
+            class: "short",
+            order: "name",
+            cell: (node) => <NodeName node={node} />,
+          },
           {
             ...{ title: "State", class: "word medium" },
-            cell: (node) => <Said phrase={stateOf(node)} />,
+            cell: (node) => <StatusText phrase={stateOf(node)} />,
           },
           { title: "Role", class: "short wide quiet", cell: ({ role }) => role },
           { title: "Tasks", class: "numeric few", cell: ({ tasks }) => tasks },
@@ -28,18 +39,18 @@ export function MachineTable({ nodes }: { readonly nodes: readonly LiveNode[] })
             ...{ title: "CPU", class: "load", order: "cpu" },
             cell: (node) =>
               node.status === "ready" ? (
-                <Load
-                  all={node.cpu.capacityMillis}
+                <Gauge
+                  capacity={node.cpu.capacityMillis}
                   reserved={node.cpu.reservedMillis}
-                  used={figuresOf(node)?.cpuMillis}
-                  texts={[cpuUseText, coresText]}
+                  used={metricsFor(node)?.cpuMillis}
+                  formats={[formatCpuUseCell, formatCoresCell]}
                 />
               ) : (
                 <>
                   <span class="narrow">
-                    <Said phrase={stateOf(node)} />
+                    <StatusText phrase={stateOf(node)} />
                   </span>
-                  <span class="medium">{unknown}</span>
+                  <span class="medium">{missingValue}</span>
                 </>
               ),
           },
@@ -47,23 +58,23 @@ export function MachineTable({ nodes }: { readonly nodes: readonly LiveNode[] })
             ...{ title: "Memory", class: "load", order: "memory" },
             cell: (node) =>
               node.status === "ready" ? (
-                <Load
-                  all={node.memory.capacityBytes}
+                <Gauge
+                  capacity={node.memory.capacityBytes}
                   reserved={node.memory.reservedBytes}
-                  used={figuresOf(node)?.memoryBytes}
-                  texts={[sizeText, sizeText]}
+                  used={metricsFor(node)?.memoryBytes}
+                  formats={[formatSizeCell, formatSizeCell]}
                 />
               ) : (
-                unknown
+                missingValue
               ),
           },
           { title: "Address", class: "word apart wide quiet", cell: ({ address }) => address },
           {
             title: "Version",
             class: "short wide quiet",
-            cell: ({ version }) => version || unknown,
+            cell: ({ version }) => version || missingValue,
           },
-          { title: "Labels", class: "word widest quiet", cell: labelsText },
+          { title: "Labels", class: "word widest quiet", cell: formatNodeLabels },
         ]}
       />
       <ul class="legend" aria-label="Gauge legend">
@@ -78,14 +89,14 @@ export function MachineTable({ nodes }: { readonly nodes: readonly LiveNode[] })
   );
 }
 
-export function labelsText({ labels }: LiveNode): string {
+export function formatNodeLabels({ labels }: LiveNode): string {
   return Object.entries(labels)
     .map(([name, value]) => `${name}=${value}`)
     .join(", ");
 }
 
-function Named({ node }: { readonly node: LiveNode }) {
-  const { tone } = machineState(node, usePage().live.mirror);
+function NodeName({ node }: { readonly node: LiveNode }) {
+  const { tone } = describeNodeState(node, useDashboard().live.mirror);
   const note = node.eligibility === "drain" ? "drain" : node.role === "leader" && "leader";
   return (
     <>
@@ -98,23 +109,23 @@ function Named({ node }: { readonly node: LiveNode }) {
   );
 }
 
-type Format = (figure: number | null | undefined) => string;
+type Format = (value: number | null | undefined) => string;
 
 /** Shows both used and reserved amounts, since an idle node can be fully reserved. */
-function Load(props: {
-  readonly all: number;
+function Gauge(props: {
+  readonly capacity: number;
   readonly reserved: number;
   readonly used: number | null | undefined;
   /** Formatters for the measured and for the configured amounts. */
-  readonly texts: readonly [Format, Format];
+  readonly formats: readonly [Format, Format];
 }) {
-  const { all, reserved, used, texts } = props;
-  const share = (part: number) => `${Math.min(100, (100 * part) / (all || 1)).toFixed(1)}%`;
-  const rest = `of ${texts[1](all)}, ${texts[1](reserved)} reserved`;
+  const { capacity, reserved, used, formats } = props;
+  const share = (part: number) => `${Math.min(100, (100 * part) / (capacity || 1)).toFixed(1)}%`;
+  const rest = `of ${formats[1](capacity)}, ${formats[1](reserved)} reserved`;
   return (
-    <span class="gauge" title={`${texts[0](used)} ${rest}`}>
+    <span class="gauge" title={`${formats[0](used)} ${rest}`}>
       <Bar used={share(used ?? 0)} reserved={share(reserved)} />
-      <span class="used">{texts[0](used)}</span>
+      <span class="used">{formats[0](used)}</span>
       <span class="quiet of">{rest}</span>
     </span>
   );

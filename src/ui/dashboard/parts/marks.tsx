@@ -1,23 +1,29 @@
 import type { LiveService } from "../../../api/contract/index.ts";
-import { type Mark, marks, marksOf, mostMarks, serviceState } from "../../model/index.ts";
+import {
+  describeServiceState,
+  listTaskMarks,
+  type Mark,
+  maxMarks,
+  taskMarks,
+} from "../../model/index.ts";
 import { useLive } from "../hooks.ts";
-import { usePage } from "../page.ts";
-import { Said } from "./bits.tsx";
+import { useDashboard } from "../page.ts";
+import { StatusText } from "./bits.tsx";
 
-const kinds = Object.keys(marks) as Mark[];
+const kinds = Object.keys(taskMarks) as Mark[];
 
 /** Shows a service's status: a mark per task, or a bar if there are many, followed by text. */
 export function ServiceMarks({ service }: { readonly service: LiveService }) {
-  const { live } = usePage();
+  const { live } = useDashboard();
   const { mirror } = live;
-  useLive(() => [mirror.tasksOf(service.id), mirror.attentionOf(`service/${service.id}`)]);
-  const all = marksOf(service, mirror);
+  useLive(() => [mirror.tasksOf(service.id), mirror.alertsOf(`service/${service.id}`)]);
+  const all = listTaskMarks(service, mirror);
   const counts = kinds
     .map((mark) => ({ mark, count: all.filter((each) => each === mark).length }))
     .filter(({ count }) => count > 0);
-  const label = counts.map(({ mark, count }) => `${marks[mark].text}: ${count}`).join(", ");
-  const { count, note } = serviceState(service, mirror, live.now());
-  const isBar = all.length > mostMarks / 2;
+  const label = counts.map(({ mark, count }) => `${taskMarks[mark].text}: ${count}`).join(", ");
+  const { count, note } = describeServiceState(service, mirror, live.now());
+  const isBar = all.length > maxMarks / 2;
   return (
     <span class="state">
       <span class={isBar ? "marks many" : "marks"} role="img" aria-label={label} title={label}>
@@ -28,7 +34,7 @@ export function ServiceMarks({ service }: { readonly service: LiveService }) {
           : all.map((mark, at) => <i key={at} class={`mark ${mark}`} />)}
       </span>
       {count.text && <b class={`task-count ${count.tone}`}>{count.text}</b>}
-      {note.text && <Said phrase={note} />}
+      {note.text && <StatusText phrase={note} />}
     </span>
   );
 }
@@ -42,7 +48,7 @@ function Legend() {
       {kinds.map((mark) => (
         <li key={mark}>
           <i class={`mark ${mark}`} />
-          {marks[mark].text}
+          {taskMarks[mark].text}
         </li>
       ))}
     </ul>

@@ -5,8 +5,8 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
  * Keeps the greatest height that its content has had, so that frequent changes inside do not reflow
  * the page.
  */
-export function Room({ children }: { readonly children: ComponentChildren }) {
-  const held = useRef<HTMLDivElement>(null);
+export function StableHeight({ children }: { readonly children: ComponentChildren }) {
+  const content = useRef<HTMLDivElement>(null);
   const [heightPx, setHeightPx] = useState(0);
   useLayoutEffect(() => {
     const observer = new ResizeObserver(([entry]) => {
@@ -14,13 +14,13 @@ export function Room({ children }: { readonly children: ComponentChildren }) {
       // Deferred, since a new scroll bar could resize the observed element.
       if (neededPx > heightPx) requestAnimationFrame(() => setHeightPx(neededPx));
     });
-    if (held.current !== null) observer.observe(held.current);
+    if (content.current !== null) observer.observe(content.current);
     return () => observer.disconnect();
   }, [heightPx]);
   // Uses its natural height until measured, so that scroll restoration works.
   return (
     <div {...(heightPx > 0 && { class: "stable-height", style: { height: `${heightPx}px` } })}>
-      <div ref={held}>{children}</div>
+      <div ref={content}>{children}</div>
     </div>
   );
 }

@@ -2,43 +2,44 @@
 
 import type { LiveService, MetricValues } from "../../../api/contract/index.ts";
 import {
-  failedShare,
-  imageText,
-  isServiceTroubled,
-  latencyText,
-  percentText,
-  rateText,
-  searched,
-  serviceState,
+  describeServiceState,
+  failurePercent,
+  formatImageCell,
+  formatLatencyCell,
+  formatPercentCell,
+  formatRateCell,
+  hasServiceProblem,
+  searchableText,
 } from "../../model/index.ts";
-import { usePage } from "../page.ts";
-import { Age, Link, Name } from "./bits.tsx";
+import { useDashboard } from "../page.ts";
+import { Age, Link, QualifiedName } from "./bits.tsx";
 import { legend, ServiceMarks } from "./marks.tsx";
-import { narrowed, Table, usageColumns } from "./table.tsx";
+import { filterAndSortRows, Table, usageColumns } from "./table.tsx";
 
 export function ServiceTable({ services }: { readonly services: readonly LiveService[] }) {
-  const { live, figures, screen } = usePage();
-  const figuresOf = ({ id }: LiveService) => figures.get().of(`service/${id}`);
-  const { failing } = figures.get();
+  const { live, metrics, uiState } = useDashboard();
+  const metricsFor = ({ id }: LiveService) => metrics.get().get(`service/${id}`);
+  const { failing } = metrics.get();
   // A job's note depends on the time: it includes the date until the next run is near.
-  const noteOf = (service: LiveService) => serviceState(service, live.mirror, live.now()).note.text;
-  const rows = narrowed(services, screen.get(), {
-    textOf: (service) => searched.service(service, live.mirror),
-    isTroubled: (service) => isServiceTroubled(service, live.mirror, figures.get()),
-    figuresOf,
+  const noteOf = (service: LiveService) =>
+    describeServiceState(service, live.mirror, live.now()).note.text;
+  const rows = filterAndSortRows(services, uiState.get(), {
+    textOf: (service) => searchableText.service(service, live.mirror),
+    hasProblem: (service) => hasServiceProblem(service, live.mirror, metrics.get()),
+    metricsFor,
   });
   return (
     <>
       <Table
         label="Services"
         rows={rows}
-        besideOf={(service) => [figuresOf(service), noteOf(service)]}
+        depsOf={(service) => [metricsFor(service), noteOf(service)]}
         columns={[
           {
             ...{ title: "Name", class: "name", order: "name" },
             cell: ({ id }) => (
               <Link to={{ kind: "service", service: id }}>
-                <Name of={id} />
+                <QualifiedName of={id} />
               </Link>
             ),
           },
@@ -56,7 +57,7 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
           },
           {
             ...{ title: "Image", class: "text wide quiet" },
-            cell: ({ image }) => <code title={image}>{lastPart(imageText(image))}</code>,
+            cell: ({ image }) => <code title={image}>{lastPart(formatImageCell(image))}</code>,
           },
           {
             ...{ title: "Endpoints", class: "text widest quiet" },
@@ -64,21 +65,21 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
           },
           {
             ...{ title: "Req/s", class: "numeric medium" },
-            cell: (service) => rateText(figuresOf(service)?.requestsPerSecond),
+            cell: (service) => formatRateCell(metricsFor(service)?.requestsPerSecond),
           },
           {
             ...{ title: "Failed", class: "numeric medium" },
             cell: (service) => (
               <span class={failing.has(service.id) ? "broken" : undefined}>
-                {failedText(figuresOf(service))}
+                {formatFailureRate(metricsFor(service))}
               </span>
             ),
           },
           {
             ...{ title: "p95", class: "numeric widest" },
-            cell: (service) => latencyText(figuresOf(service)?.p95Ms),
+            cell: (service) => formatLatencyCell(metricsFor(service)?.p95Ms),
           },
-          ...usageColumns(figuresOf),
+          ...usageColumns(metricsFor),
           {
             ...{ title: "Updated", class: "numeric medium quiet" },
             cell: ({ updatedAt }) => <Age since={updatedAt} />,
@@ -90,8 +91,8 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
   );
 }
 
-function failedText(figures: MetricValues | undefined): string {
-  return percentText(failedShare(figures?.failuresPerSecond, figures?.requestsPerSecond));
+function formatFailureRate(metrics: MetricValues | undefined): string {
+  return formatPercentCell(failurePercent(metrics?.failuresPerSecond, metrics?.requestsPerSecond));
 }
 
 /** Keeps the last path segment of an image, which a narrow column would cut off. */

@@ -3,18 +3,18 @@
 import type { ComponentChildren } from "preact";
 import { useMemo } from "preact/hooks";
 import type { MetricValues } from "../../../api/contract/index.ts";
-import { cpuUseText, filterOf, sizeText } from "../../model/index.ts";
-import { type Screen, update, usePage } from "../page.ts";
-import { Icon, Key, Nothing } from "./bits.tsx";
-import { useDrawn } from "./drawn.tsx";
-import { useWindow } from "./window.ts";
+import { compileFilter, formatCpuUseCell, formatSizeCell } from "../../model/index.ts";
+import { type UiState, updateUi, useDashboard } from "../page.ts";
+import { Icon, KeyHint, Placeholder } from "./bits.tsx";
+import { useMemoizedRows } from "./drawn.tsx";
+import { useVirtualList } from "./window.ts";
 
 export type Column<Row> = {
   readonly title: string;
   readonly cell: (row: Row) => ComponentChildren;
   /** Sets width and alignment. `medium` and `wide` columns are hidden on narrow screens. */
   readonly class?: string;
-  readonly order?: Screen["order"];
+  readonly order?: UiState["order"];
 };
 
 type TableProps<Row> = {
@@ -22,21 +22,24 @@ type TableProps<Row> = {
   readonly columns: readonly (Column<Row> | false)[];
   readonly rows: readonly Row[];
   /** A row's render dependencies, besides the row itself and the UI state. */
-  readonly besideOf?: (row: Row) => readonly unknown[];
+  readonly depsOf?: (row: Row) => readonly unknown[];
 };
 
 /** Renders only the rows near the viewport. Shortcuts act on a row's first link. */
 export function Table<Row extends { readonly id: string }>(props: TableProps<Row>) {
   const { label, rows } = props;
   const columns = props.columns.filter((column) => column !== false);
-  const { holder, shown, first, before, after } = useWindow<Row, HTMLTableSectionElement>(rows, {
-    leastPx: 33,
+  const { containerRef, shown, first, before, after } = useVirtualList<
+    Row,
+    HTMLTableSectionElement
+  >(rows, {
+    minRowPx: 33,
   });
-  const { screen } = usePage();
-  const { filter, isProblemsOnly } = screen.get();
-  const drawn = useDrawn(
+  const { uiState } = useDashboard();
+  const { filter, isProblemsOnly } = uiState.get();
+  const items = useMemoizedRows(
     shown,
-    (row, at) => [row, first + at, screen.get(), ...(props.besideOf?.(row) ?? [])],
+    (row, at) => [row, first + at, uiState.get(), ...(props.depsOf?.(row) ?? [])],
     (row, at) => (
       <tr aria-rowindex={first + at + 2} data-row>
         {columns.map((column) => (
@@ -49,26 +52,26 @@ export function Table<Row extends { readonly id: string }>(props: TableProps<Row
   );
   const head = useMemo(
     () => <Head columns={columns} />,
-    [screen.get().order, columns.map(({ title }) => title).join()],
+    [uiState.get().order, columns.map(({ title }) => title).join()],
   );
   if (rows.length === 0) {
-    return <Nothing>{filter || isProblemsOnly ? "No matches." : "None."}</Nothing>;
+    return <Placeholder>{filter || isProblemsOnly ? "No matches." : "None."}</Placeholder>;
   }
   return (
     <div class="table">
       <table aria-label={label} aria-rowcount={rows.length + 1}>
         {head}
-        <tbody ref={holder}>
-          <Gap height={before} />
-          {drawn}
-          <Gap height={after} />
+        <tbody ref={containerRef}>
+          <Spacer height={before} />
+          {items}
+          <Spacer height={after} />
         </tbody>
       </table>
     </div>
   );
 }
 
-function Gap({ height }: { readonly height: string }) {
+function Spacer({ height }: { readonly height: string }) {
   // biome-ignore lint/a11y/noAriaHiddenOnFocusable: an empty row takes no focus
   return <tr class="gap" aria-hidden="true" style={{ height }} />;
 }
@@ -78,24 +81,24 @@ function Head<Row>({ columns }: { readonly columns: readonly Column<Row>[] }) {
     <thead>
       <tr aria-rowindex={1}>
         {columns.map((column) => (
-          <Heading key={column.title} column={column} />
+          <ColumnHeader key={column.title} column={column} />
         ))}
       </tr>
     </thead>
   );
 }
 
-function Heading<Row>({ column }: { readonly column: Column<Row> }) {
-  const page = usePage();
+function ColumnHeader<Row>({ column }: { readonly column: Column<Row> }) {
+  const dashboard = useDashboard();
   const { title, order } = column;
-  const isSorted = order === page.screen.get().order;
+  const isSorted = order === dashboard.uiState.get().order;
   const direction = order === "name" ? "ascending" : "descending";
   return (
     <th scope="col" class={column.class} aria-sort={isSorted ? direction : undefined}>
       {order === undefined ? (
         <span>{title}</span>
       ) : (
-        <button type="button" onClick={() => update(page, { order })}>
+        <button type="button" onClick={() => updateUi(dashboard, { order })}>
           {title}
         </button>
       )}
@@ -103,41 +106,42 @@ function Heading<Row>({ column }: { readonly column: Column<Row> }) {
   );
 }
 
-type FiguresOf<Row> = (row: Row) => MetricValues | undefined;
+type MetricsFor<Row> = (row: Row) => MetricValues | undefined;
 
-export function usageColumns<Row>(figuresOf: FiguresOf<Row>): readonly Column<Row>[] {
+export function usageColumns<Row>(metricsFor: MetricsFor<Row>): readonly Column<Row>[] {
   const kind = "numeric medium";
   return [
     {
       title: "CPU",
       class: kind,
       order: "cpu",
-      cell: (row) => cpuUseText(figuresOf(row)?.cpuMillis),
+      cell: (row) => formatCpuUseCell(metricsFor(row)?.cpuMillis),
     },
     {
       ...{ title: "Memory", class: kind, order: "memory" },
-      cell: (row) => sizeText(figuresOf(row)?.memoryBytes),
+      cell: (row) => formatSizeCell(metricsFor(row)?.memoryBytes),
     },
   ];
 }
 
 /** Applies the user's filter and sort order. */
-export function narrowed<Row>(
+export function filterAndSortRows<Row>(
   rows: readonly Row[],
-  { filter, isProblemsOnly, order }: Screen,
-  how: {
+  { filter, isProblemsOnly, order }: UiState,
+  accessors: {
     readonly textOf: (row: Row) => string;
-    readonly isTroubled: (row: Row) => boolean;
-    readonly figuresOf?: FiguresOf<Row>;
+    readonly hasProblem: (row: Row) => boolean;
+    readonly metricsFor?: MetricsFor<Row>;
   },
 ): readonly Row[] {
-  const matches = filterOf(filter);
-  const troubled = isProblemsOnly ? rows.filter(how.isTroubled) : rows;
-  const left = filter === "" ? troubled : troubled.filter((row) => matches(how.textOf(row)));
-  if (order === "name") return left;
-  const figure = order === "cpu" ? "cpuMillis" : "memoryBytes";
-  return left
-    .map((row) => ({ row, used: how.figuresOf?.(row)?.[figure] ?? -1 }))
+  const matches = compileFilter(filter);
+  const candidates = isProblemsOnly ? rows.filter(accessors.hasProblem) : rows;
+  const matching =
+    filter === "" ? candidates : candidates.filter((row) => matches(accessors.textOf(row)));
+  if (order === "name") return matching;
+  const metric = order === "cpu" ? "cpuMillis" : "memoryBytes";
+  return matching
+    .map((row) => ({ row, used: accessors.metricsFor?.(row)?.[metric] ?? -1 }))
     .sort((a, b) => b.used - a.used)
     .map(({ row }) => row);
 }
@@ -150,7 +154,7 @@ export function Filter({
   readonly label: string;
   readonly maxLength?: number;
 }) {
-  const page = usePage();
+  const dashboard = useDashboard();
   return (
     <label class="filter">
       <Icon name="find" />
@@ -161,10 +165,10 @@ export function Filter({
         autocomplete="off"
         spellcheck={false}
         maxLength={maxLength}
-        value={page.screen.get().filter}
-        onInput={(event) => update(page, { filter: event.currentTarget.value })}
+        value={dashboard.uiState.get().filter}
+        onInput={(event) => updateUi(dashboard, { filter: event.currentTarget.value })}
       />
-      <Key>/</Key>
+      <KeyHint>/</KeyHint>
     </label>
   );
 }
@@ -173,13 +177,13 @@ export function Toggle(props: {
   readonly label: string;
   readonly of: "isProblemsOnly" | "wraps" | "hasTimes" | "hasShortcuts";
 }) {
-  const page = usePage();
+  const dashboard = useDashboard();
   return (
     <label class="toggle">
       <input
         type="checkbox"
-        checked={page.screen.get()[props.of]}
-        onChange={(event) => update(page, { [props.of]: event.currentTarget.checked })}
+        checked={dashboard.uiState.get()[props.of]}
+        onChange={(event) => updateUi(dashboard, { [props.of]: event.currentTarget.checked })}
       />
       {props.label}
     </label>

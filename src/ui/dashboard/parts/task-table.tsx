@@ -2,20 +2,20 @@
 
 import type { LiveService, LiveTask } from "../../../api/contract/index.ts";
 import {
-  filterOf,
-  isTaskTroubled,
+  compileFilter,
+  describeTaskWithAlerts,
+  formatPendingCount,
+  hasTaskProblem,
   logObject,
-  placeOfTask,
-  searched,
-  shownState,
-  unknown,
-  unplacedText,
+  missingValue,
+  routeToTask,
+  searchableText,
 } from "../../model/index.ts";
 import { useLive } from "../hooks.ts";
-import { update, usePage } from "../page.ts";
-import { toggled } from "../verbs.ts";
-import { Age, Key, Link, Name, Said } from "./bits.tsx";
-import { narrowed, Table, usageColumns } from "./table.tsx";
+import { updateUi, useDashboard } from "../page.ts";
+import { toggleItem } from "../verbs.ts";
+import { Age, KeyHint, Link, QualifiedName, StatusText } from "./bits.tsx";
+import { filterAndSortRows, Table, usageColumns } from "./table.tsx";
 
 type TaskTableProps = {
   readonly tasks: readonly LiveTask[];
@@ -24,32 +24,32 @@ type TaskTableProps = {
 };
 
 export function TaskTable({ tasks, of }: TaskTableProps) {
-  const { live, figures, screen } = usePage();
+  const { live, metrics, uiState } = useDashboard();
   // A task's mark also depends on its service's revision and alerts.
-  useLive(({ mirror }) => [mirror.services.all, mirror.attention.all]);
-  const figuresOf = (task: LiveTask) => figures.get().ofTask(task);
-  const stateOf = (task: LiveTask) => shownState(task, live.mirror);
+  useLive(({ mirror }) => [mirror.services.all, mirror.alerts.all]);
+  const metricsFor = (task: LiveTask) => metrics.get().forTask(task);
+  const stateOf = (task: LiveTask) => describeTaskWithAlerts(task, live.mirror);
   const nameOf = ({ namespace, name }: LiveTask) =>
     of === "service" ? name : `${namespace}/${name}`;
-  const textOf = (task: LiveTask) => searched.task(task, live.mirror);
-  const how = { textOf, isTroubled: isTaskTroubled, figuresOf };
+  const textOf = (task: LiveTask) => searchableText.task(task, live.mirror);
+  const accessors = { textOf, hasProblem: hasTaskProblem, metricsFor };
   return (
     <Table
       label="Tasks"
-      rows={narrowed(tasks, screen.get(), how)}
-      besideOf={(task) => [stateOf(task).mark, figuresOf(task)]}
+      rows={filterAndSortRows(tasks, uiState.get(), accessors)}
+      depsOf={(task) => [stateOf(task).mark, metricsFor(task)]}
       columns={[
-        { title: "For logs", class: "select medium", cell: (task) => <Choice task={task} /> },
+        { title: "For logs", class: "select medium", cell: (task) => <SelectTask task={task} /> },
         {
           ...{ title: "Name", class: of === "service" ? "word" : "name long", order: "name" },
           cell: (task) => (
-            <Link to={placeOfTask(task)} label={nameOf(task)}>
+            <Link to={routeToTask(task)} label={nameOf(task)}>
               <i class={`mark ${stateOf(task).mark}`} />
               <TaskName of={nameOf(task)} />
             </Link>
           ),
         },
-        { title: "State", class: "short", cell: (task) => <Said phrase={stateOf(task)} /> },
+        { title: "State", class: "short", cell: (task) => <StatusText phrase={stateOf(task)} /> },
         of !== "machine" && {
           ...{ title: "Node", class: "short" },
           cell: ({ node }) => <Link to={{ kind: "machine", name: node }}>{node}</Link>,
@@ -59,12 +59,12 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
           ...{ title: "Restarts", class: "numeric medium" },
           cell: ({ restarts, status }) =>
             status === "unknown" ? (
-              unknown
+              missingValue
             ) : (
               <span class={restarts ? "warning" : "quiet"}>{restarts}</span>
             ),
         },
-        ...usageColumns(figuresOf),
+        ...usageColumns(metricsFor),
         {
           ...{ title: "Age", class: "numeric medium quiet" },
           cell: ({ createdAt }) => <Age since={createdAt} />,
@@ -79,16 +79,16 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
 }
 
 /** The number of characters that fit the narrowest column. */
-const mostUncut = 12;
+const maxFullNameLength = 12;
 
 /** Truncates a long name before the slot number, which distinguishes it from its neighbours. */
 function TaskName({ of }: { readonly of: string }) {
   const at = of.lastIndexOf(".");
-  if (at < 0 || of.length <= mostUncut) return <Name of={of} />;
+  if (at < 0 || of.length <= maxFullNameLength) return <QualifiedName of={of} />;
   return (
     <>
       <span class="stem" title={of} style={{ "--kept": `${of.length - at}ch` }}>
-        <Name of={of.slice(0, at)} />
+        <QualifiedName of={of.slice(0, at)} />
       </span>
       {of.slice(at)}
     </>
@@ -96,41 +96,42 @@ function TaskName({ of }: { readonly of: string }) {
 }
 
 /** Pending tasks have no rows, so this renders a line for each service that has any. */
-export function Unplaced({ services }: { readonly services: readonly LiveService[] }) {
-  const matches = filterOf(usePage().screen.get().filter);
+export function PendingTasks({ services }: { readonly services: readonly LiveService[] }) {
+  const matches = compileFilter(useDashboard().uiState.get().filter);
   return services
     .filter(({ id, unplaced }) => unplaced > 0 && matches(id))
     .map(({ id, unplaced }) => (
       <p key={id} class="pending-tasks" data-row>
         <Link to={{ kind: "why", service: id }}>
           <i class="mark pending" />
-          <Name of={id} />: <span class="broken">{unplacedText(unplaced)}.</span> <u>Why</u>
+          <QualifiedName of={id} />: <span class="broken">{formatPendingCount(unplaced)}.</span>{" "}
+          <u>Why</u>
         </Link>
       </p>
     ));
 }
 
-function Choice({ task }: { readonly task: LiveTask }) {
-  const page = usePage();
-  const { chosen } = page.screen.get();
+function SelectTask({ task }: { readonly task: LiveTask }) {
+  const dashboard = useDashboard();
+  const { selected } = dashboard.uiState.get();
   return (
     <input
       type="checkbox"
       tabIndex={-1}
       aria-label={`Select ${task.name} for logs`}
-      checked={chosen.includes(logObject(task))}
-      onChange={() => update(page, { chosen: toggled(chosen, logObject(task)) })}
+      checked={selected.includes(logObject(task))}
+      onChange={() => updateUi(dashboard, { selected: toggleItem(selected, logObject(task)) })}
     />
   );
 }
 
 /** Links to the logs of the selected tasks, if there are any. */
-export function ChosenLogs() {
-  const { chosen } = usePage().screen.get();
-  if (chosen.length === 0) return null;
+export function SelectedLogsLink() {
+  const { selected } = useDashboard().uiState.get();
+  if (selected.length === 0) return null;
   return (
-    <Link to={{ kind: "logs", objects: chosen }} class="button main">
-      Logs of {chosen.length} selected <Key>l</Key>
+    <Link to={{ kind: "logs", objects: selected }} class="button main">
+      Logs of {selected.length} selected <KeyHint>l</KeyHint>
     </Link>
   );
 }

@@ -1,10 +1,10 @@
 // List virtualization for rows of variable height.
 
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { useRedraw } from "../hooks.ts";
+import { useRerender } from "../hooks.ts";
 
 /** Shorter lists are rendered in full, so that the browser's search works. */
-const mostWhole = 50;
+const maxUnvirtualizedRows = 50;
 /** The rendered range moves in steps of this size, and overscans by at least one step. */
 const stepPx = 160;
 
@@ -13,29 +13,36 @@ const stepPx = 160;
  * row counts as `minRowPx`. The children of `containerRef` must be the shown rows, apart from
  * `aria-hidden` ones.
  */
-export function useWindow<Row extends { readonly id: string | number }, Holder extends HTMLElement>(
+export function useVirtualList<
+  Row extends { readonly id: string | number },
+  Container extends HTMLElement,
+>(
   rows: readonly Row[],
-  { leastPx, isAtEnd = false }: { readonly leastPx: number; readonly isAtEnd?: boolean },
+  { minRowPx, isAtEnd = false }: { readonly minRowPx: number; readonly isAtEnd?: boolean },
 ) {
-  const holder = useRef<Holder>(null);
+  const containerRef = useRef<Container>(null);
   const { current: heights } = useRef(new Map<Row["id"], number>());
-  const [seen, setSeen] = useState({ topPx: 0, heightPx: innerHeight, widthPx: innerWidth });
-  const redraw = useRedraw();
-  const isWhole = rows.length <= mostWhole;
-  const heightOf = ({ id }: Row) => heights.get(id) ?? leastPx;
+  const [viewport, setViewport] = useState({
+    topPx: 0,
+    heightPx: innerHeight,
+    widthPx: innerWidth,
+  });
+  const rerender = useRerender();
+  const isWhole = rows.length <= maxUnvirtualizedRows;
+  const heightOf = ({ id }: Row) => heights.get(id) ?? minRowPx;
   // Fast path for tables: with equal heights, rows outside the viewport are not visited.
-  const isEven = heights.size === 0;
-  const totalPx = isEven
-    ? rows.length * leastPx
+  const isUniform = heights.size === 0;
+  const totalPx = isUniform
+    ? rows.length * minRowPx
     : rows.reduce((sum, row) => sum + heightOf(row), 0);
-  const lastTopPx = totalPx - seen.heightPx;
-  const topPx = isAtEnd ? lastTopPx : Math.min(seen.topPx, lastTopPx);
+  const lastTopPx = totalPx - viewport.heightPx;
+  const topPx = isAtEnd ? lastTopPx : Math.min(viewport.topPx, lastTopPx);
   const [fromPx, toPx] = isWhole
     ? [0, totalPx]
-    : [topPx - stepPx, topPx + seen.heightPx + 2 * stepPx];
+    : [topPx - stepPx, topPx + viewport.heightPx + 2 * stepPx];
 
-  let first = isEven ? Math.max(0, Math.floor(fromPx / leastPx)) : 0;
-  let beforePx = first * leastPx;
+  let first = isUniform ? Math.max(0, Math.floor(fromPx / minRowPx)) : 0;
+  let beforePx = first * minRowPx;
   for (let row = rows[0]; row && beforePx + heightOf(row) < fromPx; row = rows[++first]) {
     beforePx += heightOf(row);
   }
@@ -43,38 +50,38 @@ export function useWindow<Row extends { readonly id: string | number }, Holder e
   for (let row = rows[end]; row && endPx < toPx; row = rows[++end]) endPx += heightOf(row);
   const shown = rows.slice(first, end);
 
-  const follow = () => {
-    const top = -(holder.current?.getBoundingClientRect().top ?? 0);
+  const trackViewport = () => {
+    const top = -(containerRef.current?.getBoundingClientRect().top ?? 0);
     const nowPx = Math.floor(top / stepPx) * stepPx;
-    setSeen((old) =>
+    setViewport((old) =>
       old.topPx === nowPx && old.heightPx === innerHeight && old.widthPx === innerWidth
         ? old
         : { topPx: nowPx, heightPx: innerHeight, widthPx: innerWidth },
     );
   };
   // A new width changes the line wrapping.
-  useLayoutEffect(() => heights.clear(), [seen.widthPx]);
+  useLayoutEffect(() => heights.clear(), [viewport.widthPx]);
   useLayoutEffect(() => {
     if (isWhole) return;
     // Bound the cache, since rows come and go.
     if (heights.size > 2 * rows.length) heights.clear();
-    const elements = [...(holder.current?.children ?? [])].filter((each) => !each.ariaHidden);
+    const elements = [...(containerRef.current?.children ?? [])].filter((each) => !each.ariaHidden);
     shown.forEach(({ id }, at) => {
-      const height = (elements[at] as HTMLElement | undefined)?.offsetHeight ?? leastPx;
-      if (height === leastPx) heights.delete(id);
+      const height = (elements[at] as HTMLElement | undefined)?.offsetHeight ?? minRowPx;
+      if (height === minRowPx) heights.delete(id);
       else heights.set(id, height);
     });
-    follow();
+    trackViewport();
     // The measured heights may put other rows in the viewport.
-    if (rows.reduce((sum, row) => sum + heightOf(row), 0) !== totalPx) redraw();
-  }, [isWhole, shown[0]?.id, shown.at(-1)?.id, shown.length, seen]);
+    if (rows.reduce((sum, row) => sum + heightOf(row), 0) !== totalPx) rerender();
+  }, [isWhole, shown[0]?.id, shown.at(-1)?.id, shown.length, viewport]);
   useLayoutEffect(() => {
-    const over = new AbortController();
+    const controller = new AbortController();
     for (const kind of ["scroll", "resize"]) {
-      addEventListener(kind, follow, { capture: true, signal: over.signal });
+      addEventListener(kind, trackViewport, { capture: true, signal: controller.signal });
     }
-    return () => over.abort();
+    return () => controller.abort();
   }, []);
   const [before, after] = [`${beforePx}px`, `${totalPx - endPx}px`];
-  return { holder, shown, first, before, after, widthPx: seen.widthPx };
+  return { containerRef, shown, first, before, after, widthPx: viewport.widthPx };
 }

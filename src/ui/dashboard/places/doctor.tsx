@@ -1,34 +1,40 @@
 import { useState } from "preact/hooks";
 import type { DoctorNode, DoctorView } from "../../../api/contract/index.ts";
-import { latencyText, mergedFindings, namesText, sizeText, unknown } from "../../model/index.ts";
-import { seldomMs, useAnswer } from "../hooks.ts";
-import { Answered, Icon, Link, Section } from "../parts/bits.tsx";
+import {
+  formatLatencyCell,
+  formatSizeCell,
+  formatSortedNames,
+  mergeFindings,
+  missingValue,
+} from "../../model/index.ts";
+import { rarePollMs, usePolled } from "../hooks.ts";
+import { Icon, Link, PolledResult, Section } from "../parts/bits.tsx";
 import { Heading } from "../parts/heading.tsx";
 import { Table } from "../parts/table.tsx";
 
 /** The doctor screen. Opening it checks all nodes and the links between them. */
-export function Doctor() {
+export function DoctorScreen() {
   const [round, setRound] = useState(0);
   return (
     <>
-      <Heading above={[["Nodes", { kind: "machines" }]]} title="Doctor">
+      <Heading breadcrumbs={[["Nodes", { kind: "machines" }]]} title="Doctor">
         <button type="button" class="button" onClick={() => setRound(round + 1)}>
           Run again
         </button>
       </Heading>
-      <Examination key={round} />
+      <DoctorResults key={round} />
     </>
   );
 }
 
-function Examination() {
-  const answer = useAnswer((client, signal) => client.call("doctor", { signal }), [], seldomMs);
+function DoctorResults() {
+  const result = usePolled((client, signal) => client.call("doctor", { signal }), [], rarePollMs);
   return (
-    <Answered answer={answer}>
+    <PolledResult result={result}>
       {(view) => (
         <div class="column">
           <ul class="alerts findings">
-            {mergedFindings(
+            {mergeFindings(
               view.findings,
               view.nodes.map(({ name }) => name),
             ).map(({ severity, message, remedy, alsoOn }) => (
@@ -37,7 +43,7 @@ function Examination() {
                 <div>
                   <p>{message}</p>
                   <p class="remedy">{remedy}</p>
-                  {alsoOn.length > 0 && <p>Also on {namesText(alsoOn)}.</p>}
+                  {alsoOn.length > 0 && <p>Also on {formatSortedNames(alsoOn)}.</p>}
                 </div>
               </li>
             ))}
@@ -48,19 +54,19 @@ function Examination() {
             )}
           </ul>
           <Section title="Nodes">
-            <Examined nodes={view.nodes} />
+            <CheckedNodes nodes={view.nodes} />
           </Section>
           <Section title="Round-trip times between nodes">
-            <Links view={view} />
+            <LinkMatrix view={view} />
           </Section>
         </div>
       )}
-    </Answered>
+    </PolledResult>
   );
 }
 
-function Examined({ nodes }: { readonly nodes: readonly DoctorNode[] }) {
-  const ahead = (ms: number | null) => (ms === null ? unknown : `${Math.round(ms)}ms`);
+function CheckedNodes({ nodes }: { readonly nodes: readonly DoctorNode[] }) {
+  const formatOffset = (ms: number | null) => (ms === null ? missingValue : `${Math.round(ms)}ms`);
   return (
     <Table
       label="Checked nodes"
@@ -75,25 +81,33 @@ function Examined({ nodes }: { readonly nodes: readonly DoctorNode[] }) {
           cell: ({ error, engine }) =>
             error === null && engine ? engine : <span class="broken">no response</span>,
         },
-        { title: "Version", class: "short medium", cell: ({ version }) => version || unknown },
-        { title: "Discovery", class: "short medium", cell: ({ names }) => names?.way ?? unknown },
-        { title: "Disk sync", class: "short numeric", cell: (it) => latencyText(it.diskSyncMs) },
+        { title: "Version", class: "short medium", cell: ({ version }) => version || missingValue },
+        {
+          title: "Discovery",
+          class: "short medium",
+          cell: ({ names }) => names?.way ?? missingValue,
+        },
+        {
+          title: "Disk sync",
+          class: "short numeric",
+          cell: (it) => formatLatencyCell(it.diskSyncMs),
+        },
         {
           title: "Disk free",
           class: "short numeric medium",
-          cell: (it) => sizeText(it.diskFreeBytes),
+          cell: (it) => formatSizeCell(it.diskFreeBytes),
         },
         {
           title: "Clock offset",
           class: "short numeric medium",
-          cell: (it) => ahead(it.clockAheadMs),
+          cell: (it) => formatOffset(it.clockAheadMs),
         },
       ]}
     />
   );
 }
 
-function Links({ view: { nodes, links } }: { readonly view: DoctorView }) {
+function LinkMatrix({ view: { nodes, links } }: { readonly view: DoctorView }) {
   const byEnds = new Map(links.map((link) => [`${link.from} ${link.to}`, link]));
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: scrollable by keyboard
@@ -117,7 +131,7 @@ function Links({ view: { nodes, links } }: { readonly view: DoctorView }) {
                 const link = byEnds.get(`${from} ${to}`);
                 return (
                   <td key={to} class={link?.isUp === false ? "broken" : undefined}>
-                    {link?.isUp === false ? "down" : latencyText(link?.roundTripMs)}
+                    {link?.isUp === false ? "down" : formatLatencyCell(link?.roundTripMs)}
                   </td>
                 );
               })}

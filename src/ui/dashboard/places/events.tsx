@@ -4,33 +4,33 @@ import { useMemo, useState } from "preact/hooks";
 import type { EventView } from "../../../api/contract/index.ts";
 import { messageOf, pluralize } from "../../../lib/index.ts";
 import { formatIsoTime } from "../../../lib/time-text.ts";
-import { keepTrying, newestFirst, searched } from "../../model/index.ts";
-import { useWhileSeen } from "../hooks.ts";
-import { usePage } from "../page.ts";
-import { Link, Nothing, Silent } from "../parts/bits.tsx";
+import { newestFirst, reconnectForever, searchableText } from "../../model/index.ts";
+import { useWhileVisible } from "../hooks.ts";
+import { useDashboard } from "../page.ts";
+import { Link, Placeholder, UnreachableNote } from "../parts/bits.tsx";
 import { EventList } from "../parts/event-list.tsx";
 import { Heading } from "../parts/heading.tsx";
-import { ListTools, narrowed } from "../parts/table.tsx";
+import { filterAndSortRows, ListTools } from "../parts/table.tsx";
 
-const mostEvents = 1_000;
+const maxEvents = 1_000;
 
 const spans = { "All time": 0, "Last 15 minutes": 15, "Last hour": 60, "Last day": 1_440 };
 
-type Told = {
+type EventFeed = {
   readonly events: readonly EventView[];
   readonly unreachable: readonly string[];
-  readonly broken?: string;
+  readonly error?: string;
 };
 
-export function Events({ object }: { readonly object: string | undefined }) {
-  const screen = usePage().screen.get();
+export function EventsScreen({ object }: { readonly object: string | undefined }) {
+  const uiState = useDashboard().uiState.get();
   const [minutes, setMinutes] = useState(0);
-  const told = useEvents(object ?? "", minutes, screen.isProblemsOnly);
+  const feed = useEvents(object ?? "", minutes, uiState.isProblemsOnly);
   const events = useMemo(() => {
-    const how = { textOf: searched.event, isTroubled: () => true };
-    return narrowed(told?.events ?? [], screen, how);
-  }, [told, screen]);
-  const isCut = told?.events.length === mostEvents;
+    const accessors = { textOf: searchableText.event, hasProblem: () => true };
+    return filterAndSortRows(feed?.events ?? [], uiState, accessors);
+  }, [feed, uiState]);
+  const isTruncated = feed?.events.length === maxEvents;
   return (
     <>
       <Heading
@@ -39,7 +39,7 @@ export function Events({ object }: { readonly object: string | undefined }) {
           <>
             <span>
               {pluralize(events.length, "event")}
-              {isCut && ` of the newest ${mostEvents}`}
+              {isTruncated && ` of the newest ${maxEvents}`}
             </span>
             <span>Select a timestamp to see the service at that time</span>
             {object && <Link to={{ kind: "events" }}>All events</Link>}
@@ -59,38 +59,42 @@ export function Events({ object }: { readonly object: string | undefined }) {
           </select>
         </ListTools>
       </Heading>
-      {told?.broken && <p class="warning note">{told.broken}</p>}
-      <Silent nodes={told?.unreachable ?? []} />
-      {told === undefined ? <Nothing isAsking /> : <EventList events={events} />}
+      {feed?.error && <p class="warning note">{feed.error}</p>}
+      <UnreachableNote nodes={feed?.unreachable ?? []} />
+      {feed === undefined ? <Placeholder isLoading /> : <EventList events={events} />}
     </>
   );
 }
 
 /** Follows events, newest first. Each connection starts with the stored events. */
-function useEvents(object: string, minutes: number, isProblemsOnly: boolean): Told | undefined {
-  const { client, live } = usePage();
-  const [told, setTold] = useState<Told>();
-  useWhileSeen(
-    (lasting) => {
+function useEvents(
+  object: string,
+  minutes: number,
+  isProblemsOnly: boolean,
+): EventFeed | undefined {
+  const { client, live } = useDashboard();
+  const [feed, setFeed] = useState<EventFeed>();
+  useWhileVisible(
+    (lifetime) => {
       const since = minutes === 0 ? undefined : formatIsoTime(live.now() - minutes * 60_000);
       const type = isProblemsOnly ? "Warning" : undefined;
-      const query = { object, reason: "", since, type, limit: mostEvents } as const;
+      const query = { object, reason: "", since, type, limit: maxEvents } as const;
       const follow = async () => {
         let events: readonly EventView[] = [];
-        for await (const parcel of client.stream("watchEvents", {
+        for await (const batch of client.stream("watchEvents", {
           query,
-          signal: lasting.signal,
+          signal: lifetime.signal,
         })) {
-          const byId = new Map([...events, ...parcel.events].map((event) => [event.id, event]));
-          events = [...byId.values()].sort(newestFirst).slice(0, mostEvents);
-          setTold({ events, unreachable: parcel.unreachable });
+          const byId = new Map([...events, ...batch.events].map((event) => [event.id, event]));
+          events = [...byId.values()].sort(newestFirst).slice(0, maxEvents);
+          setFeed({ events, unreachable: batch.unreachable });
         }
       };
       const onEnd = (error: unknown) =>
-        setTold((old) => ({ events: [], unreachable: [], ...old, broken: messageOf(error) }));
-      return keepTrying(follow, onEnd, lasting);
+        setFeed((old) => ({ events: [], unreachable: [], ...old, error: messageOf(error) }));
+      return reconnectForever(follow, onEnd, lifetime);
     },
     [minutes, isProblemsOnly],
   );
-  return told;
+  return feed;
 }

@@ -3,17 +3,20 @@
 import { useState } from "preact/hooks";
 import type { LiveService, RevisionView } from "../../../api/contract/index.ts";
 import { pairChangeLines } from "../../../model/reasons/legacy/change-lines.ts";
-import { imageText, paramsOf } from "../../model/index.ts";
-import { useAnswer } from "../hooks.ts";
-import { usePage } from "../page.ts";
-import { Answered, Difference, Section, Time } from "../parts/bits.tsx";
+import { formatImageCell, toServiceParams } from "../../model/index.ts";
+import { usePolled } from "../hooks.ts";
+import { useDashboard } from "../page.ts";
+import { DiffLine, PolledResult, Section, Time } from "../parts/bits.tsx";
 import { ChangeButton } from "../parts/heading.tsx";
 
 /** Polls the revisions, newest first. Values are fetched only when the user reveals them. */
 export function useHistory({ id, version, rollout }: LiveService, hasValues: boolean) {
-  const asked = { params: paramsOf(id), query: { values: hasValues ? "true" : "false" } } as const;
-  return useAnswer(
-    (client, signal) => client.call("serviceHistory", { ...asked, signal }),
+  const request = {
+    params: toServiceParams(id),
+    query: { values: hasValues ? "true" : "false" },
+  } as const;
+  return usePolled(
+    (client, signal) => client.call("serviceHistory", { ...request, signal }),
     [version, rollout, hasValues],
     30_000,
   );
@@ -26,8 +29,8 @@ const causes: Readonly<Record<RevisionView["by"], string>> = {
   failed: "automatic rollback",
 };
 
-export function History({ service }: { readonly service: LiveService }) {
-  const isViewer = usePage().role === "viewer";
+export function HistoryScreen({ service }: { readonly service: LiveService }) {
+  const isViewer = useDashboard().role === "viewer";
   const [hasValues, setValues] = useState(false);
   const history = useHistory(service, hasValues);
   const toggle = !isViewer && (
@@ -37,7 +40,7 @@ export function History({ service }: { readonly service: LiveService }) {
   );
   return (
     <Section title="Revisions and their changes" beside={toggle}>
-      <Answered answer={history}>
+      <PolledResult result={history}>
         {(revisions) => (
           <ol class="history">
             {revisions.map(({ revision, status, hasFailed, by, createdAt, image, ...lines }) => (
@@ -54,12 +57,12 @@ export function History({ service }: { readonly service: LiveService }) {
                 <ul class="changes">
                   {pairChangeLines(lines.changes, lines.fields).map((line) => (
                     <li key={line.text}>
-                      <Difference {...line} />
+                      <DiffLine {...line} />
                     </li>
                   ))}
                   {lines.changes.length === 0 && (
                     <li class="quiet">
-                      {image ? `image ${imageText(image)}` : "no longer stored"}
+                      {image ? `image ${formatImageCell(image)}` : "no longer stored"}
                     </li>
                   )}
                 </ul>
@@ -73,7 +76,7 @@ export function History({ service }: { readonly service: LiveService }) {
             ))}
           </ol>
         )}
-      </Answered>
+      </PolledResult>
     </Section>
   );
 }

@@ -1,30 +1,33 @@
 // The list screens for services, tasks and queued changes.
 
 import { pluralize } from "../../../lib/index.ts";
-import { namespacesOf, tasksText } from "../../model/index.ts";
-import { seldomMs, useAnswer, useLive } from "../hooks.ts";
-import { usePage } from "../page.ts";
-import { Age, Icon, Nothing } from "../parts/bits.tsx";
+import { formatTaskCounts, listMirrorNamespaces } from "../../model/index.ts";
+import { rarePollMs, useLive, usePolled } from "../hooks.ts";
+import { useDashboard } from "../page.ts";
+import { Age, Icon, Placeholder } from "../parts/bits.tsx";
 import { ChangeButton, Heading } from "../parts/heading.tsx";
 import { ServiceTable } from "../parts/service-table.tsx";
 import { ListTools } from "../parts/table.tsx";
-import { ChosenLogs, TaskTable, Unplaced } from "../parts/task-table.tsx";
-import { changesOf } from "../verbs.ts";
+import { PendingTasks, SelectedLogsLink, TaskTable } from "../parts/task-table.tsx";
+import { listAllowedChanges } from "../verbs.ts";
 
-type Within = { readonly namespace: string | undefined };
+type NamespaceProps = { readonly namespace: string | undefined };
 
-function within<Row extends Within>(rows: readonly Row[], namespace?: string): readonly Row[] {
+function inNamespace<Row extends NamespaceProps>(
+  rows: readonly Row[],
+  namespace?: string,
+): readonly Row[] {
   return namespace === undefined ? rows : rows.filter((row) => row.namespace === namespace);
 }
 
-export function Services({ namespace }: Within) {
-  const [all] = useLive(({ mirror }) => [mirror.services.all, mirror.attention.all]);
-  const services = within(all, namespace);
+export function ServicesScreen({ namespace }: NamespaceProps) {
+  const [all] = useLive(({ mirror }) => [mirror.services.all, mirror.alerts.all]);
+  const services = inNamespace(all, namespace);
   return (
     <>
       <Heading title="Services" line={pluralize(services.length, "service")}>
         <ListTools>
-          <NamespaceChoice kind="services" namespace={namespace} />
+          <NamespaceSelect kind="services" namespace={namespace} />
         </ListTools>
       </Heading>
       <ServiceTable services={services} />
@@ -32,47 +35,52 @@ export function Services({ namespace }: Within) {
   );
 }
 
-export function Tasks({ namespace }: Within) {
+export function TasksScreen({ namespace }: NamespaceProps) {
   const [line] = useLive(({ mirror }) => [
-    tasksText(
-      within(mirror.tasks.all, namespace),
-      within(mirror.services.all, namespace).reduce((sum, { unplaced }) => sum + unplaced, 0),
+    formatTaskCounts(
+      inNamespace(mirror.tasks.all, namespace),
+      inNamespace(mirror.services.all, namespace).reduce((sum, { unplaced }) => sum + unplaced, 0),
     ),
   ]);
   return (
     <>
       <Heading title="Tasks" line={line}>
         <ListTools>
-          <ChosenLogs />
-          <NamespaceChoice kind="tasks" namespace={namespace} />
+          <SelectedLogsLink />
+          <NamespaceSelect kind="tasks" namespace={namespace} />
         </ListTools>
       </Heading>
-      <TasksWithin namespace={namespace} />
+      <NamespaceTasks namespace={namespace} />
     </>
   );
 }
 
-function TasksWithin({ namespace }: Within) {
+function NamespaceTasks({ namespace }: NamespaceProps) {
   const [tasks, services] = useLive(({ mirror }) => [mirror.tasks.all, mirror.services.all]);
   return (
     <>
-      <Unplaced services={within(services, namespace)} />
-      <TaskTable tasks={within(tasks, namespace)} />
+      <PendingTasks services={inNamespace(services, namespace)} />
+      <TaskTable tasks={inNamespace(tasks, namespace)} />
     </>
   );
 }
 
-function NamespaceChoice({ kind, namespace }: Within & { readonly kind: "services" | "tasks" }) {
-  const { live, go } = usePage();
+function NamespaceSelect({
+  kind,
+  namespace,
+}: NamespaceProps & { readonly kind: "services" | "tasks" }) {
+  const { live, navigate } = useDashboard();
   useLive(({ mirror }) => [mirror.services.all]);
   return (
     <select
       aria-label="Namespace"
       value={namespace ?? ""}
-      onChange={({ currentTarget: { value } }) => go(value ? { kind, namespace: value } : { kind })}
+      onChange={({ currentTarget: { value } }) =>
+        navigate(value ? { kind, namespace: value } : { kind })
+      }
     >
       <option value="">All namespaces</option>
-      {namespacesOf(live.mirror).map((name) => (
+      {listMirrorNamespaces(live.mirror).map((name) => (
         <option key={name}>{name}</option>
       ))}
     </select>
@@ -80,17 +88,17 @@ function NamespaceChoice({ kind, namespace }: Within & { readonly kind: "service
 }
 
 /** Lists the changes that the serving node has queued until there is a quorum. */
-export function Waiting() {
-  const page = usePage();
-  const { live } = page;
-  const [intents] = useLive(({ mirror }) => [mirror.intents.all]);
-  const tokens = useAnswer(
+export function QueueScreen() {
+  const dashboard = useDashboard();
+  const { live } = dashboard;
+  const [queued] = useLive(({ mirror }) => [mirror.queuedChanges.all]);
+  const tokens = usePolled(
     async (client, signal) =>
-      page.role === "admin" && intents.length > 0
+      dashboard.role === "admin" && queued.length > 0
         ? await client.call("listTokens", { signal })
         : [],
-    [intents.length],
-    seldomMs,
+    [queued.length],
+    rarePollMs,
   );
   const nameOf = (author: string) =>
     tokens?.value?.find(({ id }) => author.endsWith(id))?.name ?? author;
@@ -98,15 +106,15 @@ export function Waiting() {
     <>
       <Heading
         title="Queued changes"
-        line={intents.length > 0 && `Queued on ${live.mirror.cluster?.node}, in this order`}
+        line={queued.length > 0 && `Queued on ${live.mirror.cluster?.node}, in this order`}
       />
-      {intents.length === 0 ? (
-        <Nothing>
+      {queued.length === 0 ? (
+        <Placeholder>
           No queued changes. A change made without a quorum waits here until there is one.
-        </Nothing>
+        </Placeholder>
       ) : (
         <ol class="alerts">
-          {intents.map(({ number, change, state, author, takenAt, message }) => (
+          {queued.map(({ number, change, state, author, takenAt, message }) => (
             <li key={number} data-row data-queued={number}>
               <Icon name={state === "refused" ? "broken" : "warning"} />
               <div class="alert-subject">
@@ -122,7 +130,7 @@ export function Waiting() {
                 <p class="remedy">{message}</p>
               </div>
               <div class="actions">
-                {changesOf(page, number).map((each) => (
+                {listAllowedChanges(dashboard, number).map((each) => (
                   <ChangeButton key={each.kind} change={each} />
                 ))}
               </div>

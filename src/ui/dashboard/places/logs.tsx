@@ -1,32 +1,32 @@
 // The logs screen, which merges and searches the logs of any set of tasks.
 
 import { maxMatchLength } from "../../../api/contract/index.ts";
-import { logObject, namespacesOf, type Place } from "../../model/index.ts";
-import { useLive, useSettled } from "../hooks.ts";
-import { usePage } from "../page.ts";
+import { listMirrorNamespaces, logObject, type UiRoute } from "../../model/index.ts";
+import { useDebounced, useLive } from "../hooks.ts";
+import { useDashboard } from "../page.ts";
 import { Link } from "../parts/bits.tsx";
 import { Heading } from "../parts/heading.tsx";
 import { LogBox } from "../parts/log-box.tsx";
 import { Filter, Toggle } from "../parts/table.tsx";
 
-type LogsPlace = Extract<Place, { readonly kind: "logs" }>;
+type LogsRoute = Extract<UiRoute, { readonly kind: "logs" }>;
 
 /** The initial number of lines, divided among the tasks. */
-const firstLines = 2_000;
+const initialLines = 2_000;
 /** The minimum per task when searching, since all matches may be in one task. */
-const leastFound = 500;
+const minMatchesPerTask = 500;
 
-export function Logs({ place }: { readonly place: LogsPlace }) {
-  const { screen, live } = usePage();
-  const { objects, namespace, container } = place;
-  const match = useSettled(screen.get().filter);
+export function LogsScreen({ route }: { readonly route: LogsRoute }) {
+  const { uiState, live } = useDashboard();
+  const { objects, namespace, container } = route;
+  const match = useDebounced(uiState.get().filter);
   const tasks =
     objects.length === 0
       ? live.mirror.tasks.all.length
       : objects.reduce((sum, object) => sum + (live.mirror.tasksOf(object).length || 1), 0);
   return (
     <div class="full-height">
-      <Heading title="Logs" line={<Sources place={place} />}>
+      <Heading title="Logs" line={<Sources route={route} />}>
         <div class="tools">
           <Toggle label="Times" of="hasTimes" />
           <Toggle label="Wrap" of="wraps" />
@@ -35,25 +35,25 @@ export function Logs({ place }: { readonly place: LogsPlace }) {
       </Heading>
       <LogBox
         {...{ objects, namespace, match, container }}
-        tail={Math.max(match ? leastFound : 1, Math.floor(firstLines / (tasks || 1)))}
+        tail={Math.max(match ? minMatchesPerTask : 1, Math.floor(initialLines / (tasks || 1)))}
       />
     </div>
   );
 }
 
 /** Shows the selected sources as removable chips, with a menu to add more. */
-function Sources({ place: { objects, namespace } }: { readonly place: LogsPlace }) {
-  const { live, go } = usePage();
+function Sources({ route: { objects, namespace } }: { readonly route: LogsRoute }) {
+  const { live, navigate } = useDashboard();
   const { mirror } = live;
   const serviceOf = (object: string) => object.split("/", 2).join("/");
-  const [services, ...ofChosen] = useLive(() => [
+  const [services, ...selectedTasks] = useLive(() => [
     mirror.services.all,
     ...[...new Set(objects.map(serviceOf))].map((id) => mirror.tasksOf(id)),
   ]);
   const groups = {
-    Tasks: [...new Set(ofChosen.flat().map(logObject))],
+    Tasks: [...new Set(selectedTasks.flat().map(logObject))],
     Services: services.map(({ id }) => id),
-    Namespaces: namespacesOf(mirror),
+    Namespaces: listMirrorNamespaces(mirror),
   };
   const add = (object: string) => {
     // A task replaces its service in the selection, and a service its tasks.
@@ -61,16 +61,16 @@ function Sources({ place: { objects, namespace } }: { readonly place: LogsPlace 
       (each) => each !== serviceOf(object) && serviceOf(each) !== object,
     );
     const isNamespace = !object.includes("/");
-    go({
+    navigate({
       kind: "logs",
       ...(isNamespace ? { objects: [], namespace: object } : { objects: [...others, object] }),
     });
   };
-  const chosen = objects.length === 0 && namespace ? [namespace] : objects;
+  const selected = objects.length === 0 && namespace ? [namespace] : objects;
   return (
     <span class="chips">
-      {chosen.length === 0 && <span>All tasks</span>}
-      {chosen.map((object) => (
+      {selected.length === 0 && <span>All tasks</span>}
+      {selected.map((object) => (
         <Link
           key={object}
           class="chip"
@@ -85,7 +85,7 @@ function Sources({ place: { objects, namespace } }: { readonly place: LogsPlace 
         value=""
         onChange={(event) => add(event.currentTarget.value)}
       >
-        <option value="">{chosen.length === 0 ? "Choose…" : "Add…"}</option>
+        <option value="">{selected.length === 0 ? "Choose…" : "Add…"}</option>
         {Object.entries(groups).map(([label, names]) => (
           <optgroup key={label} label={label} hidden={names.length === 0}>
             {names.map((name) => (

@@ -3,36 +3,36 @@
 import type { LiveNode, NodeDetail } from "../../../api/contract/index.ts";
 import { pluralize } from "../../../lib/index.ts";
 import {
-  coresText,
-  isMachineTroubled,
-  machineState,
-  type Place,
-  searched,
-  sizeText,
-  tasksText,
+  describeNodeState,
+  formatCoresCell,
+  formatSizeCell,
+  formatTaskCounts,
+  hasNodeProblem,
+  searchableText,
+  type UiRoute,
 } from "../../model/index.ts";
-import { useAnswer, useLive, useSettled } from "../hooks.ts";
-import { usePage } from "../page.ts";
-import { Needs } from "../parts/attention.tsx";
-import { Answered, Facts, Link, Said, Section, Time } from "../parts/bits.tsx";
-import { Charts, machineCharts } from "../parts/figure-charts.tsx";
-import { Actions, Gone, Heading } from "../parts/heading.tsx";
-import { Lately } from "../parts/lately.tsx";
-import { labelsText, MachineTable } from "../parts/machine-table.tsx";
-import { ListTools, narrowed } from "../parts/table.tsx";
-import { ChosenLogs, TaskTable } from "../parts/task-table.tsx";
+import { useDebounced, useLive, usePolled } from "../hooks.ts";
+import { useDashboard } from "../page.ts";
+import { AlertList } from "../parts/attention.tsx";
+import { Link, PolledResult, PropertyList, Section, StatusText, Time } from "../parts/bits.tsx";
+import { MetricCharts, nodeCharts } from "../parts/figure-charts.tsx";
+import { Actions, Heading, NotFound } from "../parts/heading.tsx";
+import { RecentEvents } from "../parts/lately.tsx";
+import { formatNodeLabels, NodeTable } from "../parts/machine-table.tsx";
+import { filterAndSortRows, ListTools } from "../parts/table.tsx";
+import { SelectedLogsLink, TaskTable } from "../parts/task-table.tsx";
 
 /** Each charted node costs a request every ten seconds. */
-const mostCharted = 6;
+const maxCharted = 6;
 
-export function Machines() {
-  const { live, figures, screen, seesAll } = usePage();
+export function NodesScreen() {
+  const { live, metrics, uiState, isClusterWide } = useDashboard();
   const { mirror } = live;
-  useLive(() => [mirror.nodes.all, mirror.attention.all]);
-  const nodes = narrowed(mirror.nodes.all, screen.get(), {
-    textOf: (node) => searched.machine(node, mirror),
-    isTroubled: (node) => isMachineTroubled(node, mirror),
-    figuresOf: ({ name }) => figures.get().of(`node/${name}`),
+  useLive(() => [mirror.nodes.all, mirror.alerts.all]);
+  const nodes = filterAndSortRows(mirror.nodes.all, uiState.get(), {
+    textOf: (node) => searchableText.node(node, mirror),
+    hasProblem: (node) => hasNodeProblem(node, mirror),
+    metricsFor: ({ name }) => metrics.get().get(`node/${name}`),
   });
   const charted = nodes.filter(({ status }) => status === "ready");
   const { leader, quorum } = mirror.cluster ?? {};
@@ -51,20 +51,20 @@ export function Machines() {
         }
       >
         <ListTools>
-          {seesAll && (
+          {isClusterWide && (
             <Link to={{ kind: "doctor" }} class="button">
               Doctor
             </Link>
           )}
         </ListTools>
       </Heading>
-      <Needs all={mirror.attention.all.filter(({ namespace }) => namespace === null)} />
-      <MachineTable nodes={nodes} />
-      {charted.length <= mostCharted && (
+      <AlertList alerts={mirror.alerts.all.filter(({ namespace }) => namespace === null)} />
+      <NodeTable nodes={nodes} />
+      {charted.length <= maxCharted && (
         <div class="multiples">
           {charted.map((node) => (
             <Section key={node.id} title={node.name}>
-              <Charts object={`node/${node.name}`} charts={machineCharts(node)} />
+              <MetricCharts object={`node/${node.name}`} charts={nodeCharts(node)} />
             </Section>
           ))}
         </div>
@@ -73,48 +73,49 @@ export function Machines() {
   );
 }
 
-export function Machine({
-  place,
+export function NodeScreen({
+  route,
 }: {
-  readonly place: Extract<Place, { readonly kind: "machine" }>;
+  readonly route: Extract<UiRoute, { readonly kind: "machine" }>;
 }) {
-  const { mirror } = usePage().live;
-  const { name } = place;
+  const { mirror } = useDashboard().live;
+  const { name } = route;
   const object = `node/${name}`;
-  const [node, needs, tasks] = useLive(() => [
+  const [node, alerts, tasks] = useLive(() => [
     mirror.nodeNamed(name),
-    mirror.attentionOf(object),
+    mirror.alertsOf(object),
     mirror.tasksOn(name),
   ]);
-  const detail = useAnswer(
+  const detail = usePolled(
     (client, signal) => client.call("getNode", { params: { node: name }, signal }),
-    [useSettled(node)],
+    [useDebounced(node)],
     10_000,
   );
-  if (node === undefined) return <Gone what={`node ${name}`} among={{ kind: "machines" }} />;
-  const state = machineState(node, mirror);
+  if (node === undefined)
+    return <NotFound what={`node ${name}`} listRoute={{ kind: "machines" }} />;
+  const state = describeNodeState(node, mirror);
   const pending = detail?.value?.pending ?? [];
   return (
     <>
       <Heading
-        above={[["Nodes", { kind: "machines" }]]}
+        breadcrumbs={[["Nodes", { kind: "machines" }]]}
         title={name}
         line={
           <>
             <span>
               <i class={`dot ${state.tone}`} />
-              <Said phrase={state} />
+              <StatusText phrase={state} />
             </span>
             <span>{node.role}</span>
-            <span>{tasksText(tasks, 0)}</span>
+            <span>{formatTaskCounts(tasks, 0)}</span>
             <code>{node.address}</code>
           </>
         }
       >
-        <Actions of={place} />
+        <Actions of={route} />
       </Heading>
-      <Needs all={needs} />
-      {node.status === "ready" && <Charts object={object} charts={machineCharts(node)} />}
+      <AlertList alerts={alerts} />
+      {node.status === "ready" && <MetricCharts object={object} charts={nodeCharts(node)} />}
       <div class="columns">
         <div class="column">
           {pending.length > 0 && (
@@ -128,7 +129,7 @@ export function Machine({
             title="Tasks"
             beside={
               <ListTools>
-                <ChosenLogs />
+                <SelectedLogsLink />
               </ListTools>
             }
           >
@@ -137,9 +138,11 @@ export function Machine({
         </div>
         <div class="column">
           <Section title="Details">
-            <Answered answer={detail}>{(it) => <Details node={node} detail={it} />}</Answered>
+            <PolledResult result={detail}>
+              {(it) => <Details node={node} detail={it} />}
+            </PolledResult>
           </Section>
-          <Lately object={object} isOwn={(event) => event.object === object} />
+          <RecentEvents object={object} isOwn={(event) => event.object === object} />
         </div>
       </div>
     </>
@@ -150,12 +153,21 @@ function Details({ node, detail }: { readonly node: LiveNode; readonly detail: N
   const { cpu, memory } = node;
   const { disk, lastSeenAt } = detail;
   return (
-    <Facts
+    <PropertyList
       of={[
-        ["CPUs", `${coresText(cpu.capacityMillis)}, ${coresText(cpu.reservedMillis)} reserved`],
-        ["Memory", `${sizeText(memory.capacityBytes)}, ${sizeText(memory.reservedBytes)} reserved`],
-        ["Disk", disk && `${sizeText(disk.capacityBytes)}, ${sizeText(disk.usedBytes)} used`],
-        ["Labels", labelsText(node)],
+        [
+          "CPUs",
+          `${formatCoresCell(cpu.capacityMillis)}, ${formatCoresCell(cpu.reservedMillis)} reserved`,
+        ],
+        [
+          "Memory",
+          `${formatSizeCell(memory.capacityBytes)}, ${formatSizeCell(memory.reservedBytes)} reserved`,
+        ],
+        [
+          "Disk",
+          disk && `${formatSizeCell(disk.capacityBytes)}, ${formatSizeCell(disk.usedBytes)} used`,
+        ],
+        ["Labels", formatNodeLabels(node)],
         ["Version", node.version],
         ["Runtime", [detail.runtime, detail.platform].filter(Boolean).join(", ")],
         ["Replicates from", detail.feeder],

@@ -1,28 +1,30 @@
 import type { MetricValues } from "../../../api/contract/index.ts";
 import { pluralize } from "../../../lib/index.ts";
 import {
-  cpuUseText,
+  formatCpuUseCell,
+  formatRateCell,
+  formatSizeCell,
   type NamespaceRow,
   namespaceRows,
-  rateText,
-  sizeText,
 } from "../../model/index.ts";
 import { useLive } from "../hooks.ts";
-import { usePage } from "../page.ts";
+import { useDashboard } from "../page.ts";
 import { Link } from "../parts/bits.tsx";
 import { Heading } from "../parts/heading.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 
 /** The namespaces screen, with totals over each one's services. */
-export function Namespaces() {
-  const { live, figures } = usePage();
-  useLive(({ mirror }) => [mirror.services.all, mirror.attention.all]);
+export function NamespacesScreen() {
+  const { live, metrics } = useDashboard();
+  useLive(({ mirror }) => [mirror.services.all, mirror.alerts.all]);
   const rows = namespaceRows(live.mirror);
-  const summed = (title: string, name: keyof MetricValues, format: typeof rateText) =>
+  const sumColumn = (title: string, name: keyof MetricValues, format: typeof formatRateCell) =>
     ({
       ...{ title, class: "numeric medium" },
       cell: ({ services }) => {
-        const known = services.flatMap(({ id }) => figures.get().of(`service/${id}`)?.[name] ?? []);
+        const known = services.flatMap(
+          ({ id }) => metrics.get().get(`service/${id}`)?.[name] ?? [],
+        );
         return format(known.length === 0 ? undefined : known.reduce((sum, each) => sum + each));
       },
     }) satisfies Column<NamespaceRow>;
@@ -48,12 +50,12 @@ export function Namespaces() {
           },
           {
             title: "Alerts",
-            cell: ({ needs: { length, 0: worst } }) =>
+            cell: ({ alerts: { length, 0: worst } }) =>
               worst && <span class={worst.severity}>{pluralize(length, "alert")}</span>,
           },
-          summed("Req/s", "requestsPerSecond", rateText),
-          summed("CPU", "cpuMillis", cpuUseText),
-          summed("Memory", "memoryBytes", sizeText),
+          sumColumn("Req/s", "requestsPerSecond", formatRateCell),
+          sumColumn("CPU", "cpuMillis", formatCpuUseCell),
+          sumColumn("Memory", "memoryBytes", formatSizeCell),
         ]}
       />
     </>

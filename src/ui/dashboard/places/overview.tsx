@@ -1,35 +1,41 @@
-import { byName, firstService, isMachineTroubled, titleOf, totalsOf } from "../../model/index.ts";
-import { useLive, usePaced } from "../hooks.ts";
-import { usePage } from "../page.ts";
-import { Needs } from "../parts/attention.tsx";
-import { Command, Icon, Link, Section } from "../parts/bits.tsx";
-import { BriefEvents, notable } from "../parts/event-list.tsx";
-import { Charts, requestChart } from "../parts/figure-charts.tsx";
+import {
+  byName,
+  computeTotals,
+  firstServiceHint,
+  hasNodeProblem,
+  summarizeHealth,
+} from "../../model/index.ts";
+import { useLive, useThrottledLive } from "../hooks.ts";
+import { useDashboard } from "../page.ts";
+import { AlertList } from "../parts/attention.tsx";
+import { CopyableCommand, Icon, Link, Section } from "../parts/bits.tsx";
+import { BriefEvents, pickNotableEvents } from "../parts/event-list.tsx";
+import { MetricCharts, requestChart } from "../parts/figure-charts.tsx";
 import { Heading } from "../parts/heading.tsx";
-import { MachineTable } from "../parts/machine-table.tsx";
-import { Room } from "../parts/room.tsx";
+import { NodeTable } from "../parts/machine-table.tsx";
+import { StableHeight } from "../parts/room.tsx";
 import { ServiceTable } from "../parts/service-table.tsx";
 import { ListTools } from "../parts/table.tsx";
 
-const mostMachines = 10;
-const mostBusiest = 4;
-const mostFailing = 3;
+const maxNodes = 10;
+const maxBusiest = 4;
+const maxFailing = 3;
 
 /** The overview screen: cluster health as the title, then alerts, services, nodes and events. */
-export function Overview() {
-  const [attention] = useLive(({ mirror }) => [mirror.attention.all]);
+export function OverviewScreen() {
+  const [alerts] = useLive(({ mirror }) => [mirror.alerts.all]);
   return (
     <>
-      <Answer />
-      <Needs all={attention} />
+      <HealthSummary />
+      <AlertList alerts={alerts} />
       <div class="columns">
         <Services />
         <div class="column">
-          <Machines />
+          <Nodes />
           <Section title="Recent events" beside={<Link to={{ kind: "events" }}>All events</Link>}>
-            <Room>
-              <Newest />
-            </Room>
+            <StableHeight>
+              <LatestEvents />
+            </StableHeight>
           </Section>
         </div>
       </div>
@@ -37,11 +43,11 @@ export function Overview() {
   );
 }
 
-function Answer() {
-  const { live, figures } = usePage();
-  useLive(({ mirror }) => [mirror.services.all, mirror.nodes.all, mirror.attention.all]);
-  const { text, tone } = titleOf(live, figures.get());
-  const failing = [...figures.get().failing].slice(0, mostFailing);
+function HealthSummary() {
+  const { live, metrics } = useDashboard();
+  useLive(({ mirror }) => [mirror.services.all, mirror.nodes.all, mirror.alerts.all]);
+  const { text, tone } = summarizeHealth(live, metrics.get());
+  const failing = [...metrics.get().failing].slice(0, maxFailing);
   return (
     <Heading
       title={
@@ -57,9 +63,9 @@ function Answer() {
               <Link to={{ kind: "service", service }}>{service}</Link>: {share}
             </span>
           ))}
-          {totalsOf(live.mirror).map(({ figure, what }) => (
-            <span key={what} class="total">
-              <b>{figure}</b> {what}
+          {computeTotals(live.mirror).map(({ value, label }) => (
+            <span key={label} class="total">
+              <b>{value}</b> {label}
             </span>
           ))}
         </>
@@ -74,8 +80,8 @@ function Services() {
     return (
       <Section title="Services">
         <div class="first">
-          <p>{firstService.text}</p>
-          <Command text={firstService.command} />
+          <p>{firstServiceHint.text}</p>
+          <CopyableCommand text={firstServiceHint.command} />
         </div>
       </Section>
     );
@@ -90,33 +96,35 @@ function Services() {
   );
 }
 
-function Machines() {
-  const { mirror } = usePage().live;
+function Nodes() {
+  const { mirror } = useDashboard().live;
   const [nodes] = useLive(() => [mirror.nodes.all]);
   if (nodes.length === 0) return null;
   // If not all nodes fit, those with problems are preferred. The order stays by name.
-  const troubled = nodes.filter((node) => isMachineTroubled(node, mirror));
-  const seated = new Set([...new Set([...troubled, ...nodes])].slice(0, mostMachines));
-  const all = `All ${nodes.length > mostMachines ? nodes.length : "nodes"}`;
+  const unhealthy = nodes.filter((node) => hasNodeProblem(node, mirror));
+  const shown = new Set([...new Set([...unhealthy, ...nodes])].slice(0, maxNodes));
+  const all = `All ${nodes.length > maxNodes ? nodes.length : "nodes"}`;
   return (
     <Section title="Nodes" beside={<Link to={{ kind: "machines" }}>{all}</Link>}>
-      <MachineTable nodes={nodes.filter((node) => seated.has(node))} />
+      <NodeTable nodes={nodes.filter((node) => shown.has(node))} />
     </Section>
   );
 }
 
-function Newest() {
-  return <BriefEvents events={usePaced(({ mirror }) => notable(mirror.events.all))} />;
+function LatestEvents() {
+  return (
+    <BriefEvents events={useThrottledLive(({ mirror }) => pickNotableEvents(mirror.events.all))} />
+  );
 }
 
 /** Charts the busiest services, sorted by name so that the order is stable. */
 function Busiest() {
-  const { live, figures } = usePage();
+  const { live, metrics } = useDashboard();
   const busiest = live.mirror.services.all
-    .map(({ id }) => ({ id, rate: figures.get().of(`service/${id}`)?.requestsPerSecond ?? 0 }))
+    .map(({ id }) => ({ id, rate: metrics.get().get(`service/${id}`)?.requestsPerSecond ?? 0 }))
     .filter(({ rate }) => rate > 0)
     .sort((a, b) => b.rate - a.rate)
-    .slice(0, mostBusiest)
+    .slice(0, maxBusiest)
     .map(({ id }) => id)
     .sort(byName);
   if (busiest.length === 0) return null;
@@ -124,7 +132,7 @@ function Busiest() {
     <Section title="Busiest services, in requests per second">
       <div class="busiest">
         {busiest.map((id) => (
-          <Charts key={id} object={`service/${id}`} charts={requestChart(id)} />
+          <MetricCharts key={id} object={`service/${id}`} charts={requestChart(id)} />
         ))}
       </div>
     </Section>

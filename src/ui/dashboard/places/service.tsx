@@ -3,22 +3,35 @@
 import type { ComponentChildren } from "preact";
 import type { LiveService, RevisionView } from "../../../api/contract/index.ts";
 import { type ChangeLine, pairChangeLines } from "../../../model/reasons/legacy/change-lines.ts";
-import { imageText, msOf, needsOf, type Place } from "../../model/index.ts";
+import {
+  findServiceAlerts,
+  formatImageCell,
+  parseTimeMs,
+  type UiRoute,
+} from "../../model/index.ts";
 import { useLive } from "../hooks.ts";
-import { update, usePage } from "../page.ts";
-import { Needs } from "../parts/attention.tsx";
-import { Age, Answered, Difference, Facts, Key, Link, Section } from "../parts/bits.tsx";
-import { Charts, workCharts } from "../parts/figure-charts.tsx";
-import { Actions, Gone, Heading } from "../parts/heading.tsx";
-import { Lately } from "../parts/lately.tsx";
+import { updateUi, useDashboard } from "../page.ts";
+import { AlertList } from "../parts/attention.tsx";
+import {
+  Age,
+  DiffLine,
+  KeyHint,
+  Link,
+  PolledResult,
+  PropertyList,
+  Section,
+} from "../parts/bits.tsx";
+import { MetricCharts, workloadCharts } from "../parts/figure-charts.tsx";
+import { Actions, Heading, NotFound } from "../parts/heading.tsx";
+import { RecentEvents } from "../parts/lately.tsx";
 import { LogBox } from "../parts/log-box.tsx";
 import { ServiceMarks } from "../parts/marks.tsx";
 import { ListTools } from "../parts/table.tsx";
-import { ChosenLogs, TaskTable, Unplaced } from "../parts/task-table.tsx";
+import { PendingTasks, SelectedLogsLink, TaskTable } from "../parts/task-table.tsx";
 import { useHistory } from "./history.tsx";
 
 type FrameProps = {
-  readonly place: Extract<Place, { readonly service: string }>;
+  readonly route: Extract<UiRoute, { readonly service: string }>;
   readonly children: (service: LiveService) => ComponentChildren;
 };
 
@@ -26,28 +39,29 @@ type FrameProps = {
  * The header and tabs that all screens of a service share. Re-renders them when its tasks or alerts
  * change.
  */
-export function ServiceFrame({ place, children }: FrameProps) {
-  const page = usePage();
-  const { service: id } = place;
+export function ServiceFrame({ route, children }: FrameProps) {
+  const dashboard = useDashboard();
+  const { service: id } = route;
   const [service] = useLive(({ mirror }) => [
     mirror.services.get(id),
     mirror.tasksOf(id),
-    mirror.attention.all,
+    mirror.alerts.all,
   ]);
-  if (service === undefined) return <Gone what={`service ${id}`} among={{ kind: "services" }} />;
+  if (service === undefined)
+    return <NotFound what={`service ${id}`} listRoute={{ kind: "services" }} />;
   const { namespace, name, revision, image, endpoints } = service;
-  const tabs: readonly (readonly [string, string, Place])[] = [
+  const tabs: readonly (readonly [string, string, UiRoute])[] = [
     ["Status", "", { kind: "service", service: id }],
     ["Why", "w", { kind: "why", service: id }],
     ["History", "h", { kind: "history", service: id }],
     ["Logs", "l", { kind: "logs", objects: [id] }],
     ["Events", "e", { kind: "events", object: id }],
   ];
-  const showDetails = () => update(page, { overlay: { kind: "details", service: id } });
+  const showDetails = () => updateUi(dashboard, { overlay: { kind: "details", service: id } });
   return (
     <>
       <Heading
-        above={[
+        breadcrumbs={[
           ["Services", { kind: "services" }],
           [namespace, { kind: "services", namespace }],
         ]}
@@ -58,7 +72,7 @@ export function ServiceFrame({ place, children }: FrameProps) {
             <span>
               revision <b>{revision}</b>
             </span>
-            <code>{imageText(image)}</code>
+            <code>{formatImageCell(image)}</code>
             {endpoints.slice(0, 4).map((endpoint) => (
               <Endpoint key={endpoint} text={endpoint} />
             ))}
@@ -66,16 +80,16 @@ export function ServiceFrame({ place, children }: FrameProps) {
           </>
         }
       >
-        <Actions of={place} />
+        <Actions of={route} />
       </Heading>
       <nav class="tabs" aria-label="Service views">
         {tabs.map(([label, key, to]) => (
-          <Link key={label} to={to} isCurrent={to.kind === place.kind}>
-            {label} {key && <Key>{key}</Key>}
+          <Link key={label} to={to} isCurrent={to.kind === route.kind}>
+            {label} {key && <KeyHint>{key}</KeyHint>}
           </Link>
         ))}
         <button type="button" onClick={showDetails}>
-          Details <Key>d</Key>
+          Details <KeyHint>d</KeyHint>
         </button>
       </nav>
       {children(service)}
@@ -92,44 +106,51 @@ function Endpoint({ text }: { readonly text: string }) {
   );
 }
 
-export function ServiceNow({ service }: { readonly service: LiveService }) {
-  const { live, screen } = usePage();
+export function ServiceScreen({ service }: { readonly service: LiveService }) {
+  const { live, uiState } = useDashboard();
   const { mirror } = live;
   const { id, namespace, name } = service;
   const history = useHistory(service, false);
   const revisions = history?.value ?? [];
-  const moments = revisions.flatMap(({ revision, createdAt }) =>
-    createdAt && revision > 1 ? [{ atMs: msOf(createdAt), label: `revision ${revision}` }] : [],
+  const markers = revisions.flatMap(({ revision, createdAt }) =>
+    createdAt && revision > 1
+      ? [{ atMs: parseTimeMs(createdAt), label: `revision ${revision}` }]
+      : [],
   );
   const changes = pairChangeLines(revisions[0]?.changes ?? [], revisions[0]?.fields);
-  const needs = needsOf(id, mirror);
-  const isToBlame = needs[0]?.actions.some(({ kind }) => kind === "rollback");
+  const alerts = findServiceAlerts(id, mirror);
+  const suggestsRollback = alerts[0]?.actions.some(({ kind }) => kind === "rollback");
   const tasks = mirror.tasksOf(id);
   return (
     <>
-      <Needs all={needs}>
-        {isToBlame && changes.length > 0 && (
-          <Facts
+      <AlertList alerts={alerts}>
+        {suggestsRollback && changes.length > 0 && (
+          <PropertyList
             of={[[`New in revision ${service.revision}`, <Changes key={id} lines={changes} />]]}
           />
         )}
-      </Needs>
-      <Charts object={`service/${id}`} moments={moments} charts={workCharts} isAlone />
+      </AlertList>
+      <MetricCharts
+        object={`service/${id}`}
+        markers={markers}
+        charts={workloadCharts}
+        showsUnreachable
+      />
       <div class="columns">
         <div class="column">
           <Section
             title="Tasks"
             beside={
-              tasks.length > 12 || screen.get().isProblemsOnly ? (
+              tasks.length > 12 || uiState.get().isProblemsOnly ? (
                 <ListTools>
-                  <ChosenLogs />
+                  <SelectedLogsLink />
                 </ListTools>
               ) : (
-                <ChosenLogs />
+                <SelectedLogsLink />
               )
             }
           >
-            <Unplaced services={[service]} />
+            <PendingTasks services={[service]} />
             <TaskTable tasks={tasks} of="service" />
           </Section>
           <Section title="Logs" beside={<Link to={{ kind: "logs", objects: [id] }}>Search</Link>}>
@@ -141,9 +162,9 @@ export function ServiceNow({ service }: { readonly service: LiveService }) {
             title="Revisions"
             beside={<Link to={{ kind: "history", service: id }}>History</Link>}
           >
-            <Answered answer={history}>
+            <PolledResult result={history}>
               {(all) => (
-                <Facts
+                <PropertyList
                   of={all
                     .slice(0, 3)
                     .map((each) => [
@@ -152,9 +173,12 @@ export function ServiceNow({ service }: { readonly service: LiveService }) {
                     ])}
                 />
               )}
-            </Answered>
+            </PolledResult>
           </Section>
-          <Lately object={id} isOwn={(it) => it.service === name && it.namespace === namespace} />
+          <RecentEvents
+            object={id}
+            isOwn={(it) => it.service === name && it.namespace === namespace}
+          />
         </div>
       </div>
     </>
@@ -166,7 +190,7 @@ function Changes({ lines }: { readonly lines: readonly ChangeLine[] }) {
     <ul class="changes">
       {lines.slice(0, 4).map((line) => (
         <li key={line.text}>
-          <Difference {...line} />
+          <DiffLine {...line} />
         </li>
       ))}
       {lines.length > 4 && <li>and {lines.length - 4} more</li>}
@@ -179,7 +203,7 @@ function Revision({ of }: { readonly of: RevisionView }) {
   return (
     <>
       <span class="spread">
-        <code>{imageText(image)}</code>
+        <code>{formatImageCell(image)}</code>
         <span class={hasFailed ? "broken" : "quiet"}>
           {hasFailed ? "failed, " : status === "current" && "current, "}
           {createdAt && (

@@ -1,49 +1,53 @@
 import { useState } from "preact/hooks";
 import type { LiveTask, TaskView } from "../../../api/contract/index.ts";
 import {
+  describeTaskWithAlerts,
+  findServiceAlerts,
   logObject,
-  msOf,
-  needsOf,
-  type Place,
-  shortImage,
-  shownState,
-  taskAt,
+  missingValue,
+  parseTimeMs,
+  resolveTaskRoute,
+  shortenImageDigest,
   taskObject,
-  unknown,
+  type UiRoute,
 } from "../../model/index.ts";
 import { useLive } from "../hooks.ts";
-import { update, usePage } from "../page.ts";
-import { Needs } from "../parts/attention.tsx";
-import { Age, Answered, Facts, Link, Said, Section } from "../parts/bits.tsx";
-import { Charts, workCharts } from "../parts/figure-charts.tsx";
-import { Actions, Gone, Heading } from "../parts/heading.tsx";
-import { Lately } from "../parts/lately.tsx";
+import { updateUi, useDashboard } from "../page.ts";
+import { AlertList } from "../parts/attention.tsx";
+import { Age, Link, PolledResult, PropertyList, Section, StatusText } from "../parts/bits.tsx";
+import { MetricCharts, workloadCharts } from "../parts/figure-charts.tsx";
+import { Actions, Heading, NotFound } from "../parts/heading.tsx";
+import { RecentEvents } from "../parts/lately.tsx";
 import { LogBox } from "../parts/log-box.tsx";
-import { reasonsOf, useWhy } from "./why.tsx";
+import { listTaskReasons, useWhy } from "./why.tsx";
 
 /** The detail screen of a task. When the task is replaced, it shows the replacement. */
-export function Task({ place }: { readonly place: Extract<Place, { readonly kind: "task" }> }) {
-  const { service } = place;
-  const { mirror } = usePage().live;
+export function TaskScreen({
+  route,
+}: {
+  readonly route: Extract<UiRoute, { readonly kind: "task" }>;
+}) {
+  const { service } = route;
+  const { mirror } = useDashboard().live;
   const [task] = useLive(() => [
-    taskAt(place, mirror.tasksOf(service)),
+    resolveTaskRoute(route, mirror.tasksOf(service)),
     mirror.services.get(service),
-    mirror.attention.all,
+    mirror.alerts.all,
   ]);
   const why = useWhy(service, task);
   const [container, setContainer] = useState<string>();
   if (task === undefined)
-    return <Gone what={`task ${place.name}`} among={{ kind: "why", service }} />;
-  const state = shownState(task, mirror);
-  const whole = why?.value?.tasks.find(({ id }) => id === task.id);
+    return <NotFound what={`task ${route.name}`} listRoute={{ kind: "why", service }} />;
+  const state = describeTaskWithAlerts(task, mirror);
+  const detail = why?.value?.tasks.find(({ id }) => id === task.id);
   const objects = [logObject(task)];
   // The history is kept by task name, so it includes the tasks that this one replaced.
-  const moments = [{ atMs: msOf(task.createdAt), label: "created" }];
-  const silent = task.status === "unknown" ? task.node : undefined;
+  const markers = [{ atMs: parseTimeMs(task.createdAt), label: "created" }];
+  const unreachableNode = task.status === "unknown" ? task.node : undefined;
   return (
     <>
       <Heading
-        above={[
+        breadcrumbs={[
           ["Services", { kind: "services" }],
           [service, { kind: "service", service }],
         ]}
@@ -52,11 +56,11 @@ export function Task({ place }: { readonly place: Extract<Place, { readonly kind
           <>
             <span>
               <i class={`mark ${state.mark}`} />
-              <Said phrase={state} />
+              <StatusText phrase={state} />
             </span>
             <span>
               on <Link to={{ kind: "machine", name: task.node }}>{task.node}</Link>
-              {silent && ", which is unreachable"}
+              {unreachableNode && ", which is unreachable"}
             </span>
             <span>
               created <Age since={task.createdAt} /> ago
@@ -67,23 +71,30 @@ export function Task({ place }: { readonly place: Extract<Place, { readonly kind
           </>
         }
       >
-        <Actions of={place} />
+        <Actions of={route} />
       </Heading>
       {/* Also shown while a crash-looping task is briefly running. */}
       {(state.mark === "failed" || task.restarts > 0) && (
-        <Needs all={needsOf(service, mirror, [task])} />
+        <AlertList alerts={findServiceAlerts(service, mirror, [task])} />
       )}
       {/* Its metrics are stored on its node. */}
-      {!silent && (
-        <Charts object={taskObject(task)} taskId={task.id} moments={moments} charts={workCharts} />
+      {!unreachableNode && (
+        <MetricCharts
+          object={taskObject(task)}
+          taskId={task.id}
+          markers={markers}
+          charts={workloadCharts}
+        />
       )}
       <div class="columns">
         <div class="column">
           <Section title="Placement">
-            <Answered answer={why}>{() => whole && <Facts of={reasonsOf(whole)} />}</Answered>
+            <PolledResult result={why}>
+              {() => detail && <PropertyList of={listTaskReasons(detail)} />}
+            </PolledResult>
           </Section>
-          {whole && whole.containers.length > 0 && (
-            <Containers task={task} containers={whole.containers} onLogs={setContainer} />
+          {detail && detail.containers.length > 0 && (
+            <Containers task={task} containers={detail.containers} onLogs={setContainer} />
           )}
           <Section
             title={container ? `Logs of ${container}` : "Logs"}
@@ -91,12 +102,17 @@ export function Task({ place }: { readonly place: Extract<Place, { readonly kind
               <Link to={{ kind: "logs", objects, ...(container && { container }) }}>Search</Link>
             }
           >
-            <LogBox objects={objects} container={container} silent={silent} tail={200} />
+            <LogBox
+              objects={objects}
+              container={container}
+              unreachableNode={unreachableNode}
+              tail={200}
+            />
           </Section>
         </div>
         <div class="column">
-          <Section title="Details">{whole && <Details task={whole} />}</Section>
-          <Lately
+          <Section title="Details">{detail && <Details task={detail} />}</Section>
+          <RecentEvents
             object={`${task.namespace}/${task.name}`}
             isOwn={({ objectId }) => objectId === task.id}
           />
@@ -111,11 +127,11 @@ function Details({ task }: { readonly task: TaskView }) {
   const health = task.status === "unknown" ? task.status : task.health;
   const code = (text?: string | null) => text && <code>{text}</code>;
   return (
-    <Facts
+    <PropertyList
       of={[
-        ["Image", code(shortImage(task.image))],
+        ["Image", code(shortenImageDigest(task.image))],
         ["Health", task.health === "none" ? "no check" : health],
-        ["Restarts", task.status === "unknown" ? unknown : task.restarts],
+        ["Restarts", task.status === "unknown" ? missingValue : task.restarts],
         ["Exit code", task.exitCode],
         ["Address", code(task.address)],
         ["Listens on", code(task.listens?.join(", "))],
@@ -133,7 +149,7 @@ function Containers(props: {
   readonly containers: TaskView["containers"];
   readonly onLogs: (container: string) => void;
 }) {
-  const page = usePage();
+  const dashboard = useDashboard();
   const { task } = props;
   const rows = props.containers.map(({ name, role, status, health, image, exitCode }) => {
     const state = [
@@ -142,14 +158,14 @@ function Containers(props: {
       health !== "none" && health,
       exitCode !== null && `exit code ${exitCode}`,
     ];
-    const openShell = () => update(page, { shell: { task, container: name } });
+    const openShell = () => updateUi(dashboard, { shell: { task, container: name } });
     const row = (
       <span class="spread">
         <span>
-          {state.filter(Boolean).join(", ")} <code class="quiet">{shortImage(image)}</code>
+          {state.filter(Boolean).join(", ")} <code class="quiet">{shortenImageDigest(image)}</code>
         </span>
         <span class="actions">
-          {status === "running" && page.role !== "viewer" && (
+          {status === "running" && dashboard.role !== "viewer" && (
             <button
               type="button"
               class="button"
@@ -174,7 +190,7 @@ function Containers(props: {
   });
   return (
     <Section title="Containers">
-      <Facts of={rows} />
+      <PropertyList of={rows} />
     </Section>
   );
 }

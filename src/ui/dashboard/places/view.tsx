@@ -1,50 +1,52 @@
 // Renders the screen for a route.
 
-import type { Place } from "../../model/index.ts";
-import { Doctor } from "./doctor.tsx";
-import { Events } from "./events.tsx";
-import { History } from "./history.tsx";
-import { Services, Tasks, Waiting } from "./lists.tsx";
-import { Logs } from "./logs.tsx";
-import { Machine, Machines } from "./machines.tsx";
-import { Namespaces } from "./namespaces.tsx";
-import { Overview } from "./overview.tsx";
-import { ServiceFrame, ServiceNow } from "./service.tsx";
-import { Task } from "./task.tsx";
-import { Why, WhyThen } from "./why.tsx";
+import type { UiRoute } from "../../model/index.ts";
+import { DoctorScreen } from "./doctor.tsx";
+import { EventsScreen } from "./events.tsx";
+import { HistoryScreen } from "./history.tsx";
+import { QueueScreen, ServicesScreen, TasksScreen } from "./lists.tsx";
+import { LogsScreen } from "./logs.tsx";
+import { NodeScreen, NodesScreen } from "./machines.tsx";
+import { NamespacesScreen } from "./namespaces.tsx";
+import { OverviewScreen } from "./overview.tsx";
+import { ServiceFrame, ServiceScreen } from "./service.tsx";
+import { TaskScreen } from "./task.tsx";
+import { PastStateScreen, WhyScreen } from "./why.tsx";
 
-export function View({ place }: { readonly place: Place }) {
-  switch (place.kind) {
+export function Router({ route }: { readonly route: UiRoute }) {
+  switch (route.kind) {
     case "overview":
-      return <Overview />;
+      return <OverviewScreen />;
     case "namespaces":
-      return <Namespaces />;
+      return <NamespacesScreen />;
     case "services":
-      return <Services namespace={place.namespace} />;
+      return <ServicesScreen namespace={route.namespace} />;
     case "tasks":
-      return <Tasks namespace={place.namespace} />;
+      return <TasksScreen namespace={route.namespace} />;
     case "service":
-      return <ServiceFrame place={place}>{(it) => <ServiceNow service={it} />}</ServiceFrame>;
+      return <ServiceFrame route={route}>{(it) => <ServiceScreen service={it} />}</ServiceFrame>;
     case "history":
-      return <ServiceFrame place={place}>{(it) => <History service={it} />}</ServiceFrame>;
+      return <ServiceFrame route={route}>{(it) => <HistoryScreen service={it} />}</ServiceFrame>;
     case "why":
-      if (place.at !== undefined) return <WhyThen service={place.service} at={place.at} />;
+      if (route.at !== undefined) return <PastStateScreen service={route.service} at={route.at} />;
       return (
-        <ServiceFrame place={place}>{(it) => <Why service={it} task={place.task} />}</ServiceFrame>
+        <ServiceFrame route={route}>
+          {(it) => <WhyScreen service={it} task={route.task} />}
+        </ServiceFrame>
       );
     case "task":
-      return <Task place={place} />;
+      return <TaskScreen route={route} />;
     case "machines":
-      return <Machines />;
+      return <NodesScreen />;
     case "machine":
-      return <Machine place={place} />;
+      return <NodeScreen route={route} />;
     case "events":
-      return <Events object={place.object} />;
+      return <EventsScreen object={route.object} />;
     case "logs":
-      return <Logs place={place} />;
+      return <LogsScreen route={route} />;
     case "waiting":
-      return <Waiting />;
+      return <QueueScreen />;
     case "doctor":
-      return <Doctor />;
+      return <DoctorScreen />;
   }
 }

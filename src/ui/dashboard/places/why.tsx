@@ -5,49 +5,61 @@ import type { LiveService, PendingView, WhyView } from "../../../api/contract/in
 import { pluralize } from "../../../lib/index.ts";
 import {
   byName,
-  needsOf,
+  describeTaskWithAlerts,
+  findServiceAlerts,
   newestFirst,
-  paramsOf,
-  placeOfTask,
-  shownState,
-  troubleFirst,
+  problemsFirst,
+  routeToTask,
+  toServiceParams,
 } from "../../model/index.ts";
-import { seldomMs, useAnswer, useSettled } from "../hooks.ts";
-import { usePage } from "../page.ts";
-import { Needs } from "../parts/attention.tsx";
-import { Answered, Facts, Link, Nothing, Said, Section, Silent, Time } from "../parts/bits.tsx";
-import { BriefEvents, EventList, notable } from "../parts/event-list.tsx";
+import { rarePollMs, useDebounced, usePolled } from "../hooks.ts";
+import { useDashboard } from "../page.ts";
+import { AlertList } from "../parts/attention.tsx";
+import {
+  Link,
+  Placeholder,
+  PolledResult,
+  PropertyList,
+  Section,
+  StatusText,
+  Time,
+  UnreachableNote,
+} from "../parts/bits.tsx";
+import { BriefEvents, EventList, pickNotableEvents } from "../parts/event-list.tsx";
 import { Heading } from "../parts/heading.tsx";
 
 type WhyTask = WhyView["tasks"][number];
 
-const mostTasks = 30;
+const maxTasks = 30;
 
 /** Polls the explanation, and refetches soon after `row` changes. */
 export function useWhy(service: string, row: unknown) {
-  return useAnswer(
-    (client, signal) => client.call("why", { params: paramsOf(service), signal }),
-    [useSettled(row)],
+  return usePolled(
+    (client, signal) => client.call("why", { params: toServiceParams(service), signal }),
+    [useDebounced(row)],
     5_000,
   );
 }
 
 /** Explains where each task of a service runs, and why any are pending. */
-export function Why(props: { readonly service: LiveService; readonly task: string | undefined }) {
+export function WhyScreen(props: {
+  readonly service: LiveService;
+  readonly task: string | undefined;
+}) {
   const { service, task } = props;
-  const { mirror } = usePage().live;
+  const { mirror } = useDashboard().live;
   // A task can be scheduled or become pending without changing its service's counts.
-  const rows = [service, mirror.tasksOf(service.id), mirror.attentionOf(`service/${service.id}`)];
+  const rows = [service, mirror.tasksOf(service.id), mirror.alertsOf(`service/${service.id}`)];
   const version = useMemo(() => ({}), rows);
   const why = useWhy(service.id, version);
   return (
     <>
-      <Needs all={needsOf(service.id, mirror)} />
-      <Answered answer={why}>
+      <AlertList alerts={findServiceAlerts(service.id, mirror)} />
+      <PolledResult result={why}>
         {({ rollout, scaling, pending, tasks, nodes, events }) => {
-          const asked = tasks
+          const shown = tasks
             .filter(({ name }) => task === undefined || name === task)
-            .sort(troubleFirst);
+            .sort(problemsFirst);
           return (
             <div class="columns">
               <div class="column">
@@ -57,7 +69,7 @@ export function Why(props: { readonly service: LiveService; readonly task: strin
                 <Pending all={pending} />
                 {scaling && (
                   <Section title={`Autoscaling: ${pluralize(scaling.replicas, "replica")}`}>
-                    <Facts
+                    <PropertyList
                       of={[
                         ["Rule", scaling.rule],
                         ["Reason", scaling.because],
@@ -68,32 +80,32 @@ export function Why(props: { readonly service: LiveService; readonly task: strin
                 )}
                 <Section title="Task placement">
                   <ul class="reasons">
-                    {asked.slice(0, mostTasks).map((each) => (
+                    {shown.slice(0, maxTasks).map((each) => (
                       <TaskReasons key={each.id} task={each} />
                     ))}
                   </ul>
-                  {asked.length === 0 && <Nothing>No task is scheduled.</Nothing>}
-                  {asked.length > mostTasks && (
-                    <Nothing>
-                      {asked.length - mostTasks} more: open a task to see its placement.
-                    </Nothing>
+                  {shown.length === 0 && <Placeholder>No task is scheduled.</Placeholder>}
+                  {shown.length > maxTasks && (
+                    <Placeholder>
+                      {shown.length - maxTasks} more: open a task to see its placement.
+                    </Placeholder>
                   )}
                 </Section>
               </div>
               <div class="column">
                 {pending.every(({ cause }) => cause !== "unplaceable") && (
                   <Section title="Where one more task would fit">
-                    <Verdicts nodes={nodes} />
+                    <NodeFits nodes={nodes} />
                   </Section>
                 )}
                 <Section title="Recent events">
-                  <BriefEvents events={notable(events.toSorted(newestFirst))} />
+                  <BriefEvents events={pickNotableEvents(events.toSorted(newestFirst))} />
                 </Section>
               </div>
             </div>
           );
         }}
-      </Answered>
+      </PolledResult>
     </>
   );
 }
@@ -103,9 +115,9 @@ function Pending({ all }: { readonly all: readonly PendingView[] }) {
   const groups = Map.groupBy(all, ({ nodes, message }) =>
     nodes.length === 0 ? message : JSON.stringify(nodes),
   );
-  return [...groups].slice(0, mostTasks).map(([key, { length, 0: first }]) => (
+  return [...groups].slice(0, maxTasks).map(([key, { length, 0: first }]) => (
     <Section key={key} title={length === 1 ? "1 task is pending" : `${length} tasks are pending`}>
-      {first?.nodes.length ? <Verdicts nodes={first.nodes} /> : <p>{first?.message}</p>}
+      {first?.nodes.length ? <NodeFits nodes={first.nodes} /> : <p>{first?.message}</p>}
       {first?.wouldHelp && (
         <p class="note">
           <b>Would be placed by:</b> {first.wouldHelp}.
@@ -115,7 +127,7 @@ function Pending({ all }: { readonly all: readonly PendingView[] }) {
   ));
 }
 
-function Verdicts({ nodes }: { readonly nodes: WhyView["nodes"] }) {
+function NodeFits({ nodes }: { readonly nodes: WhyView["nodes"] }) {
   return (
     <ul class="verdicts">
       {nodes.map(({ node, fits, message }) => (
@@ -130,45 +142,51 @@ function Verdicts({ nodes }: { readonly nodes: WhyView["nodes"] }) {
 }
 
 function TaskReasons({ task }: { readonly task: WhyTask }) {
-  const state = shownState(task, usePage().live.mirror);
+  const state = describeTaskWithAlerts(task, useDashboard().live.mirror);
   return (
     <li data-row>
       <div>
-        <Link to={placeOfTask(task)}>
+        <Link to={routeToTask(task)}>
           <i class={`mark ${state.mark}`} />
           {task.name}
         </Link>
         <p class="quiet">
-          <Said phrase={state} /> on {task.node}
+          <StatusText phrase={state} /> on {task.node}
         </p>
       </div>
-      <Facts of={reasonsOf(task)} />
+      <PropertyList of={listTaskReasons(task)} />
     </li>
   );
 }
 
-export function reasonsOf(task: WhyTask): readonly (readonly [string, string])[] {
-  const { reason, placement, restarts, message, throttledPercent: held, stopReason } = task;
+export function listTaskReasons(task: WhyTask): readonly (readonly [string, string])[] {
+  const { reason, placement, restarts, message, throttledPercent: throttled, stopReason } = task;
   return [
     [restarts === 0 ? "Message" : pluralize(restarts, "restart"), message],
     ["Started", reason],
     ["Placed", placement],
-    ["Throttled", held === undefined ? "" : `${held}% of the time, by its CPU limit`],
+    ["Throttled", throttled === undefined ? "" : `${throttled}% of the time, by its CPU limit`],
     ["Stopped", task.wasStoppedAsFailed || stopReason === message ? "" : stopReason],
   ];
 }
 
 /** Built from events, so it also works for a removed service. */
-export function WhyThen({ service, at }: { readonly service: string; readonly at: string }) {
-  const past = useAnswer(
+export function PastStateScreen({
+  service,
+  at,
+}: {
+  readonly service: string;
+  readonly at: string;
+}) {
+  const past = usePolled(
     (client, signal) => client.call("whyThen", { query: { object: service, at }, signal }),
     [],
-    seldomMs,
+    rarePollMs,
   );
   return (
     <>
       <Heading
-        above={[
+        breadcrumbs={[
           ["Services", { kind: "services" }],
           [service, { kind: "service", service }],
         ]}
@@ -179,16 +197,16 @@ export function WhyThen({ service, at }: { readonly service: string; readonly at
         }
         line={<Link to={{ kind: "why", service }}>Show the current state</Link>}
       />
-      <Answered answer={past}>
+      <PolledResult result={past}>
         {({ tasks, pending, service: own, unreachable }) => (
           <div class="column">
-            <Silent nodes={unreachable} />
+            <UnreachableNote nodes={unreachable} />
             <Section title="Service events and pending tasks">
               <EventList events={[...own, ...pending].sort(newestFirst)} />
             </Section>
             {tasks
               .toSorted((a, b) => byName(a.name, b.name))
-              .slice(0, mostTasks)
+              .slice(0, maxTasks)
               .map(({ id, name, state, node, events }) => (
                 <Section
                   key={id}
@@ -199,7 +217,7 @@ export function WhyThen({ service, at }: { readonly service: string; readonly at
               ))}
           </div>
         )}
-      </Answered>
+      </PolledResult>
     </>
   );
 }

@@ -6,7 +6,10 @@ import { sendProblem } from "./answers.ts";
 /**
  * Allows only same-origin files and requests. Trusted Types keep text from becoming markup or code.
  */
-function policyFor(digests: { readonly script: string; readonly style: string }): string {
+function contentSecurityPolicy(digests: {
+  readonly script: string;
+  readonly style: string;
+}): string {
   return [
     "default-src 'none'",
     `script-src 'self' ${digests.script}`,
@@ -21,7 +24,7 @@ function policyFor(digests: { readonly script: string; readonly style: string })
   ].join("; ");
 }
 
-const guards = {
+const securityHeaders = {
   "cross-origin-opener-policy": "same-origin",
   "cross-origin-resource-policy": "same-origin",
   // With `no-referrer`, browsers would also hide the origin from the dashboard's own server.
@@ -29,18 +32,18 @@ const guards = {
   "x-content-type-options": "nosniff",
 };
 
-type PageFile = { readonly type: string; readonly tag: string; readonly gzipped: Buffer };
+type DashboardFile = { readonly type: string; readonly tag: string; readonly gzipped: Buffer };
 
-type Loaded = { readonly files: ReadonlyMap<string, PageFile>; readonly policy: string };
+type Loaded = { readonly files: ReadonlyMap<string, DashboardFile>; readonly policy: string };
 
 let loading: Promise<Loaded> | undefined;
 
-export function isPagePath(path: string): boolean {
+export function isDashboardPath(path: string): boolean {
   return path === "/" || path.startsWith("/assets/");
 }
 
 /** The files hold no secrets and need no token. They are loaded on the first request. */
-export async function sendPageFile(
+export async function sendDashboardFile(
   path: string,
   { headers }: IncomingMessage,
   response: ServerResponse,
@@ -59,8 +62,8 @@ export async function sendPageFile(
     );
     return;
   }
-  const about = {
-    ...guards,
+  const common = {
+    ...securityHeaders,
     "content-security-policy": policy,
     etag: file.tag,
     vary: "accept-encoding",
@@ -68,16 +71,16 @@ export async function sendPageFile(
     "cache-control": path === "/" ? "no-cache" : "public, max-age=31536000, immutable",
   };
   if (headers["if-none-match"] === file.tag) {
-    response.writeHead(304, about).end();
+    response.writeHead(304, common).end();
     return;
   }
-  const takesGzip = /\bgzip\b(?!; *q=0(\.0*)?(,|$))/.test(headers["accept-encoding"] ?? "");
-  const body = takesGzip
+  const acceptsGzip = /\bgzip\b(?!; *q=0(\.0*)?(,|$))/.test(headers["accept-encoding"] ?? "");
+  const body = acceptsGzip
     ? file.gzipped
     : process.getBuiltinModule("node:zlib").gunzipSync(file.gzipped);
   response.writeHead(200, {
-    ...about,
-    ...(takesGzip && { "content-encoding": "gzip" }),
+    ...common,
+    ...(acceptsGzip && { "content-encoding": "gzip" }),
     "content-type": file.type,
     "content-length": body.byteLength,
   });
@@ -92,5 +95,5 @@ async function load(): Promise<Loaded> {
       { type, tag: `W/"${digest}"`, gzipped: Buffer.from(gzipped, "base64") },
     ]),
   );
-  return { files: byPath, policy: policyFor(digests) };
+  return { files: byPath, policy: contentSecurityPolicy(digests) };
 }

@@ -18,7 +18,7 @@ import {
 import { messageOf } from "../../../lib/index.ts";
 import { http } from "../../../lib/io/http.ts";
 import { dataHeaders, sendProblem } from "./answers.ts";
-import { BrowserDoor } from "./browser-door.ts";
+import { BrowserAuth } from "./browser-door.ts";
 
 type RelayOptions = {
   readonly transport: ApiTransport;
@@ -34,7 +34,7 @@ type RelayOptions = {
 
 const signInAgain = "Open the newest URL that the command printed.";
 
-export async function startRelay(options: RelayOptions): Promise<AsyncDisposable> {
+export async function startDashboardRelay(options: RelayOptions): Promise<AsyncDisposable> {
   const { transport, isReadOnly, onAddress } = options;
   let ticketDigest = "";
   const nextTicket = () => {
@@ -42,30 +42,30 @@ export async function startRelay(options: RelayOptions): Promise<AsyncDisposable
     ticketDigest = hash("sha256", ticket);
     onAddress(`http://127.0.0.1:${(server.address() as AddressInfo).port}/#ticket=${ticket}`);
   };
-  const door = new BrowserDoor({
-    door: { takes: "ticket", isReadOnly },
-    refusalOf: (ticket = "") =>
+  const auth = new BrowserAuth({
+    authMethod: { takes: "ticket", isReadOnly },
+    validate: (ticket = "") =>
       hash("sha256", ticket) === ticketDigest
         ? undefined
         : `This URL has already been used. ${signInAgain}`,
     onSignIn: nextTicket,
   });
   const admit = (request: IncomingMessage) => {
-    if (door.sessionOf(request) === undefined) throw new ApiError("unauthorized", signInAgain);
+    if (auth.authenticate(request) === undefined) throw new ApiError("unauthorized", signInAgain);
     if (isReadOnly && !isReading(request)) {
       throw new ApiError("forbidden", "The dashboard was opened with --read-only.");
     }
   };
   const handle = async (request: IncomingMessage, response: ServerResponse) => {
     checkHost(request);
-    if (await door.handle(request, response)) return;
+    if (await auth.handle(request, response)) return;
     admit(request);
-    await passOn(request, response, options);
+    await forwardRequest(request, response, options);
   };
   const upgrade = async (request: IncomingMessage, socket: Duplex, head: Buffer) => {
     checkHost(request);
     admit(request);
-    await passConsoleOn(request, socket, head, transport);
+    await forwardExec(request, socket, head, transport);
   };
 
   const server = http.createServer((request, response) => {
@@ -108,27 +108,27 @@ function problemFor(error: unknown): readonly [ProblemCode, string] {
 }
 
 function untilClosed(connection: ServerResponse | Duplex): AbortSignal {
-  const over = new AbortController();
-  connection.once("close", () => over.abort());
-  return over.signal;
+  const controller = new AbortController();
+  connection.once("close", () => controller.abort());
+  return controller.signal;
 }
 
-async function passOn(
+async function forwardRequest(
   request: IncomingMessage,
   response: ServerResponse,
   { transport, isReadOnly: isAsViewer, onRefused }: RelayOptions,
 ): Promise<void> {
   const { method = "GET", url: path = "" } = request;
   const signal = untilClosed(response);
-  const body = await bodyOf(request);
+  const body = await readBody(request);
   const onSent = () => undefined;
-  const answer = await transport.send({ method, path, body, isAsViewer, signal, onSent });
-  if (answer.status === 401) onRefused?.();
-  response.writeHead(answer.status, dataHeaders).flushHeaders();
-  await pipeline(answer.bytes ?? [], response);
+  const upstream = await transport.send({ method, path, body, isAsViewer, signal, onSent });
+  if (upstream.status === 401) onRefused?.();
+  response.writeHead(upstream.status, dataHeaders).flushHeaders();
+  await pipeline(upstream.bytes ?? [], response);
 }
 
-async function bodyOf(request: IncomingMessage): Promise<string | undefined> {
+async function readBody(request: IncomingMessage): Promise<string | undefined> {
   const chunks: Buffer[] = [];
   let size = 0;
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {
@@ -141,7 +141,7 @@ async function bodyOf(request: IncomingMessage): Promise<string | undefined> {
   return size === 0 ? undefined : Buffer.concat(chunks).toString();
 }
 
-async function passConsoleOn(
+async function forwardExec(
   request: IncomingMessage,
   socket: Duplex,
   head: Buffer,
@@ -153,7 +153,10 @@ async function passConsoleOn(
     throw new ApiError("not_found", `No WebSocket endpoint at ${request.url}.`);
   try {
     const browser = await acceptExecStream(request, socket, head);
-    await Promise.all([carry(browser, daemon, signal), carry(daemon, browser, signal)]);
+    await Promise.all([
+      forwardFrames(browser, daemon, signal),
+      forwardFrames(daemon, browser, signal),
+    ]);
   } catch {
     socket.destroy();
   } finally {
@@ -161,7 +164,7 @@ async function passConsoleOn(
   }
 }
 
-async function carry(from: ExecStream, to: ExecStream, signal: AbortSignal): Promise<void> {
+async function forwardFrames(from: ExecStream, to: ExecStream, signal: AbortSignal): Promise<void> {
   for await (const frame of from.frames()) await to.send(frame, { signal });
   await to.close({ signal });
 }

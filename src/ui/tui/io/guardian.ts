@@ -14,10 +14,10 @@ case $(stty -a <&3) in *-isig*) stty "$1" <&3 ;; esac`;
  * Starts a shell that writes `undo` to the terminal if this process dies. Call it before changing
  * the terminal. Returns a function that dismisses it.
  */
-export function startGuardian(undo: string): () => void {
+export function startTtyWatchdog(undo: string): () => void {
   const settings = spawnSync("stty", ["-g"], { stdio: [0, "pipe", "ignore"], encoding: "utf8" });
   // Detached, so that a signal to the whole job does not reach it.
-  const guardian = spawn(
+  const watchdog = spawn(
     "/bin/sh",
     ["-c", script, "skein-ui", settings.stdout?.trim() ?? "", undo],
     {
@@ -26,8 +26,8 @@ export function startGuardian(undo: string): () => void {
     },
   );
   // The UI works without the watchdog.
-  guardian.on("error", () => undefined);
-  guardian.stdin?.on("error", () => undefined);
-  guardian.unref();
-  return () => void guardian.stdin?.end("\n");
+  watchdog.on("error", () => undefined);
+  watchdog.stdin?.on("error", () => undefined);
+  watchdog.unref();
+  return () => void watchdog.stdin?.end("\n");
 }

@@ -1,35 +1,38 @@
 import type { Alert } from "../../../api/contract/index.ts";
-import { ageText, objectName } from "../../model/index.ts";
+import { formatAgeCell, objectName } from "../../model/index.ts";
 import { severityMark } from "../glyphs.ts";
-import { blank, bold, flowed, quiet, type Span, span } from "../line.ts";
-import { hintOf, offerOfAction, offersOfObject } from "../offers.ts";
-import { type Offer, type Row, rowsOf } from "../sheet.ts";
-import type { Scene } from "../visit.ts";
+import { blank, bold, quiet, type Span, span, wrapHanging } from "../line.ts";
+import { alertKeyCommand, formatKeyHint, objectKeyCommands } from "../offers.ts";
+import { type KeyCommand, type Row, toRows } from "../sheet.ts";
+import type { RenderContext } from "../visit.ts";
 
 /** Renders alerts with their cause, remedy, and suggested keys or commands. */
-export function attentionRows(all: readonly Alert[], scene: Scene): readonly Row[] {
-  const { mirror, nowMs, width, typedHere } = scene;
-  return all.flatMap((attention): readonly Row[] => {
-    const { id, object, severity, since, cause, remedy } = attention;
-    const { offers, cliLines } = helpOf(attention, scene);
-    const below = (text: Span) => flowed([blank(2)], text, width);
+export function alertRows(all: readonly Alert[], context: RenderContext): readonly Row[] {
+  const { mirror, nowMs, width, qualifyCommands } = context;
+  return all.flatMap((alert): readonly Row[] => {
+    const { id, object, severity, since, cause, remedy } = alert;
+    const { commands, cliLines } = bindActions(alert, context);
+    const below = (text: Span) => wrapHanging([blank(2)], text, width);
     const head = [severityMark(severity), blank(1), bold(objectName(object), severity)];
     // Keys are shown only on the selected alert, since they act only on that one.
     const help = (isSelected: boolean) =>
-      offers.flatMap((offer) => [blank(3), ...hintOf(offer).slice(isSelected ? 0 : 1)]);
-    const about = {
+      commands.flatMap((command) => [
+        blank(3),
+        ...formatKeyHint(command).slice(isSelected ? 0 : 1),
+      ]);
+    const rowOptions = {
       key: `alert ${id}`,
-      offers: () => [...offers, ...offersOfObject(object, mirror)],
+      commands: () => [...commands, ...objectKeyCommands(object, mirror)],
     };
     const lines = [
-      ...below(span(typedHere(cause))),
-      ...(remedy === "" ? [] : below(quiet(typedHere(remedy)))),
-      ...cliLines.flatMap((command) => below(quiet(typedHere(command)))),
+      ...below(span(qualifyCommands(cause))),
+      ...(remedy === "" ? [] : below(quiet(qualifyCommands(remedy)))),
+      ...cliLines.flatMap((command) => below(quiet(qualifyCommands(command)))),
     ];
-    const age = quiet(`  for ${ageText(since, nowMs)}`);
+    const age = quiet(`  for ${formatAgeCell(since, nowMs)}`);
     return [
-      { ...about, draw: (isSelected) => [...head, age, ...help(isSelected)] },
-      ...rowsOf(lines, about),
+      { ...rowOptions, draw: (isSelected) => [...head, age, ...help(isSelected)] },
+      ...toRows(lines, rowOptions),
     ];
   });
 }
@@ -38,15 +41,15 @@ export function attentionRows(all: readonly Alert[], scene: Scene): readonly Row
  * Binds each action to a key if possible. Otherwise shows its CLI command, unless the remedy has
  * it.
  */
-function helpOf({ actions, remedy }: Alert, { allows, visit }: Scene) {
-  const offers: Offer[] = [];
+function bindActions({ actions, remedy }: Alert, { allows, screenState }: RenderContext) {
+  const commands: KeyCommand[] = [];
   const cliLines: string[] = [];
   for (const action of actions) {
-    const offer = offerOfAction(action);
-    if (offer && visit.isAt(offer)) continue;
-    if (offer && allows(offer) && !offers.some(({ verb }) => verb === offer.verb))
-      offers.push(offer);
+    const command = alertKeyCommand(action);
+    if (command && screenState.isAt(command)) continue;
+    if (command && allows(command) && !commands.some(({ action }) => action === command.action))
+      commands.push(command);
     else if (!remedy.includes(action.command)) cliLines.push(`${action.label}: ${action.command}`);
   }
-  return { offers, cliLines };
+  return { commands, cliLines };
 }

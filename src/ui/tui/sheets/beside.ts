@@ -1,16 +1,16 @@
-import { widthsBeside } from "../body.ts";
-import type { Row, Sheet } from "../sheet.ts";
-import type { Scene } from "../visit.ts";
+import { splitWidths } from "../body.ts";
+import type { Row, ScreenContent } from "../sheet.ts";
+import type { RenderContext } from "../visit.ts";
 
 /** Lays out a main part and a side panel: side by side on a wide terminal, otherwise stacked. */
-export function beside(
-  scene: Scene,
-  main: (scene: Scene) => Sheet,
-  side: (scene: Scene) => readonly Row[],
-): Sheet {
-  const widths = widthsBeside(scene.width);
-  const sheet = main({ ...scene, width: widths?.main ?? scene.width });
-  if (widths === undefined) return { ...sheet, rows: [...sheet.rows, ...side(scene)] };
+export function splitLayout(
+  context: RenderContext,
+  main: (context: RenderContext) => ScreenContent,
+  side: (context: RenderContext) => readonly Row[],
+): ScreenContent {
+  const widths = splitWidths(context.width);
+  const screen = main({ ...context, width: widths?.main ?? context.width });
+  if (widths === undefined) return { ...screen, rows: [...screen.rows, ...side(context)] };
   // Drop the blank row that starts the first section.
-  return { ...sheet, aside: side({ ...scene, width: widths.aside }).slice(1) };
+  return { ...screen, aside: side({ ...context, width: widths.aside }).slice(1) };
 }

@@ -2,74 +2,81 @@
 
 import type { EventView } from "../../../api/contract/index.ts";
 import { formatLocalTime } from "../../../lib/time-text.ts";
-import { objectName, placeOfObject, searched } from "../../model/index.ts";
+import { objectName, routeToObject, searchableText } from "../../model/index.ts";
 import { quiet, span } from "../line.ts";
-import { leadsTo } from "../offers.ts";
-import { answered, type Offer, type Row, type Sheet, sentence } from "../sheet.ts";
+import { navigateCommand } from "../offers.ts";
+import { type KeyCommand, paragraph, polledRows, type Row, type ScreenContent } from "../sheet.ts";
 import { table } from "../table.ts";
-import type { Scene } from "../visit.ts";
+import type { RenderContext } from "../visit.ts";
 
-const mostEvents = 2_000;
+const maxEvents = 2_000;
 
 export function eventRows(
   events: readonly EventView[],
-  { visit, nowMs, width }: Scene,
+  { screenState, nowMs, width }: RenderContext,
 ): readonly Row[] {
   const tone = ({ type }: EventView) => (type === "Warning" ? "warning" : "plain");
   return table(events, {
     width,
-    widths: visit.widthsOf("events"),
+    widths: screenState.widthsOf("events"),
     columns: [
       { heading: "TIME", cell: ({ time }) => [quiet(formatLocalTime(time, nowMs))] },
-      { heading: "OBJECT", least: 18, cell: ({ object }) => [span(objectName(object))] },
-      { heading: "REASON", spare: 1, cell: (event) => [span(event.reason, tone(event))] },
-      { heading: "MESSAGE", least: 26, cell: (event) => [span(event.message, tone(event))] },
+      { heading: "OBJECT", minWidth: 18, cell: ({ object }) => [span(objectName(object))] },
+      { heading: "REASON", dropOrder: 1, cell: (event) => [span(event.reason, tone(event))] },
+      { heading: "MESSAGE", minWidth: 26, cell: (event) => [span(event.message, tone(event))] },
     ],
-    about: (event) => ({ key: `event ${event.id}`, offers: () => offersOf(event) }),
+    rowOptions: (event) => ({ key: `event ${event.id}`, commands: () => eventCommands(event) }),
   });
 }
 
-function offersOf({ object, time }: EventView): readonly Offer[] {
-  const place = placeOfObject(object);
-  if (!("service" in place)) return [leadsTo("open", place)];
-  const { service } = place;
-  const task = place.kind === "task" ? { task: place.name } : {};
+function eventCommands({ object, time }: EventView): readonly KeyCommand[] {
+  const route = routeToObject(object);
+  if (!("service" in route)) return [navigateCommand("open", route)];
+  const { service } = route;
+  const task = route.kind === "task" ? { task: route.name } : {};
   return [
-    leadsTo("open", place),
+    navigateCommand("open", route),
     {
-      verb: "why",
+      action: "why",
       label: "state at that time",
       stop: { kind: "why", service, ...task, at: time },
     },
-    leadsTo("logs", { kind: "logs", objects: [service] }),
+    navigateCommand("logs", { kind: "logs", objects: [service] }),
   ];
 }
 
 /** The latest events of one object, without headings. */
-export function latelyRows(object: string, scene: Scene): readonly Row[] {
-  return briefRows(scene.visit.feeds.events(object, 8)?.value?.all ?? [], scene);
+export function recentEventRows(object: string, context: RenderContext): readonly Row[] {
+  return briefEventRows(context.screenState.feeds.events(object, 8)?.value?.all ?? [], context);
 }
 
-export function briefRows(events: readonly EventView[], scene: Scene): readonly Row[] {
-  return eventRows(events, scene)
+export function briefEventRows(
+  events: readonly EventView[],
+  context: RenderContext,
+): readonly Row[] {
+  return eventRows(events, context)
     .slice(1)
     .map(({ heading: _, ...row }) => row);
 }
 
-export function missingRows(unreachable: readonly string[], width: number): readonly Row[] {
+export function unreachableRows(unreachable: readonly string[], width: number): readonly Row[] {
   const text = `Events of unreachable nodes are missing: ${unreachable.join(", ")}`;
-  return unreachable.length === 0 ? [] : sentence(span(text, "warning"), width);
+  return unreachable.length === 0 ? [] : paragraph(span(text, "warning"), width);
 }
 
-export function eventsSheet(object: string | undefined, scene: Scene): Sheet {
-  const { visit, width } = scene;
-  const polled = visit.feeds.events(object ?? "", mostEvents);
+export function eventsScreen(object: string | undefined, context: RenderContext): ScreenContent {
+  const { screenState, width } = context;
+  const polled = screenState.feeds.events(object ?? "", maxEvents);
   const all = polled?.value?.all ?? [];
-  const shown = visit.kept(all, searched.event, ({ type }) => type === "Warning");
+  const shown = screenState.filterItems(
+    all,
+    searchableText.event,
+    ({ type }) => type === "Warning",
+  );
   return {
-    rows: answered(polled, width, ({ unreachable }) => [
-      ...missingRows(unreachable, width),
-      ...eventRows(shown, scene),
+    rows: polledRows(polled, width, ({ unreachable }) => [
+      ...unreachableRows(unreachable, width),
+      ...eventRows(shown, context),
     ]),
     count: { shown: shown.length, all: all.length },
   };

@@ -1,23 +1,23 @@
 // The revision history screen of a service.
 
 import type { LiveService, RevisionView } from "../../../api/contract/index.ts";
-import { ageText, imageText, paramsOf } from "../../model/index.ts";
-import { blank, bold, cut, flowed, type Line, quiet, span } from "../line.ts";
-import { asksFor, offersOfService } from "../offers.ts";
-import { answered, type Offer, type Row, rowsOf, type Sheet } from "../sheet.ts";
-import type { Scene } from "../visit.ts";
+import { formatAgeCell, formatImageCell, toServiceParams } from "../../model/index.ts";
+import { blank, bold, type Line, quiet, span, truncateLine, wrapHanging } from "../line.ts";
+import { changeCommand, serviceKeyCommands } from "../offers.ts";
+import { type KeyCommand, polledRows, type Row, type ScreenContent, toRows } from "../sheet.ts";
+import type { RenderContext } from "../visit.ts";
 
-function historyOf({ id, version, rollout }: LiveService, { visit }: Scene) {
-  return visit.feeds.polled(
+function pollHistory({ id, version, rollout }: LiveService, { screenState }: RenderContext) {
+  return screenState.feeds.polled(
     "history",
-    (client, signal) => client.call("serviceHistory", { params: paramsOf(id), signal }),
+    (client, signal) => client.call("serviceHistory", { params: toServiceParams(id), signal }),
     { everyMs: 60_000, stamp: `${version} ${rollout}` },
   );
 }
 
 const origins = { submitted: "", restart: "restart", rollback: "rollback", failed: "restored" };
 
-function headOf(
+function revisionHeader(
   { revision, createdAt, image, by, status, hasFailed }: RevisionView,
   nowMs: number,
 ): Line {
@@ -28,49 +28,55 @@ function headOf(
   ];
   return [
     bold(String(revision).padStart(3)),
-    quiet(`  ${ageText(createdAt, nowMs).padStart(4)} ago  `),
-    span(imageText(image)),
+    quiet(`  ${formatAgeCell(createdAt, nowMs).padStart(4)} ago  `),
+    span(formatImageCell(image)),
     ...notes.flatMap((note) => (note ? [blank(2), note] : [])),
   ];
 }
 
-function offersOf(service: string, { revision, changesBack }: RevisionView): readonly Offer[] {
+function revisionCommands(
+  service: string,
+  { revision, changesBack }: RevisionView,
+): readonly KeyCommand[] {
   if (changesBack === undefined) return [];
   const back = {
-    ...asksFor({ kind: "rollback", service, revision }),
+    ...changeCommand({ kind: "rollback", service, revision }),
     label: `roll back to ${revision}`,
   };
-  return [back, { ...back, verb: "open" }];
+  return [back, { ...back, action: "open" }];
 }
 
 /** Lists each revision with its changes. */
-export function historySheet(service: LiveService, scene: Scene): Sheet {
-  const { width, nowMs, mirror } = scene;
-  const rows = answered(historyOf(service, scene), width, (revisions) =>
+export function historyScreen(service: LiveService, context: RenderContext): ScreenContent {
+  const { width, nowMs, mirror } = context;
+  const rows = polledRows(pollHistory(service, context), width, (revisions) =>
     revisions.flatMap((each) =>
-      rowsOf(
+      toRows(
         [
-          headOf(each, nowMs),
-          ...each.changes.flatMap((text) => flowed([blank(7)], span(text), width)),
+          revisionHeader(each, nowMs),
+          ...each.changes.flatMap((text) => wrapHanging([blank(7)], span(text), width)),
         ],
-        { key: String(each.revision), offers: () => offersOf(service.id, each) },
+        { key: String(each.revision), commands: () => revisionCommands(service.id, each) },
       ),
     ),
   );
   return {
     rows,
-    offers: offersOfService(service.id, mirror).filter(({ verb }) => verb !== "open"),
+    commands: serviceKeyCommands(service.id, mirror).filter(({ action }) => action !== "open"),
   };
 }
 
 /** The latest revisions, one line each. */
-export function briefHistory(service: LiveService, scene: Scene): readonly Row[] {
-  return (historyOf(service, scene)?.value ?? []).slice(0, 4).map((each) => ({
+export function briefHistory(service: LiveService, context: RenderContext): readonly Row[] {
+  return (pollHistory(service, context)?.value ?? []).slice(0, 4).map((each) => ({
     key: `revision ${each.revision}`,
     draw: () =>
-      cut([...headOf(each, scene.nowMs), quiet(`  ${each.changes.join(", ")}`)], scene.width),
-    offers: () => [
-      { verb: "open", label: "history", stop: { kind: "history", service: service.id } },
+      truncateLine(
+        [...revisionHeader(each, context.nowMs), quiet(`  ${each.changes.join(", ")}`)],
+        context.width,
+      ),
+    commands: () => [
+      { action: "open", label: "history", stop: { kind: "history", service: service.id } },
     ],
   }));
 }

@@ -1,87 +1,100 @@
-import { type Live, paramsOf, taskAt } from "../../model/index.ts";
+import { resolveTaskRoute, toServiceParams, type WatchClient } from "../../model/index.ts";
 import { quiet, span } from "../line.ts";
-import { answered, type Sheet, sentence } from "../sheet.ts";
-import type { Report, Scene } from "../visit.ts";
-import { eventsSheet } from "./events.ts";
-import { historySheet } from "./history.ts";
-import { keysSheet } from "./keys.ts";
-import { logsSheet } from "./logs.ts";
-import { machineSheet } from "./machine.ts";
-import { machinesSheet } from "./machines.ts";
-import { overviewSheet } from "./overview.ts";
-import { serviceSheet } from "./service.ts";
-import { namespacesSheet, servicesSheet } from "./services.ts";
-import { taskSheet } from "./task.ts";
-import { tasksSheet } from "./tasks.ts";
-import { waitingSheet } from "./waiting.ts";
-import { whySheet } from "./why.ts";
+import { paragraph, polledRows, type ScreenContent } from "../sheet.ts";
+import type { CliReport, RenderContext } from "../visit.ts";
+import { eventsScreen } from "./events.ts";
+import { historyScreen } from "./history.ts";
+import { keysScreen } from "./keys.ts";
+import { logsScreen } from "./logs.ts";
+import { nodeScreen } from "./machine.ts";
+import { nodesScreen } from "./machines.ts";
+import { overviewScreen } from "./overview.ts";
+import { serviceScreen } from "./service.ts";
+import { namespacesScreen, servicesScreen } from "./services.ts";
+import { taskScreen } from "./task.ts";
+import { tasksScreen } from "./tasks.ts";
+import { queueScreen } from "./waiting.ts";
+import { whyScreen } from "./why.ts";
 
 /** Builds the terminal UI screen for the current route. */
-export function sheetOf(scene: Scene, { link }: Pick<Live, "link">): Sheet {
-  const { mirror, width, visit } = scene;
-  const { stop } = visit;
-  const gone = (what: string): Sheet => ({
-    rows: sentence(quiet(`The ${what} does not exist.`), width),
+export function buildScreen(
+  context: RenderContext,
+  { connection }: Pick<WatchClient, "connection">,
+): ScreenContent {
+  const { mirror, width, screenState } = context;
+  const { stop } = screenState;
+  const notFound = (what: string): ScreenContent => ({
+    rows: paragraph(quiet(`The ${what} does not exist.`), width),
   });
-  if (stop.kind === "keys") return keysSheet(scene);
+  if (stop.kind === "keys") return keysScreen(context);
   if (mirror.cluster === undefined) {
     return {
-      rows: link.kind === "disconnected" ? sentence(span(scene.typedHere(link.reason)), width) : [],
+      rows:
+        connection.kind === "disconnected"
+          ? paragraph(span(context.qualifyCommands(connection.reason)), width)
+          : [],
     };
   }
   switch (stop.kind) {
     case "overview":
-      return overviewSheet(scene);
+      return overviewScreen(context);
     case "namespaces":
-      return namespacesSheet(scene);
+      return namespacesScreen(context);
     case "services":
-      return servicesSheet(stop.namespace, scene);
+      return servicesScreen(stop.namespace, context);
     case "tasks":
-      return tasksSheet(stop.namespace, scene);
+      return tasksScreen(stop.namespace, context);
     case "machines":
-      return machinesSheet(scene);
+      return nodesScreen(context);
     case "events":
-      return eventsSheet(stop.object, scene);
+      return eventsScreen(stop.object, context);
     case "logs":
-      return logsSheet(stop, scene);
+      return logsScreen(stop, context);
     case "waiting":
-      return waitingSheet(scene);
+      return queueScreen(context);
     case "details":
     case "doctor":
-      return reportSheet(stop, scene);
+      return reportScreen(stop, context);
     case "machine": {
       const node = mirror.nodeNamed(stop.name);
-      return node ? machineSheet(node, scene) : gone(`node ${stop.name}`);
+      return node ? nodeScreen(node, context) : notFound(`node ${stop.name}`);
     }
     case "task": {
-      const task = taskAt(stop, mirror.tasksOf(stop.service));
-      return task ? taskSheet(task, scene) : gone(`task ${stop.name}`);
+      const task = resolveTaskRoute(stop, mirror.tasksOf(stop.service));
+      return task ? taskScreen(task, context) : notFound(`task ${stop.name}`);
     }
     default: {
       if (stop.kind === "why" && stop.at !== undefined) {
         const object = stop.task
-          ? `${paramsOf(stop.service).namespace}/${stop.task}`
+          ? `${toServiceParams(stop.service).namespace}/${stop.task}`
           : stop.service;
-        return reportSheet({ kind: "then", object, at: stop.at }, scene);
+        return reportScreen({ kind: "then", object, at: stop.at }, context);
       }
       const service = mirror.services.get(stop.service);
-      if (service === undefined) return gone(`service ${stop.service}`);
-      if (stop.kind === "why") return whySheet(service, stop.task, scene);
-      return stop.kind === "history" ? historySheet(service, scene) : serviceSheet(service, scene);
+      if (service === undefined) return notFound(`service ${stop.service}`);
+      if (stop.kind === "why") return whyScreen(service, stop.task, context);
+      return stop.kind === "history"
+        ? historyScreen(service, context)
+        : serviceScreen(service, context);
     }
   }
 }
 
 /** The doctor makes every node test its disk and links, so it is not rerun while the user reads. */
-function reportSheet(report: Report, { visit, width, report: ask }: Scene): Sheet {
+function reportScreen(
+  report: CliReport,
+  { screenState, width, report: load }: RenderContext,
+): ScreenContent {
   const everyMs = report.kind === "details" ? 5_000 : 3_600_000;
-  const polled = visit.feeds.polled("report", (_, signal) => ask(report, signal), { everyMs });
+  const polled = screenState.feeds.polled("report", (_, signal) => load(report, signal), {
+    everyMs,
+  });
   return {
-    rows: answered(polled, width, (text) =>
+    rows: polledRows(polled, width, (text) =>
       text
         .trimEnd()
         .split("\n")
-        .flatMap((line) => sentence(span(line), width)),
+        .flatMap((line) => paragraph(span(line), width)),
     ),
   };
 }

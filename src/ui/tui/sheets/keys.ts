@@ -1,8 +1,8 @@
-import { bindings, type Mark, marks, verbs } from "../../model/index.ts";
-import { markOf } from "../glyphs.ts";
-import { blank, bold, type Line, lengthOf, span } from "../line.ts";
-import { rowsOf, type Sheet } from "../sheet.ts";
-import type { Scene } from "../visit.ts";
+import { keyActions, keyBindings, type Mark, taskMarks } from "../../model/index.ts";
+import { markGlyph } from "../glyphs.ts";
+import { blank, bold, type Line, lineWidth, span } from "../line.ts";
+import { type ScreenContent, toRows } from "../sheet.ts";
+import type { RenderContext } from "../visit.ts";
 
 const columnWidth = 26;
 
@@ -11,7 +11,9 @@ function entry(keys: string, label: string, keysWidth: number): Line {
 }
 
 function group(title: string, name: string): readonly Line[] {
-  const members = verbs.map((verb) => bindings[verb]).filter((each) => each.group === name);
+  const members = keyActions
+    .map((action) => keyBindings[action])
+    .filter((each) => each.group === name);
   const keysWidth = Math.max(...members.map(({ keys: [key = ""] }) => key.length)) + 2;
   const lines = members.flatMap(({ keys: [key = ""], label }) =>
     label.split("; ").map((part, index) => entry(index === 0 ? key : "", part, keysWidth)),
@@ -20,9 +22,9 @@ function group(title: string, name: string): readonly Line[] {
 }
 
 /** The help screen for `?`: three columns that fit an 80 by 24 terminal. */
-export function keysSheet({ width }: Scene): Sheet {
-  const legend = Object.entries(marks).map(([mark, { text }]) => [
-    markOf(mark as Mark),
+export function keysScreen({ width }: RenderContext): ScreenContent {
+  const legend = Object.entries(taskMarks).map(([mark, { text }]) => [
+    markGlyph(mark as Mark),
     blank(1),
     span(text),
   ]);
@@ -32,12 +34,12 @@ export function keysSheet({ width }: Scene): Sheet {
     [...group("Change (confirms first)", "change"), [], [bold("Tasks")], ...legend],
   ];
   if (width < columns.length * columnWidth)
-    return { rows: rowsOf(columns.flatMap((lines) => [...lines, []])) };
+    return { rows: toRows(columns.flatMap((lines) => [...lines, []])) };
   const height = Math.max(...columns.map(({ length }) => length));
   return {
-    rows: rowsOf(
+    rows: toRows(
       Array.from({ length: height }, (_, y) =>
-        columns.flatMap(({ [y]: line = [] }) => [...line, blank(columnWidth - lengthOf(line))]),
+        columns.flatMap(({ [y]: line = [] }) => [...line, blank(columnWidth - lineWidth(line))]),
       ),
     ),
   };

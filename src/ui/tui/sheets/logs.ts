@@ -1,68 +1,84 @@
 // The logs screen, and the log tail of other screens.
 
-import { namesText, type Verb } from "../../model/index.ts";
-import type { Logs, LogsPlace } from "../feeds.ts";
+import { formatSortedNames, type KeyAction } from "../../model/index.ts";
+import type { Logs, LogsRoute } from "../feeds.ts";
 import { quiet, span } from "../line.ts";
-import { type LogLook, LogPane } from "../log-pane.ts";
-import { type Row, row, rowsOf, type Sheet, sentence } from "../sheet.ts";
-import type { Scene } from "../visit.ts";
+import { type LogLayout, LogPane } from "../log-pane.ts";
+import { paragraph, type Row, row, type ScreenContent, toRows } from "../sheet.ts";
+import type { RenderContext } from "../visit.ts";
 
 /** The initial number of lines, divided among the tasks. */
-const pastLines = 5_000;
+const initialLines = 5_000;
 
-function namesOf({ objects, namespace }: LogsPlace): LogLook["names"] {
+function chooseNameDetail({ objects, namespace }: LogsRoute): LogLayout["names"] {
   const parts = objects.map((object) => object.split("/"));
   if (parts.length === 1 && parts[0]?.length === 3) return "none";
   const namespaces = new Set(parts.map(([first]) => first));
   return namespaces.size === 1 || namespace !== undefined ? "task" : "namespace";
 }
 
-function opened(place: LogsPlace, scene: Scene) {
-  const { mirror, visit, width, nowMs } = scene;
-  const tasks = place.objects.reduce(
+function openLogs(route: LogsRoute, context: RenderContext) {
+  const { mirror, screenState, width, nowMs } = context;
+  const tasks = route.objects.reduce(
     (sum, object) => sum + Math.max(1, mirror.tasksOf(object).length),
-    place.objects.length === 0 ? mirror.tasks.all.length : 0,
+    route.objects.length === 0 ? mirror.tasks.all.length : 0,
   );
-  const logs = visit.feeds.logs(place, Math.ceil(pastLines / Math.max(1, tasks)), visit.filter);
-  const notes = notesOf(logs, scene);
-  const height = Math.max(1, scene.height - notes.length);
-  const look: LogLook = { width, height, nowMs, names: namesOf(place), match: visit.filter };
-  return { lines: logs.lines, notes, look };
+  const logs = screenState.feeds.logs(
+    route,
+    Math.ceil(initialLines / Math.max(1, tasks)),
+    screenState.filter,
+  );
+  const notes = warningRows(logs, context);
+  const height = Math.max(1, context.height - notes.length);
+  const layout: LogLayout = {
+    width,
+    height,
+    nowMs,
+    names: chooseNameDetail(route),
+    match: screenState.filter,
+  };
+  return { lines: logs.lines, notes, layout };
 }
 
-function notesOf({ lines, broken }: Logs, { width, typedHere }: Scene): readonly Row[] {
-  const missing = `Logs of unreachable nodes are missing: ${namesText(lines.missing)}`;
-  return [broken, lines.missing.size > 0 ? missing : undefined].flatMap((text) =>
-    text === undefined ? [] : sentence(span(typedHere(text), "warning"), width),
+function warningRows(
+  { lines, error }: Logs,
+  { width, qualifyCommands }: RenderContext,
+): readonly Row[] {
+  const missing = `Logs of unreachable nodes are missing: ${formatSortedNames(lines.missing)}`;
+  return [error, lines.missing.size > 0 ? missing : undefined].flatMap((text) =>
+    text === undefined ? [] : paragraph(span(qualifyCommands(text), "warning"), width),
   );
 }
 
 /** Returns only the visible rows, since the log pane scrolls instead of the cursor. */
-export function logsSheet(place: LogsPlace, scene: Scene): Sheet {
-  const { lines, notes, look } = opened(place, scene);
-  const nothing = look.match === "" ? "No log lines yet." : `No lines with "${look.match}" yet.`;
+export function logsScreen(route: LogsRoute, context: RenderContext): ScreenContent {
+  const { lines, notes, layout } = openLogs(route, context);
+  const emptyText =
+    layout.match === "" ? "No log lines yet." : `No lines with "${layout.match}" yet.`;
   // Unreachable logs are not known to be empty.
-  const none = notes.length === 0 ? [row(quiet(nothing))] : [];
-  const rows = lines.all.length === 0 ? none : rowsOf(scene.visit.pane.draw(lines, look));
+  const none = notes.length === 0 ? [row(quiet(emptyText))] : [];
+  const rows = lines.all.length === 0 ? none : toRows(context.screenState.pane.draw(lines, layout));
   return { rows: [...notes, ...rows] };
 }
 
 /** Returns false if the log pane does not handle the action. */
-export function moveInLogs(verb: Verb, scene: Scene): boolean {
-  const { stop, pane } = scene.visit;
+export function moveInLogs(action: KeyAction, context: RenderContext): boolean {
+  const { stop, pane } = context.screenState;
   if (stop.kind !== "logs") return false;
-  const { lines, look } = opened(stop, scene);
-  return pane.press(verb, lines, look);
+  const { lines, layout } = openLogs(stop, context);
+  return pane.press(action, lines, layout);
 }
 
 /** The last lines of a log, for the bottom of another screen. */
-export function lastLines(
-  place: LogsPlace,
+export function logTailRows(
+  route: LogsRoute,
   height: number,
-  { visit, width, nowMs }: Scene,
+  { screenState, width, nowMs }: RenderContext,
 ): readonly Row[] {
   const pane = new LogPane();
   pane.isWrapped = false;
-  const { lines } = visit.feeds.logs(place, height);
-  return rowsOf(pane.draw(lines, { width, height, nowMs, names: namesOf(place), match: "" }));
+  const { lines } = screenState.feeds.logs(route, height);
+  return toRows(
+    pane.draw(lines, { width, height, nowMs, names: chooseNameDetail(route), match: "" }),
+  );
 }

@@ -1,32 +1,36 @@
 // The detail screen of a node.
 
 import type { LiveNode } from "../../../api/contract/index.ts";
-import { machineState, sizeText } from "../../model/index.ts";
-import { blank, bold, type Line, quiet, said, span } from "../line.ts";
-import { offersOfMachine } from "../offers.ts";
-import { facts, gap, row, type Sheet, section } from "../sheet.ts";
-import type { Scene } from "../visit.ts";
-import { attentionRows } from "./attention.ts";
-import { beside } from "./beside.ts";
+import { describeNodeState, formatSizeCell } from "../../model/index.ts";
+import { blank, bold, type Line, phraseSpan, quiet, span } from "../line.ts";
+import { nodeKeyCommands } from "../offers.ts";
+import { gap, propertyRows, row, type ScreenContent, section } from "../sheet.ts";
+import type { RenderContext } from "../visit.ts";
+import { alertRows } from "./attention.ts";
+import { splitLayout } from "./beside.ts";
 import { chartRows } from "./charts.ts";
-import { latelyRows } from "./events.ts";
-import { loadsOf } from "./machines.ts";
+import { recentEventRows } from "./events.ts";
+import { describeNodeLoad } from "./machines.ts";
 import { taskRows } from "./tasks.ts";
 
-export function machineSheet(node: LiveNode, whole: Scene): Sheet {
-  const { mirror, visit } = whole;
+export function nodeScreen(node: LiveNode, outer: RenderContext): ScreenContent {
+  const { mirror, screenState } = outer;
   const { id, name, role, address, version, labels } = node;
   const object = `node/${name}`;
-  const figures = visit.feeds.figures({ of: ["tasks", "nodes"], node: name });
-  const detail = visit.feeds.polled(
+  const metrics = screenState.feeds.metrics({ of: ["tasks", "nodes"], node: name });
+  const detail = screenState.feeds.polled(
     "node",
     (client, signal) => client.call("getNode", { params: { node: id }, signal }),
     { everyMs: 5_000, stamp: node.eligibility },
   )?.value;
-  const main = (scene: Scene): Sheet => {
-    const { rows, count } = taskRows({ services: [], tasks: mirror.tasksOn(name) }, figures, scene);
-    const needs = attentionRows(mirror.attentionOf(object), scene);
-    const loads = loadsOf(node, figures);
+  const main = (context: RenderContext): ScreenContent => {
+    const { rows, count } = taskRows(
+      { services: [], tasks: mirror.tasksOn(name) },
+      metrics,
+      context,
+    );
+    const alerts = alertRows(mirror.alertsOf(object), context);
+    const loads = describeNodeLoad(node, metrics);
     const load = ({ bar, used, reserved }: typeof loads.cpu): Line => [
       ...bar(20),
       span(`  ${used} used, ${reserved} reserved`),
@@ -35,16 +39,23 @@ export function machineSheet(node: LiveNode, whole: Scene): Sheet {
     return {
       rows: [
         {
-          ...row(bold(name), blank(2), said(machineState(node, mirror)), quiet(`  ${role}`)),
+          ...row(
+            bold(name),
+            blank(2),
+            phraseSpan(describeNodeState(node, mirror)),
+            quiet(`  ${role}`),
+          ),
           key: "node",
         },
-        ...facts(
+        ...propertyRows(
           [
             ["CPU", load(loads.cpu)],
             ["memory", load(loads.memory)],
             [
               "disk",
-              disk ? `${sizeText(disk.usedBytes)} of ${sizeText(disk.capacityBytes)} used` : "",
+              disk
+                ? `${formatSizeCell(disk.usedBytes)} of ${formatSizeCell(disk.capacityBytes)} used`
+                : "",
             ],
             ["address", address],
             ["version", [version, runtime, platform].filter(Boolean).join(", ")],
@@ -56,18 +67,20 @@ export function machineSheet(node: LiveNode, whole: Scene): Sheet {
             ],
             ...pending.map((reason) => ["pending", span(reason, "warning")] as const),
           ],
-          scene.width,
+          context.width,
         ),
-        ...(needs.length > 0 ? [gap, ...needs] : []),
+        ...(alerts.length > 0 ? [gap, ...alerts] : []),
         ...(rows.length > 0 ? [gap, ...rows] : []),
-        ...chartRows(visit.feeds.history(object), {
-          width: scene.width,
-          now: figures.of(object) ?? {},
+        ...chartRows(screenState.feeds.history(object), {
+          width: context.width,
+          now: metrics.get(object) ?? {},
         }),
       ],
-      offers: offersOfMachine(node),
+      commands: nodeKeyCommands(node),
       count,
     };
   };
-  return beside(whole, main, (scene) => section("Recent events", latelyRows(object, scene)));
+  return splitLayout(outer, main, (context) =>
+    section("Recent events", recentEventRows(object, context)),
+  );
 }

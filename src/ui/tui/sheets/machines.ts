@@ -2,20 +2,20 @@
 
 import type { LiveNode } from "../../../api/contract/index.ts";
 import {
-  coresText,
-  cpuUseText,
-  type FigureIndex,
-  isMachineTroubled,
-  machineState,
-  searched,
-  sizeText,
+  describeNodeState,
+  formatCoresCell,
+  formatCpuUseCell,
+  formatSizeCell,
+  hasNodeProblem,
+  type MetricsIndex,
+  searchableText,
 } from "../../model/index.ts";
 import { loadBar } from "../glyphs.ts";
-import { blank, type Line, quiet, said, span } from "../line.ts";
-import { offersOfMachine } from "../offers.ts";
-import { gap, type Row, row, type Sheet } from "../sheet.ts";
+import { blank, type Line, phraseSpan, quiet, span } from "../line.ts";
+import { nodeKeyCommands } from "../offers.ts";
+import { gap, type Row, row, type ScreenContent } from "../sheet.ts";
 import { table } from "../table.ts";
-import type { Scene } from "../visit.ts";
+import type { RenderContext } from "../visit.ts";
 
 type Load = {
   readonly bar: (width: number) => Line;
@@ -24,54 +24,54 @@ type Load = {
 };
 
 /** Shows both used and reserved amounts, since an idle node can be fully reserved. */
-export function loadsOf(
+export function describeNodeLoad(
   { name, cpu, memory }: LiveNode,
-  figures: FigureIndex,
+  metrics: MetricsIndex,
 ): Readonly<Record<"cpu" | "memory", Load>> {
-  const { cpuMillis, memoryBytes } = figures.of(`node/${name}`) ?? {};
+  const { cpuMillis, memoryBytes } = metrics.get(`node/${name}`) ?? {};
   const bar =
     (used: number | null | undefined, reserved: number, capacity: number) => (width: number) =>
       loadBar({ used: used ?? 0, reserved, capacity }, width);
   return {
     cpu: {
       bar: bar(cpuMillis, cpu.reservedMillis, cpu.capacityMillis),
-      used: cpuUseText(cpuMillis),
-      reserved: `${coresText(cpu.reservedMillis)} of ${coresText(cpu.capacityMillis)}`,
+      used: formatCpuUseCell(cpuMillis),
+      reserved: `${formatCoresCell(cpu.reservedMillis)} of ${formatCoresCell(cpu.capacityMillis)}`,
     },
     memory: {
       bar: bar(memoryBytes, memory.reservedBytes, memory.capacityBytes),
-      used: sizeText(memoryBytes),
-      reserved: `${memory.reservedBytes === 0 ? 0 : sizeText(memory.reservedBytes)} of ${sizeText(memory.capacityBytes)}`,
+      used: formatSizeCell(memoryBytes),
+      reserved: `${memory.reservedBytes === 0 ? 0 : formatSizeCell(memory.reservedBytes)} of ${formatSizeCell(memory.capacityBytes)}`,
     },
   };
 }
 
-export function keptMachines({ visit, mirror }: Scene): readonly LiveNode[] {
-  return visit.kept(
+export function filterNodes({ screenState, mirror }: RenderContext): readonly LiveNode[] {
+  return screenState.filterItems(
     mirror.nodes.all,
-    (node) => searched.machine(node, mirror),
-    (node) => isMachineTroubled(node, mirror),
+    (node) => searchableText.node(node, mirror),
+    (node) => hasNodeProblem(node, mirror),
   );
 }
 
-export function machineRows(
+export function nodeRows(
   nodes: readonly LiveNode[],
-  figures: FigureIndex,
-  { mirror, visit, width }: Scene,
+  metrics: MetricsIndex,
+  { mirror, screenState, width }: RenderContext,
 ): readonly Row[] {
   const used = (what: "cpu" | "memory") => (node: LiveNode) => {
-    const { bar, used: text } = loadsOf(node, figures)[what];
+    const { bar, used: text } = describeNodeLoad(node, metrics)[what];
     return [...bar(width < 100 ? 6 : 12), span(text.padStart(5))];
   };
   const reserved = (what: "cpu" | "memory") => (node: LiveNode) => [
-    span(loadsOf(node, figures)[what].reserved),
+    span(describeNodeLoad(node, metrics)[what].reserved),
   ];
   const labels = (node: LiveNode) => Object.entries(node.labels).map((pair) => pair.join("="));
   return table(
-    visit.sorted(nodes, ({ name }) => figures.of(`node/${name}`)),
+    screenState.sortItems(nodes, ({ name }) => metrics.get(`node/${name}`)),
     {
       width,
-      widths: visit.widthsOf("nodes"),
+      widths: screenState.widthsOf("nodes"),
       columns: [
         {
           heading: "  NODE",
@@ -81,27 +81,41 @@ export function machineRows(
             quiet(role === "leader" ? " leader" : ""),
           ],
         },
-        { heading: "STATE", least: 10, cell: (node) => [said(machineState(node, mirror))] },
-        { heading: "TASKS", spare: 6, side: "right", cell: ({ tasks }) => [span(String(tasks))] },
+        {
+          heading: "STATE",
+          minWidth: 10,
+          cell: (node) => [phraseSpan(describeNodeState(node, mirror))],
+        },
+        {
+          heading: "TASKS",
+          dropOrder: 6,
+          side: "right",
+          cell: ({ tasks }) => [span(String(tasks))],
+        },
         { heading: "CPU USED", cell: used("cpu") },
-        { heading: "RESERVED", spare: 5, side: "right", cell: reserved("cpu") },
+        { heading: "RESERVED", dropOrder: 5, side: "right", cell: reserved("cpu") },
         { heading: "MEMORY USED", cell: used("memory") },
-        { heading: " RESERVED", spare: 5, side: "right", cell: reserved("memory") },
-        { heading: "ROLE", spare: 3, cell: ({ role }) => [quiet(role)] },
-        { heading: "ADDRESS", spare: 2, cell: ({ address }) => [quiet(address)] },
-        { heading: "VERSION", spare: 1, cell: ({ version }) => [quiet(version)] },
-        { heading: "LABELS", spare: 0, least: 16, cell: (node) => [quiet(labels(node).join(" "))] },
+        { heading: " RESERVED", dropOrder: 5, side: "right", cell: reserved("memory") },
+        { heading: "ROLE", dropOrder: 3, cell: ({ role }) => [quiet(role)] },
+        { heading: "ADDRESS", dropOrder: 2, cell: ({ address }) => [quiet(address)] },
+        { heading: "VERSION", dropOrder: 1, cell: ({ version }) => [quiet(version)] },
+        {
+          heading: "LABELS",
+          dropOrder: 0,
+          minWidth: 16,
+          cell: (node) => [quiet(labels(node).join(" "))],
+        },
       ],
-      about: (node) => ({ key: `node ${node.id}`, offers: () => offersOfMachine(node) }),
+      rowOptions: (node) => ({ key: `node ${node.id}`, commands: () => nodeKeyCommands(node) }),
     },
   );
 }
 
-export function machinesSheet(scene: Scene): Sheet {
-  const shown = keptMachines(scene);
-  const rows = machineRows(shown, scene.visit.feeds.figures({ of: ["nodes"] }), scene);
+export function nodesScreen(context: RenderContext): ScreenContent {
+  const shown = filterNodes(context);
+  const rows = nodeRows(shown, context.screenState.feeds.metrics({ of: ["nodes"] }), context);
   return {
     rows: [...rows, gap, row(blank(2), span("█"), quiet(" used  ▒ reserved  · free"))],
-    count: { shown: shown.length, all: scene.mirror.nodes.all.length },
+    count: { shown: shown.length, all: context.mirror.nodes.all.length },
   };
 }

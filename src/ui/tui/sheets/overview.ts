@@ -1,54 +1,59 @@
 import { pluralize } from "../../../lib/index.ts";
-import { firstService } from "../../model/index.ts";
+import { firstServiceHint } from "../../model/index.ts";
 import { bold, quiet, span } from "../line.ts";
-import { leadsTo } from "../offers.ts";
-import { gap, type Row, row, type Sheet, section } from "../sheet.ts";
-import type { Scene } from "../visit.ts";
-import { attentionRows } from "./attention.ts";
-import { beside } from "./beside.ts";
-import { briefRows } from "./events.ts";
-import { keptMachines, machineRows } from "./machines.ts";
-import { keptServices, serviceRows } from "./services.ts";
+import { navigateCommand } from "../offers.ts";
+import { gap, type Row, row, type ScreenContent, section } from "../sheet.ts";
+import type { RenderContext } from "../visit.ts";
+import { alertRows } from "./attention.ts";
+import { splitLayout } from "./beside.ts";
+import { briefEventRows } from "./events.ts";
+import { filterNodes, nodeRows } from "./machines.ts";
+import { filterServices, serviceRows } from "./services.ts";
 
 /** The overview screen: alerts, if there are any, then services, nodes and recent events. */
-export function overviewSheet(whole: Scene): Sheet {
-  const { mirror, visit } = whole;
-  const figures = visit.feeds.figures({ of: ["services", "nodes"] });
-  const main = (scene: Scene): Sheet => {
-    const needs = visit.kept(mirror.attention.all, ({ object, cause }) => `${object} ${cause}`);
-    const above = [...attentionRows(needs, scene), ...waitingRows(scene)];
+export function overviewScreen(outer: RenderContext): ScreenContent {
+  const { mirror, screenState } = outer;
+  const metrics = screenState.feeds.metrics({ of: ["services", "nodes"] });
+  const main = (context: RenderContext): ScreenContent => {
+    const alerts = screenState.filterItems(
+      mirror.alerts.all,
+      ({ object, cause }) => `${object} ${cause}`,
+    );
+    const above = [...alertRows(alerts, context), ...queueRows(context)];
     const { length } = mirror.services.all;
-    const services = keptServices(mirror.services.all, figures, scene);
+    const services = filterServices(mirror.services.all, metrics, context);
     const below =
       length === 0
-        ? [row(span(`${firstService.text} `), bold(firstService.command))]
-        : serviceRows(services, figures, scene);
+        ? [row(span(`${firstServiceHint.text} `), bold(firstServiceHint.command))]
+        : serviceRows(services, metrics, context);
     return {
       rows: [...above, ...(above.length > 0 ? [gap] : []), ...below],
       count: { shown: services.length, all: length },
     };
   };
-  const side = (scene: Scene) => {
-    const machines = keptMachines(scene);
-    const isNarrowed = visit.filter !== "" || visit.isProblemsOnly;
-    const events = isNarrowed ? [] : mirror.events.all.slice(0, scene.width < whole.width ? 40 : 8);
+  const side = (context: RenderContext) => {
+    const nodes = filterNodes(context);
+    const isFiltered = screenState.filter !== "" || screenState.isProblemsOnly;
+    const events = isFiltered
+      ? []
+      : mirror.events.all.slice(0, context.width < outer.width ? 40 : 8);
     return [
-      ...(machines.length === 0 ? [] : [gap, ...machineRows(machines, figures, scene)]),
-      ...section("Recent events", briefRows(events, scene)),
+      ...(nodes.length === 0 ? [] : [gap, ...nodeRows(nodes, metrics, context)]),
+      ...section("Recent events", briefEventRows(events, context)),
     ];
   };
-  return beside(whole, main, side);
+  return splitLayout(outer, main, side);
 }
 
-function waitingRows({ mirror }: Scene): readonly Row[] {
-  const { length } = mirror.intents.all;
+function queueRows({ mirror }: RenderContext): readonly Row[] {
+  const { length } = mirror.queuedChanges.all;
   if (length === 0) return [];
   const text = `▲ ${pluralize(length, "change")} queued`;
   return [
     {
-      ...row(span(text, "warning"), quiet(`  ${mirror.intents.all[0]?.change}`)),
+      ...row(span(text, "warning"), quiet(`  ${mirror.queuedChanges.all[0]?.change}`)),
       key: "waiting",
-      offers: () => [leadsTo("open", { kind: "waiting" })],
+      commands: () => [navigateCommand("open", { kind: "waiting" })],
     },
   ];
 }

@@ -1,71 +1,81 @@
 // The detail screen of a service.
 
 import type { LiveService } from "../../../api/contract/index.ts";
-import { ageText, imageText, mostMarks, needsOf, serviceState } from "../../model/index.ts";
-import { blank, bold, quiet, said, span } from "../line.ts";
-import { offersOfService } from "../offers.ts";
-import { facts, gap, type Row, row, type Sheet, section } from "../sheet.ts";
-import type { Scene } from "../visit.ts";
-import { attentionRows } from "./attention.ts";
-import { beside } from "./beside.ts";
+import {
+  describeServiceState,
+  findServiceAlerts,
+  formatAgeCell,
+  formatImageCell,
+  maxMarks,
+} from "../../model/index.ts";
+import { blank, bold, phraseSpan, quiet, span } from "../line.ts";
+import { serviceKeyCommands } from "../offers.ts";
+import { gap, propertyRows, type Row, row, type ScreenContent, section } from "../sheet.ts";
+import type { RenderContext } from "../visit.ts";
+import { alertRows } from "./attention.ts";
+import { splitLayout } from "./beside.ts";
 import { chartRows } from "./charts.ts";
-import { latelyRows } from "./events.ts";
+import { recentEventRows } from "./events.ts";
 import { briefHistory } from "./history.ts";
-import { lastLines } from "./logs.ts";
+import { logTailRows } from "./logs.ts";
 import { tasksLine } from "./services.ts";
 import { taskRows } from "./tasks.ts";
 
-export function serviceSheet(service: LiveService, whole: Scene): Sheet {
-  const { mirror, visit } = whole;
+export function serviceScreen(service: LiveService, outer: RenderContext): ScreenContent {
+  const { mirror, screenState } = outer;
   const { id, namespace, name, updatedAt } = service;
   const tasks = mirror.tasksOf(id);
-  const main = (scene: Scene): Sheet => {
-    const figures = visit.feeds.figures({ of: ["tasks", "services"], namespace, service: name });
-    const { rows, count } = taskRows({ services: [service], tasks }, figures, scene);
-    const needs = attentionRows(needsOf(id, mirror), scene);
-    const history = visit.feeds.history(`service/${id}`);
+  const main = (context: RenderContext): ScreenContent => {
+    const metrics = screenState.feeds.metrics({
+      of: ["tasks", "services"],
+      namespace,
+      service: name,
+    });
+    const { rows, count } = taskRows({ services: [service], tasks }, metrics, context);
+    const alerts = alertRows(findServiceAlerts(id, mirror), context);
+    const history = screenState.feeds.history(`service/${id}`);
     // Each task needs its own stream, so a large service shows logs only on request.
-    const isFew = tasks.length <= mostMarks;
+    const isFew = tasks.length <= maxMarks;
     return {
       rows: [
-        ...headRows(service, scene),
-        ...(needs.length > 0 ? [gap, ...needs] : []),
+        ...headerRows(service, context),
+        ...(alerts.length > 0 ? [gap, ...alerts] : []),
         ...(rows.length > 0 ? [gap, ...rows] : []),
         ...chartRows(history, {
-          width: scene.width,
+          width: context.width,
           changedAt: updatedAt,
-          now: figures.of(`service/${id}`) ?? {},
+          now: metrics.get(`service/${id}`) ?? {},
         }),
         ...section(
           "Recent logs",
-          isFew ? lastLines({ kind: "logs", objects: [id] }, 6, scene) : [],
+          isFew ? logTailRows({ kind: "logs", objects: [id] }, 6, context) : [],
         ),
       ],
-      offers: offersOfService(id, mirror),
+      commands: serviceKeyCommands(id, mirror),
       count,
     };
   };
-  return beside(whole, main, (scene) => [
-    ...section("Revisions", briefHistory(service, scene)),
-    ...section("Recent events", latelyRows(id, scene)),
+  return splitLayout(outer, main, (context) => [
+    ...section("Revisions", briefHistory(service, context)),
+    ...section("Recent events", recentEventRows(id, context)),
   ]);
 }
 
-function headRows(service: LiveService, scene: Scene): readonly Row[] {
+function headerRows(service: LiveService, context: RenderContext): readonly Row[] {
   const { id, revision, image, endpoints, updatedAt } = service;
-  const { note } = serviceState(service, scene.mirror, scene.nowMs);
+  const { note } = describeServiceState(service, context.mirror, context.nowMs);
   return [
     {
-      ...row(bold(id), blank(2), ...tasksLine(service, scene), blank(2), said(note)),
+      ...row(bold(id), blank(2), ...tasksLine(service, context), blank(2), phraseSpan(note)),
       key: "service",
     },
-    ...facts(
+    ...propertyRows(
       [
-        ["revision", span(`${revision}, ${imageText(image)}`)],
+        ["revision", span(`${revision}, ${formatImageCell(image)}`)],
         ["endpoints", endpoints.join("  ")],
-        ["updated", quiet(`${ageText(updatedAt, scene.nowMs)} ago`)],
+        ["updated", quiet(`${formatAgeCell(updatedAt, context.nowMs)} ago`)],
       ],
-      scene.width,
+      context.width,
     ),
   ];
 }

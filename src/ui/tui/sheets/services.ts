@@ -3,129 +3,141 @@
 import type { LiveService } from "../../../api/contract/index.ts";
 import { pluralize } from "../../../lib/index.ts";
 import {
-  ageText,
-  cpuUseText,
-  type FigureIndex,
-  imageText,
-  isServiceTroubled,
-  marksOf,
+  describeServiceState,
+  formatAgeCell,
+  formatCpuUseCell,
+  formatImageCell,
+  formatRateCell,
+  formatSizeCell,
+  hasServiceProblem,
+  listTaskMarks,
+  type MetricsIndex,
   namespaceRows,
-  rateText,
-  searched,
-  serviceState,
-  sizeText,
+  searchableText,
 } from "../../model/index.ts";
 import { marksLine, severityMark } from "../glyphs.ts";
-import { blank, type Line, quiet, said, span } from "../line.ts";
-import { leadsTo, offersOfService } from "../offers.ts";
-import type { Row, Sheet } from "../sheet.ts";
+import { blank, type Line, phraseSpan, quiet, span } from "../line.ts";
+import { navigateCommand, serviceKeyCommands } from "../offers.ts";
+import type { Row, ScreenContent } from "../sheet.ts";
 import { table } from "../table.ts";
-import type { Scene } from "../visit.ts";
+import type { RenderContext } from "../visit.ts";
 
-export function keptServices(
+export function filterServices(
   all: readonly LiveService[],
-  figures: FigureIndex,
-  { visit, mirror }: Scene,
+  metrics: MetricsIndex,
+  { screenState, mirror }: RenderContext,
 ) {
-  return visit.kept(
+  return screenState.filterItems(
     all,
-    (service) => searched.service(service, mirror),
-    (service) => isServiceTroubled(service, mirror, figures),
+    (service) => searchableText.service(service, mirror),
+    (service) => hasServiceProblem(service, mirror, metrics),
   );
 }
 
 /** `■✗◌ 1 of 3` */
-export function tasksLine(service: LiveService, { mirror, nowMs }: Scene, room?: number): Line {
-  const { count } = serviceState(service, mirror, nowMs);
-  return [...marksLine(marksOf(service, mirror), room), blank(1), said(count)];
+export function tasksLine(
+  service: LiveService,
+  { mirror, nowMs }: RenderContext,
+  markLimit?: number,
+): Line {
+  const { count } = describeServiceState(service, mirror, nowMs);
+  return [...marksLine(listTaskMarks(service, mirror), markLimit), blank(1), phraseSpan(count)];
 }
 
 export function serviceRows(
   services: readonly LiveService[],
-  figures: FigureIndex,
-  scene: Scene,
+  metrics: MetricsIndex,
+  context: RenderContext,
 ): readonly Row[] {
-  const { mirror, nowMs, visit, width } = scene;
-  const of = ({ id }: LiveService) => figures.of(`service/${id}`);
+  const { mirror, nowMs, screenState, width } = context;
+  const metricsFor = ({ id }: LiveService) => metrics.get(`service/${id}`);
   const name = ({ id, namespace, name }: LiveService): Line => {
-    const [worst] = mirror.attentionOf(`service/${id}`);
+    const [worst] = mirror.alertsOf(`service/${id}`);
     return [worst ? severityMark(worst.severity) : blank(1), quiet(` ${namespace}/`), span(name)];
   };
   const requests = (service: LiveService): Line => {
-    const rate = of(service)?.requestsPerSecond ?? null;
-    const tone = figures.failing.has(service.id) ? "broken" : "plain";
-    return rate === null ? [] : [span(rateText(rate), tone)];
+    const rate = metricsFor(service)?.requestsPerSecond ?? null;
+    const tone = metrics.failing.has(service.id) ? "broken" : "plain";
+    return rate === null ? [] : [span(formatRateCell(rate), tone)];
   };
   const state = (service: LiveService): Line => {
-    const { note } = serviceState(service, mirror, nowMs);
-    const failing = figures.failing.get(service.id);
-    if (failing === undefined) return [said(note)];
-    return [said(note), span(note.text && ", "), span(failing, "broken")];
+    const { note } = describeServiceState(service, mirror, nowMs);
+    const failing = metrics.failing.get(service.id);
+    if (failing === undefined) return [phraseSpan(note)];
+    return [phraseSpan(note), span(note.text && ", "), span(failing, "broken")];
   };
-  return table(visit.sorted(services, of), {
+  return table(screenState.sortItems(services, metricsFor), {
     width,
-    widths: visit.widthsOf("services"),
+    widths: screenState.widthsOf("services"),
     columns: [
       { heading: "  SERVICE", cell: name },
-      { heading: "TASKS", cell: (each) => tasksLine(each, scene, width < 100 ? 8 : 16) },
-      { heading: "STATE", least: 20, cell: state },
-      { heading: "IMAGE", spare: 3, least: 20, cell: ({ image }) => [span(imageText(image))] },
+      { heading: "TASKS", cell: (each) => tasksLine(each, context, width < 100 ? 8 : 16) },
+      { heading: "STATE", minWidth: 20, cell: state },
+      {
+        heading: "IMAGE",
+        dropOrder: 3,
+        minWidth: 20,
+        cell: ({ image }) => [span(formatImageCell(image))],
+      },
       {
         heading: "ENDPOINTS",
-        spare: 2,
-        least: 16,
+        dropOrder: 2,
+        minWidth: 16,
         cell: (each) => [quiet(each.endpoints.join(" "))],
       },
-      { heading: "REQ/S", spare: 4, side: "right", cell: requests },
+      { heading: "REQ/S", dropOrder: 4, side: "right", cell: requests },
       {
         heading: "CPU",
-        spare: 6,
+        dropOrder: 6,
         side: "right",
-        cell: (each) => [span(cpuUseText(of(each)?.cpuMillis))],
+        cell: (each) => [span(formatCpuUseCell(metricsFor(each)?.cpuMillis))],
       },
       {
         heading: "MEMORY",
-        spare: 5,
+        dropOrder: 5,
         side: "right",
-        cell: (each) => [span(sizeText(of(each)?.memoryBytes))],
+        cell: (each) => [span(formatSizeCell(metricsFor(each)?.memoryBytes))],
       },
       {
         heading: "UPDATED",
-        spare: 1,
+        dropOrder: 1,
         side: "right",
-        cell: (each) => [quiet(ageText(each.updatedAt, nowMs))],
+        cell: (each) => [quiet(formatAgeCell(each.updatedAt, nowMs))],
       },
     ],
-    about: ({ id }) => ({
+    rowOptions: ({ id }) => ({
       key: `service ${id}`,
       logs: id,
-      offers: () => offersOfService(id, mirror),
+      commands: () => serviceKeyCommands(id, mirror),
     }),
   });
 }
 
-export function servicesSheet(namespace: string | undefined, scene: Scene): Sheet {
-  const all = scene.mirror.services.all.filter(
+export function servicesScreen(
+  namespace: string | undefined,
+  context: RenderContext,
+): ScreenContent {
+  const all = context.mirror.services.all.filter(
     (each) => each.namespace === (namespace ?? each.namespace),
   );
-  const figures = scene.visit.feeds.figures({ of: ["services"], namespace });
-  const shown = keptServices(all, figures, scene);
+  const metrics = context.screenState.feeds.metrics({ of: ["services"], namespace });
+  const shown = filterServices(all, metrics, context);
   return {
-    rows: serviceRows(shown, figures, scene),
+    rows: serviceRows(shown, metrics, context),
     count: { shown: shown.length, all: all.length },
   };
 }
 
-export function namespacesSheet({ mirror, visit, width }: Scene): Sheet {
+export function namespacesScreen({ mirror, screenState, width }: RenderContext): ScreenContent {
   const all = namespaceRows(mirror);
-  const shown = visit.kept(
+  const shown = screenState.filterItems(
     all,
     ({ id }) => id,
-    ({ needs }) => needs.length > 0,
+    ({ alerts }) => alerts.length > 0,
   );
   const rows = table(shown, {
     width,
-    widths: visit.widthsOf("namespaces"),
+    widths: screenState.widthsOf("namespaces"),
     columns: [
       { heading: "NAMESPACE", cell: ({ id }) => [span(id)] },
       {
@@ -140,15 +152,15 @@ export function namespacesSheet({ mirror, visit, width }: Scene): Sheet {
       },
       {
         heading: "ALERTS",
-        cell: ({ needs }) =>
-          needs[0] ? [span(pluralize(needs.length, "alert"), needs[0].severity)] : [],
+        cell: ({ alerts }) =>
+          alerts[0] ? [span(pluralize(alerts.length, "alert"), alerts[0].severity)] : [],
       },
     ],
-    about: ({ id: namespace }) => ({
+    rowOptions: ({ id: namespace }) => ({
       key: namespace,
-      offers: () => [
-        leadsTo("open", { kind: "services", namespace }),
-        leadsTo("logs", { kind: "logs", objects: [], namespace }),
+      commands: () => [
+        navigateCommand("open", { kind: "services", namespace }),
+        navigateCommand("logs", { kind: "logs", objects: [], namespace }),
       ],
     }),
   });

@@ -1,70 +1,79 @@
 // The detail screen of a task.
 
 import type { LiveTask, TaskView } from "../../../api/contract/index.ts";
-import { ageText, imageText, logObject, shownState, taskObject } from "../../model/index.ts";
-import { markOf } from "../glyphs.ts";
-import { blank, bold, quiet, said, span } from "../line.ts";
-import { leadsTo, offersOfTask, shellIn } from "../offers.ts";
-import { facts, gap, type Row, row, type Sheet, section } from "../sheet.ts";
+import {
+  describeTaskWithAlerts,
+  formatAgeCell,
+  formatImageCell,
+  logObject,
+  taskObject,
+} from "../../model/index.ts";
+import { markGlyph } from "../glyphs.ts";
+import { blank, bold, phraseSpan, quiet, span } from "../line.ts";
+import { navigateCommand, shellKeyCommand, taskKeyCommands } from "../offers.ts";
+import { gap, propertyRows, type Row, row, type ScreenContent, section } from "../sheet.ts";
 import { table } from "../table.ts";
-import type { Scene } from "../visit.ts";
-import { beside } from "./beside.ts";
+import type { RenderContext } from "../visit.ts";
+import { splitLayout } from "./beside.ts";
 import { chartRows } from "./charts.ts";
-import { latelyRows } from "./events.ts";
-import { lastLines } from "./logs.ts";
+import { recentEventRows } from "./events.ts";
+import { logTailRows } from "./logs.ts";
 
-export function taskSheet(task: LiveTask, whole: Scene): Sheet {
-  const { mirror, visit, nowMs } = whole;
+export function taskScreen(task: LiveTask, outer: RenderContext): ScreenContent {
+  const { mirror, screenState, nowMs } = outer;
   const { id, namespace, name, service, node, health, restarts, exitCode } = task;
-  const state = shownState(task, mirror);
-  const full = visit.feeds
+  const state = describeTaskWithAlerts(task, mirror);
+  const detail = screenState.feeds
     .polled(
       "task",
       (client, signal) => client.call("listTasks", { query: { namespace, service }, signal }),
       { everyMs: 5_000, stamp: `${id} ${state.text}` },
     )
     ?.value?.find((each) => each.id === id);
-  const main = (scene: Scene): Sheet => ({
+  const main = (context: RenderContext): ScreenContent => ({
     rows: [
       {
         ...row(
-          markOf(state.mark),
+          markGlyph(state.mark),
           blank(1),
           bold(name),
           blank(2),
-          said(state),
+          phraseSpan(state),
           quiet(` on ${node}`),
         ),
         key: "task",
       },
-      ...facts(
+      ...propertyRows(
         [
           ["message", span(task.message, state.tone === "broken" ? "broken" : "plain")],
           ["health", health === "none" ? "" : health],
           ["restarts", restarts === 0 ? "" : String(restarts)],
           ["exit code", exitCode === null ? "" : String(exitCode)],
-          ["revision", `${task.revision}${full ? `, ${imageText(full.image)}` : ""}`],
+          ["revision", `${task.revision}${detail ? `, ${formatImageCell(detail.image)}` : ""}`],
           [
             "started",
-            `${ageText(task.createdAt, nowMs)} ago${full?.reason ? `: ${full.reason}` : ""}`,
+            `${formatAgeCell(task.createdAt, nowMs)} ago${detail?.reason ? `: ${detail.reason}` : ""}`,
           ],
-          ["placement", full?.placement ?? ""],
-          ["address", [full?.address ?? "", ...(full?.listens ?? [])].join("  ").trim()],
-          ["host ports", full?.ports.join(", ") ?? ""],
+          ["placement", detail?.placement ?? ""],
+          ["address", [detail?.address ?? "", ...(detail?.listens ?? [])].join("  ").trim()],
+          ["host ports", detail?.ports.join(", ") ?? ""],
         ],
-        scene.width,
+        context.width,
       ),
-      ...containerRows(task, full?.containers ?? [], scene),
-      ...chartRows(visit.feeds.history(taskObject(task)), scene),
-      ...section("Recent logs", lastLines({ kind: "logs", objects: [logObject(task)] }, 8, scene)),
+      ...containerRows(task, detail?.containers ?? [], context),
+      ...chartRows(screenState.feeds.history(taskObject(task)), context),
+      ...section(
+        "Recent logs",
+        logTailRows({ kind: "logs", objects: [logObject(task)] }, 8, context),
+      ),
     ],
-    offers: [
-      { verb: "open", label: "node", stop: { kind: "machine", name: node } },
-      ...offersOfTask(task, mirror),
+    commands: [
+      { action: "open", label: "node", stop: { kind: "machine", name: node } },
+      ...taskKeyCommands(task, mirror),
     ],
   });
-  return beside(whole, main, (scene) =>
-    section("Recent events", latelyRows(`${namespace}/${name}`, scene)),
+  return splitLayout(outer, main, (context) =>
+    section("Recent events", recentEventRows(`${namespace}/${name}`, context)),
   );
 }
 
@@ -72,12 +81,12 @@ export function taskSheet(task: LiveTask, whole: Scene): Sheet {
 function containerRows(
   task: LiveTask,
   containers: TaskView["containers"],
-  { visit, width }: Scene,
+  { screenState, width }: RenderContext,
 ): readonly Row[] {
   if (containers.length === 0) return [];
   const rows = table(containers, {
     width,
-    widths: visit.widthsOf("containers"),
+    widths: screenState.widthsOf("containers"),
     columns: [
       { heading: "CONTAINER", cell: ({ name }) => [span(name)] },
       { heading: "ROLE", cell: ({ role }) => [quiet(role)] },
@@ -91,13 +100,13 @@ function containerRows(
           health === "none" ? [] : [span(health, health === "unhealthy" ? "broken" : "plain")],
       },
       { heading: "EXIT", side: "right", cell: ({ exitCode }) => [span(String(exitCode ?? ""))] },
-      { heading: "IMAGE", least: 16, cell: ({ image }) => [span(imageText(image))] },
+      { heading: "IMAGE", minWidth: 16, cell: ({ image }) => [span(formatImageCell(image))] },
     ],
-    about: ({ name: container }) => ({
+    rowOptions: ({ name: container }) => ({
       key: `container ${container}`,
-      offers: () => [
-        leadsTo("logs", { kind: "logs", objects: [logObject(task)], container }),
-        shellIn(task, container),
+      commands: () => [
+        navigateCommand("logs", { kind: "logs", objects: [logObject(task)], container }),
+        shellKeyCommand(task, container),
       ],
     }),
   });

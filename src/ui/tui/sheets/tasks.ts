@@ -2,21 +2,21 @@
 
 import type { LiveService, LiveTask } from "../../../api/contract/index.ts";
 import {
-  ageText,
-  cpuUseText,
-  type FigureIndex,
-  isTaskTroubled,
+  describeTaskWithAlerts,
+  formatAgeCell,
+  formatCpuUseCell,
+  formatSizeCell,
+  hasTaskProblem,
   logObject,
-  searched,
-  shownState,
-  sizeText,
+  type MetricsIndex,
+  searchableText,
 } from "../../model/index.ts";
-import { markOf } from "../glyphs.ts";
-import { blank, cutBeforeEnd, type Line, quiet, said, span } from "../line.ts";
-import { leadsTo, offersOfService, offersOfTask } from "../offers.ts";
-import type { Row, Sheet } from "../sheet.ts";
+import { markGlyph } from "../glyphs.ts";
+import { blank, type Line, phraseSpan, quiet, span, truncateBeforeEnd } from "../line.ts";
+import { navigateCommand, serviceKeyCommands, taskKeyCommands } from "../offers.ts";
+import type { Row, ScreenContent } from "../sheet.ts";
 import { type Column, table } from "../table.ts";
-import type { Scene } from "../visit.ts";
+import type { RenderContext } from "../visit.ts";
 
 /** A service entry stands for its pending tasks, which have no rows of their own. */
 type Entry = LiveTask | LiveService;
@@ -25,34 +25,38 @@ const isTask = (entry: Entry): entry is LiveTask => "slot" in entry;
 
 /** Applies the filter, and lists pending tasks first. */
 export function taskRows(
-  of: { readonly services: readonly LiveService[]; readonly tasks: readonly LiveTask[] },
-  figures: FigureIndex,
-  scene: Scene,
-): Required<Pick<Sheet, "rows" | "count">> {
-  const { mirror, visit, width } = scene;
+  source: { readonly services: readonly LiveService[]; readonly tasks: readonly LiveTask[] },
+  metrics: MetricsIndex,
+  context: RenderContext,
+): Required<Pick<ScreenContent, "rows" | "count">> {
+  const { mirror, screenState, width } = context;
   const all: readonly Entry[] = [
-    ...of.services.filter(({ unplaced }) => unplaced > 0),
-    ...of.tasks,
+    ...source.services.filter(({ unplaced }) => unplaced > 0),
+    ...source.tasks,
   ];
-  const shown = visit.kept(
+  const shown = screenState.filterItems(
     all,
-    (entry) => (isTask(entry) ? searched.task(entry, mirror) : `${entry.id} pending`),
-    (entry) => !isTask(entry) || isTaskTroubled(entry),
+    (entry) => (isTask(entry) ? searchableText.task(entry, mirror) : `${entry.id} pending`),
+    (entry) => !isTask(entry) || hasTaskProblem(entry),
   );
   const rows: readonly Row[] = table(
-    visit.sorted(shown, (entry) => figures.ofTask(entry)),
+    screenState.sortItems(shown, (entry) => metrics.forTask(entry)),
     {
       width,
-      widths: visit.widthsOf("tasks"),
-      columns: columnsOf(figures, scene),
-      about: (entry) =>
+      widths: screenState.widthsOf("tasks"),
+      columns: taskColumns(metrics, context),
+      rowOptions: (entry) =>
         isTask(entry)
-          ? { key: entry.id, logs: logObject(entry), offers: () => offersOfTask(entry, mirror) }
+          ? {
+              key: entry.id,
+              logs: logObject(entry),
+              commands: () => taskKeyCommands(entry, mirror),
+            }
           : {
               key: `unplaced ${entry.id}`,
-              offers: () => [
-                leadsTo("open", { kind: "why", service: entry.id }),
-                ...offersOfService(entry.id, mirror),
+              commands: () => [
+                navigateCommand("open", { kind: "why", service: entry.id }),
+                ...serviceKeyCommands(entry.id, mirror),
               ],
             },
     },
@@ -60,16 +64,16 @@ export function taskRows(
   return { rows: all.length === 0 ? [] : rows, count: { shown: shown.length, all: all.length } };
 }
 
-function columnsOf(
-  figures: FigureIndex,
-  { mirror, nowMs, visit }: Scene,
+function taskColumns(
+  metrics: MetricsIndex,
+  { mirror, nowMs, screenState }: RenderContext,
 ): readonly Column<Entry>[] {
-  const { kind } = visit.stop;
-  const stateOf = (task: LiveTask) => shownState(task, mirror);
-  const placed = (text: (task: LiveTask) => string) => (entry: Entry) =>
+  const { kind } = screenState.stop;
+  const stateOf = (task: LiveTask) => describeTaskWithAlerts(task, mirror);
+  const taskCell = (text: (task: LiveTask) => string) => (entry: Entry) =>
     isTask(entry) ? [span(text(entry), entry.desired === "stopped" ? "quiet" : "plain")] : [];
   const name = (entry: Entry): Line => [
-    markOf(isTask(entry) ? stateOf(entry).mark : "pending"),
+    markGlyph(isTask(entry) ? stateOf(entry).mark : "pending"),
     kind === "service" ? blank(1) : quiet(` ${entry.namespace}/`),
     // The slot number is its own span, so that truncation keeps it.
     ...(isTask(entry) ? entry.name.split(/(?=\.)/) : [entry.name, ` (${entry.unplaced})`]).map(
@@ -79,54 +83,63 @@ function columnsOf(
   const why = (entry: Entry): Line => {
     if (isTask(entry))
       return [span(entry.message, stateOf(entry).tone === "broken" ? "plain" : "quiet")];
-    const causes = mirror.attentionOf(`service/${entry.id}`);
+    const alerts = mirror.alertsOf(`service/${entry.id}`);
     // The service screen already shows the alert above.
-    const told = causes.find(({ reason }) => reason === "no_place") ?? causes[0];
-    return told === undefined || kind === "service" ? [] : [span(told.cause)];
+    const alert = alerts.find(({ reason }) => reason === "no_place") ?? alerts[0];
+    return alert === undefined || kind === "service" ? [] : [span(alert.cause)];
   };
   return [
-    { heading: "  TASK", cell: name, cut: cutBeforeEnd },
+    { heading: "  TASK", cell: name, truncate: truncateBeforeEnd },
     {
       heading: "STATE",
-      cell: (each) => [isTask(each) ? said(stateOf(each)) : span("pending", "broken")],
+      cell: (each) => [isTask(each) ? phraseSpan(stateOf(each)) : span("pending", "broken")],
     },
-    { heading: "NODE", spare: 6, cell: placed(({ node }) => (kind === "machine" ? "" : node)) },
-    { heading: "REV", spare: 1, side: "right", cell: placed(({ revision }) => String(revision)) },
+    {
+      heading: "NODE",
+      dropOrder: 6,
+      cell: taskCell(({ node }) => (kind === "machine" ? "" : node)),
+    },
+    {
+      heading: "REV",
+      dropOrder: 1,
+      side: "right",
+      cell: taskCell(({ revision }) => String(revision)),
+    },
     {
       heading: "AGE",
-      spare: 4,
+      dropOrder: 4,
       side: "right",
-      cell: placed((task) => ageText(task.createdAt, nowMs)),
+      cell: taskCell((task) => formatAgeCell(task.createdAt, nowMs)),
     },
     {
       heading: "RESTARTS",
-      spare: 5,
+      dropOrder: 5,
       side: "right",
-      cell: placed(({ restarts }) => String(restarts || "")),
+      cell: taskCell(({ restarts }) => String(restarts || "")),
     },
     {
       heading: "CPU",
-      spare: 3,
+      dropOrder: 3,
       side: "right",
-      cell: placed((task) => cpuUseText(figures.ofTask(task)?.cpuMillis)),
+      cell: taskCell((task) => formatCpuUseCell(metrics.forTask(task)?.cpuMillis)),
     },
     {
       heading: "MEMORY",
-      spare: 2,
+      dropOrder: 2,
       side: "right",
-      cell: placed((task) => sizeText(figures.ofTask(task)?.memoryBytes)),
+      cell: taskCell((task) => formatSizeCell(metrics.forTask(task)?.memoryBytes)),
     },
-    { heading: "WHY", least: 18, cell: why },
+    { heading: "WHY", minWidth: 18, cell: why },
   ];
 }
 
-export function tasksSheet(namespace: string | undefined, scene: Scene): Sheet {
-  const { mirror, visit } = scene;
-  const within = <T extends Entry>(all: readonly T[]) =>
+export function tasksScreen(namespace: string | undefined, context: RenderContext): ScreenContent {
+  const { mirror, screenState } = context;
+  const inNamespace = <T extends Entry>(all: readonly T[]) =>
     namespace === undefined ? all : all.filter((each) => each.namespace === namespace);
   return taskRows(
-    { services: within(mirror.services.all), tasks: within(mirror.tasks.all) },
-    visit.feeds.figures({ of: ["tasks"], namespace }),
-    scene,
+    { services: inNamespace(mirror.services.all), tasks: inNamespace(mirror.tasks.all) },
+    screenState.feeds.metrics({ of: ["tasks"], namespace }),
+    context,
   );
 }

@@ -2,14 +2,14 @@
 
 import type { MetricsView, MetricValues } from "../../../../api/contract/index.ts";
 import {
-  coresText,
-  cpuText,
-  latencyText,
-  percentText,
-  rateText,
-  sizeText,
-  throughputText,
-  unknown,
+  formatCoresCell,
+  formatCpuCell,
+  formatLatencyCell,
+  formatPercentCell,
+  formatRateCell,
+  formatSizeCell,
+  formatThroughputCell,
+  missingValue,
 } from "../../../../ui/model/index.ts";
 import { formatTable } from "../../../output/table.ts";
 
@@ -31,29 +31,29 @@ export function rowName({ object }: TopRow): string {
 }
 
 function formatShare(part: number | null, whole: number | undefined): string {
-  return percentText(part === null || !whole ? null : (100 * part) / whole);
+  return formatPercentCell(part === null || !whole ? null : (100 * part) / whole);
 }
 
-const cpu: Column = ["CPU", (row) => cpuText(row.cpuMillis)];
-const memory: Column = ["MEMORY", (row) => sizeText(row.memoryBytes)];
-const throttled: Column = ["THROTTLED", (row) => percentText(row.throttledPercent)];
+const cpu: Column = ["CPU", (row) => formatCpuCell(row.cpuMillis)];
+const memory: Column = ["MEMORY", (row) => formatSizeCell(row.memoryBytes)];
+const throttled: Column = ["THROTTLED", (row) => formatPercentCell(row.throttledPercent)];
 const network: readonly Column[] = [
-  ["NET IN", (row) => throughputText(row.receivedBytesPerSecond)],
-  ["NET OUT", (row) => throughputText(row.sentBytesPerSecond)],
+  ["NET IN", (row) => formatThroughputCell(row.receivedBytesPerSecond)],
+  ["NET OUT", (row) => formatThroughputCell(row.sentBytesPerSecond)],
 ];
-const requests: Column = ["REQ/S", (row) => rateText(row.requestsPerSecond)];
+const requests: Column = ["REQ/S", (row) => formatRateCell(row.requestsPerSecond)];
 const traffic: readonly Column[] = [
   requests,
-  ["FAILED/S", (row) => rateText(row.failuresPerSecond)],
-  ["P50", (row) => latencyText(row.p50Ms)],
-  ["P95", (row) => latencyText(row.p95Ms)],
-  ["P99", (row) => latencyText(row.p99Ms)],
+  ["FAILED/S", (row) => formatRateCell(row.failuresPerSecond)],
+  ["P50", (row) => formatLatencyCell(row.p50Ms)],
+  ["P95", (row) => formatLatencyCell(row.p95Ms)],
+  ["P99", (row) => formatLatencyCell(row.p99Ms)],
 ];
 
 const columns: Readonly<Record<TopKind, readonly Column[]>> = {
   tasks: [
     ["TASK", rowName],
-    ["NODE", (row) => row.node ?? unknown],
+    ["NODE", (row) => row.node ?? missingValue],
     cpu,
     ["CPU/LIMIT", (row) => formatShare(row.cpuMillis, row.cpuLimitMillis)],
     throttled,
@@ -64,13 +64,13 @@ const columns: Readonly<Record<TopKind, readonly Column[]>> = {
   services: [["SERVICE", rowName], cpu, throttled, memory, ...network, ...traffic],
   nodes: [
     ["NODE", rowName],
-    ["CPUS", (row) => coresText(row.cpuCapacityMillis || null)],
-    ["CPU REQ", (row) => coresText(row.cpuReservedMillis)],
-    ["CPU USED", (row) => cpuText(row.cpuMillis)],
+    ["CPUS", (row) => formatCoresCell(row.cpuCapacityMillis || null)],
+    ["CPU REQ", (row) => formatCoresCell(row.cpuReservedMillis)],
+    ["CPU USED", (row) => formatCpuCell(row.cpuMillis)],
     ["CPU%", (row) => formatShare(row.cpuMillis, row.cpuCapacityMillis)],
-    ["MEMORY", (row) => sizeText(row.memoryCapacityBytes || null)],
-    ["MEM REQ", (row) => sizeText(row.memoryReservedBytes)],
-    ["MEM USED", (row) => sizeText(row.memoryBytes)],
+    ["MEMORY", (row) => formatSizeCell(row.memoryCapacityBytes || null)],
+    ["MEM REQ", (row) => formatSizeCell(row.memoryReservedBytes)],
+    ["MEM USED", (row) => formatSizeCell(row.memoryBytes)],
     ["MEM%", (row) => formatShare(row.memoryBytes, row.memoryCapacityBytes)],
     ...network,
     requests,
