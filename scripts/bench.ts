@@ -5,15 +5,15 @@ import { floodsBench } from "./bench/floods.ts";
 import { gossipBench } from "./bench/gossip.ts";
 import { idleBench } from "./bench/idle.ts";
 import { imagesBench } from "./bench/images.ts";
-import { liveBench } from "./bench/live.ts";
-import { namesBench } from "./bench/names.ts";
+import { watchBench } from "./bench/live.ts";
+import { discoveryBench } from "./bench/names.ts";
 import { orchestrateBench } from "./bench/orchestrate.ts";
-import { pageBench } from "./bench/page.ts";
+import { dashboardBench } from "./bench/page.ts";
 import { planBench } from "./bench/plan.ts";
 import { hostTicks } from "./bench/processes.ts";
 import { proxyBench } from "./bench/proxy.ts";
 import { raftBench } from "./bench/raft.ts";
-import { asText, type Bench, type BenchOptions } from "./bench/report.ts";
+import { type Bench, type BenchOptions, formatResults } from "./bench/report.ts";
 import { uiBench } from "./bench/ui.ts";
 
 /**
@@ -27,10 +27,10 @@ const benches: readonly Bench[] = [
   gossipBench,
   idleBench,
   imagesBench,
-  liveBench,
-  namesBench,
+  watchBench,
+  discoveryBench,
   orchestrateBench,
-  pageBench,
+  dashboardBench,
   planBench,
   proxyBench,
   raftBench,
@@ -55,9 +55,9 @@ async function main(): Promise<number> {
     const after = hostTicks();
     const stolen = after.stolen - before.stolen;
     const percent = Math.round((100 * stolen) / (stolen + after.busy - before.busy));
-    if (percent > 0) options.say(`The hypervisor stole ${percent} % of the requested CPU time.`);
+    if (percent > 0) options.log(`The hypervisor stole ${percent} % of the requested CPU time.`);
     if (isJson) console.log(JSON.stringify({ bench: bench.name, cases }, undefined, 1));
-    else console.log(asText(bench.name, cases));
+    else console.log(formatResults(bench.name, cases));
     return cases.every(({ holds }) => holds) ? 0 : 1;
   } catch (caught) {
     const error: unknown = stop.signal.aborted ? stop.signal.reason : caught;
@@ -88,11 +88,11 @@ function readArguments(signal: AbortSignal): {
     bench,
     isJson: values.json,
     options: {
-      rounds: atLeastOne("rounds", values.rounds, defaults.rounds),
-      seconds: atLeastOne("seconds", values.seconds, defaults.seconds),
+      rounds: parsePositiveInteger("rounds", values.rounds, defaults.rounds),
+      seconds: parsePositiveInteger("seconds", values.seconds, defaults.seconds),
       loads,
       signal,
-      say: (line) => console.error(line),
+      log: (line) => console.error(line),
     },
   };
 }
@@ -113,8 +113,8 @@ function parse() {
   }
 }
 
-function atLeastOne(name: string, text: string | undefined, otherwise: number): number {
-  if (text === undefined) return otherwise;
+function parsePositiveInteger(name: string, text: string | undefined, fallback: number): number {
+  if (text === undefined) return fallback;
   const number = Number(text);
   if (Number.isInteger(number) && number >= 1) return number;
   throw new UnableToRun(`--${name} must be a whole number of at least 1, not "${text}".`);

@@ -1,6 +1,6 @@
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { bundle, licencesOf } from "./bundle.ts";
+import { bundle, collectLicences } from "./bundle.ts";
 import { buildLibrary } from "./library.ts";
 import { programs } from "./package.ts";
 import { root } from "./run.ts";
@@ -13,5 +13,5 @@ const directory = join(root, "dist");
 await rm(directory, { recursive: true, force: true });
 const { packages } = await bundle({ programs, directory });
 await buildLibrary(directory);
-await writeFile(join(directory, "THIRD-PARTY-LICENCES"), await licencesOf(packages));
+await writeFile(join(directory, "THIRD-PARTY-LICENCES"), await collectLicences(packages));
 console.error(`skein: built dist/ with the code of ${packages.length} packages`);

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { demoPrefix, demosOnThisMachine, endDemo } from "./demo/end.ts";
+import { demoPrefix, findDemos, tearDownDemo } from "./demo/end.ts";
 import { root } from "./run.ts";
 
 /**
@@ -17,19 +17,19 @@ if (unknown !== undefined) {
   process.exit(2);
 }
 
-const { running, left } = demosOnThisMachine();
+const { running, left } = findDemos();
 if (running !== undefined) {
   console.error(`A demo is running in another terminal (process ${running}). Stop it first.`);
   process.exit(1);
 }
 /** The signal that interrupted the tour. Later signals are ignored. */
 let signalled: NodeJS.Signals | undefined;
-let endTour = (): void => undefined;
+let killTour = (): void => undefined;
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
   process.on(signal, () => {
     if (signalled !== undefined) return;
     signalled = signal;
-    endTour();
+    killTour();
   });
 }
 // Cleanup must continue even if the terminal is gone.
@@ -37,7 +37,7 @@ for (const stream of [process.stdout, process.stderr]) stream.on("error", () => 
 
 for (const directory of left) {
   console.log(`Stopping an earlier demo (${directory}) …`);
-  await endDemo(directory, { keepsLogs: false });
+  await tearDownDemo(directory, { keepsLogs: false });
 }
 if (flags.includes("--stop")) {
   if (left.length === 0) console.log("No demo was left running.");
@@ -45,7 +45,7 @@ if (flags.includes("--stop")) {
 }
 if (signalled === undefined) {
   const directory = mkdtempSync(join(tmpdir(), demoPrefix));
-  const isDone = await takeTour(directory);
+  const isDone = await runTour(directory);
   if (signalled !== undefined) console.log(`\n${signalled}: stopping the demo …`);
   const hasFailed = !isDone && signalled === undefined;
   if (isDone && flags.includes("--keep")) {
@@ -53,7 +53,7 @@ if (signalled === undefined) {
   export SKEIN_HOST=${join(directory, "n2", "skein.sock")}
   bin/skein node ls; bin/skein ps; bin/skein logs web
 Stop it with: npm run demo -- --stop`);
-  } else await endDemo(directory, { keepsLogs: hasFailed });
+  } else await tearDownDemo(directory, { keepsLogs: hasFailed });
   if (hasFailed) console.error(`Logs are in ${directory}`);
   if (signalled === undefined) process.exit(isDone ? 0 : 1);
 }
@@ -61,17 +61,17 @@ process.removeAllListeners(signalled);
 process.kill(process.pid, signalled);
 
 /** Returns whether the tour completed. */
-async function takeTour(directory: string): Promise<boolean> {
+async function runTour(directory: string): Promise<boolean> {
   const tour = spawn(process.execPath, [join(root, "scripts", "demo", "tour.ts"), directory], {
     // The IPC channel lets the tour detect that this process, which cleans up, is gone.
     stdio: ["ignore", "inherit", "inherit", "ipc"],
     // In its own process group, it misses the terminal's Ctrl-C and can be killed as a whole.
     detached: true,
   });
-  endTour = () => {
+  killTour = () => {
     if (tour.pid !== undefined) process.kill(-tour.pid, "SIGKILL");
   };
   const status = await new Promise<number | null>((resolve) => tour.once("exit", resolve));
-  endTour = () => undefined;
+  killTour = () => undefined;
   return status === 0 && signalled === undefined;
 }

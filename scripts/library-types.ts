@@ -7,10 +7,10 @@ import { describeRoutes, type RouteShape } from "../src/api/server/io/openapi/do
  * JSON Schemas. Compiler-generated declarations would reference zod and every file that has a
  * schema.
  */
-export async function libraryTypes(typesPath: string): Promise<string> {
+export async function generateLibraryTypes(typesPath: string): Promise<string> {
   const { shapes, schemas } = await describeRoutes();
   const writer = new TypeWriter(schemas);
-  const routes = shapes.map((shape) => `  ${shape.name}: ${routeOf(shape, writer)};\n`);
+  const routes = shapes.map((shape) => `  ${shape.name}: ${formatRoute(shape, writer)};\n`);
   return [
     (await readFile(typesPath, "utf8")).replace(/^import .*\n+/, ""),
     "export declare const connect: Connect;",
@@ -23,7 +23,7 @@ export async function libraryTypes(typesPath: string): Promise<string> {
   ].join("\n");
 }
 
-function routeOf(
+function formatRoute(
   { params, query, body, response, isStream }: RouteShape,
   writer: TypeWriter,
 ): string {
@@ -37,14 +37,14 @@ function routeOf(
   };
   const indent = "    ";
   return `{
-    request: ${writer.typeOf(request, { isInput: true, indent })};
-    answer: ${writer.typeOf(response, { isInput: false, indent })};
+    request: ${writer.format(request, { isInput: true, indent })};
+    answer: ${writer.format(response, { isInput: false, indent })};
     isStream: ${isStream};
   }`;
 }
 
 /** A field with a default is optional in a request. In a response the client has filled it in. */
-type Manner = { readonly isInput: boolean; readonly indent: string };
+type WriteOptions = { readonly isInput: boolean; readonly indent: string };
 
 class TypeWriter {
   /** The declarations of the named schemas referenced so far. */
@@ -55,53 +55,53 @@ class TypeWriter {
     this.#schemas = schemas;
   }
 
-  typeOf(schema: Schema | boolean, manner: Manner): string {
+  format(schema: Schema | boolean, options: WriteOptions): string {
     if (typeof schema === "boolean") return schema ? "unknown" : "never";
-    if (schema.$ref !== undefined) return this.#named(schema.$ref.replace(/.*\//, ""), manner);
+    if (schema.$ref !== undefined) return this.#named(schema.$ref.replace(/.*\//, ""), options);
     const values = "const" in schema ? [schema.const] : schema.enum;
     if (values !== undefined) return values.map((value) => JSON.stringify(value)).join(" | ");
     const choices = schema.anyOf ?? schema.oneOf;
-    if (choices !== undefined) return choices.map((each) => this.typeOf(each, manner)).join(" | ");
+    if (choices !== undefined) return choices.map((each) => this.format(each, options)).join(" | ");
     if (schema.allOf !== undefined) {
-      return schema.allOf.map((each) => `(${this.typeOf(each, manner)})`).join(" & ");
+      return schema.allOf.map((each) => `(${this.format(each, options)})`).join(" & ");
     }
     return [schema.type ?? "unknown"]
       .flat()
-      .map((type) => this.#ofKind(type, schema, manner))
+      .map((type) => this.#formatKind(type, schema, options))
       .join(" | ");
   }
 
-  #ofKind(type: string, schema: Schema, manner: Manner): string {
-    if (type === "object") return this.#object(schema, manner);
+  #formatKind(type: string, schema: Schema, options: WriteOptions): string {
+    if (type === "object") return this.#object(schema, options);
     if (type !== "array") return type === "integer" ? "number" : type;
-    const tuple = schema.prefixItems?.map((each) => this.typeOf(each, manner));
-    if (tuple !== undefined) return `${manner.isInput ? "readonly " : ""}[${tuple.join(", ")}]`;
-    const item = this.typeOf((schema.items ?? true) as Schema | boolean, manner);
-    return `${manner.isInput ? "ReadonlyArray" : "Array"}<${item}>`;
+    const tuple = schema.prefixItems?.map((each) => this.format(each, options));
+    if (tuple !== undefined) return `${options.isInput ? "readonly " : ""}[${tuple.join(", ")}]`;
+    const item = this.format((schema.items ?? true) as Schema | boolean, options);
+    return `${options.isInput ? "ReadonlyArray" : "Array"}<${item}>`;
   }
 
   #object(
     { properties = {}, required = [], additionalProperties }: Schema,
-    manner: Manner,
+    options: WriteOptions,
   ): string {
-    const inner = { ...manner, indent: `${manner.indent}  ` };
+    const inner = { ...options, indent: `${options.indent}  ` };
     const lines = Object.entries(properties).map(([key, part]) => {
       const hasDefault = typeof part === "object" && "default" in part;
-      const isThere = required.includes(key) || (hasDefault && !manner.isInput);
+      const isRequired = required.includes(key) || (hasDefault && !options.isInput);
       const name = /^[A-Za-z_]\w*$/.test(key) ? key : JSON.stringify(key);
-      const type = this.typeOf(part, inner);
-      return isThere ? `${name}: ${type};` : `${name}?: ${type} | undefined;`;
+      const type = this.format(part, inner);
+      return isRequired ? `${name}: ${type};` : `${name}?: ${type} | undefined;`;
     });
     if (additionalProperties)
-      lines.push(`[key: string]: ${this.typeOf(additionalProperties, inner)};`);
+      lines.push(`[key: string]: ${this.format(additionalProperties, inner)};`);
     if (lines.length === 0) return "Record<never, never>";
-    return `{\n${lines.map((line) => `${inner.indent}${line}\n`).join("")}${manner.indent}}`;
+    return `{\n${lines.map((line) => `${inner.indent}${line}\n`).join("")}${options.indent}}`;
   }
 
-  #named(component: string, { isInput }: Manner): string {
+  #named(component: string, { isInput }: WriteOptions): string {
     const name = isInput ? `${component}Input` : component;
     if (!this.declarations.has(name)) {
-      const type = this.typeOf(this.#schemas[component] ?? false, { isInput, indent: "" });
+      const type = this.format(this.#schemas[component] ?? false, { isInput, indent: "" });
       this.declarations.set(name, `export type ${name} = ${type};\n`);
     }
     return name;

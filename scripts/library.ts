@@ -2,7 +2,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { rolldown } from "rolldown";
 import { inlineRouteIndex } from "../src/api/contract/io/inline-route-index.ts";
-import { libraryTypes } from "./library-types.ts";
+import { generateLibraryTypes } from "./library-types.ts";
 import { root } from "./run.ts";
 
 /**
@@ -28,5 +28,8 @@ export async function buildLibrary(directory: string): Promise<void> {
     logLevel: "warn",
   });
   await build.write({ file: join(directory, "client.mjs"), codeSplitting: false, comments: false });
-  await writeFile(join(directory, "client.d.mts"), await libraryTypes(join(source, "types.ts")));
+  await writeFile(
+    join(directory, "client.d.mts"),
+    await generateLibraryTypes(join(source, "types.ts")),
+  );
 }

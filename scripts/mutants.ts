@@ -1,7 +1,7 @@
 import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { parseArgs } from "node:util";
-import { hunt, isFound } from "./mutants/hunt.ts";
+import { evaluateMutants, isKilled } from "./mutants/hunt.ts";
 import { sampleMutants } from "./mutants/sample.ts";
 import { runsIn } from "./test-plan.ts";
 
@@ -20,20 +20,20 @@ const seedsByFolder = new Map<string, Readonly<Record<string, number>>>([
   ["proxy", { ring: 2 }],
 ]);
 
-function refuse(why: string): never {
+function exitWithUsage(message: string): never {
   const folders = [...seedsByFolder.keys()].join("|");
   const options = "[--count 200] [--seed 1] [--file NAME] [--again]";
-  console.error(`${why}\nusage: npm run mutants -- ${folders} ${options}`);
+  console.error(`${message}\nusage: npm run mutants -- ${folders} ${options}`);
   process.exit(2);
 }
 
-function wholeNumber(flag: string, text: string): number {
+function parsePositiveInteger(flag: string, text: string): number {
   return /^[1-9]\d*$/.test(text)
     ? Number(text)
-    : refuse(`${flag} must be a positive integer, not "${text}".`);
+    : exitWithUsage(`${flag} must be a positive integer, not "${text}".`);
 }
 
-function inShort(code: string): string {
+function abbreviate(code: string): string {
   const line = code.replaceAll(/\s+/g, " ");
   return line.length > 90 ? `${line.slice(0, 89)}…` : line;
 }
@@ -48,43 +48,46 @@ const { values, positionals } = parseArgs({
   },
 });
 const folder = positionals.join(" ");
-const seeds = seedsByFolder.get(folder) ?? refuse(`Unknown folder "${folder}".`);
-const [count, seed] = [wholeNumber("--count", values.count), wholeNumber("--seed", values.seed)];
+const seeds = seedsByFolder.get(folder) ?? exitWithUsage(`Unknown folder "${folder}".`);
+const [count, seed] = [
+  parsePositiveInteger("--count", values.count),
+  parsePositiveInteger("--seed", values.seed),
+];
 const pattern = `src/${folder}/**/${values.file.replace(/\.ts$/, "")}.ts`;
 const sample = await sampleMutants(pattern, { count, seed });
-if (sample.length === 0) refuse(`There is nothing to mutate in ${pattern}.`);
+if (sample.length === 0) exitWithUsage(`There is nothing to mutate in ${pattern}.`);
 
 // The `exit` handlers kill the running tests.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => process.exit(1));
 process.env["SKEIN_TIER"] = "fast";
 process.env["SKEIN_MUTANTS_SEEDS"] = JSON.stringify(seeds);
-const memory = `.tap/mutants/${folder}-${seed}.json`;
-const found = new Set<string>(
-  values.again && existsSync(memory) ? JSON.parse(readFileSync(memory, "utf8")) : [],
+const cacheFile = `.tap/mutants/${folder}-${seed}.json`;
+const killed = new Set<string>(
+  values.again && existsSync(cacheFile) ? JSON.parse(readFileSync(cacheFile, "utf8")) : [],
 );
-const verdicts = await hunt(
-  sample.filter(({ id }) => !found.has(id)),
+const verdicts = await evaluateMutants(
+  sample.filter(({ id }) => !killed.has(id)),
   [
     ...globSync(`test/${folder}/**/*.test.ts`).filter((file) => runsIn(file, "fast")),
     "scripts/mutants/seeds.ts",
   ],
   (text) => console.error(`${Math.round(process.uptime())} s: ${text} …`),
 );
-for (const [{ id }, verdict] of verdicts) if (isFound(verdict)) found.add(id);
-mkdirSync(dirname(memory), { recursive: true });
-writeFileSync(memory, JSON.stringify([...found]));
+for (const [{ id }, verdict] of verdicts) if (isKilled(verdict)) killed.add(id);
+mkdirSync(dirname(cacheFile), { recursive: true });
+writeFileSync(cacheFile, JSON.stringify([...killed]));
 
 const survivors = sample
-  .filter(({ id }) => !found.has(id))
+  .filter(({ id }) => !killed.has(id))
   .sort((a, b) => a.file.localeCompare(b.file) || a.start - b.start);
 for (const mutant of survivors) {
   const { file, line, original, replacement } = mutant;
   const note = verdicts.get(mutant) === "uncovered" ? "  (not covered)" : "";
-  console.log(`${file}:${line}  ${inShort(original)}  ->  ${inShort(replacement)}${note}`);
+  console.log(`${file}:${line}  ${abbreviate(original)}  ->  ${abbreviate(replacement)}${note}`);
 }
-const noticed = sample.length - survivors.length;
-const share = ((100 * noticed) / sample.length).toFixed(1);
+const killedCount = sample.length - survivors.length;
+const share = ((100 * killedCount) / sample.length).toFixed(1);
 const hung = [...verdicts.values()].filter((verdict) => verdict === "hung").length;
 console.log(
-  `${folder}, seed ${seed}: ${noticed} of ${sample.length} killed (${share} %), ${hung} by a timeout`,
+  `${folder}, seed ${seed}: ${killedCount} of ${sample.length} killed (${share} %), ${hung} by a timeout`,
 );

@@ -25,7 +25,7 @@ export async function run(
     stdio: "inherit",
     env: { ...process.env, ...options.env },
   });
-  return await statusOf(child, command);
+  return await waitForExit(child, command);
 }
 
 /** Runs a command and passes each output line to `onLine`; resolves with its exit status. */
@@ -38,12 +38,12 @@ export async function runLines(
   const lines = createInterface({ input: child.stdout });
   const closed = new Promise((resolve) => lines.once("close", resolve));
   lines.on("line", onLine);
-  const status = await statusOf(child, command);
+  const status = await waitForExit(child, command);
   await closed;
   return status;
 }
 
-async function statusOf(child: ChildProcess, command: string): Promise<number> {
+async function waitForExit(child: ChildProcess, command: string): Promise<number> {
   const { promise, resolve } = Promise.withResolvers<number>();
   child.on("error", (error) => {
     console.error(`${command}: ${error.message}`);

@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { launchBrowser, startRelay, visit, whyNoBrowser } from "./page/browser.ts";
-import { Camera } from "./page/camera.ts";
-import { shootDoors } from "./page/doors.ts";
+import { launchBrowser, navigateTo, startRelay, whyNoBrowser } from "./page/browser.ts";
+import { Screenshotter } from "./page/camera.ts";
+import { captureSignInScene } from "./page/doors.ts";
 import { type Scene, scenes } from "./page/scenes.ts";
 import { Shop } from "./page/shop.ts";
 
@@ -19,16 +19,16 @@ const { values, positionals } = parseArgs({
   options: { only: { type: "string" }, views: { type: "string" } },
 });
 const names = [...scenes.map(({ name }) => name), "sign-in"];
-const wanted = typeof values.only === "string" ? values.only.split(",") : names;
+const selectedScenes = typeof values.only === "string" ? values.only.split(",") : names;
 const viewNames = [...new Set(scenes.flatMap(({ views }) => Object.keys(views)))];
-const wantedViews = typeof values.views === "string" ? values.views.split(",") : undefined;
+const selectedViews = typeof values.views === "string" ? values.views.split(",") : undefined;
 const [target] = positionals;
-const isUsable =
+const isValid =
   positionals.length === 1 &&
   Object.keys(values).every((flag) => flag === "only" || flag === "views") &&
-  wanted.every((name) => names.includes(name)) &&
-  (wantedViews ?? []).every((name) => viewNames.includes(name));
-if (target === undefined || !isUsable) {
+  selectedScenes.every((name) => names.includes(name)) &&
+  (selectedViews ?? []).every((name) => viewNames.includes(name));
+if (target === undefined || !isValid) {
   const flags = `[--only ${names.join(",")}] [--views ${viewNames.join(",")}]`;
   console.error(`usage: npm run screenshots -- DIRECTORY ${flags}`);
   process.exit(2);
@@ -48,41 +48,41 @@ process.env["SKEIN_NAMES"] = "off";
 await mkdir(output, { recursive: true });
 await using directory = await mkdtempDisposable(join(tmpdir(), "skein-shots-"));
 await using browser = await launchBrowser();
-const played = scenes.filter(({ name }) => wanted.includes(name));
+const played = scenes.filter(({ name }) => selectedScenes.includes(name));
 if (played.length > 0) await play(played);
-if (wanted.includes("sign-in")) {
-  const place = { directory: directory.path, address: "127.0.221.9" };
-  await shootDoors(browser, place, join(output, "sign-in"));
+if (selectedScenes.includes("sign-in")) {
+  const location = { directory: directory.path, address: "127.0.221.9" };
+  await captureSignInScene(browser, location, join(output, "sign-in"));
 }
 
 async function play(all: readonly Scene[]): Promise<void> {
   await using shop = new Shop(directory.path, "127.0.221", signal);
-  await shop.startMachines();
+  await shop.startNodes();
   await using relay = startRelay(shop.nodes[0].socketPath);
   await using page = await browser.newPage();
-  const camera = await Camera.on(page);
+  const screenshotter = await Screenshotter.attach(page);
   await page.goto(await relay.address());
   for (const scene of all) {
     console.error(`${scene.name} …`);
     if (scene.name !== "empty") await shop.open();
     await scene.begin?.(shop);
-    await shoot(camera, scene);
+    await capture(screenshotter, scene);
     await scene.end?.(shop);
   }
 }
 
-async function shoot(camera: Camera, { name, views }: Scene): Promise<void> {
-  const { page } = camera;
+async function capture(screenshotter: Screenshotter, { name, views }: Scene): Promise<void> {
+  const { page } = screenshotter;
   for (const [view, steps] of Object.entries(views)) {
-    if (wantedViews?.includes(view) === false) continue;
+    if (selectedViews?.includes(view) === false) continue;
     signal.throwIfAborted();
     const [address = "", ...keys] = steps.replace("NOW", new Date().toISOString()).split(" ");
-    await visit(page, `#/${address}`);
+    await navigateTo(page, `#/${address}`);
     for (const key of keys) await page.keyboard.press(key, { delay: 100 });
     // Logs and metrics stream continuously, so there is no final response to wait for.
     await sleep(700, undefined, { signal });
     await page.locator("body:not(:has([aria-busy=true]))").waitFor();
-    await camera.take(join(output, `${name}-${view}`));
+    await screenshotter.take(join(output, `${name}-${view}`));
     // Not with the mouse, which would then hover over a row of the next view.
     if (view === "shell")
       await page.evaluate(`document.querySelector(".shell .button + .button")?.click()`);

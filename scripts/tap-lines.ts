@@ -15,7 +15,7 @@ const diagnosticsLimit = 40;
  * for every test file, and the path and diagnostics of every failed assertion.
  */
 export class TapLines {
-  readonly #say: (line: string) => void;
+  readonly #print: (line: string) => void;
   /** The subtests that enclose the current line. */
   #path: { readonly indent: number; readonly name: string }[] = [];
   /**
@@ -28,8 +28,8 @@ export class TapLines {
   readonly #failures: string[] = [];
   readonly #skips: string[] = [];
 
-  constructor(say: (line: string) => void) {
-    this.#say = say;
+  constructor(print: (line: string) => void) {
+    this.#print = print;
   }
 
   get totals(): TapTotals {
@@ -56,7 +56,7 @@ export class TapLines {
   }
 
   #result(isOk: boolean, name: string, directive: string, indent: number): void {
-    const sumsUp = this.#closed > indent;
+    const isSummary = this.#closed > indent;
     this.#closed = -1;
     this.#leaveTo(indent);
     const isSkip = /^SKIP/i.test(directive);
@@ -64,14 +64,14 @@ export class TapLines {
       const reason = directive.slice("SKIP".length).trim();
       this.#skips.push(`${name}: ${reason === "" ? "no reason given" : reason}`);
     }
-    if (indent === 0) this.#say(`${isOk ? "ok    " : "FAILED"} ${name} ${directive}`.trimEnd());
-    this.#hasFailed = !isOk && !sumsUp;
-    if (sumsUp || isSkip) return;
+    if (indent === 0) this.#print(`${isOk ? "ok    " : "FAILED"} ${name} ${directive}`.trimEnd());
+    this.#hasFailed = !isOk && !isSummary;
+    if (isSummary || isSkip) return;
     if (isOk) this.#passed += 1;
     else {
       const path = [...this.#path.map((each) => each.name), name].join(" > ");
       this.#failures.push(path);
-      this.#say(`not ok: ${path}`);
+      this.#print(`not ok: ${path}`);
     }
   }
 
@@ -90,7 +90,7 @@ export class TapLines {
     }
     block.lines += 1;
     if (this.#hasFailed && block.lines <= diagnosticsLimit) {
-      this.#say(`    ${line.slice(block.end.length - 3)}`);
+      this.#print(`    ${line.slice(block.end.length - 3)}`);
     }
     return true;
   }

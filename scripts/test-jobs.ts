@@ -10,7 +10,7 @@ export interface TestJob {
   readonly argv: readonly string[];
   readonly timeoutSeconds: number;
   /** Runs at the lowest CPU priority. */
-  readonly isModest?: boolean;
+  readonly isLowPriority?: boolean;
 }
 
 /** How long a file took, ms. */
@@ -27,13 +27,13 @@ const graceSeconds = 15;
 export async function runJobs(
   jobs: readonly TestJob[],
   options: {
-    readonly atOnce: number;
+    readonly concurrency: number;
     readonly env: Readonly<Record<string, string>>;
     readonly signal: AbortSignal;
     readonly onLine: (line: string) => void;
   },
 ): Promise<{ readonly failed: readonly string[]; readonly times: readonly FileTime[] }> {
-  const { atOnce, env, signal, onLine } = options;
+  const { concurrency, env, signal, onLine } = options;
   const times: FileTime[] = [];
   const queue = jobs.values();
   let ended = 0;
@@ -56,21 +56,21 @@ export async function runJobs(
       if (problem !== undefined) for (const line of ["---", problem, "..."]) onLine(`  ${line}`);
     }
   }
-  await Promise.all(Array.from({ length: atOnce }, work));
+  await Promise.all(Array.from({ length: concurrency }, work));
   onLine(`1..${jobs.length}`);
   return { failed, times };
 }
 
 async function runJob(
-  { argv, timeoutSeconds, isModest = false }: TestJob,
+  { argv, timeoutSeconds, isLowPriority = false }: TestJob,
   { env, signal }: { readonly env: Readonly<Record<string, string>>; readonly signal: AbortSignal },
 ): Promise<{
   readonly lines: readonly string[];
   readonly problem: string | undefined;
   readonly tookMs: number;
 }> {
-  const from = performance.now();
-  const child = spawn("nice", ["-n", isModest ? "19" : "0", process.execPath, ...argv], {
+  const startedAt = performance.now();
+  const child = spawn("nice", ["-n", isLowPriority ? "19" : "0", process.execPath, ...argv], {
     cwd: root,
     stdio: ["ignore", "pipe", "inherit"],
     env: { ...process.env, ...env, TAP_TIMEOUT: String(timeoutSeconds) },
@@ -83,10 +83,10 @@ async function runJob(
   const reader = createInterface({ input: child.stdout }).on("line", (line) => lines.push(line));
   const read = new Promise((resolve) => reader.once("close", resolve));
   const problem = await new Promise<string | undefined>((resolve) => {
-    child.once("exit", (code, by) => {
-      resolve(code === 0 ? undefined : `exited: ${by ?? `status ${code}`}`);
+    child.once("exit", (code, exitSignal) => {
+      resolve(code === 0 ? undefined : `exited: ${exitSignal ?? `status ${code}`}`);
     });
   });
   await read;
-  return { lines, problem, tookMs: Math.round(performance.now() - from) };
+  return { lines, problem, tookMs: Math.round(performance.now() - startedAt) };
 }

@@ -73,7 +73,7 @@ export function planJobs(files: readonly string[], tier: Tier): readonly Planned
         phase,
         argv: name === first ? group : ["scripts/test-together.ts", ...group],
         timeoutSeconds: timeoutSeconds[tier],
-        isModest: phase === "sim",
+        isLowPriority: phase === "sim",
       };
     });
 }

@@ -12,7 +12,7 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { messageOf } from "../src/lib/index.ts";
-import { endPrograms } from "./demo/end.ts";
+import { stopProcessesIn } from "./demo/end.ts";
 import { buildPackage } from "./package.ts";
 import { compileCache, root } from "./run.ts";
 import { TapLines } from "./tap-lines.ts";
@@ -83,12 +83,12 @@ const env: Record<string, string> = {
   SKEIN_TIER: tier,
 };
 
-async function runPhase(phase: Phase, atOnce: number): Promise<void> {
+async function runPhase(phase: Phase, concurrency: number): Promise<void> {
   const own = jobs.filter((job) => job.phase === phase);
   if (own.length === 0 || stopping.signal.aborted) return;
   const report = createWriteStream(join(reports, `${tier}-${phase}.tap`));
   const result = await runJobs(own, {
-    atOnce,
+    concurrency,
     env: { ...env },
     signal: stopping.signal,
     onLine: (line) => {
@@ -105,7 +105,7 @@ async function runPhase(phase: Phase, atOnce: number): Promise<void> {
 function useScratchDirectory(cleanup: AsyncDisposableStack): void {
   // Not in the checkout: sockets are created here, and their paths are limited to 107 bytes.
   const { path } = cleanup.use(mkdtempDisposableSync(join(tmpdir(), "skein-")));
-  cleanup.defer(() => endPrograms(path));
+  cleanup.defer(() => stopProcessesIn(path));
   // As root, some tests switch to another user.
   chmodSync(path, 0o711);
   env["TMPDIR"] = path;

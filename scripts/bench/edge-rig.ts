@@ -9,10 +9,10 @@ import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import type { ServiceView } from "../../src/api/contract/index.ts";
 import { defaultSocket } from "../../test/e2e/watch.ts";
 import { root } from "../run.ts";
-import { type NamesRig, runOn } from "./names-rig.ts";
-import { untilWorks } from "./orchestrate-sides.ts";
+import { type ClusterTestbed, runOn } from "./names-rig.ts";
+import { retryUntilSuccess } from "./orchestrate-sides.ts";
 
-export const numbers = [1, 2, 3] as const;
+export const hostNumbers = [1, 2, 3] as const;
 
 /** Builds a fast-starting static web server. Its directory serves as a complete image. */
 export function buildApp(directory: string): string {
@@ -23,38 +23,41 @@ export function buildApp(directory: string): string {
   return program;
 }
 
-export function apiOf({ machines }: NamesRig): ApiClient {
-  return createApiClient(socketTransport(machines.pathOf(1, defaultSocket)));
+export function createClient({ hosts }: ClusterTestbed): ApiClient {
+  return createApiClient(socketTransport(hosts.pathOf(1, defaultSocket)));
 }
 
 /** Deploys a project with a single service of the same name. */
-export async function up(rig: NamesRig, name: string, service: object): Promise<void> {
-  const file = join(rig.directory, "compose.yaml");
+export async function up(testbed: ClusterTestbed, name: string, service: object): Promise<void> {
+  const file = join(testbed.directory, "compose.yaml");
   writeFileSync(file, JSON.stringify({ name, services: { [name]: service } }));
-  await runOn(rig, 1, rig.skein, "up", "-f", file);
+  await runOn(testbed, 1, testbed.skein, "up", "-f", file);
 }
 
-export async function down(rig: NamesRig, name: string): Promise<void> {
-  await runOn(rig, 1, rig.skein, "down", "-n", name);
+export async function down(testbed: ClusterTestbed, name: string): Promise<void> {
+  await runOn(testbed, 1, testbed.skein, "down", "-n", name);
 }
 
-export async function untilService(
-  rig: NamesRig,
+export async function waitForService(
+  testbed: ClusterTestbed,
   name: string,
-  holds: (service: ServiceView) => unknown,
+  predicate: (service: ServiceView) => unknown,
 ): Promise<void> {
-  const look = async () => {
-    const all = await apiOf(rig).call("listServices", { query: {}, signal: rig.signal });
-    if (!all.some((each) => each.name === name && holds(each))) throw new Error(`${holds}`);
+  const check = async () => {
+    const all = await createClient(testbed).call("listServices", {
+      query: {},
+      signal: testbed.signal,
+    });
+    if (!all.some((each) => each.name === name && predicate(each))) throw new Error(`${predicate}`);
   };
-  await untilWorks(`Condition not met for ${name}`, look, rig);
+  await retryUntilSuccess(`Condition not met for ${name}`, check, testbed);
 }
 
-export async function untilWhole(rig: NamesRig): Promise<void> {
-  const look = async () => {
-    const nodes = await apiOf(rig).call("listNodes", { signal: rig.signal });
+export async function waitForVoters(testbed: ClusterTestbed): Promise<void> {
+  const check = async () => {
+    const nodes = await createClient(testbed).call("listNodes", { signal: testbed.signal });
     const { length } = nodes.filter(({ role }) => role === "leader" || role === "voter");
-    if (length < numbers.length) throw new Error(`${length} voters`);
+    if (length < hostNumbers.length) throw new Error(`${length} voters`);
   };
-  await untilWorks("Not all nodes are voters", look, rig);
+  await retryUntilSuccess("Not all nodes are voters", check, testbed);
 }

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { Machines, machinesUnavailable } from "../../test/e2e/machines.ts";
 import { buildPackage } from "../package.ts";
 import { measurePowerLoss, measureUpdates } from "./edge-faults.ts";
-import { buildApp, numbers, untilWhole } from "./edge-rig.ts";
-import { measureFollowing, measureWaking, measureWakingBesideOthers } from "./edge-scaling.ts";
+import { buildApp, hostNumbers, waitForVoters } from "./edge-rig.ts";
+import { measureAutoscaling, measureWaking, measureWakingBesideOthers } from "./edge-scaling.ts";
 import { UnableToRun } from "./errors.ts";
 import { importLoad, startCluster } from "./names-rig.ts";
 import { findPrograms } from "./processes.ts";
@@ -22,7 +22,7 @@ const needed = [
 const loads = {
   wake: measureWaking,
   "wake-beside": measureWakingBesideOthers,
-  autoscale: measureFollowing,
+  autoscale: measureAutoscaling,
   updates: measureUpdates,
   "power-loss": measurePowerLoss,
 };
@@ -36,19 +36,19 @@ export const edgeBench: Bench = {
 };
 
 async function run(options: BenchOptions): Promise<readonly Case[]> {
-  const lack = machinesUnavailable();
-  if (lack !== undefined) throw new UnableToRun(`This benchmark ${lack}.`);
+  const unavailable = machinesUnavailable();
+  if (unavailable !== undefined) throw new UnableToRun(`This benchmark ${unavailable}.`);
   findPrograms(needed);
-  options.say(describeLoad());
+  options.log(describeLoad());
   await using temporary = await mkdtempDisposable(join(tmpdir(), "skein-bench-"));
   const directory = temporary.path;
   const skein = await buildPackage(directory);
-  await using machines = await Machines.start(numbers.length, { skein });
-  const rig = { ...options, machines, directory, skein, load: buildApp(directory) };
-  await Promise.all([importLoad(rig, numbers), startCluster(rig, [[], [], []])]);
-  await untilWhole(rig);
+  await using hosts = await Machines.start(hostNumbers.length, { skein });
+  const testbed = { ...options, hosts, directory, skein, load: buildApp(directory) };
+  await Promise.all([importLoad(testbed, hostNumbers), startCluster(testbed, [[], [], []])]);
+  await waitForVoters(testbed);
   const cases: Case[] = [];
   for (const [name, measure] of Object.entries(loads))
-    if (options.loads.includes(name)) cases.push(...(await measure(rig)));
+    if (options.loads.includes(name)) cases.push(...(await measure(testbed)));
   return cases;
 }

@@ -12,35 +12,37 @@ import { UnableToRun } from "./errors.ts";
 export const host = "a.test";
 const openHead = `GET / HTTP/1.1\r\nHost: ${host}\r\n`;
 export const request = `${openHead}\r\n`;
-const returnMs = 100;
+const reconnectMs = 100;
 
 /** Resolves once the flood is at full rate. It continues until disposed. */
 export type Flood = (port: number) => Promise<AsyncDisposable>;
 
-const repeated = (count: number, make: (stream: number) => readonly Buffer[]) =>
+const repeatFrames = (count: number, make: (stream: number) => readonly Buffer[]) =>
   Buffer.concat(Array.from({ length: count }, (_, i) => make(2 * i + 1)).flat());
 
 const upload = (frameBytes: number) => [
   preface,
   head(1, { ":method": "POST" }, flags.endHeaders),
-  repeated(Math.floor(60_000 / frameBytes), () => [frame("data", 1, Buffer.alloc(frameBytes))]),
+  repeatFrames(Math.floor(60_000 / frameBytes), () => [frame("data", 1, Buffer.alloc(frameBytes))]),
 ];
 
 export const floods: Readonly<Record<string, Flood>> = {
-  malformed: returning(20, () => [Buffer.from(`${openHead}Content-Length: -1\r\n\r\n`)]),
-  heads: returning(5, () => [Buffer.from(openHead + "X-More: and more\r\n".repeat(10_000))]),
-  resets: returning(1, () => [
-    preface,
-    repeated(20_000, (stream) => [head(stream), frame("reset", stream, uint32(8))]),
+  malformed: reconnectingFlood(20, () => [Buffer.from(`${openHead}Content-Length: -1\r\n\r\n`)]),
+  heads: reconnectingFlood(5, () => [
+    Buffer.from(openHead + "X-More: and more\r\n".repeat(10_000)),
   ]),
-  settings: returning(1, () => [preface, repeated(100_000, () => [setting(4, 100)])]),
-  pings: returning(1, () => [
+  resets: reconnectingFlood(1, () => [
     preface,
-    repeated(100_000, () => [frame("ping", 0, Buffer.alloc(8))]),
+    repeatFrames(20_000, (stream) => [head(stream), frame("reset", stream, uint32(8))]),
   ]),
-  "data-1": returning(1, () => upload(1)),
-  "data-16": returning(1, () => upload(16)),
-  slow: staying(2_000, (socket) => {
+  settings: reconnectingFlood(1, () => [preface, repeatFrames(100_000, () => [setting(4, 100)])]),
+  pings: reconnectingFlood(1, () => [
+    preface,
+    repeatFrames(100_000, () => [frame("ping", 0, Buffer.alloc(8))]),
+  ]),
+  "data-1": reconnectingFlood(1, () => upload(1)),
+  "data-16": reconnectingFlood(1, () => upload(16)),
+  slow: persistentFlood(2_000, (socket) => {
     socket.write(`${openHead}X-Slow: `);
     const drip = setInterval(() => socket.write("x"), 500 + Math.random() * 1_000);
     return once(
@@ -48,22 +50,22 @@ export const floods: Readonly<Record<string, Flood>> = {
       "connect",
     );
   }),
-  idle: idle("plain"),
+  idle: idleFlood("plain"),
 };
 
-export function idle(kind: string): Flood {
+export function idleFlood(kind: string): Flood {
   const secureContext = createSecureContext({ ecdhCurve: "X25519" });
-  const terms = { secureContext, servername: host, rejectUnauthorized: false };
-  const ask = (socket: Socket) => {
+  const tlsOptions = { secureContext, servername: host, rejectUnauthorized: false };
+  const sendRequest = (socket: Socket) => {
     socket.write(request);
     return once(socket, "data");
   };
-  const openTls = (port: number) => heedless(connectTls(port, "127.0.0.1", terms));
-  return staying(15_000, ask, kind === "tls" ? openTls : open);
+  const openTls = (port: number) => ignoreErrorsAndData(connectTls(port, "127.0.0.1", tlsOptions));
+  return persistentFlood(15_000, sendRequest, kind === "tls" ? openTls : open);
 }
 
 /** Holds the idle clients in a child process. Disposing kills it, so all disconnect at once. */
-export async function idleApart(kind: string, port: number): Promise<AsyncDisposable> {
+export async function forkIdleClients(kind: string, port: number): Promise<AsyncDisposable> {
   const holder = fork(join(import.meta.dirname, "floods-holder.ts"), [kind, `${port}`]);
   const ended = once(holder, "exit");
   await Promise.race([once(holder, "message"), ended]);
@@ -77,10 +79,10 @@ export async function idleApart(kind: string, port: number): Promise<AsyncDispos
 }
 
 function open(port: number): Socket {
-  return heedless(connect(port, "127.0.0.1"));
+  return ignoreErrorsAndData(connect(port, "127.0.0.1"));
 }
 
-function heedless(socket: Socket): Socket {
+function ignoreErrorsAndData(socket: Socket): Socket {
   return socket.on("error", () => undefined).resume();
 }
 
@@ -88,19 +90,19 @@ function heedless(socket: Socket): Socket {
  * Each client sends the payload on ten new connections a second. Every other HTTP/2 connection
  * first waits for the server's preface.
  */
-function returning(count: number, make: () => readonly Buffer[]): Flood {
+function reconnectingFlood(count: number, make: () => readonly Buffer[]): Flood {
   return async (port) => {
     const parts = make();
     const bytes = Buffer.concat(parts);
     let isOver = false;
-    const clients = Array.from({ length: count }, async (_, place) => {
-      await sleep((returnMs * place) / count);
+    const clients = Array.from({ length: count }, async (_, index) => {
+      await sleep((reconnectMs * index) / count);
       for (let turn = 0; !isOver; turn += 1) {
         const socket = open(port);
         const waits = parts[0] === preface && turn % 2 === 0;
         socket.write(waits ? preface : bytes);
         if (waits) socket.once("data", () => socket.write(bytes.subarray(preface.length)));
-        await sleep(returnMs);
+        await sleep(reconnectMs);
         socket.destroy();
       }
     });
@@ -113,7 +115,11 @@ function returning(count: number, make: () => readonly Buffer[]): Flood {
   };
 }
 
-function staying(count: number, begin: (socket: Socket) => Promise<unknown>, dial = open): Flood {
+function persistentFlood(
+  count: number,
+  begin: (socket: Socket) => Promise<unknown>,
+  dial = open,
+): Flood {
   return async (port) => {
     const sockets: Socket[] = [];
     const openSome = async () => {

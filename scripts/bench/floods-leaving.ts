@@ -3,19 +3,19 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { idleApart } from "./floods-clients.ts";
+import { forkIdleClients } from "./floods-clients.ts";
 import { findPrograms, freePorts, startProcess } from "./processes.ts";
 import { makeCertificate } from "./proxy-rig.ts";
 import { type BenchOptions, type Case, toCase } from "./report.ts";
 
 type Ports = { readonly plain: number; readonly tls: number };
 
-export const leavings: Readonly<Record<string, keyof Ports>> = {
+export const disconnectLoads: Readonly<Record<string, keyof Ports>> = {
   disconnect: "plain",
   "disconnect-tls": "tls",
 };
 
-type LeavingRig = BenchOptions & {
+type DisconnectTestbed = BenchOptions & {
   readonly directory: string;
   /** The ports of Skein's proxy. */
   readonly ports: Ports;
@@ -28,27 +28,30 @@ type LeavingRig = BenchOptions & {
  * The disconnect happens during each round. Closing the client sockets keeps a core busy in the
  * kernel with any server, so the result is compared with haproxy.
  */
-export async function measureLeaving(load: string, rig: LeavingRig): Promise<Case> {
-  const kind = leavings[load] ?? "plain";
+export async function measureMassDisconnect(
+  load: string,
+  testbed: DisconnectTestbed,
+): Promise<Case> {
+  const kind = disconnectLoads[load] ?? "plain";
   await using started = new AsyncDisposableStack();
-  const peerPorts = await startHaproxy(rig, started);
+  const peerPorts = await startHaproxy(testbed, started);
   const round = async (ports: Ports) => {
-    await using idle = await idleApart(kind, ports[kind]);
-    const leaving = sleep(rig.seconds * 250).then(() => idle[Symbol.asyncDispose]());
-    return (await Promise.all([rig.othersP99(ports.plain), leaving]))[0];
+    await using idle = await forkIdleClients(kind, ports[kind]);
+    const disconnecting = sleep(testbed.seconds * 250).then(() => idle[Symbol.asyncDispose]());
+    return (await Promise.all([testbed.othersP99(ports.plain), disconnecting]))[0];
   };
   const [ours, peer]: [number[], number[]] = [[], []];
-  while (ours.length < rig.rounds) {
+  while (ours.length < testbed.rounds) {
     peer.push(await round(peerPorts));
-    ours.push(await round(rig.ports));
-    rig.say(`${load}: ${ours.at(-1)?.toFixed(1)} ms, haproxy ${peer.at(-1)?.toFixed(1)} ms`);
+    ours.push(await round(testbed.ports));
+    testbed.log(`${load}: ${ours.at(-1)?.toFixed(1)} ms, haproxy ${peer.at(-1)?.toFixed(1)} ms`);
   }
   const name = `${load}: p99 of others`;
   return toCase({ name, unit: "ms", better: "less", ours, peer, peerName: "haproxy", bar: 0.95 });
 }
 
 async function startHaproxy(
-  { directory, app, signal }: LeavingRig,
+  { directory, app, signal }: DisconnectTestbed,
   started: AsyncDisposableStack,
 ): Promise<Ports> {
   const [haproxy = ""] = findPrograms([{ program: "haproxy", package: "haproxy" }]).values();

@@ -9,22 +9,22 @@ import { DemoNode } from "../demo/cluster.ts";
 import { root } from "../run.ts";
 import { UnableToRun } from "./errors.ts";
 import { floods, host, request } from "./floods-clients.ts";
-import { leavings, measureLeaving } from "./floods-leaving.ts";
+import { disconnectLoads, measureMassDisconnect } from "./floods-leaving.ts";
 import { limitCase } from "./limit-case.ts";
-import { untilWorks } from "./orchestrate-sides.ts";
+import { retryUntilSuccess } from "./orchestrate-sides.ts";
 import { findPrograms, freePorts } from "./processes.ts";
 import { buildPace } from "./proxy-latency.ts";
 import { type Bench, type BenchOptions, type Case, describeLoad } from "./report.ts";
 
 const perSecond = 1_000;
 const bound = { unit: "ms", limit: 20 };
-const answer = "ok";
-const app = `http.createServer((q, a) => q.resume().on("end", () => a.end("${answer}"))).listen(process.env.PORT)`;
+const responseBody = "ok";
+const app = `http.createServer((q, a) => q.resume().on("end", () => a.end("${responseBody}"))).listen(process.env.PORT)`;
 
 export const floodsBench: Bench = {
   name: "floods",
   summary: "the effect of abusive clients on other clients and on the daemon's event loop",
-  loads: ["none", ...Object.keys(floods), ...Object.keys(leavings)],
+  loads: ["none", ...Object.keys(floods), ...Object.keys(disconnectLoads)],
   defaults: { rounds: 3, seconds: 2 },
   run,
 };
@@ -32,22 +32,22 @@ export const floodsBench: Bench = {
 async function run(options: BenchOptions): Promise<readonly Case[]> {
   const { seconds, signal } = options;
   findPrograms([{ program: "musl-gcc", package: "musl-tools" }]);
-  options.say(describeLoad());
+  options.log(describeLoad());
   await using temporary = await mkdtempDisposable(join(tmpdir(), "skein-bench-"));
   await using started = new AsyncDisposableStack();
   const directory = temporary.path;
   const pace = buildPace(directory);
   const { node, ports } = await startNode(directory, started);
   const othersP99 = async (port = ports.plain) => {
-    const args = [port, request, answer.length, perSecond, seconds].map(String);
+    const args = [port, request, responseBody.length, perSecond, seconds].map(String);
     return Number((await promisify(execFile)(pace, args, { signal })).stdout.split(" ")[1]);
   };
-  const ofOthers = async (name: string) => {
-    if (name in leavings)
-      return await measureLeaving(name, { ...options, directory, ports, app, othersP99 });
+  const measureOthers = async (name: string) => {
+    if (name in disconnectLoads)
+      return await measureMassDisconnect(name, { ...options, directory, ports, app, othersP99 });
     const others: number[] = [];
     while (others.length < options.rounds) others.push(await othersP99());
-    options.say(`${name}: ${others.map((ms) => ms.toFixed(1)).join(", ")} ms`);
+    options.log(`${name}: ${others.map((ms) => ms.toFixed(1)).join(", ")} ms`);
     return limitCase(`${name}: p99 of others`, others, bound);
   };
   await othersP99();
@@ -56,7 +56,7 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
     await using _flood = await floods[name]?.(ports.plain);
     await takeLoopDelay(node, signal);
     cases.push(
-      await ofOthers(name),
+      await measureOthers(name),
       limitCase(`${name}: p99 of the daemon's loop`, [await takeLoopDelay(node, signal)], bound),
     );
   }
@@ -102,13 +102,13 @@ async function takeLoopDelay(
   signal: AbortSignal,
 ): Promise<number> {
   if (pid === undefined) throw new UnableToRun("The daemon has exited.");
-  const told = async () =>
+  const readSamples = async () =>
     (await readFile(`${dataDirectory}.log`, "utf8")).match(/(?<=^loop delay ).*/gm) ?? [];
-  const { length } = await told();
+  const { length } = await readSamples();
   process.kill(pid, "SIGUSR2");
-  const look = async () => {
-    if ((await told()).length === length) throw new Error("its log has no new sample");
+  const check = async () => {
+    if ((await readSamples()).length === length) throw new Error("its log has no new sample");
   };
-  await untilWorks("The daemon did not report its loop delay", look, { signal });
-  return Number((await told()).at(-1));
+  await retryUntilSuccess("The daemon did not report its loop delay", check, { signal });
+  return Number((await readSamples()).at(-1));
 }

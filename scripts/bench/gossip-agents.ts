@@ -7,19 +7,19 @@ const pollMs = 20;
 export interface Agents extends AsyncDisposable {
   readonly name: string;
   readonly names: readonly string[];
-  readonly beliefs: Beliefs;
+  readonly views: AgentViews;
   /** The pids of the running agents. */
   pids(): readonly number[];
   pidOf(agent: string): number;
   start(agent: string): Promise<void>;
   /** Broadcasts a 400-byte message that starts with the key. */
-  tell(from: string, key: string): void;
+  broadcast(from: string, key: string): void;
 }
 
 /** The member statuses and messages that each agent reported, with their arrival times. */
-export class Beliefs {
+export class AgentViews {
   readonly #statuses = new Map<string, { readonly status: string; readonly atMs: number }>();
-  readonly #heard = new Map<string, Map<string, number>>();
+  readonly #received = new Map<string, Map<string, number>>();
   /** The number of times that any agent was marked failed. */
   failures = 0;
 
@@ -30,9 +30,9 @@ export class Beliefs {
     this.#statuses.set(`${on} ${of}`, { status, atMs: performance.now() });
   }
 
-  heard(on: string, key: string): void {
-    const receivers = this.#heard.get(key) ?? new Map<string, number>();
-    this.#heard.set(key, receivers);
+  recordMessage(on: string, key: string): void {
+    const receivers = this.#received.get(key) ?? new Map<string, number>();
+    this.#received.set(key, receivers);
     if (!receivers.has(on)) receivers.set(on, performance.now());
   }
 
@@ -44,27 +44,30 @@ export class Beliefs {
   }
 
   /** Waits until all observers report the status, and returns the time of the last report. */
-  async whenAll(on: readonly string[], { of, status, withinMs, signal }: Wanted): Promise<number> {
+  async whenAll(
+    on: readonly string[],
+    { of, status, withinMs, signal }: ExpectedStatus,
+  ): Promise<number> {
     return await until(withinMs, signal, () => {
       const times: number[] = [];
       for (const each of on) {
         for (const subject of of) {
-          const belief = this.#statuses.get(`${each} ${subject}`);
+          const view = this.#statuses.get(`${each} ${subject}`);
           if (each === subject) continue;
-          if (belief?.status !== status) return `${each} sees ${subject} as ${belief?.status}`;
-          times.push(belief.atMs);
+          if (view?.status !== status) return `${each} sees ${subject} as ${view?.status}`;
+          times.push(view.atMs);
         }
       }
       return Math.max(...times);
     });
   }
 
-  async whenHeard(
+  async whenReceived(
     on: readonly string[],
     { key, withinMs, signal }: { key: string; withinMs: number; signal: AbortSignal },
   ): Promise<number> {
     return await until(withinMs, signal, () => {
-      const times = on.map((each) => this.#heard.get(key)?.get(each));
+      const times = on.map((each) => this.#received.get(key)?.get(each));
       const missing = times.indexOf(undefined);
       if (missing >= 0) return `${on[missing]} has not received ${key}`;
       return Math.max(...times.filter((time) => time !== undefined));
@@ -72,7 +75,7 @@ export class Beliefs {
   }
 }
 
-type Wanted = {
+type ExpectedStatus = {
   readonly of: readonly string[];
   readonly status: "alive" | "failed";
   readonly withinMs: number;
@@ -83,11 +86,11 @@ type Wanted = {
 async function until(
   withinMs: number,
   signal: AbortSignal,
-  look: () => number | string,
+  check: () => number | string,
 ): Promise<number> {
   const deadline = performance.now() + withinMs;
   for (;;) {
-    const found = look();
+    const found = check();
     if (typeof found === "number") return found;
     if (performance.now() > deadline) throw new UnableToRun(`After ${withinMs} ms ${found}.`);
     await sleep(pollMs, undefined, { signal });

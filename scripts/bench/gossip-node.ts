@@ -11,7 +11,7 @@ import { loadCredentials } from "../../src/transport/io/pki/credentials.ts";
 import { loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
 import { createNodeSigner } from "../../src/transport/io/pki/node-signer.ts";
 
-export type GossipNodeOrders = {
+export type GossipNodeConfig = {
   /** The data directories of the members in this process. */
   readonly directories: readonly string[];
   readonly members: readonly { readonly nodeId: string; readonly port: number }[];
@@ -20,23 +20,23 @@ export type GossipNodeOrders = {
 /** Publishes a record as one of this process's members. */
 export type GossipNodeCommand = { readonly as: string; readonly publish: string };
 
-export type GossipNodeNews =
+export type GossipNodeReport =
   | { readonly kind: "status"; readonly on: string; readonly of: string; readonly status: string }
   | { readonly kind: "record"; readonly on: string; readonly body: string };
 
-const orders = JSON.parse(process.argv[2] ?? "") as GossipNodeOrders;
+const config = JSON.parse(process.argv[2] ?? "") as GossipNodeConfig;
 process.once("disconnect", () => process.exit(0));
 process.once("SIGTERM", () => process.exit(0));
 const publishers = new Map<string, (body: string) => void>();
 process.on("message", ({ as, publish }: GossipNodeCommand) => publishers.get(as)?.(publish));
-for (const directory of orders.directories) await run(directory);
+for (const directory of config.directories) await run(directory);
 
 async function run(directory: string): Promise<void> {
   const identity = await loadOrCreateIdentity(directory);
   const credentials = loadCredentials(directory);
   if (credentials === undefined) throw new Error(`There are no credentials in ${directory}.`);
   const parts = { clock: systemClock, random: systemRandom, logger: silentLogger };
-  const ports = new Map(orders.members.map((member) => [nodeId(member.nodeId), member.port]));
+  const ports = new Map(config.members.map((member) => [nodeId(member.nodeId), member.port]));
   const members = new Cell<ReadonlySet<NodeId>>(new Set(ports.keys()));
   const self = identity.nodeId;
   const network = await startLibp2pNetwork({
@@ -52,35 +52,35 @@ async function run(directory: string): Promise<void> {
     network,
     signer: createNodeSigner(identity),
     admitted: members,
-    incarnation: incarnationIn(directory),
+    incarnation: openIncarnationStore(directory),
     timing: gossipTimings.lan,
   });
   publishers.set(self, (body) => gossip.publish(Buffer.from(body)));
   const statuses = new Map<string, string>();
-  const tellMembers = (): void => {
+  const reportMembers = (): void => {
     for (const [of, { status }] of gossip.members.get()) {
       if (statuses.get(of) === status) continue;
       statuses.set(of, status);
-      tell({ kind: "status", on: self, of, status });
+      report({ kind: "status", on: self, of, status });
     }
   };
   let records = gossip.records.get();
-  gossip.members.subscribe(tellMembers);
+  gossip.members.subscribe(reportMembers);
   gossip.records.subscribe(() => {
     for (const [owner, record] of gossip.records.get()) {
       if (records.get(owner) === record || owner === self) continue;
-      tell({ kind: "record", on: self, body: Buffer.from(record.body).toString().slice(0, 20) });
+      report({ kind: "record", on: self, body: Buffer.from(record.body).toString().slice(0, 20) });
     }
     records = gossip.records.get();
   });
-  tellMembers();
+  reportMembers();
 }
 
-function tell(news: GossipNodeNews): void {
-  process.send?.(news);
+function report(message: GossipNodeReport): void {
+  process.send?.(message);
 }
 
-function incarnationIn(directory: string) {
+function openIncarnationStore(directory: string) {
   const path = join(directory, "incarnation");
   return {
     load: (): number => {

@@ -1,8 +1,8 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type Agents, Beliefs } from "./gossip-agents.ts";
-import type { GossipNodeCommand, GossipNodeNews, GossipNodeOrders } from "./gossip-node.ts";
+import { type Agents, AgentViews } from "./gossip-agents.ts";
+import type { GossipNodeCommand, GossipNodeConfig, GossipNodeReport } from "./gossip-node.ts";
 import { freePorts } from "./processes.ts";
 import { makeMembers } from "./raft-ours.ts";
 
@@ -10,30 +10,30 @@ const nodeScript = fileURLToPath(new URL("./gossip-node.ts", import.meta.url));
 const payloadBytes = 400;
 
 /** Starts Skein's side of the `gossip` benchmark, with `perProcess` nodes in each process. */
-export async function startOurAgents(options: {
+export async function startSkeinAgents(options: {
   readonly count: number;
   readonly perProcess: number;
   readonly directory: string;
 }): Promise<Agents> {
   const { count, perProcess, directory } = options;
   const ports = await freePorts(count);
-  const directories = Array.from({ length: count }, (_, place) => join(directory, `node-${place}`));
+  const directories = Array.from({ length: count }, (_, index) => join(directory, `node-${index}`));
   const members = await makeMembers(directories, ports);
-  return new OurAgents(members, directories, perProcess);
+  return new SkeinAgents(members, directories, perProcess);
 }
 
-class OurAgents implements Agents {
+class SkeinAgents implements Agents {
   readonly name = "ours";
   readonly names: readonly string[];
-  readonly beliefs = new Beliefs();
-  readonly #members: GossipNodeOrders["members"];
+  readonly views = new AgentViews();
+  readonly #members: GossipNodeConfig["members"];
   readonly #directories: readonly string[];
   readonly #perProcess: number;
   /** Keyed by the index of their first node. */
   readonly #children = new Map<number, ChildProcess>();
 
   constructor(
-    members: GossipNodeOrders["members"],
+    members: GossipNodeConfig["members"],
     directories: readonly string[],
     perProcess: number,
   ) {
@@ -41,7 +41,7 @@ class OurAgents implements Agents {
     this.#directories = directories;
     this.#perProcess = perProcess;
     this.names = members.map(({ nodeId }) => nodeId);
-    for (let place = 0; place < members.length; place += perProcess) this.#begin(place);
+    for (let index = 0; index < members.length; index += perProcess) this.#spawn(index);
   }
 
   pids(): readonly number[] {
@@ -53,10 +53,10 @@ class OurAgents implements Agents {
   }
 
   async start(agent: string): Promise<void> {
-    this.#begin(this.#placeOf(agent));
+    this.#spawn(this.#processIndexOf(agent));
   }
 
-  tell(from: string, key: string): void {
+  broadcast(from: string, key: string): void {
     const command: GossipNodeCommand = { as: from, publish: key.padEnd(payloadBytes) };
     this.#childOf(from)?.send(command);
   }
@@ -66,28 +66,28 @@ class OurAgents implements Agents {
     this.#children.clear();
   }
 
-  #placeOf(agent: string): number {
-    const place = this.names.indexOf(agent);
-    return place - (place % this.#perProcess);
+  #processIndexOf(agent: string): number {
+    const index = this.names.indexOf(agent);
+    return index - (index % this.#perProcess);
   }
 
   #childOf(agent: string): ChildProcess | undefined {
-    return this.#children.get(this.#placeOf(agent));
+    return this.#children.get(this.#processIndexOf(agent));
   }
 
-  #begin(place: number): void {
-    const directories = this.#directories.slice(place, place + this.#perProcess);
-    const orders: GossipNodeOrders = { directories, members: this.#members };
-    for (const name of this.names.slice(place, place + this.#perProcess)) {
-      this.beliefs.forget(name);
+  #spawn(index: number): void {
+    const directories = this.#directories.slice(index, index + this.#perProcess);
+    const config: GossipNodeConfig = { directories, members: this.#members };
+    for (const name of this.names.slice(index, index + this.#perProcess)) {
+      this.views.forget(name);
     }
-    const child = fork(nodeScript, [JSON.stringify(orders)], { stdio: ["ignore", 2, 2, "ipc"] });
-    this.#children.set(place, child);
+    const child = fork(nodeScript, [JSON.stringify(config)], { stdio: ["ignore", 2, 2, "ipc"] });
+    this.#children.set(index, child);
     child.on("error", () => undefined);
-    child.on("message", (news: GossipNodeNews) => {
-      if (this.#children.get(place) !== child) return;
-      if (news.kind === "status") this.beliefs.status(news.on, news.of, news.status);
-      else this.beliefs.heard(news.on, news.body.trimEnd());
+    child.on("message", (report: GossipNodeReport) => {
+      if (this.#children.get(index) !== child) return;
+      if (report.kind === "status") this.views.status(report.on, report.of, report.status);
+      else this.views.recordMessage(report.on, report.body.trimEnd());
     });
   }
 }

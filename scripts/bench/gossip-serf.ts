@@ -5,7 +5,7 @@ import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Packr, Unpackr } from "msgpackr";
 import { UnableToRun } from "./errors.ts";
-import { type Agents, Beliefs } from "./gossip-agents.ts";
+import { type Agents, AgentViews } from "./gossip-agents.ts";
 
 const payloadBytes = 400;
 const bindPort = 7946;
@@ -32,14 +32,14 @@ export async function startSerfAgents(options: {
 class SerfAgents implements Agents {
   readonly name = "serf";
   readonly names: readonly string[];
-  readonly beliefs = new Beliefs();
+  readonly views = new AgentViews();
   readonly #serf: string;
   readonly #children = new Map<string, ChildProcess>();
   readonly #clients = new Map<string, SerfClient>();
 
   constructor(serf: string, count: number) {
     this.#serf = serf;
-    this.names = Array.from({ length: count }, (_, place) => `serf-${place}`);
+    this.names = Array.from({ length: count }, (_, index) => `serf-${index}`);
   }
 
   pids(): readonly number[] {
@@ -51,7 +51,7 @@ class SerfAgents implements Agents {
   }
 
   async start(agent: string): Promise<void> {
-    this.beliefs.forget(agent);
+    this.views.forget(agent);
     this.#clients.get(agent)?.close();
     const address = this.#addressOf(agent);
     const other = this.names.find((name) => name !== agent && this.#children.has(name));
@@ -75,15 +75,15 @@ class SerfAgents implements Agents {
     child.on("error", () => undefined);
     this.#children.set(agent, child);
     const client = await SerfClient.open(address, {
-      onEvent: (event) => this.#take(agent, event),
+      onEvent: (event) => this.#handle(agent, event),
     });
     this.#clients.set(agent, client);
     for (const { Name: name, Status: status } of await client.members()) {
-      this.beliefs.status(agent, name, status);
+      this.views.status(agent, name, status);
     }
   }
 
-  tell(from: string, text: string): void {
+  broadcast(from: string, text: string): void {
     this.#clients.get(from)?.event(text, Buffer.alloc(payloadBytes));
   }
 
@@ -92,11 +92,11 @@ class SerfAgents implements Agents {
     for (const child of this.#children.values()) child.kill("SIGKILL");
   }
 
-  #take(agent: string, event: SerfEvent): void {
-    if (event.Event === "user") this.beliefs.heard(agent, String(event.Name));
-    const status = statusOf(event.Event);
+  #handle(agent: string, event: SerfEvent): void {
+    if (event.Event === "user") this.views.recordMessage(agent, String(event.Name));
+    const status = toStatus(event.Event);
     if (status === undefined) return;
-    for (const { Name: name } of event.Members ?? []) this.beliefs.status(agent, name, status);
+    for (const { Name: name } of event.Members ?? []) this.views.status(agent, name, status);
   }
 
   #addressOf(agent: string): string {
@@ -104,7 +104,7 @@ class SerfAgents implements Agents {
   }
 }
 
-function statusOf(event: string): string | undefined {
+function toStatus(event: string): string | undefined {
   if (event === "member-join") return "alive";
   if (event === "member-failed") return "failed";
   return event === "member-leave" || event === "member-reap" ? "left" : undefined;
@@ -143,7 +143,7 @@ class SerfClient {
   ): Promise<SerfClient> {
     for (let tries = 0; ; tries += 1) {
       try {
-        const client = new SerfClient(await connected(host), onEvent);
+        const client = new SerfClient(await connectRpc(host), onEvent);
         await client.#call("handshake", { Version: 1 });
         client.#streamSeq = client.#nextSeq;
         await client.#call("stream", { Type: "*" });
@@ -192,10 +192,10 @@ class SerfClient {
       // The last value is incomplete.
     }
     this.#rest = this.#rest.subarray(end);
-    for (const value of values) this.#take(value);
+    for (const value of values) this.#handle(value);
   }
 
-  #take(value: unknown): void {
+  #handle(value: unknown): void {
     if (this.#expects !== undefined) {
       const done = this.#expects;
       this.#expects = undefined;
@@ -214,7 +214,7 @@ class SerfClient {
   }
 }
 
-function connected(host: string): Promise<Socket> {
+function connectRpc(host: string): Promise<Socket> {
   const { promise, resolve, reject } = Promise.withResolvers<Socket>();
   const socket = connect(rpcPort, host);
   socket.once("connect", () => resolve(socket));

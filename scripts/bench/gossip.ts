@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Agents } from "./gossip-agents.ts";
-import { startOurAgents } from "./gossip-ours.ts";
+import { startSkeinAgents } from "./gossip-ours.ts";
 import { startSerfAgents } from "./gossip-serf.ts";
 import { cpuSeconds, findPrograms } from "./processes.ts";
 import {
@@ -33,16 +33,16 @@ const loads: readonly Load[] = [
 ];
 
 /** The required speedup over serf for a message to reach the last node. */
-const spreadBar = 5;
+const spreadTarget = 5;
 /** The required speedup for all nodes to mark a killed node failed. */
-const killBar = 2;
+const killTarget = 2;
 /** A frozen node only times out in both systems, and must be detected no later. */
-const freezeBar = 1;
+const freezeTarget = 1;
 /** The CPU limit of a node in an idle cluster of ten, in percent of a core. */
 const idlePercent = 1;
-const agreeMs = 240_000;
+const convergeTimeoutMs = 240_000;
 const failMs = 60_000;
-const newsMs = 20_000;
+const spreadTimeoutMs = 20_000;
 const eventsInRound = 8;
 const eventGapMs = 250;
 const freezeMs = 1_500;
@@ -77,20 +77,20 @@ async function runLoad(
   load: Load,
   { serf, options }: { readonly serf: string; readonly options: BenchOptions },
 ): Promise<readonly Case[]> {
-  const { say, signal } = options;
+  const { log, signal } = options;
   const { count, perProcess } = load;
   await using started = new AsyncDisposableStack();
   const directory = await mkdtemp(join(tmpdir(), "skein-bench-"));
   started.defer(() => rm(directory, { recursive: true, force: true }));
-  say(`${count} nodes: ${describeLoad()}`);
+  log(`${count} nodes: ${describeLoad()}`);
   const peerFrom = performance.now();
   const peer = started.use(await startSerfAgents({ serf, count }));
-  const peerMs = (await allAlive(peer, signal)) - peerFrom;
+  const peerMs = (await waitUntilAllAlive(peer, signal)) - peerFrom;
   const from = performance.now();
-  const ours = started.use(await startOurAgents({ count, perProcess, directory }));
-  const oursMs = (await allAlive(ours, signal)) - from;
-  say(`${count} nodes converged: ours after ${oursMs.toFixed(0)} ms, serf ${peerMs.toFixed(0)} ms`);
-  const agreed = toCase({
+  const ours = started.use(await startSkeinAgents({ count, perProcess, directory }));
+  const oursMs = (await waitUntilAllAlive(ours, signal)) - from;
+  log(`${count} nodes converged: ours after ${oursMs.toFixed(0)} ms, serf ${peerMs.toFixed(0)} ms`);
+  const converged = toCase({
     name: `${count} nodes: from start to convergence`,
     unit: "ms",
     better: "less",
@@ -101,7 +101,7 @@ async function runLoad(
   });
   await sleep(settleMs, undefined, { signal });
   const pair = { ours, peer };
-  const cases = [agreed, await measureSpread(pair, load, options)];
+  const cases = [converged, await measureSpread(pair, load, options)];
   if (perProcess > 1) return cases;
   if (load.quietSeconds > 0) cases.push(...(await measureQuiet(pair, load, options)));
   cases.push(await measureThirdFrozen(pair, load, options));
@@ -110,40 +110,51 @@ async function runLoad(
   return cases;
 }
 
-async function allAlive(agents: Agents, signal: AbortSignal): Promise<number> {
-  const { names, beliefs } = agents;
-  return await beliefs.whenAll(names, { of: names, status: "alive", withinMs: agreeMs, signal });
+async function waitUntilAllAlive(agents: Agents, signal: AbortSignal): Promise<number> {
+  const { names, views } = agents;
+  return await views.whenAll(names, {
+    of: names,
+    status: "alive",
+    withinMs: convergeTimeoutMs,
+    signal,
+  });
 }
 
 async function measureSpread(pair: Pair, { count }: Load, options: BenchOptions): Promise<Case> {
   const samples: { ours: number[]; peer: number[] } = { ours: [], peer: [] };
   for (let round = 0; round < options.rounds; round += 1) {
-    samples.peer.push(await spreadMs(pair.peer, round, options.signal));
-    samples.ours.push(await spreadMs(pair.ours, round, options.signal));
+    samples.peer.push(await measureSpreadMs(pair.peer, round, options.signal));
+    samples.ours.push(await measureSpreadMs(pair.ours, round, options.signal));
   }
-  options.say(
-    `${count} nodes: a message reaches all after ${shown(samples.ours)} ms, serf ${shown(samples.peer)}`,
+  options.log(
+    `${count} nodes: a message reaches all after ${formatSamples(samples.ours)} ms, serf ${formatSamples(samples.peer)}`,
   );
   return toCase({
     name: `${count} nodes: message to all`,
     unit: "ms",
     better: "less",
-    bar: count <= 30 ? spreadBar : null,
+    bar: count <= 30 ? spreadTarget : null,
     ...samples,
     peerName: "serf",
   });
 }
 
-async function spreadMs(agents: Agents, round: number, signal: AbortSignal): Promise<number> {
-  const { names, beliefs } = agents;
+async function measureSpreadMs(
+  agents: Agents,
+  round: number,
+  signal: AbortSignal,
+): Promise<number> {
+  const { names, views } = agents;
   const times: number[] = [];
   for (let event = 0; event < eventsInRound; event += 1) {
     const from = names[(round * eventsInRound + event) % names.length] ?? "";
     const key = `event-${round}-${event}`;
     const others = names.filter((name) => name !== from);
     const sentMs = performance.now();
-    agents.tell(from, key);
-    times.push((await beliefs.whenHeard(others, { key, withinMs: newsMs, signal })) - sentMs);
+    agents.broadcast(from, key);
+    times.push(
+      (await views.whenReceived(others, { key, withinMs: spreadTimeoutMs, signal })) - sentMs,
+    );
     await sleep(eventGapMs, undefined, { signal });
   }
   return median(times);
@@ -152,14 +163,14 @@ async function spreadMs(agents: Agents, round: number, signal: AbortSignal): Pro
 async function measureQuiet(
   pair: Pair,
   { count, quietSeconds }: Load,
-  { signal, say }: BenchOptions,
+  { signal, log }: BenchOptions,
 ): Promise<readonly Case[]> {
   const before = { ours: usage(pair.ours), peer: usage(pair.peer) };
   await sleep(quietSeconds * 1_000, undefined, { signal });
   const percent = (kind: "ours" | "peer") =>
     ((usage(pair[kind]).cpu - before[kind].cpu) / quietSeconds / count) * 100;
   const [ours, peer] = [percent("ours"), percent("peer")];
-  say(`${count} nodes: idle, ${ours.toFixed(2)} % of a core a node, serf ${peer.toFixed(2)} %`);
+  log(`${count} nodes: idle, ${ours.toFixed(2)} % of a core a node, serf ${peer.toFixed(2)} %`);
   const idle = { unit: "% of a core", better: "less" } as const;
   const limit = { peer: [idlePercent], peerName: "the limit", bar: count === 10 ? 1 : null };
   return [
@@ -182,20 +193,20 @@ async function measureQuiet(
 async function measureThirdFrozen(
   pair: Pair,
   { count }: Load,
-  { signal, say }: BenchOptions,
+  { signal, log }: BenchOptions,
 ): Promise<Case> {
   const failures = { ours: 0, peer: 0 };
   for (const kind of ["ours", "peer"] as const) {
     const agents = pair[kind];
-    const before = agents.beliefs.failures;
+    const before = agents.views.failures;
     const pids = agents.names.slice(0, Math.floor(count / 3)).map((name) => agents.pidOf(name));
     for (const pid of pids) process.kill(pid, "SIGSTOP");
     await sleep(freezeMs);
     for (const pid of pids) process.kill(pid, "SIGCONT");
     await sleep(2 * settleMs, undefined, { signal });
-    failures[kind] = agents.beliefs.failures - before;
+    failures[kind] = agents.views.failures - before;
   }
-  say(`${count} nodes: a third frozen for ${freezeMs} ms, marked failed: ${failures.ours}`);
+  log(`${count} nodes: a third frozen for ${freezeMs} ms, marked failed: ${failures.ours}`);
   return noFailures(`${count} nodes: marked failed, a third frozen ${freezeMs} ms`, failures);
 }
 
@@ -206,50 +217,54 @@ async function measureFailure(
 ): Promise<Case> {
   const samples: { ours: number[]; peer: number[] } = { ours: [], peer: [] };
   for (let round = 0; round < Math.min(options.rounds, maxFailureRounds); round += 1) {
-    samples.peer.push(await failureMs(pair.peer, { round, by, signal: options.signal }));
-    samples.ours.push(await failureMs(pair.ours, { round, by, signal: options.signal }));
+    samples.peer.push(await measureDetectionMs(pair.peer, { round, by, signal: options.signal }));
+    samples.ours.push(await measureDetectionMs(pair.ours, { round, by, signal: options.signal }));
   }
-  const what = by === "SIGKILL" ? "killed" : "frozen";
-  options.say(
-    `${count} nodes: ${what}, failed for all after ${shown(samples.ours)} ms, serf ${shown(samples.peer)}`,
+  const fault = by === "SIGKILL" ? "killed" : "frozen";
+  options.log(
+    `${count} nodes: ${fault}, failed for all after ${formatSamples(samples.ours)} ms, serf ${formatSamples(samples.peer)}`,
   );
   return toCase({
-    name: `${count} nodes: ${what}, to failed for all`,
+    name: `${count} nodes: ${fault}, to failed for all`,
     unit: "ms",
     better: "less",
-    bar: by === "SIGKILL" ? killBar : freezeBar,
+    bar: by === "SIGKILL" ? killTarget : freezeTarget,
     ...samples,
     peerName: "serf",
   });
 }
 
-async function failureMs(
+async function measureDetectionMs(
   agents: Agents,
-  how: { readonly round: number; readonly by: "SIGKILL" | "SIGSTOP"; readonly signal: AbortSignal },
+  options: {
+    readonly round: number;
+    readonly by: "SIGKILL" | "SIGSTOP";
+    readonly signal: AbortSignal;
+  },
 ): Promise<number> {
-  const { names, beliefs } = agents;
-  const { round, by, signal } = how;
+  const { names, views } = agents;
+  const { round, by, signal } = options;
   const victim = names[names.length - 1 - (round % names.length)] ?? "";
   const others = names.filter((name) => name !== victim);
   const pid = agents.pidOf(victim);
   const sinceMs = performance.now();
   process.kill(pid, by);
-  const wanted = { of: [victim], withinMs: failMs, signal };
+  const expected = { of: [victim], withinMs: failMs, signal };
   try {
-    const atMs = await beliefs.whenAll(others, { ...wanted, status: "failed" });
+    const atMs = await views.whenAll(others, { ...expected, status: "failed" });
     return atMs - sinceMs;
   } finally {
     if (by === "SIGSTOP") process.kill(pid, "SIGCONT");
     else await agents.start(victim);
-    await beliefs.whenAll(others, { ...wanted, status: "alive" });
-    await allAlive(agents, signal);
+    await views.whenAll(others, { ...expected, status: "alive" });
+    await waitUntilAllAlive(agents, signal);
     await sleep(settleMs);
   }
 }
 
 function usage(agents: Agents): { readonly cpu: number; readonly failures: number } {
   const cpu = agents.pids().reduce((sum, pid) => sum + cpuSeconds(pid), 0);
-  return { cpu, failures: agents.beliefs.failures };
+  return { cpu, failures: agents.views.failures };
 }
 
 /** A case that allows no false positives, for which a ratio has no meaning. */
@@ -269,6 +284,6 @@ function noFailures(name: string, { ours, peer }: { ours: number; peer: number }
   };
 }
 
-function shown(values: readonly number[]): string {
+function formatSamples(values: readonly number[]): string {
   return values.map((value) => value.toFixed(0)).join(", ");
 }

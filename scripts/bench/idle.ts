@@ -12,10 +12,10 @@ import { buildPackage } from "../package.ts";
 import { UnableToRun } from "./errors.ts";
 import { cpuSeconds, residentMib, timesWoken } from "./processes.ts";
 import {
-  against,
   type Bench,
   type BenchOptions,
   type Case,
+  compareWithLimit,
   describeLoad,
   median,
 } from "./report.ts";
@@ -25,14 +25,14 @@ type Load = {
   readonly nodes: number;
   readonly tasksPerNode: number;
   /** Whether the limits apply. Otherwise the load is informational. */
-  readonly hasBar: boolean;
+  readonly hasTarget: boolean;
 };
 
 const loads: readonly Load[] = [
-  { name: "1-50", nodes: 1, tasksPerNode: 50, hasBar: true },
-  { name: "3-50", nodes: 3, tasksPerNode: 50, hasBar: true },
-  { name: "3-0", nodes: 3, tasksPerNode: 0, hasBar: true },
-  { name: "10-0", nodes: 10, tasksPerNode: 0, hasBar: false },
+  { name: "1-50", nodes: 1, tasksPerNode: 50, hasTarget: true },
+  { name: "3-50", nodes: 3, tasksPerNode: 50, hasTarget: true },
+  { name: "3-0", nodes: 3, tasksPerNode: 0, hasTarget: true },
+  { name: "10-0", nodes: 10, tasksPerNode: 0, hasTarget: false },
 ];
 
 /** Applies to the daemon and its proxy separately. */
@@ -77,9 +77,10 @@ async function runLoad(
   },
 ): Promise<readonly Case[]> {
   const { program, options } = parts;
-  const { signal, say } = options;
-  const lack = load.tasksPerNode > 0 ? await whyNoDocker() : undefined;
-  if (lack !== undefined) throw new UnableToRun(`This load has containers, but ${lack}.`);
+  const { signal, log } = options;
+  const unavailable = load.tasksPerNode > 0 ? await whyNoDocker() : undefined;
+  if (unavailable !== undefined)
+    throw new UnableToRun(`This load has containers, but ${unavailable}.`);
   const directory = join(parts.directory, load.name);
   const nodes = makeNodes(load, { directory, program });
   await mkdir(directory);
@@ -89,19 +90,21 @@ async function runLoad(
   await sleep(settleMs, undefined, { signal });
   const rounds: Round[] = [];
   for (let round = 0; round < options.rounds; round += 1) {
-    say(describeLoad());
-    const before = nodes.map(usageOf);
+    log(describeLoad());
+    const before = nodes.map(readUsage);
     await sleep(options.seconds * 1_000, undefined, { signal });
-    const used = nodes.map(usageOf);
+    const used = nodes.map(readUsage);
     const percent = (what: "daemon" | "proxy") =>
       used.map((each, i) => ((each[what] - (before[i]?.[what] ?? 0)) / options.seconds) * 100);
     const [own, proxy] = [percent("daemon"), percent("proxy")];
     const woken = used.map(
       (each, i) => (each.wakeUps - (before[i]?.wakeUps ?? 0)) / options.seconds,
     );
-    say(`${load.name}: daemons ${shown(own)} %, proxies ${shown(proxy)} %; ${describeLoad()}`);
-    say(`${load.name}: daemons woken ${shown(woken)} times a second`);
-    say(`${load.name}: daemons hold ${shown(used.map(({ daemonMib }) => daemonMib))} MiB`);
+    log(
+      `${load.name}: daemons ${formatSamples(own)} %, proxies ${formatSamples(proxy)} %; ${describeLoad()}`,
+    );
+    log(`${load.name}: daemons woken ${formatSamples(woken)} times a second`);
+    log(`${load.name}: daemons hold ${formatSamples(used.map(({ daemonMib }) => daemonMib))} MiB`);
     rounds.push({
       daemon: mean(own),
       proxy: mean(proxy),
@@ -109,23 +112,26 @@ async function runLoad(
       proxyMib: Math.max(...used.map(({ proxyMib }) => proxyMib)),
     });
   }
-  return casesOf(load, rounds);
+  return toCases(load, rounds);
 }
 
 /** The mean CPU share and the maximum memory across nodes. */
 type Round = Record<"daemon" | "proxy" | "daemonMib" | "proxyMib", number>;
 
-function casesOf({ nodes, tasksPerNode, hasBar }: Load, rounds: readonly Round[]): readonly Case[] {
+function toCases(
+  { nodes, tasksPerNode, hasTarget }: Load,
+  rounds: readonly Round[],
+): readonly Case[] {
   const what = `${nodes === 1 ? "one node" : `${nodes} nodes`}, ${tasksPerNode} tasks each`;
-  const [percent, mib] = hasBar ? [limitPercent, limitMib] : [];
-  const all = (figure: keyof Round) => rounds.map((round) => round[figure]);
+  const [percent, mib] = hasTarget ? [limitPercent, limitMib] : [];
+  const all = (metric: keyof Round) => rounds.map((round) => round[metric]);
   const both = rounds.map(({ daemon, proxy }) => daemon + proxy);
   return [
-    against(`${what}: a daemon`, "% of a core", all("daemon"), percent),
-    against(`${what}: its proxy`, "% of a core", all("proxy"), percent),
-    against(`${what}: both`, "% of a core", both),
-    against(`${what}: the largest daemon`, "MiB", all("daemonMib"), mib),
-    against(`${what}: the largest proxy`, "MiB", all("proxyMib"), mib),
+    compareWithLimit(`${what}: a daemon`, "% of a core", all("daemon"), percent),
+    compareWithLimit(`${what}: its proxy`, "% of a core", all("proxy"), percent),
+    compareWithLimit(`${what}: both`, "% of a core", both),
+    compareWithLimit(`${what}: the largest daemon`, "MiB", all("daemonMib"), mib),
+    compareWithLimit(`${what}: the largest proxy`, "MiB", all("proxyMib"), mib),
   ];
 }
 
@@ -136,10 +142,10 @@ function makeNodes(
   const runtime = tasksPerNode > 0 ? "docker" : "process";
   return Array.from(
     { length: nodes },
-    (_, place) =>
+    (_, index) =>
       new DemoNode({
-        name: `n${place + 1}`,
-        address: `127.0.86.${place + 1}`,
+        name: `n${index + 1}`,
+        address: `127.0.86.${index + 1}`,
         directory,
         runtime,
         flags: ["--timing=lan"],
@@ -221,8 +227,8 @@ type Usage = {
   readonly proxyMib: number;
 };
 
-function usageOf(node: DemoNode): Usage {
-  const proxy = proxyOf(node);
+function readUsage(node: DemoNode): Usage {
+  const proxy = findProxyPid(node);
   if (node.pid === undefined || proxy === undefined) {
     throw new UnableToRun(`The daemon ${node.name} or its proxy has exited.`);
   }
@@ -232,7 +238,7 @@ function usageOf(node: DemoNode): Usage {
 }
 
 /** Finds the proxy by its socket argument. It outlives the daemon, so it is not its child. */
-function proxyOf({ dataDirectory }: DemoNode): number | undefined {
+function findProxyPid({ dataDirectory }: DemoNode): number | undefined {
   const found = readdirSync("/proc").find((name) => {
     const file = join("/proc", name, "cmdline");
     if (!/^\d+$/.test(name) || !existsSync(file)) return false;
@@ -246,6 +252,6 @@ function mean(values: readonly number[]): number {
   return values.reduce((sum, value) => sum + value, 0) / values.length;
 }
 
-function shown(values: readonly number[]): string {
+function formatSamples(values: readonly number[]): string {
   return `${values.map((value) => value.toFixed(2)).join(", ")} (median ${median(values).toFixed(2)})`;
 }

@@ -24,7 +24,7 @@ const sizes = {
   "500mb": { layers: [300, 150, 50], bar: 1 / 1.5 },
 };
 const receivers = [2, 3];
-const patienceMs = 300_000;
+const timeoutMs = 300_000;
 
 export const imagesBench: Bench = {
   name: "images",
@@ -35,33 +35,33 @@ export const imagesBench: Bench = {
   run,
 };
 
-type Rig = BenchOptions & {
-  readonly machines: Machines;
+type Testbed = BenchOptions & {
+  readonly hosts: Machines;
   readonly directory: string;
   readonly skein: string;
 };
 
 async function run(options: BenchOptions): Promise<readonly Case[]> {
-  const lack = machinesUnavailable();
-  if (lack !== undefined) throw new UnableToRun(`This benchmark ${lack}.`);
+  const unavailable = machinesUnavailable();
+  if (unavailable !== undefined) throw new UnableToRun(`This benchmark ${unavailable}.`);
   const sshd = findPrograms(needed).get("sshd") ?? "sshd";
-  options.say(describeLoad());
+  options.log(describeLoad());
   await using temporary = await mkdtempDisposable(join(tmpdir(), "skein-bench-"));
   const skein = await buildPackage(temporary.path);
-  await using machines = await Machines.start(3, { skein });
-  const rig = { ...options, machines, directory: temporary.path, skein };
-  await startSsh(rig, sshd);
-  await startCluster(rig);
+  await using hosts = await Machines.start(3, { skein });
+  const testbed = { ...options, hosts, directory: temporary.path, skein };
+  await startSsh(testbed, sshd);
+  await startCluster(testbed);
   const cases: Case[] = [];
   for (const [name, { layers, bar }] of Object.entries(sizes)) {
     if (!options.loads.includes(name)) continue;
     const [ours, peer]: [number[], number[]] = [[], []];
     for (let round = 1; round <= options.rounds; round += 1) {
       const image = `bench-${name}:${round}`;
-      await buildImage(rig, image, layers);
-      peer.push(await bySsh(rig, image));
-      ours.push(await bySkein(rig, image));
-      options.say(`${image}: ${ours.at(-1)?.toFixed(1)} s, by ssh ${peer.at(-1)?.toFixed(1)} s`);
+      await buildImage(testbed, image, layers);
+      peer.push(await measureSsh(testbed, image));
+      ours.push(await measureSkein(testbed, image));
+      options.log(`${image}: ${ours.at(-1)?.toFixed(1)} s, by ssh ${peer.at(-1)?.toFixed(1)} s`);
     }
     cases.push(toCase({ name, unit: "s", better: "less", ours, peer, peerName: "ssh", bar }));
   }
@@ -69,23 +69,27 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
 }
 
 /** Copies to both receivers in parallel, and starts a container on each. */
-async function bySsh(rig: Rig, image: string): Promise<number> {
+async function measureSsh(testbed: Testbed, image: string): Promise<number> {
   const ssh = "ssh -F none -i key -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null";
-  const there = `docker load && docker run -d --name copied ${image}`;
-  const seconds = await timed(rig, () =>
+  const remoteCommand = `docker load && docker run -d --name copied ${image}`;
+  const seconds = await measureSeconds(testbed, () =>
     Promise.all(
       receivers.map((to) =>
-        shell(rig, 1, `docker save ${image} | ${ssh} ${rig.machines.address(to)} '${there}'`),
+        shell(
+          testbed,
+          1,
+          `docker save ${image} | ${ssh} ${testbed.hosts.address(to)} '${remoteCommand}'`,
+        ),
       ),
     ),
   );
   for (const number of receivers)
-    await shell(rig, number, `docker rm -f copied && docker rmi ${image}`);
+    await shell(testbed, number, `docker rm -f copied && docker rmi ${image}`);
   return seconds;
 }
 
-async function bySkein(rig: Rig, image: string): Promise<number> {
-  const { skein, directory, signal } = rig;
+async function measureSkein(testbed: Testbed, image: string): Promise<number> {
+  const { skein, directory, signal } = testbed;
   const web = {
     image,
     pull_policy: "never",
@@ -96,83 +100,87 @@ async function bySkein(rig: Rig, image: string): Promise<number> {
     join(directory, "compose.yaml"),
     JSON.stringify({ name: "bench", services: { web } }),
   );
-  const seconds = await timed(rig, async () => {
-    await shell(rig, 1, `${skein} up --detach`);
-    await until(rig, "the image runs", async (api) => {
+  const seconds = await measureSeconds(testbed, async () => {
+    await shell(testbed, 1, `${skein} up --detach`);
+    await until(testbed, "the image runs", async (api) => {
       const [service] = await api.call("listServices", { signal });
       return service?.running === receivers.length;
     });
   });
-  await shell(rig, 1, `${skein} down && ${skein} image prune && docker rmi ${image}`);
+  await shell(testbed, 1, `${skein} down && ${skein} image prune && docker rmi ${image}`);
   return seconds;
 }
 
 /** Builds layers of random bytes, so that no round reuses those of another. */
-async function buildImage(rig: Rig, image: string, layers: readonly number[]): Promise<void> {
+async function buildImage(
+  testbed: Testbed,
+  image: string,
+  layers: readonly number[],
+): Promise<void> {
   const steps = layers.map(
     (size, index) => `RUN busybox head -c ${size}000000 /dev/urandom > /${index}`,
   );
   await writeFile(
-    join(rig.directory, "Dockerfile"),
+    join(testbed.directory, "Dockerfile"),
     ["FROM skein-test/web:1", ...steps].join("\n"),
   );
-  await shell(rig, 1, `docker build --no-cache -t ${image} - < Dockerfile`);
+  await shell(testbed, 1, `docker build --no-cache -t ${image} - < Dockerfile`);
 }
 
-async function startSsh(rig: Rig, sshd: string): Promise<void> {
-  const key = join(rig.directory, "key");
-  await shell(rig, 1, "ssh-keygen -t ed25519 -N '' -f key");
+async function startSsh(testbed: Testbed, sshd: string): Promise<void> {
+  const key = join(testbed.directory, "key");
+  await shell(testbed, 1, "ssh-keygen -t ed25519 -N '' -f key");
   const settings = `-f /dev/null -h ${key} -o AuthorizedKeysFile=${key}.pub -o StrictModes=no -o PasswordAuthentication=no`;
   for (const number of receivers)
-    await shell(rig, number, `mkdir -p /run/sshd && ${sshd} ${settings}`);
+    await shell(testbed, number, `mkdir -p /run/sshd && ${sshd} ${settings}`);
 }
 
-async function startCluster(rig: Rig): Promise<void> {
-  const { machines, skein, signal } = rig;
+async function startCluster(testbed: Testbed): Promise<void> {
+  const { hosts, skein, signal } = testbed;
   const ready = (count: number) =>
-    until(rig, `${count} nodes are ready`, async (api) => {
+    until(testbed, `${count} nodes are ready`, async (api) => {
       const nodes = await api.call("listNodes", { signal });
       return nodes.filter(({ status }) => status === "ready").length === count;
     });
-  machines.startDaemon(1);
+  hosts.startDaemon(1);
   await ready(1);
-  const token = await shell(rig, 1, `${skein} token create`);
+  const token = await shell(testbed, 1, `${skein} token create`);
   for (const number of receivers)
-    machines.startDaemon(number, "--join", machines.address(1), "--token", token);
+    hosts.startDaemon(number, "--join", hosts.address(1), "--token", token);
   await ready(3);
 }
 
-async function timed(rig: Rig, work: () => Promise<unknown>): Promise<number> {
+async function measureSeconds(testbed: Testbed, work: () => Promise<unknown>): Promise<number> {
   // Flush first, so that neither side pays for earlier writes.
-  await shell(rig, 1, "sync -f .");
+  await shell(testbed, 1, "sync -f .");
   const from = performance.now();
   await work();
   return (performance.now() - from) / 1_000;
 }
 
 async function until(
-  { machines, signal }: Rig,
+  { hosts, signal }: Testbed,
   what: string,
   test: (api: ApiClient) => Promise<boolean>,
 ): Promise<void> {
-  const api = createApiClient(socketTransport(machines.pathOf(1, "/run/skein/skein.sock")));
-  const deadline = performance.now() + patienceMs;
+  const api = createApiClient(socketTransport(hosts.pathOf(1, "/run/skein/skein.sock")));
+  const deadline = performance.now() + timeoutMs;
   while (!(await test(api).catch(() => false))) {
     if (performance.now() > deadline)
       throw new UnableToRun(
-        `Timed out waiting until ${what}.\n${machines.daemonLog(2).slice(-2_000)}`,
+        `Timed out waiting until ${what}.\n${hosts.daemonLog(2).slice(-2_000)}`,
       );
     await sleep(100, undefined, { signal });
   }
 }
 
 async function shell(
-  { machines, directory, signal }: Rig,
+  { hosts, directory, signal }: Testbed,
   number: number,
   line: string,
 ): Promise<string> {
   signal.throwIfAborted();
-  const { status, stdout, stderr } = await machines.execAsync(number, [
+  const { status, stdout, stderr } = await hosts.execAsync(number, [
     "sh",
     "-c",
     `cd "$0" && ${line}`,

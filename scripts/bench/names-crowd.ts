@@ -7,8 +7,15 @@ import type { ApiClient } from "../../src/api/client/client.ts";
 import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import { UnableToRun } from "./errors.ts";
-import { image, importLoad, type NamesRig, processOn, runOn, startCluster } from "./names-rig.ts";
-import { untilWorks } from "./orchestrate-sides.ts";
+import {
+  type ClusterTestbed,
+  findProcessOn,
+  image,
+  importLoad,
+  runOn,
+  startCluster,
+} from "./names-rig.ts";
+import { retryUntilSuccess } from "./orchestrate-sides.ts";
 import { cpuSeconds, residentMib } from "./processes.ts";
 import { type Case, toCase } from "./report.ts";
 
@@ -29,35 +36,40 @@ const settleMs = 180_000;
  * with unnetworked containers, whose ports are not watched. The leader runs the other tasks as
  * processes, because 900 containers are too many for one host.
  */
-export async function measureCrowd(rig: NamesRig): Promise<readonly Case[]> {
-  await startCluster(rig, [["--runtime=process"], [], ["--names=off"]]);
-  await importLoad(rig, [2, 3]);
-  const [named, nameless] = [await processOn(rig, 2, "daemon"), await processOn(rig, 3, "daemon")];
-  const proxy = await processOn(rig, 2, "proxy");
+export async function measureDiscoveryScale(testbed: ClusterTestbed): Promise<readonly Case[]> {
+  await startCluster(testbed, [["--runtime=process"], [], ["--names=off"]]);
+  await importLoad(testbed, [2, 3]);
+  const [enabled, disabled] = [
+    await findProcessOn(testbed, 2, "daemon"),
+    await findProcessOn(testbed, 3, "daemon"),
+  ];
+  const proxy = await findProcessOn(testbed, 2, "proxy");
   const emptyMib = residentMib(proxy);
-  await deploy(rig);
-  await sleep(settleMs, undefined, { signal: rig.signal });
-  const seconds = roundFactor * rig.seconds;
-  const percentOf = async (pid: number) => {
+  await deploy(testbed);
+  await sleep(settleMs, undefined, { signal: testbed.signal });
+  const seconds = roundFactor * testbed.seconds;
+  const measurePercent = async (pid: number) => {
     const before = cpuSeconds(pid);
-    await sleep(seconds * 1_000, undefined, { signal: rig.signal });
+    await sleep(seconds * 1_000, undefined, { signal: testbed.signal });
     return ((cpuSeconds(pid) - before) / seconds) * 100;
   };
   const rounds = [];
-  for (let round = 1; round <= rig.rounds; round++) {
-    const [on, off] = await Promise.all([percentOf(named), percentOf(nameless)]);
-    const { leader } = await apiOf(rig).call("status", { signal: rig.signal });
+  for (let round = 1; round <= testbed.rounds; round++) {
+    const [on, off] = await Promise.all([measurePercent(enabled), measurePercent(disabled)]);
+    const { leader } = await createClient(testbed).call("status", { signal: testbed.signal });
     const addedMb = ((residentMib(proxy) - emptyMib) * 2 ** 20) / 1e6;
     const [a, b, c] = [on, off, addedMb].map((value) => value.toFixed(2));
-    rig.say(
+    testbed.log(
       `scale, round ${round}: ${a} % with discovery, ${b} % without; ${c} MB more in the proxy`,
     );
     // A leader has extra work that would distort the comparison.
     if (leader === "m1") rounds.push({ on, off, addedMb });
-    else rig.say(`scale, round ${round} does not count: ${leader ?? "no node"} leads, not m1`);
+    else testbed.log(`scale, round ${round} does not count: ${leader ?? "no node"} leads, not m1`);
   }
   if (rounds.length === 0) throw new UnableToRun("This host is too busy to keep m1 the leader.");
-  rig.say(`scale: discovery adds ${meanText(rounds.map(({ on, off }) => on - off))} % of a core`);
+  testbed.log(
+    `scale: discovery adds ${formatMean(rounds.map(({ on, off }) => on - off))} % of a core`,
+  );
   const common = { better: "less", bar: 1 } as const;
   return [
     toCase({
@@ -80,7 +92,7 @@ export async function measureCrowd(rig: NamesRig): Promise<readonly Case[]> {
 }
 
 /** Formats the mean with its standard error. */
-function meanText(values: readonly number[]): string {
+function formatMean(values: readonly number[]): string {
   const meanOf = (all: readonly number[]) => all.reduce((sum, each) => sum + each) / all.length;
   const mean = meanOf(values);
   if (values.length < 2) return mean.toFixed(2);
@@ -88,39 +100,45 @@ function meanText(values: readonly number[]): string {
   return `${mean.toFixed(2)} ± ${Math.sqrt(variance).toFixed(2)}`;
 }
 
-function apiOf({ machines }: NamesRig): ApiClient {
-  return createApiClient(socketTransport(machines.pathOf(1, "/run/skein/skein.sock")));
+function createClient({ hosts }: ClusterTestbed): ApiClient {
+  return createApiClient(socketTransport(hosts.pathOf(1, "/run/skein/skein.sock")));
 }
 
-async function deploy(rig: NamesRig): Promise<void> {
-  const file = join(rig.directory, "scale.yaml");
+async function deploy(testbed: ClusterTestbed): Promise<void> {
+  const file = join(testbed.directory, "scale.yaml");
   for (let project = 0; project < projects; project++) {
-    const machine = [2, 3][project] ?? 1;
+    const host = [2, 3][project] ?? 1;
     const services = Object.fromEntries(
-      Array.from({ length: servicesEach }, (_, i) => [`s${i}`, serviceOn(rig, machine, 8_000 + i)]),
+      Array.from({ length: servicesEach }, (_, i) => [
+        `s${i}`,
+        serviceOn(testbed, host, 8_000 + i),
+      ]),
     );
     await writeFile(file, JSON.stringify({ name: `p${project}`, services }));
-    await runOn(rig, 1, rig.skein, "up", "--detach", "-f", file);
+    await runOn(testbed, 1, testbed.skein, "up", "--detach", "-f", file);
     // Starting all projects at once would starve the voters on a small host.
-    await untilRunning(rig, (project + 1) * servicesEach);
-    rig.say(`scale, project ${project + 1} of ${projects} runs`);
+    await untilRunning(testbed, (project + 1) * servicesEach);
+    testbed.log(`scale, project ${project + 1} of ${projects} runs`);
   }
 }
 
-async function untilRunning(rig: NamesRig, services: number): Promise<void> {
+async function untilRunning(testbed: ClusterTestbed, services: number): Promise<void> {
   const allRun = async () => {
-    const list = await apiOf(rig).call("listServices", { signal: rig.signal });
+    const list = await createClient(testbed).call("listServices", { signal: testbed.signal });
     const whole = list.filter(({ running }) => running === replicas).length;
     if (whole < services) throw new Error(`only ${whole} do`);
   };
-  await untilWorks("Not all services run", allRun, { limitMs: 600_000, signal: rig.signal });
+  await retryUntilSuccess("Not all services run", allRun, {
+    limitMs: 600_000,
+    signal: testbed.signal,
+  });
 }
 
-function serviceOn({ load }: NamesRig, machine: number, port: number): object {
+function serviceOn({ load }: ClusterTestbed, host: number, port: number): object {
   const placed = {
-    deploy: { replicas, placement: { constraints: [`node.hostname == m${machine}`] } },
+    deploy: { replicas, placement: { constraints: [`node.hostname == m${host}`] } },
   };
-  if (machine === 1)
+  if (host === 1)
     return {
       ...placed,
       image: "sh",
@@ -128,5 +146,5 @@ function serviceOn({ load }: NamesRig, machine: number, port: number): object {
       expose: [port],
     };
   const command = ["/load", "serve", `${port}`, "1"];
-  return { ...placed, image, command, ...(machine === 3 && { network_mode: "none" }) };
+  return { ...placed, image, command, ...(host === 3 && { network_mode: "none" }) };
 }

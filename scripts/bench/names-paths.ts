@@ -5,7 +5,14 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { nodeId } from "../../src/lib/index.ts";
 import { makeAuthority } from "../../test/proxy/fixtures/certificates.ts";
-import { image, importLoad, type NamesRig, processOn, runOn, startCluster } from "./names-rig.ts";
+import {
+  type ClusterTestbed,
+  findProcessOn,
+  image,
+  importLoad,
+  runOn,
+  startCluster,
+} from "./names-rig.ts";
 import { moveToCore, onCore } from "./processes.ts";
 
 /** A path from a client container on host 1 to a server container. */
@@ -28,28 +35,28 @@ const loadPort = 7000;
 const pairPorts = { "1.3": 7013, "1.2": 7012 } as const;
 const command = ["/load", "serve", `${loadPort}`, "16"];
 /** The host of each container. */
-const places = { client: 1, near: 1, far: 2 } as const;
-type Role = keyof typeof places;
+const hostByRole = { client: 1, near: 1, far: 2 } as const;
+type Role = keyof typeof hostByRole;
 
 /** Each test host gets its own core, since real hosts share none. */
-function coreOf(machine: number): number {
-  return machine - 1;
+function coreOf(host: number): number {
+  return host - 1;
 }
 
-export async function layPaths(rig: NamesRig): Promise<Paths> {
-  await importLoad(rig, [1, 2]);
-  const ours = await startOurs(rig);
-  const client = await startPlain(rig, "client");
-  const near = await startPlain(rig, "near");
-  const far = await startPlain(rig, "far");
-  await route(rig, { machine: 1, to: far.address, by: 2 });
-  await route(rig, { machine: 2, to: client.address, by: 1 });
+export async function setUpPaths(testbed: ClusterTestbed): Promise<Paths> {
+  await importLoad(testbed, [1, 2]);
+  const ours = await startSkein(testbed);
+  const client = await startPlain(testbed, "client");
+  const near = await startPlain(testbed, "near");
+  const far = await startPlain(testbed, "far");
+  await route(testbed, { host: 1, to: far.address, by: 2 });
+  await route(testbed, { host: 2, to: client.address, by: 1 });
   const pair = async (name: string, version: keyof typeof pairPorts): Promise<Path> => ({
     name,
     client: client.id,
-    host: rig.machines.address(1),
+    host: testbed.hosts.address(1),
     port: pairPorts[version],
-    proxies: await startHaproxies(rig, version, far.address),
+    proxies: await startHaproxies(testbed, version, far.address),
   });
   const plain = { name: "plain routing", client: client.id, port: loadPort, proxies: [] };
   return {
@@ -63,73 +70,78 @@ export async function layPaths(rig: NamesRig): Promise<Paths> {
 }
 
 /** Starts daemons with default settings, and three services that declare no port. */
-async function startOurs(rig: NamesRig): Promise<Omit<Path, "host">> {
-  const { skein, directory } = rig;
-  await startCluster(rig, [[], []]);
-  const services = Object.entries(places).map(([role, machine]) => {
-    const placement = { constraints: [`node.hostname == m${machine}`] };
+async function startSkein(testbed: ClusterTestbed): Promise<Omit<Path, "host">> {
+  const { skein, directory } = testbed;
+  await startCluster(testbed, [[], []]);
+  const services = Object.entries(hostByRole).map(([role, host]) => {
+    const placement = { constraints: [`node.hostname == m${host}`] };
     return [role, { image, command, labels: { role }, deploy: { placement } }];
   });
   const file = join(directory, "compose.yaml");
   await writeFile(file, JSON.stringify({ name: "bench", services: Object.fromEntries(services) }));
-  await runOn(rig, 1, skein, "up", "-f", file);
+  await runOn(testbed, 1, skein, "up", "-f", file);
   const find = async (role: Role) =>
-    pin(rig, role, await runOn(rig, places[role], "docker", "ps", "-qf", `label=role=${role}`));
+    pin(
+      testbed,
+      role,
+      await runOn(testbed, hostByRole[role], "docker", "ps", "-qf", `label=role=${role}`),
+    );
   const [client] = await Promise.all([find("client"), find("near"), find("far")]);
   const proxies: number[] = [];
-  for (const machine of [1, 2]) {
-    const pid = await processOn(rig, machine, "proxy");
-    moveToCore(coreOf(machine), pid);
+  for (const host of [1, 2]) {
+    const pid = await findProcessOn(testbed, host, "proxy");
+    moveToCore(coreOf(host), pid);
     proxies.push(pid);
   }
   return { name: "ours", client: client.id, port: loadPort, proxies };
 }
 
 /** Starts a container outside the cluster. */
-async function startPlain(rig: NamesRig, role: Role) {
+async function startPlain(testbed: ClusterTestbed, role: Role) {
   return await pin(
-    rig,
+    testbed,
     role,
-    await runOn(rig, places[role], "docker", "run", "-d", image, ...command),
+    await runOn(testbed, hostByRole[role], "docker", "run", "-d", image, ...command),
   );
 }
 
-async function pin(rig: NamesRig, role: Role, id: string) {
-  const docker = (...args: readonly string[]) => runOn(rig, places[role], "docker", ...args, id);
-  await docker("update", `--cpuset-cpus=${coreOf(places[role])}`);
+async function pin(testbed: ClusterTestbed, role: Role, id: string) {
+  const docker = (...args: readonly string[]) =>
+    runOn(testbed, hostByRole[role], "docker", ...args, id);
+  await docker("update", `--cpuset-cpus=${coreOf(hostByRole[role])}`);
   const format = "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}";
   return { id, address: await docker("inspect", "--format", format) };
 }
 
 /** Adds a route without encryption or NAT. */
 async function route(
-  rig: NamesRig,
-  { machine, to, by }: { readonly machine: number; readonly to: string; readonly by: number },
+  testbed: ClusterTestbed,
+  { host, to, by }: { readonly host: number; readonly to: string; readonly by: number },
 ): Promise<void> {
-  const script = `ip route add ${to} via ${rig.machines.address(by)}
+  const script = `ip route add ${to} via ${testbed.hosts.address(by)}
 iptables -I FORWARD -s ${to} -j ACCEPT
 iptables -t nat -I POSTROUTING -d ${to} -j ACCEPT`;
-  await runOn(rig, machine, "sh", "-ec", script);
+  await runOn(testbed, host, "sh", "-ec", script);
 }
 
 /** Uses Skein's key type and cipher, without logging. haproxy resumes sessions by default. */
 async function startHaproxies(
-  rig: NamesRig,
+  testbed: ClusterTestbed,
   version: keyof typeof pairPorts,
   server: string,
 ): Promise<readonly number[]> {
-  const { directory, machines } = rig;
+  const { directory, hosts } = testbed;
   const { key, cert, ca } = await (await makeAuthority()).issue(nodeId("haproxy"));
   const [own, trusted] = [join(directory, "own.pem"), join(directory, "ca.pem")];
   await writeFile(own, `${cert}\n${key}`);
   await writeFile(trusted, ca);
   const port = pairPorts[version];
   const between = [
-    `${machines.address(2)}:${port} ssl crt ${own} ca-file ${trusted} verify required`,
+    `${hosts.address(2)}:${port} ssl crt ${own} ca-file ${trusted} verify required`,
     `ssl-min-ver TLSv${version} ssl-max-ver TLSv${version}`,
     "ciphersuites TLS_AES_128_GCM_SHA256 ciphers ECDHE-ECDSA-AES128-GCM-SHA256",
   ].join(" ");
-  const start = async (machine: number, from: string, to: string) => {
+  const start = async (host: number, from: string, to: string) => {
     const file = join(directory, `haproxy-${port}.cfg`);
     const settings = `global
   maxconn 1000
@@ -143,11 +155,11 @@ listen calls
   server next ${to}
 `;
     await writeFile(file, settings);
-    await runOn(rig, machine, ...onCore(coreOf(machine), ["haproxy", "-D", "-f", file]));
-    return await processOn(rig, machine, file);
+    await runOn(testbed, host, ...onCore(coreOf(host), ["haproxy", "-D", "-f", file]));
+    return await findProcessOn(testbed, host, file);
   };
   return [
-    await start(1, `${machines.address(1)}:${port}`, between),
+    await start(1, `${hosts.address(1)}:${port}`, between),
     await start(2, between, `${server}:${loadPort}`),
   ];
 }

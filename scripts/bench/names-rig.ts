@@ -5,11 +5,11 @@ import { mkdirSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Machines } from "../../test/e2e/machines.ts";
 import { UnableToRun } from "./errors.ts";
-import { untilWorks } from "./orchestrate-sides.ts";
+import { retryUntilSuccess } from "./orchestrate-sides.ts";
 import type { BenchOptions } from "./report.ts";
 
-export type NamesRig = BenchOptions & {
-  readonly machines: Machines;
+export type ClusterTestbed = BenchOptions & {
+  readonly hosts: Machines;
   readonly directory: string;
   /** Paths of the programs. */
   readonly skein: string;
@@ -29,47 +29,52 @@ export function buildLoad(directory: string): string {
 
 export const image = "skein-bench/load";
 
-export async function importLoad(rig: NamesRig, machines: readonly number[]): Promise<void> {
+export async function importLoad(testbed: ClusterTestbed, hosts: readonly number[]): Promise<void> {
   const script = `tar -C "$0" -c . | docker import - ${image}`;
-  for (const machine of machines) await runOn(rig, machine, "sh", "-c", script, dirname(rig.load));
+  for (const host of hosts) await runOn(testbed, host, "sh", "-c", script, dirname(testbed.load));
 }
 
 /** Runs a command on a host and returns its stdout. @throws UnableToRun if it fails */
 export async function runOn(
-  { machines, signal }: NamesRig,
-  machine: number,
+  { hosts, signal }: ClusterTestbed,
+  host: number,
   ...argv: readonly string[]
 ): Promise<string> {
   signal.throwIfAborted();
-  const { status, stdout, stderr } = await machines.execAsync(machine, argv);
+  const { status, stdout, stderr } = await hosts.execAsync(host, argv);
   if (status === 0) return stdout.trim();
-  throw new UnableToRun(`${argv.join(" ")} exited with ${status} on m${machine}: ${stderr.trim()}`);
+  throw new UnableToRun(`${argv.join(" ")} exited with ${status} on m${host}: ${stderr.trim()}`);
 }
 
 /** Starts one daemon per host with the given flags. The first creates the cluster and leads it. */
 export async function startCluster(
-  rig: NamesRig,
+  testbed: ClusterTestbed,
   [first = [], ...others]: readonly (readonly string[])[],
 ): Promise<void> {
-  await startDaemon(rig, 1, ...first);
-  const token = await runOn(rig, 1, rig.skein, "token", "create");
-  const joining = [`--join=${rig.machines.address(1)}:7946`, `--token=${token}`];
-  for (const [i, flags] of others.entries()) await startDaemon(rig, i + 2, ...joining, ...flags);
+  await startDaemon(testbed, 1, ...first);
+  const token = await runOn(testbed, 1, testbed.skein, "token", "create");
+  const joining = [`--join=${testbed.hosts.address(1)}:7946`, `--token=${token}`];
+  for (const [i, flags] of others.entries())
+    await startDaemon(testbed, i + 2, ...joining, ...flags);
 }
 
 async function startDaemon(
-  rig: NamesRig,
-  machine: number,
+  testbed: ClusterTestbed,
+  host: number,
   ...flags: readonly string[]
 ): Promise<void> {
-  rig.machines.startDaemon(machine, ...flags);
-  const ask = async () => void (await runOn(rig, machine, rig.skein, "ls"));
-  await untilWorks(`The daemon of m${machine} did not start`, ask, rig);
+  testbed.hosts.startDaemon(host, ...flags);
+  const probe = async () => void (await runOn(testbed, host, testbed.skein, "ls"));
+  await retryUntilSuccess(`The daemon of m${host} did not start`, probe, testbed);
 }
 
 /** Finds the outer pid of the test host's process that has `word` among its arguments. */
-export async function processOn(rig: NamesRig, machine: number, word: string): Promise<number> {
-  const namespace = await runOn(rig, machine, "readlink", "/proc/self/ns/pid");
+export async function findProcessOn(
+  testbed: ClusterTestbed,
+  host: number,
+  word: string,
+): Promise<number> {
+  const namespace = await runOn(testbed, host, "readlink", "/proc/self/ns/pid");
   const found = readdirSync("/proc").find((pid) => {
     try {
       if (readlinkSync(`/proc/${pid}/ns/pid`) !== namespace) return false;
@@ -78,6 +83,6 @@ export async function processOn(rig: NamesRig, machine: number, word: string): P
       return false; // Not a process, or it has exited.
     }
   });
-  if (found === undefined) throw new UnableToRun(`No ${word} runs on m${machine}.`);
+  if (found === undefined) throw new UnableToRun(`No ${word} runs on m${host}.`);
   return Number(found);
 }

@@ -1,9 +1,9 @@
 // Measures the connection rate, latency and throughput between services.
 
 import { cpus } from "node:os";
-import { layPaths, type Path, type Paths } from "./names-paths.ts";
-import { type NamesRig, runOn } from "./names-rig.ts";
-import { untilWorks } from "./orchestrate-sides.ts";
+import { type Path, type Paths, setUpPaths } from "./names-paths.ts";
+import { type ClusterTestbed, runOn } from "./names-rig.ts";
+import { retryUntilSuccess } from "./orchestrate-sides.ts";
 import { cpuSeconds } from "./processes.ts";
 import { type Case, toCase, warmUpSeconds } from "./report.ts";
 
@@ -27,124 +27,129 @@ const pairings = {
   far: { where: "other node", ours: "oursFar", peer: "plainFar" },
 } as const;
 
-type Figure = {
+type Metric = {
   readonly name: string;
   readonly unit: string;
   readonly better: "more" | "less";
-  readonly of: (sample: Sample) => number;
+  readonly compute: (sample: Sample) => number;
   /** The target ratio of each pairing that is reported. Null is informational. */
-  readonly bars: Readonly<Partial<Record<keyof typeof pairings, number | null>>>;
+  readonly targets: Readonly<Partial<Record<keyof typeof pairings, number | null>>>;
 };
 
 type Load = {
   readonly kind: "connect" | "exchange" | "stream";
   readonly threads: number;
-  readonly figures: readonly Figure[];
+  readonly metrics: readonly Metric[];
 };
 
-const shown = { near: null, haproxy: null, far: null };
+const informational = { near: null, haproxy: null, far: null };
 /** 0.95 counts as parity with haproxy: two rounds of one program differ by that much. */
-const speedBars = { near: 0.8, haproxy: 0.95, far: null };
+const speedTargets = { near: 0.8, haproxy: 0.95, far: null };
 
-const connectFigures: readonly Figure[] = [
+const connectMetrics: readonly Metric[] = [
   {
     name: "rate",
     unit: "a second",
     better: "more",
-    of: (s) => s.count / s.seconds,
-    bars: { ...speedBars, haproxy12: null },
+    compute: (s) => s.count / s.seconds,
+    targets: { ...speedTargets, haproxy12: null },
   },
-  ...cpuFigures("µs each", 1e6, null),
+  ...cpuMetrics("µs each", 1e6, null),
 ];
-const exchangeFigures: readonly Figure[] = [
+const exchangeMetrics: readonly Metric[] = [
   {
     name: "p50",
     unit: "µs",
     better: "less",
-    of: (s) => s.p50Us,
-    bars: { ...speedBars, haproxy: null },
+    compute: (s) => s.p50Us,
+    targets: { ...speedTargets, haproxy: null },
   },
-  { name: "p99", unit: "µs", better: "less", of: (s) => s.p99Us, bars: shown },
+  { name: "p99", unit: "µs", better: "less", compute: (s) => s.p99Us, targets: informational },
 ];
-const streamFigures: readonly Figure[] = [
+const streamMetrics: readonly Metric[] = [
   {
     name: "throughput",
     unit: "MB/s",
     better: "more",
-    of: (s) => s.count / s.seconds / 1e6,
-    bars: { ...shown, near: 0.7 },
+    compute: (s) => s.count / s.seconds / 1e6,
+    targets: { ...informational, near: 0.7 },
   },
-  ...cpuFigures("µs/MB", 1e12, 0.7),
+  ...cpuMetrics("µs/MB", 1e12, 0.7),
 ];
 
 export const trafficLoads: Readonly<Record<string, Load>> = {
-  connections: { kind: "connect", threads: 8, figures: connectFigures },
-  exchanges: { kind: "exchange", threads: 1, figures: exchangeFigures },
-  "exchanges-8": { kind: "exchange", threads: 8, figures: exchangeFigures },
-  stream: { kind: "stream", threads: 1, figures: streamFigures },
-  "streams-8": { kind: "stream", threads: 8, figures: streamFigures },
+  connections: { kind: "connect", threads: 8, metrics: connectMetrics },
+  exchanges: { kind: "exchange", threads: 1, metrics: exchangeMetrics },
+  "exchanges-8": { kind: "exchange", threads: 8, metrics: exchangeMetrics },
+  stream: { kind: "stream", threads: 1, metrics: streamMetrics },
+  "streams-8": { kind: "stream", threads: 8, metrics: streamMetrics },
 };
 
-function cpuFigures(unit: string, scale: number, bar: number | null): readonly Figure[] {
-  const figure = (name: string, what: keyof Sample, bars: Figure["bars"]): Figure => {
-    return { name, unit, better: "less", of: (s) => (s[what] / s.count) * scale, bars };
+function cpuMetrics(unit: string, scale: number, bar: number | null): readonly Metric[] {
+  const metric = (name: string, what: keyof Sample, targets: Metric["targets"]): Metric => {
+    return { name, unit, better: "less", compute: (s) => (s[what] / s.count) * scale, targets };
   };
   return [
-    figure("CPU of the proxies", "proxySeconds", { haproxy: bar }),
-    figure("all CPU", "hostSeconds", shown),
+    metric("CPU of the proxies", "proxySeconds", { haproxy: bar }),
+    metric("all CPU", "hostSeconds", informational),
   ];
 }
 
-export async function measureTraffic(rig: NamesRig): Promise<readonly Case[]> {
-  const paths = await layPaths(rig);
+export async function measureTraffic(testbed: ClusterTestbed): Promise<readonly Case[]> {
+  const paths = await setUpPaths(testbed);
   for (const path of [paths.oursNear, paths.oursFar]) {
     const attempt = async () =>
-      void (await measure({ ...rig, seconds: 0 }, path, { kind: "stream", threads: 1 }));
-    await untilWorks(`The service ${path.host} is not responding`, attempt, rig);
+      void (await measure({ ...testbed, seconds: 0 }, path, { kind: "stream", threads: 1 }));
+    await retryUntilSuccess(`The service ${path.host} is not responding`, attempt, testbed);
   }
   const cases: Case[] = [];
   for (const [name, load] of Object.entries(trafficLoads)) {
-    if (rig.loads.includes(name)) cases.push(...(await compare(rig, paths, name, load)));
+    if (testbed.loads.includes(name)) cases.push(...(await compare(testbed, paths, name, load)));
   }
   return cases;
 }
 
-async function compare(rig: NamesRig, paths: Paths, name: string, load: Load): Promise<Case[]> {
-  const wanted = (["near", "haproxy", "haproxy12", "far"] as const).filter((pairing) =>
-    load.figures.some(({ bars }) => pairing in bars),
+async function compare(
+  testbed: ClusterTestbed,
+  paths: Paths,
+  name: string,
+  load: Load,
+): Promise<Case[]> {
+  const selected = (["near", "haproxy", "haproxy12", "far"] as const).filter((pairing) =>
+    load.metrics.some(({ targets }) => pairing in targets),
   );
-  const used = wanted.flatMap((pairing) => [pairings[pairing].ours, pairings[pairing].peer]);
+  const used = selected.flatMap((pairing) => [pairings[pairing].ours, pairings[pairing].peer]);
   const samples = new Map<Path, Sample[]>(used.map((path) => [paths[path], []]));
-  const warmUp = { ...rig, seconds: warmUpSeconds };
+  const warmUp = { ...testbed, seconds: warmUpSeconds };
   for (const path of [paths.oursFar, paths.haproxy]) await measure(warmUp, path, load);
   const turns = [...samples];
-  for (let round = 1; round <= rig.rounds; round++) {
-    for (const [path, list] of turns.reverse()) list.push(await measure(rig, path, load));
-    rig.say(`${name}, round ${round} of ${rig.rounds}`);
+  for (let round = 1; round <= testbed.rounds; round++) {
+    for (const [path, list] of turns.reverse()) list.push(await measure(testbed, path, load));
+    testbed.log(`${name}, round ${round} of ${testbed.rounds}`);
   }
-  return wanted.flatMap((pairing) => {
+  return selected.flatMap((pairing) => {
     const { where, ours, peer } = pairings[pairing];
-    return load.figures.flatMap(({ of, bars: { [pairing]: bar }, ...figure }) => {
+    return load.metrics.flatMap(({ compute, targets: { [pairing]: bar }, ...metric }) => {
       if (bar === undefined) return [];
-      const values = (path: keyof Paths) => samples.get(paths[path])?.map(of) ?? [];
+      const values = (path: keyof Paths) => samples.get(paths[path])?.map(compute) ?? [];
       const sides = { ours: values(ours), peer: values(peer), peerName: paths[peer].name };
-      return toCase({ ...figure, ...sides, name: `${name}, ${where}: ${figure.name}`, bar });
+      return toCase({ ...metric, ...sides, name: `${name}, ${where}: ${metric.name}`, bar });
     });
   });
 }
 
 async function measure(
-  rig: NamesRig,
+  testbed: ClusterTestbed,
   { client, host, port, proxies }: Path,
   { kind, threads }: Pick<Load, "kind" | "threads">,
 ): Promise<Sample> {
-  const ofProxies = () => proxies.reduce((sum, pid) => sum + cpuSeconds(pid), 0);
-  const before = { proxies: ofProxies(), host: busySeconds() };
-  const load = ["/load", kind, `${port}`, `${threads}`, host, `${rig.seconds}`];
-  const printed = await runOn(rig, 1, "docker", "exec", client, ...load);
+  const proxyCpuSeconds = () => proxies.reduce((sum, pid) => sum + cpuSeconds(pid), 0);
+  const before = { proxies: proxyCpuSeconds(), host: busySeconds() };
+  const load = ["/load", kind, `${port}`, `${threads}`, host, `${testbed.seconds}`];
+  const printed = await runOn(testbed, 1, "docker", "exec", client, ...load);
   return {
     ...JSON.parse(printed),
-    proxySeconds: ofProxies() - before.proxies,
+    proxySeconds: proxyCpuSeconds() - before.proxies,
     hostSeconds: busySeconds() - before.host,
   };
 }

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { Machines, machinesUnavailable } from "../../test/e2e/machines.ts";
 import { buildPackage } from "../package.ts";
 import { UnableToRun } from "./errors.ts";
-import { measureCrowd } from "./names-crowd.ts";
+import { measureDiscoveryScale } from "./names-crowd.ts";
 import { buildLoad } from "./names-rig.ts";
 import { measureTraffic, trafficLoads } from "./names-traffic.ts";
 import { findPrograms, hasSpareCore } from "./processes.ts";
@@ -22,10 +22,10 @@ const needed = [
 /** Each part gets its own test hosts. */
 const parts = [
   { loads: Object.keys(trafficLoads), count: 2, measure: measureTraffic },
-  { loads: ["scale"], count: 3, measure: measureCrowd },
+  { loads: ["scale"], count: 3, measure: measureDiscoveryScale },
 ];
 
-export const namesBench: Bench = {
+export const discoveryBench: Bench = {
   name: "discovery",
   summary:
     "service connections, compared with a haproxy pair with mutual TLS and with plain routing",
@@ -35,10 +35,10 @@ export const namesBench: Bench = {
 };
 
 async function run(options: BenchOptions): Promise<readonly Case[]> {
-  const lack = hasSpareCore ? machinesUnavailable() : "needs two cores";
-  if (lack !== undefined) throw new UnableToRun(`This benchmark ${lack}.`);
+  const unavailable = hasSpareCore ? machinesUnavailable() : "needs two cores";
+  if (unavailable !== undefined) throw new UnableToRun(`This benchmark ${unavailable}.`);
   findPrograms(needed);
-  options.say(describeLoad());
+  options.log(describeLoad());
   await using temporary = await mkdtempDisposable(join(tmpdir(), "skein-bench-"));
   const directory = temporary.path;
   const skein = await buildPackage(directory);
@@ -46,8 +46,8 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   const cases: Case[] = [];
   for (const { loads, count, measure } of parts) {
     if (!loads.some((name) => options.loads.includes(name))) continue;
-    await using machines = await Machines.start(count, { skein });
-    cases.push(...(await measure({ ...options, machines, directory, skein, load })));
+    await using hosts = await Machines.start(count, { skein });
+    cases.push(...(await measure({ ...options, hosts, directory, skein, load })));
   }
   return cases;
 }

@@ -2,9 +2,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import {
-  machineNumbers,
-  type OrchestrateRig,
-  type ServiceOrder,
+  type BenchService,
+  hostNumbers,
+  type OrchestrateTestbed,
   withService,
 } from "./orchestrate-sides.ts";
 import { type Case, toCase } from "./report.ts";
@@ -17,14 +17,14 @@ const watchedMs = 25_000;
 const requestEveryMs = 10;
 
 /** With default settings, such an update must replace at most one task. */
-export async function measureBadUpdate(rig: OrchestrateRig): Promise<readonly Case[]> {
+export async function measureBadUpdate(testbed: OrchestrateTestbed): Promise<readonly Case[]> {
   const kept: number[] = [];
   const answered: number[] = [];
-  for (let round = 1; round <= rig.rounds; round += 1) {
-    const seen = await updateInVain(rig);
-    kept.push(seen.kept);
-    answered.push(seen.answeredPercent);
-    rig.say(`crashing version: ${seen.kept} kept, ${seen.answeredPercent} % answered`);
+  for (let round = 1; round <= testbed.rounds; round += 1) {
+    const result = await runBadUpdate(testbed);
+    kept.push(result.kept);
+    answered.push(result.answeredPercent);
+    testbed.log(`crashing version: ${result.kept} kept, ${result.answeredPercent} % answered`);
   }
   const common = { better: "more", peerName: "the limit", bar: 1 } as const;
   const name = `update of ${replicas} to a version that crashes after ${livesSeconds} s`;
@@ -36,20 +36,20 @@ export async function measureBadUpdate(rig: OrchestrateRig): Promise<readonly Ca
   ];
 }
 
-async function updateInVain(rig: OrchestrateRig) {
-  const { machines, watch, ours: side, signal } = rig;
-  const order: ServiceOrder = { replicas, version: "1", isUpdatedByDefaults: true, published };
-  return await withService(rig, { side, order }, async () => {
+async function runBadUpdate(testbed: OrchestrateTestbed) {
+  const { hosts, watch, ours: side, signal } = testbed;
+  const spec: BenchService = { replicas, version: "1", isUpdatedByDefaults: true, published };
+  return await withService(testbed, { side, spec }, async () => {
     const before = new Set(watch.running.map(({ id }) => id));
-    const targets = machineNumbers.map((machine) => ({
-      host: machines.address(machine),
+    const targets = hostNumbers.map((host) => ({
+      host: hosts.address(host),
       port: published,
     }));
     // Give the proxies time to learn of the last task.
-    await sleep(rig.seconds * 1_000, undefined, { signal });
-    const load = machines.startLoad({ targets, intervalMs: requestEveryMs });
+    await sleep(testbed.seconds * 1_000, undefined, { signal });
+    const load = hosts.startLoad({ targets, intervalMs: requestEveryMs });
     await load.started;
-    await side.update({ ...order, version: "2", livesSeconds });
+    await side.update({ ...spec, version: "2", crashAfterSeconds: livesSeconds });
     await sleep(watchedMs, undefined, { signal });
     const samples = await load.stop();
     const good = samples.filter(({ status }) => status === 200).length;

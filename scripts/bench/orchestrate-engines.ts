@@ -16,9 +16,9 @@ type EngineEvent = {
   readonly timeNano: number;
 };
 
-type Seen = {
+type RunningContainer = {
   readonly id: string;
-  readonly machine: number;
+  readonly host: number;
   readonly image: string;
   /** Wall-clock time. */
   readonly startedAtMs: number;
@@ -26,17 +26,17 @@ type Seen = {
 
 /** Uses the engines' own events and timestamps, so both orchestrators are measured alike. */
 export class EngineWatch implements Disposable {
-  readonly #machines: Machines;
+  readonly #hosts: Machines;
   readonly #streams = new Map<number, AbortController>();
-  readonly #running = new Map<string, Seen>();
+  readonly #running = new Map<string, RunningContainer>();
   readonly #listeners = new Set<() => void>();
   #lastDeathAtMs = 0;
 
-  constructor(machines: Machines) {
-    this.#machines = machines;
+  constructor(hosts: Machines) {
+    this.#hosts = hosts;
   }
 
-  get running(): readonly Seen[] {
+  get running(): readonly RunningContainer[] {
     return [...this.#running.values()];
   }
 
@@ -50,10 +50,10 @@ export class EngineWatch implements Disposable {
   }
 
   /** Subscribes to an engine's events. Resolves once the stream is open, so that none is missed. */
-  async follow(machine: number): Promise<void> {
+  async follow(host: number): Promise<void> {
     const stop = new AbortController();
-    this.#streams.set(machine, stop);
-    const response = await open(this.#machines.engineSocket(machine), {
+    this.#streams.set(host, stop);
+    const response = await open(this.#hosts.engineSocket(host), {
       method: "GET",
       path: `/events?filters=${filters}`,
       signal: stop.signal,
@@ -62,17 +62,18 @@ export class EngineWatch implements Disposable {
     response.setEncoding("utf8").on("data", (chunk: string) => {
       const lines = (rest + chunk).split("\n");
       rest = lines.pop() ?? "";
-      for (const line of lines) this.#note(machine, JSON.parse(line) as EngineEvent);
+      for (const line of lines) this.#record(host, JSON.parse(line) as EngineEvent);
     });
     // Expected when the host loses power.
     response.on("error", () => undefined);
   }
 
   /** Forgets a lost host and its containers. */
-  forget(machine: number): void {
-    this.#streams.get(machine)?.abort();
-    this.#streams.delete(machine);
-    for (const [id, seen] of this.#running) if (seen.machine === machine) this.#running.delete(id);
+  forget(host: number): void {
+    this.#streams.get(host)?.abort();
+    this.#streams.delete(host);
+    for (const [id, container] of this.#running)
+      if (container.host === host) this.#running.delete(id);
   }
 
   /** Resolves as soon as an event makes `test` true. */
@@ -83,19 +84,19 @@ export class EngineWatch implements Disposable {
     const { what, limitMs, signal } = options;
     const limited = AbortSignal.any([signal, AbortSignal.timeout(limitMs)]);
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const look = () => test() && resolve();
-    const giveUp = () => {
+    const check = () => test() && resolve();
+    const onTimeout = () => {
       const text = `Timed out after ${limitMs / 1_000} s waiting for: ${what}; ${this.#running.size} running.`;
       reject(signal.aborted ? signal.reason : new UnableToRun(text));
     };
-    this.#listeners.add(look);
-    limited.addEventListener("abort", giveUp, { once: true });
-    look();
+    this.#listeners.add(check);
+    limited.addEventListener("abort", onTimeout, { once: true });
+    check();
     try {
       await promise;
     } finally {
-      this.#listeners.delete(look);
-      limited.removeEventListener("abort", giveUp);
+      this.#listeners.delete(check);
+      limited.removeEventListener("abort", onTimeout);
     }
   }
 
@@ -103,11 +104,11 @@ export class EngineWatch implements Disposable {
     for (const stop of this.#streams.values()) stop.abort();
   }
 
-  #note(machine: number, { Action, Actor, timeNano }: EngineEvent): void {
+  #record(host: number, { Action, Actor, timeNano }: EngineEvent): void {
     const atMs = timeNano / 1e6;
     if (Action === "start") {
       const image = Actor.Attributes.image ?? "";
-      this.#running.set(Actor.ID, { id: Actor.ID, machine, image, startedAtMs: atMs });
+      this.#running.set(Actor.ID, { id: Actor.ID, host, image, startedAtMs: atMs });
     } else if (this.#running.delete(Actor.ID)) {
       this.#lastDeathAtMs = Math.max(this.#lastDeathAtMs, atMs);
     }

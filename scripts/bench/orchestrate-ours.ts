@@ -6,40 +6,45 @@ import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import type { Machines } from "../../test/e2e/machines.ts";
 import { UnableToRun } from "./errors.ts";
-import { machineNumbers, type ServiceOrder, type Side, untilWorks } from "./orchestrate-sides.ts";
+import {
+  type BenchService,
+  hostNumbers,
+  type Orchestrator,
+  retryUntilSuccess,
+} from "./orchestrate-sides.ts";
 
 /** Swarm uses 7946, and that is not configurable. */
 const port = 7950;
 const scope = { namespace: "bench", name: "web" };
 
 /** Starts a daemon with default settings on each host. */
-export async function startOurs(
-  machines: Machines,
+export async function startSkein(
+  hosts: Machines,
   { directory, signal }: { readonly directory: string; readonly signal: AbortSignal },
-): Promise<Side> {
+): Promise<Orchestrator> {
   const file = join(directory, "compose.yaml");
   const listen = `--listen=0.0.0.0:${port}`;
   const skein = async (...args: readonly string[]): Promise<string> => {
-    const { status, stdout, stderr } = await machines.skein(1, ...args);
+    const { status, stdout, stderr } = await hosts.skein(1, ...args);
     if (status !== 0) throw new UnableToRun(`skein ${args[0]} failed: ${stderr.trim()}`);
     return stdout.trim();
   };
-  const api = (machine: number) =>
-    createApiClient(socketTransport(machines.pathOf(machine, "/run/skein/skein.sock")));
-  const nodes = (machine = 1) => api(machine).call("listNodes", { signal });
-  const up = async (order: ServiceOrder) => {
-    await writeFile(file, compose(order));
+  const api = (host: number) =>
+    createApiClient(socketTransport(hosts.pathOf(host, "/run/skein/skein.sock")));
+  const nodes = (host = 1) => api(host).call("listNodes", { signal });
+  const up = async (spec: BenchService) => {
+    await writeFile(file, compose(spec));
     await skein("up", "-d", "-f", file);
   };
-  const side: Side = {
+  const side: Orchestrator = {
     name: "ours",
     create: up,
     update: up,
     remove: async () => {
       await skein("down", "-f", file);
     },
-    scale: async (machine, replicas, attempt) => {
-      await api(machine).call("scaleService", {
+    scale: async (host, replicas, attempt) => {
+      await api(host).call("scaleService", {
         params: scope,
         query: { queue: "false" },
         body: { replicas },
@@ -51,49 +56,51 @@ export async function startOurs(
       return Number(leader?.name.slice(1) ?? 0);
     },
     assertHealthy: async () => {
-      for (const machine of machineNumbers) {
-        const list = await nodes(machine);
-        const whole = list.filter(
+      for (const host of hostNumbers) {
+        const list = await nodes(host);
+        const readyVoters = list.filter(
           ({ status, role }) => status === "ready" && (role === "leader" || role === "voter"),
         );
-        const hasLeader = whole.some(({ role }) => role === "leader");
-        if (whole.length !== machineNumbers.length || !hasLeader) {
-          throw new Error(`m${machine} sees ${whole.length} ready voters`);
+        const hasLeader = readyVoters.some(({ role }) => role === "leader");
+        if (readyVoters.length !== hostNumbers.length || !hasLeader) {
+          throw new Error(`m${host} sees ${readyVoters.length} ready voters`);
         }
       }
     },
-    boot: async (machine) => {
-      machines.startDaemon(machine, listen);
+    boot: async (host) => {
+      hosts.startDaemon(host, listen);
     },
   };
-  machines.startDaemon(1, listen);
+  hosts.startDaemon(1, listen);
   const first = async () => {
     const list = await nodes().catch(() => []);
-    if (list.length !== 1) throw new Error(`no response. Its log ends:\n${logEnd(machines)}`);
+    if (list.length !== 1) throw new Error(`no response. Its log ends:\n${logEnd(hosts)}`);
   };
-  await untilWorks("The first daemon did not start", first, { limitMs: 60_000, signal });
+  await retryUntilSuccess("The first daemon did not start", first, { limitMs: 60_000, signal });
   const token = await skein("token", "create");
-  for (const machine of machineNumbers.slice(1)) {
-    const seed = `--join=${machines.address(1)}:${port}`;
-    machines.startDaemon(machine, listen, seed, "--token", token);
+  for (const host of hostNumbers.slice(1)) {
+    const seed = `--join=${hosts.address(1)}:${port}`;
+    hosts.startDaemon(host, listen, seed, "--token", token);
   }
-  await untilWorks("The Skein cluster is not healthy", () => side.assertHealthy(), { signal });
+  await retryUntilSuccess("The Skein cluster is not healthy", () => side.assertHealthy(), {
+    signal,
+  });
   return side;
 }
 
-function logEnd(machines: Machines): string {
-  return machines.daemonLog(1).slice(-2_000);
+function logEnd(hosts: Machines): string {
+  return hosts.daemonLog(1).slice(-2_000);
 }
 
 /** A command that serves like the image, then fails after `seconds`. */
-function dying(seconds: number): readonly string[] {
+function crashingCommand(seconds: number): readonly string[] {
   const work = `trap "exit 0" TERM; httpd -p 80 -h /www; sleep ${seconds} & wait; exit 1`;
   return ["sh", "-c", `echo dying > /www/index.html; ${work}`];
 }
 
-function compose(order: ServiceOrder): string {
-  const { replicas, version, monitorSeconds = 0, without, isUpdatedByDefaults = false } = order;
-  const { published, livesSeconds } = order;
+function compose(spec: BenchService): string {
+  const { replicas, version, monitorSeconds = 0, without, isUpdatedByDefaults = false } = spec;
+  const { published, crashAfterSeconds } = spec;
   const constraints = without === undefined ? [] : [`node.hostname != m${without}`];
   const rollout = `{ parallelism: 1, order: start-first, delay: 0s, monitor: ${monitorSeconds}s }`;
   return `name: bench
@@ -101,7 +108,7 @@ services:
   web:
     image: skein-test/web:${version}
     ports: ${JSON.stringify(published === undefined ? [] : [`${published}:80`])}
-${livesSeconds === undefined ? "" : `    command: ${JSON.stringify(dying(livesSeconds))}\n`}    deploy:
+${crashAfterSeconds === undefined ? "" : `    command: ${JSON.stringify(crashingCommand(crashAfterSeconds))}\n`}    deploy:
       replicas: ${replicas}
       placement: { constraints: ${JSON.stringify(constraints)} }
       update_config: ${isUpdatedByDefaults ? "{}" : rollout}

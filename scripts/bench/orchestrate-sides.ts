@@ -5,9 +5,9 @@ import type { Machines } from "../../test/e2e/machines.ts";
 import { UnableToRun } from "./errors.ts";
 import { callEngine, type EngineWatch } from "./orchestrate-engines.ts";
 
-export const machineNumbers = [1, 2, 3] as const;
+export const hostNumbers = [1, 2, 3] as const;
 
-export type ServiceOrder = {
+export type BenchService = {
   readonly replicas: number;
   readonly version: "1" | "2";
   /** The update's `monitor` period. Updates go one at a time, start-first, without delay. */
@@ -17,7 +17,7 @@ export type ServiceOrder = {
   /** Skein only: the port to publish on every node. */
   readonly published?: number;
   /** Skein only: each container fails after this long. */
-  readonly livesSeconds?: number;
+  readonly crashAfterSeconds?: number;
   /** A host to exclude from placement. */
   readonly without?: number;
   /** `none` restarts an exited container immediately. Otherwise the default applies. */
@@ -25,32 +25,32 @@ export type ServiceOrder = {
 };
 
 /** An orchestrator on the test hosts, with at most one service. */
-export type Side = {
+export type Orchestrator = {
   readonly name: "ours" | "swarm";
   /** Runs the user-facing command on host 1, and resolves when it returns. */
-  create(order: ServiceOrder): Promise<void>;
+  create(spec: BenchService): Promise<void>;
   /** Updates the service to another version. */
-  update(order: ServiceOrder): Promise<void>;
+  update(spec: BenchService): Promise<void>;
   remove(): Promise<void>;
   /** Scales through a host's API, and resolves when the change is accepted. */
-  scale(machine: number, replicas: number, signal: AbortSignal): Promise<void>;
+  scale(host: number, replicas: number, signal: AbortSignal): Promise<void>;
   leader(): Promise<number>;
   /** Throws unless every host is a healthy, voting member. */
   assertHealthy(): Promise<void>;
   /** Starts the orchestrator on a host after a power loss. */
-  boot(machine: number): Promise<void>;
+  boot(host: number): Promise<void>;
 };
 
-export type OrchestrateRig = {
-  readonly machines: Machines;
+export type OrchestrateTestbed = {
+  readonly hosts: Machines;
   readonly watch: EngineWatch;
-  readonly ours: Side;
-  readonly swarm: Side;
+  readonly ours: Orchestrator;
+  readonly swarm: Orchestrator;
   readonly rounds: number;
   /** The idle time before each measurement. */
   readonly seconds: number;
   readonly signal: AbortSignal;
-  readonly say: (line: string) => void;
+  readonly log: (line: string) => void;
 };
 
 const pollMs = 200;
@@ -58,7 +58,7 @@ const healthyLimitMs = 120_000;
 const emptyLimitMs = 120_000;
 
 /** Retries until `attempt` succeeds or the time limit passes. */
-export async function untilWorks(
+export async function retryUntilSuccess(
   what: string,
   attempt: () => Promise<void>,
   options: { readonly limitMs?: number; readonly signal: AbortSignal },
@@ -80,34 +80,37 @@ export async function untilWorks(
 }
 
 /** Waits until both clusters are healthy and no container is left, then idles. */
-export async function untilQuiet({ machines, ours, swarm, seconds, signal }: OrchestrateRig) {
+export async function untilQuiet({ hosts, ours, swarm, seconds, signal }: OrchestrateTestbed) {
   for (const side of [ours, swarm]) {
-    await untilWorks(`${side.name} is not healthy`, () => side.assertHealthy(), { signal });
+    await retryUntilSuccess(`${side.name} is not healthy`, () => side.assertHealthy(), { signal });
   }
   const attempt = async () => {
-    for (const machine of machineNumbers) {
+    for (const host of hostNumbers) {
       const path = "/containers/json?all=1";
-      const left = await callEngine<readonly unknown[]>(machines.engineSocket(machine), { path });
-      if (left.length > 0) throw new Error(`${left.length} containers are left on m${machine}`);
+      const left = await callEngine<readonly unknown[]>(hosts.engineSocket(host), { path });
+      if (left.length > 0) throw new Error(`${left.length} containers are left on m${host}`);
     }
   };
-  await untilWorks("Containers remain on the hosts", attempt, { limitMs: emptyLimitMs, signal });
+  await retryUntilSuccess("Containers remain on the hosts", attempt, {
+    limitMs: emptyLimitMs,
+    signal,
+  });
   await sleep(seconds * 1_000, undefined, { signal });
 }
 
 /** Creates a service, runs the measurement and removes the service. */
 export async function withService<T>(
-  rig: OrchestrateRig,
-  { side, order }: { readonly side: Side; readonly order: ServiceOrder },
+  testbed: OrchestrateTestbed,
+  { side, spec }: { readonly side: Orchestrator; readonly spec: BenchService },
   measure: (fromMs: number) => Promise<T>,
 ): Promise<T> {
-  await untilQuiet(rig);
+  await untilQuiet(testbed);
   const fromMs = Date.now();
-  await side.create(order);
-  await rig.watch.until(() => rig.watch.running.length === order.replicas, {
-    what: `${order.replicas} containers of ${side.name}`,
+  await side.create(spec);
+  await testbed.watch.until(() => testbed.watch.running.length === spec.replicas, {
+    what: `${spec.replicas} containers of ${side.name}`,
     limitMs: 120_000,
-    signal: rig.signal,
+    signal: testbed.signal,
   });
   const measured = await measure(fromMs);
   await side.remove();

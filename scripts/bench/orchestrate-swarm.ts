@@ -1,7 +1,12 @@
 import type { CommandResult, Machines } from "../../test/e2e/machines.ts";
 import { UnableToRun } from "./errors.ts";
 import { callEngine } from "./orchestrate-engines.ts";
-import { machineNumbers, type ServiceOrder, type Side, untilWorks } from "./orchestrate-sides.ts";
+import {
+  type BenchService,
+  hostNumbers,
+  type Orchestrator,
+  retryUntilSuccess,
+} from "./orchestrate-sides.ts";
 
 type SwarmNode = {
   readonly Description: { readonly Hostname: string };
@@ -14,24 +19,29 @@ type SwarmService = {
 };
 
 /** Starts Docker Swarm with all three hosts as managers. */
-export async function startSwarm(machines: Machines, signal: AbortSignal): Promise<Side> {
-  const docker = async (machine: number, ...args: readonly string[]) =>
-    succeeded(await machines.execAsync(machine, ["docker", ...args]), args);
-  const advertise = (machine: number) => `--advertise-addr=${machines.address(machine)}`;
+export async function startSwarm(hosts: Machines, signal: AbortSignal): Promise<Orchestrator> {
+  const docker = async (host: number, ...args: readonly string[]) =>
+    requireSuccess(await hosts.execAsync(host, ["docker", ...args]), args);
+  const advertise = (host: number) => `--advertise-addr=${hosts.address(host)}`;
   await docker(1, "swarm", "init", advertise(1));
   const { stdout } = await docker(1, "swarm", "join-token", "-q", "manager");
-  for (const machine of machineNumbers.slice(1)) {
-    const token = ["--token", stdout.trim(), advertise(machine), `${machines.address(1)}:2377`];
-    await docker(machine, "swarm", "join", ...token);
+  for (const host of hostNumbers.slice(1)) {
+    const token = ["--token", stdout.trim(), advertise(host), `${hosts.address(1)}:2377`];
+    await docker(host, "swarm", "join", ...token);
   }
-  const nodes = (machine = 1) =>
-    callEngine<readonly SwarmNode[]>(machines.engineSocket(machine), { path: "/nodes" });
-  const side: Side = {
+  const nodes = (host = 1) =>
+    callEngine<readonly SwarmNode[]>(hosts.engineSocket(host), { path: "/nodes" });
+  const side: Orchestrator = {
     name: "swarm",
-    create: async (order) => {
-      const { replicas, version, monitorSeconds = 0, without, restartDelay } = order;
-      const said = ["order=start-first", "parallelism=1", "delay=0s", `monitor=${monitorSeconds}s`];
-      const rollout = order.isUpdatedByDefaults === true ? [] : said;
+    create: async (spec) => {
+      const { replicas, version, monitorSeconds = 0, without, restartDelay } = spec;
+      const explicit = [
+        "order=start-first",
+        "parallelism=1",
+        "delay=0s",
+        `monitor=${monitorSeconds}s`,
+      ];
+      const rollout = spec.isUpdatedByDefaults === true ? [] : explicit;
       await docker(
         1,
         ...["service", "create", "-d", "-q", "--no-resolve-image", "--name=web"],
@@ -42,15 +52,15 @@ export async function startSwarm(machines: Machines, signal: AbortSignal): Promi
         `skein-test/web:${version}`,
       );
     },
-    update: async ({ version }: ServiceOrder) => {
+    update: async ({ version }: BenchService) => {
       const image = `--image=skein-test/web:${version}`;
       await docker(1, "service", "update", "-d", "-q", "--no-resolve-image", image, "web");
     },
     remove: async () => {
       await docker(1, "service", "rm", "web");
     },
-    scale: async (machine, replicas, attempt) => {
-      const socket = machines.engineSocket(machine);
+    scale: async (host, replicas, attempt) => {
+      const socket = hosts.engineSocket(host);
       const path = "/services/web";
       const { Version, Spec } = await callEngine<SwarmService>(socket, { path, signal: attempt });
       const body = { ...Spec, Mode: { Replicated: { Replicas: replicas } } };
@@ -62,20 +72,20 @@ export async function startSwarm(machines: Machines, signal: AbortSignal): Promi
       return Number(leader?.Description.Hostname.slice(1) ?? 0);
     },
     assertHealthy: async () => {
-      const whole = (await nodes()).filter(
+      const managers = (await nodes()).filter(
         ({ Status, ManagerStatus }) =>
           Status.State === "ready" && ManagerStatus?.Reachability === "reachable",
       );
-      if (whole.length !== machineNumbers.length) throw new Error(`${whole.length} managers`);
+      if (managers.length !== hostNumbers.length) throw new Error(`${managers.length} managers`);
     },
     // The engine rejoins on its own.
     boot: async () => undefined,
   };
-  await untilWorks("Swarm is not healthy", () => side.assertHealthy(), { signal });
+  await retryUntilSuccess("Swarm is not healthy", () => side.assertHealthy(), { signal });
   return side;
 }
 
-function succeeded(result: CommandResult, args: readonly string[]): CommandResult {
+function requireSuccess(result: CommandResult, args: readonly string[]): CommandResult {
   if (result.status === 0) return result;
   throw new UnableToRun(`docker ${args.slice(0, 2).join(" ")} failed: ${result.stderr.trim()}`);
 }

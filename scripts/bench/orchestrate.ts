@@ -9,22 +9,22 @@ import { EngineWatch } from "./orchestrate-engines.ts";
 import { measureLeaderLoss, measurePowerLoss } from "./orchestrate-faults.ts";
 import {
   measureCreate,
+  measureDefaultUpdate,
   measureHeal,
   measureUpdate,
-  measureUsualUpdate,
 } from "./orchestrate-loads.ts";
-import { startOurs } from "./orchestrate-ours.ts";
-import { machineNumbers, type OrchestrateRig } from "./orchestrate-sides.ts";
+import { startSkein } from "./orchestrate-ours.ts";
+import { hostNumbers, type OrchestrateTestbed } from "./orchestrate-sides.ts";
 import { startSwarm } from "./orchestrate-swarm.ts";
 import { type Bench, type BenchOptions, type Case, describeLoad } from "./report.ts";
 
-const parts: Readonly<Record<string, (rig: OrchestrateRig) => Promise<readonly Case[]>>> = {
-  "create-3": (rig) => measureCreate(rig, 3),
-  "create-30": (rig) => measureCreate(rig, 30),
-  "create-100": (rig) => measureCreate(rig, 100),
+const parts: Readonly<Record<string, (testbed: OrchestrateTestbed) => Promise<readonly Case[]>>> = {
+  "create-3": (testbed) => measureCreate(testbed, 3),
+  "create-30": (testbed) => measureCreate(testbed, 30),
+  "create-100": (testbed) => measureCreate(testbed, 100),
   heal: measureHeal,
   update: measureUpdate,
-  "update-defaults": measureUsualUpdate,
+  "update-defaults": measureDefaultUpdate,
   "update-bad": measureBadUpdate,
   "power-loss": measurePowerLoss,
   "leader-loss": measureLeaderLoss,
@@ -43,28 +43,28 @@ export const orchestrateBench: Bench = {
 };
 
 async function run(options: BenchOptions): Promise<readonly Case[]> {
-  const { signal, say, rounds, seconds, loads } = options;
+  const { signal, log, rounds, seconds, loads } = options;
   const unavailable = machinesUnavailable();
   if (unavailable !== undefined) throw new UnableToRun(`This benchmark ${unavailable}.`);
-  say(describeLoad());
+  log(describeLoad());
   await using started = new AsyncDisposableStack();
   const directory = await mkdtemp(join(tmpdir(), "skein-bench-"));
   started.defer(() => rm(directory, { recursive: true, force: true }));
   const skein = await buildPackage(directory);
   // Swarm queries a registry for each task, even if the image is present.
   const how = { skein, resolvConf: "nameserver 127.0.0.1\n" };
-  const machines = started.use(await Machines.start(machineNumbers.length, how));
+  const hosts = started.use(await Machines.start(hostNumbers.length, how));
   signal.throwIfAborted();
-  const watch = started.use(new EngineWatch(machines));
-  for (const machine of machineNumbers) await watch.follow(machine);
-  const swarm = await startSwarm(machines, signal);
-  const ours = await startOurs(machines, { directory, signal });
-  const rig = { machines, watch, ours, swarm, rounds, seconds, signal, say };
+  const watch = started.use(new EngineWatch(hosts));
+  for (const host of hostNumbers) await watch.follow(host);
+  const swarm = await startSwarm(hosts, signal);
+  const ours = await startSkein(hosts, { directory, signal });
+  const testbed = { hosts, watch, ours, swarm, rounds, seconds, signal, log };
   const cases: Case[] = [];
   for (const [name, measure] of Object.entries(parts)) {
     if (!loads.includes(name)) continue;
-    cases.push(...(await measure(rig)));
-    say(`${name} done: ${describeLoad()}`);
+    cases.push(...(await measure(testbed)));
+    log(`${name} done: ${describeLoad()}`);
   }
   return cases;
 }

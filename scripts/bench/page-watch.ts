@@ -7,7 +7,7 @@ import type { EventView, LiveTask, WatchDocument } from "../../src/api/contract/
  * An API transport that follows a real snapshot with simulated watch changes. With 5,000 tasks, a
  * daemon would need 15 minutes to produce an hour's changes.
  */
-export class PlayedWatch implements ApiTransport {
+export class SimulatedWatch implements ApiTransport {
   readonly #client: ApiClient;
   readonly #snapshot: WatchDocument;
   readonly #tasks: LiveTask[];
@@ -20,15 +20,15 @@ export class PlayedWatch implements ApiTransport {
     this.#snapshot = snapshot;
     this.#tasks = [...(snapshot.tasks?.put ?? [])];
     this.#events = [...(snapshot.events?.put ?? [])];
-    this.#tell(snapshot);
+    this.#emit(snapshot);
   }
 
-  static async of(client: ApiClient, signal: AbortSignal): Promise<PlayedWatch> {
+  static async open(client: ApiClient, signal: AbortSignal): Promise<SimulatedWatch> {
     // The first reader's snapshot may arrive before the events are collected.
     for await (const { events } of client.stream("watch", { signal })) {
       if (!events?.put.length) continue;
-      for await (const whole of client.stream("watch", { signal }))
-        return new PlayedWatch(client, whole);
+      for await (const snapshot of client.stream("watch", { signal }))
+        return new SimulatedWatch(client, snapshot);
     }
     throw new Error("The watch ended without a snapshot.");
   }
@@ -39,7 +39,7 @@ export class PlayedWatch implements ApiTransport {
   }
 
   /** Restarts a container and adds its event. Every tenth call replaces the task. */
-  async playSecond(signal: AbortSignal): Promise<void> {
+  async simulateSecond(signal: AbortSignal): Promise<void> {
     this.#seconds += 1;
     const [old, oldest] = [this.#tasks.shift(), this.#events.shift()];
     if (old === undefined || oldest === undefined) throw new Error("The snapshot is empty.");
@@ -49,7 +49,7 @@ export class PlayedWatch implements ApiTransport {
     const event = { ...oldest, ...about, id, time: new Date().toISOString() };
     this.#tasks.push(task);
     this.#events.push(event);
-    this.#tell({
+    this.#emit({
       tasks: { put: [task], gone: task.id === old.id ? [] : [old.id] },
       events: { put: [event], gone: [oldest.id] },
     });
@@ -59,13 +59,13 @@ export class PlayedWatch implements ApiTransport {
   /**
    * Sends a marker: the dashboard shows this node name once it has processed all earlier changes.
    */
-  answerAs(node: string): string {
+  sendMarker(node: string): string {
     const { cluster } = this.#snapshot;
-    this.#tell({ cluster: cluster && { ...cluster, node } });
+    this.#emit({ cluster: cluster && { ...cluster, node } });
     return node;
   }
 
-  #tell(part: Partial<WatchDocument>): void {
+  #emit(part: Partial<WatchDocument>): void {
     const document = {
       kind: "changes",
       index: "simulated",

@@ -30,7 +30,11 @@ export class PlanLoad {
     });
     this.state = { ...emptyClusterState, nodes: new Map(ids.map((id, i) => [id, node(id, i)])) };
     this.#members = new Map(ids.map((id) => [id, { status: "alive", sinceMs: 0 }]));
-    this.#submit({ kind: "put_services", specs: specsOf(services, tasks / services), nowMs: 0 });
+    this.#submit({
+      kind: "put_services",
+      specs: createSpecs(services, tasks / services),
+      nowMs: 0,
+    });
   }
 
   /** Runs and applies one scheduler pass. Its new tasks are then reported as running. */
@@ -84,7 +88,7 @@ export class PlanLoad {
   }
 }
 
-function specsOf(services: number, replicas: number) {
+function createSpecs(services: number, replicas: number) {
   const service = {
     image: "web:1",
     deploy: { replicas, resources: { reservations: { cpus: "0.1", memory: "64M" } } },

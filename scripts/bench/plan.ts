@@ -11,7 +11,7 @@ import {
 } from "./report.ts";
 
 /** The longest pass that keeps the leader responsive. */
-const barMs = 200;
+const limitMs = 200;
 const size = { nodes: 1_000, tasks: 10_000 };
 
 export const planBench: Bench = {
@@ -22,8 +22,8 @@ export const planBench: Bench = {
   run,
 };
 
-async function run({ rounds, loads, signal, say }: BenchOptions): Promise<readonly Case[]> {
-  say(describeLoad());
+async function run({ rounds, loads, signal, log }: BenchOptions): Promise<readonly Case[]> {
+  log(describeLoad());
   return loads.flatMap((load) => {
     const services = Number(load.split("-")[1]);
     const placing: number[] = [];
@@ -33,11 +33,11 @@ async function run({ rounds, loads, signal, say }: BenchOptions): Promise<readon
       const measured = measure(services);
       placing.push(measured.placing);
       idle.push(measured.idle);
-      say(
+      log(
         `${load}: ${measured.placing.toFixed(0)} ms placing, ${measured.idle.toFixed(0)} ms idle`,
       );
     }
-    const peer = placing.map(() => barMs);
+    const peer = placing.map(() => limitMs);
     const common = { unit: "ms", better: "less", peer, peerName: "limit", bar: 1 } as const;
     return [
       toCase({ ...common, name: `${services} services, 500 tasks to place`, ours: placing }),

@@ -14,10 +14,10 @@ const stopTimeoutMs = 5_000;
 const pollMs = 50;
 
 /** A required program and its Debian package. */
-export type Needed = { readonly program: string; readonly package: string };
+export type RequiredProgram = { readonly program: string; readonly package: string };
 
 /** Returns the programs' absolute paths. @throws UnableToRun naming the packages to install */
-export function findPrograms(needed: readonly Needed[]): ReadonlyMap<string, string> {
+export function findPrograms(needed: readonly RequiredProgram[]): ReadonlyMap<string, string> {
   const found = new Map(needed.map(({ program }) => [program, findProgram(program)]));
   const missing = needed.filter(({ program }) => found.get(program) === undefined);
   if (missing.length > 0) {
@@ -47,7 +47,7 @@ function isExecutable(path: string): boolean {
   }
 }
 
-export type Running = AsyncDisposable & {
+export type RunningProcess = AsyncDisposable & {
   readonly pid: number;
   /** Sends SIGKILL and waits for the exit. */
   kill(): Promise<void>;
@@ -64,7 +64,7 @@ export async function startProcess(options: {
   /** Additional environment variables. */
   readonly environment?: Readonly<Record<string, string>>;
   readonly signal: AbortSignal;
-}): Promise<Running> {
+}): Promise<RunningProcess> {
   const { signal } = options;
   const [program = "", ...args] = options.command;
   const log = openSync(options.logPath, "a");
@@ -83,7 +83,7 @@ export async function startProcess(options: {
   child.once("exit", (code, killedBy) => {
     if (!isStopping) console.error(`${program} exited (${killedBy ?? code}):\n${logEnd()}`);
   });
-  const running: Running = {
+  const running: RunningProcess = {
     pid: child.pid ?? 0,
     kill: async () => {
       isStopping = true;
@@ -112,9 +112,9 @@ export async function startProcess(options: {
 async function endProcess(child: ChildProcess, exited: Promise<void>): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
   child.kill("SIGTERM");
-  const impatient = setTimeout(() => child.kill("SIGKILL"), stopTimeoutMs);
+  const killTimer = setTimeout(() => child.kill("SIGKILL"), stopTimeoutMs);
   await exited;
-  clearTimeout(impatient);
+  clearTimeout(killTimer);
 }
 
 async function untilListening(
@@ -136,9 +136,9 @@ async function isListening(port: number): Promise<boolean> {
   const socket = connect({ host: "127.0.0.1", port });
   socket.once("connect", () => resolve(true));
   socket.once("error", () => resolve(false));
-  const answer = await promise;
+  const isOpen = await promise;
   socket.destroy();
-  return answer;
+  return isOpen;
 }
 
 /** Returns distinct loopback ports that are currently free. */

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { UnableToRun } from "./errors.ts";
 import { residentMib } from "./processes.ts";
 import { small } from "./proxy-loads.ts";
-import { alternate, countAnswers, runLoad } from "./proxy-rates.ts";
+import { alternate, countResponses, runLoad } from "./proxy-rates.ts";
 import { type Contender, host } from "./proxy-rig.ts";
 import { type BenchOptions, type Case, median, toCase } from "./report.ts";
 
@@ -24,7 +24,7 @@ export function buildPace(directory: string): string {
   return program;
 }
 
-async function atRate(
+async function measureAtRate(
   { port }: Contender,
   perSecond: number,
   { pace, seconds, signal }: PaceOptions,
@@ -42,11 +42,11 @@ export async function compareLatency(
 ): Promise<readonly Case[]> {
   // Use the median: one lucky sample would overload both in every round.
   const [rates = []] = await alternate([peer], options, (contender, seconds) =>
-    countAnswers(contender, small, { ...options, seconds }),
+    countResponses(contender, small, { ...options, seconds }),
   );
   const rate = Math.round((shareOfRate * median(rates)) / options.seconds);
   const [own = [], other = []] = await alternate([ours, peer], options, (contender, seconds) =>
-    atRate(contender, rate, { ...options, seconds }),
+    measureAtRate(contender, rate, { ...options, seconds }),
   );
   return (["p50", "p99"] as const).map((key) =>
     toCase({
@@ -63,8 +63,8 @@ export async function compareLatency(
 
 /** Measures once what many idle connections cost a fresh proxy and its other clients. */
 export async function measureIdle(ours: Contender, options: PaceOptions): Promise<readonly Case[]> {
-  await countAnswers(ours, small, options);
-  const alone = await atRate(ours, 2_000, options);
+  await countResponses(ours, small, options);
+  const alone = await measureAtRate(ours, 2_000, options);
   const beforeMib = residentMib(ours.pid);
   const sockets: Socket[] = [];
   try {
@@ -77,7 +77,7 @@ export async function measureIdle(ours: Contender, options: PaceOptions): Promis
       }
     };
     await Promise.all(Array.from({ length: 32 }, openSome));
-    const beside = await atRate(ours, 2_000, options);
+    const beside = await measureAtRate(ours, 2_000, options);
     const kib = ((residentMib(ours.pid) - beforeMib) * 1_024) / idleConnections;
     if (sockets.some(({ destroyed }) => destroyed)) {
       throw new UnableToRun(

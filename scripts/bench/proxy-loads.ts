@@ -23,7 +23,7 @@ export type ProxyLoad = {
   readonly connections: number;
   readonly headers: readonly string[];
   /** The peers and the target ratios in requests per CPU second. Null is informational. */
-  readonly bars: Readonly<Partial<Record<PeerName, number | null>>>;
+  readonly targets: Readonly<Partial<Record<PeerName, number | null>>>;
 };
 
 export const small: ProxyLoad = {
@@ -32,18 +32,18 @@ export const small: ProxyLoad = {
   bodyBytes: 1_024,
   connections: 64,
   headers: [],
-  bars: { haproxy: 0.95, caddy: 2.5, nginx: null },
+  targets: { haproxy: 0.95, caddy: 2.5, nginx: null },
 };
 
 const close = ["Connection: close"];
 
 export const loads: readonly ProxyLoad[] = [
   small,
-  { ...small, name: "browser", headers: browserHeaders, bars: { haproxy: 0.9 } },
-  { ...small, name: "100k", bodyBytes: 102_400, bars: { haproxy: 0.8, caddy: 1.9 } },
-  { ...small, name: "1m", bodyBytes: 1_048_576, connections: 16, bars: { haproxy: null } },
-  { ...small, name: "close", headers: close, bars: { haproxy: 0.6, caddy: 1.3 } },
-  { ...small, name: "tls", protocol: "https", bars: { haproxy: 0.85 } },
-  { ...small, name: "tls-close", protocol: "https", headers: close, bars: { haproxy: 0.8 } },
-  { ...small, name: "h2", protocol: "h2", connections: 16, bars: { caddy: 1, haproxy: null } },
+  { ...small, name: "browser", headers: browserHeaders, targets: { haproxy: 0.9 } },
+  { ...small, name: "100k", bodyBytes: 102_400, targets: { haproxy: 0.8, caddy: 1.9 } },
+  { ...small, name: "1m", bodyBytes: 1_048_576, connections: 16, targets: { haproxy: null } },
+  { ...small, name: "close", headers: close, targets: { haproxy: 0.6, caddy: 1.3 } },
+  { ...small, name: "tls", protocol: "https", targets: { haproxy: 0.85 } },
+  { ...small, name: "tls-close", protocol: "https", headers: close, targets: { haproxy: 0.8 } },
+  { ...small, name: "h2", protocol: "h2", connections: 16, targets: { caddy: 1, haproxy: null } },
 ];

@@ -13,15 +13,15 @@ import { freePorts, onCore } from "./processes.ts";
 import {
   type Contender,
   host,
+  listServices,
   type Ports,
-  type ProxyRig,
+  type ProxyTestbed,
   proxyCore,
-  servicesOf,
 } from "./proxy-rig.ts";
 
 /** Starts and configures Skein's proxy process as a daemon would, with ingress routes. */
-export async function startOurProxy(rig: ProxyRig & Ports): Promise<Contender> {
-  const { directory, port, securePort, signal } = rig;
+export async function startSkeinProxy(testbed: ProxyTestbed & Ports): Promise<Contender> {
+  const { directory, port, securePort, signal } = testbed;
   const [edgePort = 0] = await freePorts(1);
   const socketPath = join(directory, `proxy-${port}.sock`);
   const self = nodeId("n1");
@@ -49,12 +49,12 @@ export async function startOurProxy(rig: ProxyRig & Ports): Promise<Contender> {
     clock: systemClock,
   });
   try {
-    const pem = await readFile(rig.pemPath, "utf8");
+    const pem = await readFile(testbed.pemPath, "utf8");
     const certificates = [{ names: [host], chainPem: pem, keyPem: pem }];
     await client.setKeys({ certificates, challenges: { http: [], alpn: [] } }, { signal });
-    const { problems } = await client.setTable(routesOf(rig), { signal });
+    const { problems } = await client.setTable(buildRoutes(testbed), { signal });
     if (problems[0] !== undefined) throw new UnableToRun(problems[0].message);
-    const pid = await pidOf(socketPath, signal);
+    const pid = await fetchPid(socketPath, signal);
     return { name: "ours", port, securePort, pid, [Symbol.asyncDispose]: () => client.stop() };
   } catch (error) {
     await client.stop();
@@ -62,11 +62,11 @@ export async function startOurProxy(rig: ProxyRig & Ports): Promise<Contender> {
   }
 }
 
-function routesOf(rig: ProxyRig): RoutePlan {
-  const hostRoutes = servicesOf(rig).map((each, number) => {
+function buildRoutes(testbed: ProxyTestbed): RoutePlan {
+  const hostRoutes = listServices(testbed).map((each, number) => {
     const endpoints = each.ports.map(
-      (port, place): Endpoint => ({
-        taskId: taskId(`t${number}x${place}`),
+      (port, index): Endpoint => ({
+        taskId: taskId(`t${number}x${index}`),
         target: 80,
         via: { kind: "local", address: "127.0.0.1", port },
       }),
@@ -80,7 +80,7 @@ function routesOf(rig: ProxyRig): RoutePlan {
   return { stateIndex: 1, publishedPorts: [], hostRoutes, local: [], silentNodes: [] };
 }
 
-async function pidOf(socketPath: string, signal: AbortSignal): Promise<number> {
+async function fetchPid(socketPath: string, signal: AbortSignal): Promise<number> {
   using connection = await ControlConnection.open(socketPath);
   const { pid } = await connection.request({ kind: "hello" }, { signal });
   return pid;

@@ -6,24 +6,24 @@ import { onCore, startProcess } from "./processes.ts";
 import {
   type Contender,
   host,
+  listServices,
   loadCore,
   type Ports,
-  type ProxyRig,
+  type ProxyTestbed,
   proxyCore,
-  servicesOf,
 } from "./proxy-rig.ts";
 
 /** Starts nginx on the load generator's core. It is fast enough not to be the bottleneck. */
 export async function startBackends(
-  rig: ProxyRig & { readonly nginx: string; readonly sizes: readonly number[] },
+  testbed: ProxyTestbed & { readonly nginx: string; readonly sizes: readonly number[] },
 ): Promise<AsyncDisposable> {
-  const files = join(rig.directory, "files");
+  const files = join(testbed.directory, "files");
   await mkdir(files);
-  for (const size of rig.sizes) await writeFile(join(files, String(size)), "x".repeat(size));
-  const listen = rig.backendPorts.map((port) => `listen 127.0.0.1:${port} backlog=4096;`);
+  for (const size of testbed.sizes) await writeFile(join(files, String(size)), "x".repeat(size));
+  const listen = testbed.backendPorts.map((port) => `listen 127.0.0.1:${port} backlog=4096;`);
   const servers = `server { ${listen.join(" ")} location / { root ${files}; } }`;
-  const command = await nginxCommand(rig, "backends", `sendfile on; ${servers}`);
-  const { directory, signal, backendPorts } = rig;
+  const command = await nginxCommand(testbed, "backends", `sendfile on; ${servers}`);
+  const { directory, signal, backendPorts } = testbed;
   return await startProcess({
     command: onCore(loadCore, command),
     logPath: join(directory, "backends.log"),
@@ -34,12 +34,12 @@ export async function startBackends(
 
 /** Informational only, and with a single route. */
 export async function startNginx(
-  rig: ProxyRig & Ports & { readonly nginx: string },
+  testbed: ProxyTestbed & Ports & { readonly nginx: string },
 ): Promise<Contender> {
-  const { port } = rig;
-  const servers = rig.backendPorts.map((backend) => `server 127.0.0.1:${backend};`).join(" ");
+  const { port } = testbed;
+  const servers = testbed.backendPorts.map((backend) => `server 127.0.0.1:${backend};`).join(" ");
   const command = await nginxCommand(
-    rig,
+    testbed,
     "nginx",
     `upstream app { ${servers} keepalive 256; keepalive_requests 1000000000; }
   proxy_buffer_size 8k; proxy_buffers 32 8k;
@@ -54,15 +54,15 @@ export async function startNginx(
     }
   }`,
   );
-  return await startPeer("nginx", command, rig);
+  return await startPeer("nginx", command, testbed);
 }
 
 async function startPeer(
   name: string,
   command: readonly string[],
-  rig: ProxyRig & Ports,
+  testbed: ProxyTestbed & Ports,
 ): Promise<Contender> {
-  const { directory, signal, port, securePort } = rig;
+  const { directory, signal, port, securePort } = testbed;
   const logPath = join(directory, `${name}.log`);
   const environment = { GOMAXPROCS: "1", XDG_DATA_HOME: directory, XDG_CONFIG_HOME: directory };
   const running = await startProcess({
@@ -102,13 +102,13 @@ http {
 
 /** Uses one thread and keep-alive on both sides, and adds the same headers as Skein. */
 export async function startHaproxy(
-  rig: ProxyRig & Ports & { readonly haproxy: string },
+  testbed: ProxyTestbed & Ports & { readonly haproxy: string },
 ): Promise<Contender> {
-  const { directory, port, securePort, pemPath } = rig;
+  const { directory, port, securePort, pemPath } = testbed;
   const file = join(directory, "haproxy.cfg");
-  const backends = servicesOf(rig).flatMap((service) => [
+  const backends = listServices(testbed).flatMap((service) => [
     `backend ${service.host}`,
-    ...service.ports.map((backend, place) => `  server s${place} 127.0.0.1:${backend}`),
+    ...service.ports.map((backend, index) => `  server s${index} 127.0.0.1:${backend}`),
   ]);
   await writeFile(
     file,
@@ -133,12 +133,12 @@ frontend edge
 ${backends.join("\n")}
 `,
   );
-  return await startPeer("haproxy", [rig.haproxy, "-db", "-f", file], rig);
+  return await startPeer("haproxy", [testbed.haproxy, "-db", "-f", file], testbed);
 }
 
 /** Uses a single route: caddy scans all routes per request, which is not what is compared. */
-export async function startCaddy(rig: ProxyRig & Ports): Promise<Contender> {
-  const { directory, port, securePort, pemPath, backendPorts } = rig;
+export async function startCaddy(testbed: ProxyTestbed & Ports): Promise<Contender> {
+  const { directory, port, securePort, pemPath, backendPorts } = testbed;
   const file = join(directory, "Caddyfile");
   const route = `bind 127.0.0.1
   reverse_proxy ${backendPorts.map((backend) => `127.0.0.1:${backend}`).join(" ")} {
@@ -163,5 +163,5 @@ https://${host}:${securePort} {
 }
 `,
   );
-  return await startPeer("caddy", ["caddy", "run", "--config", file], rig);
+  return await startPeer("caddy", ["caddy", "run", "--config", file], testbed);
 }

@@ -21,19 +21,19 @@ export async function compareRates(
   options: BenchOptions,
 ): Promise<readonly Case[]> {
   const contenders = [ours, ...peers.map(([peer]) => peer)];
-  for (const contender of contenders) await checkAnswer(contender, load, options.signal);
+  for (const contender of contenders) await checkResponse(contender, load, options.signal);
   const [own = [], ...others] = await alternate(contenders, options, async (contender, seconds) => {
     const before = cpuSeconds(contender.pid);
-    const requests = await countAnswers(contender, load, { ...options, seconds });
+    const requests = await countResponses(contender, load, { ...options, seconds });
     return requests / (cpuSeconds(contender.pid) - before);
   });
-  return peers.map(([{ name: peerName }, bar], place) =>
+  return peers.map(([{ name: peerName }, bar], index) =>
     toCase({
       name: load.name,
       unit: "requests/CPU-s",
       better: "more",
       ours: own,
-      peer: others[place] ?? [],
+      peer: others[index] ?? [],
       peerName,
       bar,
     }),
@@ -55,15 +55,16 @@ export async function alternate<Sample>(
   return [...samples.values()];
 }
 
-export async function countAnswers(
+export async function countResponses(
   { name, port, securePort }: Contender,
   { protocol, bodyBytes, connections, headers }: ProxyLoad,
   { seconds, signal }: BenchOptions,
 ): Promise<number> {
   if (protocol === "http") {
     const url = `http://127.0.0.1:${port}/${bodyBytes}`;
-    const asked = { url, connections, headers: [`Host: ${host}`, ...headers] };
-    return (await measureLoad({ ...asked, wrk: "wrk", seconds, core: loadCore, signal })).requests;
+    const request = { url, connections, headers: [`Host: ${host}`, ...headers] };
+    return (await measureLoad({ ...request, wrk: "wrk", seconds, core: loadCore, signal }))
+      .requests;
   }
   const command = [
     "h2load",
@@ -81,8 +82,8 @@ export async function countAnswers(
     `https://${host}/${bodyBytes}`,
   ];
   const printed = await runLoad(command, signal);
-  const answers = Number(/(\d+) succeeded, 0 failed.*\n.* 0 3xx/.exec(printed)?.[1]);
-  if (answers > 0 && printed.includes("protocol: h2") === (protocol === "h2")) return answers;
+  const responses = Number(/(\d+) succeeded, 0 failed.*\n.* 0 3xx/.exec(printed)?.[1]);
+  if (responses > 0 && printed.includes("protocol: h2") === (protocol === "h2")) return responses;
   throw new UnableToRun(`${name}: h2load printed\n${printed}`);
 }
 
@@ -92,7 +93,7 @@ export async function runLoad(command: readonly string[], signal: AbortSignal): 
 }
 
 /** Verifies a response, since a broken proxy can be very fast. */
-async function checkAnswer(
+async function checkResponse(
   { name, port }: Contender,
   { bodyBytes }: ProxyLoad,
   signal: AbortSignal,
@@ -100,11 +101,11 @@ async function checkAnswer(
   const path = `/${bodyBytes}`;
   // fetch() cannot set the Host header.
   const request = get({ host: "127.0.0.1", port, path, headers: { host }, agent: false, signal });
-  const [answer] = (await once(request, "response")) as [IncomingMessage];
+  const [response] = (await once(request, "response")) as [IncomingMessage];
   let received = 0;
-  for await (const chunk of answer as AsyncIterable<Buffer>) received += chunk.byteLength;
-  if (answer.statusCode === 200 && received === bodyBytes) return;
+  for await (const chunk of response as AsyncIterable<Buffer>) received += chunk.byteLength;
+  if (response.statusCode === 200 && received === bodyBytes) return;
   throw new UnableToRun(
-    `${name} returned status ${answer.statusCode} and ${received} bytes for ${path}.`,
+    `${name} returned status ${response.statusCode} and ${received} bytes for ${path}.`,
   );
 }

@@ -8,7 +8,7 @@ export type Ports = { readonly port: number; readonly securePort: number };
 /** A proxy that listens on loopback and routes the host to the backends. */
 export type Contender = AsyncDisposable & Ports & { readonly name: string; readonly pid: number };
 
-export type ProxyRig = {
+export type ProxyTestbed = {
   readonly directory: string;
   readonly backendPorts: readonly number[];
   /** The host's key and certificate. */
@@ -25,7 +25,7 @@ export const host = "app.localhost";
 export const replicas = 5;
 const services = 1_000;
 
-export function servicesOf({ backendPorts: ports }: ProxyRig) {
+export function listServices({ backendPorts: ports }: ProxyTestbed) {
   return Array.from({ length: services }, (_, number) => ({
     host: number === services / 2 ? host : `s${number}.localhost`,
     ports,

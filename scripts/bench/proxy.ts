@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { findPrograms, freePorts } from "./processes.ts";
 import { buildPace, compareLatency, measureIdle } from "./proxy-latency.ts";
 import { loads, type PeerName } from "./proxy-loads.ts";
-import { startOurProxy } from "./proxy-ours.ts";
+import { startSkeinProxy } from "./proxy-ours.ts";
 import { startBackends, startCaddy, startHaproxy, startNginx } from "./proxy-peers.ts";
 import { compareRates } from "./proxy-rates.ts";
 import { makeCertificate, replicas } from "./proxy-rig.ts";
@@ -38,9 +38,9 @@ async function runProxyBench(options: BenchOptions): Promise<readonly Case[]> {
   await using started = new AsyncDisposableStack();
   const directory = await mkdtemp(join(tmpdir(), "skein-bench-"));
   started.defer(() => rm(directory, { recursive: true, force: true }));
-  const { signal, say } = options;
+  const { signal, log } = options;
   const backendPorts = await freePorts(replicas);
-  const rig = {
+  const testbed = {
     directory,
     backendPorts,
     pemPath: makeCertificate(directory),
@@ -48,36 +48,36 @@ async function runProxyBench(options: BenchOptions): Promise<readonly Case[]> {
     nginx,
     signal,
   };
-  started.use(await startBackends({ ...rig, sizes: loads.map(({ bodyBytes }) => bodyBytes) }));
+  started.use(await startBackends({ ...testbed, sizes: loads.map(({ bodyBytes }) => bodyBytes) }));
   const withPorts = async () => {
     const [port = 0, securePort = 0] = await freePorts(2);
-    return { ...rig, port, securePort };
+    return { ...testbed, port, securePort };
   };
   const peers = {
     haproxy: started.use(await startHaproxy(await withPorts())),
     caddy: started.use(await startCaddy(await withPorts())),
     nginx: started.use(await startNginx(await withPorts())),
   };
-  const ours = started.use(await startOurProxy(await withPorts()));
+  const ours = started.use(await startSkeinProxy(await withPorts()));
   const paced = { ...options, pace: buildPace(directory) };
 
   const measure = async (name: string) => {
     const load = loads.find((each) => each.name === name);
     if (load !== undefined) {
-      const bars = Object.entries(load.bars).map(
-        ([peer, bar]) => [peers[peer as PeerName], bar] as const,
+      const targets = Object.entries(load.targets).map(
+        ([peer, target]) => [peers[peer as PeerName], target] as const,
       );
-      return await compareRates(load, ours, bars, options);
+      return await compareRates(load, ours, targets, options);
     }
     if (name === "latency") return await compareLatency(ours, peers.haproxy, paced);
-    await using unused = await startOurProxy(await withPorts());
+    await using unused = await startSkeinProxy(await withPorts());
     return await measureIdle(unused, paced);
   };
-  say(`${describeLoad()}; ${options.rounds} rounds of ${options.seconds} s`);
+  log(`${describeLoad()}; ${options.rounds} rounds of ${options.seconds} s`);
   const cases: Case[] = [];
   for (const name of options.loads) {
     const measured = await measure(name);
-    say(`${name}: ${measured.map(({ ratio, peerName }) => `${ratio} (${peerName})`).join(", ")}`);
+    log(`${name}: ${measured.map(({ ratio, peerName }) => `${ratio} (${peerName})`).join(", ")}`);
     cases.push(...measured);
   }
   return cases;

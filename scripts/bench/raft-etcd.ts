@@ -22,16 +22,16 @@ export async function startEtcd({
   const urls = (await freePorts(2 * memberCount)).map((port) => `http://127.0.0.1:${port}`);
   const clientUrls = urls.slice(0, memberCount);
   const peerUrls = urls.slice(memberCount);
-  const initial = peerUrls.map((url, place) => `m${place}=${url}`).join(",");
+  const initial = peerUrls.map((url, index) => `m${index}=${url}`).join(",");
   await using starting = new AsyncDisposableStack();
   const members: LogMember[] = [];
-  for (const [place, clientUrl] of clientUrls.entries()) {
-    const peerUrl = peerUrls[place] ?? "";
-    const data = join(directory, `etcd-${place}`);
+  for (const [index, clientUrl] of clientUrls.entries()) {
+    const peerUrl = peerUrls[index] ?? "";
+    const data = join(directory, `etcd-${index}`);
     await mkdir(data, { mode: 0o700 });
     const command = [
       etcd,
-      `--name=m${place}`,
+      `--name=m${index}`,
       `--data-dir=${data}`,
       `--listen-client-urls=${clientUrl}`,
       `--advertise-client-urls=${clientUrl}`,

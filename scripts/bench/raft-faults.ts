@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { UnableToRun } from "./errors.ts";
-import { fillKeys, type RaftRig } from "./raft-loads.ts";
+import { fillKeys, type RaftTestbed } from "./raft-loads.ts";
 import { get, type LogCluster, put, untilDone, untilServing } from "./raft-members.ts";
 import { type Case, toCase } from "./report.ts";
 
@@ -10,23 +10,25 @@ const failovers = 5;
 const restarts = 5;
 const restartKeys = 100_000;
 /** Not slower than etcd. */
-const bar = 1;
+const target = 1;
 /** Lets heartbeats settle. The jitter randomizes the phase of a kill relative to them. */
 const settleMs = 1_000;
 const jitterMs = 200;
 
 /** Measures from `kill -9` of the leader to the next put acknowledged by a survivor. */
-export async function measureFailover(rig: RaftRig): Promise<readonly Case[]> {
+export async function measureFailover(testbed: RaftTestbed): Promise<readonly Case[]> {
   const samples: { ours: number[]; peer: number[] } = { ours: [], peer: [] };
   for (let round = 1; round <= failovers; round += 1) {
-    const theirs = await failOver(rig.peer, rig.signal);
-    const own = await failOver(rig.ours, rig.signal);
+    const theirs = await failOver(testbed.peer, testbed.signal);
+    const own = await failOver(testbed.ours, testbed.signal);
     samples.peer.push(theirs);
     samples.ours.push(own);
-    rig.say(`failover, round ${round}: etcd ${Math.round(theirs)} ms, ours ${Math.round(own)} ms`);
+    testbed.log(
+      `failover, round ${round}: etcd ${Math.round(theirs)} ms, ours ${Math.round(own)} ms`,
+    );
   }
   const name = "failover: leader killed to next put";
-  return [toCase({ name, unit: "ms", better: "less", bar, peerName: "etcd", ...samples })];
+  return [toCase({ name, unit: "ms", better: "less", bar: target, peerName: "etcd", ...samples })];
 }
 
 async function failOver(cluster: LogCluster, signal: AbortSignal): Promise<number> {
@@ -57,18 +59,20 @@ async function failOver(cluster: LogCluster, signal: AbortSignal): Promise<numbe
  * Measures from a killed follower's start to its first linearizable read of a key written while it
  * was down. By then it has loaded its state and caught up.
  */
-export async function measureRestart(rig: RaftRig): Promise<readonly Case[]> {
+export async function measureRestart(testbed: RaftTestbed): Promise<readonly Case[]> {
   const samples: { ours: number[]; peer: number[] } = { ours: [], peer: [] };
-  for (const cluster of [rig.peer, rig.ours]) await fillKeys(rig, cluster, restartKeys);
+  for (const cluster of [testbed.peer, testbed.ours]) await fillKeys(testbed, cluster, restartKeys);
   for (let round = 1; round <= restarts; round += 1) {
-    const theirs = await restart(rig.peer, rig.signal);
-    const own = await restart(rig.ours, rig.signal);
+    const theirs = await restart(testbed.peer, testbed.signal);
+    const own = await restart(testbed.ours, testbed.signal);
     samples.peer.push(theirs);
     samples.ours.push(own);
-    rig.say(`restart, round ${round}: etcd ${Math.round(theirs)} ms, ours ${Math.round(own)} ms`);
+    testbed.log(
+      `restart, round ${round}: etcd ${Math.round(theirs)} ms, ours ${Math.round(own)} ms`,
+    );
   }
   const name = `restart: follower with ${restartKeys} entries to its first read`;
-  return [toCase({ name, unit: "ms", better: "less", bar, peerName: "etcd", ...samples })];
+  return [toCase({ name, unit: "ms", better: "less", bar: target, peerName: "etcd", ...samples })];
 }
 
 async function restart(cluster: LogCluster, signal: AbortSignal): Promise<number> {

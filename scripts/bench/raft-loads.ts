@@ -7,7 +7,7 @@ import { type LogCluster, totalCpuSeconds } from "./raft-members.ts";
 import { type Case, toCase } from "./report.ts";
 import { measureLoad } from "./wrk.ts";
 
-export type RaftRig = {
+export type RaftTestbed = {
   readonly ours: LogCluster;
   readonly peer: LogCluster;
   readonly wrk: string;
@@ -16,7 +16,7 @@ export type RaftRig = {
   readonly rounds: number;
   readonly seconds: number;
   readonly signal: AbortSignal;
-  readonly say: (line: string) => void;
+  readonly log: (line: string) => void;
 };
 
 type Sample = {
@@ -49,7 +49,7 @@ const readLoads: readonly Load[] = (["leader", "follower"] as const).flatMap((at
 ]);
 
 /** Not slower than etcd. */
-const bar = 1;
+const targetRatio = 1;
 /** The warm-up always uses many clients, so that JIT compilation is not measured. */
 const warmUpSeconds = 6;
 /** Puts cycle through these keys. Reads use the first `readKeys`. */
@@ -57,7 +57,7 @@ const putKeys = 10_000;
 const readKeys = 500;
 
 /** Builds the wrk script. Values are 200 bytes, and a 12-digit key is valid base64. */
-function scriptOf(kind: Load["kind"], { first, keys }: KeyRange): string {
+function buildScript(kind: Load["kind"], { first, keys }: KeyRange): string {
   const body =
     kind === "put"
       ? `string.format('{"key":"%012d","value":"%s"}', key, value)`
@@ -77,28 +77,32 @@ end
 
 export type KeyRange = { readonly first: number; readonly keys: number };
 
-export async function measurePuts(rig: RaftRig): Promise<readonly Case[]> {
-  return await measureLoads(rig, putLoads);
+export async function measurePuts(testbed: RaftTestbed): Promise<readonly Case[]> {
+  return await measureLoads(testbed, putLoads);
 }
 
 /** Reads are linearizable on every member. */
-export async function measureReads(rig: RaftRig): Promise<readonly Case[]> {
+export async function measureReads(testbed: RaftTestbed): Promise<readonly Case[]> {
   const fill: Load = { name: "fill", kind: "put", at: "leader", connections: many };
-  for (const cluster of [rig.peer, rig.ours]) {
-    const { requests } = await measure(rig, cluster, { load: fill, seconds: 1 });
+  for (const cluster of [testbed.peer, testbed.ours]) {
+    const { requests } = await measure(testbed, cluster, { load: fill, seconds: 1 });
     if (requests < readKeys) throw new UnableToRun(`${cluster.name} took only ${requests} puts.`);
   }
-  return await measureLoads(rig, readLoads);
+  return await measureLoads(testbed, readLoads);
 }
 
 /** Writes `keys` keys, one log entry each. */
-export async function fillKeys(rig: RaftRig, cluster: LogCluster, keys: number): Promise<void> {
+export async function fillKeys(
+  testbed: RaftTestbed,
+  cluster: LogCluster,
+  keys: number,
+): Promise<void> {
   const load: Load = { name: "fill", kind: "put", at: "leader", connections: fillConnections };
   for (let first = 0; first < keys; ) {
     const range = { first, keys };
-    const { requests } = await measure(rig, cluster, { load, seconds: fillSeconds, range });
+    const { requests } = await measure(testbed, cluster, { load, seconds: fillSeconds, range });
     first += requests;
-    rig.say(`${cluster.name}: ${Math.min(first, keys)} keys of ${keys}`);
+    testbed.log(`${cluster.name}: ${Math.min(first, keys)} keys of ${keys}`);
   }
 }
 
@@ -106,29 +110,32 @@ export async function fillKeys(rig: RaftRig, cluster: LogCluster, keys: number):
 const fillConnections = 256;
 const fillSeconds = 4;
 
-async function measureLoads(rig: RaftRig, loads: readonly Load[]): Promise<readonly Case[]> {
-  const { ours, peer, rounds, seconds } = rig;
+async function measureLoads(
+  testbed: RaftTestbed,
+  loads: readonly Load[],
+): Promise<readonly Case[]> {
+  const { ours, peer, rounds, seconds } = testbed;
   const cases: Case[] = [];
   for (const load of loads) {
     const warmUp = { ...load, connections: many };
-    await measure(rig, peer, { load: warmUp, seconds: warmUpSeconds });
-    await measure(rig, ours, { load: warmUp, seconds: warmUpSeconds });
+    await measure(testbed, peer, { load: warmUp, seconds: warmUpSeconds });
+    await measure(testbed, ours, { load: warmUp, seconds: warmUpSeconds });
     const samples: { ours: Sample[]; peer: Sample[] } = { ours: [], peer: [] };
     for (let round = 1; round <= rounds; round += 1) {
-      const theirs = await measure(rig, peer, { load, seconds });
-      const own = await measure(rig, ours, { load, seconds });
+      const theirs = await measure(testbed, peer, { load, seconds });
+      const own = await measure(testbed, ours, { load, seconds });
       samples.peer.push(theirs);
       samples.ours.push(own);
       const shown = `etcd ${Math.round(theirs.perSecond)}/s, ours ${Math.round(own.perSecond)}/s`;
-      rig.say(`${load.name}, round ${round}: ${shown}`);
+      testbed.log(`${load.name}, round ${round}: ${shown}`);
     }
-    cases.push(...casesOf(load, samples));
+    cases.push(...toCases(load, samples));
   }
   return cases;
 }
 
 async function measure(
-  { wrk, directory, signal }: RaftRig,
+  { wrk, directory, signal }: RaftTestbed,
   cluster: LogCluster,
   {
     load: { kind, at, connections },
@@ -140,7 +147,7 @@ async function measure(
   const target = cluster.members.find((member) => (member === leader) === (at === "leader"));
   if (target === undefined) throw new UnableToRun(`${cluster.name} has no ${at}.`);
   const script = join(directory, `${kind}.lua`);
-  await writeFile(script, scriptOf(kind, range));
+  await writeFile(script, buildScript(kind, range));
   const cpuBefore = totalCpuSeconds(cluster);
   const url = `${target.url}/v3/kv/${kind}`;
   const load = await measureLoad({ wrk, url, connections, seconds, script, signal });
@@ -157,7 +164,7 @@ async function measure(
 }
 
 /** The target is latency with one client and rate with many. The rest is informational. */
-function casesOf(
+function toCases(
   { name, connections }: Load,
   samples: { readonly ours: readonly Sample[]; readonly peer: readonly Sample[] },
 ): readonly Case[] {
@@ -173,7 +180,7 @@ function casesOf(
     toCase({
       name: `${name}: rate`,
       ...rate,
-      bar: isOne ? null : bar,
+      bar: isOne ? null : targetRatio,
       ...measured(({ perSecond }) => perSecond),
     }),
     toCase({
@@ -185,7 +192,7 @@ function casesOf(
     toCase({
       name: `${name}: p50`,
       ...time,
-      bar: isOne ? bar : null,
+      bar: isOne ? targetRatio : null,
       ...measured(({ p50Ms }) => p50Ms),
     }),
     toCase({ name: `${name}: p99`, ...time, bar: null, ...measured(({ p99Ms }) => p99Ms) }),

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import { UnableToRun } from "./errors.ts";
-import { cpuSeconds, type Running } from "./processes.ts";
+import { cpuSeconds, type RunningProcess } from "./processes.ts";
 
 /** A three-member Raft cluster under benchmark, with the API of etcd's JSON gateway. */
 export type LogCluster = AsyncDisposable & {
@@ -20,10 +20,10 @@ const attemptMs = 100;
 /** A member that can be killed and restarted from its data on disk. */
 export class LogMember implements AsyncDisposable {
   readonly url: string;
-  readonly #launch: () => Promise<Running>;
-  #running: Running | undefined;
+  readonly #launch: () => Promise<RunningProcess>;
+  #running: RunningProcess | undefined;
 
-  constructor(url: string, launch: () => Promise<Running>) {
+  constructor(url: string, launch: () => Promise<RunningProcess>) {
     this.url = url;
     this.#launch = launch;
   }
@@ -71,20 +71,20 @@ export async function get(
   key: string,
   { signal }: { readonly signal: AbortSignal },
 ): Promise<string | undefined> {
-  const answer = await post(`${url}/v3/kv/range`, { key: base64(key) }, signal);
-  const value = rangeSchema.parse(answer).kvs[0]?.value;
+  const response = await post(`${url}/v3/kv/range`, { key: base64(key) }, signal);
+  const value = rangeSchema.parse(response).kvs[0]?.value;
   return value === undefined ? undefined : Buffer.from(value, "base64").toString();
 }
 
 export async function post(url: string, body: unknown, signal: AbortSignal): Promise<unknown> {
-  const answer = await fetch(url, {
+  const response = await fetch(url, {
     method: "POST",
     headers: { "content-type": "application/json" },
     body: JSON.stringify(body),
     signal,
   });
-  const text = await answer.text();
-  if (!answer.ok) throw new Error(`${url}: ${answer.status} ${text.slice(0, 200)}`);
+  const text = await response.text();
+  if (!response.ok) throw new Error(`${url}: ${response.status} ${text.slice(0, 200)}`);
   return JSON.parse(text);
 }
 

@@ -20,7 +20,7 @@ import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
 import { loadCredentials } from "../../src/transport/io/pki/credentials.ts";
 import { loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
 
-export type RaftNodeOrders = {
+export type RaftNodeConfig = {
   readonly directory: string;
   /** This member's index. Member 0 bootstraps the cluster and adds the others. */
   readonly place: number;
@@ -67,16 +67,16 @@ class KeyMap implements RaftStateMachine {
 
   get(key: string): string | undefined {
     const value = this.#values.get(key);
-    return typeof value === "number" ? this.#octetsOf(value).toString() : value;
+    return typeof value === "number" ? this.#bytesOf(value).toString() : value;
   }
 
   snapshot(): Uint8Array {
     const keys = [...this.#values.keys()].map((key) => Buffer.from(key));
-    const values = [...this.#values.values()].map((value) => this.#octetsOf(value));
+    const values = [...this.#values.values()].map((value) => this.#bytesOf(value));
     const table: KeyTable = {
       revision: this.revision,
-      keyBytes: lengthsOf(keys),
-      valueBytes: lengthsOf(values),
+      keyBytes: encodeLengths(keys),
+      valueBytes: encodeLengths(values),
       keys: Buffer.concat(keys),
       values: Buffer.concat(values),
     };
@@ -85,42 +85,45 @@ class KeyMap implements RaftStateMachine {
 
   restore(snapshot: Uint8Array): void {
     const { revision, keyBytes, valueBytes, keys, values } = packr.unpack(snapshot) as KeyTable;
-    const keyStarts = startsOf(keyBytes);
+    const keyStarts = computeOffsets(keyBytes);
     this.revision = revision;
     this.#kept = values;
-    this.#starts = startsOf(valueBytes);
+    this.#starts = computeOffsets(valueBytes);
     this.#values = new Map();
-    for (let place = 0; place + 1 < keyStarts.length; place += 1) {
-      this.#values.set(keys.toString("utf8", keyStarts[place], keyStarts[place + 1]), place);
+    for (let index = 0; index + 1 < keyStarts.length; index += 1) {
+      this.#values.set(keys.toString("utf8", keyStarts[index], keyStarts[index + 1]), index);
     }
   }
 
-  #octetsOf(value: string | number): Buffer {
+  #bytesOf(value: string | number): Buffer {
     if (typeof value === "string") return Buffer.from(value);
     return this.#kept.subarray(this.#starts[value], this.#starts[value + 1]);
   }
 }
 
-function lengthsOf(parts: readonly Buffer[]): Uint8Array {
+function encodeLengths(parts: readonly Buffer[]): Uint8Array {
   return new Uint8Array(Uint32Array.from(parts, ({ byteLength }) => byteLength).buffer);
 }
 
-function startsOf(lengths: Uint8Array): Uint32Array {
+function computeOffsets(lengths: Uint8Array): Uint32Array {
   const each = new Uint32Array(new Uint8Array(lengths).buffer);
   const starts = new Uint32Array(each.length + 1);
-  for (const [place, length] of each.entries()) starts[place + 1] = (starts[place] ?? 0) + length;
+  for (const [index, length] of each.entries()) starts[index + 1] = (starts[index] ?? 0) + length;
   return starts;
 }
 
-const orders = JSON.parse(process.argv[2] ?? "") as RaftNodeOrders;
+const config = JSON.parse(process.argv[2] ?? "") as RaftNodeConfig;
 const stop = new AbortController();
 process.once("SIGTERM", () => stop.abort());
 process.once("disconnect", () => stop.abort());
-await run(orders, stop.signal);
+await run(config, stop.signal);
 // Do not wait for handles that are still open.
 process.exit(0);
 
-async function run({ directory, place, members, httpPort }: RaftNodeOrders, signal: AbortSignal) {
+async function run(
+  { directory, place: index, members, httpPort }: RaftNodeConfig,
+  signal: AbortSignal,
+) {
   await using started = new AsyncDisposableStack();
   const onFatal = (error: unknown): never => {
     console.error(error);
@@ -155,7 +158,7 @@ async function run({ directory, place, members, httpPort }: RaftNodeOrders, sign
       stateMachine: map,
       transport,
       timing: raftTimings.lan,
-      bootstrap: place === 0,
+      bootstrap: index === 0,
       onFatal,
     }),
   );
@@ -165,21 +168,21 @@ async function run({ directory, place, members, httpPort }: RaftNodeOrders, sign
     return { self: identity.nodeId, leader: leader ?? null, voters: voters.length, revision };
   };
   const server = http.createServer((request, response) => {
-    const answer = async () => {
+    const handle = async () => {
       if (request.method === "GET") return statusOf();
       const header = () => ({ revision: String(map.revision) });
       if (request.url === "/v3/kv/range") {
-        const { key } = rangeSchema.parse(JSON.parse(await bodyOf(request)));
+        const { key } = rangeSchema.parse(JSON.parse(await readBody(request)));
         await raft.barrier({ signal });
         const value = map.get(key);
         const kvs = value === undefined ? [] : [{ key, value }];
         return { header: header(), kvs, count: String(kvs.length) };
       }
-      const put = putSchema.parse(JSON.parse(await bodyOf(request)));
+      const put = putSchema.parse(JSON.parse(await readBody(request)));
       await raft.propose(packr.pack(put), { signal });
       return { header: header() };
     };
-    answer().then(
+    handle().then(
       (body) => {
         const text = JSON.stringify(body);
         response.writeHead(200, { "content-type": "application/json" }).end(text);
@@ -189,7 +192,7 @@ async function run({ directory, place, members, httpPort }: RaftNodeOrders, sign
   });
   server.listen(httpPort, "127.0.0.1");
   started.defer(() => server.closeAllConnections());
-  if (place === 0 && raft.status.get().voters.length < ids.length) {
+  if (index === 0 && raft.status.get().voters.length < ids.length) {
     await whenCell(network.connected, (peers) => peers.size === ids.length - 1, { signal });
     await whenCell(raft.status, ({ leader }) => leader === identity.nodeId, { signal });
     // The leader must commit an entry of its own term before it changes the configuration.
@@ -203,7 +206,7 @@ async function run({ directory, place, members, httpPort }: RaftNodeOrders, sign
   if (!signal.aborted) await promise;
 }
 
-async function bodyOf(request: IncomingMessage): Promise<string> {
+async function readBody(request: IncomingMessage): Promise<string> {
   let body = "";
   request.setEncoding("utf8");
   for await (const chunk of request as AsyncIterable<string>) body += chunk;

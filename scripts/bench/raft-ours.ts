@@ -18,12 +18,12 @@ import {
   untilDone,
   untilServing,
 } from "./raft-members.ts";
-import type { RaftNodeOrders, RaftNodeStatus } from "./raft-node.ts";
+import type { RaftNodeConfig, RaftNodeStatus } from "./raft-node.ts";
 
 const nodeScript = fileURLToPath(new URL("./raft-node.ts", import.meta.url));
 
 /** Starts three Skein Raft members with the daemon's timing, disk and snapshot defaults. */
-export async function startOurCluster({
+export async function startSkeinCluster({
   directory,
   signal,
 }: {
@@ -31,8 +31,8 @@ export async function startOurCluster({
   readonly signal: AbortSignal;
 }): Promise<LogCluster> {
   const ports = await freePorts(2 * memberCount);
-  const directories = Array.from({ length: memberCount }, (_, place) =>
-    join(directory, `ours-${place}`),
+  const directories = Array.from({ length: memberCount }, (_, index) =>
+    join(directory, `ours-${index}`),
   );
   const nodes = await makeMembers(directories, ports.slice(0, memberCount));
   const httpPorts = ports.slice(memberCount);
@@ -42,11 +42,16 @@ export async function startOurCluster({
   await using starting = new AsyncDisposableStack();
   const members: LogMember[] = [];
   // Start member 0 last: it adds the others, which must be up to commit that.
-  for (const [place, own] of [...directories.entries()].reverse()) {
-    const httpPort = httpPorts[place] ?? 0;
-    const orders: RaftNodeOrders = { directory: own, place, members: nodes, httpPort };
-    const command = [process.execPath, join(programs, "node.mjs"), JSON.stringify(orders)];
-    const logPath = `${own}.log`;
+  for (const [index, dataDirectory] of [...directories.entries()].reverse()) {
+    const httpPort = httpPorts[index] ?? 0;
+    const config: RaftNodeConfig = {
+      directory: dataDirectory,
+      place: index,
+      members: nodes,
+      httpPort,
+    };
+    const command = [process.execPath, join(programs, "node.mjs"), JSON.stringify(config)];
+    const logPath = `${dataDirectory}.log`;
     const environment = {
       // The daemon uses the compile cache too.
       NODE_COMPILE_CACHE: join(directory, "compiled"),
@@ -55,7 +60,7 @@ export async function startOurCluster({
     const member = starting.use(new LogMember(`http://127.0.0.1:${httpPort}`, launch));
     await member.start();
     const what = "A Skein member did not start";
-    await untilDone((options) => statusOf(member, options.signal), { what, signal });
+    await untilDone((options) => fetchStatus(member, options.signal), { what, signal });
     members.push(member);
   }
   const cluster: LogCluster = {
@@ -75,7 +80,7 @@ export async function startOurCluster({
 export async function makeMembers(
   directories: readonly string[],
   ports: readonly number[],
-): Promise<RaftNodeOrders["members"]> {
+): Promise<RaftNodeConfig["members"]> {
   const identities = [];
   for (const directory of directories) {
     await mkdir(directory);
@@ -85,30 +90,30 @@ export async function makeMembers(
   if (first === undefined) throw new UnableToRun("A cluster needs a member.");
   const nowMs = Date.now();
   const cluster = await createClusterCredentials({ clusterId: "bench", self: first.nodeId, nowMs });
-  for (const [place, directory] of directories.entries()) {
-    const { nodeId } = identities[place] ?? first;
+  for (const [index, directory] of directories.entries()) {
+    const { nodeId } = identities[index] ?? first;
     const { publicKeyPem, privateKeyPem } = generateTlsKey();
     const issued = await issueNodeCertificates(cluster, { nodeId, publicKeyPem, nowMs });
     saveCredentials(directory, { ...cluster, ...issued, tlsKeyPem: privateKeyPem });
   }
-  return identities.map(({ nodeId }, place) => ({ nodeId, port: ports[place] ?? 0 }));
+  return identities.map(({ nodeId }, index) => ({ nodeId, port: ports[index] ?? 0 }));
 }
 
 async function assertComplete(members: readonly LogMember[], signal: AbortSignal): Promise<void> {
   for (const member of members) {
-    const { voters } = await statusOf(member, signal);
+    const { voters } = await fetchStatus(member, signal);
     if (voters !== memberCount) throw new Error(`${member.url} knows ${voters} voters`);
   }
 }
 
 async function findLeader(members: readonly LogMember[], signal: AbortSignal) {
   for (const member of members) {
-    const { leader, self, revision } = await statusOf(member, signal);
+    const { leader, self, revision } = await fetchStatus(member, signal);
     if (leader === self) return { member, revision };
   }
   throw new Error("The Skein members have no leader.");
 }
 
-async function statusOf({ url }: LogMember, signal: AbortSignal): Promise<RaftNodeStatus> {
+async function fetchStatus({ url }: LogMember, signal: AbortSignal): Promise<RaftNodeStatus> {
   return (await (await fetch(url, { signal })).json()) as RaftNodeStatus;
 }

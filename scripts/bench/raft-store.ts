@@ -8,7 +8,7 @@ import { openFileLogStorage } from "../../src/raft/io/file-log-storage.ts";
 import { type Case, toCase } from "./report.ts";
 
 /** The required share of the raw rate. */
-const bar = 0.9;
+const target = 0.9;
 /** Many short turns, so that a slow period of the disk affects both sides. */
 const appendsPerTurn = 10;
 const turnsPerRound = 100;
@@ -28,12 +28,12 @@ export async function measureStore({
   directory,
   rounds,
   signal,
-  say,
+  log,
 }: {
   readonly directory: string;
   readonly rounds: number;
   readonly signal: AbortSignal;
-  readonly say: (line: string) => void;
+  readonly log: (line: string) => void;
 }): Promise<readonly Case[]> {
   await using store = await startStore(join(directory, "store"));
   await using raw = await startRaw(join(directory, "raw"));
@@ -42,10 +42,10 @@ export async function measureStore({
     for (let turn = 0; turn < turnsPerRound; turn += 1) {
       signal.throwIfAborted();
       // Alternate which side goes first.
-      tookMs.peer += await msOf(raw);
-      tookMs.ours += await msOf(store);
-      tookMs.ours += await msOf(store);
-      tookMs.peer += await msOf(raw);
+      tookMs.peer += await timeTurn(raw);
+      tookMs.ours += await timeTurn(store);
+      tookMs.ours += await timeTurn(store);
+      tookMs.peer += await timeTurn(raw);
     }
     const rate = (ms: number) => (2_000 * turnsPerRound * appendsPerTurn) / ms;
     return { ours: rate(tookMs.ours), peer: rate(tookMs.peer) };
@@ -57,10 +57,12 @@ export async function measureStore({
     const { ours, peer } = await round();
     samples.ours.push(ours);
     samples.peer.push(peer);
-    say(`store, round ${number}: raw ${Math.round(peer)}/s, ours ${Math.round(ours)}/s`);
+    log(`store, round ${number}: raw ${Math.round(peer)}/s, ours ${Math.round(ours)}/s`);
   }
   const name = "store: one append at a time";
-  return [toCase({ name, unit: "/s", better: "more", bar, peerName: "raw O_DSYNC", ...samples })];
+  return [
+    toCase({ name, unit: "/s", better: "more", bar: target, peerName: "raw O_DSYNC", ...samples }),
+  ];
 }
 
 type Writer = AsyncDisposable & {
@@ -108,7 +110,7 @@ function writeAt(descriptor: number, data: Buffer, offset: number): Promise<void
 }
 
 /** Returns the duration of one turn in milliseconds. */
-async function msOf(writer: Writer): Promise<number> {
+async function timeTurn(writer: Writer): Promise<number> {
   const startMs = performance.now();
   for (let count = 0; count < appendsPerTurn; count += 1) await writer.append();
   return performance.now() - startMs;

@@ -7,8 +7,8 @@ import { UnableToRun } from "./errors.ts";
 import { findPrograms } from "./processes.ts";
 import { startEtcd } from "./raft-etcd.ts";
 import { measureFailover, measureRestart } from "./raft-faults.ts";
-import { measurePuts, measureReads, type RaftRig } from "./raft-loads.ts";
-import { startOurCluster } from "./raft-ours.ts";
+import { measurePuts, measureReads, type RaftTestbed } from "./raft-loads.ts";
+import { startSkeinCluster } from "./raft-ours.ts";
 import { measureStore } from "./raft-store.ts";
 import { type Bench, type BenchOptions, type Case, describeLoad } from "./report.ts";
 
@@ -18,7 +18,7 @@ const needed = [
 ] as const;
 
 /** These run in order, because `restart` fills the logs. */
-const clusterParts: Readonly<Record<string, (rig: RaftRig) => Promise<readonly Case[]>>> = {
+const clusterParts: Readonly<Record<string, (testbed: RaftTestbed) => Promise<readonly Case[]>>> = {
   puts: measurePuts,
   reads: measureReads,
   failover: measureFailover,
@@ -40,27 +40,27 @@ export const raftBench: Bench = {
 };
 
 async function runRaftBench(options: BenchOptions): Promise<readonly Case[]> {
-  const { signal, say, rounds, seconds, loads } = options;
+  const { signal, log, rounds, seconds, loads } = options;
   await using started = new AsyncDisposableStack();
   const directory = await mkdtemp(join(tmpdir(), "skein-bench-"));
   started.defer(() => rm(directory, { recursive: true, force: true }));
   await refuseMemoryDisk(directory);
-  say(describeLoad());
+  log(describeLoad());
   const cases: Case[] = [];
   if (loads.includes(storePart)) {
-    cases.push(...(await measureStore({ directory, rounds, signal, say })));
+    cases.push(...(await measureStore({ directory, rounds, signal, log })));
   }
   const parts = Object.entries(clusterParts).filter(([name]) => loads.includes(name));
   if (parts.length === 0) return cases;
   const programs = findPrograms(needed);
   const etcd = programs.get("etcd") ?? "etcd";
   const peer = started.use(await startEtcd({ etcd, directory, signal }));
-  const ours = started.use(await startOurCluster({ directory, signal }));
+  const ours = started.use(await startSkeinCluster({ directory, signal }));
   const wrk = programs.get("wrk") ?? "wrk";
   for (const [, measure] of parts) {
-    cases.push(...(await measure({ ours, peer, wrk, directory, rounds, seconds, signal, say })));
+    cases.push(...(await measure({ ours, peer, wrk, directory, rounds, seconds, signal, log })));
   }
-  say(describeLoad());
+  log(describeLoad());
   return cases;
 }
 

@@ -9,7 +9,7 @@ export type BenchOptions = {
   /** The names of the loads to run. */
   readonly loads: readonly string[];
   readonly signal: AbortSignal;
-  readonly say: (line: string) => void;
+  readonly log: (line: string) => void;
 };
 
 export type Bench = {
@@ -60,20 +60,25 @@ export function toCase({ name, unit, better, ours, peer, peerName, bar }: Measur
   return {
     case: name,
     unit,
-    ours: rounded(median(ours)),
-    peer: rounded(median(peer)),
+    ours: roundToPrecision(median(ours)),
+    peer: roundToPrecision(median(peer)),
     peerName,
-    ratio: rounded(ratio),
-    spread: [rounded(Math.min(...ratios)), rounded(Math.max(...ratios))],
+    ratio: roundToPrecision(ratio),
+    spread: [roundToPrecision(Math.min(...ratios)), roundToPrecision(Math.max(...ratios))],
     bar,
     // NaN meets no target.
     holds: bar === null || ratio >= bar,
-    samples: { ours: ours.map(rounded), peer: peer.map(rounded) },
+    samples: { ours: ours.map(roundToPrecision), peer: peer.map(roundToPrecision) },
   };
 }
 
 /** Creates a lower-is-better case without a peer. Without a limit it is informational. */
-export function against(name: string, unit: string, ours: readonly number[], limit?: number): Case {
+export function compareWithLimit(
+  name: string,
+  unit: string,
+  ours: readonly number[],
+  limit?: number,
+): Case {
   const peer = ours.map((own) => limit ?? own);
   const [peerName, bar] = limit === undefined ? ["", null] : ["the limit", 1];
   return toCase({ name, unit, better: "less", ours, peer, peerName, bar });
@@ -86,16 +91,16 @@ export function median(values: readonly number[]): number {
   return (upper + (sorted[(sorted.length >> 1) - 1] ?? Number.NaN)) / 2;
 }
 
-function rounded(value: number): number {
+function roundToPrecision(value: number): number {
   return Number(value.toPrecision(4));
 }
 
-export function asText(bench: string, cases: readonly Case[]): string {
+export function formatResults(bench: string, cases: readonly Case[]): string {
   const rows = cases.map(
     ({ case: name, unit, ours, peer, peerName, ratio, spread, bar, holds }) => [
       name,
-      `${text(ours)} ${unit}`,
-      `${peerName} ${text(peer)}`,
+      `${formatNumber(ours)} ${unit}`,
+      `${peerName} ${formatNumber(peer)}`,
       ratio.toFixed(2),
       spread.map((edge) => edge.toFixed(2)).join("-"),
       bar === null ? "" : `${holds ? "holds" : "MISSED"} ${bar.toFixed(2)}`,
@@ -112,15 +117,15 @@ export function asText(bench: string, cases: readonly Case[]): string {
       .trimEnd(),
   );
   const missed = cases.filter(({ holds }) => !holds).length;
-  const barred = cases.filter(({ bar }) => bar !== null).length;
+  const withTarget = cases.filter(({ bar }) => bar !== null).length;
   const verdict =
-    missed === 0 ? `all ${barred} targets met` : `${missed} of ${barred} targets missed`;
+    missed === 0 ? `all ${withTarget} targets met` : `${missed} of ${withTarget} targets missed`;
   return [...lines, "", `${bench}: ${verdict}. A ratio above 1 is better than the peer.`].join(
     "\n",
   );
 }
 
-function text(value: number): string {
+function formatNumber(value: number): string {
   return value >= 1_000 ? Math.round(value).toLocaleString("en-US") : String(value);
 }
 

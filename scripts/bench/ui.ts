@@ -19,8 +19,8 @@ export const uiBench: Bench = {
   run,
 };
 
-async function run({ rounds, signal, say }: BenchOptions): Promise<readonly Case[]> {
-  say(describeLoad());
+async function run({ rounds, signal, log }: BenchOptions): Promise<readonly Case[]> {
+  log(describeLoad());
   const directory = mkdtempSync(join(tmpdir(), "skein-bench-"));
   await using undo = new AsyncDisposableStack();
   undo.defer(() => rmSync(directory, { recursive: true, force: true }));
@@ -44,7 +44,7 @@ async function run({ rounds, signal, say }: BenchOptions): Promise<readonly Case
     toCase({
       ...common,
       name: "first response",
-      ours: starts.map(([, answer]) => answer),
+      ours: starts.map(([, response]) => response),
       bar: null,
     }),
   ];
@@ -73,7 +73,7 @@ async function start(
   });
   terminal.stdin.on("error", () => undefined);
   await once(terminal, "close");
-  const [first, answer] = times;
-  if (first === undefined || answer === undefined) throw new UnableToRun(`It showed: ${shown}`);
-  return [first, answer];
+  const [first, response] = times;
+  if (first === undefined || response === undefined) throw new UnableToRun(`It showed: ${shown}`);
+  return [first, response];
 }

@@ -6,19 +6,19 @@ import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { capture } from "./cluster.ts";
 import { demoLabel, demoRepository, hasEngine } from "./image.ts";
-import { removeFromNetwork } from "./network.ts";
+import { cleanUpDemoNetwork } from "./network.ts";
 
 /** The prefix of demo directories. Every demo process has its directory in its arguments. */
 export const demoPrefix = "skein-demo-";
 
 /** A daemon abandons its graceful shutdown after 4.5 s. */
-const orderlyEndMs = 6_000;
+const gracefulStopMs = 6_000;
 const pollMs = 50;
 
-type Program = { readonly pid: number; readonly argv: readonly string[] };
+type ProcessInfo = { readonly pid: number; readonly argv: readonly string[] };
 
 /** Returns the pid of a running demo, and the directories of demos that left something behind. */
-export function demosOnThisMachine(): {
+export function findDemos(): {
   readonly running: number | undefined;
   readonly left: readonly string[];
 } {
@@ -26,7 +26,7 @@ export function demosOnThisMachine(): {
     .filter((name) => name.startsWith(demoPrefix))
     .map((name) => join(tmpdir(), name));
   const tours = directories
-    .flatMap(programsOf)
+    .flatMap(findProcesses)
     .filter(({ argv }) => argv.some((each) => each.endsWith("/tour.ts")));
   const left = directories.filter((each) => readdirSync(each).some((name) => !isLog(name)));
   return { running: tours[0]?.pid, left };
@@ -36,12 +36,12 @@ export function demosOnThisMachine(): {
  * Removes everything of a demo. It discovers what exists, so it works however far the demo got and
  * whichever process started it.
  */
-export async function endDemo(
+export async function tearDownDemo(
   directory: string,
   { keepsLogs }: { readonly keepsLogs: boolean },
 ): Promise<void> {
-  await endPrograms(directory);
-  await removeFromNetwork();
+  await stopProcessesIn(directory);
+  await cleanUpDemoNetwork();
   if (hasEngine()) await removeFromEngine(directory);
   for (const name of readdirSync(directory)) {
     if (!keepsLogs || !isLog(name)) rmSync(join(directory, name), { recursive: true, force: true });
@@ -50,13 +50,13 @@ export async function endDemo(
 }
 
 /** Stops the daemons, proxies and replicas that were started with a path in `directory`. */
-export async function endPrograms(directory: string): Promise<void> {
+export async function stopProcessesIn(directory: string): Promise<void> {
   // Gracefully first, so that a daemon completes its requests to the engine.
-  const deadline = performance.now() + orderlyEndMs;
-  const daemons = () => programsOf(directory).filter(({ argv }) => argv.includes("daemon"));
+  const deadline = performance.now() + gracefulStopMs;
+  const daemons = () => findProcesses(directory).filter(({ argv }) => argv.includes("daemon"));
   for (const { pid } of daemons()) signal(pid, "SIGINT");
   while (daemons().length > 0 && performance.now() < deadline) await sleep(pollMs);
-  for (let left = programsOf(directory); left.length > 0; left = programsOf(directory)) {
+  for (let left = findProcesses(directory); left.length > 0; left = findProcesses(directory)) {
     for (const { pid } of left) signal(pid, "SIGKILL");
     await sleep(pollMs);
   }
@@ -82,7 +82,7 @@ function isLog(name: string): boolean {
  * Finds the daemons, proxies, commands and process-runtime replicas that have a path in `directory`
  * among their arguments. Other programs, such as a user's `less`, are excluded.
  */
-function programsOf(directory: string): readonly Program[] {
+function findProcesses(directory: string): readonly ProcessInfo[] {
   const ours = ["node", basename(realpathSync("/bin/sh"))];
   return readdirSync("/proc").flatMap((name) => {
     const pid = Number(name);

@@ -44,7 +44,7 @@ export function makeDirectories(directory: string): readonly [string, string] {
  */
 export function makeImages(directory: string): readonly [string, string] {
   const rootfs = join(directory, "rootfs");
-  for (const file of [process.execPath, ...librariesOf(process.execPath)]) {
+  for (const file of [process.execPath, ...listSharedLibraries(process.execPath)]) {
     const target = join(rootfs, file === process.execPath ? "/bin/node" : file);
     mkdirSync(dirname(target), { recursive: true });
     cpSync(realpathSync(file), target);
@@ -64,7 +64,7 @@ export function makeImages(directory: string): readonly [string, string] {
   return demoImages;
 }
 
-export function librariesOf(binary: string): readonly string[] {
+export function listSharedLibraries(binary: string): readonly string[] {
   const listing = execFileSync("ldd", [binary], { encoding: "utf8" });
   return [...listing.matchAll(/(\/[^\s]+\.so[^\s]*)/g)].map((match) => match[1] ?? "");
 }

@@ -12,7 +12,7 @@ export const demoRange = "198.19.240.0/20";
 /**
  * A killed proxy leaves its rules and route behind. Without privileges there are none to remove.
  */
-export async function removeFromNetwork(): Promise<void> {
+export async function cleanUpDemoNetwork(): Promise<void> {
   const range = parseCidr(demoRange);
   const removals = [openNftables, openIptables].map(async (open) => {
     const firewall = await open(numberToIpv4(range.first + 1));

@@ -28,7 +28,7 @@ async function step<T>(title: string, run: () => Promise<T>): Promise<T> {
   return result;
 }
 
-function say(text: string): void {
+function print(text: string): void {
   for (const line of text.trimEnd().split("\n")) console.log(`   ${line}`);
 }
 
@@ -84,16 +84,20 @@ async function runningTasks(name = "web"): Promise<readonly TaskView[]> {
   );
 }
 
-async function until(what: string, test: () => Promise<boolean>, limitMs = 60_000): Promise<void> {
-  const deadline = Date.now() + limitMs;
+async function until(
+  what: string,
+  test: () => Promise<boolean>,
+  timeoutMs = 60_000,
+): Promise<void> {
+  const deadline = Date.now() + timeoutMs;
   while (!(await test())) {
     if (Date.now() > deadline)
-      throw new Error(`timed out after ${limitMs / 1_000} s waiting for: ${what}`);
+      throw new Error(`timed out after ${timeoutMs / 1_000} s waiting for: ${what}`);
     await sleep(100);
   }
 }
 
-function spreadOf(tasks: readonly TaskView[]): string {
+function formatSpread(tasks: readonly TaskView[]): string {
   return nodes
     .map(({ name }) => `${name}: ${tasks.filter((task) => task.node === name).length}`)
     .join(", ");
@@ -115,7 +119,7 @@ function startLoad(): {
         versions.add(body.split(" ")[1] ?? "?");
       } catch (error) {
         failed += 1;
-        say(`request failed: ${error}`);
+        print(`request failed: ${error}`);
       }
       await sleep(20);
     }
@@ -129,20 +133,20 @@ function startLoad(): {
   };
 }
 
-async function callByName(): Promise<void> {
+async function connectByName(): Promise<void> {
   const [front] = await runningTasks("front");
   if (front?.hasNames !== true)
-    return say(`Skipped, because service discovery is off: ${await whyNoNames()}`);
+    return print(`Skipped, because service discovery is off: ${await explainDiscoveryOff()}`);
   const elsewhere = (await runningTasks()).filter(({ node }) => node !== front.node);
   const call = (name: string) =>
     request({ host: second.address, port: frontPort, path: `/${name}` });
-  say(`http://web:8080 (any replica): ${await call("web")}`);
+  print(`http://web:8080 (any replica): ${await call("web")}`);
   for (const { slot, node } of elsewhere) {
-    say(`http://web-${slot}:8080 (on ${node}): ${await call(`web-${slot}`)}`);
+    print(`http://web-${slot}:8080 (on ${node}): ${await call(`web-${slot}`)}`);
   }
 }
 
-async function whyNoNames(): Promise<string> {
+async function explainDiscoveryOff(): Promise<string> {
   const doctor = JSON.parse((await second.skein("doctor", "--json")).stdout) as DoctorView;
   const names = doctor.nodes.find(({ name }) => name === second.name)?.names;
   if (names?.way !== "off") return "a process gets no mount namespace. Run the demo with Docker.";
@@ -155,11 +159,11 @@ async function killOneReplica(): Promise<void> {
   if (victim?.containerId == null) throw new Error("no replica to kill");
   if (runtime === "docker") await capture("docker", ["rm", "-f", victim.containerId]);
   else await killOneProcess(`${directory}/hello-1/app.cjs`);
-  const startOf = ({ containerId, restarts }: TaskView): string => `${containerId} ${restarts}`;
-  const old = new Set(before.map(startOf));
+  const instanceKey = ({ containerId, restarts }: TaskView): string => `${containerId} ${restarts}`;
+  const old = new Set(before.map(instanceKey));
   await until("the killed replica runs again", async () => {
     const now = await runningTasks();
-    return now.length === 5 && now.some((task) => !old.has(startOf(task)));
+    return now.length === 5 && now.some((task) => !old.has(instanceKey(task)));
   });
 }
 
@@ -189,7 +193,7 @@ async function main(): Promise<void> {
         list.filter(({ role }) => role === "leader" || role === "voter").length === 3
       );
     });
-    say((await third.skein("node", "ls")).stdout);
+    print((await third.skein("node", "ls")).stdout);
   });
 
   writeCompose(imageOne, 3, imageTwo);
@@ -197,37 +201,37 @@ async function main(): Promise<void> {
     "Deploy a Compose file through n2: three replicas of web, and one of front",
     async () => {
       const { status, stdout, stderr } = await second.skein("up", "-f", composeFile);
-      say(stderr + stdout);
+      print(stderr + stdout);
       if (status !== 0) throw new Error(`skein up exited with ${status}`);
-      say(`spread: ${spreadOf(await runningTasks())}`);
+      print(`spread: ${formatSpread(await runningTasks())}`);
     },
   );
 
   await step("Send requests to every node, by published port and by host name", async () => {
     for (const node of nodes) {
-      say(
+      print(
         `${node.name} port ${publishedPort}: ${await request({ host: node.address, port: publishedPort })}`,
       );
       const byName = { host: node.address, port: 8080, hostHeader: serviceHost };
-      say(`${node.name} ${serviceHost}: ${await request(byName)}`);
+      print(`${node.name} ${serviceHost}: ${await request(byName)}`);
     }
     const counts = new Map<string, number>();
     for (let i = 0; i < 30; i += 1) {
       const body = await request({ host: third.address, port: publishedPort });
       counts.set(body, (counts.get(body) ?? 0) + 1);
     }
-    say(`30 requests through n3: ${[...counts.values()].join(" + ")}`);
+    print(`30 requests through n3: ${[...counts.values()].join(" + ")}`);
   });
 
-  await step("Service discovery: front, on n2, connects to web by name", callByName);
+  await step("Service discovery: front, on n2, connects to web by name", connectByName);
 
   await step("Scale from 3 to 5: three replicas are kept, two are added", async () => {
     const before = (await runningTasks()).map((task) => task.containerId);
     const { stderr } = await third.skein("scale", "web=5");
-    say(stderr);
+    print(stderr);
     const after = (await runningTasks()).map((task) => task.containerId);
     const kept = before.filter((id) => after.includes(id)).length;
-    say(`${kept} of ${before.length} kept, ${after.length - kept} new`);
+    print(`${kept} of ${before.length} kept, ${after.length - kept} new`);
     if (kept !== 3 || after.length !== 5) throw new Error("expected 3 kept and 2 new");
   });
 
@@ -239,8 +243,8 @@ async function main(): Promise<void> {
     const { status, stderr } = await second.skein("up", "-f", composeFile);
     await sleep(300);
     const { total, failed, versions } = await load.stop();
-    say(stderr);
-    say(
+    print(stderr);
+    print(
       `${total} requests during the update, ${failed} failed; versions seen: ${[...versions].sort().join(", ")}`,
     );
     if (status !== 0 || failed > 0) throw new Error("the update failed or dropped requests");
@@ -252,9 +256,9 @@ async function main(): Promise<void> {
       const tasks = await runningTasks();
       return tasks.length === 5 && tasks.every((task) => task.node !== "n1");
     });
-    say((await second.skein("node", "ls")).stdout);
-    say(`spread: ${spreadOf(await runningTasks())}`);
-    say(`n3 responds: ${await request({ host: third.address, port: publishedPort })}`);
+    print((await second.skein("node", "ls")).stdout);
+    print(`spread: ${formatSpread(await runningTasks())}`);
+    print(`n3 responds: ${await request({ host: third.address, port: publishedPort })}`);
   });
 
   await step("Restart n1: it rejoins, and there are still exactly five replicas", async () => {
@@ -264,7 +268,7 @@ async function main(): Promise<void> {
       const tasks = await second.json<TaskView[]>("ps", "web");
       return list.every((node) => node.status === "ready") && tasks.length === 5;
     });
-    say((await second.skein("ps", "web")).stdout);
+    print((await second.skein("ps", "web")).stdout);
   });
 }
 

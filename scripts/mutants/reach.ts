@@ -3,35 +3,41 @@ import type { Profiler } from "node:inspector";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Mutant } from "./sample.ts";
-import { runTrial } from "./trial.ts";
+import { runUntilFailure } from "./trial.ts";
 
 /** A test file, its run time without mutants, and the mutants whose code it covers. */
-export type Reach = {
+export type TestCoverage = {
   readonly file: string;
   readonly tookMs: number;
   readonly mutants: ReadonlySet<Mutant>;
 };
 
-const limitMs = 300_000;
+const timeoutMs = 300_000;
 
 /**
  * Uses V8's coverage. Node.js replaces types with spaces, so its offsets match the source.
  * @throws if the file fails unmutated, since it would seem to kill every mutant.
  */
-export async function measureReach(file: string, mutants: readonly Mutant[]): Promise<Reach> {
+export async function measureCoverage(
+  file: string,
+  mutants: readonly Mutant[],
+): Promise<TestCoverage> {
   using directory = mkdtempDisposableSync(join(tmpdir(), "skein-reach-"));
   const from = performance.now();
-  const outcome = await runTrial([file], { env: { NODE_V8_COVERAGE: directory.path }, limitMs });
+  const outcome = await runUntilFailure([file], {
+    env: { NODE_V8_COVERAGE: directory.path },
+    timeoutMs,
+  });
   const tookMs = performance.now() - from;
   if (outcome !== "passed") throw new Error(`${file} ${outcome} without any mutant; fix it first`);
   const scripts = globSync(join(directory.path, "*.json")).flatMap(
     (report): Profiler.ScriptCoverage[] => JSON.parse(readFileSync(report, "utf8")).result,
   );
-  const reached = mutants.filter((mutant) => scripts.some((script) => comesTo(script, mutant)));
-  return { file, tookMs, mutants: new Set(reached) };
+  const covered = mutants.filter((mutant) => scripts.some((script) => covers(script, mutant)));
+  return { file, tookMs, mutants: new Set(covered) };
 }
 
-function comesTo({ url, functions }: Profiler.ScriptCoverage, mutant: Mutant): boolean {
+function covers({ url, functions }: Profiler.ScriptCoverage, mutant: Mutant): boolean {
   if (!url.endsWith(`/${mutant.file}`)) return false;
   const [innermost] = functions
     .flatMap(({ ranges }) => ranges)

@@ -21,7 +21,7 @@ export type Mutant = {
 /** These are caught by the type checker, or only change display text. */
 const excludedMutations = ["StringLiteral", "ObjectLiteral"];
 /** Their replacements may have lower precedence than the original. */
-const loose = new Set(["LogicalOperator", "BooleanLiteral", "MethodExpression"]);
+const needsParentheses = new Set(["LogicalOperator", "BooleanLiteral", "MethodExpression"]);
 
 type Logger = ConstructorParameters<typeof Instrumenter>[0];
 const silent = new Proxy({} as Logger, { get: () => () => false });
@@ -32,7 +32,7 @@ export async function sampleMutants(
   { count, seed }: { readonly count: number; readonly seed: number },
 ): Promise<readonly Mutant[]> {
   const all = await Promise.all(
-    globSync(pattern, { exclude: ["**/io/**"] }).map((file) => mutantsOf(file, seed)),
+    globSync(pattern, { exclude: ["**/io/**"] }).map((file) => generateMutants(file, seed)),
   );
   return all
     .flat()
@@ -40,7 +40,7 @@ export async function sampleMutants(
     .slice(0, count);
 }
 
-async function mutantsOf(file: string, seed: number): Promise<readonly Mutant[]> {
+async function generateMutants(file: string, seed: number): Promise<readonly Mutant[]> {
   const content = readFileSync(file, "utf8");
   const { mutants } = await new Instrumenter(silent).instrument(
     [{ name: file, content, mutate: true }],
@@ -49,21 +49,21 @@ async function mutantsOf(file: string, seed: number): Promise<readonly Mutant[]>
   const lines = content.split("\n");
   const offsetOf = ({ line, column }: { readonly line: number; readonly column: number }): number =>
     lines.slice(0, line).reduce((sum, text) => sum + text.length + 1, column);
-  const alike = new Map<string, number>();
+  const occurrences = new Map<string, number>();
   return mutants
     .filter(({ status }) => status !== "Ignored")
     .map(({ location, mutatorName, replacement }) => {
       const [start, end] = [offsetOf(location.start), offsetOf(location.end)];
       const key = [seed, file, lines[location.start.line], replacement].join("\n");
-      alike.set(key, (alike.get(key) ?? 0) + 1);
+      occurrences.set(key, (occurrences.get(key) ?? 0) + 1);
       return {
-        id: hash("sha256", `${key}\n${alike.get(key)}`),
+        id: hash("sha256", `${key}\n${occurrences.get(key)}`),
         file,
         line: location.start.line + 1,
         start,
         end,
         original: content.slice(start, end),
-        replacement: loose.has(mutatorName) ? `(${replacement})` : replacement,
+        replacement: needsParentheses.has(mutatorName) ? `(${replacement})` : replacement,
       };
     });
 }

@@ -5,9 +5,12 @@ import { createInterface } from "node:readline";
 export type Outcome = "passed" | "failed" | "hung";
 
 /** Runs test files in one process, up to the first failure. */
-export async function runTrial(
+export async function runUntilFailure(
   files: readonly string[],
-  { env, limitMs }: { readonly env: Readonly<Record<string, string>>; readonly limitMs: number },
+  {
+    env,
+    timeoutMs,
+  }: { readonly env: Readonly<Record<string, string>>; readonly timeoutMs: number },
 ): Promise<Outcome> {
   const flags = ["--max-old-space-size=1024", "--import=./scripts/mutants/plant.ts"];
   const child = spawn(process.execPath, [...flags, "scripts/test-together.ts", ...files], {
@@ -16,16 +19,16 @@ export async function runTrial(
     // In its own process group, because aborted tests do not stop their children.
     detached: true,
   });
-  const endGroup = (): void => {
+  const killGroup = (): void => {
     try {
       if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
     } catch {
       // The whole group has already exited.
     }
   };
-  process.once("exit", endGroup);
+  process.once("exit", killGroup);
   const { promise, resolve } = Promise.withResolvers<Outcome>();
-  const timer = setTimeout(resolve, limitMs, "hung");
+  const timer = setTimeout(resolve, timeoutMs, "hung");
   createInterface({ input: child.stdout }).on("line", (line) => {
     if (/^\s*not ok /.test(line)) resolve("failed");
   });
@@ -34,7 +37,7 @@ export async function runTrial(
     return await Promise.race([promise, ended]);
   } finally {
     clearTimeout(timer);
-    process.off("exit", endGroup);
-    endGroup();
+    process.off("exit", killGroup);
+    killGroup();
   }
 }

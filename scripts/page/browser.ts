@@ -31,9 +31,9 @@ export function openInBrowser(address: string, profile: string) {
   const flags = [...args, ...own, `--user-data-dir=${profile}`, "--remote-debugging-port=0"];
   const child = spawn(executablePath, [...flags, address]);
   const closed = once(child, "close");
-  const said = createInterface(child.stderr)[Symbol.asyncIterator]();
+  const stderr = createInterface(child.stderr)[Symbol.asyncIterator]();
   const endpoint = async (): Promise<string> => {
-    for await (const line of said) {
+    for await (const line of stderr) {
       const [url] = /ws:\S+/.exec(line) ?? [];
       if (url !== undefined) return url;
     }
@@ -58,12 +58,12 @@ export type Relay = AsyncDisposable & {
 export function startRelay(socketPath: string, ...flags: readonly string[]): Relay {
   const child = spawn(skein, ["ui", "--web", "--host", socketPath, ...flags]);
   const closed = once(child, "close");
-  const said = child.stderr.toArray();
+  const stderr = child.stderr.toArray();
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
   return {
     address: async () => {
       const { value } = await lines.next();
-      if (value === undefined) throw new Error(`The relay has exited: ${(await said).join("")}`);
+      if (value === undefined) throw new Error(`The relay has exited: ${(await stderr).join("")}`);
       return value;
     },
     [Symbol.asyncDispose]: async () => {
@@ -76,7 +76,7 @@ export function startRelay(socketPath: string, ...flags: readonly string[]): Rel
 export const settledView = "body:has(main:not(.connecting)):not(:has([aria-busy=true]))";
 
 /** Navigates to `#/…` in the dashboard, and waits until the view has loaded. */
-export async function visit(page: Page, address: string): Promise<void> {
+export async function navigateTo(page: Page, address: string): Promise<void> {
   await page.evaluate(`(async () => {
     location.hash = ${JSON.stringify(address)};
     for (const _ of [1, 2]) await new Promise(requestAnimationFrame);

@@ -9,22 +9,22 @@ const sizes = {
   phone: { width: 390, height: 844, maxHeight: 2_200 },
 };
 
-export class Camera {
+export class Screenshotter {
   readonly page: Page;
-  readonly #inside: CDPSession;
+  readonly #session: CDPSession;
 
-  private constructor(page: Page, inside: CDPSession) {
+  private constructor(page: Page, session: CDPSession) {
     this.page = page;
-    this.#inside = inside;
+    this.#session = session;
   }
 
-  static async on(page: Page): Promise<Camera> {
+  static async attach(page: Page): Promise<Screenshotter> {
     page.setDefaultTimeout(120_000);
     page.on("pageerror", (error) => {
       console.error(error);
       process.exitCode = 1;
     });
-    return new Camera(page, await page.context().newCDPSession(page));
+    return new Screenshotter(page, await page.context().newCDPSession(page));
   }
 
   /** Writes `PATH-desktop|phone-light|dark.png`, and warns of horizontal overflow. */
@@ -32,14 +32,14 @@ export class Camera {
     const { page } = this;
     const schemes: ("light" | "dark")[] = ["light", "dark"];
     for (const [form, { width, height, maxHeight }] of Object.entries(sizes)) {
-      const whole = await this.#resize(width, height);
-      if (whole.width > width) console.error(`${path}-${form} is ${whole.width} wide`);
-      if (whole.height > height && !whole.isCovered) {
-        await this.#resize(width, Math.min(whole.height, maxHeight));
+      const content = await this.#resize(width, height);
+      if (content.width > width) console.error(`${path}-${form} is ${content.width} wide`);
+      if (content.height > height && !content.isCovered) {
+        await this.#resize(width, Math.min(content.height, maxHeight));
       }
       for (const colorScheme of schemes) {
         await page.emulateMedia({ colorScheme });
-        const { data } = await this.#inside.send("Page.captureScreenshot", {
+        const { data } = await this.#session.send("Page.captureScreenshot", {
           optimizeForSpeed: true,
         });
         await writeFile(`${path}-${form}-${colorScheme}.png`, data, "base64");

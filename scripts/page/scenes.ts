@@ -13,18 +13,18 @@ export type Scene = {
   readonly end?: (shop: Shop) => Promise<unknown>;
 };
 
-const about = (object: string) => (all: readonly Alert[]) =>
+const hasAlertFor = (object: string) => (all: readonly Alert[]) =>
   all.some((each) => each.object === object);
 
 /** Lists all views, using this service and node for those that need one. */
-function viewsOf(service: string, machine: string): Scene["views"] {
+function listViews(service: string, node: string): Scene["views"] {
   const task = `task/${service}?name=${service.split("/")[1]}.1`;
   return {
     ...{ overview: "", services: "services", namespaces: "namespaces", tasks: "tasks" },
     ...{ service: `service/${service}`, details: `service/${service} d` },
     ...{ why: `why/${service}`, "why-then": `why/${service}?at=NOW` },
     ...{ history: `history/${service}`, task, shell: `service/${service} s` },
-    ...{ nodes: "machines", node: `machine/${machine}`, doctor: "doctor" },
+    ...{ nodes: "machines", node: `machine/${node}`, doctor: "doctor" },
     ...{ events: "events", logs: "logs", waiting: "waiting" },
     ...{ "go-to": " : s h o p", keys: " ?" },
   };
@@ -36,8 +36,8 @@ export const scenes: readonly Scene[] = [
   {
     name: "healthy",
     // Charts need some history.
-    begin: (shop) => shop.trade(60),
-    views: { ...viewsOf("shop/web", "n2"), drain: "machine/n3 r" },
+    begin: (shop) => shop.runTraffic(60),
+    views: { ...listViews("shop/web", "n2"), drain: "machine/n3 r" },
   },
   {
     name: "update",
@@ -45,10 +45,10 @@ export const scenes: readonly Scene[] = [
       const environment = { DELAY_MS: "90", FAILS: "0.4", PAY_URL: "https://pay.example/v2" };
       const deploy = { update_config: { order: "start-first", monitor: "2s", delay: "1h" } };
       await shop.change("shop/checkout", { version: "2.4.0", environment, deploy }, "-d");
-      await shop.trade(40);
+      await shop.runTraffic(40);
     },
     views: {
-      ...viewsOf("shop/checkout", "n2"),
+      ...listViews("shop/checkout", "n2"),
       logs: "logs/shop/checkout / 5 0 2",
       rollback: "service/shop/checkout u",
     },
@@ -62,9 +62,9 @@ export const scenes: readonly Scene[] = [
         { replicas: 7, deploy: { placement: { max_replicas_per_node: 1 } } },
         "-d",
       );
-      await shop.untilAttention(about("service/shop/search"));
+      await shop.waitForAlerts(hasAlertFor("service/shop/search"));
     },
-    views: { ...viewsOf("shop/search", "n2"), scale: "why/shop/search = 5" },
+    views: { ...listViews("shop/search", "n2"), scale: "why/shop/search = 5" },
     end: (shop) => shop.change("shop/search", {}, "-d"),
   },
   {
@@ -73,10 +73,10 @@ export const scenes: readonly Scene[] = [
       const deploy = { update_config: { order: "stop-first", failure_action: "continue" } };
       const environment = { NEEDS: "SMTP_URL" };
       await shop.change("shop/mailer", { version: "1.4.0", environment, deploy }, "-d");
-      await shop.untilAttention(about("service/shop/mailer"));
+      await shop.waitForAlerts(hasAlertFor("service/shop/mailer"));
     },
     views: {
-      ...viewsOf("shop/mailer", "n2"),
+      ...listViews("shop/mailer", "n2"),
       logs: "logs/shop/mailer",
       stop: "service/shop/mailer x",
     },
@@ -85,20 +85,20 @@ export const scenes: readonly Scene[] = [
   {
     name: "lost-node",
     begin: async (shop) => {
-      await shop.untilAttention((all) => !about("service/shop/mailer")(all));
-      await shop.lose(4);
-      await shop.untilAttention(about("node/n5"));
+      await shop.waitForAlerts((all) => !hasAlertFor("service/shop/mailer")(all));
+      await shop.killNode(4);
+      await shop.waitForAlerts(hasAlertFor("node/n5"));
     },
-    views: { ...viewsOf("shop/web", "n5"), remove: "machine/n5 Control+d" },
+    views: { ...listViews("shop/web", "n5"), remove: "machine/n5 Control+d" },
   },
   {
     name: "no-quorum",
     begin: async (shop) => {
-      await Promise.all([2, 3, 4].map((index) => shop.lose(index)));
-      await shop.untilAttention((all) => all.some(({ cause }) => cause.includes("no quorum")));
+      await Promise.all([2, 3, 4].map((index) => shop.killNode(index)));
+      await shop.waitForAlerts((all) => all.some(({ cause }) => cause.includes("no quorum")));
       await shop.nodes[0].skein("scale", "shop/web=8", "-d");
     },
-    views: { ...viewsOf("shop/web", "n3"), scale: "service/shop/web = 6" },
+    views: { ...listViews("shop/web", "n3"), scale: "service/shop/web = 6" },
   },
   { name: "cut-off", begin: (shop) => shop.nodes[0].stop("SIGKILL"), views: { overview: "" } },
 ];

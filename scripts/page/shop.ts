@@ -22,7 +22,7 @@ type Service = {
 
 const nightly = { "x-schedule": { cron: "0 3 * * *" } };
 
-const usual: Readonly<Record<string, Service>> = {
+const defaults: Readonly<Record<string, Service>> = {
   "shop/web": { version: "12.3.1", replicas: 5, rate: 14, environment: { DELAY_MS: "6" } },
   "shop/api": { version: "4.12.0", replicas: 3, rate: 9, cpus: 0.25, memory: "512M" },
   "shop/cart": { version: "2.0.4", replicas: 2, rate: 3 },
@@ -42,8 +42,8 @@ const usual: Readonly<Record<string, Service>> = {
 export class Shop implements AsyncDisposable {
   readonly nodes: readonly [DemoNode, DemoNode, DemoNode, DemoNode, DemoNode];
   readonly #directory: string;
-  readonly #services = new Map(Object.entries(usual));
-  readonly #over = new AbortController();
+  readonly #services = new Map(Object.entries(defaults));
+  readonly #stop = new AbortController();
   readonly #signal: AbortSignal;
   #isOpen = false;
 
@@ -54,15 +54,15 @@ export class Shop implements AsyncDisposable {
     // To the process runtime, an image is a command.
     mkdirSync(join(directory, "bin"), { recursive: true });
     process.env["PATH"] = `${join(directory, "bin")}:${process.env["PATH"]}`;
-    const nodeOf = (number: number) =>
+    const createNode = (number: number) =>
       new DemoNode({
         ...{ name: `n${number}`, address: `${network}.${number}`, directory, runtime: "process" },
         flags: [`--label=zone=${"abcab"[number - 1]}`, "--timing=wan"],
       });
-    this.nodes = [nodeOf(1), nodeOf(2), nodeOf(3), nodeOf(4), nodeOf(5)];
+    this.nodes = [createNode(1), createNode(2), createNode(3), createNode(4), createNode(5)];
   }
 
-  async startMachines(): Promise<void> {
+  async startNodes(): Promise<void> {
     const [first, ...others] = this.nodes;
     await first.start(undefined);
     await first.skein("cluster-name", "shop-prod");
@@ -75,40 +75,43 @@ export class Shop implements AsyncDisposable {
     if (this.#isOpen) return;
     this.#isOpen = true;
     for (const namespace of ["data", "ops", "shop"]) await this.#up(namespace);
-    void this.#beCustomers().catch(() => undefined);
+    void this.#generateTraffic().catch(() => undefined);
   }
 
   /** Deploys a service with these overrides of its defaults. */
-  async change(id: string, differences: Partial<Service>, ...flags: string[]): Promise<void> {
-    this.#services.set(id, { ...(usual[id] as Service), ...differences });
+  async change(id: string, overrides: Partial<Service>, ...flags: string[]): Promise<void> {
+    this.#services.set(id, { ...(defaults[id] as Service), ...overrides });
     await this.#up(id.split("/")[0] ?? "", ...flags);
   }
 
-  async trade(seconds: number): Promise<void> {
+  async runTraffic(seconds: number): Promise<void> {
     await sleep(1_000 * seconds, undefined, { signal: this.#signal });
   }
 
   /** Kills a node's daemon and stops its proxy. */
-  async lose(index: number): Promise<void> {
+  async killNode(index: number): Promise<void> {
     await this.nodes[index]?.stop("SIGKILL");
     await this.nodes[index]?.remove();
   }
 
-  async untilAttention(test: (all: readonly Alert[]) => boolean): Promise<void> {
+  async waitForAlerts(test: (all: readonly Alert[]) => boolean): Promise<void> {
     const signal = AbortSignal.timeout(180_000);
     for (;;) {
       const all = await this.nodes[0].get<Alert[]>("/v1/attention");
       if (all !== undefined && test(all)) return;
       if (signal.aborted)
         throw new Error(`Timed out waiting for alerts; current: ${JSON.stringify(all)}`);
-      await this.trade(0.5);
+      await this.runTraffic(0.5);
     }
   }
 
   async #up(namespace: string, ...flags: string[]): Promise<void> {
     const services = [...this.#services]
       .filter(([id]) => id.startsWith(`${namespace}/`))
-      .map(([id, service]) => [id.slice(namespace.length + 1), this.#keysOf(id, service)]);
+      .map(([id, service]) => [
+        id.slice(namespace.length + 1),
+        this.#toComposeService(id, service),
+      ]);
     const file = join(this.#directory, `${namespace}.yaml`);
     writeFileSync(
       file,
@@ -118,7 +121,7 @@ export class Shop implements AsyncDisposable {
     if (status !== 0) throw new Error(stderr);
   }
 
-  #keysOf(id: string, service: Service): object {
+  #toComposeService(id: string, service: Service): object {
     const { version, replicas = 1, cpus = 0.1, memory = "256M", rate, environment } = service;
     const image = `${id.replace("/", "-")}:${version}`;
     const program = join(import.meta.dirname, "shop-program.mjs");
@@ -141,19 +144,19 @@ export class Shop implements AsyncDisposable {
   }
 
   /** Sends requests at a slowly varying rate. */
-  async #beCustomers(): Promise<void> {
+  async #generateTraffic(): Promise<void> {
     const agent = new http.Agent({ keepAlive: true, maxSockets: 32 });
-    const { signal } = this.#over;
+    const { signal } = this.#stop;
     signal.addEventListener("abort", () => agent.destroy());
     const paths = ["/orders", "/products", "/customers", "/basket"];
     for (let tick = 0; ; tick += 1) {
-      const tide = 1 + 0.25 * Math.sin(tick / 170) + 0.08 * Math.sin(tick / 29);
+      const loadFactor = 1 + 0.25 * Math.sin(tick / 170) + 0.08 * Math.sin(tick / 29);
       for (const [id, { rate = 0 }] of this.#services) {
-        for (let left = (rate * tide) / 4 - Math.random(); left > 0; left -= 1) {
+        for (let left = (rate * loadFactor) / 4 - Math.random(); left > 0; left -= 1) {
           const path = `${paths[tick % paths.length]}/${Math.floor(Math.random() * 90_000)}`;
-          const place = { host: this.nodes[tick % 2]?.address, port: 8080, path, agent };
+          const target = { host: this.nodes[tick % 2]?.address, port: 8080, path, agent };
           http
-            .get({ ...place, headers: { host: hostOf(id) } }, (answer) => answer.resume())
+            .get({ ...target, headers: { host: hostOf(id) } }, (response) => response.resume())
             .on("error", () => undefined);
         }
       }
@@ -162,18 +165,18 @@ export class Shop implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#over.abort();
+    this.#stop.abort();
     // Tasks outlive their daemons, and stopping them needs a quorum.
     await Promise.allSettled(
       this.nodes.map(async (node) => (await node.get("/v1/status")) ?? node.start(undefined)),
     );
-    const isEmpty = await this.#empty();
+    const isEmpty = await this.#removeServices();
     await Promise.all(this.nodes.map((node) => node.remove()));
     if (!isEmpty) throw new Error(`Some tasks are still running; see ${this.#directory}.`);
   }
 
   /** Retries, because restarted nodes need time to form a quorum and stop their tasks. */
-  async #empty(): Promise<boolean> {
+  async #removeServices(): Promise<boolean> {
     const hasTasks = ({ dataDirectory }: DemoNode) =>
       globSync("**/containers/*", { cwd: dataDirectory }).length > 0;
     for (let tries = 0; tries < 30 && this.nodes.some(hasTasks); tries += 1) {

@@ -1,14 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Test } from "tap";
 import type { DemoNode } from "../../scripts/demo/cluster.ts";
-import { endPrograms } from "../../scripts/demo/end.ts";
+import { stopProcessesIn } from "../../scripts/demo/end.ts";
 import type { NodeView } from "../../src/api/contract/index.ts";
 import { shortDirectory } from "./directory.ts";
 
 /** A directory for daemons with the process runtime. They and their replicas end with the test. */
 export function clusterDirectory(t: Test): string {
   const directory = shortDirectory(t);
-  t.teardown(() => endPrograms(directory));
+  t.teardown(() => stopProcessesIn(directory));
   return directory;
 }
 

@@ -7,8 +7,8 @@ import { systemClock } from "../../../src/lib/io/system.ts";
 import { DaemonLog } from "../../../src/node/log-output.ts";
 import { readSettings } from "../../../src/node/settings.ts";
 import { root } from "../../run.ts";
-import { type CrowdSize, Players } from "./players.ts";
-import { watchShareOf } from "./profile.ts";
+import { type SimulatedClusterSize, SimulatedGossip } from "./players.ts";
+import { computeWatchShare } from "./profile.ts";
 
 /** The child process of `SimulatedCluster`: a real daemon with simulated nodes, driven over IPC. */
 
@@ -16,8 +16,8 @@ import { watchShareOf } from "./profile.ts";
 const reportMs = 5_000;
 
 const [directory = "", address = "", sizeText = ""] = process.argv.slice(2);
-const size = JSON.parse(sizeText) as CrowdSize;
-const made = Promise.withResolvers<Players>();
+const size = JSON.parse(sizeText) as SimulatedClusterSize;
+const created = Promise.withResolvers<SimulatedGossip>();
 const daemon = await startDaemon({
   settings: readSettings(
     {},
@@ -34,13 +34,13 @@ const daemon = await startDaemon({
   version: "simulated",
   mainPath: join(root, "src/main.mjs"),
   openRuntime: async (_, { nodeId, clusterId }) => {
-    const machine = new MemoryHost({ clock: systemClock });
-    const runtime = new MemoryRuntime({ host: machine, nodeId, clusterId });
+    const host = new MemoryHost({ clock: systemClock });
+    const runtime = new MemoryRuntime({ host, nodeId, clusterId });
     return { runtime, kind: "docker", reason: "It runs nothing." };
   },
   openGossip: async (options, cluster) => {
-    made.resolve(new Players(options, cluster));
-    return await made.promise;
+    created.resolve(new SimulatedGossip(options, cluster));
+    return await created.promise;
   },
   logger: silentLogger,
   daemonLog: new DaemonLog("info"),
@@ -50,32 +50,32 @@ const daemon = await startDaemon({
   isTerminal: false,
   signal: new AbortController().signal,
 });
-const players = await made.promise;
+const gossip = await created.promise;
 const inspector = new Session();
 inspector.connect();
 let timers: readonly NodeJS.Timeout[] = [];
 
-const orders = {
-  populate: () => players.populate(size, address),
+const commands = {
+  populate: () => gossip.populate(size, address),
   /** Starts periodic reports, and this many container restarts per second. */
   pace: async (restartsPerSecond: number) => {
     for (const timer of timers) clearInterval(timer);
-    timers = [setInterval(() => players.reportNext(), reportMs / size.machines)];
+    timers = [setInterval(() => gossip.reportNext(), reportMs / size.machines)];
     if (restartsPerSecond === 0) return;
-    timers = [...timers, setInterval(() => players.restartOne(), 1_000 / restartsPerSecond)];
+    timers = [...timers, setInterval(() => gossip.restartOne(), 1_000 / restartsPerSecond)];
   },
-  restartOne: async () => players.restartOne(),
-  replaceOne: () => players.replaceOne(),
+  restartOne: async () => gossip.restartOne(),
+  replaceOne: () => gossip.replaceOne(),
   /**
    * Simulates ten seconds at a time: all nodes report, ten containers restart, a task is replaced.
    */
   fastForward: async (seconds: number) => {
     for (let second = 0; second < seconds; second += 10) {
-      players.together(() => {
-        for (let i = 0; i < size.machines; i += 1) players.reportNext();
-        for (let i = 0; i < 10; i += 1) players.restartOne();
+      gossip.batch(() => {
+        for (let i = 0; i < size.machines; i += 1) gossip.reportNext();
+        for (let i = 0; i < 10; i += 1) gossip.restartOne();
       });
-      await players.replaceOne();
+      await gossip.replaceOne();
     }
   },
   /** Returns the memory in use after a full garbage collection. */
@@ -89,18 +89,26 @@ const orders = {
     await inspector.post("Profiler.start");
   },
   /** Returns the watch's share of the daemon's CPU time since `startProfile`. */
-  stopProfile: async () => watchShareOf((await inspector.post("Profiler.stop")).profile),
+  stopProfile: async () => computeWatchShare((await inspector.post("Profiler.stop")).profile),
 };
 
-export type Orders = typeof orders;
-export type Order = { readonly id: number; readonly name: keyof Orders; readonly value: number };
-export type Done = { readonly id: number; readonly result?: unknown; readonly error?: string };
+export type SimulationCommands = typeof commands;
+export type SimulationRequest = {
+  readonly id: number;
+  readonly name: keyof SimulationCommands;
+  readonly value: number;
+};
+export type SimulationResponse = {
+  readonly id: number;
+  readonly result?: unknown;
+  readonly error?: string;
+};
 
-process.on("message", ({ id, name, value }: Order) => {
-  const answer = (done: Done) => process.send?.(done);
-  orders[name](value).then(
-    (result) => answer({ id, result }),
-    (error: unknown) => answer({ id, error: messageOf(error) }),
+process.on("message", ({ id, name, value }: SimulationRequest) => {
+  const reply = (done: SimulationResponse) => process.send?.(done);
+  commands[name](value).then(
+    (result) => reply({ id, result }),
+    (error: unknown) => reply({ id, error: messageOf(error) }),
   );
 });
 // Also fires if the parent has died.

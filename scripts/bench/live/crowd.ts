@@ -4,24 +4,24 @@ import { join } from "node:path";
 import type { ApiClient } from "../../../src/api/client/client.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
-import type { Done, Order, Orders } from "./crowd-daemon.ts";
-import type { CrowdSize } from "./players.ts";
+import type { SimulationCommands, SimulationRequest, SimulationResponse } from "./crowd-daemon.ts";
+import type { SimulatedClusterSize } from "./players.ts";
 
-export const fullSize: CrowdSize = { machines: 100, tasks: 5_000, services: 100 };
+export const fullSize: SimulatedClusterSize = { machines: 100, tasks: 5_000, services: 100 };
 
 /**
  * A real daemon in a child process that leads a cluster of simulated nodes. Its log, scheduler,
  * history, API and proxy are production code, and reports are decoded as if they came by gossip.
  * Any command works with `socketPath` as `SKEIN_HOST`.
  */
-export class Crowd implements AsyncDisposable {
+export class SimulatedCluster implements AsyncDisposable {
   readonly socketPath: string;
   readonly client: ApiClient;
   readonly #child: ChildProcess;
-  readonly #open = new Map<number, PromiseWithResolvers<unknown>>();
-  #orders = 0;
+  readonly #pending = new Map<number, PromiseWithResolvers<unknown>>();
+  #lastId = 0;
 
-  private constructor(directory: string, address: string, size: CrowdSize) {
+  private constructor(directory: string, address: string, size: SimulatedClusterSize) {
     this.socketPath = join(directory, "skein.sock");
     this.client = createApiClient(socketTransport(this.socketPath));
     const args = [directory, address, JSON.stringify(size)];
@@ -30,13 +30,13 @@ export class Crowd implements AsyncDisposable {
       detached: true,
       execArgv: [],
     });
-    this.#child.on("message", ({ id, result, error }: Done) => {
-      if (error === undefined) this.#open.get(id)?.resolve(result);
-      else this.#open.get(id)?.reject(new Error(error));
-      this.#open.delete(id);
+    this.#child.on("message", ({ id, result, error }: SimulationResponse) => {
+      if (error === undefined) this.#pending.get(id)?.resolve(result);
+      else this.#pending.get(id)?.reject(new Error(error));
+      this.#pending.delete(id);
     });
     this.#child.once("exit", () => {
-      for (const { reject } of this.#open.values())
+      for (const { reject } of this.#pending.values())
         reject(new Error("The simulated cluster has exited."));
     });
   }
@@ -45,17 +45,17 @@ export class Crowd implements AsyncDisposable {
   static async start(options: {
     readonly directory: string;
     readonly address: string;
-    readonly size?: CrowdSize;
-  }): Promise<Crowd> {
+    readonly size?: SimulatedClusterSize;
+  }): Promise<SimulatedCluster> {
     await using starting = new AsyncDisposableStack();
-    const crowd = starting.use(
-      new Crowd(options.directory, options.address, options.size ?? fullSize),
+    const cluster = starting.use(
+      new SimulatedCluster(options.directory, options.address, options.size ?? fullSize),
     );
-    await crowd.#answer(0);
-    await crowd.ask("populate");
-    await crowd.ask("pace", 0);
+    await cluster.#awaitResponse(0);
+    await cluster.request("populate");
+    await cluster.request("pace", 0);
     starting.move();
-    return crowd;
+    return cluster;
   }
 
   get pid(): number {
@@ -63,14 +63,14 @@ export class Crowd implements AsyncDisposable {
   }
 
   /** Runs one of the `commands` of the child process. */
-  async ask<Name extends keyof Orders>(
+  async request<Name extends keyof SimulationCommands>(
     name: Name,
-    ...[value = 0]: Parameters<Orders[Name]>
-  ): Promise<Awaited<ReturnType<Orders[Name]>>> {
-    this.#orders += 1;
-    const answer = this.#answer(this.#orders);
-    this.#child.send({ id: this.#orders, name, value } satisfies Order);
-    return (await answer) as Awaited<ReturnType<Orders[Name]>>;
+    ...[value = 0]: Parameters<SimulationCommands[Name]>
+  ): Promise<Awaited<ReturnType<SimulationCommands[Name]>>> {
+    this.#lastId += 1;
+    const response = this.#awaitResponse(this.#lastId);
+    this.#child.send({ id: this.#lastId, name, value } satisfies SimulationRequest);
+    return (await response) as Awaited<ReturnType<SimulationCommands[Name]>>;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -80,7 +80,7 @@ export class Crowd implements AsyncDisposable {
     await ended;
   }
 
-  #answer(id: number): Promise<unknown> {
-    return this.#open.getOrInsertComputed(id, () => Promise.withResolvers()).promise;
+  #awaitResponse(id: number): Promise<unknown> {
+    return this.#pending.getOrInsertComputed(id, () => Promise.withResolvers()).promise;
   }
 }

@@ -21,7 +21,7 @@ const GiB = 2 ** 30;
 const maxEvents = 20;
 
 /** A simulated node whose tasks start instantly. It reports and serves events like a daemon. */
-export class PlayedMachine {
+export class SimulatedNode {
   readonly id: NodeId;
   readonly name: string;
   #statuses: readonly TaskStatus[] = [];
@@ -92,8 +92,8 @@ export class PlayedMachine {
     const drafts = taskStatusEvents(this.#statuses, statuses, about, { startedAtMs: 0 });
     const events = drafts.map((draft) => {
       this.#head.set(this.#head.get() + 1);
-      const place = { by: this.id, sequence: this.#head.get(), index: state.index };
-      return createEvent(draft, { ...place, timeMs: Date.now() });
+      const origin = { by: this.id, sequence: this.#head.get(), index: state.index };
+      return createEvent(draft, { ...origin, timeMs: Date.now() });
     });
     this.#events = [...this.#events, ...events].slice(-maxEvents);
     this.#statuses = statuses;

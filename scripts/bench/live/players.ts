@@ -15,9 +15,9 @@ import {
 import type { NodeWarning } from "../../../src/model/reasons/schemas.ts";
 import type { ClusterStore, Command, CommandLog, Task } from "../../../src/model/state/index.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
-import { PlayedMachine } from "./played-machine.ts";
+import { SimulatedNode } from "./played-machine.ts";
 
-export type CrowdSize = {
+export type SimulatedClusterSize = {
   readonly machines: number;
   readonly tasks: number;
   readonly services: number;
@@ -29,18 +29,18 @@ export type Restart = { readonly taskId: string; readonly restarts: number; read
 const { signal } = new AbortController();
 const servicesPerNamespace = 10;
 
-export class Players implements Gossip {
+export class SimulatedGossip implements Gossip {
   readonly members = new Cell<ReadonlyMap<NodeId, KnownMember>>(new Map());
   readonly records = new Cell<ReadonlyMap<NodeId, StateRecord>>(new Map());
   readonly #self: NodeId;
   readonly #store: ClusterStore;
   readonly #log: CommandLog;
   readonly #hub = createMemoryNetwork();
-  readonly #machines = new Map<NodeId, PlayedMachine>();
+  readonly #nodes = new Map<NodeId, SimulatedNode>();
   readonly #random = seededRandom(1);
   #turn = 0;
   /** Records of the current batch that the daemon has not seen yet. */
-  #held: Map<NodeId, StateRecord> | undefined;
+  #batch: Map<NodeId, StateRecord> | undefined;
 
   constructor(
     { network }: GossipOptions,
@@ -52,12 +52,12 @@ export class Players implements Gossip {
     this.#admit(this.#self);
     // Route all peer RPCs to the simulated nodes.
     const near = this.#hub.join(this.#self);
-    network.openStream = (...wanted) => near.openStream(...wanted);
-    store.state.subscribe(() => setImmediate(() => this.#obey()));
+    network.openStream = (...args) => near.openStream(...args);
+    store.state.subscribe(() => setImmediate(() => this.#reconcile()));
   }
 
   publish(body: Uint8Array): void {
-    this.#hear(this.#self, body);
+    this.#deliver(this.#self, body);
   }
 
   unreached(): readonly never[] {
@@ -73,7 +73,10 @@ export class Players implements Gossip {
   async [Symbol.asyncDispose](): Promise<void> {}
 
   /** Resolves when all nodes are members and all tasks are placed. */
-  async populate({ machines, tasks, services }: CrowdSize, host: string): Promise<void> {
+  async populate(
+    { machines: nodes, tasks, services }: SimulatedClusterSize,
+    host: string,
+  ): Promise<void> {
     const { state } = this.#store;
     await whenCell(state, ({ nodes }) => nodes.size > 0, { signal });
     const nowMs = Date.now();
@@ -82,50 +85,55 @@ export class Players implements Gossip {
       kind: "put_token",
       token: { ...token, createdAtMs: nowMs, expiresAtMs: nowMs + 3_600_000 },
     });
-    const joins = Array.from({ length: machines }, async (_, i) => {
+    const joins = Array.from({ length: nodes }, async (_, i) => {
       const id = nodeId(peerIdFromPrivateKey(await generateKeyPair("Ed25519")).toString());
       const name = `m${String(i + 1).padStart(3, "0")}`;
-      const machine = new PlayedMachine(id, name, this.#hub.join(id));
-      this.#machines.set(id, machine);
+      const simulated = new SimulatedNode(id, name, this.#hub.join(id));
+      this.#nodes.set(id, simulated);
       this.#admit(id);
-      this.#hear(id, machine.report(state.get()));
+      this.#deliver(id, simulated.report(state.get()));
       // Nothing listens on this address.
-      const place = { address: `${host}:${20_000 + i}`, labels: { simulated: "yes" } };
-      const node = { id, name, ...place, eligibility: "active", admittedAtMs: nowMs } as const;
+      const details = { address: `${host}:${20_000 + i}`, labels: { simulated: "yes" } };
+      const node = { id, name, ...details, eligibility: "active", admittedAtMs: nowMs } as const;
       await this.#submit({ kind: "admit_node", node, tokenId: token.id, nowMs });
     });
     await Promise.all(joins);
-    await this.#submit({ kind: "put_services", specs: specsOf(services, tasks / services), nowMs });
+    await this.#submit({
+      kind: "put_services",
+      specs: createSpecs(services, tasks / services),
+      nowMs,
+    });
     await whenCell(state, (now) => now.tasks.size >= tasks, { signal });
-    this.#obey();
+    this.#reconcile();
   }
 
   /** Delivers all reports of `action` at once, like an anti-entropy exchange. */
-  together(action: () => void): void {
-    const held = new Map(this.records.get());
-    this.#held = held;
+  batch(action: () => void): void {
+    const batch = new Map(this.records.get());
+    this.#batch = batch;
     action();
-    this.#held = undefined;
-    this.records.set(held);
+    this.#batch = undefined;
+    this.records.set(batch);
   }
 
   /** Sends the next node's periodic report, with no task changes. */
   reportNext(): void {
     this.#turn += 1;
-    const machine = [...this.#machines.values()][this.#turn % this.#machines.size];
-    if (machine !== undefined) this.#hear(machine.id, machine.report(this.#store.state.get()));
+    const simulated = [...this.#nodes.values()][this.#turn % this.#nodes.size];
+    if (simulated !== undefined)
+      this.#deliver(simulated.id, simulated.report(this.#store.state.get()));
   }
 
   /** Restarts a random container, which changes the observed state. */
   restartOne(): Restart {
     const state = this.#store.state.get();
     const { id, nodeId: on } = this.#anyTask();
-    const machine = this.#machines.get(on);
-    if (machine === undefined) throw new Error(`${id} is not on a simulated node.`);
-    const restarts = machine.restart(state, id);
-    const body = machine.report(state);
+    const simulated = this.#nodes.get(on);
+    if (simulated === undefined) throw new Error(`${id} is not on a simulated node.`);
+    const restarts = simulated.restart(state, id);
+    const body = simulated.report(state);
     const atMs = Date.now();
-    this.#hear(on, body);
+    this.#deliver(on, body);
     return { taskId: id, restarts, atMs };
   }
 
@@ -137,18 +145,18 @@ export class Players implements Gossip {
   }
 
   #anyTask(): Task {
-    const candidates = [...this.#store.state.get().tasks.values()].filter(isWanted);
+    const candidates = [...this.#store.state.get().tasks.values()].filter(shouldRun);
     const task = candidates[randomBelow(this.#random, candidates.length)];
     if (task === undefined) throw new Error("No task runs.");
     return task;
   }
 
-  #obey(): void {
+  #reconcile(): void {
     const state = this.#store.state.get();
-    const tasks = Map.groupBy(state.tasks.values().filter(isWanted), (task) => task.nodeId);
-    for (const machine of this.#machines.values()) {
-      const hasChanged = machine.run(state, tasks.get(machine.id) ?? []);
-      if (hasChanged) this.#hear(machine.id, machine.report(state));
+    const tasks = Map.groupBy(state.tasks.values().filter(shouldRun), (task) => task.nodeId);
+    for (const simulated of this.#nodes.values()) {
+      const hasChanged = simulated.run(state, tasks.get(simulated.id) ?? []);
+      if (hasChanged) this.#deliver(simulated.id, simulated.report(state));
     }
   }
 
@@ -157,10 +165,10 @@ export class Players implements Gossip {
     this.members.set(new Map(this.members.get()).set(id, member));
   }
 
-  #hear(owner: NodeId, body: Uint8Array): void {
+  #deliver(owner: NodeId, body: Uint8Array): void {
     const version = (this.records.get().get(owner)?.version ?? 0) + 1;
     const record = { owner, epoch: 1, version, body, signature: new Uint8Array() };
-    if (this.#held !== undefined) this.#held.set(owner, record);
+    if (this.#batch !== undefined) this.#batch.set(owner, record);
     else this.records.set(new Map(this.records.get()).set(owner, record));
   }
 
@@ -170,11 +178,11 @@ export class Players implements Gossip {
   }
 }
 
-function isWanted({ desired }: Task): boolean {
+function shouldRun({ desired }: Task): boolean {
   return desired === "running";
 }
 
-function specsOf(count: number, replicas: number) {
+function createSpecs(count: number, replicas: number) {
   const service = {
     image: "registry.example/shop/web:12.3.1",
     environment: { DATABASE_URL: "postgres://db/shop" },

@@ -3,22 +3,24 @@
 import type { Profiler } from "node:inspector";
 
 /** Code that runs only for a watcher: rows, alerts, event queries and HTTP writes. */
-const ofWatch =
+const watchCode =
   /\/src\/(?:api\/|features\/(?:watch\/|alerts\/|events\/io\/(?:cluster-events|event-exchange|events-backend)))|^node:_http_/;
 
 /** Returns the fraction of JavaScript samples with watch code on their stack. */
-export function watchShareOf({ nodes, samples = [] }: Profiler.Profile): number {
+export function computeWatchShare({ nodes, samples = [] }: Profiler.Profile): number {
   const byId = new Map(nodes.map((node) => [node.id, node]));
   const inside = new Set<number>();
   const visit = (id: number, isInside: boolean) => {
     const node = byId.get(id);
-    const is = isInside || ofWatch.test(node?.callFrame.url ?? "");
-    if (is) inside.add(id);
-    for (const child of node?.children ?? []) visit(child, is);
+    const isWatch = isInside || watchCode.test(node?.callFrame.url ?? "");
+    if (isWatch) inside.add(id);
+    for (const child of node?.children ?? []) visit(child, isWatch);
   };
   visit(nodes[0]?.id ?? 0, false);
   // Excluding these spreads GC and Node's own work proportionally.
-  const ofNobody = new Set(["(idle)", "(garbage collector)", "(program)"]);
-  const working = samples.filter((id) => !ofNobody.has(byId.get(id)?.callFrame.functionName ?? ""));
+  const unattributed = new Set(["(idle)", "(garbage collector)", "(program)"]);
+  const working = samples.filter(
+    (id) => !unattributed.has(byId.get(id)?.callFrame.functionName ?? ""),
+  );
   return working.filter((id) => inside.has(id)).length / Math.max(1, working.length);
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { mock } from "node:test";
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
 import t from "tap";
-import { Crowd } from "../../../scripts/bench/live/crowd.ts";
+import { SimulatedCluster } from "../../../scripts/bench/live/crowd.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { WatchDocument } from "../../../src/api/contract/index.ts";
@@ -70,7 +70,7 @@ const long = { skip: notLong ?? false, timeout: 300_000 };
 t.test("a disconnected reader resumes from its last index without a gap", long, async (t) => {
   const size = { machines: 10, tasks: 300, services: 10 };
   const directory = shortDirectory(t);
-  await using crowd = await Crowd.start({ directory, address: "127.0.206.1", size });
+  await using crowd = await SimulatedCluster.start({ directory, address: "127.0.206.1", size });
   const first = async (after?: string) => {
     for await (const each of crowd.client.stream("watch", { query: { after }, signal }))
       return each;
@@ -79,7 +79,7 @@ t.test("a disconnected reader resumes from its last index without a gap", long, 
   const response = await ask(crowd.socketPath);
   // More than the buffers hold, and less than the backlog.
   for (let i = 0; i < 50; i += 1) {
-    await Promise.all(Array.from({ length: 30 }, () => crowd.ask("restartOne")));
+    await Promise.all(Array.from({ length: 30 }, () => crowd.request("restartOne")));
     await sleep(300);
   }
   // Detecting the disconnect requires reading, which would prevent it, so sleep instead.

@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { librariesOf } from "../../../scripts/demo/image.ts";
+import { listSharedLibraries } from "../../../scripts/demo/image.ts";
 import { notLong } from "../../tier.ts";
 import { neighbour } from "../machines.ts";
 import { Cluster, clusterUnavailable, numbers } from "../names/cluster.ts";
@@ -30,7 +30,7 @@ listen web\n bind :80\n server app app:80 resolvers docker init-addr none\n`,
 async function importGateways(cluster: Cluster): Promise<void> {
   const folder = join(cluster.directory, "gateways");
   for (const name of ["etc", "var/lib/nginx"]) mkdirSync(join(folder, name), { recursive: true });
-  const all = new Set([...programs, ...programs.flatMap(librariesOf)]);
+  const all = new Set([...programs, ...programs.flatMap(listSharedLibraries)]);
   execFileSync("cp", ["--dereference", "--parents", ...all, folder]);
   for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
   await cluster.importImage(image, folder);

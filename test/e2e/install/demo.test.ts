@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import t from "tap";
-import { demosOnThisMachine } from "../../../scripts/demo/end.ts";
+import { findDemos } from "../../../scripts/demo/end.ts";
 import { demoLabel } from "../../../scripts/demo/image.ts";
 import { demoRange } from "../../../scripts/demo/network.ts";
 
@@ -62,7 +62,7 @@ t.test(
       stdout: /web\.1/,
     });
     t.match(await runDemo(withoutEngine, "--stop"), { status: 0 });
-    t.strictSame(demosOnThisMachine(), { running: undefined, left: [] });
+    t.strictSame(findDemos(), { running: undefined, left: [] });
     t.strictSame(leftInNetwork(), []);
   },
 );
@@ -97,7 +97,7 @@ for (const { line, env } of moments) {
       if (isNew && output.includes(line)) pressCtrlC(child);
     });
     t.equal(await ended, "SIGINT", output);
-    t.strictSame(demosOnThisMachine(), { running: undefined, left: [] });
+    t.strictSame(findDemos(), { running: undefined, left: [] });
     t.strictSame(leftInNetwork(), []);
     if (!hasEngine) return;
     const filter = ["--filter", `label=${demoLabel}`];

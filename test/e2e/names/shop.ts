@@ -1,5 +1,5 @@
 import type { Test } from "tap";
-import { librariesOf } from "../../../scripts/demo/image.ts";
+import { listSharedLibraries } from "../../../scripts/demo/image.ts";
 import { neighbour } from "../machines.ts";
 import { allowedMs } from "../watch.ts";
 import { type Cluster, numbers } from "./cluster.ts";
@@ -12,7 +12,7 @@ export const fixedAddress = /^198\.1[89]\.\d+\.\d+$/;
 export const pinnedAddress = "10.98.0.77";
 
 const callOut = (text: string) => `call udp ${neighbour.address} ${outsidePort} ${text}`;
-const node = [process.execPath, ...librariesOf(process.execPath)];
+const node = [process.execPath, ...listSharedLibraries(process.execPath)];
 /** Keeps tasks from being rescheduled while their node is briefly down. */
 const stays = { "x-failover": { after: "10m" } };
 

@@ -2,7 +2,12 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
-import { launchBrowser, startRelay, visit, whyNoBrowser } from "../../../scripts/page/browser.ts";
+import {
+  launchBrowser,
+  navigateTo,
+  startRelay,
+  whyNoBrowser,
+} from "../../../scripts/page/browser.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { ServiceView } from "../../../src/api/contract/index.ts";
@@ -220,13 +225,13 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
   );
 
   await t.test("a task's charts mark its creation", { timeout }, async (t) => {
-    await visit(page, "#/task/shop/web?name=web.2");
+    await navigateTo(page, "#/task/shop/web?name=web.2");
     const chart = page.getByRole("img", { name: /^Memory since/ });
     t.match(await chart.getAttribute("aria-label"), /; created$/);
   });
 
   await t.test("values are masked until the user reveals them", { timeout }, async (t) => {
-    await visit(page, "#/history/shop/web");
+    await navigateTo(page, "#/history/shop/web");
     await page.getByText("command changed").waitFor();
     await tab.press("d");
     await tab.dialog.getByText("environment GREETING").waitFor();
@@ -244,9 +249,9 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
 
   /** Types into a shell in `web.2`, then enlarges it. */
   async function useShell(of: Tab): Promise<readonly number[]> {
-    await visit(of.page, "#/");
+    await navigateTo(of.page, "#/");
     await of.page.getByRole("img", { name: "running: 2", exact: true }).waitFor();
-    await visit(of.page, "#/task/shop/web?name=web.2");
+    await navigateTo(of.page, "#/task/shop/web?name=web.2");
     await of.page.getByRole("button", { name: "Shell" }).click();
     const rows = of.page.locator(".xterm-rows > div");
     await rows.getByText("#").first().waitFor();
@@ -297,10 +302,10 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
       await own.page.routeWebSocket(/./, (socket) => socket.close());
       await allRun(own);
       await own.page.reload();
-      await visit(own.page, "#/task/shop/web?name=web.9");
+      await navigateTo(own.page, "#/task/shop/web?name=web.9");
       await own.press("s");
       await own.page.getByText("Cannot open a shell: web.9 is not reported as running.").waitFor();
-      await visit(own.page, "#/service/shop/web");
+      await navigateTo(own.page, "#/service/shop/web");
       await own.press("s");
       await own.page.getByText("The connection was refused or lost.").waitFor();
       t.notOk(await own.page.locator(".xterm").isVisible());
@@ -308,13 +313,13 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
   );
 
   await t.test("a namespace row has the totals of its services", { timeout }, async (t) => {
-    await visit(page, "#/namespaces");
+    await navigateTo(page, "#/namespaces");
     const row = page.getByRole("row", { name: /^shop .*\d[KM]$/ });
     t.match(await row.innerText(), /^shop\s+1\s+2 of 2\s/);
   });
 
   await t.test("going back restores the focused row", { timeout }, async (t) => {
-    await visit(page, "#/machines");
+    await navigateTo(page, "#/machines");
     await tab.press("j", "j", "Enter");
     await tab.at("n2");
     await tab.press("Escape");
@@ -338,7 +343,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
   });
 
   await t.test("End goes to the last row of a list", { timeout }, async (t) => {
-    await visit(page, "#/events");
+    await navigateTo(page, "#/events");
     await tab.press("End");
     await page.locator(".events li:last-child:focus-within").waitFor();
     const below = "document.body.scrollHeight - scrollY - innerHeight";
@@ -346,7 +351,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
   });
 
   await t.test("inserting a row does not restyle the others", { timeout }, async (t) => {
-    await visit(page, "#/");
+    await navigateTo(page, "#/");
     await page.mouse.move(0, 0);
     for (const row of [".brief li", "tr[data-row]"]) {
       const { added, styled } = await tab.styledForCopyOf(row);
@@ -355,7 +360,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
   });
 
   await t.test("screen readers can tell which events are warnings", { timeout }, async (t) => {
-    await visit(page, "#/events");
+    await navigateTo(page, "#/events");
     await page.getByLabel("Problems only").check();
     await page.locator(".reason.warning").first().waitFor();
     const inside = await page.context().newCDPSession(page);
@@ -376,7 +381,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
         `service/shop/${encodeURIComponent(markup)}`,
       ];
       for (const view of views) {
-        await visit(page, `#/${view}`);
+        await navigateTo(page, `#/${view}`);
         t.strictSame(await tab.barriers(), [], view);
         if (!/^machine\/|img/.test(view)) continue;
         await page.getByText(markup).first().waitFor();
@@ -384,7 +389,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
       }
       await page.setViewportSize({ width: 360, height: 740 });
       for (const view of ["", "service/shop/web", "tasks", "machines"]) {
-        await visit(page, `#/${view}`);
+        await navigateTo(page, `#/${view}`);
         t.equal(await page.evaluate("document.documentElement.scrollWidth"), 360, `${view} fits`);
       }
       for (const key of ["?", ":"]) {
@@ -399,7 +404,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
   );
 
   await t.test("shortcuts select a row and act on it", { timeout }, async (t) => {
-    await visit(page, "#/tasks");
+    await navigateTo(page, "#/tasks");
     await tab.press("/");
     await page.keyboard.type("running web.2");
     await page.locator("table[aria-rowcount='2']").waitFor();
@@ -422,7 +427,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     "a hidden tab closes its watch, and resumes it when shown",
     { timeout },
     async (t) => {
-      await visit(page, "#/");
+      await navigateTo(page, "#/");
       const setHidden = (value: boolean) =>
         page.evaluate(`Object.defineProperty(document, "hidden", { value: ${value}, configurable: true });
         document.dispatchEvent(new Event("visibilitychange"))`);
@@ -475,7 +480,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
       await own.signIn(token);
       await allRun(own);
       for (const view of ["service/shop/web", "history/shop/web", "machine/n2"]) {
-        await visit(own.page, `#/${view}`);
+        await navigateTo(own.page, `#/${view}`);
         await own.press("=", "r", "u", "s", "Control+d", "?");
         await own.page.getByRole("dialog", { name: "Shortcuts" }).getByText("Close").click();
         const buttons = await own.page.getByRole("main").locator("button, summary").allInnerTexts();
